@@ -17,10 +17,10 @@ import { type MultiSignature, mergeMultiSignatures, singleSignature } from '../s
 import { noble, nobleEd25519 } from '../src/lib/bls/noble.js'
 import {
   encodeEntry,
-  entriesOf,
+  entryOf,
   PastDigest,
   type PastEntry,
-  toldEntry,
+  toldEntries,
 } from '../src/lib/core/journal/history-entries.js'
 import {
   type Certificate,
@@ -762,7 +762,7 @@ function pastVectors(clusterId: Id, { id, initiator, keys, transactions: [first,
     expiry: null,
     receipt: '{"ok":true,"result":null}',
   }))
-  const entries = entriesOf({ id, initiator, keys }, true, executed).map(toldEntry)
+  const entries = toldEntries(entryOf({ id, initiator, keys }, true, executed))
   const digest = new PastDigest(clusterId)
   for (const entry of entries) digest.add(encodeEntry(entry))
   return { entries, digest: digest.digest(), body: concat(...entries.map((entry) => framed(encodeEntry(entry)))) }

@@ -102,7 +102,7 @@ export function batchCases(): MicroCase[] {
     step('record and its chain', () => {
       const [batch] = batches(1) as [Batch]
       const head = { count: 0, chain: new Uint8Array(32) }
-      return () => extend({ put: () => {} }, new Uint8Array(), head, [encodeRecord(records, { type: 'batch', batch })])
+      return () => extend({ put: () => {} }, head, [encodeRecord(records, { type: 'batch', batch })])
     }),
     step('decide, into the key logs', () => {
       const given = batches(64)

@@ -76,7 +76,7 @@ test('killed under load it goes on from its state, and has what the others have'
 
 test('so has who executes everything again', async () => {
   await cluster.good(['cluster', 'kill', String(KILLED)])
-  rmSync(join(folder, 'signers', String(KILLED), 'store', 'state'))
+  rmSync(join(folder, 'signers', String(KILLED), 'store', 'checkpoint'))
   await cluster.good(['cluster', 'restart', String(KILLED)])
   const { records, executed } = lastStart()
   assert.ok(records > executed)

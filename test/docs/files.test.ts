@@ -70,7 +70,8 @@ test.after(() => cluster.end())
 /** The paths of the page as patterns: of the home, and of a store. */
 function patterns(): RegExp[] {
   const paths = [...rows.keys()].filter(
-    (name) => name.includes('/') || ['head', 'past', 'owner', 'signer.pid'].includes(name),
+    (name) =>
+      name.includes('/') || ['head', 'outlines-N', 'checkpoint', 'index', 'base', 'owner', 'signer.pid'].includes(name),
   )
   const store = 'clusters/NAME/signers/I/store/'
   const whole = paths
@@ -80,6 +81,7 @@ function patterns(): RegExp[] {
     const words = path
       .replaceAll('.', '\\.')
       .replace('NAME', '[A-Za-z0-9-]+')
+      .replace('outlines-N', 'outlines-\\d+')
       .replace('FILE', '[^/]+')
       .replace('/I/', '/\\d+/')
       .replace('/P\\.', '/(\\d+(-\\d+)?|peer-\\d+)\\.')
@@ -103,9 +105,9 @@ test('every file in the home of a cluster that runs', () => {
     files.some((entry) => pattern.test(relative(cluster.home, join(entry.parentPath, entry.name))))
   const absent = known.filter((pattern) => !seen(pattern)).map(String)
   // A lock is there while a command works, an old log after 32 MiB, evidence after a crime, a
-  // machine where it is not a built-in one.
+  // machine where it is not a built-in one, a checkpoint or a base after many transactions.
   assert.equal(
-    absent.filter((pattern) => !/lock|old|evidence|machine/.test(pattern)),
+    absent.filter((pattern) => !/lock|old|evidence|machine|checkpoint|base/.test(pattern)),
     [],
     'the page has files that there are not',
   )

@@ -18,11 +18,12 @@ import type { StateMachine } from '../../src/lib/machine/state-machine.js'
 import { Executor } from '../../src/lib/node/execution/executor.js'
 import { Beginning } from '../../src/lib/node/peer/snapshot-start.js'
 import { PeerSnapshots } from '../../src/lib/node/signer/peer-snapshots.js'
-import { restoreBase } from '../../src/lib/node/store/base.js'
-import type { NewBase } from '../../src/lib/node/store/store-base.js'
+import { restoreCheckpoint } from '../../src/lib/node/store/checkpoint.js'
+import type { Begun } from '../../src/lib/node/store/store.js'
 import { MixingMachine } from '../../src/lib/simulator/mixing-machine.js'
 import { FAKE, type SmallCluster } from '../core/small-cluster.js'
 import { loaded } from '../node/execution/loaded-machine.js'
+import { ListedOutlines, newFile } from '../node/store/listed-outlines.js'
 
 const STEP_MS = 5
 
@@ -43,6 +44,7 @@ export interface BesideOptions {
 /** A signer's state machine, and what answers peers for it. */
 interface Served {
   executor: Executor
+  outlines: ListedOutlines
   snapshots: PeerSnapshots
   applied: number
 }
@@ -52,7 +54,7 @@ export class BeginningBeside {
   readonly heard: { from: number; message: Message }[] = []
   readonly asked: { to: number; message: Message }[] = []
   /** What was made durable; undefined before. */
-  base: NewBase<Iterable<Uint8Array>> | undefined
+  base: Begun | undefined
   readonly #cluster: SmallCluster
   readonly #options: BesideOptions
   readonly #peer: number
@@ -97,7 +99,7 @@ export class BeginningBeside {
   #serve(signer: number): Served {
     const { keys } = this.#cluster
     const executor = new Executor(loaded(this.#options.machineOf?.(signer) ?? new MixingMachine()))
-    const cluster = this.#cluster
+    const [cluster, outlines] = [this.#cluster, new ListedOutlines()]
     const snapshots = new PeerSnapshots({
       manifest: {
         clusterId: this.#cluster.manifest.clusterId,
@@ -129,15 +131,17 @@ export class BeginningBeside {
         }
       },
       now: () => this.#cluster.now,
+      newFile,
+      follow: () => outlines.follow(),
     })
-    return { executor, snapshots, applied: 0 }
+    return { executor, outlines, snapshots, applied: 0 }
   }
 
   /** Lets the state machines apply what the signers have executed. */
   #apply(): void {
     this.#served.forEach((served, signer) => {
       for (const executed of (this.#cluster.executed[signer] ?? []).slice(served.applied)) {
-        served.executor.execute(executed)
+        served.outlines.execute(served.executor, executed)
         served.applied++
       }
     })
@@ -224,8 +228,8 @@ export class BeginningBeside {
     const { manifest } = this.#cluster
     const executor = new Executor(loaded(new MixingMachine()))
     const learner = new Learner({ manifest, crypto: FAKE, confirm: this.#options.confirm ?? 0 })
-    const past = [...base.past]
-    restoreBase(base, learner, executor, (number) => past[number] ?? new Uint8Array())
+    const outlines = new ListedOutlines([...base.past])
+    restoreCheckpoint({ ...base, outlines }, { follower: learner, executor, restored: () => {} })
     for (const { batch, certificate } of later) {
       if (learner.journal.isDecided(batch.id)) continue
       for (const record of [{ type: 'batch', batch } as const, { type: 'certificate', certificate } as const])

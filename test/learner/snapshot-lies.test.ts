@@ -236,6 +236,10 @@ test('a snapshot with another body than its statement says is refused: state, re
       change(2, (entry) => ({ ...entry, transactions: { ...entry.transactions, txIds: fromHex(OTHER) } })),
       /another past/,
     ],
+    [
+      change(2, (entry) => ({ ...entry, transactions: { ...entry.transactions, indexes: [2 ** 15] } })),
+      /an index that no batch has/,
+    ],
     [change(2, (entry) => ({ ...entry, keys: ['k9'] })), /another past/],
     [change(2, (entry) => ({ ...entry, isFast: true })), /a batch with a path/],
     [(entries) => ({ entries: [...entries.slice(3), ...entries.slice(0, 3)] }), /another order/],

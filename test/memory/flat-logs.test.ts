@@ -27,7 +27,7 @@ const steps = fc.array(fc.uniqueArray(fc.constantFrom('a', 'b', 'c', 'é', '😀
 })
 
 test('the heads of very many entries are those of each key by itself, wherever the entries lie', () => {
-  const [logs, few] = [new KeyLogs(CLUSTER, flatMemory({ aside: new SpillInMemory() }).logs), new KeyLogs(CLUSTER)]
+  const [logs, few] = [new KeyLogs(CLUSTER, flatMemory({ spill: new SpillInMemory() }).logs), new KeyLogs(CLUSTER)]
   const keys = Array.from({ length: 1000 }, (_, i) => `k${i}`)
   for (let i = 0; i < 700; i++) {
     logs.append(id(i), keys)
@@ -121,7 +121,7 @@ test('who asks for the heads of very many short logs does not wait until each en
       return super.get(place)
     }
   }
-  const logs = new KeyLogs(CLUSTER, flatMemory({ aside: new Watched() }).logs)
+  const logs = new KeyLogs(CLUSTER, flatMemory({ spill: new Watched() }).logs)
   const keys = Array.from({ length: 100_000 }, (_, i) => `k${i}`)
   for (let i = 0; i < 800; i++) logs.append(id(i), keys.slice(1000 * (i % 100), 1000 * (i % 100) + 1000))
   for (const key of keys) logs.headOf(key)
@@ -136,9 +136,9 @@ test('batches without keys are found without a look at the keys of all others', 
       return super.get(place)
     }
   }
-  const [records, aside] = [{ first: 0, durable: 0, recordAt: () => new Uint8Array() }, new Watched()]
+  const [records, spill] = [{ first: 0, durable: 0, recordAt: () => new Uint8Array() }, new Watched()]
   const { manifest } = signersOf(FAKE, { n: 1, tolerance: '1/2', deltaMs: 0, fanout: 2, regions: [], timing: {} })
-  const journal = new Journal(manifest, { memory: flatMemory({ records, aside }) })
+  const journal = new Journal(manifest, { memory: flatMemory({ records, spill }) })
   const keys = Array.from({ length: 1000 }, (_, i) => `k${i}`)
   const past = Array.from({ length: 700 }, (_, i) => ({
     type: 'batch' as const,

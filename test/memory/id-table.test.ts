@@ -12,10 +12,10 @@ import { type SpillFile, SpillInMemory } from '../../src/lib/memory/spill-file.j
 const seed = String(Date.now())
 console.log(`id table: seed ${seed}`)
 
-/** `alike`: how many bytes at the beginning all ids share. `aside`: the file for older ones. */
-function compare(count: number, alike: number, aside?: SpillFile): void {
+/** `alike`: how many bytes at the beginning all ids share. `spill`: the file for older ones. */
+function compare(count: number, alike: number, spill?: SpillFile): void {
   const random = new SeededRandom(`${seed} ${alike}`)
-  const [table, map] = [new IdTable({ aside }), new Map<string, number>()]
+  const [table, map] = [new IdTable({ spill }), new Map<string, number>()]
   const beginning = random.bytes(alike)
   const made = () => toHex(Uint8Array.from([...beginning, ...random.bytes(32 - alike)]))
   const ids: string[] = []
@@ -47,14 +47,14 @@ test('an id table gives the same numbers as a Map, over several pieces of memory
 for (const alike of [4, 8, 29]) test(`the same where all begin with the same ${alike} bytes`, () => compare(500, alike))
 
 test('an id table does so even if many ids share a mark, and move out of memory again and again', () => {
-  const aside = new SpillInMemory()
+  const spill = new SpillInMemory()
   let settled = 0
-  const put = aside.put.bind(aside)
-  aside.put = (bytes) => {
+  const put = spill.put.bind(spill)
+  spill.put = (bytes) => {
     settled++
     return put(bytes)
   }
-  compare(3_500, 8, aside)
+  compare(3_500, 8, spill)
   assert.ok(settled >= 2, String(settled))
 })
 
@@ -65,7 +65,7 @@ test('of more than a million ids the older ones move out of memory, and all are 
     toHex((lists[Math.floor(number / 500)] ?? new Uint8Array()).subarray(32 * (number % 500), 32 * (number % 500) + 32))
   for (const isStart of [false, true]) {
     const table = new IdTable({
-      aside: new SpillInMemory(),
+      spill: new SpillInMemory(),
       secret: Uint32Array.of(random.upTo(2 ** 31), random.upTo(2 ** 31)),
     })
     if (isStart) table.open()

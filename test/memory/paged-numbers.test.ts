@@ -22,8 +22,8 @@ class Counting extends SpillInMemory {
 
 test(`numbers in the spill file are read and changed like all others, seed ${seed}`, () => {
   const random = new SeededRandom(seed)
-  const aside = new Counting()
-  const numbers = new PagedNumbers({ aside, pieces: 2 })
+  const spill = new Counting()
+  const numbers = new PagedNumbers({ spill, pieces: 2 })
   const plain: number[] = []
   for (let i = 0; i < 200_000; i++) {
     const number = random.upTo(2 ** 32 - 1)
@@ -34,11 +34,11 @@ test(`numbers in the spill file are read and changed like all others, seed ${see
     numbers.put(place, i)
     plain[place] = i
   }
-  assert.ok(aside.puts >= 8, `${aside.puts} pieces put aside`)
+  assert.ok(spill.puts >= 8, `${spill.puts} pieces put aside`)
   assert.is(numbers.length, plain.length)
   for (let i = 0; i < plain.length; i++)
     if (numbers.at(i) !== plain[i]) assert.unreachable(`${i}: ${numbers.at(i)}, not ${plain[i]}`)
-  assert.ok(aside.gets > 0)
+  assert.ok(spill.gets > 0)
   assert.is(numbers.at(plain.length), 0)
 })
 
@@ -53,7 +53,7 @@ test('numbers before a place can be dropped, and the others stay, also when more
 })
 
 test('groups and ascending numbers are found wherever they are', () => {
-  const numbers = new PagedNumbers({ aside: new SpillInMemory(), pieces: 1 })
+  const numbers = new PagedNumbers({ spill: new SpillInMemory(), pieces: 1 })
   for (let i = 0; i < 50_000; i++) numbers.pushGroup(Uint32Array.of(2 * i, 2 * i))
   for (const i of [0, 1, 8191, 8192, 20_000, 49_999]) {
     assert.ok(numbers.isGroupAt(2 * i, Uint32Array.of(2 * i, 2 * i)))
@@ -63,7 +63,7 @@ test('groups and ascending numbers are found wherever they are', () => {
 })
 
 test('a group replaces whatever was at its place, also after the end and in the spill file', () => {
-  const numbers = new PagedNumbers({ aside: new SpillInMemory(), pieces: 1 })
+  const numbers = new PagedNumbers({ spill: new SpillInMemory(), pieces: 1 })
   for (let i = 0; i < 50_000; i++) numbers.push(1)
   for (const place of [0, 16_384, 50_000, 70_000]) numbers.putGroup(place, Uint32Array.of(2, 3))
   assert.is(numbers.length, 70_002)

@@ -65,11 +65,12 @@ export const { TextDecoder } = globalThis as unknown as {
  * Node's own functions from a range of bytes to text; undefined elsewhere. For short ranges they
  * are several times as fast as decoding a subarray.
  */
-const { hexSlice, latin1Slice, equals } = ((globalThis as { Buffer?: { prototype: Slices } }).Buffer?.prototype ??
-  {}) as Partial<Slices>
+const { hexSlice, hexWrite, latin1Slice, equals } = ((globalThis as { Buffer?: { prototype: Slices } }).Buffer
+  ?.prototype ?? {}) as Partial<Slices>
 type Slice = (this: Uint8Array, start: number, end: number) => string
 interface Slices {
   hexSlice: Slice
+  hexWrite(this: Uint8Array, text: string, start: number, length: number): number
   latin1Slice: Slice
   equals(this: Uint8Array, other: Uint8Array): boolean
 }
@@ -120,6 +121,14 @@ export function fromHex(text: string, what = 'the value'): Uint8Array {
     'BAD_INPUT',
     `${what} is not hex: “${excerpt(digits)}” has ${digits.length} digits, and two make a byte`,
   )
+}
+
+/** The bytes of ids, one after another. Ids are hex already, so they are not checked. */
+export function bytesOfIds(ids: readonly Id[]): Uint8Array {
+  const [text, bytes] = [ids.join(''), new Uint8Array(32 * ids.length)]
+  if (hexWrite) hexWrite.call(bytes, text, 0, bytes.length)
+  else putHex(text, 0, bytes, 0)
+  return bytes
 }
 
 /**

@@ -115,6 +115,8 @@ export class SnapshotBody {
 
   #take(encoded: Uint8Array): void {
     const entry = decodeEntry(encoded)
+    if ('transactions' in entry && entry.transactions.indexes.some((index) => index > LIMITS.transactionsPerBatch))
+      refuse(PLACE, 'an index that no batch has')
     if (entry.type === 'batch') {
       if (entry.isFast !== null) refuse(PLACE, 'a batch with a path')
       if (this.#batches.has(entry.id)) refuse(PLACE, `batch ${entry.id} twice`)

@@ -9,7 +9,7 @@ import { equalBytes, type Id, shorten, toHex } from '../base/bytes.js'
 import { refuse } from '../base/codec.js'
 import { MusigError } from '../base/errors.js'
 import { FollowerContext } from '../core/follower-context.js'
-import { asLeft, decodeOutline } from '../core/journal/history-entries.js'
+import { asLeft, outlinesIn } from '../core/journal/history-entries.js'
 import type { Journal } from '../core/journal/journal.js'
 import { begunJournal, encodeSnapshot } from '../core/journal/snapshot.js'
 import type { Manifest } from '../core/model/manifest.js'
@@ -266,7 +266,7 @@ export class SnapshotJoin implements Steppable {
     const { stage } = this.#options
     if (body.digest.digest() !== offer.pastDigest) refuse('snapshot', 'another past than its digest says')
     const learner = new Learner(this.#options)
-    const outlines = body.encoded.map(decodeOutline)
+    const outlines = [...outlinesIn(body.encoded)]
     const begun = begunJournal({ records: 0, executed, changes: changes.madeIn(outlines) })
     learner.restoreSnapshot(asLeft(outlines), encodeSnapshot(changes.manifest.clusterId, begun))
     if (learner.journal.logs.orderDigest !== offer.orderDigest) refuse('snapshot', 'another order than its digest says')

@@ -84,6 +84,18 @@ export class ArchivedBatches extends KnownBatches {
     return this.#laterRecords.splice(0)
   }
 
+  /** Restores such pairs, after their batches. */
+  restoreLater(pairs: readonly number[]): void {
+    for (let i = 0; i < pairs.length; i += 2) {
+      const [place = 0, number = 0] = pairs.slice(i, i + 2)
+      const head = this.#archive.headOf(place)
+      invariant(
+        head && this.#archive.put(place, head, [...this.#archive.recordsOf(place), number]),
+        'they are restored',
+      )
+    }
+  }
+
   /** The numbers of the records about a batch. */
   recordsOf(batchId: Id): readonly number[] {
     const place = this.#placeOf(batchId)

@@ -18,7 +18,7 @@ const PIECE = 4096
 
 export class ColdIds {
   readonly count: number
-  readonly #aside: SpillFile
+  readonly #spill: SpillFile
   /** How many bits at the end of a mark do not choose the bucket. */
   readonly #lowBits: number
   /** Where each bucket begins, and where the last one ends. */
@@ -30,8 +30,8 @@ export class ColdIds {
   /**
    * `rests`: the last `restBits` bits of the marks; `numbers`: the ids' numbers, in the same order.
    */
-  constructor(aside: SpillFile, restBits: number, rests: Uint32Array, numbers: Uint32Array) {
-    this.#aside = aside
+  constructor(spill: SpillFile, restBits: number, rests: Uint32Array, numbers: Uint32Array) {
+    this.#spill = spill
     this.count = rests.length
     const bucketBits = Math.max(restBits - LOW_BITS, Math.floor(Math.log2(Math.max(1, this.count / BUCKET))))
     this.#lowBits = Math.max(0, restBits - bucketBits)
@@ -52,7 +52,7 @@ export class ColdIds {
     }
     for (let from = 0; from < sorted.length; from += PIECE) {
       const piece = sorted.subarray(from, from + PIECE)
-      this.#pieces.push(aside.put(new Uint8Array(piece.buffer, piece.byteOffset, piece.byteLength)))
+      this.#pieces.push(spill.put(new Uint8Array(piece.buffer, piece.byteOffset, piece.byteLength)))
     }
   }
 
@@ -88,7 +88,7 @@ export class ColdIds {
   }
 
   #piece(index: number): Uint32Array {
-    const bytes = this.#aside.get(this.#pieces[index] ?? 0)
+    const bytes = this.#spill.get(this.#pieces[index] ?? 0)
     return new Uint32Array(bytes.buffer, bytes.byteOffset, bytes.length / 4)
   }
 }

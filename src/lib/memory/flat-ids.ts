@@ -18,13 +18,13 @@ export class FlatIds implements ExecutedIds {
   readonly #ids: IdTable
   /** The stored place of each transaction's batch, by the number of the transaction. */
   readonly #batchOf: PagedNumbers
-  readonly #aside: SpillFile | undefined
+  readonly #spill: SpillFile | undefined
 
-  /** `ids`: several may share the table. `aside`: a file for older transactions. */
-  constructor(ids: IdTable, aside?: SpillFile) {
+  /** `ids`: several may share the table. `spill`: a file for older transactions. */
+  constructor(ids: IdTable, spill?: SpillFile) {
     this.#ids = ids
-    this.#aside = aside
-    this.#batchOf = new PagedNumbers({ aside, pieces: IN_MEMORY })
+    this.#spill = spill
+    this.#batchOf = new PagedNumbers({ spill, pieces: IN_MEMORY })
   }
 
   has(txId: Id): boolean {
@@ -46,7 +46,7 @@ export class FlatIds implements ExecutedIds {
   }
 
   upTo(batches: number): FlatIds {
-    const kept = new FlatIds(this.#ids, this.#aside)
+    const kept = new FlatIds(this.#ids, this.#spill)
     for (let number = 0; number < this.#batchOf.length; number++) {
       const batch = this.#batchOf.at(number)
       if (batch !== 0 && batch < FIRST + batches) kept.#batchOf.put(number, batch)

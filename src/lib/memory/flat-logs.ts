@@ -4,8 +4,8 @@
  */
 import { invariant } from '../base/errors.js'
 import type { KeyLogs } from '../core/ordering/key-logs.js'
-import type { Chain, LatestHeads, LogStore } from '../core/ordering/log-store.js'
-import { type KeptHeads, KeyChains } from './key-chains.js'
+import { type Chain, HEAD_BYTES, type LatestHeads, type LogStore } from '../core/ordering/log-store.js'
+import { KeyChains } from './key-chains.js'
 import type { KeyTable } from './key-table.js'
 import { LogEntries } from './log-entries.js'
 import { OrderBytes } from './order-bytes.js'
@@ -35,13 +35,13 @@ export class FlatLogs implements LogStore {
   #loneCost = 0
 
   /**
-   * `table`: the numbers of keys, which several logs may share. `aside`: a file for old entries.
+   * `table`: the numbers of keys, which several logs may share. `spill`: a file for old entries.
    */
-  constructor(chain: Chain, table: KeyTable, aside?: SpillFile) {
+  constructor(chain: Chain, table: KeyTable, spill?: SpillFile) {
     this.table = table
     this.#chain = chain
-    this.#entries = new LogEntries(aside)
-    this.#heads = new KeyChains(chain.links, aside)
+    this.#entries = new LogEntries(spill)
+    this.#heads = new KeyChains(chain.links, spill)
   }
 
   get size(): number {
@@ -171,14 +171,31 @@ export class FlatLogs implements LogStore {
     return true
   }
 
-  /** The computed heads, to be restored after a restart, with the marks from number `since` on. */
-  keptHeads(since: number): { heads: KeptHeads; marks: Uint32Array } {
-    return { heads: this.#heads.kept(this.#entries.keys), marks: this.#heads.marksFrom(since) }
+  /** The number of marks: heads at every sixteenth height. */
+  get marked(): number {
+    return this.#heads.marked
+  }
+
+  /**
+   * The computed heads of logs that are known from their beginning, to be restored after a restart.
+   * `heads`: the number of hashed entries, then the heights and heads of the keys in the order in
+   * which their logs began. `marks`: those from number `since` on.
+   */
+  keptHeads(since: number): { heads: Uint32Array; marks: Uint32Array } {
+    const { entries, heights, heads } = this.#heads.kept(this.#entries.keys)
+    const all = new Uint32Array(1 + heights.length + heads.length)
+    all[0] = entries
+    all.set(heights, 1)
+    all.set(heads, 1 + heights.length)
+    return { heads: all, marks: this.#heads.marksFrom(since) }
   }
 
   /** Restores what `keptHeads` gave before a restart. */
-  restoreHeads(heads: KeptHeads, marks: Iterable<Uint32Array>): void {
-    this.#heads.restore(heads, marks)
+  restoreHeads(all: Uint32Array, marks: Iterable<Uint32Array>): void {
+    const count = (all.length - 1) / (1 + HEAD_BYTES / 4)
+    const keys = Uint32Array.from(this.#entries.keys.slice(0, count))
+    const [heights, heads] = [all.subarray(1, 1 + count), all.subarray(1 + count)]
+    this.#heads.restore({ entries: all[0] ?? 0, keys, heights, heads }, marks)
   }
 
   /** The latest heads alone, which take far less space than `keptHeads`. */

@@ -18,7 +18,7 @@ export interface FlatMemoryOptions {
   ids?: IdTable
   keys?: KeyTable
   /** A file for older entries; without it they stay in memory. */
-  aside?: SpillFile
+  spill?: SpillFile
   /** Reads records again; without it batches stay in memory until they are pruned. */
   records?: RecordReader | undefined
 }
@@ -26,12 +26,12 @@ export interface FlatMemoryOptions {
 export function flatMemory({
   ids = new IdTable(),
   keys = new KeyTable(),
-  aside,
+  spill,
   records,
 }: FlatMemoryOptions = {}): JournalMemory {
   return {
-    logs: (chain) => new FlatLogs(chain, keys, aside),
-    executedIds: () => new FlatIds(ids, aside),
+    logs: (chain) => new FlatLogs(chain, keys, spill),
+    executedIds: () => new FlatIds(ids, spill),
     batches: (options) => (records ? new ArchivedBatches(options, records) : new KnownBatches()),
   }
 }

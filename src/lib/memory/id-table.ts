@@ -44,7 +44,7 @@ export class IdTable {
   /** How many ids are in the slots of each part. */
   readonly #counts = new Uint32Array(PARTS)
   readonly #settled: (ColdIds | undefined)[] = []
-  readonly #aside: SpillFile | undefined
+  readonly #spill: SpillFile | undefined
   /** Between `open` and `close`: the marks of ids that have no slots yet. */
   #open: PagedNumbers | undefined
   /** The id that is being looked up. */
@@ -60,12 +60,12 @@ export class IdTable {
   #latest: { ids: Uint8Array; numbers: Uint32Array } | undefined
 
   /**
-   * `aside`: the file for older ids. `secret`: two random numbers, so that nobody can make many ids
+   * `spill`: the file for older ids. `secret`: two random numbers, so that nobody can make many ids
    * with the same mark.
    */
-  constructor({ aside, secret = new Uint32Array(2) }: { aside?: SpillFile | undefined; secret?: Uint32Array } = {}) {
-    this.#words = new PagedNumbers({ aside, pieces: IN_MEMORY })
-    this.#aside = aside
+  constructor({ spill, secret = new Uint32Array(2) }: { spill?: SpillFile | undefined; secret?: Uint32Array } = {}) {
+    this.#words = new PagedNumbers({ spill, pieces: IN_MEMORY })
+    this.#spill = spill
     this.#secret = secret
   }
 
@@ -157,7 +157,7 @@ export class IdTable {
     const marks = this.#open
     if (!marks) return
     this.#open = undefined
-    if (this.#aside && this.size > SETTLING * PARTS) return this.#settleAll(marks, this.#aside)
+    if (this.#spill && this.size > SETTLING * PARTS) return this.#settleAll(marks, this.#spill)
     for (let number = 0; number < this.size; number++)
       put(this.#roomFor(marks.at(number)), marks.at(number), number + 1)
   }
@@ -166,7 +166,7 @@ export class IdTable {
    * Makes cold parts of all ids at once, for one by one they would be rewritten again and again.
    * Handles as many parts together as AT_ONCE allows.
    */
-  #settleAll(marks: PagedNumbers, aside: SpillFile): void {
+  #settleAll(marks: PagedNumbers, spill: SpillFile): void {
     const ends = new Uint32Array(PARTS)
     for (let number = 0; number < this.size; number++) increase(ends, partOf(marks.at(number)))
     for (let [first, next] = [0, 0]; first < PARTS; first = next) {
@@ -187,7 +187,7 @@ export class IdTable {
       }
       for (let [part, begin] = [first, 0]; part < next; part++) {
         const end = ends[part] ?? 0
-        this.#settled[part] = new ColdIds(aside, REST_BITS, rests.subarray(begin, end), numbers.subarray(begin, end))
+        this.#settled[part] = new ColdIds(spill, REST_BITS, rests.subarray(begin, end), numbers.subarray(begin, end))
         begin = end
       }
     }
@@ -234,12 +234,6 @@ export class IdTable {
     return id
   }
 
-  /** Writes the 32 bytes of the id with this number, which must be in the table. */
-  putBytes(number: number, to: DataView, at: number): void {
-    this.#words.readGroup(number * WORDS, this.#wanted)
-    for (let word = 0; word < WORDS; word++) to.setUint32(at + 4 * word, this.#wanted[word] ?? 0)
-  }
-
   #want(id: Id): void {
     for (let word = 0; word < WORDS; word++) {
       let value = 0
@@ -272,8 +266,8 @@ export class IdTable {
   /** The slots of a mark's part, with room for one more id. */
   #roomFor(mark: number): Uint32Array {
     const part = partOf(mark)
-    if (this.#aside && (this.#counts[part] ?? 0) >= Math.max(SETTLING, OF_SETTLED * (this.#settled[part]?.count ?? 0)))
-      this.#settle(part, this.#aside)
+    if (this.#spill && (this.#counts[part] ?? 0) >= Math.max(SETTLING, OF_SETTLED * (this.#settled[part]?.count ?? 0)))
+      this.#settle(part, this.#spill)
     const old = this.#parts[part] ?? NO_SLOTS
     const count = (this.#counts[part] ?? 0) + 1
     this.#counts[part] = count
@@ -289,7 +283,7 @@ export class IdTable {
   }
 
   /** Moves the ids of a part from its slots to `ColdIds`. */
-  #settle(part: number, aside: SpillFile): void {
+  #settle(part: number, spill: SpillFile): void {
     const [slots, before] = [this.#parts[part] ?? NO_SLOTS, this.#settled[part]]
     let count = before?.count ?? 0
     const rests = new Uint32Array(count + (this.#counts[part] ?? 0))
@@ -301,7 +295,7 @@ export class IdTable {
       rests[count] = restOf(slots[at] ?? 0)
       numbers[count++] = after - 1
     }
-    this.#settled[part] = new ColdIds(aside, REST_BITS, rests, numbers)
+    this.#settled[part] = new ColdIds(spill, REST_BITS, rests, numbers)
     slots.fill(0)
     this.#counts[part] = 0
   }

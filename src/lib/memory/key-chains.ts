@@ -16,10 +16,9 @@ const HEAD_EVERY = 16
 const IN_MEMORY = 16
 
 /** Heads that were worked out before a restart, to be restored. The numbers are those in memory. */
-export interface KeptHeads {
-  /** How many entries have their heads worked out, and how many marks there are. */
+interface KeptHeads {
+  /** How many entries have their heads worked out. */
   entries: number
-  marks: number
   /**
    * Keys by their numbers, the height of each key's latest head, and these heads as 8 numbers each.
    */
@@ -35,7 +34,7 @@ export class KeyChains {
   readonly #heads = new PagedNumbers()
   /** The marks: the entry of each, ascending, and the heads in the same order. */
   #markedEntries: PagedNumbers
-  #marked: PagedNumbers
+  #marks: PagedNumbers
   /**
    * Where the known log of a key begins: the height and the head there, by the key's number. Absent
    * where all of the log is known.
@@ -53,14 +52,14 @@ export class KeyChains {
   /** How many entries have their heads worked out: the first ones. */
   entries = 0
 
-  readonly #aside: SpillFile | undefined
+  readonly #spill: SpillFile | undefined
 
-  /** `aside`: the file for older heads. */
-  constructor(links: ChainLinks, aside?: SpillFile) {
+  /** `spill`: the file for older heads. */
+  constructor(links: ChainLinks, spill?: SpillFile) {
     this.#links = links
-    this.#aside = aside
-    this.#markedEntries = new PagedNumbers({ aside, pieces: IN_MEMORY / WORDS })
-    this.#marked = new PagedNumbers({ aside, pieces: IN_MEMORY })
+    this.#spill = spill
+    this.#markedEntries = new PagedNumbers({ spill, pieces: IN_MEMORY / WORDS })
+    this.#marks = new PagedNumbers({ spill, pieces: IN_MEMORY })
   }
 
   /** The height of a key's latest head, by the key's number; 0 if it has none. */
@@ -98,8 +97,8 @@ export class KeyChains {
       this.#heights.put(key, this.firstHeightOf(key))
       this.#leftHeights.put(key, 0)
     }
-    this.#markedEntries = new PagedNumbers({ aside: this.#aside, pieces: IN_MEMORY / WORDS })
-    this.#marked = new PagedNumbers({ aside: this.#aside, pieces: IN_MEMORY })
+    this.#markedEntries = new PagedNumbers({ spill: this.#spill, pieces: IN_MEMORY / WORDS })
+    this.#marks = new PagedNumbers({ spill: this.#spill, pieces: IN_MEMORY })
     this.entries = 0
   }
 
@@ -116,7 +115,7 @@ export class KeyChains {
       this.#heights.put(number, height)
       if (height % HEAD_EVERY === 0) {
         this.#markedEntries.push(this.entries)
-        this.#marked.pushGroup(this.#words)
+        this.#marks.pushGroup(this.#words)
       }
       this.entries++
     }
@@ -136,7 +135,7 @@ export class KeyChains {
     const from = height - (height % HEAD_EVERY)
     const [first, left] = [this.beginningOf(number), this.#leftHeights.at(number)]
     if (from > Math.max(first[0], left))
-      return [from, this.#headIn(this.#marked, this.#markedEntries.lastUpTo(entryAt(from)))]
+      return [from, this.#headIn(this.#marks, this.#markedEntries.lastUpTo(entryAt(from)))]
     if (left > first[0] && height >= left) return [left, this.#headIn(this.#leftHeads, number)]
     return from <= first[0] ? first : undefined
   }
@@ -156,11 +155,15 @@ export class KeyChains {
     })
     return {
       entries: this.entries,
-      marks: this.#markedEntries.length,
       keys: known,
       heights: known.map((key) => this.heightOf(key)),
       heads,
     }
+  }
+
+  /** How many marks there are. */
+  get marked(): number {
+    return this.#markedEntries.length
   }
 
   /** The marks from one of them on: first all their entries, then all their heads. */
@@ -169,7 +172,7 @@ export class KeyChains {
     const marks = new Uint32Array((1 + WORDS) * count)
     for (let i = 0; i < count; i++) {
       marks[i] = this.#markedEntries.at(first + i)
-      this.#marked.readGroup(WORDS * (first + i), this.#words)
+      this.#marks.readGroup(WORDS * (first + i), this.#words)
       marks.set(this.#words, count + WORDS * i)
     }
     return marks
@@ -199,7 +202,7 @@ export class KeyChains {
     for (const part of marks) {
       const count = part.length / (1 + WORDS)
       this.#markedEntries.pushAll(part.subarray(0, count))
-      this.#marked.pushAll(part.subarray(count))
+      this.#marks.pushAll(part.subarray(count))
     }
     this.entries = entries
   }

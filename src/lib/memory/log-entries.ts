@@ -27,9 +27,9 @@ export class LogEntries {
   /** The end of each batch's entries, by batch: the number of the next entry. */
   readonly #ends = new PagedNumbers()
 
-  /** `aside`: the file for older entries. */
-  constructor(aside?: SpillFile) {
-    this.#entries = new PagedNumbers({ aside, pieces: IN_MEMORY })
+  /** `spill`: the file for older entries. */
+  constructor(spill?: SpillFile) {
+    this.#entries = new PagedNumbers({ spill, pieces: IN_MEMORY })
   }
 
   /** The log of a key is known from above this height on. */
@@ -51,7 +51,7 @@ export class LogEntries {
     this.#entry[0] = key
     this.#entry[1] = height
     this.#entry[2] = top
-    this.#entry[3] = this.#downTo(height & (height - 1), top)
+    this.#entry[3] = height % 2 === 1 ? top : this.#downTo(height & (height - 1), top)
     this.#entries.pushGroup(this.#entry)
     this.#tops.put(key, this.length)
     this.heights.put(key, height)

@@ -17,7 +17,7 @@ const READ = 4
 
 /** The file for the beginning of a list, and how many pieces at its end stay in memory. */
 export interface SpilledPages {
-  aside: SpillFile | undefined
+  spill: SpillFile | undefined
   pieces: number
 }
 
@@ -25,7 +25,7 @@ export class PagedNumbers {
   /** Undefined for pieces in the spill file. */
   readonly #pieces: (Uint32Array | undefined)[] = [new Uint32Array(FIRST)]
   #length = 0
-  readonly #aside: SpillFile | undefined
+  readonly #spill: SpillFile | undefined
   readonly #inMemory: number
   /** The pieces before this one are in the spill file, at `#places`, or dropped. */
   #next = 0
@@ -33,8 +33,8 @@ export class PagedNumbers {
   readonly #read = new Map<number, Uint32Array>()
 
   /** `first`: how many numbers come before all that is put here; they are 0 and take no memory. */
-  constructor({ aside, pieces }: SpilledPages = { aside: undefined, pieces: 0 }, first = 0) {
-    this.#aside = aside
+  constructor({ spill, pieces }: SpilledPages = { spill: undefined, pieces: 0 }, first = 0) {
+    this.#spill = spill
     this.#inMemory = pieces
     if (first === 0) return
     this.#length = first
@@ -114,13 +114,13 @@ export class PagedNumbers {
   #begin(piece: Uint32Array): Uint32Array {
     const index = this.#length >>> BITS
     this.#pieces[index] = piece
-    if (this.#aside && index - this.#next >= this.#inMemory) this.#putAside(this.#aside)
+    if (this.#spill && index - this.#next >= this.#inMemory) this.#moveOut(this.#spill)
     return piece
   }
 
-  #putAside(aside: SpillFile): void {
+  #moveOut(spill: SpillFile): void {
     const piece = this.#pieces[this.#next]
-    if (piece) this.#places[this.#next] = aside.put(new Uint8Array(piece.buffer, piece.byteOffset, piece.byteLength))
+    if (piece) this.#places[this.#next] = spill.put(new Uint8Array(piece.buffer, piece.byteOffset, piece.byteLength))
     this.#pieces[this.#next++] = undefined
   }
 
@@ -141,7 +141,7 @@ export class PagedNumbers {
     const known = this.#read.get(index)
     if (known) return known
     const place = this.#places[index]
-    const bytes = place === undefined ? undefined : this.#aside?.get(place)
+    const bytes = place === undefined ? undefined : this.#spill?.get(place)
     if (!bytes) return undefined
     const piece = new Uint32Array(bytes.buffer, bytes.byteOffset, bytes.length / 4)
     const [oldest] = this.#read.size >= READ ? this.#read.keys() : []
@@ -172,6 +172,7 @@ export class PagedNumbers {
 
   /** Puts a number at a place. If that is after the end, the places between get 0. */
   put(place: number, number: number): void {
+    if (place === this.#length) return this.push(number)
     while (this.#length <= place) this.push(0)
     const index = place >>> BITS
     let piece = this.#pieces[index]

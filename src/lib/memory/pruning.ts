@@ -32,13 +32,13 @@ export interface Pruned<Machine> {
  * How often pruning checks whether a snapshot is due or can be used, in milliseconds. The other
  * signers take a moment to say what they hold.
  */
-const LOOK_MS = 250
+export const LOOK_MS = 250
 /**
  * A signer that has executed nothing for QUIET_MS has time for a snapshot, so that one is due after
  * this share of the batches.
  */
-const QUIET_MS = 1000
-const SHARE_WHEN_QUIET = 0.1
+export const QUIET_MS = 1000
+export const SHARE_WHEN_QUIET = 0.1
 /**
  * The most keys whose heads are in a snapshot. With more keys, heads are computed again after a
  * restart, because frequent snapshots would consist almost only of heads.

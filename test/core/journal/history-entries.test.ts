@@ -8,9 +8,9 @@ import { MusigError } from '../../../src/lib/base/errors.js'
 import {
   decodeEntry,
   encodeEntry,
-  entriesOf,
+  entryOf,
   type PastEntry,
-  toldEntry,
+  toldEntries,
 } from '../../../src/lib/core/journal/history-entries.js'
 
 const outline = { id: 'ab'.repeat(32), initiator: 3, keys: ['a'] }
@@ -25,14 +25,14 @@ const executed = [0, 1, 2, 3].map((index) => ({
 test('entries with all, some or no transactions come back as they were', () => {
   for (const isFast of [true, false])
     for (const count of [0, 1, 2, 4]) {
-      const entries = entriesOf(outline, isFast, executed.slice(0, count))
-      assert.is(entries.length, count < 2 ? 1 : 2)
-      for (const entry of [...entries, ...entries.map(toldEntry)]) assert.equal(decodeEntry(encodeEntry(entry)), entry)
+      const stored = entryOf(outline, isFast, executed.slice(0, count))
+      assert.is(toldEntries(stored).length, count < 2 ? 1 : 2)
+      for (const entry of [stored, ...toldEntries(stored)]) assert.equal(decodeEntry(encodeEntry(entry)), entry)
     }
 })
 
 test('columns of different lengths are refused', () => {
-  const [entry] = entriesOf(outline, true, executed)
+  const entry = entryOf(outline, true, executed)
   assert.ok(entry?.type === 'batch')
   const { txIds, indexes, receipts } = entry.transactions
   const wrong: Partial<typeof entry.transactions>[] = [

@@ -222,7 +222,7 @@ test('a batch left open is forgotten with its epoch, but only after its transact
     for (const entry of [...keysBefore(journal.logs, renewal), renewalOf(journal.logs, renewal, 0)]) renewed.take(entry)
     for (const batch of past.slice(renewed.logs.count))
       renewed.take(isExecuted ? batch : { ...batch, transactions: { txIds: new Uint8Array() } })
-    assert.ok(journal.forget(renewed))
+    journal.forget(renewed)
     assert.is(journal.leftOver().length, isExecuted ? 0 : 1)
   }
 })

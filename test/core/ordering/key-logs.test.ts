@@ -24,7 +24,7 @@ const steps = fc.array(fc.uniqueArray(fc.constantFrom('a', 'b', 'c', 'é', '😀
 
 /** Runs a test with plain logs, and with those of processes. */
 function both(name: string, run: (fresh: (cluster?: string) => KeyLogs) => void): void {
-  const forms = { 'in maps': () => undefined, 'in flat memory': () => flatMemory({ aside: new SpillInMemory() }).logs }
+  const forms = { 'in maps': () => undefined, 'in flat memory': () => flatMemory({ spill: new SpillInMemory() }).logs }
   for (const [form, make] of Object.entries(forms))
     test(`${name}, ${form}`, () => run((cluster = CLUSTER) => new KeyLogs(cluster, make())))
 }

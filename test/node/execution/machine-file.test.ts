@@ -13,7 +13,7 @@ import type { Transaction } from '../../../src/lib/core/model/transaction.js'
 import { Documents } from '../../../src/lib/machine/documents.js'
 import { MAX_RECEIPT_BYTES } from '../../../src/lib/machine/receipt.js'
 import { checkMachineFile, loadMachine, machineFileName } from '../../../src/lib/node/execution/machine-file.js'
-import { receiptText } from '../../../src/lib/node/store/base.js'
+import { receiptText } from '../../../src/lib/node/store/checkpoint.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'musig-machine-'))
 const transaction: Transaction = {

@@ -9,7 +9,13 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
-import { entriesOf, type PastEntry, toldEntry } from '../../../src/lib/core/journal/history-entries.js'
+import {
+  entryOf,
+  KEYLESS,
+  type PastEntry,
+  receiptsIn,
+  toldEntries,
+} from '../../../src/lib/core/journal/history-entries.js'
 import { IdTable } from '../../../src/lib/memory/id-table.js'
 import { type SpillFile, SpillInMemory } from '../../../src/lib/memory/spill-file.js'
 import { BLOCK, type Outcome, Outcomes } from '../../../src/lib/node/execution/outcomes.js'
@@ -23,7 +29,7 @@ console.log(`outcomes: seed ${seed}`)
  * without keys, some of which have no place.
  */
 function pastOf(random: SeededRandom, batches: readonly string[]): PastEntry[] {
-  const receipt = () => JSON.stringify({ ok: true, result: random.upTo(99) })
+  const receipt = () => JSON.stringify({ ok: true, result: random.upTo(2) })
   return batches.flatMap((id): PastEntry[] => {
     const executed = Array.from({ length: random.upTo(5) }, (_, index) => ({
       txId: toHex(random.bytes(32)),
@@ -32,18 +38,23 @@ function pastOf(random: SeededRandom, batches: readonly string[]): PastEntry[] {
       expiry: null,
       receipt: receipt(),
     }))
-    const entries = entriesOf({ id, initiator: 0, keys: ['a'] }, true, executed)
-    return random.fraction() < 0.5 ? entries.map(toldEntry) : entries
+    const entry = entryOf({ id, initiator: 0, keys: ['a'] }, true, executed)
+    return random.fraction() < 0.5 ? toldEntries(entry) : [entry]
   })
 }
 
 function outcomesOf(entry: PastEntry): [string, Outcome][] {
   if (entry.type === 'batch') {
     const { txIds, indexes, receipts } = entry.transactions
-    const lines = receipts.split('\n')
+    const lines = receiptsIn({ receipts })
     return indexes.map((index, i) => [
       toHex(txIds.slice(32 * i, 32 * (i + 1))),
-      { batchId: entry.id, index, receipt: JSON.parse(lines[i] ?? '') },
+      {
+        batchId: entry.id,
+        index: index % KEYLESS,
+        receipt: JSON.parse(lines[i] ?? ''),
+        ...(index >= KEYLESS && { isKeyless: true }),
+      },
     ])
   }
   assert.ok(entry.type === 'keyless')
@@ -51,12 +62,12 @@ function outcomesOf(entry: PastEntry): [string, Outcome][] {
   return [[txId, { batchId: null, index: null, ...place, receipt: JSON.parse(receipt), isKeyless: true }]]
 }
 
-function compare(aside: SpillFile, count: number): void {
+function compare(spill: SpillFile, count: number): void {
   const random = new SeededRandom(seed)
   const batches = Array.from({ length: 50 }, () => toHex(random.bytes(32)))
   const ids = new IdTable()
   const past = pastOf(random, batches.slice(0, 20))
-  const outcomes = new Outcomes(batches, aside, ids, (number) => past[number] as PastEntry)
+  const outcomes = new Outcomes(batches, spill, ids, (number) => past[number] as PastEntry)
   for (const entry of past) outcomes.restored(entry)
   const map = new Map(past.flatMap(outcomesOf))
   const before = map.size
@@ -118,11 +129,11 @@ test('in a store, and what another life has put there is not asked for', async (
         publicKey: new Uint8Array(48),
       })
       await store.load()
-      compare(store.aside, (3 - life) * BLOCK + 7)
+      compare(store.spill, (3 - life) * BLOCK + 7)
       // What was put is asked for once it is in the file, too.
       await store.append([Uint8Array.of(1)])
       await new Promise((resolve) => setTimeout(resolve, 50))
-      assert.ok(store.aside.get(0))
+      assert.ok(store.spill.get(0))
       assert.equal(
         readdirSync(join(folder, 'store')).sort(),
         ['head', 'owner', 'records'],

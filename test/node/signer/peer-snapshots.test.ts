@@ -15,6 +15,7 @@ import { PeerSnapshots } from '../../../src/lib/node/signer/peer-snapshots.js'
 import { MixingMachine } from '../../../src/lib/simulator/mixing-machine.js'
 import { FAKE, SmallCluster } from '../../core/small-cluster.js'
 import { loaded } from '../execution/loaded-machine.js'
+import { ListedOutlines, newFile } from '../store/listed-outlines.js'
 
 const MINUTE_MS = 60_000
 const [ALICE, BOB, CAROL] = [5, 6, 7]
@@ -44,6 +45,7 @@ class Serving {
   readonly cluster = new SmallCluster({ n: 5 })
   readonly machine = loaded(new CountingMachine())
   readonly executor = new Executor(this.machine)
+  readonly outlines = new ListedOutlines()
   readonly sent: { peer: number; message: Message }[] = []
   readonly warnings: string[] = []
   readonly signer = { journal: this.journal, hasLostRecords: false, isComparing: false }
@@ -69,6 +71,8 @@ class Serving {
         }
       },
       now: () => this.now,
+      newFile,
+      follow: () => this.outlines.follow(),
     })
   }
 
@@ -81,7 +85,7 @@ class Serving {
   execute(batches: number, keys = ['a']): void {
     for (let i = 0; i < batches; i++) assert.ok(this.cluster.settle(this.cluster.propose(i % 5, keys).id))
     for (const executed of (this.cluster.executed[0] ?? []).slice(this.executor.executedBatches))
-      this.executor.execute(executed)
+      this.outlines.execute(this.executor, executed)
   }
 
   pass(ms: number): void {
@@ -188,13 +192,14 @@ test('work that takes long is followed by nine times as long a pause', () => {
 test('the past is taken in for ten milliseconds at a time, and for as long not', () => {
   const serving = new Serving()
   serving.execute(10)
-  const { journal } = serving
-  const outlineOf = journal.outlineOf.bind(journal)
+  const next = serving.outlines.follow()
   let outlines = 0
-  journal.outlineOf = (batchId) => {
-    outlines++
-    serving.now += 5
-    return outlineOf(batchId)
+  serving.outlines.follow = () => () => {
+    const outline = next()
+    if (outline) outlines++
+    // The last one ends just within its slice.
+    if (outline) serving.now += outlines < 10 ? 5 : 4
+    return outline
   }
   serving.snapshots.asked(ALICE, { type: 'state-request', from: 0 })
   serving.pass(0)

@@ -3,19 +3,21 @@
  * all that was executed.
  */
 
-import { entriesOf } from '../../../src/lib/core/journal/history-entries.js'
+import { entryOf } from '../../../src/lib/core/journal/history-entries.js'
 import type { KeyLogs } from '../../../src/lib/core/ordering/key-logs.js'
 import type { Executor } from '../../../src/lib/node/execution/executor.js'
-import { executedAs } from '../../../src/lib/node/store/base.js'
+import { receiptText } from '../../../src/lib/node/store/checkpoint.js'
 
 /** `logs`: those of the batches that `whole` has executed. */
 export function takeBack(executor: Executor, whole: Executor, logs: KeyLogs): void {
-  const past = logs.executed.flatMap((id, place) => {
+  const past = logs.executed.map((id, place) => {
     const executed = (whole.appliedAt(place)?.txIds ?? []).flatMap((txId) => {
       const outcome = whole.outcome(txId)
-      return outcome ? [executedAs(txId, outcome)] : []
+      if (!outcome) return []
+      const { index, isKeyless = false, receipt } = outcome
+      return [{ txId, index: index ?? 0, isKeyless, expiry: null, receipt: receiptText(receipt) }]
     })
-    return entriesOf({ id, initiator: 0, keys: [...(logs.heightsOf(id)?.keys() ?? [])] }, true, executed)
+    return entryOf({ id, initiator: 0, keys: [...(logs.heightsOf(id)?.keys() ?? [])] }, true, executed)
   })
   const restoring = executor.restoring(whole.machine.snapshot(), (number) => past[number] as (typeof past)[number])
   for (const entry of past) restoring.entry(entry)

@@ -1,382 +1,233 @@
 /**
- * The state that a signer leaves for its next start: whoever goes on from it is the same as whoever
- * executes all records again; and what is damaged or of another store is put aside.
+ * What is restored from a checkpoint is what it was: receipts, places, what is told of it. One of
+ * another state machine is refused.
  */
-import {
-  appendFileSync,
-  cpSync,
-  existsSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  truncateSync,
-  writeFileSync,
-} from 'node:fs'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { pino } from 'pino'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { toHex } from '../../../src/lib/base/bytes.js'
-import { SeededRandom } from '../../../src/lib/base/prng.js'
-import { type DurableRecord, encodeRecord, recordCodec } from '../../../src/lib/core/model/record.js'
-import { KeyLogs } from '../../../src/lib/core/ordering/key-logs.js'
+import { bool, id, list, object, text, toCbor, uint } from '../../../src/lib/base/codec.js'
+import { MusigError } from '../../../src/lib/base/errors.js'
+import { decodeEntry, toldEntries } from '../../../src/lib/core/journal/history-entries.js'
+import { begunJournal, encodeSnapshot } from '../../../src/lib/core/journal/snapshot.js'
 import { Signer } from '../../../src/lib/core/signer.js'
-import type { ExecutedBatch } from '../../../src/lib/core/steppable.js'
-import { flatLogsIn } from '../../../src/lib/memory/flat-logs.js'
-import { flatMemory } from '../../../src/lib/memory/flat-memory.js'
-import { IdTable } from '../../../src/lib/memory/id-table.js'
+import { Append } from '../../../src/lib/machine/append.js'
 import { Executor } from '../../../src/lib/node/execution/executor.js'
-import type { LoadedConfig } from '../../../src/lib/node/signer/signer-config.js'
-import type { Follower } from '../../../src/lib/node/store/base.js'
-import { Checkpoint, type CheckpointOptions, readRecords } from '../../../src/lib/node/store/checkpoint.js'
-import { Snapshots } from '../../../src/lib/node/store/snapshots.js'
-import { openStore } from '../../../src/lib/node/store/store.js'
+import { receiptText, restoreCheckpoint, stateOf } from '../../../src/lib/node/store/checkpoint.js'
+import { CheckpointFiles } from '../../../src/lib/node/store/checkpoint-files.js'
 import { MixingMachine } from '../../../src/lib/simulator/mixing-machine.js'
 import { FAKE, SmallCluster } from '../../core/small-cluster.js'
-import { freshSeed } from '../../fresh-seed.js'
 import { loaded } from '../execution/loaded-machine.js'
+import { ListedOutlines } from './listed-outlines.js'
 
-const home = mkdtempSync(join(tmpdir(), 'resuming-'))
-let folders = 0
-test.after(() => rmSync(home, { recursive: true, force: true }))
-
-setFlagsFromString('--expose-gc')
-const collectGarbage = runInNewContext('gc') as () => void
-
-const freshFolder = () => join(home, String(folders++))
-
-class PartedMixing extends MixingMachine {
-  parts(): Uint8Array[] {
-    return [this.snapshot().slice()]
-  }
-
-  restoreParts(parts: Iterable<Uint8Array>): void {
-    for (const part of parts) this.restore(part)
-  }
-}
-
-/** One life of signer 0 of a cluster, fed with the records that it made there. */
-async function live(cluster: SmallCluster, folder: string, { version = '1', work = 100 } = {}) {
-  const { manifest } = cluster
+function signerOf(cluster: SmallCluster): Signer {
   const { bls, link } = cluster.keys[0] ?? { bls: new Uint8Array(), link: new Uint8Array() }
-  const store = await openStore(folder, { clusterId: manifest.clusterId, publicKey: new Uint8Array(48) })
-  const said: string[] = []
-  const log = pino({ level: 'warn' }, { write: (line: string) => said.push(line) })
-  const config = { manifest, snapshotEvery: 0, store: folder } as LoadedConfig
-  const machine = new PartedMixing()
-  const { records, state } = await readRecords(store, machine, { config, version, log })
-  const ids = new IdTable()
-  // Nothing that was executed stays in memory: all is read from the records, in every life.
-  const reader = {
-    first: 0,
-    get durable() {
-      return store.durable
-    },
-    recordAt: (number: number) => store.recordAt(number),
-    room: { transactions: 0, bytes: 0 },
-  }
-  const signer = new Signer({
+  return new Signer({
     self: 0,
-    manifest,
+    manifest: cluster.manifest,
     crypto: FAKE,
     blsSecretKey: bls,
     linkSecretKey: link,
     check: () => undefined,
-    memory: flatMemory({ ids, aside: store.aside, records: reader }),
-  })
-  const executor = new Executor(loaded(machine), { ids, aside: store.aside, outcomes: state?.past })
-  let hasEnded = false
-  const failed = (error: unknown) => hasEnded || assert.unreachable(String(error))
-  const snapshots = new Snapshots(
-    {
-      signer,
-      resuming: state && { state, store, work, failed },
-      executor,
-      store,
-      clusterId: manifest.clusterId,
-      every: 0,
-      areTaken: () => true,
-      restored: () => {},
-      failed,
-    },
-    store.takeBase(),
-  )
-  snapshots.replay(records, signer)
-  let now = 0
-  return {
-    signer,
-    executor,
-    said,
-    replayed: records.length,
-    async take(more: readonly DurableRecord[]): Promise<void> {
-      const encoded = more.map((record) => encodeRecord(recordCodec(manifest.clusterId), record))
-      await store.append(encoded)
-      snapshots.replay(encoded, signer)
-      now += 1000
-      snapshots.stepped(now, 0)
-    },
-    /** As after kill −9, where it has not ended. */
-    async end(isClean: boolean): Promise<void> {
-      if (isClean) await snapshots.end()
-      hasEnded = true
-      await state?.close()
-      await store.close()
-    },
-  }
-}
-
-type Life = Awaited<ReturnType<typeof live>>
-
-/** Bytes are bytes, whoever made the array, and a map has no order. */
-function plain(value: unknown): unknown {
-  if (value instanceof Uint8Array) return toHex(value)
-  if (value instanceof Map) return plain(Object.fromEntries(value))
-  if (Array.isArray(value)) return value.map(plain)
-  if (typeof value !== 'object' || value === null) return value
-  return Object.fromEntries(
-    Object.entries(value)
-      .map(([name, field]) => [name, plain(field)] as const)
-      .sort(([a], [b]) => (a < b ? -1 : 1)),
-  )
-}
-
-/** What a signer answers about all that it has seen. */
-function answers(cluster: SmallCluster, { signer: { journal }, executor }: Life): unknown {
-  const records = cluster.records[0] ?? []
-  const batches = records.flatMap((record) => (record.type === 'batch' ? [record.batch] : []))
-  return plain({
-    order: journal.logs.orderDigest,
-    executed: journal.logs.executed,
-    pruned: journal.pruned,
-    undecided: [...journal.undecided].sort(),
-    machine: executor.machineDigest,
-    heights: journal.logs.keys().map((key) => [key, executor.heightOf(key)]),
-    transactions: executor
-      .latest(10_000)
-      .map((txId) => [txId, executor.outcome(txId), executor.placeOf(txId), journal.hasExecuted(txId)]),
-    applied: journal.logs.executed.map((_, place) => executor.appliedAt(place)),
-    next: [0, 1, 2, 3, 4].map((initiator) => journal.nextSequence(initiator)),
-    batches: batches.map(({ id, initiator, sequence, txIds }) => {
-      const known = journal.get(id)
-      const { keys } = journal.outlineOf(id) ?? {}
-      return [
-        id,
-        journal.bySequence(initiator, sequence),
-        [journal.outlineOf(id)?.initiator, keys],
-        known && { ...known, batch: known.batch.bytes },
-        txIds.map((txId) => journal.hasExecuted(txId)),
-      ]
-    }),
   })
 }
 
-/** The same from all records. */
-async function replayed(cluster: SmallCluster, folder: string): Promise<unknown> {
-  const copy = freshFolder()
-  cpSync(folder, copy, { recursive: true })
-  rmSync(join(copy, 'state'), { force: true })
-  const life = await live(cluster, copy)
-  assert.is(life.replayed, cluster.records[0]?.length)
-  const all = answers(cluster, life)
-  await life.end(false)
-  return all
+/**
+ * A signer that has executed transactions with keys and without, one of them twice; its executor,
+ * and what it would prune.
+ */
+function pruned() {
+  const cluster = new SmallCluster({ n: 4 })
+  const again = cluster.transaction(['a'])
+  const keyless = cluster.transaction([])
+  const submit = (transaction = cluster.transaction(['a', 'b'])) => {
+    const txId = cluster.submit(0, transaction)
+    cluster.run(1000)
+    return txId
+  }
+  cluster.submit(1, again)
+  const txIds = [submit(again), submit(keyless), submit(), submit()]
+  const executor = new Executor(loaded(new MixingMachine()))
+  const outlines = new ListedOutlines()
+  for (const executed of cluster.executed[0] ?? []) outlines.execute(executor, executed)
+  const { journal } = cluster.signers[0] ?? {}
+  assert.ok(journal)
+  const snapshot = encodeSnapshot(cluster.manifest.clusterId, journal.snapshot())
+  return { cluster, executor, txIds, base: { outlines, journal: snapshot, machine: stateOf(executor.machine) } }
 }
 
-function busyCluster(seed: number, deltaMs: number): SmallCluster {
-  const random = new SeededRandom(seed)
-  const delay = () => (random.upTo(40) === 0 ? undefined : 1 + random.upTo(60))
-  const cluster = new SmallCluster({ n: 5, deltaMs, rules: { holdBack: false }, delay })
-  for (let i = 0; i < 60; i++) {
-    const transaction = cluster.transaction(
-      i % 7 === 0 ? [] : i % 3 === 0 ? ['a', 'b'] : [['a', 'b', 'c', `d${i}`][random.upTo(3)] ?? ''],
-    )
-    cluster.submit(i % 5, transaction)
-    // Given to two, it stands in two batches.
-    if (i % 5 === 0) cluster.submit((i + 1) % 5, transaction)
-    cluster.run(random.upTo(300))
-  }
-  cluster.run(60_000)
-  // What is said of a batch long after its execution, to help others, is rare.
-  const records = cluster.records[0] ?? []
-  for (let at = records.length - 1; at >= 0; at -= 3) {
-    const record = records[at]
-    if (record?.type === 'certificate')
-      records.splice(at + 20, 0, { type: 'promise', batchId: record.certificate.batchId, ballot: 1 + at })
-  }
-  return cluster
+function restore(base: Parameters<typeof restoreCheckpoint>[0], follower: Signer, executor: Executor): void {
+  restoreCheckpoint(base, { follower, executor, restored: () => {} })
 }
 
-const FIXED_SEED = 4
-
-for (const deltaMs of [0, 50]) {
-  for (const seed of [FIXED_SEED, freshSeed(1_000_000)]) {
-    test(`whoever goes on from a state is who it was, with Δ ${deltaMs}, seed ${seed}`, async () => {
-      const cluster = busyCluster(seed, deltaMs)
-      const records = cluster.records[0] ?? []
-      const folder = freshFolder()
-      const random = new SeededRandom(seed)
-      let [at, resumed] = [0, 0]
-      for (let life = 0; at < records.length; life++) {
-        const running = await live(cluster, folder)
-        if (running.replayed < at) resumed++
-        assert.equal(running.said, [])
-        const end = Math.min(records.length, at + 1 + random.upTo(50))
-        while (at < end) {
-          const next = Math.min(end, at + 1 + random.upTo(4))
-          await running.take(records.slice(at, next))
-          at = next
-          // It is written while the signer goes on.
-          if (random.upTo(3) === 0) await new Promise((resolve) => setTimeout(resolve, 5))
-        }
-        await running.end(life % 2 === 0)
-      }
-      // Of its runs it is known that there are states.
-      if (seed === FIXED_SEED) assert.ok(resumed > 2, `${resumed} lives went on from a state`)
-      const last = await live(cluster, folder)
-      const found = answers(cluster, last)
-      await last.end(false)
-      assert.equal(found, await replayed(cluster, folder))
-    })
+test('transactions with keys and without keep their places and receipts', () => {
+  const { cluster, executor, base, txIds } = pruned()
+  const signer = signerOf(cluster)
+  const restored = new Executor(loaded(new MixingMachine()))
+  restore(base, signer, restored)
+  assert.is(restored.executedTransactions, 4)
+  for (const txId of txIds) {
+    assert.ok(signer.journal.hasExecuted(txId))
+    assert.equal(restored.outcome(txId), executor.outcome(txId))
+    assert.ok(restored.outcome(txId)?.batchId)
   }
-}
+  assert.is(restored.outcome(txIds[1] ?? '')?.isKeyless, true)
+  const heightsIn = (one: Executor) => signer.journal.logs.keys().map((key) => one.heightOf(key))
+  assert.equal(
+    [restored.machineDigest, restored.executedBatches, heightsIn(restored)],
+    [executor.machineDigest, 5, heightsIn(executor)],
+  )
+  for (let place = 0; place < 5; place++) assert.equal(restored.appliedAt(place), executor.appliedAt(place))
+})
 
-test('a state that is damaged, of another version or of other records is put aside with one line, and all is executed again', async () => {
-  const cluster = busyCluster(FIXED_SEED, 0)
-  const records = cluster.records[0] ?? []
-  const folder = freshFolder()
-  const first = await live(cluster, folder)
-  await first.take(records)
-  await first.end(true)
-  const expected = await replayed(cluster, folder)
-  const flip = (name: string, at: number) => (copy: string) => {
-    const bytes = readFileSync(join(copy, name))
-    bytes[at] = (bytes[at] ?? 0) ^ 1
-    writeFileSync(join(copy, name), bytes)
+test('equal receipts in a row are stored once, read back for each transaction, and told in full', () => {
+  const cluster = new SmallCluster({ n: 1 })
+  const keys = ['a', 'b', 'c', 'a', 'b', 'a']
+  const requests = keys.map((key, requestId) => ({ requestId, transaction: cluster.transaction([key]) }))
+  const [signer] = cluster.signers
+  assert.ok(signer)
+  const [executor, outlines] = [new Executor(loaded(new Append())), new ListedOutlines()]
+  const effects = signer.step({ type: 'submit', now: 1, requests, time: 0 })
+  for (const effect of [...effects, ...signer.step({ type: 'tick', now: 2 })])
+    if (effect.type === 'execute') outlines.execute(executor, effect.executed)
+  const receiptsOf = (entry: ReturnType<typeof decodeEntry>) =>
+    'transactions' in entry ? entry.transactions.receipts.split('\n') : []
+  const [one, two, three] = [1, 2, 3].map((count) => `{"ok":true,"result":{"counts":[${count}]}}`)
+  const stored = decodeEntry(outlines.get(0))
+  assert.equal(receiptsOf(stored), [one, '', '', two, '', three])
+  assert.equal(toldEntries(stored).flatMap(receiptsOf), [one, one, one, two, two, three])
+  const journal = encodeSnapshot(cluster.manifest.clusterId, signer.journal.snapshot())
+  const restored = new Executor(loaded(new Append()))
+  restore({ outlines, journal, machine: stateOf(executor.machine) }, signerOf(cluster), restored)
+  const outcomesIn = (one: Executor) => one.latest(10).map((txId) => one.outcome(txId))
+  assert.equal(outcomesIn(restored), outcomesIn(executor))
+})
+
+test('the entries of the past are let go once they are taken back', async () => {
+  const { cluster, base } = pruned()
+  const executor = new Executor(loaded(new MixingMachine()))
+  const entries: WeakRef<Uint8Array>[] = []
+  const held = (bytes: Uint8Array) => {
+    const copy = bytes.slice()
+    entries.push(new WeakRef(copy))
+    return copy
   }
-  const damages: [RegExp, (copy: string) => void, string?][] = [
-    [/it is damaged/, flip('state', 200)],
-    [/it is damaged/, (copy) => truncateSync(join(copy, 'state'), 500)],
-    [/missing or altered/, flip('past', 100)],
-    [/missing or altered/, (copy) => truncateSync(join(copy, 'past'), 100)],
-    [/missing or altered/, (copy) => rmSync(join(copy, 'past'))],
-    [/another version/, () => {}, '2'],
+  const outlines = {
+    get: (number: number) => base.outlines.get(number),
+    *[Symbol.iterator]() {
+      for (const entry of base.outlines) yield held(entry)
+    },
+  }
+  restore({ ...base, journal: held(base.journal), outlines }, signerOf(cluster), executor)
+  // What a turn has looked at through a weak reference stays until its end.
+  await new Promise((resolve) => setImmediate(resolve))
+  setFlagsFromString('--expose-gc')
+  runInNewContext('gc')()
+  assert.is(entries.filter((entry) => entry.deref()).length, 0)
+  assert.is(executor.executedTransactions, 4)
+})
+
+test('a large state is set down in parts, as it was when that began, while other work has its turn', async () => {
+  const cluster = new SmallCluster({ n: 1 })
+  const machine = new Append()
+  const fill = (from: number, end: number) => {
+    for (let i = from; i < end; i++)
+      machine.apply(cluster.transaction([`k${i}`]), {
+        batchId: '00'.repeat(32),
+        txId: '00'.repeat(32),
+        index: i,
+        heights: new Map(),
+      })
+  }
+  fill(0, 20_000)
+  const before = machine.digest()
+  const folder = await mkdtemp(join(tmpdir(), 'checkpoint-'))
+  const files = new CheckpointFiles(folder, new Uint8Array(32))
+  const state = stateOf(machine)
+  fill(19_000, 21_000)
+  /** How many parts were made since other work had its turn, and at most. */
+  let [inRow, most, all] = [0, 0, 0]
+  function* parts() {
+    for (const part of state.parts) {
+      if (inRow++ === 0) setImmediate(() => (inRow = 0))
+      most = Math.max(most, inRow)
+      all++
+      yield part
+    }
+  }
+  const journal = encodeSnapshot(cluster.manifest.clusterId, begunJournal({ records: 0, executed: 0, changes: [] }))
+  const [records, outlines] = [{ count: 0, chain: new Uint8Array(32) }, files.newOutlines()]
+  await files.write('base', {
+    records,
+    outlines,
+    outlined: 0,
+    journal,
+    machine: { ...state, parts: parts() },
+    kept: null,
+  })
+  assert.equal([most, all], [1, 5])
+  const base = await files.read('base')
+  assert.ok(base)
+  const restored = new Append()
+  restore(base, signerOf(cluster), new Executor(loaded(restored)))
+  for (const { file } of [outlines, base.outlines]) await file.close()
+  await rm(folder, { recursive: true })
+  assert.equal(restored.digest(), before)
+})
+
+test('a state machine that makes another state of it is noticed', () => {
+  const { cluster, base } = pruned()
+  class Forgetful extends MixingMachine {
+    override restore(): void {}
+  }
+  try {
+    restore(base, signerOf(cluster), new Executor(loaded(new Forgetful())))
+    assert.unreachable()
+  } catch (error) {
+    assert.ok(error instanceof MusigError)
+    assert.match(error.message, /another state after the snapshot/)
+  }
+})
+
+test('what another version kept, an outline with its receipts, is refused with the way out', () => {
+  const { cluster, base, executor } = pruned()
+  const outline = object({
+    id,
+    initiator: uint(),
+    isFast: bool,
+    keys: list(text(9), 9),
+    transactions: list(id, 9),
+    receipts: list(text(9), 9),
+  })
+  const past = [
+    toCbor(outline, { id: 'ab'.repeat(32), initiator: 0, isFast: true, keys: ['a'], transactions: [], receipts: [] }),
   ]
-  for (const [why, damage, version = '1'] of damages) {
-    const copy = freshFolder()
-    cpSync(folder, copy, { recursive: true })
-    damage(copy)
-    const life = await live(cluster, copy, { version })
-    assert.is(life.replayed, records.length)
-    assert.is(life.said.length, 1)
-    assert.match(life.said[0] ?? '', why)
-    assert.ok(existsSync(join(copy, 'state.refused')))
-    assert.equal(answers(cluster, life), expected)
-    await life.end(true)
-    // From its own it goes on.
-    const next = await live(cluster, copy, { version })
-    assert.equal([next.replayed, next.said], [0, []])
-    assert.equal(answers(cluster, next), expected)
-    await next.end(false)
+  try {
+    restore({ ...base, outlines: new ListedOutlines(past) }, signerOf(cluster), executor)
+    assert.unreachable()
+  } catch (error) {
+    assert.ok(error instanceof MusigError && error.code === 'STORE_FAILED')
+    assert.match(error.message, /pruned by another version of musig.*; start the version that wrote it$/)
   }
 })
 
-test('a state that was being written when the process died is as if it were not there', async () => {
-  const cluster = busyCluster(FIXED_SEED, 0)
-  const records = cluster.records[0] ?? []
-  const folder = freshFolder()
-  const first = await live(cluster, folder)
-  for (let at = 0; at < 100; at += 5) {
-    await first.take(records.slice(at, at + 5))
-    await new Promise((resolve) => setTimeout(resolve, 5))
-  }
-  await first.end(true)
-  const state = readFileSync(join(folder, 'state'))
-  writeFileSync(join(folder, 'state.new'), state.subarray(0, 300))
-  appendFileSync(join(folder, 'past'), 'half a piece')
-  const second = await live(cluster, folder)
-  assert.ok(second.replayed < 100)
-  assert.equal(second.said, [])
-  await second.take(records.slice(100))
-  await second.end(true)
-  const third = await live(cluster, folder)
-  assert.equal([third.replayed, third.said], [0, []])
-  const found = answers(cluster, third)
-  await third.end(false)
-  assert.equal(found, await replayed(cluster, folder))
+test('a receipt has one form, however it was made', () => {
+  assert.is(
+    receiptText({ ok: true, result: { b: 1, a: [undefined, 2], c: undefined } }),
+    '{"ok":true,"result":{"a":[null,2],"b":1}}',
+  )
 })
 
-test('who had to forget some of what it had executed executes all records again', async () => {
-  const cluster = busyCluster(FIXED_SEED, 0)
-  const records = cluster.records[0] ?? []
-  const folder = freshFolder()
-  const first = await live(cluster, folder)
-  await first.take(records)
-  await first.end(true)
-  const store = await openStore(folder, { clusterId: cluster.manifest.clusterId, publicKey: new Uint8Array(48) })
-  await store.load()
-  await store.append([encodeRecord(recordCodec(cluster.manifest.clusterId), { type: 'forget', stands: 3 })])
-  await store.close()
-  const life = await live(cluster, folder)
-  assert.is(life.replayed, records.length + 1)
-  assert.match(life.said[0] ?? '', /counts no longer/)
-  assert.is(life.executor.executedBatches, 3)
-  await life.end(true)
-})
-
-test('who has to forget some of its order while it runs sets down no state any more', async () => {
-  const cluster = new SmallCluster({ n: 5 })
-  for (let i = 0; i < 60; i++) {
-    cluster.submit(i % 5, cluster.transaction(['a']))
-    cluster.run(300)
-  }
-  const records = cluster.records[0] ?? []
-  const folder = freshFolder()
-  const first = await live(cluster, folder)
-  for (let at = 0; at < 100; at += 10) {
-    await first.take(records.slice(at, at + 10))
-    first.signer.journal.logs.hash(() => false)
-    // It is written while the signer goes on.
-    await new Promise((resolve) => setTimeout(resolve, 10))
-  }
-  await first.end(true)
-  const second = await live(cluster, folder)
-  assert.ok(flatLogsIn(second.signer.journal.logs).keptHeads(0).heads.marks > 0)
-  await second.take(records.slice(100, -20))
-  await new Promise((resolve) => setTimeout(resolve, 300))
-  await second.take(records.slice(-20))
-  await new Promise((resolve) => setTimeout(resolve, 300))
-  second.signer.journal.apply({ type: 'forget', stands: 20 })
-  const before = readFileSync(join(folder, 'state'))
-  await second.end(true)
-  assert.equal(readFileSync(join(folder, 'state')), before)
-})
-
-test('a signer that will set down no state any more keeps nothing for it', async () => {
-  for (const why of ['let back in after a loss', 'a state could not be written']) {
-    const journal = {
-      hasRejoined: why === 'let back in after a loss',
-      logs: new KeyLogs('ab'.repeat(32), flatMemory().logs),
-    }
-    const options = { signer: { journal }, executor: { executedBatches: 0 }, state: {} } as unknown as CheckpointOptions
-    const resuming = new Checkpoint(options, {} as Follower, () => {})
-    const keys: WeakRef<string[]>[] = []
-    const apply = (count: number) => {
-      for (let i = 0; i < count; i++) {
-        const batch = { keys: [`${i}`], txIds: [] }
-        keys.push(new WeakRef(batch.keys))
-        resuming.applied({ batch, certificate: { type: 'fast' } } as unknown as ExecutedBatch)
-      }
-    }
-    apply(10)
-    if (!journal.hasRejoined) await resuming.end(0)
-    apply(10)
-    await new Promise((resolve) => setTimeout(resolve, 10))
-    collectGarbage()
-    assert.is(keys.filter((key) => key.deref()).length, 0, why)
-  }
+test('so is a snapshot of another form', () => {
+  const { cluster } = pruned()
+  const base = { outlines: new ListedOutlines(), journal: Uint8Array.of(0xa0), machine: stateOf(new MixingMachine()) }
+  assert.throws(
+    () => restore(base, signerOf(cluster), new Executor(loaded(new MixingMachine()))),
+    /pruned by another version of musig.*; start the version that wrote it$/,
+  )
 })
 
 test.run()

@@ -118,14 +118,14 @@ test('its store stays within what is kept: snapshot, outlines, and the records s
   const store = await openStore(config.store, { clusterId: files.manifest.clusterId, publicKey })
   const records = await store.load()
   const base = store.takeBase()
-  const outlines = [...(base?.past ?? [])]
+  const outlines = [...(base?.outlines ?? [])]
   await store.close()
   await start(2)
   const kept = executed - outlines.length
   assert.ok(records.length < 8 * kept, `${records.length} records of ${kept} batches`)
   const bytes = outlines.reduce((sum, outline) => sum + outline.length, 0) / outlines.length
   console.log(
-    `${bytes.toFixed(0)} bytes are left of a pruned batch; ${base?.snapshot.length} of the snapshot; ${records.length} records of ${kept} batches`,
+    `${bytes.toFixed(0)} bytes are left of a pruned batch; ${base?.journal.length} of the journal; ${records.length} records of ${kept} batches`,
   )
   assert.ok(bytes < 400)
   await until('all are connected', () => connected(N))

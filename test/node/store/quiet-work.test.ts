@@ -4,38 +4,43 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { nextTurn } from '../../../src/lib/node/store/quiet-work.js'
+import { quietly } from '../../../src/lib/node/store/quiet-work.js'
 
-test('one turn after the other; who is to stop gets it at once and does not rest, and the next does not begin earlier for that', async () => {
-  const never = new AbortController().signal
+const never = new AbortController().signal
+
+test('work takes turns; work that is to stop goes at once without pauses, and the next is no earlier for it', async () => {
   const told: string[] = []
-  const first = await nextTurn(never)
+  let end = () => {}
+  const first = quietly(never, () => new Promise((resolve) => (end = resolve)))
   const stopping = new AbortController()
-  const second = nextTurn(stopping.signal)
-  const third = nextTurn(never).then((turn) => {
-    told.push('third')
-    turn.end()
-  })
+  const second = quietly(stopping.signal, async (breath) => assert.is(breath(), undefined))
+  const third = quietly(never, async () => void told.push('third'))
   stopping.abort()
-  const { breath, end } = await second
-  assert.is(breath(), undefined)
-  end()
+  await second
+  await new Promise((resolve) => setImmediate(resolve))
   assert.equal(told, [])
-  first.end()
-  await third
+  end()
+  await Promise.all([first, third])
   assert.equal(told, ['third'])
 })
 
-test('between two rests the work goes on', async () => {
-  const turn = await nextTurn(new AbortController().signal)
-  let rests = 0
-  for (const end = performance.now() + 100; performance.now() < end; ) {
-    const rest = turn.breath()
-    if (rest) rests++
-    await rest
-  }
-  turn.end()
-  assert.ok(rests > 0 && rests < 20, `${rests} rests`)
+test('work that fails gives its turn to the next', async () => {
+  const failing = quietly(never, () => Promise.reject(new Error('no room')))
+  const next = quietly(never, async () => {})
+  assert.match(await failing.then(String, String), /no room/)
+  await next
+})
+
+test('between two pauses the work goes on', async () => {
+  let pauses = 0
+  await quietly(never, async (breath) => {
+    for (const end = performance.now() + 100; performance.now() < end; ) {
+      const pause = breath()
+      if (pause) pauses++
+      await pause
+    }
+  })
+  assert.ok(pauses > 0 && pauses < 20, `${pauses} pauses`)
 })
 
 test.run()

@@ -8,10 +8,13 @@ import * as assert from 'uvu/assert'
 import { encodeRecord, recordCodec } from '../../../src/lib/core/model/record.js'
 import { Signer } from '../../../src/lib/core/signer.js'
 import { Executor } from '../../../src/lib/node/execution/executor.js'
-import { Snapshots } from '../../../src/lib/node/store/snapshots.js'
+import { Outlines } from '../../../src/lib/node/store/checkpoint-files.js'
+import { Checkpoints } from '../../../src/lib/node/store/checkpoints.js'
+import type { SignerStore } from '../../../src/lib/node/store/store.js'
 import { MixingMachine } from '../../../src/lib/simulator/mixing-machine.js'
 import { FAKE, SmallCluster } from '../../core/small-cluster.js'
 import { loaded } from '../execution/loaded-machine.js'
+import { newFile } from './listed-outlines.js'
 
 const NO_KEY = new Uint8Array(32)
 
@@ -43,32 +46,22 @@ for (const stands of [[], [3], [5, 2], [2, 5], [4, 9, 6]])
     const signer = new Signer({ self: 1, manifest, crypto: FAKE, ...signing, check: () => undefined })
     const [again, whole] = [new Executor(loaded(new MixingMachine())), new Executor(loaded(new MixingMachine()))]
     let most = 0
-    const snapshots = new Snapshots(
+    const outlines = new Outlines(1, newFile())
+    const checkpoints = new Checkpoints(
       {
         signer,
         executor: again,
-        store: {
-          get aside() {
-            return assert.unreachable() as never
-          },
-          prune: async () => {},
-          renewPast: () => assert.unreachable() as never,
-          outlineAt: () => NO_KEY,
-          outlines: () => assert.unreachable() as never,
-          readFrom: () => assert.unreachable(),
-          newAside: () => assert.unreachable() as never,
-          written: 0,
-        },
-        clusterId: manifest.clusterId,
+        store: {} as SignerStore,
+        keeping: { version: '1', failed: () => assert.unreachable() },
         every: 0,
         areTaken: () => true,
         restored: () => {},
         failed: assert.unreachable,
       },
-      undefined,
+      { checkpoint: undefined, records: [], outlines, index: undefined },
     )
     const encoded = (cluster.records[1] ?? []).map((record) => encodeRecord(recordCodec(manifest.clusterId), record))
-    snapshots.replay(encoded, {
+    checkpoints.replay(encoded, {
       restore: (records) => {
         const all = [...records]
         most = Math.max(most, all.length)
@@ -78,6 +71,7 @@ for (const stands of [[], [3], [5, 2], [2, 5], [4, 9, 6]])
     for (const executed of cluster.executed[0] ?? []) whole.execute(executed)
     assert.equal([again.executedBatches, again.machineDigest], [6 * (stands.length + 1), whole.machineDigest])
     assert.is(most, 1)
+    assert.is(outlines.length, again.executedBatches, 'what was taken back has no outline')
   })
 
 test.run()

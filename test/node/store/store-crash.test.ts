@@ -114,16 +114,17 @@ test('kill -9 while records are pruned leaves a store that starts, with all that
     const store = await openStore(folder, WRITER_IDENTITY)
     const records = await store.load()
     const base = store.takeBase()
+    const outlines = [...(base?.outlines ?? [])]
     await store.close()
-    const from = base?.records ?? 0
+    const from = store.first
     const isRecord = (record: Uint8Array, i: number, bytes: number) =>
       Buffer.from(record).equals(writerRecord(i, bytes))
     assert.ok(
       records.every((record, i) => isRecord(record, from + i, 2000)) &&
-        [...(base?.past ?? [])].every((outline, i) => isRecord(outline, i, 10)),
+        outlines.every((outline, i) => isRecord(outline, i, 10)),
     )
-    assert.is(base?.past.length ?? 0, from)
-    assert.ok(!base || isRecord(base.snapshot, from, 10_000))
+    assert.is(outlines.length, from)
+    assert.ok(!base || isRecord(base.journal, from, 10_000))
     const count = from + records.length
     assert.ok(
       count >= Math.max(before, acknowledged(writer)) && from >= pruned,

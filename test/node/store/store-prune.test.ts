@@ -2,14 +2,16 @@
  * The store with its first records pruned: what takes their place, damage to it, and a process that
  * dies in the middle.
  */
-import { cpSync } from 'node:fs'
-import { copyFile, cp, link, mkdtemp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises'
+import { createHook } from 'node:async_hooks'
+import { cpSync, existsSync, readdirSync } from 'node:fs'
+import { cp, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
-import { openStore, type SignerStore, type StoreBase, type StoreIdentity } from '../../../src/lib/node/store/store.js'
+import type { Outlines } from '../../../src/lib/node/store/checkpoint-files.js'
+import { openStore, type SignerStore, type StoreIdentity } from '../../../src/lib/node/store/store.js'
 import { record, rejects, text } from './store-compliance.js'
 
 const test = suite('store, pruned')
@@ -33,12 +35,18 @@ async function append(store: SignerStore, from: number, to: number, bytes = 20):
     )
 }
 
-function base(records: number, from: number): StoreBase {
-  return {
-    records,
-    snapshot: record(`state at ${records}`),
-    past: Array.from({ length: records - from }, (_, i) => record(`outline ${from + i}`)),
-  }
+const stateAt = (name: number | string) => ({
+  journal: record(`state at ${name}`),
+  machine: { isParted: true, parts: [record('part 1'), record('part 2')], digest: null },
+})
+const outlinesOf = new WeakMap<SignerStore, Outlines>()
+
+/** Prunes the first records, with an outline for each. As a signer, it has outlined more by then. */
+function prune(store: SignerStore, records: number): Promise<void> {
+  const outlines = outlinesOf.get(store) ?? store.takeBase()?.outlines ?? store.files.newOutlines()
+  outlinesOf.set(store, outlines)
+  while (outlines.length < records + 3) outlines.put(record(`outline ${outlines.length}`))
+  return store.prune(records, { ...stateAt(records), outlines, outlined: records })
 }
 
 /** A store of 100 records of which the first 30, then the first 70 were pruned. */
@@ -47,18 +55,20 @@ async function pruned(options: { marker?: string } = {}): Promise<string> {
   const store = await openStore(folder, identity, options)
   await store.load()
   await append(store, 0, 60)
-  await store.prune(base(30, 0))
+  await prune(store, 30)
   await append(store, 60, 100)
-  await store.prune(base(70, 30))
+  await prune(store, 70)
   await store.close()
   return folder
 }
 
-async function contents(folder: string): Promise<{ records: string[]; base: StoreBase | undefined }> {
+async function contents(folder: string) {
   const store = await openStore(folder, identity)
   try {
     const records = (await store.load()).map(text)
-    return { records, base: store.takeBase() }
+    const base = store.takeBase()
+    const state = base && [base.journal, ...base.machine.parts].map(text)
+    return { records, pruned: base?.records.count, state, outlines: Array.from(base?.outlines ?? [], text) }
   } finally {
     await store.close()
   }
@@ -77,9 +87,7 @@ async function tamper(
 }
 
 async function refuses(folder: string, words: RegExp): Promise<void> {
-  const store = await openStore(folder, identity)
-  await rejects(store.load(), 'STORE_FAILED', words)
-  await store.close()
+  await rejects(contents(folder), 'STORE_FAILED', words)
 }
 
 const keyOf = (prefix: readonly number[], index: number): Buffer => {
@@ -87,7 +95,7 @@ const keyOf = (prefix: readonly number[], index: number): Buffer => {
   key.writeBigUInt64BE(BigInt(index))
   return Buffer.concat([Buffer.from(prefix), key])
 }
-const [ANCHOR, SNAPSHOT, PAST, GROUND] = [Buffer.from([0xf1]), Buffer.from([0xf2]), [0xf0], [0xf3]]
+const ANCHOR = Buffer.from([0xf1])
 
 test('what is left reads back: the snapshot, all outlines, the records behind; and it goes on from there', async () => {
   const folder = await pruned()
@@ -96,182 +104,83 @@ test('what is left reads back: the snapshot, all outlines, the records behind; a
     found.records.map((one) => one.trimEnd().replace(/\.+$/, '').trim()),
     Array.from({ length: 30 }, (_, i) => `record ${70 + i}`),
   )
-  assert.is(found.base?.records, 70)
-  assert.is(text(found.base?.snapshot ?? new Uint8Array()), 'state at 70')
+  assert.is(found.pruned, 70)
+  assert.equal(found.state, ['state at 70', 'part 1', 'part 2'])
   assert.equal(
-    [...(found.base?.past ?? [])].map(text),
+    found.outlines,
     Array.from({ length: 70 }, (_, i) => `outline ${i}`),
   )
   const store = await openStore(folder, identity)
   await store.load()
   await append(store, 100, 110)
-  await store.prune(base(110, 70))
+  await prune(store, 110)
   assert.is((await store.load()).length, 0)
   await store.close()
   const after = await contents(folder)
-  assert.equal([after.records.length, after.base?.past.length, after.base?.records], [0, 110, 110])
+  assert.equal([after.records.length, after.outlines.length, after.pruned], [0, 110, 110])
 })
 
-test('nothing is pruned twice, and nothing before it was loaded', async () => {
-  const folder = await pruned()
-  const store = await openStore(folder, identity)
-  assert.throws(() => store.prune(base(80, 70)), /only records that are there/)
+test('only records that are there are pruned, and none before they were loaded', async () => {
+  const store = await openStore(await pruned(), identity)
+  const refused = async (records: number) =>
+    assert.match(await prune(store, records).then(String, String), /only records that are there/)
+  await refused(80)
   await store.load()
-  await store.prune(base(50, 0))
-  assert.throws(() => store.prune(base(101, 70)), /only records that are there/)
+  await refused(50)
+  await refused(101)
   assert.is((await store.load()).length, 30)
   await store.close()
-})
-
-test('what a renewal leaves takes the place of the first outlines, again and again; where it is stopped in the middle nothing changes', async () => {
-  const folder = await pruned()
-  const before = await contents(folder)
-  const namesIn = (past: Iterable<Uint8Array> | undefined) =>
-    Array.from(past ?? [], (one) => text(one).replace(/[ .]+$/, ''))
-  const outlines = (from: number, to: number) => Array.from({ length: to - from }, (_, i) => `outline ${from + i}`)
-  /** `replaced`: so many of the outlines that are there; none: it is stopped. */
-  const renewing = async (
-    name: string,
-    left: number,
-    replaced: number | undefined,
-    behind: (store: SignerStore) => Promise<void> = async () => {},
-  ) => {
-    const store = await openStore(folder, identity)
-    await store.load()
-    // Of more than fits into one write, so that some are on the disk when it stops.
-    const ground = async function* () {
-      for (let i = 0; i < left; i++) yield record(`${name} ${i} `.padEnd(600_000, '.'))
-      return replaced
-    }
-    await store.renewPast(ground())
-    await behind(store)
-    await store.close()
-    return contents(folder)
-  }
-  const stopped = await renewing('lost', 5, undefined)
-  assert.equal([stopped.records, namesIn(stopped.base?.past)], [before.records, namesIn(before.base?.past)])
-  const renewed = await renewing('left', 3, 50, (store) => store.prune(base(80, 70)))
-  assert.equal(namesIn(renewed.base?.past), ['left 0', 'left 1', 'left 2', ...outlines(50, 80)])
-  assert.equal(renewed.records, before.records.slice(10))
-  const again = await renewing('rest', 1, 8, async (store) => {
-    // This life goes on finding what counted when it began.
-    const [first, last] = [0, 32].map((number) => text(store.outlineAt(number)))
-    assert.match(first ?? '', /^left 0 /)
-    assert.is(last, 'outline 79')
-    assert.equal(namesIn(store.outlines()), ['rest 0', ...outlines(55, 80)])
-    store.readFrom(store.outlines())
-  })
-  assert.equal(namesIn(again.base?.past), ['rest 0', ...outlines(55, 80)])
-})
-
-test('of what a renewal leaves any damage is named', async () => {
-  const damages: [change: (database: ClassicLevel<Buffer, Buffer>) => Promise<void>, words: RegExp][] = [
-    [(database) => database.del(keyOf(GROUND, 1)), /what a renewal left: outline 1 is missing/],
-    [(database) => database.del(keyOf(GROUND, 2)), /what a renewal left: 2 of 3 outlines/],
-    [
-      async (database) => database.put(keyOf(GROUND, 0), (await database.get(keyOf(GROUND, 1))) as Buffer),
-      /what a renewal left: outline 0 is altered/,
-    ],
-    [(database) => database.del(keyOf(PAST, 50)), /^outline 50 is missing/],
-  ]
-  for (const [change, words] of damages) {
-    const folder = await pruned()
-    const store = await openStore(folder, identity)
-    await store.load()
-    const ground = async function* () {
-      for (let i = 0; i < 3; i++) yield record(`left ${i}`)
-      return 50
-    }
-    await store.renewPast(ground())
-    await store.close()
-    await tamper(folder, change)
-    await refuses(folder, words)
-  }
 })
 
 test('a store begins from a snapshot, and goes on behind it', async () => {
   const folder = await freshFolder()
   const store = await openStore(folder, identity)
-  const snapshot = { records: 0, snapshot: record('state of others'), past: [record('outline 0'), record('outline 1')] }
-  assert.throws(() => store.begin(snapshot), /stands for records that are there/)
+  const snapshot = { ...stateAt('others'), past: [record('other 0'), record('other 1')] }
   await store.load()
-  assert.throws(() => store.begin({ ...snapshot, records: 1 }), /stands for records that are there/)
-  await store.begin(snapshot)
+  assert.match(await store.begin(1, snapshot).then(String, String), /only records that are there/)
+  await store.begin(0, snapshot)
   await append(store, 0, 10)
   await store.close()
   const found = await contents(folder)
-  assert.equal(
-    [found.records.length, found.base?.records, [...(found.base?.past ?? [])].map(text)],
-    [10, 0, ['outline 0', 'outline 1']],
-  )
+  assert.equal([found.records.length, found.pruned, found.outlines], [10, 0, ['other 0', 'other 1']])
+  // No record is missing without the base, so only the anchor shows that it is lost.
+  const lost = await freshFolder()
+  await cp(folder, lost, { recursive: true })
+  await rm(join(lost, 'base'))
+  await refuses(lost, /the file base is missing/)
   const again = await openStore(folder, identity)
   await again.load()
-  await again.prune({ records: 5, snapshot: record('state at 5'), past: [record('outline 2')] })
+  await prune(again, 3)
   await again.close()
   const after = await contents(folder)
-  assert.equal([after.records.length, after.base?.records, after.base?.past.length], [5, 5, 3])
-  await tamper(folder, (database) => database.del(keyOf(PAST, 1)))
-  await refuses(folder, /outline 1 is missing/)
+  assert.equal([after.records.length, after.pruned, after.outlines], [7, 3, ['other 0', 'other 1', 'outline 2']])
 })
 
 test('a snapshot takes the place of whatever a store holds: records, and what stood for pruned ones', async () => {
-  const folder = await freshFolder()
-  const store = await openStore(folder, identity)
-  await store.load()
-  await append(store, 0, 10)
-  await store.prune({ records: 5, snapshot: record('state at 5'), past: [record('outline 0'), record('outline 1')] })
-  const others = {
-    snapshot: record('state of others'),
-    past: [record('other 0'), record('other 1'), record('other 2')],
-  }
-  assert.throws(() => store.begin({ ...others, records: 4 }), /stands for records that are there/)
-  await store.begin({ ...others, records: 10 })
-  await store.close()
-  for (const behind of [0, 3]) {
+  const folder = await pruned()
+  const others = { ...stateAt('others'), past: [record('other 0'), record('other 1'), record('other 2')] }
+  // The second time all that it holds is pruned already.
+  for (const _ of [1, 2]) {
+    const store = await openStore(folder, identity)
+    await store.load()
+    assert.match(await store.begin(69, others).then(String, String), /only records that are there/)
+    await store.begin(100, others)
+    await store.close()
     const found = await contents(folder)
-    assert.equal(
-      [found.records.length, found.base?.records, [...(found.base?.past ?? [])].map(text)],
-      [behind, 10, ['other 0', 'other 1', 'other 2']],
-    )
-    const again = await openStore(folder, identity)
-    await again.load()
-    if (behind === 0) await append(again, 10, 13)
-    // All that it holds is pruned, and it begins once more.
-    else await again.begin({ ...others, records: 10 + behind })
-    await again.close()
+    assert.equal([found.records, found.pruned, found.outlines], [[], 100, ['other 0', 'other 1', 'other 2']])
+    assert.is(readdirSync(folder).filter((name) => name.startsWith('outlines-')).length, 1)
   }
-  const last = await contents(folder)
-  assert.equal([last.records.length, last.base?.records, last.base?.past.length], [0, 13, 3])
 })
 
-test('damage to anything that is left is named', async () => {
+test('damage to the records that are left, or to the anchor, is named', async () => {
   const damages: [change: (database: ClassicLevel<Buffer, Buffer>) => Promise<void>, words: RegExp][] = [
-    [
-      (database) => database.del(ANCHOR),
-      /outlines of pruned batches are the ones that were written|record 0 .*is missing/,
-    ],
-    [(database) => database.del(SNAPSHOT), /the snapshot is missing or altered/],
-    [(database) => database.put(SNAPSHOT, Buffer.from('state at 71')), /the snapshot is missing or altered/],
-    [(database) => database.del(keyOf(PAST, 12)), /outline 12 is missing/],
-    [(database) => database.del(keyOf(PAST, 69)), /69 of 70 outlines/],
-    [
-      async (database) => database.put(keyOf(PAST, 3), (await database.get(keyOf(PAST, 4))) as Buffer),
-      /outline 3 is altered or out of its place/,
-    ],
     [(database) => database.del(keyOf([], 70)), /^record 70 .*is missing/],
     [(database) => database.del(keyOf([], 99)), /^record 99 .*is missing, as are all after it: 100 were written/],
     [
       async (database) => database.put(keyOf([], 70), (await database.get(keyOf([], 71))) as Buffer),
       /^record 70 .*altered/,
     ],
-    [
-      async (database) => {
-        const anchor = (await database.get(ANCHOR)) as Buffer
-        anchor.writeUInt8(anchor.readUInt8(7) - 1, 7)
-        await database.put(ANCHOR, anchor)
-      },
-      /the anchor of .* is damaged/,
-    ],
+    [(database) => database.put(ANCHOR, Buffer.alloc(36)), /the anchor is missing or altered/],
   ]
   for (const [change, words] of damages) {
     const folder = await pruned()
@@ -280,20 +189,58 @@ test('damage to anything that is left is named', async () => {
   }
 })
 
-test('the anchor of another store is refused, and so is a head file from before', async () => {
+test('a base or outlines that are missing, cut or altered anywhere are named, and stay as they are', async () => {
+  const folder = await pruned()
+  const whole = await contents(folder)
+  for (const name of ['base', 'outlines-1']) {
+    const [path, bytes] = [join(folder, name), await readFile(join(folder, name))]
+    // The last outlines do not belong to the base.
+    for (let at = 0; at < bytes.length - (name === 'base' ? 0 : 3 * 14); at += 29) {
+      const altered = bytes.map((byte, i) => (i === at ? byte ^ 16 : byte))
+      for (const damaged of [altered, bytes.subarray(0, at)]) {
+        await writeFile(path, damaged)
+        await refuses(folder, new RegExp(`the file ${name} is cut short or altered; this signer must not vote`))
+        assert.ok((await readFile(path)).equals(damaged))
+      }
+    }
+    await rm(path)
+    await refuses(folder, new RegExp(`the file ${name} is missing`))
+    await writeFile(path, bytes)
+  }
+  assert.equal(await contents(folder), whole)
+})
+
+test('an older base that is put back does not hide that records are gone', async () => {
+  const folder = await pruned()
+  const older = await readFile(join(folder, 'base'))
+  const store = await openStore(folder, identity)
+  await store.load()
+  await prune(store, 90)
+  await store.close()
+  const newer = await readFile(join(folder, 'base'))
+  await writeFile(join(folder, 'base'), older)
+  await refuses(folder, /^record 70 .*is missing/)
+  // The mistake can be undone.
+  await writeFile(join(folder, 'base'), newer)
+  assert.is((await contents(folder)).outlines.length, 90)
+})
+
+test('the base or anchor of another store is refused, and so is a head file from before', async () => {
   const folder = await pruned()
   const other = await freshFolder()
   const stranger = await openStore(other, { ...identity, publicKey: new Uint8Array(48).fill(8) })
   await stranger.load()
   await append(stranger, 0, 100)
-  await stranger.prune(base(70, 0))
+  await prune(stranger, 70)
   await stranger.close()
   let foreign: Buffer | undefined
   await tamper(other, async (database) => {
     foreign = await database.get(ANCHOR)
   })
+  await cp(join(other, 'base'), join(folder, 'base'))
+  await refuses(folder, /the file base belongs to another store/)
   await tamper(folder, (database) => database.put(ANCHOR, foreign as Buffer))
-  await refuses(folder, /the anchor of .* is damaged/)
+  await refuses(folder, /the anchor is missing or altered/)
 
   const older = await freshFolder()
   const store = await openStore(older, identity)
@@ -301,7 +248,7 @@ test('the anchor of another store is refused, and so is a head file from before'
   await append(store, 0, 20)
   const head = await readFile(join(older, 'head'))
   await append(store, 20, 60)
-  await store.prune(base(50, 0))
+  await prune(store, 50)
   await store.close()
   await writeFile(join(older, 'head'), head)
   await refuses(older, /is pruned, and the head file knows of 20 alone/)
@@ -320,7 +267,7 @@ test('the marker still tells a store that was lost or put back, and one that is 
   const store = await openStore(folder, identity, { marker })
   await store.load()
   await append(store, 0, 60)
-  await store.prune(base(40, 0))
+  await prune(store, 40)
   await store.close()
   assert.is(await lost(), undefined)
   const [early, earlyMarker] = [join(folder, '..', 'early'), await readFile(marker)]
@@ -328,7 +275,7 @@ test('the marker still tells a store that was lost or put back, and one that is 
   const later = await openStore(folder, identity, { marker })
   await later.load()
   await append(later, 60, 100)
-  await later.prune(base(90, 40))
+  await prune(later, 90)
   await later.close()
   assert.is(await lost(), undefined)
   const whole = await readFile(marker)
@@ -342,95 +289,56 @@ test('the marker still tells a store that was lost or put back, and one that is 
   assert.match((await lost()) ?? '', /is empty, and this key has a history of 100 records/)
 })
 
-test('a process that dies anywhere in the write leaves all of it or nothing: the store starts', async () => {
+for (const before of [0, 20])
+  test(`a process that dies anywhere in the write leaves all of it or nothing, with ${before} records pruned before`, async () => {
+    const folder = await freshFolder()
+    const store = await openStore(folder, identity)
+    await store.load()
+    await append(store, 0, 60)
+    if (before > 0) await prune(store, before)
+    await store.close()
+    const running = await openStore(folder, identity)
+    await running.load()
+    // A folder as a dying process leaves it, at each step of the write.
+    const dead: string[] = []
+    const die = () => {
+      dead.push(`${folder}-${dead.length}`)
+      cpSync(folder, dead.at(-1) ?? '', { recursive: true, filter: (path) => !path.endsWith('records') })
+      cpSync(`${folder}-records`, join(dead.at(-1) ?? '', 'records'), { recursive: true })
+    }
+    await new Promise((resolve) => setTimeout(resolve, 200))
+    // The database changes only after the files, so it is as it was in all of them.
+    cpSync(join(folder, 'records'), `${folder}-records`, { recursive: true })
+    const hook = createHook({ before: die }).enable()
+    await prune(running, 50).finally(() => hook.disable())
+    await running.close()
+    const outcomes = new Set<number>()
+    for (const left of dead) {
+      const found = await contents(left)
+      const count = found.pruned ?? 0
+      assert.equal([found.records.length + count, found.outlines.length], [60, count])
+      assert.is(found.state?.[0], found.pruned && `state at ${count}`)
+      outcomes.add(count)
+    }
+    assert.equal([...outcomes], [before, 50])
+    assert.ok(dead.some((left) => existsSync(join(left, 'base.new'))))
+  })
+
+test('appends do not wait for a large base', async () => {
   const folder = await freshFolder()
   const store = await openStore(folder, identity)
   await store.load()
   await append(store, 0, 60)
-  const log = async (): Promise<string> => {
-    const names = (await readdir(join(folder, 'records'))).filter((name) => name.endsWith('.log')).sort()
-    return join('records', names.at(-1) ?? '')
+  let isAppended = false
+  function* parts() {
+    void store.append([record('meanwhile')]).then(() => (isAppended = true))
+    for (const end = Date.now() + 20_000; !isAppended && Date.now() < end; ) yield record('part')
+    assert.ok(isAppended)
   }
-  const name = await log()
-  const before = (await stat(join(folder, name))).size
-  // A folder as a dying process leaves it: everything from before, and of the write under way some
-  // first bytes.
-  const dead = `${folder}-dead`
-  folders.push(dead)
-  await cp(folder, dead, { recursive: true })
-  // The database may remove its log as soon as it has given back room.
-  const written = join(dead, 'written')
-  await link(join(folder, name), written)
-  await store.prune(base(50, 0))
+  const machine = { isParted: true, parts: parts(), digest: null }
+  await store.prune(55, { ...stateAt(55), machine, outlines: store.files.newOutlines(), outlined: 0 })
   await store.close()
-  const after = (await stat(written)).size
-  assert.ok(after > before, 'the write is in the log')
-  let [whole, none] = [0, 0]
-  for (let size = before; size <= after; size += size < after - 40 ? 37 : 1) {
-    const torn = `${dead}-${size}`
-    folders.push(torn)
-    await cp(dead, torn, { recursive: true })
-    await copyFile(written, join(torn, name))
-    await truncate(join(torn, name), size)
-    const found = await contents(torn)
-    assert.is(found.records.length + (found.base?.records ?? 0), 60, `cut to ${size} bytes`)
-    assert.is(found.base?.past.length ?? 0, found.base ? 50 : 0)
-    if (found.base) whole++
-    else none++
-    await rm(torn, { recursive: true })
-  }
-  assert.ok(whole > 0 && none > 10, `${whole} whole, ${none} without`)
-})
-
-/**
- * Many outlines; before each, `taken` hears how many bytes were taken since the process last had a
- * moment for anything else.
- */
-function* manyOutlines(count: number, taken: (outline: number, bytes: number) => void): Iterable<Uint8Array> {
-  let bytes = 0
-  for (let i = 0; i < count; i++) {
-    taken(i, bytes)
-    const outline = record(`outline ${i} `.padEnd(100_000, '.'))
-    if (bytes === 0) setImmediate(() => (bytes = 0))
-    bytes += outline.length
-    yield outline
-  }
-}
-
-test('very much is pruned in portions: appends go in between, and a process that dies there leaves what was before', async () => {
-  const folder = await freshFolder()
-  const store = await openStore(folder, identity)
-  await store.load()
-  await append(store, 0, 6000)
-  let most = 0
-  let appended = 0
-  const dead: string[] = []
-  const past = manyOutlines(60, (outline, bytes) => {
-    most = Math.max(most, bytes)
-    if (outline % 20 === 10) {
-      dead.push(`${folder}-${outline}`)
-      cpSync(folder, `${folder}-${outline}`, { recursive: true })
-    }
-    if (outline === 15) store.append([record('meanwhile')]).then(() => (appended = outline))
-    if (outline === 40) assert.is(appended, 15)
-  })
-  await store.prune({ records: 5500, snapshot: record('state at 5500'), past })
-  assert.ok(most < 1_300_000, `${most} bytes in one go`)
-  await store.close()
-  const found = await contents(folder)
-  assert.equal([found.records.length, found.base?.records, found.base?.past.length], [501, 5500, 60])
-  for (const folder of dead) {
-    const left = await contents(folder)
-    assert.is(left.base, undefined)
-    assert.ok(left.records.length >= 6000)
-    const again = await openStore(folder, identity)
-    await again.load()
-    await again.prune(base(20, 0))
-    await again.close()
-    const after = await contents(folder)
-    assert.equal([after.records.length, after.base?.past.length], [left.records.length - 20, 20])
-  }
-  assert.is(dead.length, 3)
+  assert.is((await contents(folder)).records.length, 6)
 })
 
 test('pruned records that a dying process had not come to are deleted by the next life', async () => {
@@ -445,11 +353,11 @@ test('pruned records that a dying process had not come to are deleted by the nex
   })
   const again = await openStore(folder, identity)
   await again.load()
-  await again.prune(base(4000, 0))
+  await prune(again, 4000)
   await again.close()
   await tamper(folder, (database) => database.batch(before.map(([key, value]) => ({ type: 'put', key, value }))))
   const found = await contents(folder)
-  assert.equal([found.records.length, found.base?.records], [1000, 4000])
+  assert.equal([found.records.length, found.pruned], [1000, 4000])
   let left = ['?']
   await tamper(folder, async (database) => {
     left = (await database.keys({ lt: keyOf([], 4000) }).all()).map((key) => key.toString('hex'))
@@ -473,7 +381,7 @@ test('the room of very much is given back in parts: a store that is closed meanw
     return compactRange.call(this, from, end, {})
   } as typeof compactRange
   try {
-    await store.prune(base(490, 0))
+    await prune(store, 490)
     await store.close()
   } finally {
     ClassicLevel.prototype.compactRange = compactRange
@@ -494,7 +402,7 @@ test('the room of pruned records is given back', async () => {
     return sizes.reduce((sum, size) => sum + size, 0)
   }
   const full = await sizeOf()
-  await store.prune(base(3900, 0))
+  await prune(store, 3900)
   await store.close()
   const left = await sizeOf()
   assert.ok(left < full / 4, `${full} bytes before, ${left} after`)

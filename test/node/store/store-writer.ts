@@ -9,7 +9,8 @@ import { groupFrom, WRITER_IDENTITY, writerRecord } from './store-writer-records
 const [folder = '', bytes = '100', prunes] = process.argv.slice(2)
 const store = await openStore(folder, WRITER_IDENTITY)
 const kept = (await store.load()).length
-let pruned = store.takeBase()?.records ?? 0
+const outlines = store.takeBase()?.outlines ?? store.files.newOutlines()
+let pruned = store.first
 let count = pruned + kept
 process.stdout.write(`open ${process.pid}\n`)
 for (;;) {
@@ -25,8 +26,10 @@ for (;;) {
   process.stdout.write(`${count}\n`)
   if (prunes === undefined || count - pruned < 100) continue
   const records = count - 50
-  const past = Array.from({ length: records - pruned }, (_, i) => writerRecord(pruned + i, 10))
-  await store.prune({ records, past, snapshot: writerRecord(records, 10_000) })
+  // As a signer does, it has outlined more than it prunes.
+  while (outlines.length < count) outlines.put(writerRecord(outlines.length, 10))
+  const machine = { isParted: false, parts: [], digest: null }
+  await store.prune(records, { outlines, outlined: records, journal: writerRecord(records, 10_000), machine })
   pruned = records
 }
 await store.close()

@@ -496,7 +496,7 @@ test('the database never writes a record a second time', async () => {
   await store.load()
   // LevelDB merges after four tables of some 4 MiB that overlap.
   for (let i = 0; i < 32; i++) {
-    store.aside.put(new Uint8Array(1024))
+    store.spill.put(new Uint8Array(1024))
     await store.append([new Uint8Array(2 ** 20)])
   }
   await store.close()

@@ -4,7 +4,7 @@
  * Owns the entries, and a digest over them that is the same wherever the same batches were
  * executed.
  */
-import { fromHex, type Id, toHex, utf8 } from '../../base/bytes.js'
+import { bytesOfIds, fromHex, type Id, toHex, utf8 } from '../../base/bytes.js'
 import {
   bool,
   bytes,
@@ -42,8 +42,8 @@ const head = {
    * different certificates of a batch.
    */
   isFast: nullable(bool),
-  keys: list(text(LIMITS.keyBytes, 1), LIMITS.keysPerBatch),
 }
+const keys = list(text(LIMITS.keyBytes, 1), LIMITS.keysPerBatch)
 /**
  * The batch in which a transaction without keys was executed first. Null in snapshots for others,
  * for signers may execute it in different batches.
@@ -80,21 +80,20 @@ function column(width: number, most: number): Codec<number[]> {
 
 /** The ids of transactions, 32 bytes each. */
 const txIds = bytes({ max: ID_BYTES * LIMITS.transactionsPerBatch })
-const indexes = column(2, LIMITS.transactionsPerBatch)
+/** In a store this is added to the index of a transaction without keys. */
+export const KEYLESS = 2 ** 15
+const indexes = column(2, KEYLESS + LIMITS.transactionsPerBatch)
 const MOST_EXPIRY = 2 ** 40
 const expiry = uint(MOST_EXPIRY)
 const expiries = column(6, MOST_EXPIRY)
-/**
- * The transactions of a batch that have keys, column by column. There are very many of them, so
- * field names in each would take as much room and time as the content.
- */
+/** The transactions of a batch by columns, for field names would take as much as the content. */
 const transactionsCodec = mapped(
   object({
     txIds,
     indexes,
     /** The expiry of each in seconds since 1970, 0 for never. Empty in snapshots for others. */
     expiries,
-    /** The receipts as JSON, a line each; JSON in the form of RFC 8785 contains no line ends. */
+    /** The receipts as JSON (RFC 8785), a line each. In a store an empty line repeats the last. */
     receipts: text(PAST_ENTRY_BYTES),
   }),
   (told, place) => {
@@ -118,7 +117,7 @@ function linesIn(lines: string): number {
 const ground = {
   /** Keys, with the height and the head of their logs at the renewal; 32 bytes for each head. */
   keys: object({
-    keys: list(text(LIMITS.keyBytes, 1), LIMITS.keysPerBatch),
+    keys,
     heights: list(uint(2 ** 32 - 1), LIMITS.keysPerBatch),
     heads: bytes({ max: ID_BYTES * LIMITS.keysPerBatch }),
   }),
@@ -129,8 +128,8 @@ const ground = {
   renewal: object({ change: id, executed: uint(), digest: id, forgotten: uint() }),
 }
 
-/** The entries, with their transactions and receipts in these forms. */
-function entriesWith<T, R>(transactions: Codec<T>, receipt: Codec<R>) {
+/** The entries, with the transactions, receipts and keys of batches in these forms. */
+function entriesWith<T, R>(transactions: Codec<T>, receipt: Codec<R>, ofBatch = keys) {
   return tagged({
     ...ground,
     /**
@@ -138,16 +137,23 @@ function entriesWith<T, R>(transactions: Codec<T>, receipt: Codec<R>) {
      * again.
      */
     before: object({ id, transactions }),
-    /** An executed batch, with the transactions with keys that were executed first in it. */
-    batch: object({ ...head, transactions }),
-    /** An executed transaction without keys. `expiry`: seconds since 1970, 0 for never. */
+    /** An executed batch, with the transactions that were executed first in it. */
+    batch: object({ ...head, keys: ofBatch, transactions }),
+    /** A transaction without keys as others are told it. `expiry`: as in the column. */
     keyless: object({ txId: id, place, expiry, receipt }),
   })
 }
 const entryCodec = entriesWith(transactionsCodec, receipt)
-const outlineCodec = entriesWith(
-  object({ txIds, indexes: passedOver, expiries: passedOver, receipts: passedOver }),
+const idsAlone = object({ txIds, indexes: passedOver, expiries: passedOver, receipts: passedOver })
+const outlineCodec = entriesWith(idsAlone, passedOver)
+const withoutKeys = entriesWith(
+  idsAlone,
   passedOver,
+  mapped(
+    passedOver,
+    (): string[] => [],
+    () => null,
+  ),
 )
 
 /** One entry of the history. */
@@ -166,38 +172,65 @@ export interface HistoryTransaction {
   receipt: string
 }
 
-/** The entries of an executed batch. `executed`: the transactions that were executed first in it. */
-export function entriesOf(
+/** The entry of a store about an executed batch. `executed`: what was executed first in it. */
+export function entryOf(
   { id, initiator, keys }: BatchOutline,
   isFast: boolean,
   executed: readonly HistoryTransaction[],
-): PastEntry[] {
-  const keyed = executed.filter(({ isKeyless }) => !isKeyless)
+): PastEntry {
   const transactions = {
-    txIds: fromHex(keyed.map(({ txId }) => txId).join('')),
-    indexes: keyed.map(({ index }) => index),
-    expiries: keyed.map(({ expiry }) => expiry ?? 0),
-    receipts: keyed.map(({ receipt }) => receipt).join('\n'),
+    txIds: bytesOfIds(executed.map(({ txId }) => txId)),
+    indexes: executed.map(({ index, isKeyless }) => (isKeyless ? KEYLESS + index : index)),
+    expiries: executed.map(({ expiry }) => expiry ?? 0),
+    receipts: executed.map(({ receipt }, i) => (receipt === executed[i - 1]?.receipt ? '' : receipt)).join('\n'),
   }
-  const keyless = executed.filter(({ isKeyless }) => isKeyless)
-  return [
-    { type: 'batch', id, initiator, isFast, keys, transactions },
-    ...keyless.map(({ txId, index, expiry, receipt }): PastEntry => {
-      return { type: 'keyless', txId, place: { batchId: id, index }, expiry: expiry ?? 0, receipt }
-    }),
-  ]
+  return { type: 'batch', id, initiator, isFast, keys, transactions }
 }
 
-/** An entry of a store as others are told it in the whole past. */
-export function toldEntry(entry: PastEntry): PastEntry {
-  if (entry.type === 'batch') return { ...entry, isFast: null, transactions: { ...entry.transactions, expiries: [] } }
-  return entry.type === 'keyless' ? { ...entry, place: null, expiry: 0 } : entry
+/** The receipts of an entry's transactions, each as JSON. */
+export function receiptsIn({ receipts }: { receipts: string }): string[] {
+  const lines = receipts.split('\n')
+  for (let i = 1; i < lines.length; i++) lines[i] ||= lines[i - 1] ?? ''
+  return lines
 }
 
-/** The same in the lasting past. It says when transactions expire, for a renewal needs that. */
-export function lastingEntry(entry: PastEntry): PastEntry {
-  if (entry.type === 'batch') return { ...entry, isFast: null }
-  return entry.type === 'keyless' ? { ...entry, place: null } : entry
+type Columns = Decoded<typeof transactionsCodec>
+
+/** Some of an entry's transactions, by their rows, each with its receipt in full. */
+export function rowsOf(all: Columns, rows: readonly number[]): Columns {
+  const [receipts, txIds] = [receiptsIn(all), new Uint8Array(ID_BYTES * rows.length)]
+  for (const [i, row] of rows.entries())
+    txIds.set(all.txIds.subarray(ID_BYTES * row, ID_BYTES * (row + 1)), ID_BYTES * i)
+  const column = <T>(values: readonly T[]) => rows.flatMap((row) => values[row] ?? [])
+  return { txIds, indexes: column(all.indexes), expiries: column(all.expiries), receipts: column(receipts).join('\n') }
+}
+
+/**
+ * An entry of a store as others are told it in the lasting past. Transactions without keys get
+ * entries of their own, for signers may have executed them in different batches.
+ */
+export function lastingEntries(entry: PastEntry): PastEntry[] {
+  if (!('transactions' in entry)) return [entry.type === 'keyless' ? { ...entry, place: null } : entry]
+  const { txIds, indexes, expiries } = entry.transactions
+  const [receipts, keyed, keyless] = [receiptsIn(entry.transactions), [] as number[], [] as PastEntry[]]
+  for (const [row, index] of indexes.entries()) {
+    const txId = index >= KEYLESS && toHex(txIds.subarray(ID_BYTES * row, ID_BYTES * (row + 1)))
+    if (txId)
+      keyless.push({ type: 'keyless', txId, place: null, expiry: expiries[row] ?? 0, receipt: receipts[row] ?? '' })
+    else keyed.push(row)
+  }
+  const transactions =
+    keyless.length > 0 ? rowsOf(entry.transactions, keyed) : { ...entry.transactions, receipts: receipts.join('\n') }
+  if (entry.type === 'batch') return [{ ...entry, isFast: null, transactions }, ...keyless]
+  return keyed.length > 0 ? [{ ...entry, transactions }, ...keyless] : keyless
+}
+
+/** The same in the whole past. It does not say when transactions expire, as a renewal needs it. */
+export function toldEntries(stored: PastEntry): PastEntry[] {
+  return lastingEntries(stored).map((entry) => {
+    if (entry.type === 'batch') return { ...entry, transactions: { ...entry.transactions, expiries: [] } }
+    return entry.type === 'keyless' ? { ...entry, expiry: 0 } : entry
+  })
 }
 
 /** The records of an executed batch that is not pruned. */
@@ -244,16 +277,17 @@ export function decodeEntry(encoded: Uint8Array): PastEntry {
 }
 
 /**
- * Decodes what a signer reads of an entry at its start. Receipts are most of its bytes, and are
- * read when they are asked for. The ids share memory with `encoded`. Errors: `BAD_ENCODING`.
+ * Decodes what a signer reads of an entry at its start. Receipts are read when they are asked for.
+ * The ids share memory with `encoded`. `hasKeys`: false if the keys of a batch are known otherwise.
+ * Errors: `BAD_ENCODING`.
  */
-export function decodeOutline(encoded: Uint8Array): PastOutline {
-  return fromCbor(outlineCodec, encoded, PAST_ENTRY_BYTES, 'entry', { shares: true })
+export function decodeOutline(encoded: Uint8Array, hasKeys = true): PastOutline {
+  return fromCbor(hasKeys ? outlineCodec : withoutKeys, encoded, PAST_ENTRY_BYTES, 'entry', { shares: true })
 }
 
 /** The same for many, each when its turn comes. */
-export function* outlinesIn(encoded: Iterable<Uint8Array>): Iterable<PastOutline> {
-  for (const entry of encoded) yield decodeOutline(entry)
+export function* outlinesIn(encoded: Iterable<Uint8Array>, hasKeys = true): Iterable<PastOutline> {
+  for (const entry of encoded) yield decodeOutline(entry, hasKeys)
 }
 
 /** The digest over entries for others, whatever their order. */
@@ -275,6 +309,6 @@ export class PastDigest {
   digest(): Id {
     // Most are sorted since the last call, which makes this fast.
     this.#leaves.sort()
-    return toHex(digestOf(utf8('musig/v1/past\0'), fromHex(this.#clusterId), fromHex(this.#leaves.join(''))))
+    return toHex(digestOf(utf8('musig/v1/past\0'), fromHex(this.#clusterId), bytesOfIds(this.#leaves)))
   }
 }

@@ -397,12 +397,9 @@ export class Journal {
     }
   }
 
-  /**
-   * Replaces the history by the one that is left after a renewal. Returns false while committed
-   * batches wait: their order of execution depends on more than that.
-   */
-  forget({ logs, executedIds }: Executed): boolean {
-    if (this.waiting.size > 0) return false
+  /** Replaces the history by the one that is left after a renewal. No committed batch may wait. */
+  forget({ logs, executedIds }: Executed): void {
+    invariant(this.waiting.size === 0, 'the order of waiting batches depends on more than the history')
     invariant(logs.count === this.logs.count, 'what takes the place of a past says all of it')
     this.logs = logs
     this.#beginLogs(logs)
@@ -410,7 +407,6 @@ export class Journal {
     this.#execution = this.#newExecution()
     for (const batchId of this.#past.keys()) if (!this.isExecuted(batchId)) this.#past.delete(batchId)
     this.#forgetLeftOver()
-    return true
   }
 
   /**

@@ -23,16 +23,13 @@ import { AppliedHeights } from './applied-heights.js'
 import { type AwaitedOne, end } from './awaited.js'
 import { type ExecutedBatches, ExecutedLog } from './executed-log.js'
 import type { LoadedMachine } from './machine-file.js'
-import { type KeptOutcomes, type Outcome, Outcomes } from './outcomes.js'
+import { type Outcome, Outcomes } from './outcomes.js'
 import { WaitingTransactions } from './waiting-transactions.js'
 
-/**
- * Restores what was executed before, in order. Call `end` last, with the logs up to there.
- * `outcomes`: the outcomes, if they are not in the entries.
- */
+/** Restores what was executed before, in order. Call `end` last, with the logs up to there. */
 interface Restoring {
   entry(entry: PastOutline): void
-  end(logs: Pick<KeyLogs, 'reach'>, reached: Reached | undefined, outcomes?: KeptOutcomes): void
+  end(logs: Pick<KeyLogs, 'reach'>, reached: Reached | undefined): void
 }
 
 /**
@@ -42,9 +39,7 @@ interface Restoring {
 const LOOKING_MS = 20
 
 export interface ExecutorOptions {
-  aside?: SpillFile
-  /** The file for outcomes; absent: `aside`. */
-  outcomes?: SpillFile | undefined
+  spill?: SpillFile
   ids?: IdTable | undefined
   keyTable?: KeyTable | undefined
   batches?: ExecutedBatches | undefined
@@ -57,8 +52,7 @@ export class Executor {
   #outcomes: Outcomes
   /** Outcomes from before the latest renewal. They can be read until the next one. */
   #earlier: Outcomes | undefined
-  #aside: SpillFile
-  #blocks: SpillFile
+  #spill: SpillFile
   ids: IdTable
   /** Known transactions that are not executed. */
   readonly waiting = new WaitingTransactions((txId) => this.isExecuted(txId))
@@ -85,23 +79,16 @@ export class Executor {
   restored: Reached | undefined
 
   /**
-   * `aside`: the file for old outcomes. `ids`, `keyTable`: the numbers of transactions and keys,
+   * `spill`: the file for old outcomes. `ids`, `keyTable`: the numbers of transactions and keys,
    * which others may share. `batches`: what else is known of batches, if there are sinks.
    */
   constructor(machine: LoadedMachine, options: ExecutorOptions = {}) {
-    const {
-      aside = new SpillInMemory(),
-      outcomes = aside,
-      ids = new IdTable(),
-      keyTable = new KeyTable(),
-      batches,
-    } = options
+    const { spill = new SpillInMemory(), ids = new IdTable(), keyTable = new KeyTable(), batches } = options
     this.machine = machine
     this.#heights = new AppliedHeights(keyTable)
-    this.#aside = aside
-    this.#blocks = outcomes
+    this.#spill = spill
     this.ids = ids
-    this.#outcomes = new Outcomes(this.#batches, aside, ids, undefined, outcomes)
+    this.#outcomes = new Outcomes(this.#batches, spill, ids)
     this.log = batches && new ExecutedLog(this, batches)
   }
 
@@ -117,7 +104,7 @@ export class Executor {
     this.#before = { batches: 0, forgotten: 0, repeated: 0 }
     this.#earlier = undefined
     this.#batches.length = 0
-    this.#outcomes = new Outcomes(this.#batches, this.#aside, this.ids, entryAt, this.#blocks)
+    this.#outcomes = new Outcomes(this.#batches, this.#spill, this.ids, entryAt)
     this.#ends = new PagedNumbers()
     this.#digest = undefined
     const endLast = () => {
@@ -133,12 +120,11 @@ export class Executor {
         }
         this.#outcomes.restored(entry)
       },
-      end: (logs, reached, outcomes) => {
+      end: (logs, reached) => {
         endLast()
         this.ids.close()
         this.reached = reached
         this.restored = reached
-        if (outcomes) this.#outcomes.resume(outcomes)
         this.#heights.restore(logs.reach())
         this.machine.watch.history?.skip(this.#outcomes.ids(), this.machineDigest)
       },
@@ -286,16 +272,6 @@ export class Executor {
       : (this.#earlier?.idAt(place - this.#before.forgotten) ?? '')
   }
 
-  /** The ids of the transactions between two places, 32 bytes each. */
-  idBytes(from: number, to: number): Uint8Array {
-    return this.#outcomes.idBytes(from, to)
-  }
-
-  /** The outcomes of all transactions so far, to be restored after a restart. */
-  keptOutcomes(): KeptOutcomes {
-    return this.#outcomes.kept()
-  }
-
   /** How many transactions had been executed after the first `batches` batches. */
   countOf(batches: number): number {
     const last = Math.min(batches, this.executedBatches) - this.#before.batches - 1
@@ -314,16 +290,16 @@ export class Executor {
   /**
    * Forgets what is before a renewal. Outcomes until now can be read until the next renewal, and
    * then only those of unexpired transactions. `outcomes`: those of the latter; `batches`: the list
-   * for the batches that follow; `ids`, `aside`: for everything that follows.
+   * for the batches that follow; `ids`, `spill`: for everything that follows.
    */
   forget({
     ids,
-    aside,
+    spill,
     outcomes,
     batches,
   }: {
     ids: IdTable
-    aside: SpillFile
+    spill: SpillFile
     outcomes: Outcomes
     batches: Id[]
   }): void {
@@ -333,8 +309,7 @@ export class Executor {
     this.#batches = batches
     this.#ends = new PagedNumbers()
     this.ids = ids
-    this.#aside = aside
-    this.#blocks = aside
+    this.#spill = spill
     this.#before = {
       batches: executedBatches,
       forgotten: executedTransactions - this.#earlier.size,
@@ -347,6 +322,15 @@ export class Executor {
     if (this.#digest?.at !== this.executedBatches)
       this.#digest = { at: this.executedBatches, digest: toHex(this.machine.digest()) }
     return this.#digest.digest
+  }
+
+  /**
+   * The same for others; undefined if the machine failed to give one. The zeros that then stand for
+   * it are equal at all signers, whatever their states.
+   */
+  get statedDigest(): Id | undefined {
+    const { machine, machineDigest } = this
+    return /^0+$/.test(machineDigest) && machine.watch.report().failures.digest ? undefined : machineDigest
   }
 
   /**

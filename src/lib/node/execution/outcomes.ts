@@ -1,12 +1,12 @@
 /**
  * The outcome of each executed transaction, in the order of execution. They are stored in blocks,
  * of which only the latest stay in memory; a few numbers stay for each transaction. A block is read
- * again when an old outcome is asked for. Outcomes that were pruned before a restart are read from
- * the store's outlines.
+ * again when an old outcome is asked for. Outcomes from before the checkpoint at which the process
+ * started are read from its outlines.
  */
 import type { Id } from '../../base/bytes.js'
 import { invariant } from '../../base/errors.js'
-import type { PastEntry, PastOutline } from '../../core/journal/history-entries.js'
+import { KEYLESS, type PastEntry, type PastOutline, receiptsIn } from '../../core/journal/history-entries.js'
 import type { Receipt } from '../../machine/state-machine.js'
 import type { IdTable } from '../../memory/id-table.js'
 import { PagedNumbers } from '../../memory/paged-numbers.js'
@@ -34,8 +34,6 @@ export interface Outcome {
 export const BLOCK = 4096
 /** Pieces of each list of numbers that stay in memory: those of some 260,000 transactions. */
 const IN_MEMORY = 16
-/** Marks, in the index of a transaction, that it has no keys. */
-const KEYLESS = 2 ** 15
 /**
  * Where the columns of an encoded block begin: latencies, places of the batches, indexes, numbers
  * of the receipts. After them are the receipts, a list in JSON.
@@ -62,10 +60,10 @@ class Block {
     this.#receipts = receipts
   }
 
-  /** `size`: how many transactions the block has. */
-  static decode(bytes: Uint8Array, size = BLOCK): Block {
+  /** A full block. */
+  static decode(bytes: Uint8Array): Block {
     const receipts = Buffer.from(bytes.buffer, bytes.byteOffset + RECEIPTS, bytes.length - RECEIPTS).toString('utf8')
-    return new Block(new Uint8Array(bytes.subarray(0, RECEIPTS)).buffer, JSON.parse(receipts) as Receipt[], size)
+    return new Block(new Uint8Array(bytes.subarray(0, RECEIPTS)).buffer, JSON.parse(receipts) as Receipt[], BLOCK)
   }
 
   encode(): Uint8Array {
@@ -96,17 +94,9 @@ class Block {
   }
 }
 
-/** Outcomes to be restored after a restart: the places of the full blocks, and the last block. */
-export interface KeptOutcomes {
-  blocks: number[]
-  latest: Uint8Array
-}
-
 export class Outcomes {
-  readonly #blocks: SpillFile
-  /**
-   * Reads an entry of the history. Entries have the outcomes that were pruned before this start.
-   */
+  readonly #spill: SpillFile
+  /** Reads an outline of the checkpoint. */
   readonly #entryAt: (number: number) => PastEntry
   /** For each entry of the history, the place of its first transaction. */
   readonly #firsts = new PagedNumbers()
@@ -132,20 +122,18 @@ export class Outcomes {
   #read: { number: number; block: Block } | undefined
   #told: { number: number; entry: PastEntry; receipts: readonly string[] } | undefined
 
-  /** `blocks`: the file for full blocks, if it is not `aside`. */
   constructor(
     batches: readonly Id[],
-    aside: SpillFile,
+    spill: SpillFile,
     ids: IdTable,
     entryAt: (number: number) => PastEntry = nothingBefore,
-    blocks = aside,
   ) {
     this.#batches = batches
-    this.#blocks = blocks
+    this.#spill = spill
     this.#ids = ids
     this.#entryAt = entryAt
-    this.#order = new PagedNumbers({ aside, pieces: IN_MEMORY })
-    this.#after = new PagedNumbers({ aside, pieces: IN_MEMORY })
+    this.#order = new PagedNumbers({ spill, pieces: IN_MEMORY })
+    this.#after = new PagedNumbers({ spill, pieces: IN_MEMORY })
   }
 
   get size(): number {
@@ -184,21 +172,6 @@ export class Outcomes {
     this.#begin = this.size
   }
 
-  /** The outcomes, to be restored after a restart. */
-  kept(): KeptOutcomes {
-    return { blocks: [...this.#places], latest: this.#latest.encode() }
-  }
-
-  /**
-   * Restores blocks, which have the outcomes of everything that was restored; entries are not
-   * needed.
-   */
-  resume({ blocks, latest }: KeptOutcomes): void {
-    this.#begin = 0
-    this.#places.push(...blocks)
-    this.#latest = Block.decode(latest, this.size - BLOCK * blocks.length)
-  }
-
   /**
    * Adds the outcome of the transaction with this number, in the batch at this place. The first
    * outcome of a transaction stays.
@@ -208,7 +181,7 @@ export class Outcomes {
     this.#take(number)
     this.#latest.add(outcome, place)
     if (!this.#latest.isFull) return
-    this.#places.push(this.#blocks.put(this.#latest.encode()))
+    this.#places.push(this.#spill.put(this.#latest.encode()))
     this.#before = this.#latest
     this.#latest = new Block()
   }
@@ -221,14 +194,6 @@ export class Outcomes {
   /** The ids from one place up to, not including, another. */
   *ids(from = 0, to = this.size): IterableIterator<Id> {
     for (let at = from; at < to; at++) yield this.idAt(at)
-  }
-
-  /** The same, 32 bytes each. */
-  idBytes(from: number, to: number): Uint8Array {
-    const bytes = new Uint8Array(32 * (to - from))
-    const view = new DataView(bytes.buffer)
-    for (let at = from; at < to; at++) this.#ids.putBytes(this.#order.at(at), view, 32 * (at - from))
-    return bytes
   }
 
   /** The executed transactions whose ids begin with `prefix`. */
@@ -245,7 +210,7 @@ export class Outcomes {
     const number = this.#firsts.lastUpTo(at)
     if (this.#told?.number !== number) {
       const entry = this.#entryAt(number)
-      this.#told = { number, entry, receipts: 'transactions' in entry ? entry.transactions.receipts.split('\n') : [] }
+      this.#told = { number, entry, receipts: 'transactions' in entry ? receiptsIn(entry.transactions) : [] }
     }
     const { entry, receipts } = this.#told
     invariant(entry.type !== 'keys' && entry.type !== 'renewal', 'a transaction stands in an entry that tells of some')
@@ -261,7 +226,8 @@ export class Outcomes {
     const i = at - this.#firsts.at(number)
     const [index, receipt] = [entry.transactions.indexes[i], receipts[i]]
     invariant(index !== undefined && receipt !== undefined, 'an entry tells the same whenever it is read')
-    return { batchId: entry.id, index, receipt: JSON.parse(receipt) as Receipt }
+    const outcome = { batchId: entry.id, index: index % KEYLESS, receipt: JSON.parse(receipt) as Receipt }
+    return index < KEYLESS ? outcome : { ...outcome, isKeyless: true }
   }
 
   #block(number: number): Block {
@@ -271,7 +237,7 @@ export class Outcomes {
     if (this.#read?.number !== number) {
       const place = this.#places[number]
       invariant(place !== undefined, 'a full block is put aside')
-      this.#read = { number, block: Block.decode(this.#blocks.get(place)) }
+      this.#read = { number, block: Block.decode(this.#spill.get(place)) }
     }
     return this.#read.block
   }

@@ -37,7 +37,7 @@ import { messageLog } from '../process/message-log.js'
 import { Metrics } from '../process/metrics.js'
 import { Suspicions } from '../process/suspicions.js'
 import { Sinks } from '../sinks/sinks.js'
-import { restoreBase } from '../store/base.js'
+import { restoreCheckpoint } from '../store/checkpoint.js'
 import { restoreHeads, restoringIn } from '../store/restoring.js'
 import { newIdTable } from '../store/shared-tables.js'
 import { openStore, type SignerStore } from '../store/store.js'
@@ -101,27 +101,26 @@ export class RunningPeer {
     let store: SignerStore | undefined
     let running: RunningPeer | undefined
     try {
-      const opened = await openStore(
+      store = await openStore(
         config.store,
         { clusterId, publicKey: config.key.linkKey },
         { advice: 'remove the folder: the peer fills a new one from the signers' },
       )
-      store = opened
       const codec = recordCodec(clusterId)
-      const records = await opened.read()
-      const base = opened.takeBase()
+      const records = await store.read()
+      const base = store.takeBase()
       const begins = config.fromSnapshot && !base && records.length === 0
       const batches =
         config.sinks.length > 0 ? executedBatchesIn(() => (running as RunningPeer).#follower.journal) : undefined
-      const executor = new Executor(machine, { batches, aside: store.aside, ids: newIdTable(store.aside) })
+      const executor = new Executor(machine, { batches, spill: store.spill, ids: newIdTable(store.spill) })
       const learner = new Learner({
         manifest: config.manifest,
         crypto: options.crypto,
         confirm: config.confirm,
-        memory: flatMemory({ ids: executor.ids, aside: store.aside, records: store }),
+        memory: flatMemory({ ids: executor.ids, spill: store.spill, records: store }),
       })
       const restored = restoringIn(log)
-      if (base) restoreBase(base, learner, executor, (number) => opened.outlineAt(number), restored)
+      if (base) restoreCheckpoint(base, { follower: learner, executor, restored })
       for (const record of records) {
         for (const executed of learner.restore([decodeRecord(codec, record)])) {
           executor.execute(executed)
@@ -191,7 +190,7 @@ export class RunningPeer {
           heard.manifest = present
           startsOver()
         },
-        begin: (begun) => store.begin(begun(0)),
+        begin: (begun) => store.begin(0, begun(0)),
         done: startsOver,
       })
     this.#driver = new Driver({

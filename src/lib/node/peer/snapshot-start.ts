@@ -9,9 +9,9 @@ import {
   asLeft,
   decodeEntry,
   encodeEntry,
-  lastingEntry,
+  lastingEntries,
   outlinesIn,
-  toldEntry,
+  toldEntries,
 } from '../../core/journal/history-entries.js'
 import { begunJournal, encodeSnapshot } from '../../core/journal/snapshot.js'
 import type { Manifest } from '../../core/model/manifest.js'
@@ -21,12 +21,11 @@ import type { TrialMachine } from '../../learner/trial-machine.js'
 import { flatMemory } from '../../memory/flat-memory.js'
 import { Executor } from '../execution/executor.js'
 import type { LoadedMachine } from '../execution/machine-file.js'
-import { encodeMachine, makeBase, statedDigest } from '../store/base.js'
-import { ownEntries } from '../store/shared-history.js'
-import type { NewBase } from '../store/store-base.js'
+import { outlineOf, stateOf } from '../store/checkpoint.js'
+import type { Begun } from '../store/store.js'
 
 /** What a store begins with. `records`: how many records it takes the place of. */
-export type Begun = (records: number) => NewBase<Iterable<Uint8Array>>
+export type BegunAt = (records: number) => Begun
 
 export interface BeginningOptions extends Omit<SnapshotJoinOptions, 'stage'> {
   manifest: Manifest
@@ -34,7 +33,7 @@ export interface BeginningOptions extends Omit<SnapshotJoinOptions, 'stage'> {
   machine: LoadedMachine
   log: Logger
   /** Makes the confirmed snapshot durable. */
-  begin: (begun: Begun) => Promise<void>
+  begin: (begun: BegunAt) => Promise<void>
   /** That is done, and the member can start from it. */
   done: () => void
   /** The snapshot cannot be made durable. */
@@ -82,16 +81,17 @@ export class Beginning {
 
   #begin({ executed, past, changes, confirmedBy }: Effect & { type: 'begin' }): void {
     const { manifest, begin, log, done, failed } = this.#options
-    const machine = unlessFailed(() => encodeMachine(this.#executor.machine), undefined)
-    if (!machine) return
-    const begun: Begun = (records) => {
+    const state = unlessFailed(() => stateOf(this.#executor.machine), undefined)
+    if (!state) return
+    const machine = { ...state, parts: [...state.parts] }
+    const begun: BegunAt = (records) => {
       const journal = begunJournal({ records, executed, changes: [...changes] })
-      return makeBase({ records, past, journal: encodeSnapshot(manifest.clusterId, journal), machine })
+      return { past, journal: encodeSnapshot(manifest.clusterId, journal), machine }
     }
     begin(begun).then(
       () => {
         log.info(
-          { executed, confirmedBy, bytes: machine.length },
+          { executed, confirmedBy, bytes: machine.parts.reduce((sum, { length }) => sum + length, 0) },
           'begins from a snapshot that enough signers have confirmed',
         )
         done()
@@ -118,12 +118,11 @@ function stageOf(executor: Executor): TrialMachine {
     },
     execute: (executed, isLasting) =>
       unlessFailed(() => {
-        executor.execute(executed)
-        const entries = ownEntries(executor, executor.executedBatches - 1, executed.batch)
-        return entries.map((entry) => encodeEntry(isLasting ? lastingEntry(entry) : toldEntry(entry)))
+        const outline = outlineOf(executed, executor.execute(executed))
+        return (isLasting ? lastingEntries(outline) : toldEntries(outline)).map(encodeEntry)
       }, []),
     // No signer has an empty digest.
-    machineDigest: () => unlessFailed(() => statedDigest(executor), undefined) ?? '',
+    machineDigest: () => unlessFailed(() => executor.statedDigest, undefined) ?? '',
   }
 }
 

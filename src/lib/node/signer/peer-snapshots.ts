@@ -8,17 +8,16 @@
 import { type Id, toHex } from '../../base/bytes.js'
 import { MusigError, unreachable } from '../../base/errors.js'
 import type { Ed25519 } from '../../bls/backend.js'
-import { type PastEntry, toldEntry } from '../../core/journal/history-entries.js'
+import { toldEntries } from '../../core/journal/history-entries.js'
 import { LIMITS } from '../../core/model/limits.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { Message, MessageOf, SnapshotQuestion } from '../../core/model/message.js'
 import { type StateStatement, stateDigest } from '../../core/model/statement.js'
 import type { Signer } from '../../core/signer.js'
 import type { Executor } from '../execution/executor.js'
-import { statedDigest } from '../store/base.js'
-import { BytesAside, type NewFile } from '../store/bytes-aside.js'
+import type { GrowingFile } from '../store/growing-file.js'
 import { toldLastingly } from '../store/lasting-past.js'
-import { type KnownOutlines, SharedHistory, tellPast } from '../store/shared-history.js'
+import { SharedHistory } from '../store/shared-history.js'
 
 export interface PeerSnapshotsOptions {
   manifest: Pick<Manifest, 'clusterId' | 'epoch'>
@@ -29,10 +28,10 @@ export interface PeerSnapshotsOptions {
   send: (peer: number, message: Message) => void
   /** Reports something that people should know. */
   warn: (what: string) => void
-  /** Creates files for histories and states; absent: they stay in memory. */
-  newFile?: NewFile
-  /** What is known of executed batches, if there is a store; undefined: it is not known yet. */
-  known?: () => KnownOutlines | undefined
+  /** Creates a file for a history or a state. */
+  newFile: () => GrowingFile
+  /** Gives the outlines of all applied batches one by one; undefined while that is not possible. */
+  follow: () => (() => Uint8Array | undefined) | undefined
   /** Calls `work` after so many milliseconds; returns a function that cancels it. */
   later?: (work: () => void, ms: number) => () => void
   /** Milliseconds of a clock that never runs backwards. */
@@ -57,7 +56,7 @@ interface Asked {
 interface Kept {
   offer: MessageOf<'snapshot'>
   past: SharedHistory
-  machine: BytesAside
+  machine: GrowingFile
   madeAt: number
   usedAt: number
 }
@@ -140,7 +139,7 @@ export class PeerSnapshots {
   #forgetAll(): void {
     this.#forgetSnapshots()
     for (const asked of [this.#whole, this.#lasting]) {
-      asked.past?.close()
+      asked.past?.file.close().catch(() => {})
       asked.past = asked.signed = undefined
     }
   }
@@ -149,7 +148,7 @@ export class PeerSnapshots {
     for (const [snapshot, kept] of this.#kept) {
       if (!isOver(kept)) continue
       this.#kept.delete(snapshot)
-      kept.machine.close()
+      kept.machine.close().catch(() => {})
     }
   }
 
@@ -200,14 +199,13 @@ export class PeerSnapshots {
 
   /** Undefined while that cannot be told yet. */
   #newPast({ isLasting }: Asked): SharedHistory | undefined {
-    const { signer, executor, manifest, newFile, known = () => NOTHING_STORED } = this.#options
-    const { journal } = signer
-    const outlines = known()
-    if (!outlines) return undefined
-    const telling = isLasting
-      ? tellPast(executor, outlines, (batchId) => journal.get(batchId)?.batch, toldLastingly(journal))
-      : tellPast(executor, outlines, (batchId) => journal.outlineOf(batchId), wholly)
-    return new SharedHistory(manifest.clusterId, executor, telling, newFile)
+    const { signer, manifest, newFile, follow } = this.#options
+    const next = follow()
+    // The whole past is for peers of older versions.
+    return (
+      next &&
+      new SharedHistory(manifest.clusterId, newFile(), next, isLasting ? toldLastingly(signer.journal) : toldEntries)
+    )
   }
 
   /** Answers all who ask about this form of the past. Returns whether that is done. */
@@ -216,7 +214,7 @@ export class PeerSnapshots {
     const begun = this.#now()
     const isTime = () => this.#now() - begun >= SLICE_MS
     // The lasting past tells heads.
-    if (!this.#options.signer.journal.logs.hash(isTime) || !past.advance(isTime)) {
+    if (!this.#options.signer.journal.logs.hash(isTime) || !past.advance(this.#options.executor, isTime)) {
       this.#planLater(SLICE_MS)
       return false
     }
@@ -234,12 +232,12 @@ export class PeerSnapshots {
     const { signer, executor, manifest, ed25519, linkSecretKey } = this.#options
     const executed = executor.executedBatches
     if (asked.signed?.executed === executed) return asked.signed
-    const machineDigest = statedDigest(executor)
+    const machineDigest = executor.statedDigest
     if (machineDigest === undefined) throw new MusigError('MACHINE_FAILED', 'the state machine gives no digest')
     const { logs } = signer.journal
     const isApplied = logs.count === executed
     const orderDigest = isApplied ? logs.orderDigest : logs.orderDigestAt((key) => executor.heightOf(key))
-    const statement = { executed, orderDigest, machineDigest, pastDigest: past.digest() }
+    const statement = { executed, orderDigest, machineDigest, pastDigest: past.digest.digest() }
     asked.signed = { ...statement, signature: ed25519.sign(linkSecretKey, stateDigest(manifest, statement)) }
     return asked.signed
   }
@@ -273,14 +271,14 @@ export class PeerSnapshots {
       warn('a peer asks for a snapshot, and the state machine makes none')
       return undefined
     }
-    const offer = { type: 'snapshot' as const, ...statement, pastBytes: past.bytes, machineBytes: state.length }
+    const offer = { type: 'snapshot' as const, ...statement, pastBytes: past.file.length, machineBytes: state.length }
     if (offer.pastBytes + offer.machineBytes > LIMITS.snapshotBytes) {
       warn(
         `a peer asks for a snapshot, and one would take ${offer.pastBytes + offer.machineBytes} bytes; at most ${LIMITS.snapshotBytes} are sent`,
       )
       return undefined
     }
-    const machine = new BytesAside(newFile)
+    const machine = newFile()
     machine.append(state)
     this.#kept.set(toHex(stateDigest(manifest, statement)), { offer, past, machine, madeAt: now, usedAt: now })
     return offer
@@ -295,7 +293,7 @@ export class PeerSnapshots {
     if (at >= end) return
     const bytes = new Uint8Array(end - at)
     const ofPast = Math.min(end, offer.pastBytes)
-    if (at < ofPast) bytes.set(past.slice(at, ofPast))
+    if (at < ofPast) bytes.set(past.file.slice(at, ofPast))
     if (end > offer.pastBytes)
       bytes.set(machine.slice(Math.max(0, at - offer.pastBytes), end - offer.pastBytes), Math.max(0, ofPast - at))
     this.#options.send(peer, { type: 'part', snapshot, at, bytes })
@@ -316,14 +314,6 @@ export class PeerSnapshots {
 function forgetAskers({ states, snapshots }: Asked): void {
   states.clear()
   snapshots.clear()
-}
-
-/** The whole past is for peers of older versions. */
-const wholly = (entry: PastEntry) => [toldEntry(entry)]
-const NOTHING_STORED: KnownOutlines = {
-  stored: { length: 0, at: () => new Uint8Array() },
-  batches: 0,
-  recent: () => undefined,
 }
 
 function laterOf(work: () => void, ms: number): () => void {

@@ -190,7 +190,7 @@ export class PresentEpoch {
     const memory = flatMemory({
       ids: tables.ids,
       keys: tables.keys,
-      aside: store.aside,
+      spill: store.spill,
       records: honest ? store : undefined,
     })
     return {

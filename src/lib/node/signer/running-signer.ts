@@ -13,6 +13,7 @@ import { Reached } from '../../core/model/reached.js'
 import { encodeRecord, recordCodec } from '../../core/model/record.js'
 import { clientSignatureOf } from '../../core/model/transaction.js'
 import type { Effect, ExecutedBatch } from '../../core/steppable.js'
+import { isParted } from '../../machine/state-machine.js'
 import { decidingVotes } from '../../watch/batch-description.js'
 import { BatchTimeline } from '../../watch/batch-timeline.js'
 import { Access } from '../api/access.js'
@@ -28,19 +29,18 @@ import { loadMachine } from '../execution/machine-file.js'
 import { createLinkServer } from '../links/link-tls.js'
 import { createTransport } from '../links/transport.js'
 import type { LinkServer } from '../links/transport-options.js'
-import type { Begun } from '../peer/snapshot-start.js'
+import type { BegunAt } from '../peer/snapshot-start.js'
 import { applyBatch } from '../process/apply-batch.js'
 import type { AddressBook } from '../process/config-files.js'
 import { listen, writePidFile } from '../process/listen.js'
 import { messageLog } from '../process/message-log.js'
 import { Metrics } from '../process/metrics.js'
 import { Sinks } from '../sinks/sinks.js'
-import { readRecords } from '../store/checkpoint.js'
+import { Checkpoints, readStart, type Start } from '../store/checkpoints.js'
+import { GrowingFile } from '../store/growing-file.js'
 import { restoreHeads, restoringIn } from '../store/restoring.js'
-import { Snapshots } from '../store/snapshots.js'
-import { openStore, type SignerStore, type StoreBase, type StoredValues } from '../store/store.js'
+import { openStore, type SignerStore } from '../store/store.js'
 import { bytesOf } from '../store/store-folder.js'
-import type { StoreState } from '../store/store-state.js'
 import { PeerSnapshots } from './peer-snapshots.js'
 import { PresentEpoch } from './present-epoch.js'
 import type { PortMakers, RunningOptions } from './running-options.js'
@@ -51,11 +51,9 @@ import { PID_FILE } from './signer-config.js'
 /** What exists before the signer. */
 interface Parts {
   store: SignerStore
-  state: StoreState | undefined
+  start: Start
   server: Server
   executor: Executor
-  /** Encoded. */
-  records: StoredValues
   addresses: AddressBook
 }
 
@@ -69,18 +67,17 @@ const PORTS: PortMakers = { openStore, createTransport }
 export class RunningSigner {
   readonly #options: RunningOptions
   readonly #store: SignerStore
-  readonly #state: StoreState | undefined
   readonly #server: Server
   /** The server for links over TLS. */
   readonly #linkServer: LinkServer | undefined
   readonly #epoch: PresentEpoch
   readonly #executor: Executor
   readonly #sinks: Sinks
-  #snapshots: Snapshots | undefined
+  #checkpoints: Checkpoints | undefined
   readonly #peerSnapshots: PeerSnapshots
   readonly #beginning: SignerBeginning
   /** The confirmed snapshot that takes the place of all records. */
-  #begun: Begun | undefined
+  #begun: BegunAt | undefined
   readonly #moments = new BatchTimeline()
   readonly #metrics: Metrics
   readonly #api: Api
@@ -107,7 +104,6 @@ export class RunningSigner {
       config.webCertificate === undefined ? undefined : webCertificate(config.webCertificate, (why) => log.warn(why))
     const server = createApiServer(config.url, config.key.linkSecretKey, byHost)
     let store: SignerStore | undefined
-    let state: StoreState | undefined
     let running: RunningSigner | undefined
     try {
       store = await (options.makers ?? PORTS).openStore(
@@ -115,26 +111,18 @@ export class RunningSigner {
         { clusterId, publicKey: config.key.publicKey },
         { marker: config.history },
       )
-      const read = await readRecords(store, machine, options)
-      const { records } = read
-      state = read.state
+      // What a liar records need not be what it knows.
+      const isKeeping = config.snapshotEvery === 0 && !config.lie && isParted(machine)
+      const start = await readStart(store, isKeeping, options.version, log)
       const batches =
         config.sinks.length > 0 ? executedBatchesIn(() => (running as RunningSigner).#epoch.journal) : undefined
       const executor = new Executor(machine, {
         batches,
-        aside: store.aside,
-        outcomes: state?.past,
+        spill: store.spill,
         ids: options.tables.ids,
         keyTable: options.tables.keys,
       })
-      running = new RunningSigner(options, {
-        store,
-        state,
-        server,
-        executor,
-        records,
-        addresses: await config.addresses(),
-      })
+      running = new RunningSigner(options, { store, start, server, executor, addresses: await config.addresses() })
       await running.#lookForLosses()
       const isOwn = [
         await listen(server, config.url),
@@ -147,7 +135,7 @@ export class RunningSigner {
         {
           url: config.url.origin,
           ...(config.linkUrl && { links: config.linkUrl.origin }),
-          records: records.length,
+          records: start.records.length,
           executed: running.#executor.executedBatches,
           pruned: running.#epoch.signer.journal.pruned,
         },
@@ -160,13 +148,12 @@ export class RunningSigner {
     } catch (error) {
       await running?.abandon()
       machine.close()
-      await state?.close()
       await store?.close()
       throw error
     }
   }
 
-  private constructor(options: RunningOptions, { store, state, server, executor, records, addresses }: Parts) {
+  private constructor(options: RunningOptions, { store, start, server, executor, addresses }: Parts) {
     const { config, log, version, ofProcess, makers = PORTS } = options
     const asked = noCounts()
     const crypto = countedCrypto(options.crypto, asked)
@@ -174,7 +161,6 @@ export class RunningSigner {
     const { linkSecretKey } = key
     this.#options = options
     this.#store = store
-    this.#state = state
     this.#server = server
     this.#executor = executor
     this.#sinks = new Sinks(config, executor, log)
@@ -234,8 +220,8 @@ export class RunningSigner {
       linkSecretKey,
       send: (peer, message) => current.driver.tell(peer, message),
       warn: (what) => log.warn(what),
-      newFile: () => store.newAside(),
-      known: () => this.#snapshots?.known,
+      newFile: () => GrowingFile.nameless(config.store),
+      follow: () => this.#checkpoints?.follow(),
     })
     this.#beginning = new SignerBeginning({
       ...{ config, crypto, log, failed: options.failed },
@@ -245,7 +231,7 @@ export class RunningSigner {
         options.startsOver()
       },
     })
-    this.#restore(store.takeBase(), state, records)
+    this.#restore(start)
     this.#linkServer = linkUrl && createLinkServer(current)
     current.open(this.#linkServer ?? server, addresses)
     if (config.faults.length > 0) current.transport.setFaults(config.faults)
@@ -384,7 +370,7 @@ export class RunningSigner {
     this.#peerSnapshots.stop()
     await this.#beginning.stop()
     await this.#epoch.stop()
-    await this.#snapshots?.end()
+    await this.#checkpoints?.end()
     if (this.#begun) await this.#replaceRecords(this.#begun)
     for (const server of [this.#server, this.#linkServer]) {
       server?.close()
@@ -393,20 +379,20 @@ export class RunningSigner {
     await this.#faults.evidence.flushed()
     await this.#sinks.stop()
     this.#executor.machine.close()
-    await this.#state?.close()
+    await this.#checkpoints?.close()
     await this.#store.close()
     this.forget()
     log.info({ executed: this.#executor.executedBatches, store: config.store }, 'signer stopped')
   }
 
   /** Puts a snapshot in the place of all records, except that their loss was accepted. */
-  async #replaceRecords(begun: Begun): Promise<void> {
+  async #replaceRecords(begun: BegunAt): Promise<void> {
     const { hasLostRecords, hasSeat } = this.#epoch.signer
     // It has come back without the snapshot meanwhile.
     if (hasSeat && !hasLostRecords) return
     const records = this.#store.written
     if (this.#epoch.journal.isReturning) await this.#store.append([this.#lossRecord])
-    await this.#store.begin(begun(records))
+    await this.#store.begin(records, begun(records))
   }
 
   get #lossRecord(): Uint8Array {
@@ -420,6 +406,7 @@ export class RunningSigner {
     await this.#epoch.transport.stop()
     this.#server.close()
     this.#linkServer?.close()
+    await this.#checkpoints?.close()
     this.forget()
   }
 
@@ -447,7 +434,7 @@ export class RunningSigner {
     )
     await this.#store.append([this.#lossRecord])
     this.#store.acceptLoss()
-    this.#snapshots?.replay([this.#lossRecord], this.#epoch.stepped)
+    this.#checkpoints?.replay([this.#lossRecord], this.#epoch.stepped)
   }
 
   #noteLoss(lost?: string): void {
@@ -464,20 +451,17 @@ export class RunningSigner {
     )
   }
 
-  #restore(base: StoreBase | undefined, state: StoreState | undefined, records: StoredValues): void {
-    const { config, log, failed, tables } = this.#options
-    const snapshots = new Snapshots(
+  #restore(start: Start): void {
+    const { config, log, failed, tables, version } = this.#options
+    const checkpoints = new Checkpoints(
       {
         signer: this.#epoch,
-        resuming: state && {
-          state,
-          store: this.#store,
-          failed: (error) =>
-            log.warn({ err: error }, 'the state of this signer cannot be set down: its next start takes longer'),
+        keeping: {
+          version,
+          failed: (error) => log.warn({ err: error }, 'no checkpoint can be written: the next start takes longer'),
         },
         executor: this.#executor,
         store: this.#store,
-        clusterId: config.manifest.clusterId,
         every: config.snapshotEvery,
         areTaken: (executed) => executed <= this.#peerSnapshots.wanted && this.#sinks.haveTaken(executed),
         restored: restoringIn(log),
@@ -491,10 +475,10 @@ export class RunningSigner {
                 return tables.idsBehind(change)
               },
       },
-      base,
+      start,
     )
-    this.#snapshots = snapshots
-    snapshots.replay(records, this.#epoch.stepped)
+    this.#checkpoints = checkpoints
+    checkpoints.replay(start.records, this.#epoch.stepped)
     const { journal } = this.#epoch.signer
     restoreHeads(journal.logs, log)
     for (const batchId of journal.arrivals()) {
@@ -526,7 +510,7 @@ export class RunningSigner {
       if (effect.type === 'accuse') this.#faults.accuse(effect.evidence)
       if (effect.type === 'suspect') this.#faults.suspect(effect)
     }
-    this.#snapshots?.stepped(now, records)
+    this.#checkpoints?.stepped(now, records)
     if (this.#needsSnapshot) this.#beginning.plan()
     this.#noteLoss()
     this.#noteHealth()
@@ -548,7 +532,7 @@ export class RunningSigner {
     const outcomes = applyBatch({ executor: this.#executor, metrics: this.#metrics, log }, executed)
     const known = this.#epoch.journal.get(executed.batch.id)
     this.#metrics.decided(known && decidingVotes(known))
-    this.#snapshots?.applied(executed, outcomes)
+    this.#checkpoints?.applied(executed, outcomes)
   }
 
   #noteHealth(): void {

@@ -12,14 +12,14 @@ import type { BeginningProgress } from '../../learner/snapshot-join.js'
 import { Driver } from '../driver.js'
 import { loadMachine } from '../execution/machine-file.js'
 import { Following } from '../links/following.js'
-import { Beginning, type Begun } from '../peer/snapshot-start.js'
+import { Beginning, type BegunAt } from '../peer/snapshot-start.js'
 import type { RunningOptions } from './running-options.js'
 
 export interface SignerBeginningOptions extends Pick<RunningOptions, 'config' | 'crypto' | 'log' | 'failed'> {
   /** Whether the signer still needs a snapshot. */
   isNeeded: () => boolean
   /** The snapshot is confirmed. */
-  confirmed: (begun: Begun) => void
+  confirmed: (begun: BegunAt) => void
 }
 
 /** What runs while a snapshot is fetched and confirmed. */

@@ -13,34 +13,21 @@ const REST_MS = { least: 15, most: 60 }
  */
 const LONG_MS = 30_000
 
-/**
- * To be called between two steps of such work. It resolves at once, or after a pause if one is due.
- */
+/** To be called between two steps of such work. It resolves at once, or after a pause. */
 export type Breath = () => Promise<void> | undefined
 
-/** The right to do such work, until `end` is called. */
-export interface Turn {
-  breath: Breath
-  end(): void
-}
-
-/** Resolves when all earlier turns have ended. */
-let before: Promise<void> = Promise.resolve()
+/** Resolves when all earlier work has ended. */
+let before: Promise<unknown> = Promise.resolve()
 
 /**
- * The next turn. Once `stop` is signalled it comes at once and has no pauses, for a process that
- * ends must finish what is necessary.
+ * Does such work when its turn comes. Once `stop` is signalled the turn comes at once and has no
+ * pauses, for a process that ends must finish what is necessary.
  */
-export async function nextTurn(stop: AbortSignal): Promise<Turn> {
-  const mine = before
-  let end = () => {}
-  const ended = new Promise<void>((resolve) => {
-    end = resolve
-  })
-  before = mine.then(() => ended)
+export function quietly(stop: AbortSignal, work: (breath: Breath) => Promise<void>): Promise<void> {
   const asked = performance.now()
-  await endOrStop(mine, stop)
-  return { breath: newBreath(stop, shareAfter(performance.now() - asked)), end }
+  const done = endOrStop(before, stop).then(() => work(newBreath(stop, shareAfter(performance.now() - asked))))
+  before = Promise.allSettled([before, done]).then(() => {})
+  return done
 }
 
 /** The share of the free time that this work gets, after so long a wait. */
@@ -68,7 +55,7 @@ function restBeside(utilization: number, share: number): number {
 }
 
 /** Resolves when the promise does, or when `stop` is signalled. */
-function endOrStop(promise: Promise<void>, stop: AbortSignal): Promise<void> {
+function endOrStop(promise: Promise<unknown>, stop: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const end = () => {
       stop.removeEventListener('abort', end)

@@ -7,16 +7,18 @@ import type { Id } from '../../base/bytes.js'
 import { IdTable } from '../../memory/id-table.js'
 import { KeyTable } from '../../memory/key-table.js'
 import type { SpillFile } from '../../memory/spill-file.js'
-import { openAside, type StoreSpillFile } from './store-spill-file.js'
+import { GrowingFile } from './growing-file.js'
+import { ListFile } from './list-file.js'
+import { makeFolder } from './store-folder.js'
 
-/** `aside`: the file for older ids; without it they stay in memory. */
-export function newIdTable(aside: SpillFile | undefined): IdTable {
-  return new IdTable({ aside, secret: new Uint32Array(new Uint8Array(randomBytes(8)).buffer) })
+/** `spill`: the file for older ids; without it they stay in memory. */
+export function newIdTable(spill: SpillFile | undefined): IdTable {
+  return new IdTable({ spill, secret: new Uint32Array(new Uint8Array(randomBytes(8)).buffer) })
 }
 
 interface Table {
   ids: IdTable
-  aside: StoreSpillFile | undefined
+  spill: GrowingFile | undefined
   users: Set<object>
 }
 
@@ -68,14 +70,16 @@ export class SharedTables {
 
   async #open(): Promise<Table> {
     // If this fails no store can be made either, and that error is reported.
-    const aside = await openAside(this.#folder).catch(() => undefined)
-    return { ids: newIdTable(aside), aside, users: new Set() }
+    const spill = await makeFolder(this.#folder)
+      .then(() => GrowingFile.nameless(this.#folder))
+      .catch(() => undefined)
+    return { ids: newIdTable(spill && new ListFile(spill)), spill, users: new Set() }
   }
 
   async #leave(user: object, change: Id): Promise<void> {
     const table = await this.#tables.get(change)
     if (!table?.users.delete(user) || table.users.size > 0) return
     this.#tables.delete(change)
-    await table.aside?.close()
+    await table.spill?.close()
   }
 }

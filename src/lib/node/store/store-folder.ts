@@ -21,15 +21,17 @@ const OPEN_FILES = 74
 export async function makeFolder(folder: string): Promise<void> {
   try {
     if (mkdirSync(folder, { recursive: true, mode: 0o700 }) === undefined) return
-    // The folder's own name must survive a power loss too. Asynchronous, for a process may open
-    // many stores at once.
-    for (const path of [folder, dirname(folder)]) {
-      const handle = await open(path, 'r')
-      await handle.sync().finally(() => handle.close())
-    }
+    // The folder's own name must survive a power loss too.
+    for (const path of [folder, dirname(folder)]) await syncFolder(path)
   } catch (error) {
     throw failed(`the store's folder ${folder} cannot be made`, error)
   }
+}
+
+/** Makes the names in a folder durable. */
+export async function syncFolder(folder: string): Promise<void> {
+  const handle = await open(folder, 'r')
+  await handle.sync().finally(() => handle.close())
 }
 
 /** Opens the database in a folder. Errors: `BUSY`, `STORE_FAILED`. */
@@ -95,24 +97,17 @@ export async function claim(
   return head
 }
 
-/** How many bytes the database of a store takes on the disk. */
+/** How many bytes the files of a store take on the disk. */
 export function bytesOf(folder: string): number {
-  const path = join(folder, 'records')
+  const paths = [folder, join(folder, 'records')].flatMap((path) => readdirSync(path).map((name) => join(path, name)))
   // A file may be deleted between the two calls.
-  return readdirSync(path).reduce(
-    (sum, name) => sum + (statSync(join(path, name), { throwIfNoEntry: false })?.size ?? 0),
-    0,
-  )
+  const files = paths.map((path) => statSync(path, { throwIfNoEntry: false }))
+  return files.reduce((sum, file) => sum + (file?.isFile() ? file.size : 0), 0)
 }
 
 /** The path of the head file. */
 export function headPath(folder: string): string {
   return join(folder, 'head')
-}
-
-/** The path at which the spill file is made. */
-export function asidePath(folder: string): string {
-  return join(folder, 'aside')
 }
 
 /** The path of the file that names the process which has the store open. */

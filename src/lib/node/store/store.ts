@@ -9,17 +9,17 @@ import { writeFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { equalBytes } from '../../base/bytes.js'
 import { invariant, MusigError } from '../../base/errors.js'
+import { digestOf } from '../../base/hash.js'
 import type { RecordReader } from '../../memory/archive.js'
 import type { Store } from '../ports.js'
+import { oneAtATime } from '../system/one-at-a-time.js'
+import { dropOldFiles } from './carry-over.js'
+import { type Checkpoint, CheckpointFiles } from './checkpoint-files.js'
 import { NoAnswer, withDeadline } from './deadline.js'
-import {
-  BaseInStore,
-  type Foundation,
-  type NewBase,
-  type StoreBase,
-  type StoredOutlines,
-  type StoredValues,
-} from './store-base.js'
+import { GrowingFile } from './growing-file.js'
+import { ListFile } from './list-file.js'
+import { quietly } from './quiet-work.js'
+import { deleteRecords, readBase, setAnchor } from './store-base.js'
 import {
   type Changes,
   chainKey,
@@ -27,19 +27,16 @@ import {
   type Database,
   extend,
   genesisOf,
-  isWholeAt,
-  PAST,
-  RECORDS,
   readChain,
+  type StoredRecords,
   type StoreIdentity,
   storedAt,
+  valueIn,
 } from './store-chain.js'
-import { asidePath, claim, failed, headPath, makeFolder, openDatabase, ownerPath } from './store-folder.js'
+import { claim, failed, headPath, makeFolder, openDatabase, ownerPath } from './store-folder.js'
 import { type Head, HeadFile } from './store-head.js'
 import { StoreMarker } from './store-marker.js'
-import { StoreSpillFile } from './store-spill-file.js'
 
-export type { StoreBase, StoredValues } from './store-base.js'
 export type { StoreIdentity }
 
 export interface StoreOptions {
@@ -59,138 +56,150 @@ export interface StoreOptions {
 
 const APPEND_TIMEOUT_MS = 30_000
 const CLOSE_TIMEOUT_MS = 2_000
+const SEE_TO_DISK = 'see to the disk, then start it again'
 const NO_VOTES =
   'this signer must not vote from it: bring back the whole folder, or remove it; without it the signer only follows the others, until --accept-lost-history'
 
 /**
  * Opens the store in `folder`, or makes it (mode 0700). Call `load` before the first `append`.
  * Errors: `BUSY`, with the process that has it open; `STORE_FAILED` if it belongs to another signer
- * or cluster, or cannot be opened.
+ * or cluster, its base is damaged, or it cannot be opened.
  */
 export async function openStore(
   folder: string,
   identity: StoreIdentity,
-  options: StoreOptions = {},
+  { marker, advice = NO_VOTES, appendTimeoutMs = APPEND_TIMEOUT_MS }: StoreOptions = {},
 ): Promise<SignerStore> {
   await makeFolder(folder)
   const database = await openDatabase(folder)
   try {
     writeFileSync(ownerPath(folder), `${process.pid}\n`, { mode: 0o600 })
-    const head = await claim(folder, database, identity, options.advice ?? NO_VOTES)
-    return new SignerStore(
-      folder,
-      database,
-      await StoreSpillFile.open(asidePath(folder)),
-      genesisOf(identity),
-      head,
-      options,
-    )
+    const [head, genesis] = [await claim(folder, database, identity, advice), genesisOf(identity)]
+    dropOldFiles(folder)
+    const base = await readBase(database, new CheckpointFiles(folder, genesis), genesis).catch((error) => {
+      // What the system refuses is no damage.
+      if (error.syscall || error.code === 'LEVEL_IO_ERROR') throw error
+      throw new MusigError('STORE_FAILED', `the base of ${folder} is of no use: ${error.message}; ${advice}`)
+    })
+    const found = marker === undefined ? undefined : new StoreMarker(marker, folder)
+    return new SignerStore({ folder, database, genesis, head, marker: found, advice, appendTimeoutMs }, base)
   } catch (error) {
     await database.close()
     throw error instanceof MusigError ? error : failed(`the store in ${folder} cannot be opened`, error)
   }
 }
 
-/**
- * Whether a store failed because its disk hangs. Then threads of this process may wait for the disk
- * for ever.
- */
+/** Whether a store failed because its disk hangs. Threads of this process may then wait for ever. */
 export function isHanging(error: MusigError): boolean {
   return error.cause instanceof NoAnswer
 }
 
+interface Opened extends Required<Omit<StoreOptions, 'marker'>> {
+  folder: string
+  database: Database
+  genesis: Uint8Array
+  /** What was certainly durable when the store was opened. */
+  head: Head
+  marker: StoreMarker | undefined
+}
+
+/** What takes the place of records. */
+export type NewBase = Omit<Checkpoint, 'records' | 'kept'>
+
+/** The same from another signer, with its outlines. */
+export type Begun = Pick<Checkpoint, 'journal' | 'machine'> & { past: Iterable<Uint8Array> }
+
 /** A store that knows whether records are missing. */
 export class SignerStore implements Store, RecordReader {
+  readonly files: CheckpointFiles
   /** The file for what does not fit into memory, until the process ends or its user closes it. */
-  readonly aside: StoreSpillFile
-  readonly #folder: string
-  readonly #database: Database
-  readonly #genesis: Uint8Array
+  readonly spill: ListFile
   readonly #headFile: HeadFile
-  readonly #appendTimeoutMs: number
-  readonly #advice: string
-  /** What was certainly durable when the store was opened. */
-  readonly #headAtOpen: Head
-  readonly #marker: StoreMarker | undefined
+  /** The base, until it is taken, and the file of its outlines. */
+  #base: Checkpoint | undefined
+  readonly #outlines: GrowingFile | undefined
+  /** Where the records begin that are not pruned. */
+  #start: Head
   /** The end of the log, with appends under way; known once loaded. */
   #tip: Head | undefined
   durable = 0
   /** How many of the first records were not read when the store was opened. */
   #unread = 0
   #failure: MusigError | undefined
-  #closed = false
-  /** Resolves when all writes so far have ended. They are done one at a time, in order. */
-  #writes: Promise<void> = Promise.resolve()
-  readonly #pruned: BaseInStore
-  #base: StoreBase | undefined
+  readonly #closing = new AbortController()
+  /** Records are written one at a time, and so are bases, and deletions; none waits for another. */
+  readonly #inTurn = { records: oneAtATime(), bases: oneAtATime(), deletions: oneAtATime() }
 
   constructor(
-    folder: string,
-    database: Database,
-    aside: StoreSpillFile,
-    genesis: Uint8Array,
-    head: Head,
-    options: StoreOptions,
+    private readonly opened: Opened,
+    base: Checkpoint | undefined,
   ) {
-    this.#folder = folder
-    this.#database = database
-    this.aside = aside
-    this.#genesis = genesis
-    this.#headAtOpen = head
-    this.#appendTimeoutMs = options.appendTimeoutMs ?? APPEND_TIMEOUT_MS
-    this.#marker = options.marker === undefined ? undefined : new StoreMarker(options.marker, folder)
-    this.#advice = options.advice ?? NO_VOTES
-    this.#headFile = new HeadFile(headPath(folder), false)
-    const broken = (problem: string): never => {
-      throw new MusigError('STORE_FAILED', `${problem} in ${folder}; ${this.#advice}`)
-    }
-    this.#pruned = new BaseInStore({
-      folder,
-      database,
-      genesis,
-      broken,
-      change: (put) => this.#inTurn(() => this.#change(put)),
-    })
+    this.files = new CheckpointFiles(opened.folder, opened.genesis)
+    this.spill = this.newSpill()
+    this.#headFile = new HeadFile(headPath(opened.folder), false)
+    this.#base = base
+    this.#outlines = base?.outlines.file
+    this.#start = base?.records ?? { count: 0, chain: opened.genesis }
+  }
+
+  /** The base, if there is one. The store keeps no reference to it after this call. */
+  takeBase(): Checkpoint | undefined {
+    const base = this.#base
+    this.#base = undefined
+    return base
+  }
+
+  /** Another file for what does not fit into memory. The caller closes it. */
+  newSpill(): ListFile {
+    return new ListFile(GrowingFile.nameless(this.opened.folder))
   }
 
   async load(): Promise<Uint8Array[]> {
     return [...(await this.read())]
   }
 
-  /** The point after the first `count` records; undefined if these are missing or pruned. */
-  async pointAt(count: number): Promise<Head | undefined> {
-    const { records } = this.#pruned.anchor
-    if (count === records.count) return records
-    const last = count < records.count ? undefined : await this.#database.get(chainKey(RECORDS, count - 1))
-    return last && { count, chain: chainOf(last) }
+  /** As `load`, for records that may not fit into memory. `after`: only those after this point. */
+  async read(after?: Head): Promise<StoredRecords> {
+    if (this.#stopped) throw this.#stopped
+    const { marker, genesis } = this.opened
+    const marked = this.#tip ? undefined : marker?.read(genesis)
+    const { records, tip } = await this.#inTurn.records(() => this.#readFrom(after ?? this.#start))
+    this.#unread = after?.count ?? 0
+    // A later load only reads, for appends may have begun meanwhile.
+    if (this.#tip) return records
+    this.#tip = tip
+    this.durable = tip.count
+    // Records that were written, but not reported when the process died, are part of the log.
+    this.#headFile.write(tip)
+    if (marked) marker?.compare(marked, (await this.pointAt(marked.count))?.chain, this.first, tip)
+    marker?.mark(tip)
+    this.#deletePruned()
+    return records
   }
 
-  /**
-   * As `load`, for records that may not fit into memory. `after`: a point of the records; only
-   * those after it are read.
-   */
-  async read(after?: Head): Promise<StoredValues> {
-    if (this.#failure || this.#closed) throw this.#stopped()
-    const marked = this.#tip ? undefined : this.#marker?.read(this.#genesis)
-    // Between two writes, for a snapshot is written together with the start of the remaining
-    // records.
-    const reading = this.#writes.then(() => this.#readAll(marked?.count, after))
-    this.#writes = reading.then(
-      () => {},
-      () => {},
-    )
-    const { records, tip, chainAtMark } = await reading
-    // A later load only reads, for appends may have begun meanwhile.
-    if (!this.#tip) {
-      this.#tip = tip
-      this.durable = tip.count
-      // Records that were written, but not reported when the process died, are part of the log.
-      this.#headFile.write(tip)
-      if (marked) this.#marker?.compare(marked, chainAtMark, this.#pruned.anchor.records.count, tip)
-      this.#marker?.mark(tip)
-      if (this.first > 0) this.#pruned.giveBack()
+  async #readFrom(start: Head): Promise<{ records: StoredRecords; tip: Head }> {
+    const { database, folder, head } = this.opened
+    let tip = start
+    const passed = (point: Head): void => {
+      tip = point
+      if (tip.count === head.count && !equalBytes(tip.chain, head.chain))
+        this.#broken(tip.count - 1, 'is not the one that was written last')
     }
-    return records
+    if (!this.#tip && head.count < this.first)
+      this.#broken(start.count - 1, `is pruned, and the head file knows of ${head.count} alone: it is an older one`)
+    const records = await readChain(database, start, passed, (...broken) => this.#broken(...broken)).catch((error) => {
+      throw error instanceof MusigError ? error : failed(`record ${tip.count} of ${folder} cannot be read`, error)
+    })
+    if (tip.count < head.count) this.#broken(tip.count, `is missing, as are all after it: ${head.count} were written`)
+    return { records, tip }
+  }
+
+  /** The point after the first `count` records; undefined if these are missing or pruned. */
+  async pointAt(count: number): Promise<Head | undefined> {
+    if (count === 0) return { count, chain: this.opened.genesis }
+    if (count <= this.first) return count === this.first ? this.#start : undefined
+    const last = await this.opened.database.get(chainKey(count - 1))
+    return last && { count, chain: chainOf(last) }
   }
 
   /** How many records there are, including pruned ones and those that are being written. */
@@ -199,228 +208,139 @@ export class SignerStore implements Store, RecordReader {
   }
 
   get first(): number {
-    return this.#pruned.anchor.records.count
+    return this.#start.count
   }
 
-  /**
-   * What shows that records are missing which were durable; undefined if nothing does. Known once
-   * loaded.
-   */
+  /** What shows that durable records are missing, if anything does. Known once loaded. */
   get lost(): string | undefined {
-    return this.#marker?.lost
+    return this.opened.marker?.lost
   }
 
   /** Goes on from the present records, so that none count as missing. */
   acceptLoss(): void {
     invariant(this.#tip, 'a loss is accepted once the records were loaded')
-    this.#marker?.accept(this.#tip)
+    this.opened.marker?.accept(this.#tip)
   }
 
   append(records: Iterable<Uint8Array>): Promise<void> {
-    if (this.#failure || this.#closed) return Promise.reject(this.#stopped())
+    if (this.#stopped) return Promise.reject(this.#stopped)
     invariant(this.#tip, 'append to a store before it was loaded')
-    const first = this.#tip.count
-    const changes = this.#database.batch()
-    const tip = extend(changes, RECORDS, this.#tip, records)
+    const [first, changes] = [this.#tip.count, this.opened.database.batch()]
+    const tip = extend(changes, this.#tip, records)
     this.#tip = tip
-    return this.#inTurn(() => this.#write(changes, first, tip))
-  }
-
-  recordAt(number: number): Uint8Array {
-    const record = this.#again(`record ${number}`, () => storedAt(this.#database, RECORDS, number))
-    if (number < this.#unread && !isWholeAt(this.#database, RECORDS, number, this.#genesis))
-      this.#broken(number, 'is altered, or not behind the one before it')
-    return record
-  }
-
-  /** An outline by its number from 0 on; it must be there. */
-  outlineAt(number: number): Uint8Array {
-    return this.#again(`outline ${number}`, () => this.#pruned.atStart.at(number))
-  }
-
-  /** The outlines that count at present. */
-  outlines(): StoredOutlines {
-    return this.#pruned.outlines()
-  }
-
-  /**
-   * From now on these outlines are read by number, with later ones, and those that were read before
-   * them. Older ones are deleted.
-   */
-  readFrom(outlines: StoredOutlines): void {
-    this.#pruned.readFrom(outlines)
-  }
-
-  /** Another file for what does not fit into memory. The caller closes it. */
-  newAside(): Promise<StoreSpillFile> {
-    return StoreSpillFile.open(asidePath(this.#folder))
-  }
-
-  #again(what: string, read: () => Uint8Array): Uint8Array {
-    try {
-      return read()
-    } catch (error) {
-      throw failed(`${what} of ${this.#folder} cannot be read again; see to the disk, then start it again`, error)
-    }
-  }
-
-  /**
-   * What stands for pruned records; undefined if none are pruned. Known once loaded. The store
-   * keeps no reference to it after this call.
-   */
-  takeBase(): StoreBase | undefined {
-    const base = this.#base
-    this.#base = undefined
-    return base
-  }
-
-  /**
-   * Replaces the first `records` records, pruned ones included, by a snapshot, and appends new
-   * outlines. If the process dies, or the store is closed, either all of it has happened or
-   * nothing. It may be very much, and appends have their turn meanwhile. Fails as `append` does.
-   */
-  prune(base: NewBase): Promise<void> {
-    invariant(this.#tip && base.records <= this.#tip.count, 'only records that are there are pruned')
-    return this.#replace(base)
-  }
-
-  /**
-   * Replaces the first outlines by what a renewal leaves, all at once. Does nothing if it was
-   * stopped. Errors: `STORE_FAILED`.
-   */
-  renewPast(ground: Foundation): Promise<void> {
-    return this.#put('what is left of the past', () => this.#pruned.renew(ground))
-  }
-
-  /**
-   * Puts another signer's snapshot in the place of the first `records` records and of everything
-   * that was pruned, all of it or nothing. Fails as `append` does.
-   */
-  begin(base: NewBase<Iterable<Uint8Array>>): Promise<void> {
-    invariant(
-      this.#tip && base.records <= this.#tip.count && base.records >= this.first,
-      'a snapshot stands for records that are there',
-    )
-    return this.#replace(base, true)
-  }
-
-  #inTurn(write: () => Promise<void>): Promise<void> {
-    const written = this.#writes.then(write)
-    this.#writes = written.catch(() => {})
-    return written
-  }
-
-  #replace(base: NewBase, isAnew = false): Promise<void> {
-    // Head and marker must not be before the first remaining record, not even after a power loss.
-    const sync = () => {
-      this.#headFile.sync()
-      this.#marker?.sync()
-    }
-    return this.#put(`the snapshot in the place of ${base.records} records`, () => this.#pruned.put(base, sync, isAnew))
-  }
-
-  async #put(what: string, put: () => Promise<void>): Promise<void> {
-    if (this.#failure || this.#closed) throw this.#stopped()
-    try {
-      await put()
-    } catch (error) {
-      this.#failure ??= failed(
-        `${what} could not be written to ${this.#folder}; see to the disk, then start it again`,
-        error,
-      )
-      throw this.#failure
-    }
-  }
-
-  async #change(put: (changes: Changes) => void): Promise<void> {
-    if (this.#failure) throw this.#failure
-    const changes = this.#database.batch()
-    put(changes)
-    await withDeadline(changes.write({ sync: true }), this.#appendTimeoutMs, 'the disk')
-  }
-
-  async close(): Promise<void> {
-    if (this.#closed) return
-    this.#closed = true
-    const { givenBack } = await this.#pruned.stop()
-    await this.#writes
-    await withDeadline(givenBack, CLOSE_TIMEOUT_MS, 'giving back room').catch(() => {})
-    try {
-      this.#headFile.sync()
-      this.#marker?.sync()
-    } finally {
-      this.#headFile.close()
-      this.#marker?.close()
-      // Everything else must be closed even if this fails, as where the folder is read-only by now.
-      await rm(ownerPath(this.#folder), { force: true }).catch(() => {})
-      await withDeadline(this.aside.close(), CLOSE_TIMEOUT_MS, 'closing').catch(() => {})
-      await withDeadline(this.#database.close(), CLOSE_TIMEOUT_MS, 'closing')
-    }
+    return this.#inTurn.records(() => this.#write(changes, first, tip))
   }
 
   async #write(changes: Changes, first: number, tip: Head): Promise<void> {
+    const { folder, marker, appendTimeoutMs } = this.opened
     if (this.#failure) throw this.#failure
     if (tip.count === first) return changes.close()
     try {
-      await withDeadline(changes.write({ sync: true }), this.#appendTimeoutMs, 'the disk')
+      await withDeadline(changes.write({ sync: true }), appendTimeoutMs, 'the disk')
       this.durable = tip.count
       this.#headFile.write(tip)
-      this.#marker?.mark(tip)
+      marker?.mark(tip)
     } catch (error) {
       const range = tip.count - first === 1 ? `record ${first}` : `records ${first} to ${tip.count - 1}`
-      this.#failure = failed(
-        `${range} could not be written to ${this.#folder} and may or may not be there; see to the disk, then start it again`,
-        error,
-      )
-      throw this.#failure
+      this.#fail(`${range} could not be written to ${folder} and may or may not be there`, error)
     }
   }
 
-  async #readAll(
-    mark: number | undefined,
-    after?: Head,
-  ): Promise<{ records: StoredValues; tip: Head; chainAtMark: Uint8Array | undefined }> {
-    await this.#readBase()
-    const { head, start } = { head: this.#headAtOpen, start: after ?? this.#pruned.anchor.records }
-    let chainAtMark = mark === 0 ? this.#genesis : undefined
-    // The records before the first one that is read were checked when they were written.
-    if (after && mark !== undefined && mark < after.count) chainAtMark = (await this.pointAt(mark))?.chain
-    this.#unread = after?.count ?? 0
-    let read = start.count
-    const passed = ({ count, chain }: Head): void => {
-      read = count
-      if (count === mark) chainAtMark = chain
-      if (count === head.count && !equalBytes(chain, head.chain))
-        this.#broken(count - 1, 'is not the one that was written last')
-    }
-    if (!this.#tip && head.count < this.#pruned.anchor.records.count)
-      this.#broken(start.count - 1, `is pruned, and the head file knows of ${head.count} alone: it is an older one`)
+  recordAt(number: number): Uint8Array {
+    const stored = this.#storedAt(number)
+    if (number >= this.#unread) return valueIn(stored)
+    const before = number === 0 ? this.opened.genesis : chainOf(this.#storedAt(number - 1))
+    if (equalBytes(chainOf(stored), digestOf(before, valueIn(stored)))) return valueIn(stored)
+    return this.#broken(number, 'is altered, or not behind the one before it')
+  }
+
+  #storedAt(number: number): Uint8Array {
     try {
-      const range = { prefix: RECORDS, start, end: PAST }
-      const { values, end } = await readChain(this.#database, range, passed, (count, problem) =>
-        this.#broken(count, problem),
-      )
-      if (end.count < head.count) this.#broken(end.count, `is missing, as are all after it: ${head.count} were written`)
-      return { records: values, tip: end, chainAtMark }
+      return storedAt(this.opened.database, number)
     } catch (error) {
-      throw error instanceof MusigError ? error : failed(`record ${read} of ${this.#folder} cannot be read`, error)
+      throw failed(`record ${number} of ${this.opened.folder} cannot be read again; ${SEE_TO_DISK}`, error)
     }
   }
 
-  async #readBase(): Promise<void> {
+  /**
+   * Puts a base in the place of the first `records` records, pruned ones included, and of the base
+   * before. If the process dies either all of it has happened or nothing. Fails as `append` does.
+   */
+  async prune(records: number, base: NewBase): Promise<void> {
+    if (this.#stopped) throw this.#stopped
+    invariant(
+      this.#tip && records <= this.#tip.count && records >= this.first,
+      'only records that are there are pruned',
+    )
+    const { folder, database, genesis } = this.opened
+    return this.#inTurn.bases(async () => {
+      try {
+        if (this.#failure) throw this.#failure
+        const start = await this.#inTurn.records(() => this.pointAt(records))
+        invariant(start, 'a record that is pruned is there')
+        // Head and marker must not be before the first remaining record, not even after a power loss.
+        this.#syncHeads()
+        await this.files.write('base', { ...base, records: start, kept: null })
+        await setAnchor(database, genesis)
+        this.#start = start
+        this.#deletePruned()
+      } catch (error) {
+        this.#fail(`the snapshot in the place of ${records} records could not be written to ${folder}`, error)
+      }
+    })
+  }
+
+  /** The same with another signer's snapshot. `past`: its outlines, which replace all others. */
+  async begin(records: number, { past, ...state }: Begun): Promise<void> {
+    const outlines = this.files.newOutlines()
+    for (const entry of past) outlines.put(entry)
+    await this.prune(records, { ...state, outlines, outlined: outlines.length }).finally(() => outlines.file.close())
+  }
+
+  /** What this process does not get to is deleted by the next one. */
+  #deletePruned(): void {
+    const { first } = this
+    const work = () => quietly(this.#closing.signal, (breath) => deleteRecords(this.opened.database, first, breath))
+    if (first > 0) this.#inTurn.deletions(work).catch(() => {})
+  }
+
+  #syncHeads(): void {
+    this.#headFile.sync()
+    this.opened.marker?.sync()
+  }
+
+  async close(): Promise<void> {
+    if (this.#closing.signal.aborted) return
+    const { folder, database, marker } = this.opened
+    this.#closing.abort()
+    for (const inTurn of [this.#inTurn.bases, this.#inTurn.records]) await inTurn(() => {})
+    const briefly = (work?: Promise<void>) => work && withDeadline(work, CLOSE_TIMEOUT_MS, 'closing').catch(() => {})
+    await briefly(this.#inTurn.deletions(() => {}))
     try {
-      const base = await this.#pruned.read()
-      if (!this.#tip) this.#base = base
-    } catch (error) {
-      throw error instanceof MusigError ? error : failed(`the store ${this.#folder} cannot be read`, error)
+      this.#syncHeads()
+    } finally {
+      this.#headFile.close()
+      marker?.close()
+      // Everything else must be closed even if this fails, as where the folder is read-only by now.
+      await rm(ownerPath(folder), { force: true }).catch(() => {})
+      for (const file of [this.spill.file, this.#outlines]) await briefly(file?.close())
+      await withDeadline(database.close(), CLOSE_TIMEOUT_MS, 'closing')
     }
   }
 
   #broken(index: number, problem: string): never {
-    throw new MusigError('STORE_FAILED', `record ${index} of ${this.#folder} ${problem}; ${this.#advice}`)
+    throw new MusigError('STORE_FAILED', `record ${index} of ${this.opened.folder} ${problem}; ${this.opened.advice}`)
   }
 
-  #stopped(): MusigError {
-    return this.#failure ?? new MusigError('STORE_FAILED', `the store in ${this.#folder} is closed`)
+  /** After a failed write nothing more is written. */
+  #fail(what: string, error: unknown): never {
+    this.#failure ??= failed(`${what}; ${SEE_TO_DISK}`, error)
+    throw this.#failure
+  }
+
+  /** Why nothing is read or written any more, if that is so. */
+  get #stopped(): MusigError | undefined {
+    if (this.#failure || !this.#closing.signal.aborted) return this.#failure
+    return new MusigError('STORE_FAILED', `the store in ${this.opened.folder} is closed`)
   }
 }
