@@ -29,33 +29,31 @@ export function windowOf({ window }: Manifest): number {
 }
 
 export class Backlog {
-  readonly #ctx: Context
-  readonly #queue: Queue
   /** When each own batch that is not executed was proposed. */
   readonly #proposed = new Map<Id, number>()
   /** How long the last executed one took. */
   #tripMs = 0
 
-  constructor(ctx: Context, queue: Queue) {
-    this.#ctx = ctx
-    this.#queue = queue
-  }
+  constructor(
+    private readonly ctx: Context,
+    private readonly queue: Queue,
+  ) {}
 
   proposed(batchId: Id): void {
-    this.#proposed.set(batchId, this.#ctx.now)
+    this.#proposed.set(batchId, this.ctx.now)
   }
 
   executed(executed: readonly ExecutedBatch[]): void {
     for (const { batch } of executed) {
       const proposed = this.#proposed.get(batch.id)
-      if (proposed !== undefined) this.#tripMs = this.#ctx.now - proposed
+      if (proposed !== undefined) this.#tripMs = this.ctx.now - proposed
       this.#proposed.delete(batch.id)
     }
   }
 
   /** The current duration of an own batch: that of the last one, or of the oldest under way. */
   get #presentTripMs(): number {
-    const { now, connected, manifest } = this.#ctx
+    const { now, connected, manifest } = this.ctx
     const [oldest = now] = this.#proposed.values()
     // Without a quorum batches do not count as slow, because clients are told what is missing.
     return connected.size + 1 < manifest.quorum ? 0 : Math.max(this.#tripMs, now - oldest)
@@ -66,8 +64,8 @@ export class Backlog {
    * undefined if it is. While less than a batch waits, one more costs nothing.
    */
   refusal(limitMs: number): { reason: string; afterMs: number } | undefined {
-    const { waiting, bytes } = this.#queue
-    const { batchSize, manifest } = this.#ctx
+    const { waiting, bytes } = this.queue
+    const { batchSize, manifest } = this.ctx
     const tripMs = this.#presentTripMs
     const refused = (detail: string, afterMs = tripMs) => ({
       reason: `${waiting.length} transactions wait here already${detail}; try another signer or later`,

@@ -105,7 +105,6 @@ export interface Events {
 }
 
 export class Context extends FollowerContext {
-  readonly options: SignerOptions
   readonly batchSize: number
   #events: Events | undefined
   /**
@@ -124,11 +123,10 @@ export class Context extends FollowerContext {
   #seat: { manifest: Manifest; index: number } | undefined
   readonly #toSelf: Message[] = []
 
-  constructor(options: SignerOptions) {
+  constructor(readonly options: SignerOptions) {
     super(options)
     this.#publicKey =
       options.manifest.signers[options.self]?.publicKey ?? options.crypto.bls.publicKey(options.blsSecretKey)
-    this.options = options
     this.batchSize = options.batchSize ?? LIMITS.transactionsPerBatch
     this.hasLostRecords = this.isLossOpen || this.journal.isReturning
   }

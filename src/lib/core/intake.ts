@@ -54,10 +54,6 @@ type Answer =
   | { status: 'busy'; reason: string; afterMs?: number }
 
 export class Intake {
-  readonly #ctx: Context
-  readonly #admission: Admission
-  readonly #votes: Votes
-  readonly #rounds: Rounds
   readonly #queue: Queue
   readonly #backlog: Backlog
   /** Whether some of them are held back. */
@@ -77,18 +73,19 @@ export class Intake {
   /** The clients' clock: seconds since 1970 at the time `at`. */
   #clock = { time: 0, at: 0 }
 
-  constructor(ctx: Context, admission: Admission, votes: Votes, rounds: Rounds) {
-    this.#ctx = ctx
-    this.#admission = admission
-    this.#votes = votes
-    this.#rounds = rounds
+  constructor(
+    private readonly ctx: Context,
+    private readonly admission: Admission,
+    private readonly votes: Votes,
+    private readonly rounds: Rounds,
+  ) {
     this.#queue = new Queue(ctx)
     this.#backlog = new Backlog(ctx, this.#queue)
   }
 
   /** Sets the clock to these seconds since 1970. */
   setClock(time: number): void {
-    this.#clock = { time, at: this.#ctx.now }
+    this.#clock = { time, at: this.ctx.now }
   }
 
   /** Takes transactions from clients. `limitMs`: the time that clients wait for their execution. */
@@ -101,24 +98,24 @@ export class Intake {
 
   /** Drops transactions for which nobody waits, unless they are in a batch. */
   withdraw(txIds: readonly Id[]): void {
-    this.#ctx.effect({ type: 'withdrawn', txIds: this.#queue.withdraw(txIds) })
+    this.ctx.effect({ type: 'withdrawn', txIds: this.#queue.withdraw(txIds) })
   }
 
   #take({ requestId, transaction }: ClientRequest, time: number, limitMs: number): void {
-    const txId = transactionId(this.#ctx.manifest.clusterId, transaction)
+    const txId = transactionId(this.ctx.manifest.clusterId, transaction)
     const answer = this.#answerTo(txId, transaction, time, limitMs)
-    this.#ctx.effect({ type: 'reply', requestId, txId, ...answer })
+    this.ctx.effect({ type: 'reply', requestId, txId, ...answer })
     if (answer.status !== 'taken') return
     this.#queue.add(txId, transaction)
-    if (!isChange(transaction.deps) || !this.#ctx.rules.rests) return
+    if (!isChange(transaction.deps) || !this.ctx.rules.rests) return
     // A change conflicts with every batch. While other batches are proposed it takes seconds, and
     // all later ones wait for it.
-    for (const signer of this.#ctx.connected) this.#ctx.send(signer, { type: 'rest' })
+    for (const signer of this.ctx.connected) this.ctx.send(signer, { type: 'rest' })
     this.#rest()
   }
 
   #answerTo(txId: Id, transaction: Transaction, time: number, limitMs: number): Answer {
-    const { manifest, journal, options, hasSeat, hasLostRecords } = this.#ctx
+    const { manifest, journal, options, hasSeat, hasLostRecords } = this.ctx
     // First, because a change that was made is not valid again.
     if (this.#queue.has(txId) || journal.hasExecuted(txId)) return { status: 'known' }
     const busy = (reason: string): Answer => ({ status: 'busy', reason })
@@ -128,7 +125,7 @@ export class Intake {
     const fault =
       (expiry !== null && expiry < Math.max(time, journal.epochs.renewedAt) ? 'past its expiry' : undefined) ??
       options.objection?.(transaction) ??
-      this.#ctx.faultOf(transaction) ??
+      this.ctx.faultOf(transaction) ??
       (isChange(transaction.deps) ? this.#noRoomForChange() : undefined)
     if (fault !== undefined) return { status: 'rejected', reason: fault }
     if (!hasSeat) return busy(`it is no signer in epoch ${manifest.epoch}; submit to one that is`)
@@ -142,14 +139,14 @@ export class Intake {
    * Called when a signer has a change of the signers: nothing else is proposed until it is made.
    */
   onRest(from: number): void {
-    const { now } = this.#ctx
+    const { now } = this.ctx
     if (now < (this.#restAsked.get(from) ?? Number.NEGATIVE_INFINITY) + REST_SHARE * REST_MS) return
     this.#restAsked.set(from, now)
     this.#rest()
   }
 
   #rest(): void {
-    const { timers, now } = this.#ctx
+    const { timers, now } = this.ctx
     this.#restsUntil = now + REST_MS
     timers.set('rest', this.#restsUntil, () => this.#pack(true))
   }
@@ -159,7 +156,7 @@ export class Intake {
    * keys.
    */
   #noRoomForChange(): string | undefined {
-    const { journal, manifest } = this.#ctx
+    const { journal, manifest } = this.ctx
     const keys = journal.logs.keys()
     const most = Math.min(LIMITS.changeViewBytes / 2, Math.floor(LIMITS.keysBeforeChange / manifest.n))
     const bytes = heightBytesOf(keys)
@@ -177,30 +174,30 @@ export class Intake {
 
   /** Takes up own undecided batches after a restart, and transactions that came meanwhile. */
   restored(): void {
-    const { journal, self } = this.#ctx
+    const { journal, self } = this.ctx
     for (const batchId of [...journal.undecided]) {
       const known = journal.get(batchId)
-      if (!known || (known.batch.initiator === self && !this.#ctx.maySign(known))) continue
+      if (!known || (known.batch.initiator === self && !this.ctx.maySign(known))) continue
       this.#queue.arrived(known.batch)
       if (known.batch.initiator !== self) continue
-      this.#undecided.set(batchId, this.#ctx.now)
+      this.#undecided.set(batchId, this.ctx.now)
       this.#underWay.add(batchId)
-      this.#rounds.resume(known.batch)
+      this.rounds.resume(known.batch)
     }
     // An evicted signer proposes nothing any more. Clients that ask again are sent to another one.
-    if (this.#ctx.hasSeat) this.#takeUpLeftOver()
+    if (this.ctx.hasSeat) this.#takeUpLeftOver()
     this.#pack(this.#underWay.size === 0)
   }
 
   /** Takes up own transactions from batches of earlier epochs that were not executed. */
   #takeUpLeftOver(): void {
-    const { journal, manifest } = this.#ctx
+    const { journal, manifest } = this.ctx
     for (const { batch } of journal.leftOver()) {
       const before = journal.epochs.manifestOf(batch.epoch)
-      if (!before || this.#ctx.seatIn(before) !== batch.initiator) continue
+      if (!before || this.ctx.seatIn(before) !== batch.initiator) continue
       for (const transaction of batch.transactions) {
         const txId = transactionId(manifest.clusterId, transaction)
-        if (!this.#queue.has(txId) && !journal.hasExecuted(txId) && this.#ctx.faultOf(transaction) === undefined)
+        if (!this.#queue.has(txId) && !journal.hasExecuted(txId) && this.ctx.faultOf(transaction) === undefined)
           this.#queue.add(txId, transaction)
       }
     }
@@ -210,7 +207,7 @@ export class Intake {
     const proposed = this.#undecided.get(batchId)
     if (proposed !== undefined) {
       this.#undecided.delete(batchId)
-      if (this.#underWay.delete(batchId)) this.#lastTripMs = this.#ctx.now - proposed
+      if (this.#underWay.delete(batchId)) this.#lastTripMs = this.ctx.now - proposed
     } else if (!this.#isHolding && !this.#isResting) return
     this.#pack(this.#underWay.size === 0)
   }
@@ -238,15 +235,15 @@ export class Intake {
    * beside a single other batch.
    */
   #pack(isDue: boolean): void {
-    const { timers, now, batchSize } = this.#ctx
+    const { timers, now, batchSize } = this.ctx
     if (this.#isResting) return this.#packChange()
     let goes = isDue
     // After a change nothing is executed in its epoch, so new transactions wait for the next one.
     while (
       this.#queue.waiting.length > 0 &&
-      this.#undecided.size < windowOf(this.#ctx.manifest) &&
-      !this.#ctx.isSilent &&
-      this.#ctx.journal.end === undefined
+      this.#undecided.size < windowOf(this.ctx.manifest) &&
+      !this.ctx.isSilent &&
+      this.ctx.journal.end === undefined
     ) {
       const enough = this.#underWay.size === 1 ? Math.min(ENOUGH, batchSize) : batchSize
       if (this.#underWay.size > 0 && !goes && this.#queue.waiting.length < enough) {
@@ -265,7 +262,7 @@ export class Intake {
   }
 
   get #isResting(): boolean {
-    return this.#ctx.now < this.#restsUntil
+    return this.ctx.now < this.#restsUntil
   }
 
   /**
@@ -273,7 +270,7 @@ export class Intake {
    * others proposed before they heard of it.
    */
   #packChange(): void {
-    const { timers, now, journal, isSilent, manifest } = this.#ctx
+    const { timers, now, journal, isSilent, manifest } = this.ctx
     const change = this.#queue.waiting.find(({ transaction }) => isChange(transaction.deps))
     if (!change || isSilent || journal.end !== undefined) return
     const heardAt = change.since + manifest.timing.hopTimeoutMs / HEARD_SHARE
@@ -290,9 +287,9 @@ export class Intake {
    * time-out, for a liar can keep a key in phase 3.
    */
   #takeBatch(): { taken: Transaction[]; isSplit: boolean } {
-    const { rules, manifest, now, timers, journal, self, batchSize } = this.#ctx
+    const { rules, manifest, now, timers, journal, self, batchSize } = this.ctx
     const { recoveryTimeoutMs } = manifest.timing
-    const slow = rules.holdBack ? this.#votes.slowKeys() : new Set<string>()
+    const slow = rules.holdBack ? this.votes.slowKeys() : new Set<string>()
     const { present, later } = this.#queue.present()
     if (later !== undefined) timers.set('elsewhere', later, () => this.#pack(this.#underWay.size === 0))
     const { taken, held, isSplit } = packNext(present, batchSize, {
@@ -306,7 +303,7 @@ export class Intake {
   }
 
   #propose(transactions: Transaction[]): void {
-    const { crypto, manifest, journal, self, options, now } = this.#ctx
+    const { crypto, manifest, journal, self, options, now } = this.ctx
     // The last client may have come long ago.
     const time = this.#clock.time + Math.floor((now - this.#clock.at) / 1000)
     const body = { epoch: manifest.epoch, initiator: self, sequence: journal.nextSequence(self), time, transactions }
@@ -314,12 +311,12 @@ export class Intake {
     this.#undecided.set(batch.id, now)
     this.#backlog.proposed(batch.id)
     this.#underWay.add(batch.id)
-    this.#admission.take(batch)
-    this.#rounds.propose(batch)
-    const vote = () => this.#votes.tryVote(batch.id)
+    this.admission.take(batch)
+    this.rounds.propose(batch)
+    const vote = () => this.votes.tryVote(batch.id)
     // An idle signer signs its vote after the batch is on its way. The vote is needed only when
     // those of others are here, and timers run before any event.
-    if (this.#undecided.size === 1) this.#ctx.timers.set(`own vote ${batch.id}`, now, vote)
+    if (this.#undecided.size === 1) this.ctx.timers.set(`own vote ${batch.id}`, now, vote)
     else vote()
   }
 }

@@ -28,24 +28,21 @@ interface Asked {
 const NEVER: Asked = { firstAt: 0, latestAt: 0, isOpen: false, tookMs: 0, quietUntil: 0 }
 
 export class Pace {
-  readonly #ctx: Context
   readonly #asked = new Map<number, Asked>()
   #turn = 0
 
-  constructor(ctx: Context) {
-    this.#ctx = ctx
-  }
+  constructor(private readonly ctx: Context) {}
 
   /** Called when something is under way: begins to ask signers. */
   wake(): void {
-    const { timers, now, rules } = this.#ctx
+    const { timers, now, rules } = this.ctx
     if (rules.measuredWaits && !timers.has('pace')) timers.set('pace', now + ASK_MS, () => this.#next())
   }
 
   #next(): void {
     this.#ask()
     this.#measure()
-    if (this.#ctx.journal.undecided.size > 0 || this.#ctx.slowness > 1) this.wake()
+    if (this.ctx.journal.undecided.size > 0 || this.ctx.slowness > 1) this.wake()
   }
 
   /**
@@ -53,7 +50,7 @@ export class Pace {
    * waits: a question that was lost says nothing about the signer.
    */
   #ask(): void {
-    const { now, connected, isComparing } = this.#ctx
+    const { now, connected, isComparing } = this.ctx
     const isDue = ({ isOpen, firstAt, latestAt, quietUntil }: Asked) =>
       isOpen ? now >= latestAt + ASK_MS + (latestAt - firstAt) : now >= quietUntil
     const due = [...connected].filter((signer) => isDue(this.#asked.get(signer) ?? NEVER)).sort((a, b) => a - b)
@@ -63,7 +60,7 @@ export class Pace {
     const asked = this.#asked.get(next) ?? NEVER
     this.#asked.set(next, { ...asked, firstAt: asked.isOpen ? asked.firstAt : now, latestAt: now, isOpen: true })
     // Signers of all versions answer this message.
-    this.#ctx.passOn(next, { type: 'heads-request', heights: new Map() })
+    this.ctx.passOn(next, { type: 'heads-request', heights: new Map() })
   }
 
   /**
@@ -73,7 +70,7 @@ export class Pace {
   answered(signer: number): void {
     const asked = this.#asked.get(signer)
     if (!asked) return
-    const { now } = this.#ctx
+    const { now } = this.ctx
     const { firstAt, latestAt, isOpen, quietUntil } = asked
     if (!isOpen && now > quietUntil) return
     const tookMs = Math.max(isOpen ? 0 : asked.tookMs, now - latestAt)
@@ -95,12 +92,12 @@ export class Pace {
    * or liars that want others to wait, change nothing.
    */
   #measure(): void {
-    const { connected, now, manifest } = this.#ctx
+    const { connected, now, manifest } = this.ctx
     const times = [...connected].map((signer) => {
       const { tookMs, firstAt, isOpen } = this.#asked.get(signer) ?? NEVER
       return isOpen ? Math.max(tookMs, now - firstAt) : tookMs
     })
     const usualMs = times.sort((a, b) => a - b)[Math.max(0, times.length - 1 - manifest.syncByzantineBound)] ?? 0
-    this.#ctx.slowness = Math.min(MOST, Math.max(1, (MARGIN * usualMs) / manifest.timing.hopTimeoutMs))
+    this.ctx.slowness = Math.min(MOST, Math.max(1, (MARGIN * usualMs) / manifest.timing.hopTimeoutMs))
   }
 }

@@ -14,18 +14,16 @@ import { newsFor } from './sync/level.js'
 import { pageOf } from './sync/log-pages.js'
 
 export class PeerService {
-  readonly #ctx: Context
-  readonly #certificates: Certificates
   readonly #subscribed = new Set<number>()
 
-  constructor(ctx: Context, certificates: Certificates) {
-    this.#ctx = ctx
-    this.#certificates = certificates
-  }
+  constructor(
+    private readonly ctx: Context,
+    private readonly certificates: Certificates,
+  ) {}
 
   /** Whether the other end of a link is a peer and not a signer. */
   isPeer(end: number): boolean {
-    return end >= this.#ctx.manifest.n
+    return end >= this.ctx.manifest.n
   }
 
   disconnected(peer: number): void {
@@ -33,25 +31,25 @@ export class PeerService {
   }
 
   receive(from: number, message: Message): void {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     switch (message.type) {
       case 'sync':
         if (this.#subscribed.size < LIMITS.peers) this.#subscribed.add(from)
         return this.#compare(from, message)
       case 'fetch':
         // An undecided batch would only have to be sent again.
-        return this.#certificates.onFetch(from, {
+        return this.certificates.onFetch(from, {
           ...message,
           ids: message.ids.filter((batchId) => journal.get(batchId)?.committed),
         })
       case 'heads-request':
-        return this.#ctx.send(from, { type: 'heads', heads: journal.logs.headsAt(message.heights) })
+        return this.ctx.send(from, { type: 'heads', heads: journal.logs.headsAt(message.heights) })
       case 'changes-request': {
         const changes = journal.epochs.changes.map(({ transaction }) => transaction)
-        return changes.length > LIMITS.changesTold ? undefined : this.#ctx.passOn(from, { type: 'changes', changes })
+        return changes.length > LIMITS.changesTold ? undefined : this.ctx.passOn(from, { type: 'changes', changes })
       }
       case 'news-request':
-        return this.#ctx.isSilent ? undefined : this.#ctx.passOn(from, newsFor(journal, message))
+        return this.ctx.isSilent ? undefined : this.ctx.passOn(from, newsFor(journal, message))
       default:
         return undefined
     }
@@ -63,10 +61,10 @@ export class PeerService {
    * depend on what a stranger claims.
    */
   #compare(peer: number, { executed, digest, from }: MessageOf<'sync'>): void {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     const length = journal.logs.count
     const isAlike = executed === length && digest === journal.logs.executedDigest
-    this.#ctx.send(peer, pageOf(journal, isAlike ? length : from))
+    this.ctx.send(peer, pageOf(journal, isAlike ? length : from))
   }
 
   /** Sends executed batches to the peers that compared their logs. */
@@ -75,7 +73,7 @@ export class PeerService {
     for (const { batch, certificate } of executed) {
       // One object for all, so that it is encoded once.
       const have: Message = { type: 'have', batch, certificate }
-      for (const peer of this.#subscribed) this.#ctx.send(peer, have)
+      for (const peer of this.#subscribed) this.ctx.send(peer, have)
     }
   }
 }

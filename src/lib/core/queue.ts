@@ -26,7 +26,6 @@ interface Other {
 }
 
 export class Queue {
-  readonly #ctx: Context
   /** The waiting transactions, in the order of their arrival. */
   waiting: Waiting[] = []
   /** Their approximate size in bytes. */
@@ -38,9 +37,7 @@ export class Queue {
   /** Waiting transactions that another signer's batch contains. */
   readonly #elsewhere = new Map<Waiting, Other>()
 
-  constructor(ctx: Context) {
-    this.#ctx = ctx
-  }
+  constructor(private readonly ctx: Context) {}
 
   /** Whether a transaction waits or is in an own batch that is not executed. */
   has(txId: Id): boolean {
@@ -48,7 +45,7 @@ export class Queue {
   }
 
   add(txId: Id, transaction: Transaction): void {
-    const waiting = { transaction, since: this.#ctx.now }
+    const waiting = { transaction, since: this.ctx.now }
     this.#open.set(txId, waiting)
     this.waiting.push(waiting)
     this.bytes += sizeOf(transaction)
@@ -58,7 +55,7 @@ export class Queue {
 
   #otherWith(txId: Id): Other | undefined {
     for (const other of this.#others.values()) {
-      if (other.since > this.#ctx.now - SECOND_TRY_MS) return undefined
+      if (other.since > this.ctx.now - SECOND_TRY_MS) return undefined
       other.lookup ??= new Set(other.txIds)
       if (other.lookup.has(txId)) return other
     }
@@ -91,12 +88,12 @@ export class Queue {
 
   /** Called when a batch has its place in the arrival order. */
   arrived({ id, initiator, txIds }: Batch): void {
-    if (initiator === this.#ctx.self) {
+    if (initiator === this.ctx.self) {
       for (const txId of txIds) this.#open.set(txId, undefined)
       return
     }
-    if (!this.#ctx.rules.proposedOnce) return
-    const other = { initiator, since: this.#ctx.now, txIds }
+    if (!this.ctx.rules.proposedOnce) return
+    const other = { initiator, since: this.ctx.now, txIds }
     this.#others.set(id, other)
     for (const txId of this.waiting.length > 0 ? txIds : []) {
       const waiting = this.#open.get(txId)
@@ -108,7 +105,7 @@ export class Queue {
     const done = new Set<Waiting>()
     for (const { batch } of executed) {
       this.#others.delete(batch.id)
-      const isOwn = batch.initiator === this.#ctx.self
+      const isOwn = batch.initiator === this.ctx.self
       for (const txId of isOwn || this.waiting.length > 0 ? batch.txIds : []) {
         const waiting = this.#open.get(txId)
         if (waiting) done.add(waiting)
@@ -125,7 +122,7 @@ export class Queue {
    */
   present(): { present: readonly Waiting[]; later: number | undefined } {
     if (this.#elsewhere.size === 0) return { present: this.waiting, later: undefined }
-    const { now, manifest, connected, slowness } = this.#ctx
+    const { now, manifest, connected, slowness } = this.ctx
     const mostMs = slowness * manifest.timing.recoveryTimeoutMs
     let later = now + manifest.timing.recoveryTimeoutMs
     for (const [waiting, { initiator, since }] of this.#elsewhere) {

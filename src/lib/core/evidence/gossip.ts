@@ -45,7 +45,6 @@ function toldAtOnce(n: number): number {
 }
 
 export class Gossip {
-  readonly #ctx: Context
   readonly #judge: Judge
   readonly witness: Witness
   /** Batches about which something new was observed that is not told yet. */
@@ -59,8 +58,7 @@ export class Gossip {
   readonly #seenProofs = new Set<Id>()
   readonly #proofsFrom = new Map<number, number>()
 
-  constructor(ctx: Context) {
-    this.#ctx = ctx
+  constructor(private readonly ctx: Context) {
     this.#judge = new Judge(ctx, (evidence, isTold) => this.#proved(evidence, isTold))
     this.witness = new Witness(ctx, this.#judge, (batchId) => this.#heard(batchId))
   }
@@ -68,8 +66,8 @@ export class Gossip {
   /** Observed parts with statements of a signer about a batch. */
   *heldOf(signer: number, batchId: Id): Generator<SignedPart> {
     const observed = this.witness.memory.get(batchId)
-    if (!observed || !this.#ctx.journal.get(batchId)) return
-    const signers = bitmapOf(this.#ctx.manifest.n, [signer])
+    if (!observed || !this.ctx.journal.get(batchId)) return
+    const signers = bitmapOf(this.ctx.manifest.n, [signer])
     for (const { part } of heldUnder(observed, signers, (held) => this.#judge.isSound(held))) yield part
   }
 
@@ -87,24 +85,24 @@ export class Gossip {
 
   /** A signer connected: sends it the proofs, which it may not have. */
   connected(signer: number): void {
-    for (const evidence of this.#proofs) this.#ctx.send(signer, { type: 'proof', evidence })
+    for (const evidence of this.#proofs) this.ctx.send(signer, { type: 'proof', evidence })
   }
 
   #heard(batchId: Id): void {
-    if (!this.#ctx.rules.halvesJoined) return
+    if (!this.ctx.rules.halvesJoined) return
     this.#changed.add(batchId)
     this.#wake()
   }
 
   #wake(): void {
-    const { timers, now } = this.#ctx
+    const { timers, now } = this.ctx
     if (!timers.has('heard')) timers.set('heard', now + TELL_MS, () => this.#next())
   }
 
   /** Tells the next signers in turn. */
   #next(): void {
     this.#gather()
-    const { self, manifest, connected } = this.#ctx
+    const { self, manifest, connected } = this.ctx
     const atOnce = toldAtOnce(manifest.n)
     for (let i = 0; i < atOnce && this.#tell.length > 0; i++) {
       const partner = (self + 1 + (this.#turn++ % (manifest.n - 1))) % manifest.n
@@ -116,7 +114,7 @@ export class Gossip {
       })
       for (const told of taken) told.left--
       this.#tell = this.#tell.filter(({ left }) => left > 0)
-      if (connected.has(partner)) this.#ctx.send(partner, { type: 'heard', items: taken.map(({ item }) => item) })
+      if (connected.has(partner)) this.ctx.send(partner, { type: 'heard', items: taken.map(({ item }) => item) })
     }
     if (this.#tell.length > 0 || this.#changed.size > 0) this.#wake()
   }
@@ -126,13 +124,13 @@ export class Gossip {
    * that, shares are still on their way to where all see them.
    */
   #gather(): void {
-    const { journal, manifest, now, witnessBound } = this.#ctx
+    const { journal, manifest, now, witnessBound } = this.ctx
     for (const batchId of this.#changed) {
       const traces = this.witness.memory.get(batchId)
       if (traces && !journal.isDecided(batchId) && now - traces.since < manifest.timing.hopTimeoutMs) continue
       this.#changed.delete(batchId)
       if (!traces) continue
-      const { few, shown } = gossipContentOf(this.#ctx, batchId, traces)
+      const { few, shown } = gossipContentOf(this.ctx, batchId, traces)
       this.#add(batchId, few, manifest.n - 1)
       this.#add(batchId, shown, Math.min(manifest.n - 1, witnessBound + 1, TOLD_OF_SHOWN))
     }
@@ -148,12 +146,12 @@ export class Gossip {
   }
 
   #onHeard(from: number, { items }: MessageOf<'heard'>): void {
-    const { now, rules } = this.#ctx
+    const { now, rules } = this.ctx
     const last = this.#answeredAt.get(from)
     if (!rules.halvesJoined || !this.#judge.isHeeded(from) || (last !== undefined && now - last < TELL_MS / 2)) return
     this.#answeredAt.set(from, now)
     const answer = this.#answerTo(items)
-    if (answer.length > 0) this.#ctx.send(from, { type: 'halves', items: answer })
+    if (answer.length > 0) this.ctx.send(from, { type: 'halves', items: answer })
   }
 
   #answerTo(items: readonly Heard[]): SignedPart[] {
@@ -163,12 +161,12 @@ export class Gossip {
     let lines = 0
     let compared = 0
     for (const { batchId, said } of items) {
-      const batch = this.#ctx.journal.get(batchId)?.batch
+      const batch = this.ctx.journal.get(batchId)?.batch
       for (const line of said) {
         const view = line.type === 'vote' ? line.view : undefined
         if (view && batch) compared += batch.keys.length
         if (lines++ >= LINES_READ || compared > COMPARED) return answer
-        const rivals = view && batch ? rivalsOf(this.#ctx.journal, batch, view) : NONE
+        const rivals = view && batch ? rivalsOf(this.ctx.journal, batch, view) : NONE
         compared += rivals.size
         for (const part of this.#against(batchId, line, rivals)) {
           // Each part is encoded once, also if there is no room for it.
@@ -190,7 +188,7 @@ export class Gossip {
    * proved fault.
    */
   *#against(batchId: Id, line: HeardStatement, rivals: ReadonlySet<Id>): Generator<SignedPart> {
-    const { manifest, guilty, journal } = this.#ctx
+    const { manifest, guilty, journal } = this.ctx
     const { memory } = this.witness
     const observed = memory.get(batchId)
     if (!observed) return
@@ -208,7 +206,7 @@ export class Gossip {
   /** Takes in a proof from another signer. An unsound one is held against the sender. */
   #onProof(from: number, { evidence }: MessageOf<'proof'>): void {
     const count = this.#proofsFrom.get(from) ?? 0
-    if (!this.#judge.isHeeded(from) || count >= this.#ctx.manifest.n + LIMITS.unsoundParts) return
+    if (!this.#judge.isHeeded(from) || count >= this.ctx.manifest.n + LIMITS.unsoundParts) return
     const digest = sha256Id(this.#encoded(evidence))
     if (this.#seenProofs.has(digest)) return
     this.#proofsFrom.set(from, count + 1)
@@ -221,19 +219,19 @@ export class Gossip {
    * for the finder may have ended meanwhile. Those that are not connected get it when they are.
    */
   #proved(evidence: Evidence, isTold: boolean): void {
-    if (!this.#ctx.rules.halvesJoined) return
+    if (!this.ctx.rules.halvesJoined) return
     const bytes = this.#encoded(evidence)
     if (bytes.length > LIMITS.proofBytes) return
     this.#seenProofs.add(sha256Id(bytes))
     this.#proofs.push(evidence)
-    const { self, connected, manifest } = this.#ctx
+    const { self, connected, manifest } = this.ctx
     for (let i = 1; i <= (isTold ? toldAtOnce(manifest.n) : manifest.n); i++) {
       const signer = (self + i) % manifest.n
-      if (connected.has(signer)) this.#ctx.send(signer, { type: 'proof', evidence })
+      if (connected.has(signer)) this.ctx.send(signer, { type: 'proof', evidence })
     }
   }
 
   #encoded(evidence: Evidence): Uint8Array {
-    return toCbor(evidenceCodec(this.#ctx.manifest.clusterId), evidence)
+    return toCbor(evidenceCodec(this.ctx.manifest.clusterId), evidence)
   }
 }

@@ -12,18 +12,16 @@ import { isSoundPart } from '../model/signed-parts.js'
 import type { Held } from './observed.js'
 
 export class Judge {
-  readonly #ctx: Context
-  readonly #proved: (evidence: Evidence, isTold: boolean) => void
   /** Batches for which evidence was reported already, by signer and kind. */
   readonly #told = new Map<string, Set<string>>()
   /** How many unsound parts each signer has sent. */
   readonly #unsound = new Map<number, number>()
 
   /** `proved`: called with the first proof against a signer; `isTold`: another one sent it. */
-  constructor(ctx: Context, proved: (evidence: Evidence, isTold: boolean) => void) {
-    this.#ctx = ctx
-    this.#proved = proved
-  }
+  constructor(
+    private readonly ctx: Context,
+    private readonly proved: (evidence: Evidence, isTold: boolean) => void,
+  ) {}
 
   /** Whether a signer is listened to: it has not sent too many unsound parts. */
   isHeeded(from: number): boolean {
@@ -42,7 +40,7 @@ export class Judge {
   isSound(held: Held): boolean {
     if (held.isSound !== undefined) return held.isSound
     const [signer = -1] = membersOf(held.signers)
-    held.isSound = isSoundPart(this.#ctx.crypto, this.#ctx.manifest, held.part, signer)
+    held.isSound = isSoundPart(this.ctx.crypto, this.ctx.manifest, held.part, signer)
     if (!held.isSound) {
       held.signers = new Uint8Array(held.signers.length)
       this.blame(held.from)
@@ -65,16 +63,16 @@ export class Judge {
    * Whether evidence holds in an earlier epoch. Then it is sound, but there is nothing to report.
    */
   #heldBefore(evidence: Evidence): boolean {
-    const { crypto, journal } = this.#ctx
+    const { crypto, journal } = this.ctx
     return journal.epochs.changes.some((_, i) => {
-      const before = journal.epochs.manifestOf(this.#ctx.manifest.epoch - 1 - i)
+      const before = journal.epochs.manifestOf(this.ctx.manifest.epoch - 1 - i)
       return before !== undefined && verifyEvidence(crypto, before, evidence).type === 'guilty'
     })
   }
 
   /** Reports evidence that holds, each once. `isTold`: another signer sent it. Returns whether it holds. */
   accuse(evidence: Evidence, isTold = false): boolean {
-    const { crypto, manifest, guilty } = this.#ctx
+    const { crypto, manifest, guilty } = this.ctx
     const judgement = verifyEvidence(crypto, manifest, evidence)
     if (judgement.type === 'fault') return this.#heldBefore(evidence)
     const { signers, batchIds } = judgement
@@ -83,10 +81,10 @@ export class Judge {
       const name = `${signer} ${evidence.type}`
       this.#told.set(name, (this.#told.get(name) ?? new Set()).add(batchIds.join()))
     }
-    this.#ctx.effect({ type: 'accuse', evidence })
+    this.ctx.effect({ type: 'accuse', evidence })
     const isFirst = signers.some((signer) => !guilty.has(signer))
     for (const signer of signers) guilty.add(signer)
-    if (isFirst) this.#proved(evidence, isTold)
+    if (isFirst) this.proved(evidence, isTold)
     return true
   }
 }

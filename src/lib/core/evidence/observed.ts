@@ -56,15 +56,12 @@ export class ObservedBatches {
   readonly #traces = new Map<Id, Observed>()
   /** Batches that have not arrived. */
   readonly #strange = new Set<Id>()
-  readonly #now: () => number
   /** Parts whose lists are counted in `#bytes` already. */
   readonly #counted = new WeakSet<object>()
   #bytes = 0
 
   /** `now`: the time of the present event. */
-  constructor(now: () => number) {
-    this.#now = now
-  }
+  constructor(private readonly now: () => number) {}
 
   /** What was observed about a batch, if it is remembered. */
   get(batchId: Id): Observed | undefined {
@@ -78,7 +75,7 @@ export class ObservedBatches {
   of(batchId: Id): Observed {
     const known = this.#traces.get(batchId)
     if (known) return known
-    const traces: Observed = { said: new Map(), since: this.#now(), bytes: BATCH_BYTES }
+    const traces: Observed = { said: new Map(), since: this.now(), bytes: BATCH_BYTES }
     this.#traces.set(batchId, traces)
     this.#bytes += BATCH_BYTES
     this.#strange.add(batchId)
@@ -105,7 +102,7 @@ export class ObservedBatches {
   }
 
   #makeRoom(): void {
-    const now = this.#now()
+    const now = this.now()
     for (;;) {
       const [oldest] = this.#traces
       if (!oldest) return

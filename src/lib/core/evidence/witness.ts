@@ -23,17 +23,15 @@ import { type Statement, statementsIn } from './statements.js'
 const PARTS_READ = 256
 
 export class Witness {
-  readonly #ctx: Context
-  readonly #judge: Judge
-  readonly #heard: (batchId: Id) => void
   /** What was observed. Others must not change it. */
   readonly memory: ObservedBatches
 
   /** `heard`: called with each batch about which something new was observed. */
-  constructor(ctx: Context, judge: Judge, heard: (batchId: Id) => void) {
-    this.#ctx = ctx
-    this.#judge = judge
-    this.#heard = heard
+  constructor(
+    private readonly ctx: Context,
+    private readonly judge: Judge,
+    private readonly heard: (batchId: Id) => void,
+  ) {
     this.memory = new ObservedBatches(() => ctx.now)
   }
 
@@ -41,13 +39,13 @@ export class Witness {
   observe(from: number, message: Message): void {
     // An order is observed even from an ignored sender, because the coordinator signed its first
     // part and may not have sent it to others.
-    if (!this.#judge.isHeeded(from) && message.type !== 'order') return
+    if (!this.judge.isHeeded(from) && message.type !== 'order') return
     if (message.type === 'propose' || message.type === 'have') this.#batch(from, message.batch)
     let left = PARTS_READ
-    for (const part of partsIn(this.#ctx.manifest, from, message)) {
+    for (const part of partsIn(this.ctx.manifest, from, message)) {
       this.#part(from, part)
       // Checked after each part, for each unsound one costs a verification.
-      if (--left === 0 || !this.#judge.isHeeded(from)) return
+      if (--left === 0 || !this.judge.isHeeded(from)) return
     }
   }
 
@@ -62,28 +60,28 @@ export class Witness {
    * shows without the history.
    */
   falseOrder(order: Order): void {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     const batch = journal.get(order.batchId)?.batch
     if (!batch) return
-    const coordinator = this.#ctx.coordinatorOf(batch, order.ballot)
-    if (!this.#judge.isTold('false-order', [order.batchId], [coordinator]))
-      this.#judge.accuse({ type: 'false-order', batch, order: bareOrder(order) })
+    const coordinator = this.ctx.coordinatorOf(batch, order.ballot)
+    if (!this.judge.isTold('false-order', [order.batchId], [coordinator]))
+      this.judge.accuse({ type: 'false-order', batch, order: bareOrder(order) })
   }
 
   #batch(from: number, batch: Batch): void {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     const other = journal.get(journal.bySequence(batch.initiator, batch.sequence) ?? '')?.batch
     if (!other || other.id === batch.id) return
     const [first, second] = other.id < batch.id ? [other, batch] : [batch, other]
-    if (this.#judge.isTold('double-batch', [first.id, second.id], [batch.initiator])) return
-    if (!this.#judge.accuse({ type: 'double-batch', first, second })) this.#judge.blame(from)
+    if (this.judge.isTold('double-batch', [first.id, second.id], [batch.initiator])) return
+    if (!this.judge.accuse({ type: 'double-batch', first, second })) this.judge.blame(from)
   }
 
   #part(from: number, part: SignedPart): void {
-    const { journal, manifest } = this.#ctx
+    const { journal, manifest } = this.ctx
     // In an earlier epoch the signers had other indexes, and their statements another epoch.
     if ((journal.get(part.batchId)?.batch.epoch ?? manifest.epoch) !== manifest.epoch) return
-    for (const statement of statementsIn(this.#ctx, part)) this.#statement(from, part, statement)
+    for (const statement of statementsIn(this.ctx, part)) this.#statement(from, part, statement)
   }
 
   #statement(from: number, part: SignedPart, statement: Statement): void {
@@ -91,22 +89,22 @@ export class Witness {
     const { type, signers } = statement
     // A signer that did so twice can do so any number of times, which proves nothing more.
     const isProved =
-      (type === 'vote' && this.#judge.isTold('double-vote', [batchId], membersOf(signers))) ||
-      (type === 'accept' && this.#judge.isTold('double-accept', [batchId], membersOf(signers)))
+      (type === 'vote' && this.judge.isTold('double-vote', [batchId], membersOf(signers))) ||
+      (type === 'accept' && this.judge.isTold('double-accept', [batchId], membersOf(signers)))
     const observed = this.memory.of(batchId)
     // The coordinator of an order follows from the batch, so a false order could cover the true one.
     if (isProved || (type !== 'order' && isCovered(observed, statement))) return
     const held: Held = { from, signers, part }
     for (const other of contradicting(observed, statement, signers))
       this.#report(evidenceOf(other.part, part, signers), [batchId], other, held)
-    if (this.#ctx.journal.hasArrived(batchId)) this.memory.arrived(batchId)
-    if (this.memory.keep(batchId, statement, held)) this.#heard(batchId)
+    if (this.ctx.journal.hasArrived(batchId)) this.memory.arrived(batchId)
+    if (this.memory.keep(batchId, statement, held)) this.heard(batchId)
     if (type === 'vote') this.#compare(batchId, statement.view, held)
   }
 
   /** Compares votes for a batch with those for conflicting batches. */
   #compare(batchId: Id, view: View, held: Held): void {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     const batch = journal.get(batchId)?.batch
     if (!batch) return
     this.memory.arrived(batchId)
@@ -119,8 +117,8 @@ export class Witness {
    * or one of them is unsound.
    */
   #report(evidence: Evidence | undefined, batchIds: Id[], one: Held, other: Held): void {
-    if (!evidence || this.#judge.isTold(evidence.type, batchIds, common(one, other))) return
-    if (this.#judge.isSound(one) && this.#judge.isSound(other)) this.#judge.accuse(evidence)
+    if (!evidence || this.judge.isTold(evidence.type, batchIds, common(one, other))) return
+    if (this.judge.isSound(one) && this.judge.isSound(other)) this.judge.accuse(evidence)
   }
 }
 

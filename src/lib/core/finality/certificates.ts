@@ -22,10 +22,6 @@ import type { Guard } from './guard.js'
 const ORDERS_HELD = 8
 
 export class Certificates {
-  readonly #ctx: Context
-  readonly #admission: Admission
-  readonly #guard: Guard
-  readonly #vouchers: Vouchers
   /** Batches that are known by their ids alone, and what waits for them. */
   readonly missing: MissingBatches
   /** The votes of fast certificates whose history is not here yet. */
@@ -35,49 +31,50 @@ export class Certificates {
   /** What waits for more history, by batch. */
   readonly #behind = new Map<Id, { on: Ahead; retry: () => void }[]>()
 
-  constructor(ctx: Context, admission: Admission, guard: Guard, vouchers: Vouchers) {
-    this.#ctx = ctx
-    this.#guard = guard
-    this.#admission = admission
-    this.#vouchers = vouchers
+  constructor(
+    private readonly ctx: Context,
+    private readonly admission: Admission,
+    private readonly guard: Guard,
+    private readonly vouchers: Vouchers,
+  ) {
     this.missing = new MissingBatches(ctx, (batchId) => ctx.journal.hasArrived(batchId) || admission.isInvalid(batchId))
   }
 
   /** Takes in a certificate that this signer made and verified itself. */
   decide(certificate: Certificate): void {
-    this.#take(this.#ctx.self, certificate)
+    this.#take(this.ctx.self, certificate)
   }
 
   /** Takes in a certificate from another signer. */
   receive(from: number, certificate: Certificate): void {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     const known = journal.get(certificate.batchId)
-    if (known?.committed) return this.#ctx.events.passOn(known.committed.certificate, from)
+    if (known?.committed) return this.ctx.events.passOn(known.committed.certificate, from)
     // The certificate that is held is at least as high, so that one is passed on.
     if (known?.lock && rankOf(known.lock.certificate) >= rankOf(certificate))
-      return this.#ctx.events.passOn(known.lock.certificate, from)
+      return this.ctx.events.passOn(known.lock.certificate, from)
     const again = () => this.receive(from, certificate)
-    const isVouched = this.#vouchers.vouchFor(certificate, again)
+    const isVouched = this.vouchers.vouchFor(certificate, again)
     if (isVouched === undefined) return
     if (!isVouched) {
       // A log will list the batch, and others vouch for its certificate.
-      if (this.#ctx.events.isFarBehind()) return this.#vouchers.keep(certificate.batchId, again)
+      if (this.ctx.events.isFarBehind()) return this.vouchers.keep(certificate.batchId, again)
       if (!this.#isValid(from, certificate)) return
       // While this signer was away others may have decided otherwise, and this may be an old
       // certificate.
-      if (!this.#ctx.events.hasCaughtUp()) this.#doubt(certificate)
+      if (!this.ctx.events.hasCaughtUp()) this.#doubt(certificate)
     }
     this.#take(from, certificate, isVouched)
   }
 
   /** Asks all signers whether there is a higher certificate before this one becomes final. */
   #doubt(certificate: Certificate): void {
-    if (this.#ctx.rules.lateDoubted && this.#guard.doubt(certificate.batchId)) this.#ctx.events.doubted(certificate)
+    if (this.ctx.rules.lateDoubted && this.guard.doubt(certificate.batchId)) this.ctx.events.doubted(certificate)
   }
 
   #isValid(from: number, certificate: Certificate): boolean {
-    const fault = certificateFault(this.#ctx.crypto, this.#ctx.manifest, certificate)
-    if (fault !== undefined) this.#ctx.suspect(from, `a certificate with ${fault}`, certificate.batchId)
+    const fault = certificateFault(this.ctx.crypto, this.ctx.manifest, certificate)
+    if (fault !== undefined) this.ctx.suspect(from, `a certificate with ${fault}`, certificate.batchId)
     return fault === undefined
   }
 
@@ -86,27 +83,27 @@ export class Certificates {
    * enough others have executed the batch under it.
    */
   #take(from: number, certificate: Certificate, isVouched = false): void {
-    const { journal, manifest } = this.#ctx
+    const { journal, manifest } = this.ctx
     const { batchId } = certificate
     if (journal.pastOf(batchId)) return
-    this.#admission.admitEarlyNow(batchId)
+    this.admission.admitEarlyNow(batchId)
     const known = journal.get(batchId)
     if (!known) return this.missing.afterArrival([batchId], [from], () => this.#take(from, certificate, isVouched))
     // Final or not, it shows what this signer has said.
-    this.#ctx.events.certified(certificate)
+    this.ctx.events.certified(certificate)
     this.#unread.delete(batchId)
     if (known.committed) return
     const value = certifiedValue(manifest, certificate, known.batch.keys, journal.logs)
-    if (value === 'undecided') return this.#ctx.suspect(from, 'a fast certificate that is not decisive', batchId)
+    if (value === 'undecided') return this.ctx.suspect(from, 'a fast certificate that is not decisive', batchId)
     if ('behindOn' in value) {
       if (certificate.type === 'fast') this.#unread.set(batchId, certificate.votes)
       return this.afterExecution(batchId, value.behindOn, from, () => this.#take(from, certificate, isVouched))
     }
     if (isVouched) return this.#commit(certificate, from, true)
-    if (this.#guard.isFinal(known, certificate, value)) return this.#commit(certificate, from)
+    if (this.guard.isFinal(known, certificate, value)) return this.#commit(certificate, from)
     if (!known.lock || rankOf(known.lock.certificate) < rankOf(certificate))
-      this.#ctx.persist({ type: 'lock', certificate })
-    this.#ctx.events.passOn(certificate, from)
+      this.ctx.persist({ type: 'lock', certificate })
+    this.ctx.events.passOn(certificate, from)
   }
 
   /**
@@ -114,38 +111,38 @@ export class Certificates {
    * The batch may be final elsewhere.
    */
   unreadOf(batchId: Id): VoteSet | undefined {
-    return this.#ctx.journal.isDecided(batchId) ? undefined : this.#unread.get(batchId)
+    return this.ctx.journal.isDecided(batchId) ? undefined : this.#unread.get(batchId)
   }
 
   /** Checks again whether the certificate that is held for a batch is final. */
   review(batchId: Id): void {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     // Others may still speak of batches that an earlier epoch left open, but these are never
     // decided.
     if (!journal.undecided.has(batchId)) return
     const known = journal.get(batchId)
-    if (!known?.lock || !this.#guard.isFinal(known, known.lock.certificate, known.lock.value)) return
-    this.#commit(known.lock.certificate, this.#ctx.self)
+    if (!known?.lock || !this.guard.isFinal(known, known.lock.certificate, known.lock.value)) return
+    this.#commit(known.lock.certificate, this.ctx.self)
   }
 
   /** Does the same for all undecided batches. */
   reviewAll(): void {
-    for (const batchId of [...this.#ctx.journal.undecided]) this.review(batchId)
+    for (const batchId of [...this.ctx.journal.undecided]) this.review(batchId)
   }
 
   #commit(certificate: Certificate, from: number, isVouched = false): void {
-    const { journal } = this.#ctx
-    this.#ctx.persist({ type: 'certificate', certificate })
-    this.#ctx.events.committed(certificate, from, isVouched)
+    const { journal } = this.ctx
+    this.ctx.persist({ type: 'certificate', certificate })
+    this.ctx.events.committed(certificate, from, isVouched)
     const value = journal.get(certificate.batchId)?.committed?.value
     if (!value || journal.isExecuted(certificate.batchId)) return
     this.missing.want(value.predecessors, [from])
-    if (keyAhead(value.base, journal.logs) !== undefined) this.#ctx.events.behind(from)
+    if (keyAhead(value.base, journal.logs) !== undefined) this.ctx.events.behind(from)
   }
 
   /** Asks again, after a restart, for what committed batches wait for. */
   restored(): void {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     for (const batchId of journal.waiting.keys())
       this.missing.want(journal.get(batchId)?.committed?.value.predecessors ?? [], [])
   }
@@ -173,26 +170,26 @@ export class Certificates {
     const retries = this.#behind.get(batchId) ?? []
     if (retries.length < RETRIES_PER_BATCH) retries.push({ on, retry })
     this.#behind.set(batchId, retries)
-    this.#ctx.events.behind(from)
+    this.ctx.events.behind(from)
   }
 
   onFetch(from: number, { ids }: MessageOf<'fetch'>): void {
     let bytes = 0
     for (const batchId of ids) {
-      const known = this.#ctx.journal.get(batchId)
-      const batch = known?.batch ?? this.#admission.earlyBatch(batchId)
+      const known = this.ctx.journal.get(batchId)
+      const batch = known?.batch ?? this.admission.earlyBatch(batchId)
       if (!batch) continue
       // What does not fit into one answer will be asked for again.
       bytes += batch.bytes.length
       if (bytes > LIMITS.messageBytes) return
-      this.#ctx.send(from, { type: 'have', batch, certificate: known?.committed?.certificate ?? null })
+      this.ctx.send(from, { type: 'have', batch, certificate: known?.committed?.certificate ?? null })
     }
   }
 
   onFetchSequence(from: number, { initiator, from: first, to }: MessageOf<'fetch-sequence'>): void {
     const ids = []
     for (let sequence = first; sequence < Math.min(to, first + LIMITS.undecidedPerInitiator); sequence++) {
-      ids.push(this.#ctx.journal.bySequence(initiator, sequence))
+      ids.push(this.ctx.journal.bySequence(initiator, sequence))
     }
     this.onFetch(from, { type: 'fetch', ids: ids.filter((batchId) => batchId !== undefined) })
   }
@@ -201,13 +198,11 @@ export class Certificates {
     // A follower without a vote learns what became of a batch from certificates alone, so it goes
     // on asking for one.
     if (certificate?.batchId !== batch.id)
-      return this.#ctx.hasSeat ? this.#admission.admit(batch, from, from !== batch.initiator) : undefined
-    if (this.#ctx.journal.isDecided(batch.id)) return
-    const isVouched = this.#vouchers.vouchFor(certificate, () =>
-      this.onHave(from, { type: 'have', batch, certificate }),
-    )
+      return this.ctx.hasSeat ? this.admission.admit(batch, from, from !== batch.initiator) : undefined
+    if (this.ctx.journal.isDecided(batch.id)) return
+    const isVouched = this.vouchers.vouchFor(certificate, () => this.onHave(from, { type: 'have', batch, certificate }))
     if (isVouched === undefined || !(isVouched || this.#isValid(from, certificate))) return
-    if (!this.#admission.admitCommitted(batch, from)) return
+    if (!this.admission.admitCommitted(batch, from)) return
     if (!isVouched) this.#doubt(certificate)
     this.#take(from, certificate, isVouched)
   }
@@ -217,7 +212,7 @@ export class Certificates {
    * signer that is far behind has thousands of batches that wait.
    */
   executed(): void {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     const isReached = ({ on }: { on: Ahead }) => journal.logs.heightOf(on.key) >= on.height
     const ready = [...this.#behind].filter(
       ([batchId, waiting]) => journal.isExecuted(batchId) || waiting.some(isReached),

@@ -31,7 +31,6 @@ interface Noticed {
 const REMEMBERED = 16_384
 
 export class Guard {
-  readonly #ctx: Context
   readonly #noticed = new Map<Id, Noticed>()
   /**
    * Notices of batches that are not here, each with the time until which it counts as conflicting
@@ -51,16 +50,14 @@ export class Guard {
   /** The time from which certificates may become final. */
   settledAt = 0
 
-  constructor(ctx: Context) {
-    this.#ctx = ctx
-  }
+  constructor(private readonly ctx: Context) {}
 
   /**
    * Another signer that the executed change evicts. When it is in the next epoch, it no longer
    * answers signers of this one.
    */
   get leaving(): number | undefined {
-    const { journal, manifest, self } = this.#ctx
+    const { journal, manifest, self } = this.ctx
     const [change] = journal.get(journal.end ?? '')?.batch.transactions ?? []
     const step = change && changeOf(change).step
     const seat = step?.type === 'evict' ? seatOf(manifest, step.publicKey) : self
@@ -69,12 +66,12 @@ export class Guard {
 
   /** How many other signers can be asked. */
   get others(): number {
-    return this.#ctx.manifest.n - (this.leaving === undefined ? 1 : 2)
+    return this.ctx.manifest.n - (this.leaving === undefined ? 1 : 2)
   }
 
   /** The number of other signers of which at least one must be honest; at most all others. */
   get enoughOthers(): number {
-    return Math.min(this.#ctx.manifest.syncByzantineBound + 1, this.others)
+    return Math.min(this.ctx.manifest.syncByzantineBound + 1, this.others)
   }
 
   /**
@@ -82,7 +79,7 @@ export class Guard {
    * have questions about it, is off.
    */
   isOver(known: KnownBatch): boolean {
-    return known.committed !== undefined && !this.#ctx.isGuarded
+    return known.committed !== undefined && !this.ctx.isGuarded
   }
 
   /** Whether a proof of this ballot's round was seen before. */
@@ -131,26 +128,26 @@ export class Guard {
    */
   noteUnread(from: number, batchId: Id): void {
     if (this.#unread.has(batchId) || this.#unbelieved.has(from)) return
-    const { timers, now, manifest } = this.#ctx
+    const { timers, now, manifest } = this.ctx
     const until = now + 4 * manifest.deltaMs
     remember(this.#unread, batchId, until)
     timers.set(`unread ${batchId}`, until, () => {
       this.#unread.delete(batchId)
       this.#unbelieved.add(from)
-      this.#ctx.events.review()
+      this.ctx.events.review()
     })
   }
 
   /** When an order of this ballot may be accepted: 2Δ after the own notice of it. */
   acceptsFrom(batchId: Id, ballot: number): number {
-    if (!this.#ctx.isGuarded || !this.#ctx.rules.noticeWait) return Number.NEGATIVE_INFINITY
+    if (!this.ctx.isGuarded || !this.ctx.rules.noticeWait) return Number.NEGATIVE_INFINITY
     const sightedAt = this.#noticed.get(batchId)?.sightedAt.get(ballot)
-    return sightedAt === undefined ? Number.NEGATIVE_INFINITY : sightedAt + 2 * this.#ctx.manifest.deltaMs
+    return sightedAt === undefined ? Number.NEGATIVE_INFINITY : sightedAt + 2 * this.ctx.manifest.deltaMs
   }
 
   /** Another signer reports this value of a batch as final. */
   report(from: number, batchId: Id, digest: Id): void {
-    if (!this.#ctx.isGuarded || from === this.#ctx.self) return
+    if (!this.ctx.isGuarded || from === this.ctx.self) return
     const reports = this.#reports.get(from) ?? new Map<Id, Id>()
     this.#reports.set(from, reports)
     remember(reports, batchId, digest)
@@ -161,8 +158,8 @@ export class Guard {
    * higher one, so all must be asked first. Returns true if they are to be asked now.
    */
   doubt(batchId: Id): boolean {
-    if (!this.#ctx.isGuarded || this.#askedUntil.has(batchId) || this.#ctx.journal.get(batchId)?.lock) return false
-    remember(this.#askedUntil, batchId, this.#ctx.now + 2 * this.#ctx.manifest.deltaMs)
+    if (!this.ctx.isGuarded || this.#askedUntil.has(batchId) || this.ctx.journal.get(batchId)?.lock) return false
+    remember(this.#askedUntil, batchId, this.ctx.now + 2 * this.ctx.manifest.deltaMs)
     return true
   }
 
@@ -171,21 +168,21 @@ export class Guard {
    * this only once in a recovery time-out, so one that comes and goes does not hold the cluster up.
    */
   unsettle(signer?: number): void {
-    const { now, manifest, timers, rules } = this.#ctx
-    if (!this.#ctx.isGuarded || !rules.settling) return
+    const { now, manifest, timers, rules } = this.ctx
+    if (!this.ctx.isGuarded || !rules.settling) return
     if (signer !== undefined) {
       if ((this.#settledFor.get(signer) ?? Number.NEGATIVE_INFINITY) > now) return
       this.#settledFor.set(signer, now + manifest.timing.recoveryTimeoutMs)
       this.#unbelieved.delete(signer)
     }
     this.settledAt = now + 2 * manifest.deltaMs
-    timers.set('settled', this.settledAt, () => this.#ctx.events.review())
+    timers.set('settled', this.settledAt, () => this.ctx.events.review())
   }
 
   /** Whether a certificate is final now. If not it is kept as a lock, and checked again later. */
   isFinal({ batch }: KnownBatch, certificate: Certificate, value: Value): boolean {
-    if (!this.#ctx.isGuarded) return true
-    const { manifest, now, rules } = this.#ctx
+    if (!this.ctx.isGuarded) return true
+    const { manifest, now, rules } = this.ctx
     const reported = [...this.#reports.values()].flatMap((reports) => reports.get(batch.id) ?? [])
     if (
       reported.filter((digest) => digest === valueDigest(manifest.clusterId, value)).length >
@@ -204,7 +201,7 @@ export class Guard {
    * are final with this batch before them.
    */
   #conflictsAreBehind(batch: Batch, value: Value): boolean {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     for (const named of this.#conflictsOf(batch, value)) {
       if (!journal.isDecided(named) && !this.#noticed.has(named)) continue
       if (!leavesOut(value, named, journal.logs)) continue
@@ -219,7 +216,7 @@ export class Guard {
    * above the value's base. Between epochs the change of the signers decides the order.
    */
   *#conflictsOf({ id: batchId, epoch, keys }: Batch, value: Value): Iterable<Id> {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     // In the first epoch the batch need not be read for its epoch. One executed a while ago is on
     // the disk.
     const isFirstEpoch = journal.epochs.changes.length === 0
@@ -240,7 +237,7 @@ export class Guard {
 
   /** The certificate of that for promises, which carry one only with the guard on. */
   boundBy(known: KnownBatch): Certificate | null {
-    return this.#ctx.isGuarded ? (this.bindingOf(known)?.certificate ?? null) : null
+    return this.ctx.isGuarded ? (this.bindingOf(known)?.certificate ?? null) : null
   }
 
   /**
@@ -248,8 +245,8 @@ export class Guard {
    * batch, where each leaves the other out.
    */
   isVoid({ batch }: KnownBatch, { certificate, value }: { certificate: Certificate; value: Value }): boolean {
-    if (certificate.type !== 'fast' || !this.#ctx.rules.fastIsVoid) return false
-    const { journal } = this.#ctx
+    if (certificate.type !== 'fast' || !this.ctx.rules.fastIsVoid) return false
+    const { journal } = this.ctx
     for (const named of this.#conflictsOf(batch, value)) {
       const other = journal.get(named)
       const past = journal.pastOf(named)

@@ -39,10 +39,6 @@ interface Shown {
 }
 
 export class RestartCheck {
-  readonly #ctx: Context
-  readonly #guard: Guard
-  readonly #stands: () => void
-  readonly #falls: (reason: string, stands: number) => void
   /** How far the own logs reached at the start. */
   #heights: Reach = reachOf([])
   readonly #shown = new Map<number, Shown>()
@@ -68,24 +64,24 @@ export class RestartCheck {
    * `stands`: called when the own log stands. `falls`: called when it does not. `reason`: for people;
    * `stands`: how many of the first executed batches still count.
    */
-  constructor(ctx: Context, guard: Guard, stands: () => void, falls: (reason: string, stands: number) => void) {
-    this.#ctx = ctx
-    this.#guard = guard
-    this.#stands = stands
-    this.#falls = falls
-  }
+  constructor(
+    private readonly ctx: Context,
+    private readonly guard: Guard,
+    private readonly stands: () => void,
+    private readonly falls: (reason: string, stands: number) => void,
+  ) {}
 
   /** Begins the check, if there is a log to compare. */
   begin(): void {
-    const { journal, isGuarded, rules } = this.#ctx
-    if (!isGuarded || !rules.headsCompared || this.#guard.others === 0 || journal.logs.count === 0) return
+    const { journal, isGuarded, rules } = this.ctx
+    if (!isGuarded || !rules.headsCompared || this.guard.others === 0 || journal.logs.count === 0) return
     this.#heights = journal.logs.reach()
-    this.#ctx.isComparing = true
+    this.ctx.isComparing = true
     this.#judgeLater()
   }
 
   connected(signer: number): void {
-    if (this.#ctx.isComparing) this.#ask(signer)
+    if (this.ctx.isComparing) this.#ask(signer)
   }
 
   disconnected(signer: number): void {
@@ -112,25 +108,25 @@ export class RestartCheck {
    * guard wants, and then all of them must.
    */
   get #enough(): number {
-    return Math.min(this.#guard.enoughOthers, Math.max(1, this.#guard.others - this.#lost.size))
+    return Math.min(this.guard.enoughOthers, Math.max(1, this.guard.others - this.#lost.size))
   }
 
   /** Another signer compares its logs with the own ones as a whole. */
   onLogsRequest(from: number, { reached }: MessageOf<'logs-request'>): void {
-    const { journal, now, hasLostRecords, manifest } = this.#ctx
+    const { journal, now, hasLostRecords, manifest } = this.ctx
     if (hasLostRecords) return
     const own = reachedIn(journal)
     const isDue = now >= (this.#toldAt.get(from) ?? Number.NEGATIVE_INFINITY) + manifest.timing.recoveryTimeoutMs
     const digest = own && isDue ? this.#logsWithin(reached)?.digest : undefined
     if (digest !== undefined) this.#toldAt.set(from, now)
-    this.#ctx.send(from, { type: 'logs', whole: own && digest !== undefined ? { reached: own, digest } : null })
+    this.ctx.send(from, { type: 'logs', whole: own && digest !== undefined ? { reached: own, digest } : null })
   }
 
   /** Where logs are alike as a whole, only keys of batches that the other signer lacks are left. */
   onLogs(from: number, { whole }: MessageOf<'logs'>): void {
-    if (!this.#ctx.isComparing || !this.#askedForAll.delete(from)) return
+    if (!this.ctx.isComparing || !this.#askedForAll.delete(from)) return
     this.#asked.delete(from)
-    const { logs } = this.#ctx.journal
+    const { logs } = this.ctx.journal
     const both = whole && this.#logsWithin(whole.reached)
     const shown: Shown = { keys: this.#heights, next: 0, missing: new Set() }
     if (both && both.digest === whole.digest)
@@ -142,14 +138,14 @@ export class RestartCheck {
   /** The own logs without the batches that are not in a set; undefined if these are too many. */
   #logsWithin(reached: Reached): Earlier | undefined {
     const later: Id[] = []
-    for (const batchId of this.#ctx.journal.executedOutside(reached))
+    for (const batchId of this.ctx.journal.executedOutside(reached))
       if (later.push(batchId) > MOST_APART) return undefined
-    return this.#ctx.journal.logs.without(later)
+    return this.ctx.journal.logs.without(later)
   }
 
   /** The heads of another signer for the keys that it was asked about. */
   onHeads(from: number, { heads }: MessageOf<'heads'>): void {
-    if (!this.#ctx.isComparing || !this.#asked.has(from)) return
+    if (!this.ctx.isComparing || !this.#asked.has(from)) return
     const shown = this.#shownBy(from)
     const page = this.#page(shown)
     // This is a second answer to an earlier question.
@@ -160,7 +156,7 @@ export class RestartCheck {
       const answer = heads.get(key)
       // An honest signer never shows heights above those asked about.
       const reached = answer && answer.height <= height ? answer.height : 0
-      if (reached > 0 && answer?.head !== toHex(this.#ctx.journal.logs.headOf(key, reached)))
+      if (reached > 0 && answer?.head !== toHex(this.ctx.journal.logs.headOf(key, reached)))
         this.#differs(from, `key ${key} up to height ${reached}`, this.#firstOn(key))
       this.#collect(key, reached, height, shown.missing)
     }
@@ -172,7 +168,7 @@ export class RestartCheck {
 
   #goOn(signer: number, shown: Shown): void {
     if (shown.next < (shown.keys?.size ?? 0)) return this.#ask(signer)
-    shown.throughAt = this.#ctx.now
+    shown.throughAt = this.ctx.now
     if (shown.missing.size > 0) this.#inquire(signer, shown.missing)
     if (this.#sure() >= this.#enough) this.#end()
   }
@@ -186,10 +182,10 @@ export class RestartCheck {
 
   /** Takes in what is final for another signer. */
   onFinals(from: number, { items }: MessageOf<'finals'>): void {
-    if (!this.#ctx.isComparing || from === this.#guard.leaving) return
+    if (!this.ctx.isComparing || from === this.guard.leaving) return
     for (const { batchId, valueDigest: digest } of items) {
-      const committed = this.#ctx.journal.get(batchId)?.committed
-      if (committed && valueDigest(this.#ctx.manifest.clusterId, committed.value) !== digest)
+      const committed = this.ctx.journal.get(batchId)?.committed
+      if (committed && valueDigest(this.ctx.manifest.clusterId, committed.value) !== digest)
         this.#differs(from, `batch ${batchId}`, batchId)
     }
   }
@@ -202,7 +198,7 @@ export class RestartCheck {
 
   /** The first own batch on a key that is not pruned. */
   #firstOn(key: string): Id | undefined {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     return [...journal.logs.above([key], new Map())].find((batchId) => !journal.pastOf(batchId))
   }
 
@@ -226,23 +222,23 @@ export class RestartCheck {
   /** Collects own batches on a key that another signer has not executed. */
   #collect(key: string, from: number, to: number, ids: Set<Id>): void {
     for (let height = from + 1; height <= to && ids.size < MOST_MISSING; height++) {
-      const batchId = this.#ctx.journal.logs.batchAt(key, height)
+      const batchId = this.ctx.journal.logs.batchAt(key, height)
       if (batchId !== undefined) ids.add(batchId)
     }
   }
 
   #ask(signer: number): void {
     const shown = this.#shownBy(signer)
-    const isSilent = signer === this.#guard.leaving || this.#lost.has(signer)
+    const isSilent = signer === this.guard.leaving || this.#lost.has(signer)
     if (shown.throughAt !== undefined || this.#asked.has(signer) || isSilent) return
-    this.#asked.set(signer, this.#ctx.now)
-    const reached = shown.keys ? undefined : reachedIn(this.#ctx.journal)
+    this.#asked.set(signer, this.ctx.now)
+    const reached = shown.keys ? undefined : reachedIn(this.ctx.journal)
     if (reached) {
       this.#askedForAll.add(signer)
-      return this.#ctx.send(signer, { type: 'logs-request', reached })
+      return this.ctx.send(signer, { type: 'logs-request', reached })
     }
     shown.keys ??= this.#heights
-    this.#ctx.send(signer, { type: 'heads-request', heights: new Map(this.#page(shown)) })
+    this.ctx.send(signer, { type: 'heads-request', heights: new Map(this.#page(shown)) })
   }
 
   /**
@@ -251,37 +247,37 @@ export class RestartCheck {
    */
   #inquire(signer: number, ids: Iterable<Id>): void {
     const items = [...ids].flatMap((batchId) => {
-      const certificate = this.#ctx.journal.get(batchId)?.committed?.certificate
+      const certificate = this.ctx.journal.get(batchId)?.committed?.certificate
       return certificate ? [{ batchId, rank: rankOf(certificate) + 1 }] : []
     })
     for (let at = 0; at < items.length; at += LIMITS.idsPerPage)
-      this.#ctx.send(signer, { type: 'inquire', items: items.slice(at, at + LIMITS.idsPerPage) })
+      this.ctx.send(signer, { type: 'inquire', items: items.slice(at, at + LIMITS.idsPerPage) })
   }
 
   /** Heads take 2Δ, and answers about batches that others lack 2Δ more. */
   #judgeLater(): void {
-    const { timers, now, manifest } = this.#ctx
+    const { timers, now, manifest } = this.ctx
     timers.set('compare', now + 4 * manifest.deltaMs, () => {
       this.#judge()
-      if (!this.#ctx.isComparing) return
+      if (!this.ctx.isComparing) return
       // Asks again: signers that lacked something may have caught up, and answers get lost.
       for (const shown of this.#shown.values())
         if (shown.throughAt !== undefined && shown.missing.size > 0) this.#anew(shown)
       // Not before the answer can be here, for a slow machine would only get more to answer.
       const patienceMs = Math.max(4 * manifest.deltaMs, manifest.timing.hopTimeoutMs)
       for (const [signer, at] of this.#asked) {
-        if (at > this.#ctx.now - patienceMs) continue
+        if (at > this.ctx.now - patienceMs) continue
         this.#asked.delete(signer)
         // Signers of older versions do not compare whole logs.
         this.#shownBy(signer).keys ??= this.#heights
       }
-      for (const signer of this.#ctx.connected) this.#ask(signer)
+      for (const signer of this.ctx.connected) this.#ask(signer)
       this.#judgeLater()
     })
   }
 
   #judge(): void {
-    const { journal, now, manifest } = this.#ctx
+    const { journal, now, manifest } = this.ctx
     if (this.#other.size >= this.#enough) {
       const signers = [...this.#other.keys()].sort((a, b) => a - b).join(', ')
       const others = [...this.#other.values()]
@@ -296,18 +292,18 @@ export class RestartCheck {
     const through = [...this.#shown]
       .filter(([signer, shown]) => isThrough(shown) && !this.#other.has(signer))
       .map(([, shown]) => shown)
-    if (through.length < this.#enough || now < this.#guard.settledAt) return
+    if (through.length < this.#enough || now < this.guard.settledAt) return
     const missing = [...new Set(through.flatMap((shown) => [...shown.missing]))]
     const unconfirmed = missing.filter(
       (batchId) => through.filter((shown) => !shown.missing.has(batchId)).length < this.#enough,
     )
     const doubtful = unconfirmed.filter((batchId) => {
       const known = journal.get(batchId)
-      return known?.committed && !this.#guard.isFinal(known, known.committed.certificate, known.committed.value)
+      return known?.committed && !this.guard.isFinal(known, known.committed.certificate, known.committed.value)
     })
     if (doubtful.length === 0) return this.#end()
     // A notice of a batch that is still on its way may be what contradicts them.
-    if (!this.#guard.hasUnread) this.#fall(`batch ${doubtful[0]} is not final any more`, new Set(unconfirmed))
+    if (!this.guard.hasUnread) this.#fall(`batch ${doubtful[0]} is not final any more`, new Set(unconfirmed))
   }
 
   /**
@@ -315,15 +311,15 @@ export class RestartCheck {
    * them is unknown only pruned batches do.
    */
   #fall(reason: string, from: ReadonlySet<Id | undefined>): void {
-    const { logs, pruned } = this.#ctx.journal
+    const { logs, pruned } = this.ctx.journal
     const places = [...from].flatMap((batchId) => (batchId === undefined ? 0 : (logs.placeOf(batchId) ?? [])))
-    this.#falls(reason, Math.max(pruned, places.length === 0 ? 0 : Math.min(...places)))
+    this.falls(reason, Math.max(pruned, places.length === 0 ? 0 : Math.min(...places)))
   }
 
   #end(): void {
-    this.#ctx.isComparing = false
-    this.#ctx.timers.clear('compare')
-    this.#stands()
+    this.ctx.isComparing = false
+    this.ctx.timers.clear('compare')
+    this.stands()
   }
 }
 

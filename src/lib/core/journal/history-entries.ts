@@ -292,13 +292,10 @@ export function* outlinesIn(encoded: Iterable<Uint8Array>, hasKeys = true): Iter
 
 /** The digest over entries for others, whatever their order. */
 export class PastDigest {
-  readonly #clusterId: Id
   /** The SHA-256 of each entry. */
   readonly #leaves: Id[] = []
 
-  constructor(clusterId: Id) {
-    this.#clusterId = clusterId
-  }
+  constructor(private readonly clusterId: Id) {}
 
   /** Takes in an encoded entry. */
   add(encoded: Uint8Array): void {
@@ -309,6 +306,6 @@ export class PastDigest {
   digest(): Id {
     // Most are sorted since the last call, which makes this fast.
     this.#leaves.sort()
-    return toHex(digestOf(utf8('musig/v1/past\0'), fromHex(this.#clusterId), bytesOfIds(this.#leaves)))
+    return toHex(digestOf(utf8('musig/v1/past\0'), fromHex(this.clusterId), bytesOfIds(this.#leaves)))
   }
 }

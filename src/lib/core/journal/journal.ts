@@ -67,7 +67,6 @@ export class Journal {
   /** The epochs that this signer went through. */
   readonly epochs: Epochs
   readonly #rules: Rules
-  readonly #options: JournalOptions
   /** Batches that arrived and are not pruned. */
   readonly batches: KnownBatches
   /** How many records were taken in, pruned ones included. */
@@ -96,9 +95,11 @@ export class Journal {
    */
   readonly #unvoted = new Set<Id>()
 
-  constructor(manifest: Manifest, options: JournalOptions = {}) {
+  constructor(
+    manifest: Manifest,
+    private readonly options: JournalOptions = {},
+  ) {
     const { rules = ALL_RULES, memory = PLAIN_MEMORY } = options
-    this.#options = options
     this.epochs = new Epochs(manifest)
     this.#rules = rules
     this.logs = new KeyLogs(manifest.clusterId, memory.logs)
@@ -448,7 +449,7 @@ export class Journal {
 
   /** A journal with the pruned batches alone. */
   pastAlone(): Journal {
-    const journal = new Journal(this.epochs.first, this.#options)
+    const journal = new Journal(this.epochs.first, this.options)
     journal.#recorded = this.#recorded
     journal.told = this.told
     journal.logs = this.logs.anew()

@@ -50,11 +50,6 @@ const PATIENCE_HOPS = 32
 const DRAWN_BYTES = 5
 
 export class Recall {
-  readonly #ctx: Context
-  readonly #certificates: Certificates
-  readonly #logSync: LogSync
-  readonly #admission: Admission
-  readonly #returns: () => void
   readonly #told = new Map<number, Told>()
   /** What each signer has told, by batch. */
   readonly #said = new Map<number, Map<Id, MessageOf<'recalled'>['said'][number]>>()
@@ -68,17 +63,17 @@ export class Recall {
   #old: Set<Id> | undefined
 
   /** `returns`: called when this signer signs again. */
-  constructor(ctx: Context, certificates: Certificates, logSync: LogSync, admission: Admission, returns: () => void) {
-    this.#ctx = ctx
-    this.#certificates = certificates
-    this.#logSync = logSync
-    this.#admission = admission
-    this.#returns = returns
-  }
+  constructor(
+    private readonly ctx: Context,
+    private readonly certificates: Certificates,
+    private readonly logSync: LogSync,
+    private readonly admission: Admission,
+    private readonly returns: () => void,
+  ) {}
 
   begin(): void {
-    if (!this.#ctx.isReturning || !this.#ctx.hasSeat) return
-    this.#beganAt = this.#ctx.now
+    if (!this.ctx.isReturning || !this.ctx.hasSeat) return
+    this.#beganAt = this.ctx.now
     this.#lookLater()
   }
 
@@ -94,7 +89,7 @@ export class Recall {
 
   /** Signers that have not told everything yet. */
   #awaited(): number[] {
-    const { manifest, self } = this.#ctx
+    const { manifest, self } = this.ctx
     return manifest.signers.flatMap((_, signer) => (signer === self || this.#hasAnswered(signer) ? [] : [signer]))
   }
 
@@ -104,9 +99,9 @@ export class Recall {
   }
 
   #lookLater(): void {
-    const { timers, now } = this.#ctx
+    const { timers, now } = this.ctx
     timers.set('recall', now + LOOK_MS, () => {
-      const { lossRecalled } = this.#ctx.rules
+      const { lossRecalled } = this.ctx.rules
       const records = !lossRecalled || this.#isEnough() ? this.#recollected() : undefined
       if (records) return this.#return(records)
       this.#lookLater()
@@ -114,7 +109,7 @@ export class Recall {
   }
 
   #isEnough(): boolean {
-    const { journal, manifest, isComparing, now, rules } = this.#ctx
+    const { journal, manifest, isComparing, now, rules } = this.ctx
     if (isComparing || journal.end !== undefined || now < this.#beganAt + SETTLE_HOPS * manifest.timing.hopTimeoutMs)
       return false
     const awaited = this.#awaited()
@@ -122,7 +117,7 @@ export class Recall {
     // Where it lacks what the others have pruned it must begin from a snapshot first. It asks all the
     // same: after a restart others wait for the logs of those that do not say that they have lost
     // theirs, and say nothing of their states meanwhile.
-    if (awaited.length > 0 || this.#logSync.beyondReach !== undefined) return false
+    if (awaited.length > 0 || this.logSync.beyondReach !== undefined) return false
     // Any n − quorum + 1 signers include one that signed a certificate. With fewer signers that
     // have their records, a decision could be lost.
     this.#lacking = Math.max(
@@ -149,7 +144,7 @@ export class Recall {
 
   /** Asks a signer. `about`: batches to name; without it the last question is repeated. */
   #ask(signer: number, about?: readonly Id[]): void {
-    const { now, manifest, connected } = this.#ctx
+    const { now, manifest, connected } = this.ctx
     const told = this.#told.get(signer)
     const isWaiting =
       told !== undefined && !this.#hasAnswered(signer) && now < told.askedAt + ASK_HOPS * manifest.timing.hopTimeoutMs
@@ -165,18 +160,18 @@ export class Recall {
       needs: 0,
       hasRecords: false,
     })
-    this.#ctx.send(signer, {
+    this.ctx.send(signer, {
       type: 'recall',
       epoch: manifest.epoch,
       question,
-      from: this.#logSync.cursorOf(signer),
+      from: this.logSync.cursorOf(signer),
       about: [...asked],
     })
   }
 
   onRecalled(from: number, { question, needs, batches, hasRecords, said }: MessageOf<'recalled'>): void {
     const told = this.#told.get(from)
-    if (told?.question !== question || !this.#ctx.isReturning) return
+    if (told?.question !== question || !this.ctx.isReturning) return
     const ofSigner = this.#said.get(from) ?? new Map()
     this.#said.set(from, ofSigner)
     for (const one of said) {
@@ -188,7 +183,7 @@ export class Recall {
     // It holds nothing about the other batches that it was asked about.
     for (const batchId of told.about)
       if (!ofSigner.has(batchId)) ofSigner.set(batchId, { batchId, halves: [], orders: [] })
-    this.#certificates.missing.want([...told.batches], [from])
+    this.certificates.missing.want([...told.batches], [from])
   }
 
   /**
@@ -196,21 +191,21 @@ export class Recall {
    * exist.
    */
   #isHere(signer: number, { batches, askedAt, needs }: Told): boolean {
-    const { journal, now, manifest } = this.#ctx
-    if (this.#logSync.cursorOf(signer) < needs) {
+    const { journal, now, manifest } = this.ctx
+    if (this.logSync.cursorOf(signer) < needs) {
       // The answer left out what was far ahead of this signer. It is asked again once that is here.
-      this.#logSync.behind(signer)
+      this.logSync.behind(signer)
       return false
     }
     const isLate = now > askedAt + PATIENCE_HOPS * manifest.timing.hopTimeoutMs
-    return isLate || [...batches].every((batchId) => journal.hasArrived(batchId) || this.#admission.isInvalid(batchId))
+    return isLate || [...batches].every((batchId) => journal.hasArrived(batchId) || this.admission.isInvalid(batchId))
   }
 
   /** Records of what this signer had said. Undefined if something of it cannot be shown. */
   #recollected(): DurableRecord[] | undefined {
-    const { journal, rules } = this.#ctx
+    const { journal, rules } = this.ctx
     if (!rules.saidAgain) return []
-    const recollection = new Recollection(this.#ctx)
+    const recollection = new Recollection(this.ctx)
     for (const said of this.#said.values())
       for (const [batchId, one] of said) {
         const known = journal.get(batchId)
@@ -231,7 +226,7 @@ export class Recall {
 
   /** The answers were not enough: asks all again after a while. */
   #beginAnew(): void {
-    const { now, manifest } = this.#ctx
+    const { now, manifest } = this.ctx
     this.#beganAt = now + PATIENCE_HOPS * manifest.timing.hopTimeoutMs
     this.#told.clear()
     this.#said.clear()
@@ -239,12 +234,12 @@ export class Recall {
   }
 
   #return(records: readonly DurableRecord[]): void {
-    const { journal, manifest, self } = this.#ctx
-    for (const record of records) this.#ctx.persist(record)
+    const { journal, manifest, self } = this.ctx
+    for (const record of records) this.ctx.persist(record)
     // Some of its batches may have reached none of the others, so their numbers are skipped.
     const next = journal.nextSequence(self) + manifest.window + this.#numbersUnknown()
-    this.#ctx.persist({ type: 'return', initiator: self, next })
-    this.#returns()
+    this.ctx.persist({ type: 'return', initiator: self, next })
+    this.returns()
   }
 
   /**
@@ -253,7 +248,7 @@ export class Recall {
    * earlier loss. Nobody else can foresee the number, so no liar can lead it there.
    */
   #numbersUnknown(): number {
-    const { journal, rules, options } = this.#ctx
+    const { journal, rules, options } = this.ctx
     if (journal.told <= journal.beforeEpoch || !rules.numbersSkipped) return 0
     const drawn = digestOf(options.linkSecretKey, fromHex(journal.logs.executedDigest))
     return drawn.subarray(0, DRAWN_BYTES).reduce((number, byte) => 256 * number + byte, 1)

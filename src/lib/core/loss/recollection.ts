@@ -31,12 +31,9 @@ interface Word {
 }
 
 export class Recollection {
-  readonly #ctx: Context
   readonly #words = new Map<Id, Word>()
 
-  constructor(ctx: Context) {
-    this.#ctx = ctx
-  }
+  constructor(private readonly ctx: Context) {}
 
   /** Takes in what another signer holds about a batch that has arrived here. */
   hear(known: KnownBatch, { halves, orders }: Pick<MessageOf<'recalled'>['said'][number], 'halves' | 'orders'>): void {
@@ -44,7 +41,7 @@ export class Recollection {
     for (const half of halves) this.#learn(known, word, half)
     for (const order of orders)
       if (order.batchId === known.batch.id)
-        word.orders.set(nameOf(order.ballot, valueDigest(this.#ctx.manifest.clusterId, order.value)), order)
+        word.orders.set(nameOf(order.ballot, valueDigest(this.ctx.manifest.clusterId, order.value)), order)
   }
 
   #wordOf(batchId: Id): Word {
@@ -54,9 +51,9 @@ export class Recollection {
   }
 
   #learn({ batch }: KnownBatch, word: Word, half: SignedPart): void {
-    const { crypto, manifest, self } = this.#ctx
+    const { crypto, manifest, self } = this.ctx
     if (half.batchId !== batch.id) return
-    const said = [...statementsIn(this.#ctx, half)].filter(({ signers }) => hasBit(signers, self))
+    const said = [...statementsIn(this.ctx, half)].filter(({ signers }) => hasBit(signers, self))
     const news = said.filter(({ name }) => !word.names.has(name))
     if (news.length === 0 || !isSoundPart(crypto, manifest, half, self)) return
     for (const statement of news) {
@@ -70,7 +67,7 @@ export class Recollection {
    * shows.
    */
   recordsOf(known: KnownBatch): DurableRecord[] | undefined {
-    const { manifest, crypto } = this.#ctx
+    const { manifest, crypto } = this.ctx
     const { batch } = known
     const batchId = batch.id
     const word = this.#wordOf(batchId)
@@ -80,7 +77,7 @@ export class Recollection {
     const records: DurableRecord[] = []
     const orderOf = (inBallot: number, value: Id) => {
       const order = word.orders.get(nameOf(inBallot, value))
-      return order && isSignedOrder(crypto, manifest, this.#ctx.coordinatorOf(batch, inBallot), order)
+      return order && isSignedOrder(crypto, manifest, this.ctx.coordinatorOf(batch, inBallot), order)
         ? order
         : undefined
     }
@@ -89,7 +86,7 @@ export class Recollection {
         type: 'vote',
         batchId,
         view,
-        signature: this.#ctx.sign(voteDigest(manifest, batchId, view)),
+        signature: this.ctx.sign(voteDigest(manifest, batchId, view)),
       })
     const own = ordered === undefined || known.orders.has(0) ? undefined : orderOf(0, ordered)
     if (own) records.push({ type: 'order', order: own })

@@ -32,26 +32,22 @@ const PART_BYTES = LIMITS.messageBytes / 8
 const ROUND_SAID = 64 * 1024
 
 export class Testimony {
-  readonly #ctx: Context
-  readonly #gossip: Gossip
-  readonly #rounds: Rounds
-  readonly #coordinator: Coordinator
   /** When each signer was answered last. */
   readonly #answeredAt = new Map<number, number>()
 
-  constructor(ctx: Context, gossip: Gossip, rounds: Rounds, coordinator: Coordinator) {
-    this.#ctx = ctx
-    this.#gossip = gossip
-    this.#rounds = rounds
-    this.#coordinator = coordinator
-  }
+  constructor(
+    private readonly ctx: Context,
+    private readonly gossip: Gossip,
+    private readonly rounds: Rounds,
+    private readonly coordinator: Coordinator,
+  ) {}
 
   /**
    * Answers a signer that lost its records. A signer that has itself lost records answers only
    * after its operator accepted that, for until then the records may come back with more to tell.
    */
   onRecall(from: number, { epoch, question, from: place, about }: MessageOf<'recall'>): void {
-    const { journal, manifest, now, hasLostRecords, isReturning } = this.#ctx
+    const { journal, manifest, now, hasLostRecords, isReturning } = this.ctx
     const lately = now - (this.#answeredAt.get(from) ?? Number.NEGATIVE_INFINITY) < ANSWER_MS
     if (epoch !== manifest.epoch || lately || (hasLostRecords && !isReturning)) return
     this.#answeredAt.set(from, now)
@@ -71,7 +67,7 @@ export class Testimony {
     let said: Said[] = []
     let bytes = 0
     const send = () => {
-      this.#ctx.send(from, { type: 'recalled', ...answer, said })
+      this.ctx.send(from, { type: 'recalled', ...answer, said })
       said = []
       bytes = 0
     }
@@ -86,14 +82,14 @@ export class Testimony {
   }
 
   #heldOf(signer: number, known: KnownBatch): Said {
-    const { manifest } = this.#ctx
+    const { manifest } = this.ctx
     const batchId = known.batch.id
-    const coordinates = (ballot: number) => this.#ctx.coordinatorOf(known.batch, ballot) === signer
+    const coordinates = (ballot: number) => this.ctx.coordinatorOf(known.batch, ballot) === signer
     const names = new Set<string>()
     const halves: SignedPart[] = []
     for (const half of this.#halves(signer, known)) {
       if (half.batchId !== batchId || halves.length >= LIMITS.halvesPerAnswer) continue
-      const said = [...statementsIn(this.#ctx, half)].filter(({ signers }) => hasBit(signers, signer))
+      const said = [...statementsIn(this.ctx, half)].filter(({ signers }) => hasBit(signers, signer))
       const news = said.filter(({ name }) => !names.has(name))
       if (news.length === 0) continue
       for (const { name } of news) names.add(name)
@@ -102,7 +98,7 @@ export class Testimony {
     const isSpokenOf = ({ ballot, value }: Order) =>
       coordinates(ballot) || names.has(`accept ${ballot} ${valueDigest(manifest.clusterId, value)}`)
     const orders = new Map(
-      [known.accepted, ...known.orders.values(), this.#rounds.get(batchId)?.order].flatMap((order) =>
+      [known.accepted, ...known.orders.values(), this.rounds.get(batchId)?.order].flatMap((order) =>
         order ? [[order.ballot, order]] : [],
       ),
     )
@@ -114,14 +110,14 @@ export class Testimony {
    * rounds.
    */
   *#halves(signer: number, known: KnownBatch): Generator<SignedPart> {
-    const { manifest, self } = this.#ctx
+    const { manifest, self } = this.ctx
     const batchId = known.batch.id
     yield* partsShown(manifest, known)
-    yield* this.#gossip.heldOf(signer, batchId)
-    for (const message of this.#coordinator.heardFrom(signer, batchId)) yield* partsIn(manifest, signer, message)
+    yield* this.gossip.heldOf(signer, batchId)
+    for (const message of this.coordinator.heardFrom(signer, batchId)) yield* partsIn(manifest, signer, message)
     // Last, for their signatures are not verified.
-    const round = this.#rounds.get(batchId)
-    if (round) yield* partsIn(manifest, self, this.#rounds.sharesOf(round))
+    const round = this.rounds.get(batchId)
+    if (round) yield* partsIn(manifest, self, this.rounds.sharesOf(round))
   }
 }
 

@@ -14,12 +14,6 @@ import type { Admission } from '../voting/admission.js'
 import type { Succession } from './succession.js'
 
 export class OtherEpochs {
-  readonly #ctx: Context
-  readonly #admission: Admission
-  readonly #certificates: Certificates
-  readonly #notices: Notices
-  readonly #logSync: LogSync
-  readonly #succession: Succession
   /**
    * When each signer was last answered that a change is made. Without a pause two signers that have
    * both gone on would answer one another without end.
@@ -27,32 +21,25 @@ export class OtherEpochs {
   readonly #answeredAt = new Map<number, number>()
 
   constructor(
-    ctx: Context,
-    admission: Admission,
-    certificates: Certificates,
-    notices: Notices,
-    logSync: LogSync,
-    succession: Succession,
-  ) {
-    this.#ctx = ctx
-    this.#admission = admission
-    this.#certificates = certificates
-    this.#notices = notices
-    this.#logSync = logSync
-    this.#succession = succession
-  }
+    private readonly ctx: Context,
+    private readonly admission: Admission,
+    private readonly certificates: Certificates,
+    private readonly notices: Notices,
+    private readonly logSync: LogSync,
+    private readonly succession: Succession,
+  ) {}
 
   /** Whether a message is about another epoch. */
   isAbout(message: Message): boolean {
     const epoch = this.#epochOf(message)
-    return epoch !== undefined && epoch !== this.#ctx.manifest.epoch
+    return epoch !== undefined && epoch !== this.ctx.manifest.epoch
   }
 
   /** Handles a message if it is about another epoch; returns whether it is. */
   take(from: number, message: Message): boolean {
     if (message.type === 'finals') this.#answerFinals(from, message.items)
     const epoch = this.#epochOf(message)
-    const { manifest } = this.#ctx
+    const { manifest } = this.ctx
     if (epoch === undefined || epoch === manifest.epoch) return false
     const batchId = batchIdOf(message) ?? ''
     if (message.type === 'have') this.#leave(batchId)
@@ -63,23 +50,23 @@ export class OtherEpochs {
 
   /** Gives up what waits for a batch of another epoch. */
   #leave(batchId: Id): void {
-    if (this.#ctx.journal.hasArrived(batchId)) return
-    this.#admission.leave(batchId)
-    this.#certificates.missing.arrived(batchId)
+    if (this.ctx.journal.hasArrived(batchId)) return
+    this.admission.leave(batchId)
+    this.certificates.missing.arrived(batchId)
   }
 
   #later(from: number, message: Message): void {
-    this.#succession.wentOn(from)
+    this.succession.wentOn(from)
     // Its page contains batches that cannot be taken in before the next epoch.
-    if (message.type === 'have') this.#logSync.giveUp(from)
-    else this.#ctx.events.behind(from)
+    if (message.type === 'have') this.logSync.giveUp(from)
+    else this.ctx.events.behind(from)
   }
 
   #show(from: number, batchId: Id): void {
-    const known = this.#ctx.journal.get(batchId)
+    const known = this.ctx.journal.get(batchId)
     // Also if the batch was not executed, for it shows what the change of the signers goes after.
-    if (known?.committed) this.#notices.show(from, known)
-    else this.#logSync.compareWith(from)
+    if (known?.committed) this.notices.show(from, known)
+    else this.logSync.compareWith(from)
   }
 
   /**
@@ -87,7 +74,7 @@ export class OtherEpochs {
    * so.
    */
   #answerFinals(from: number, items: readonly { batchId: Id; valueDigest: Id }[]): void {
-    const { journal, manifest, isComparing, now } = this.#ctx
+    const { journal, manifest, isComparing, now } = this.ctx
     if (now - (this.#answeredAt.get(from) ?? Number.NEGATIVE_INFINITY) < manifest.timing.hopTimeoutMs) return
     const made = items.filter(({ batchId }) => journal.epochs.changes.some((change) => change.batchId === batchId))
     const finals = made.flatMap(({ batchId }) => {
@@ -96,13 +83,13 @@ export class OtherEpochs {
     })
     if (finals.length === 0 || isComparing) return
     this.#answeredAt.set(from, now)
-    this.#ctx.send(from, { type: 'finals', items: finals })
+    this.ctx.send(from, { type: 'finals', items: finals })
   }
 
   #epochOf(message: Message): number | undefined {
     if ('batch' in message) return message.batch.epoch
     if ('order' in message) return message.order.epoch
     if (message.type === 'certificate') return message.certificate.epoch
-    return this.#ctx.journal.get(batchIdOf(message) ?? '')?.batch.epoch
+    return this.ctx.journal.get(batchIdOf(message) ?? '')?.batch.epoch
   }
 }

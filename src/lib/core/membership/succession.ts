@@ -12,9 +12,6 @@ import type { MessageOf } from '../model/message.js'
 import { valueDigest } from '../model/statement.js'
 
 export class Succession {
-  readonly #ctx: Context
-  readonly #guard: Guard
-  readonly #falls: (reason: string, stands: number) => void
   /** Signers that report a change as final, with the digest of its value. */
   readonly #reports = new Map<Id, Map<number, Id>>()
   /** Signers that spoke of batches of a later epoch. */
@@ -24,24 +21,24 @@ export class Succession {
    * `falls`: called when the others have made the change with another value. `stands`: how many of
    * the first executed batches still count.
    */
-  constructor(ctx: Context, guard: Guard, falls: (reason: string, stands: number) => void) {
-    this.#ctx = ctx
-    this.#guard = guard
-    this.#falls = falls
-  }
+  constructor(
+    private readonly ctx: Context,
+    private readonly guard: Guard,
+    private readonly falls: (reason: string, stands: number) => void,
+  ) {}
 
   /** Whether the next epoch begins now. */
   get isDue(): boolean {
     const end = this.#ended()
     if (!end) return false
     // Without the rule, in tests, the signer goes on after the next batch.
-    if (!this.#ctx.rules.changesEnd) return this.#ctx.journal.logs.executed.at(-1) !== end.batchId
-    if (!this.#ctx.isGuarded || !this.#ctx.hasSeat) return true
+    if (!this.ctx.rules.changesEnd) return this.ctx.journal.logs.executed.at(-1) !== end.batchId
+    if (!this.ctx.isGuarded || !this.ctx.hasSeat) return true
     const alike = this.#reporting(end, true)
     // Enough signers that have gone on include an honest one, which had seen a quorum. The others
     // may be evicted, by this change or a later one, and no longer answer.
-    const goneOn = alike.filter((signer) => this.#goneOn.has(signer) && signer !== this.#guard.leaving)
-    return alike.length + 1 >= this.#ctx.manifest.quorum || goneOn.length >= this.#guard.enoughOthers
+    const goneOn = alike.filter((signer) => this.#goneOn.has(signer) && signer !== this.guard.leaving)
+    return alike.length + 1 >= this.ctx.manifest.quorum || goneOn.length >= this.guard.enoughOthers
   }
 
   /** Another signer spoke of a batch of a later epoch. */
@@ -54,8 +51,8 @@ export class Succession {
    * reports, and this signer for theirs.
    */
   executed(): void {
-    const { manifest, self, timers, now } = this.#ctx
-    if (!this.#ended() || !this.#ctx.isGuarded) return
+    const { manifest, self, timers, now } = this.ctx
+    if (!this.#ended() || !this.ctx.isGuarded) return
     for (let signer = 0; signer < manifest.n; signer++) if (signer !== self) this.tell(signer)
     timers.set('epoch', now + manifest.timing.hopTimeoutMs, () => this.executed())
   }
@@ -65,14 +62,14 @@ export class Succession {
    * does so too, for otherwise nobody would answer it, and it must go on as well.
    */
   tell(signer: number): void {
-    const { isComparing, hasSeat } = this.#ctx
+    const { isComparing, hasSeat } = this.ctx
     const end = this.#ended()
-    if (end && this.#ctx.isGuarded && hasSeat && !isComparing) this.#ctx.send(signer, { type: 'finals', items: [end] })
+    if (end && this.ctx.isGuarded && hasSeat && !isComparing) this.ctx.send(signer, { type: 'finals', items: [end] })
   }
 
   /** Takes in what is final for another signer. */
   onFinals(from: number, { items }: MessageOf<'finals'>): void {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     for (const { batchId, valueDigest: digest } of items) {
       const known = journal.get(batchId)
       if (!known || !isChange(known.batch.keys)) continue
@@ -93,12 +90,12 @@ export class Succession {
   #compare(): void {
     const end = this.#ended()
     // The check after a restart finds the same.
-    if (!end || !this.#ctx.isGuarded || this.#ctx.isComparing) return
-    const unlike = this.#reporting(end, false).filter((signer) => signer !== this.#guard.leaving)
-    if (unlike.length === 0 || unlike.length < this.#guard.enoughOthers) return
-    this.#falls(
+    if (!end || !this.ctx.isGuarded || this.ctx.isComparing) return
+    const unlike = this.#reporting(end, false).filter((signer) => signer !== this.guard.leaving)
+    if (unlike.length === 0 || unlike.length < this.guard.enoughOthers) return
+    this.falls(
       `signers ${unlike.sort((a, b) => a - b).join(', ')} have made the change of the signers with another value`,
-      this.#ctx.journal.logs.placeOf(end.batchId) ?? -1,
+      this.ctx.journal.logs.placeOf(end.batchId) ?? -1,
     )
   }
 
@@ -109,7 +106,7 @@ export class Succession {
   }
 
   #ended(): { batchId: Id; valueDigest: Id } | undefined {
-    const { journal, manifest } = this.#ctx
+    const { journal, manifest } = this.ctx
     const committed = journal.end === undefined ? undefined : journal.get(journal.end)?.committed
     return (
       committed && {

@@ -25,12 +25,13 @@ const MOST_GAPS = 64
 const MOST_NUMBER = 2 ** 52 + 1
 
 export class Reached {
-  readonly epoch: number
   /** The sequence numbers of the batches in the set, by signer. */
   readonly bounds: readonly Bounds[]
 
-  constructor(epoch: number, bounds: readonly Bounds[] = []) {
-    this.epoch = epoch
+  constructor(
+    readonly epoch: number,
+    bounds: readonly Bounds[] = [],
+  ) {
     this.bounds = bounds
   }
 

@@ -197,11 +197,10 @@ class WholeBatch implements Batch {
   readonly signature: Uint8Array
   keys: string[]
   readonly bytes: Uint8Array
-  readonly #clusterId: Id
   #content: Content | undefined
 
   constructor(
-    clusterId: Id,
+    private readonly clusterId: Id,
     { id, epoch, initiator, sequence, time, signature, keys, bytes }: Omit<Batch, 'rest' | keyof Content>,
     content?: Content,
   ) {
@@ -213,7 +212,6 @@ class WholeBatch implements Batch {
     this.signature = signature
     this.keys = keys
     this.bytes = bytes
-    this.#clusterId = clusterId
     this.#content = content
   }
 
@@ -234,7 +232,7 @@ class WholeBatch implements Batch {
   }
 
   #readAgain(): Content {
-    if (latest?.of !== this) latest = { of: this, content: decodeBatch(this.#clusterId, this.bytes) }
+    if (latest?.of !== this) latest = { of: this, content: decodeBatch(this.clusterId, this.bytes) }
     return latest.content
   }
 }

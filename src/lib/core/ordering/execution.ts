@@ -20,8 +20,6 @@ export type CommittedBatch = { id: Id; keys: readonly string[]; value: Value }
 export type WaitingFor = { batchId: Id } | Ahead
 
 export class Execution {
-  readonly #logs: KeyLogs
-  readonly #committed: (batchId: Id) => CommittedBatch | undefined
   readonly #orderOf: (ids: readonly Id[]) => Id[]
   readonly #waiting = new Map<Id, WaitingFor>()
   readonly #waiters = new Map<string, Set<Id>>()
@@ -34,15 +32,13 @@ export class Execution {
    * this epoch already. `changesEnd`: whether a change ends the epoch.
    */
   constructor(
-    logs: KeyLogs,
-    committed: (batchId: Id) => CommittedBatch | undefined,
+    private readonly logs: KeyLogs,
+    private readonly committed: (batchId: Id) => CommittedBatch | undefined,
     orderOf?: (ids: readonly Id[]) => Id[],
     { isOver, changesEnd } = { isOver: false, changesEnd: true },
   ) {
     this.#isOver = isOver
     this.#changesEnd = changesEnd
-    this.#logs = logs
-    this.#committed = committed
     this.#orderOf = orderOf ?? ((ids) => rankedOrder(this.#membersOf(ids)).order)
   }
 
@@ -59,7 +55,7 @@ export class Execution {
         // Mostly no batch waits, and a batch may have many keys.
         if (this.#waiters.size === 0) continue
         retry.push(...this.#release(`batch ${done}`))
-        for (const key of this.#committed(done)?.keys ?? []) retry.push(...this.#release(`key ${key}`))
+        for (const key of this.committed(done)?.keys ?? []) retry.push(...this.#release(`key ${key}`))
       }
     }
     return executed
@@ -71,7 +67,7 @@ export class Execution {
   }
 
   #attempt(batchId: Id): Id[] {
-    if (this.#isOver || this.#logs.placeOf(batchId) !== undefined) return []
+    if (this.#isOver || this.logs.placeOf(batchId) !== undefined) return []
     const obstacle = this.#obstacle(batchId)
     if (obstacle) {
       this.#wait(batchId, obstacle)
@@ -80,8 +76,8 @@ export class Execution {
     const executed: Id[] = []
     for (const component of componentsOf([batchId], (id) => this.#openPredecessors(id))) {
       for (const id of this.#orderOf(component)) {
-        const keys = this.#committed(id)?.keys ?? []
-        this.#logs.append(id, keys)
+        const keys = this.committed(id)?.keys ?? []
+        this.logs.append(id, keys)
         this.#waiting.delete(id)
         executed.push(id)
         // In this epoch nothing is executed after a change.
@@ -93,11 +89,11 @@ export class Execution {
   }
 
   #membersOf(ids: readonly Id[]): DecidedBatch[] {
-    return ids.flatMap((id) => this.#committed(id) ?? []).map(({ id, keys, value }) => ({ id, keys, ...value }))
+    return ids.flatMap((id) => this.committed(id) ?? []).map(({ id, keys, value }) => ({ id, keys, ...value }))
   }
 
   #openPredecessors(batchId: Id): Id[] {
-    return (this.#committed(batchId)?.value.predecessors ?? []).filter((id) => this.#logs.placeOf(id) === undefined)
+    return (this.committed(batchId)?.value.predecessors ?? []).filter((id) => this.logs.placeOf(id) === undefined)
   }
 
   /** The first thing missing among all that goes before a batch, and the batch itself. */
@@ -105,10 +101,10 @@ export class Execution {
     const seen = new Set<Id>([start])
     const open = [start]
     for (let id = open.pop(); id !== undefined; id = open.pop()) {
-      const committed = this.#committed(id)
+      const committed = this.committed(id)
       if (!committed) return { batchId: id }
       const { base } = committed.value
-      const ahead = keyAhead(base, this.#logs, committed.keys)
+      const ahead = keyAhead(base, this.logs, committed.keys)
       if (ahead) return ahead
       for (const named of this.#openPredecessors(id)) {
         if (seen.has(named)) continue

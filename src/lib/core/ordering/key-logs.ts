@@ -42,8 +42,6 @@ export interface Earlier {
 const KEYS_ASKED = 64 * 1024
 
 export class KeyLogs implements History {
-  readonly #clusterId: Id
-  readonly #make: MakeLogStore
   readonly store: LogStore
   readonly #places = new Map<Id, number>()
   /** The places of batches without keys. */
@@ -71,9 +69,10 @@ export class KeyLogs implements History {
   /** What `without` gave since the last batch, by the batches left out. */
   readonly #earlier = new Map<string, Earlier>()
 
-  constructor(clusterId: Id, make: MakeLogStore = (chain) => new LogsInMaps(chain)) {
-    this.#clusterId = clusterId
-    this.#make = make
+  constructor(
+    private readonly clusterId: Id,
+    private readonly make: MakeLogStore = (chain) => new LogsInMaps(chain),
+  ) {
     this.store = make({ idOf: (batch) => this.executed[batch] ?? '', links: new ChainLinks(clusterId) })
   }
 
@@ -102,7 +101,7 @@ export class KeyLogs implements History {
 
   /** Empty logs that begin where these do. */
   anew(): KeyLogs {
-    const logs = new KeyLogs(this.#clusterId, this.#make)
+    const logs = new KeyLogs(this.clusterId, this.make)
     if (!this.#begun) return logs
     for (const key of this.store.keys()) {
       const height = this.store.beginOf(key)
@@ -303,7 +302,7 @@ export class KeyLogs implements History {
   /** The orderDigest at the time when the logs had these heights; 0: the key had none. */
   orderDigestAt(heightOf: (key: string) => number): Id {
     const heads = this.store.encodedHeads?.(heightOf) ?? [this.#encodedHeads(heightOf)]
-    return statementId('musig/v1/order-digest', this.#clusterId, ...heads)
+    return statementId('musig/v1/order-digest', this.clusterId, ...heads)
   }
 
   #encodedHeads(heightOf: (key: string) => number): Uint8Array {

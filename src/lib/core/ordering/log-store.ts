@@ -114,14 +114,11 @@ interface Log {
 }
 
 export class LogsInMaps implements LogStore {
-  readonly #chain: Chain
   readonly #logs = new Map<string, Log>()
   readonly #heights: ReadonlyMap<string, number>[] = []
   readonly unhashed = 0
 
-  constructor(chain: Chain) {
-    this.#chain = chain
-  }
+  constructor(private readonly chain: Chain) {}
 
   get size(): number {
     return this.#logs.size
@@ -183,7 +180,7 @@ export class LogsInMaps implements LogStore {
     const { begin, batches, heads } = this.#logs.get(key) ?? { begin: 0, batches: [], heads: [] }
     for (let at = heads.length; at <= height - begin; at++)
       heads.push(
-        this.#chain.links.after(heads[at - 1] ?? NO_HEAD, key, begin + at, this.#chain.idOf(batches[at - 1] ?? -1)),
+        this.chain.links.after(heads[at - 1] ?? NO_HEAD, key, begin + at, this.chain.idOf(batches[at - 1] ?? -1)),
       )
     return heads[height - begin] ?? NO_HEAD
   }

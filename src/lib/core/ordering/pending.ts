@@ -13,11 +13,8 @@ export class Pending {
   readonly #byKey = new Map<string, readonly Id[]>()
   /** All pending batches, also those without keys. */
   readonly #all = new Set<Id>()
-  readonly #changesConflict: boolean
 
-  constructor(changesConflict: boolean) {
-    this.#changesConflict = changesConflict
-  }
+  constructor(private readonly changesConflict: boolean) {}
 
   add({ id, keys }: Keyed): void {
     this.#all.add(id)
@@ -30,7 +27,7 @@ export class Pending {
 
   /** Takes out a batch that was executed. */
   executed({ id, keys }: Keyed): void {
-    if (isChange(keys) && this.#changesConflict) return
+    if (isChange(keys) && this.changesConflict) return
     this.#all.delete(id)
     for (const key of keys) {
       const all = this.#byKey.get(key) ?? []
@@ -45,17 +42,17 @@ export class Pending {
 
   /** The pending batches that conflict with a batch with these keys. */
   on(keys: readonly string[]): Set<Id> {
-    if (this.#changesConflict && isChange(keys)) return new Set(this.#all)
+    if (this.changesConflict && isChange(keys)) return new Set(this.#all)
     const found = new Set<Id>()
     for (const key of keys) for (const id of this.#byKey.get(key) ?? []) found.add(id)
-    if (this.#changesConflict) for (const id of this.#byKey.get(EPOCH_KEY) ?? []) found.add(id)
+    if (this.changesConflict) for (const id of this.#byKey.get(EPOCH_KEY) ?? []) found.add(id)
     return found
   }
 
   /** Whether `isSuch` holds for a pending batch that conflicts with a transaction on this key. */
   someOn(key: string, isSuch: (batchId: Id) => boolean): boolean {
-    if (this.#changesConflict && key === EPOCH_KEY) return [...this.#all].some(isSuch)
+    if (this.changesConflict && key === EPOCH_KEY) return [...this.#all].some(isSuch)
     for (const id of this.#byKey.get(key) ?? []) if (isSuch(id)) return true
-    return this.#changesConflict && [...(this.#byKey.get(EPOCH_KEY) ?? [])].some(isSuch)
+    return this.changesConflict && [...(this.#byKey.get(EPOCH_KEY) ?? [])].some(isSuch)
   }
 }

@@ -71,14 +71,6 @@ class Recovery {
 const AT_ONCE_HOPS = 1 / 4
 
 export class Ballots {
-  readonly #ctx: Context
-  readonly #admission: Admission
-  readonly #votes: Votes
-  readonly #acceptor: Acceptor
-  readonly #certificates: Certificates
-  readonly #guard: Guard
-  readonly #coordinator: Coordinator
-  readonly #notices: Notices
   readonly #recoveries = new Map<Id, Recovery>()
   /**
    * Committed batches for which others may still need help, with the time until which they get it,
@@ -90,30 +82,21 @@ export class Ballots {
   readonly #unanswered = new Map<Id, () => void>()
 
   constructor(
-    ctx: Context,
-    admission: Admission,
-    votes: Votes,
-    acceptor: Acceptor,
-    certificates: Certificates,
-    guard: Guard,
-    notices: Notices,
-    coordinator: Coordinator,
-  ) {
-    this.#ctx = ctx
-    this.#guard = guard
-    this.#coordinator = coordinator
-    this.#notices = notices
-    this.#admission = admission
-    this.#votes = votes
-    this.#acceptor = acceptor
-    this.#certificates = certificates
-  }
+    private readonly ctx: Context,
+    private readonly admission: Admission,
+    private readonly votes: Votes,
+    private readonly acceptor: Acceptor,
+    private readonly certificates: Certificates,
+    private readonly guard: Guard,
+    private readonly notices: Notices,
+    private readonly coordinator: Coordinator,
+  ) {}
 
   /**
    * For `musig inspect`: the ballot that a batch is in here; 0 while no higher one was asked for.
    */
   ballotOf(batchId: Id): number {
-    return Math.max(this.#recoveries.get(batchId)?.wanted ?? 0, this.#ctx.journal.get(batchId)?.promised ?? 0)
+    return Math.max(this.#recoveries.get(batchId)?.wanted ?? 0, this.ctx.journal.get(batchId)?.promised ?? 0)
   }
 
   /**
@@ -121,11 +104,11 @@ export class Ballots {
    * another ballot.
    */
   watch(batchId: Id): void {
-    const { manifest, self } = this.#ctx
+    const { manifest, self } = this.ctx
     const attempts = this.#recoveries.get(batchId)?.attempts ?? 0
     const jitter = (digestOf(utf8(batchId), uint32(self), uint32(attempts))[0] ?? 0) / 1024
     const delayMs = manifest.timing.recoveryTimeoutMs * (1 + jitter)
-    this.#ctx.patience(`progress ${batchId}`, delayMs, () => this.#timeOut(batchId), 2 ** Math.min(attempts, 4))
+    this.ctx.patience(`progress ${batchId}`, delayMs, () => this.#timeOut(batchId), 2 ** Math.min(attempts, 4))
     if (attempts === 0 && this.#mayFail(batchId)) this.lookSoon(batchId, AT_ONCE_HOPS)
   }
 
@@ -134,12 +117,12 @@ export class Ballots {
    * this signer refused its order.
    */
   #mayFail(batchId: Id): boolean {
-    const { journal, connected, manifest, self } = this.#ctx
+    const { journal, connected, manifest, self } = this.ctx
     const ballot = this.ballotOf(batchId)
     if (this.#recoveries.get(batchId)?.refused === ballot) return true
     const batch = connected.size < manifest.n - 1 ? journal.get(batchId)?.batch : undefined
     if (!batch) return false
-    const coordinator = this.#ctx.coordinatorOf(batch, ballot)
+    const coordinator = this.ctx.coordinatorOf(batch, ballot)
     return coordinator !== self && !connected.has(coordinator)
   }
 
@@ -148,11 +131,11 @@ export class Ballots {
    * are shortened.
    */
   disconnected(signer: number): void {
-    for (const batchId of this.#ctx.journal.undecided) {
-      const known = this.#ctx.journal.get(batchId)
-      if (known && this.#ctx.coordinatorOf(known.batch, this.ballotOf(batchId)) === signer) this.lookSoon(batchId)
+    for (const batchId of this.ctx.journal.undecided) {
+      const known = this.ctx.journal.get(batchId)
+      if (known && this.ctx.coordinatorOf(known.batch, this.ballotOf(batchId)) === signer) this.lookSoon(batchId)
     }
-    this.#coordinator.disconnected()
+    this.coordinator.disconnected()
   }
 
   /**
@@ -161,17 +144,17 @@ export class Ballots {
    * again has its chance.
    */
   connected(signer: number): void {
-    const { journal, connected, manifest, self } = this.#ctx
+    const { journal, connected, manifest, self } = this.ctx
     const makesQuorum = connected.size + 1 === manifest.quorum
     for (const batchId of journal.undecided) {
       const recovery = this.#recoveries.get(batchId)
       const wanted = recovery?.timeouts.get(self)
-      if (wanted) this.#ctx.send(signer, { type: 'timeout', batchId, ...wanted })
+      if (wanted) this.ctx.send(signer, { type: 'timeout', batchId, ...wanted })
       if (!recovery || recovery.attempts === 0 || !makesQuorum) continue
       recovery.attempts = 0
       this.lookSoon(batchId, AT_ONCE_HOPS)
     }
-    this.#coordinator.connected(signer)
+    this.coordinator.connected(signer)
   }
 
   /**
@@ -181,8 +164,8 @@ export class Ballots {
   returned(): void {
     for (const answer of this.#unanswered.values()) answer()
     this.#unanswered.clear()
-    for (const batchId of [...this.#ctx.journal.undecided]) {
-      const known = this.#ctx.journal.get(batchId)
+    for (const batchId of [...this.ctx.journal.undecided]) {
+      const known = this.ctx.journal.get(batchId)
       const recovery = this.#recoveries.get(batchId)
       const supported = recovery ? this.#supported(recovery) : 0
       if (known && recovery && supported > Math.max(recovery.wanted, known.promised)) this.#want(known, supported)
@@ -191,7 +174,7 @@ export class Ballots {
 
   /** The highest ballot that at least one honest signer wants. */
   #supported({ timeouts }: Recovery): number {
-    return [...timeouts.values()].map(({ ballot }) => ballot).sort((a, b) => b - a)[this.#ctx.witnessBound] ?? 0
+    return [...timeouts.values()].map(({ ballot }) => ballot).sort((a, b) => b - a)[this.ctx.witnessBound] ?? 0
   }
 
   /**
@@ -199,7 +182,7 @@ export class Ballots {
    * and goes, or has its orders refused, could delay it for ever.
    */
   lookSoon(batchId: Id, hops = 1): void {
-    const { timers, now, manifest, slowness } = this.#ctx
+    const { timers, now, manifest, slowness } = this.ctx
     const waitMs = hops * slowness * manifest.timing.hopTimeoutMs
     timers.hasten(`progress ${batchId}`, now + waitMs, () => this.#timeOut(batchId))
   }
@@ -227,7 +210,7 @@ export class Ballots {
   }
 
   #lookSoonAtOpen(batchIds: Iterable<Id>): void {
-    for (const batchId of batchIds) if (this.#ctx.journal.undecided.has(batchId)) this.lookSoon(batchId)
+    for (const batchId of batchIds) if (this.ctx.journal.undecided.has(batchId)) this.lookSoon(batchId)
   }
 
   /**
@@ -236,15 +219,15 @@ export class Ballots {
    * keep an old one from its time-out.
    */
   committed(batchId: Id): void {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     for (const other of journal.pendingOn(journal.get(batchId)?.batch.keys ?? [])) {
       const known = journal.get(other)
       if (known && !known.committed && known.frozen.pending.includes(batchId)) this.watch(other)
     }
-    this.#ctx.timers.clear(`progress ${batchId}`)
+    this.ctx.timers.clear(`progress ${batchId}`)
     // With the guard on others may need this signer to finish, so what it knows is kept for a
     // while.
-    if (this.#ctx.isGuarded) this.#forgetLater(batchId)
+    if (this.ctx.isGuarded) this.#forgetLater(batchId)
     else this.#forget(batchId)
   }
 
@@ -257,7 +240,7 @@ export class Ballots {
   }
 
   #forgetLater(batchId: Id): void {
-    const { timers, now, manifest } = this.#ctx
+    const { timers, now, manifest } = this.ctx
     this.#kept.delete(batchId)
     this.#kept.set(batchId, now + FORGET_AFTER * manifest.timing.recoveryTimeoutMs)
     if (!timers.has('forget')) this.#forgetInTime()
@@ -268,7 +251,7 @@ export class Ballots {
    * time that a timer fires costs a step.
    */
   #forgetInTime(): void {
-    const { timers, now, manifest } = this.#ctx
+    const { timers, now, manifest } = this.ctx
     for (const [batchId, until] of this.#kept) {
       if (until > now)
         return timers.set('forget', Math.max(until, now + manifest.timing.recoveryTimeoutMs), () =>
@@ -283,8 +266,8 @@ export class Ballots {
     this.#recoveries.delete(batchId)
     this.#unanswered.delete(batchId)
     // The ballot was noticed after the batch was executed.
-    if (this.#ctx.journal.isExecuted(batchId)) this.#guard.executed([batchId])
-    this.#coordinator.forget(batchId)
+    if (this.ctx.journal.isExecuted(batchId)) this.guard.executed([batchId])
+    this.coordinator.forget(batchId)
   }
 
   #recoveryOf(batchId: Id): Recovery {
@@ -294,36 +277,36 @@ export class Ballots {
   }
 
   #timeOut(batchId: Id): void {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     const known = journal.get(batchId)
     if (!known || known.committed) return
     const recovery = this.#recoveryOf(batchId)
     recovery.attempts++
     this.watch(batchId)
     // A signer that signs nothing cannot ask for a ballot, so it asks what became of the batch.
-    if (!this.#ctx.maySign(known)) return this.#notices.ask(known)
+    if (!this.ctx.maySign(known)) return this.notices.ask(known)
     // If enough signers wanted the last ballot its coordinator had its chance, and the next one is
     // wanted. If not, the same one is asked for again.
     const current = Math.max(recovery.wanted, known.promised)
     const supporters = [...recovery.timeouts.values()].filter(({ ballot }) => ballot >= current).length
     const next =
-      current === 0 || known.promised >= current || supporters > this.#ctx.witnessBound ? current + 1 : current
+      current === 0 || known.promised >= current || supporters > this.ctx.witnessBound ? current + 1 : current
     this.#want(known, next)
   }
 
   #want(known: KnownBatch, next: number): void {
-    if (!this.#ctx.maySign(known)) return
+    if (!this.ctx.maySign(known)) return
     // Where f_a is 0 a single signer can get here with any number, which must still fit into a
     // message.
     const ballot = Math.min(next, MAX_BALLOT)
-    const { manifest, events, now } = this.#ctx
+    const { manifest, events, now } = this.ctx
     const recovery = this.#recoveryOf(known.batch.id)
     recovery.wanted = ballot
     if (known.committed)
       recovery.helpsFrom = now + manifest.timing.recoveryTimeoutMs * 2 ** Math.min(recovery.helps++, 4)
     else events.slow(known.batch.id)
-    const signature = this.#ctx.sign(timeoutDigest(manifest, known.batch.id, ballot))
-    this.#ctx.sendAll({ type: 'timeout', batchId: known.batch.id, ballot, signature })
+    const signature = this.ctx.sign(timeoutDigest(manifest, known.batch.id, ballot))
+    this.ctx.sendAll({ type: 'timeout', batchId: known.batch.id, ballot, signature })
   }
 
   /**
@@ -332,24 +315,24 @@ export class Ballots {
    */
   onTimeout(from: number, message: MessageOf<'timeout'>): void {
     const { batchId, ballot, signature } = message
-    const { journal, crypto, manifest, events } = this.#ctx
+    const { journal, crypto, manifest, events } = this.ctx
     const known = journal.get(batchId)
-    if (!known) return this.#certificates.missing.afterArrival([batchId], [from], () => this.onTimeout(from, message))
-    if (from !== this.#ctx.self) this.#notices.show(from, known)
-    if (this.#guard.isOver(known)) return
+    if (!known) return this.certificates.missing.afterArrival([batchId], [from], () => this.onTimeout(from, message))
+    if (from !== this.ctx.self) this.notices.show(from, known)
+    if (this.guard.isOver(known)) return
     const wants = this.#recoveries.get(batchId)?.timeouts.get(from)?.ballot ?? 0
-    if (wants === ballot) this.#coordinator.wantedAgain(from, batchId, ballot)
+    if (wants === ballot) this.coordinator.wantedAgain(from, batchId, ballot)
     // A signer may ask again for a ballot of a batch that is final here, until this one helps.
     if (ballot === 0 || wants > ballot || (wants === ballot && !known.committed)) return
     // The link shows who sent it. Only the coordinator passes the signatures on, so it alone
     // verifies them.
-    const isCoordinator = this.#ctx.coordinatorOf(known.batch, ballot) === this.#ctx.self
+    const isCoordinator = this.ctx.coordinatorOf(known.batch, ballot) === this.ctx.self
     const publicKeys = [manifest.signers[from]?.publicKey ?? new Uint8Array()]
     if (
       isCoordinator &&
       !crypto.bls.verify([{ message: timeoutDigest(manifest, batchId, ballot), publicKeys }], signature)
     ) {
-      return this.#ctx.suspect(from, 'TIMEOUT with an invalid signature', batchId)
+      return this.ctx.suspect(from, 'TIMEOUT with an invalid signature', batchId)
     }
     const recovery = this.#recoveryOf(batchId)
     recovery.timeouts.set(from, { ballot, signature })
@@ -363,11 +346,11 @@ export class Ballots {
     const givenUp =
       recovery.wanted < ballot &&
       (recovery.refused === present || (present > 0 && known.promised === present)) &&
-      this.#ctx.coordinatorOf(known.batch, present) === from
+      this.ctx.coordinatorOf(known.batch, present) === from
     if (supported > recovery.wanted) this.#want(known, supported)
     else if (givenUp || (this.#helps(known, recovery, ballot) && recovery.shown.has(from))) this.#want(known, ballot)
     if (known.committed) recovery.shown.add(from)
-    if (supported > 0) this.#coordinator.prepare(known, supported, recovery.timeouts)
+    if (supported > 0) this.coordinator.prepare(known, supported, recovery.timeouts)
   }
 
   /**
@@ -378,7 +361,7 @@ export class Ballots {
   #helps(known: KnownBatch, { wanted, helpsFrom }: Recovery, ballot: number): boolean {
     return (
       known.committed !== undefined &&
-      this.#ctx.now >= helpsFrom &&
+      this.ctx.now >= helpsFrom &&
       ballot >= wanted &&
       ballot <= Math.max(known.promised, wanted) + 1
     )
@@ -390,54 +373,54 @@ export class Ballots {
    */
   onPrepare(from: number, message: MessageOf<'prepare'>): void {
     const { batchId, ballot, signature } = message
-    const { journal, crypto, manifest, events } = this.#ctx
-    this.#admission.admitEarlyNow(batchId)
+    const { journal, crypto, manifest, events } = this.ctx
+    this.admission.admitEarlyNow(batchId)
     const known = journal.get(batchId)
-    if (!known) return this.#certificates.missing.afterArrival([batchId], [from], () => this.onPrepare(from, message))
-    this.#notices.show(from, known)
-    if (this.#guard.isOver(known)) return
+    if (!known) return this.certificates.missing.afterArrival([batchId], [from], () => this.onPrepare(from, message))
+    this.notices.show(from, known)
+    if (this.guard.isOver(known)) return
     const linkKey = manifest.signers[from]?.linkKey
     // After a restart the signer knows its promise, but not whether it told all of the ballot.
     // Until it has, it accepts nothing in it.
-    const isUntold = this.#ctx.isGuarded && known.promised === ballot && !this.#guard.hasTold(batchId, ballot)
+    const isUntold = this.ctx.isGuarded && known.promised === ballot && !this.guard.hasTold(batchId, ballot)
     if (
       ballot === 0 ||
       (known.promised >= ballot && !isUntold) ||
       !linkKey ||
-      this.#ctx.coordinatorOf(known.batch, ballot) !== from
+      this.ctx.coordinatorOf(known.batch, ballot) !== from
     )
       return
     if (!crypto.ed25519.verify(linkKey, prepareDigest(manifest, batchId, ballot), signature)) return
-    if (this.#ctx.rules.prepareNeedsTimeouts && !isEntitled(this.#ctx, message))
-      return this.#ctx.suspect(from, 'PREPARE without the time-outs for it', batchId)
-    this.#notices.sawPrepare(known, message)
+    if (this.ctx.rules.prepareNeedsTimeouts && !isEntitled(this.ctx, message))
+      return this.ctx.suspect(from, 'PREPARE without the time-outs for it', batchId)
+    this.notices.sawPrepare(known, message)
     if (isUntold) return
     if (known.committed) this.#forgetLater(batchId)
     else events.slow(batchId)
-    if (!this.#ctx.maySign(known)) {
-      if (this.#ctx.isReturning || this.#ctx.isComparing)
+    if (!this.ctx.maySign(known)) {
+      if (this.ctx.isReturning || this.ctx.isComparing)
         this.#unanswered.set(batchId, () => this.onPrepare(from, message))
       return
     }
-    this.#votes.voteNow(batchId)
-    this.#ctx.persist({ type: 'promise', batchId, ballot })
+    this.votes.voteNow(batchId)
+    this.ctx.persist({ type: 'promise', batchId, ballot })
     if (!known.committed) this.watch(batchId)
     const promise = this.#promise(known, ballot)
-    if (promise) this.#ctx.send(from, { type: 'promise', batchId, ballot, promise })
+    if (promise) this.ctx.send(from, { type: 'promise', batchId, ballot, promise })
   }
 
   #promise(known: KnownBatch, ballot: number): PromiseOf | undefined {
-    const { manifest, journal } = this.#ctx
+    const { manifest, journal } = this.ctx
     const { vote, batch } = known
-    const accepted = this.#ctx.rules.acceptedReported ? known.accepted : undefined
+    const accepted = this.ctx.rules.acceptedReported ? known.accepted : undefined
     if (!vote || reachesTooFarBack(vote.view, journal.scopeOf(batch.keys), journal.logs)) return undefined
     // A final batch needs no blockers, for its certificate fixes the value (rule 0).
     const blockers = known.committed
       ? new Map<Id, Backing>()
       : new Map([
           ...(this.#recoveries.get(batch.id)?.noted ?? []).map((backing) => [backedBatch(backing), backing] as const),
-          ...this.#acceptor.executedSince(known),
-          ...this.#acceptor.blockers(known),
+          ...this.acceptor.executedSince(known),
+          ...this.acceptor.blockers(known),
         ])
     const backings = backingsThatFit(blockers.values(), manifest.n)
     const statement: PromiseStatement = {
@@ -453,30 +436,30 @@ export class Ballots {
       voteSignature: vote.signature,
       value: accepted?.value ?? null,
       backings,
-      certificate: this.#guard.boundBy(known),
-      signature: this.#ctx.sign(promiseDigest(manifest, batch.id, ballot, statement)),
+      certificate: this.guard.boundBy(known),
+      signature: this.ctx.sign(promiseDigest(manifest, batch.id, ballot, statement)),
     }
   }
 
   /** ORDER of a ballot above 0. The accept goes straight to the coordinator. */
   onOrder(from: number, { order }: MessageOf<'order'>): void {
-    const { journal, manifest, self } = this.#ctx
+    const { journal, manifest, self } = this.ctx
     const { batchId, ballot, value } = order
     const known = journal.get(batchId)
     if (!known)
-      return this.#certificates.missing.afterArrival(
+      return this.certificates.missing.afterArrival(
         [batchId],
         [from],
-        this.#certificates.holdOrder(from, () => this.onOrder(from, { type: 'order', order })),
+        this.certificates.holdOrder(from, () => this.onOrder(from, { type: 'order', order })),
       )
-    this.#notices.show(from, known)
-    if (this.#guard.isOver(known)) return
-    if (this.#ctx.coordinatorOf(known.batch, ballot) !== from)
-      return this.#ctx.suspect(from, 'ORDER from no coordinator', batchId)
+    this.notices.show(from, known)
+    if (this.guard.isOver(known)) return
+    if (this.ctx.coordinatorOf(known.batch, ballot) !== from)
+      return this.ctx.suspect(from, 'ORDER from no coordinator', batchId)
     const { proof } = order
     if (proof.type === 'promises' && proof.promises.certificate?.batchId === batchId)
-      this.#certificates.receive(from, proof.promises.certificate)
-    this.#acceptor.consider(order, (signature) => {
+      this.certificates.receive(from, proof.promises.certificate)
+    this.acceptor.consider(order, (signature) => {
       if (!signature) return
       const accepts = {
         ballot,
@@ -484,7 +467,7 @@ export class Ballots {
         signers: bitmapOf(manifest.n, [self]),
         signature,
       }
-      this.#ctx.send(from, { type: 'accept', batchId, ballot, accepts })
+      this.ctx.send(from, { type: 'accept', batchId, ballot, accepts })
     })
   }
 
@@ -493,18 +476,18 @@ export class Ballots {
    * them. After too many refusals the next ballot is wanted.
    */
   onRefuse(from: number, { batchId, ballot, backings }: MessageOf<'refuse'>): void {
-    const { journal, manifest, connected, self } = this.#ctx
+    const { journal, manifest, connected, self } = this.ctx
     const known = journal.get(batchId)
     if (!known || known.committed || !known.orders.has(ballot)) return
     const recovery = this.#recoveryOf(batchId)
     const newest = new Map<Id, Backing>()
     for (const backing of backings) {
-      const reading = readBacking(this.#ctx, backing, batchId)
-      if (reading.type === 'missing') this.#certificates.missing.want(reading.ids, [from])
+      const reading = readBacking(this.ctx, backing, batchId)
+      if (reading.type === 'missing') this.certificates.missing.want(reading.ids, [from])
       if (reading.type !== 'read' || !reading.value) continue
       if (!shareKey(known.batch.keys, journal.outlineOf(backedBatch(backing))?.keys ?? [])) continue
       newest.set(backedBatch(backing), bareBacking(backing))
-      if (backing.type === 'certificate') this.#certificates.receive(from, backing.certificate)
+      if (backing.type === 'certificate') this.certificates.receive(from, backing.certificate)
     }
     this.#lookSoonAtOpen(newest.keys())
     const others = recovery.noted.filter((backing) => !newest.has(backedBatch(backing)))

@@ -45,21 +45,18 @@ interface Attempt {
 }
 
 export class Coordinator {
-  readonly #ctx: Context
-  readonly #certificates: Certificates
-  readonly #guard: Guard
   readonly #attempts = new Map<Id, Attempt>()
 
-  constructor(ctx: Context, certificates: Certificates, guard: Guard) {
-    this.#ctx = ctx
-    this.#certificates = certificates
-    this.#guard = guard
-  }
+  constructor(
+    private readonly ctx: Context,
+    private readonly certificates: Certificates,
+    private readonly guard: Guard,
+  ) {}
 
   /** Forgets the own attempt at a batch. */
   forget(batchId: Id): void {
     this.#attempts.delete(batchId)
-    this.#ctx.timers.clear(`promises ${batchId}`)
+    this.ctx.timers.clear(`promises ${batchId}`)
   }
 
   /**
@@ -67,11 +64,11 @@ export class Coordinator {
    * So no coordinator can begin a ballot on its own.
    */
   prepare(known: KnownBatch, ballot: number, timeouts: ReadonlyMap<number, Timeout>): void {
-    const { self, crypto, manifest, options } = this.#ctx
+    const { self, crypto, manifest, options } = this.ctx
     const batchId = known.batch.id
-    if (!this.#ctx.maySign(known)) return
+    if (!this.ctx.maySign(known)) return
     if (
-      this.#ctx.coordinatorOf(known.batch, ballot) !== self ||
+      this.ctx.coordinatorOf(known.batch, ballot) !== self ||
       (this.#attempts.get(batchId)?.ballot ?? 0) >= ballot ||
       known.promised >= ballot
     )
@@ -80,7 +77,7 @@ export class Coordinator {
     const shares = new Map(
       [...timeouts].flatMap(([signer, timeout]) => (timeout.ballot === ballot ? [[signer, timeout.signature]] : [])),
     )
-    if (shares.size <= this.#ctx.witnessBound) return
+    if (shares.size <= this.ctx.witnessBound) return
     const joint = jointSignature(crypto.bls, manifest.n, message, shares)
     if (!joint) return
     const prepare: MessageOf<'prepare'> = {
@@ -92,8 +89,8 @@ export class Coordinator {
     }
     const attempt: Attempt = { ballot, prepare, promises: new Map(), accepts: new Map() }
     this.#attempts.set(batchId, attempt)
-    this.#ctx.sendAll(prepare)
-    this.#ctx.patience(`promises ${batchId}`, manifest.timing.hopTimeoutMs, () => {
+    this.ctx.sendAll(prepare)
+    this.ctx.patience(`promises ${batchId}`, manifest.timing.hopTimeoutMs, () => {
       attempt.isDue = true
       this.#order(known, attempt)
     })
@@ -105,15 +102,15 @@ export class Coordinator {
       if (isCertified) continue
       // PREPARE goes before the order, for with the guard on nobody accepts in a ballot whose
       // beginning it has not seen.
-      if (order ? !accepts.has(signer) : !promises.has(signer)) this.#ctx.send(signer, prepare)
-      if (order && !accepts.has(signer)) this.#ctx.send(signer, { type: 'order', order })
+      if (order ? !accepts.has(signer) : !promises.has(signer)) this.ctx.send(signer, prepare)
+      if (order && !accepts.has(signer)) this.ctx.send(signer, { type: 'order', order })
     }
   }
 
   /** A connection closed: what waited for its signer alone goes on. */
   disconnected(): void {
     for (const [batchId, attempt] of this.#attempts) {
-      const known = this.#ctx.journal.get(batchId)
+      const known = this.ctx.journal.get(batchId)
       if (known && !attempt.order) this.#order(known, attempt)
     }
   }
@@ -122,17 +119,17 @@ export class Coordinator {
   wantedAgain(signer: number, batchId: Id, ballot: number): void {
     const attempt = this.#attempts.get(batchId)
     if (attempt?.ballot === ballot && !attempt.order && !attempt.promises.has(signer))
-      this.#ctx.send(signer, attempt.prepare)
+      this.ctx.send(signer, attempt.prepare)
   }
 
   onPromise(from: number, { batchId, ballot, promise }: MessageOf<'promise'>): void {
-    const { journal, manifest, crypto } = this.#ctx
+    const { journal, manifest, crypto } = this.ctx
     const known = journal.get(batchId)
     const attempt = this.#attempts.get(batchId)
     const publicKey = manifest.signers[from]?.publicKey
     if (
       !known ||
-      this.#guard.isOver(known) ||
+      this.guard.isOver(known) ||
       attempt?.ballot !== ballot ||
       attempt.order ||
       attempt.promises.has(from) ||
@@ -151,11 +148,11 @@ export class Coordinator {
         signature: promise.signature,
       },
     ]
-    if (!fits || !crypto.bls.verifyAll(signatures)) return this.#ctx.suspect(from, 'an invalid PROMISE', batchId)
+    if (!fits || !crypto.bls.verifyAll(signatures)) return this.ctx.suspect(from, 'an invalid PROMISE', batchId)
     const fault = viewFault(promise.view, batchId, known.batch.keys) ?? backingsFault(promise, manifest.n)
-    if (fault !== undefined) return this.#ctx.suspect(from, `a PROMISE with ${fault}`, batchId)
-    if (promise.certificate?.batchId === batchId && this.#ctx.isGuarded)
-      this.#certificates.receive(from, promise.certificate)
+    if (fault !== undefined) return this.ctx.suspect(from, `a PROMISE with ${fault}`, batchId)
+    if (promise.certificate?.batchId === batchId && this.ctx.isGuarded)
+      this.certificates.receive(from, promise.certificate)
     attempt.promises.set(from, promise)
     this.#order(known, attempt)
   }
@@ -165,7 +162,7 @@ export class Coordinator {
     const { ballot = 0, promises, accepts, order } = this.#attempts.get(batchId) ?? {}
     const promise = promises?.get(signer)
     const signature = accepts?.get(signer)
-    const { manifest } = this.#ctx
+    const { manifest } = this.ctx
     const accepted = order &&
       signature && {
         ballot,
@@ -184,32 +181,32 @@ export class Coordinator {
    * over.
    */
   #order(known: KnownBatch, attempt: Attempt): void {
-    const { manifest, self } = this.#ctx
+    const { manifest, self } = this.ctx
     const batchId = known.batch.id
-    if (this.#guard.isOver(known) || attempt.order || this.#attempts.get(batchId) !== attempt) return
+    if (this.guard.isOver(known) || attempt.order || this.#attempts.get(batchId) !== attempt) return
     this.#leaveOutFarBack(known, attempt)
     // With the promises of all, at most one of two conflicting values can be forced. With those of
     // the first quorum, liars among them, both can be, in every ballot.
     // Who is not connected cannot promise.
-    const isAwaited = [...this.#ctx.connected, self].some((signer) => !attempt.promises.has(signer))
-    const waits = isAwaited && !attempt.isDue && this.#ctx.rules.waitsForAll
+    const isAwaited = [...this.ctx.connected, self].some((signer) => !attempt.promises.has(signer))
+    const waits = isAwaited && !attempt.isDue && this.ctx.rules.waitsForAll
     if (attempt.promises.size < manifest.quorum || waits) return
     if (attempt.isDue) this.#leaveOutUnread(known, attempt)
     const fitting = promisesThatFit(attempt.promises)
     if (fitting.size < manifest.quorum) return
-    const promises = promiseSetOf(this.#ctx, batchId, attempt.ballot, fitting, this.#guard.boundBy(known))
+    const promises = promiseSetOf(this.ctx, batchId, attempt.ballot, fitting, this.guard.boundBy(known))
     if (!promises) return
-    const reading = valueFromPromises(this.#ctx, known.batch, attempt.ballot, promises)
+    const reading = valueFromPromises(this.ctx, known.batch, attempt.ballot, promises)
     const others = [...attempt.promises.keys()].filter((signer) => signer !== self)
     const again = () => this.#order(known, attempt)
     if (reading.type === 'behind')
-      return this.#certificates.afterExecution(batchId, reading.on, others[0] ?? self, again)
-    if (reading.type === 'missing') return this.#certificates.missing.afterArrival(reading.ids, others, again)
+      return this.certificates.afterExecution(batchId, reading.on, others[0] ?? self, again)
+    if (reading.type === 'missing') return this.certificates.missing.afterArrival(reading.ids, others, again)
     if (reading.type === 'fault') return
-    const missing = reading.value.predecessors.filter((named) => !this.#ctx.journal.hasArrived(named))
-    if (missing.length > 0) return this.#certificates.missing.afterArrival(missing, others, again)
+    const missing = reading.value.predecessors.filter((named) => !this.ctx.journal.hasArrived(named))
+    if (missing.length > 0) return this.certificates.missing.afterArrival(missing, others, again)
     const { ballot } = attempt
-    const order = this.#ctx.recordOrder({
+    const order = this.ctx.recordOrder({
       batchId,
       ballot,
       value: reading.value,
@@ -218,7 +215,7 @@ export class Coordinator {
     // Without one this ballot fails, and the next one has another coordinator.
     if (!order) return
     attempt.order = order
-    this.#ctx.sendAll({ type: 'order', order })
+    this.ctx.sendAll({ type: 'order', order })
   }
 
   /**
@@ -226,7 +223,7 @@ export class Coordinator {
    * been executed since.
    */
   #leaveOutFarBack({ batch }: KnownBatch, { promises }: Attempt): void {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     const scope = journal.scopeOf(batch.keys)
     for (const [signer, { view }] of promises) if (reachesTooFarBack(view, scope, journal.logs)) promises.delete(signer)
   }
@@ -237,19 +234,19 @@ export class Coordinator {
    */
   #leaveOutUnread(known: KnownBatch, { promises }: Attempt): void {
     const isRead = ({ view, backings }: PromiseOf): boolean =>
-      keyAhead(view.heights, this.#ctx.journal.logs) === undefined &&
-      backings.every((backing) => !['behind', 'missing'].includes(readBacking(this.#ctx, backing, known.batch.id).type))
+      keyAhead(view.heights, this.ctx.journal.logs) === undefined &&
+      backings.every((backing) => !['behind', 'missing'].includes(readBacking(this.ctx, backing, known.batch.id).type))
     const unread = [...promises].filter(([, promise]) => !isRead(promise)).map(([signer]) => signer)
-    if (promises.size - unread.length < this.#ctx.manifest.quorum) return
+    if (promises.size - unread.length < this.ctx.manifest.quorum) return
     for (const signer of unread) promises.delete(signer)
   }
 
   onAccept(from: number, { batchId, ballot, accepts }: MessageOf<'accept'>): void {
-    const { journal, manifest } = this.#ctx
+    const { journal, manifest } = this.ctx
     const attempt = this.#attempts.get(batchId)
     if (!accepts || !attempt?.order || attempt.ballot !== ballot || accepts.ballot !== ballot) return
     const known = journal.get(batchId)
-    if (!known || this.#guard.isOver(known) || attempt.isCertified) return
+    if (!known || this.guard.isOver(known) || attempt.isCertified) return
     const [signer, ...rest] = isBitmap(accepts.signers, manifest.n) ? membersOf(accepts.signers) : []
     if (
       signer !== from ||
@@ -262,20 +259,20 @@ export class Coordinator {
   }
 
   #certify(batchId: Id, attempt: Attempt, { ballot, value }: Order): void {
-    const { manifest, crypto } = this.#ctx
+    const { manifest, crypto } = this.ctx
     const message = acceptDigest(manifest, batchId, ballot, valueDigest(manifest.clusterId, value))
     const shares = [...attempt.accepts].map(([signer, signature]) => ({ signer, message, signature }))
     for (const signer of findBadShares(crypto.bls, publicKeysOf(manifest), shares)) {
       attempt.accepts.delete(signer)
-      this.#ctx.suspect(signer, 'invalid accept share', batchId)
+      this.ctx.suspect(signer, 'invalid accept share', batchId)
     }
     if (attempt.accepts.size < manifest.quorum) return
     const joint = jointSignature(crypto.bls, manifest.n, message, attempt.accepts)
     if (!joint) return
     const certificate = { type: 'slow' as const, epoch: manifest.epoch, batchId, ballot, value, ...joint }
     attempt.isCertified = true
-    this.#certificates.decide(certificate)
+    this.certificates.decide(certificate)
     for (let signer = 0; signer < manifest.n; signer++)
-      if (signer !== this.#ctx.self) this.#ctx.send(signer, { type: 'certificate', certificate })
+      if (signer !== this.ctx.self) this.ctx.send(signer, { type: 'certificate', certificate })
   }
 }

@@ -21,73 +21,64 @@ import { type Reading, valueFromPromises, valueFromVotes } from '../voting/value
 type Verdict = (signature: Uint8Array | undefined) => void
 
 export class Acceptor {
-  readonly #ctx: Context
-  readonly #certificates: Certificates
-  readonly #guard: Guard
-
-  constructor(ctx: Context, certificates: Certificates, guard: Guard) {
-    this.#ctx = ctx
-    this.#certificates = certificates
-    this.#guard = guard
-  }
+  constructor(
+    private readonly ctx: Context,
+    private readonly certificates: Certificates,
+    private readonly guard: Guard,
+  ) {}
 
   /**
    * Considers an order of a batch that has arrived. The verdict may come later, or never, if what
    * the order needs does not come.
    */
   consider(order: Order, verdict: Verdict): void {
-    const { journal, manifest, crypto } = this.#ctx
+    const { journal, manifest, crypto } = this.ctx
     const known = journal.get(order.batchId)
-    if (!known || (known.committed && !this.#ctx.isGuarded)) return
-    if (known.accepted?.ballot === order.ballot && this.#ctx.rules.oneAccept)
+    if (!known || (known.committed && !this.ctx.isGuarded)) return
+    if (known.accepted?.ballot === order.ballot && this.ctx.rules.oneAccept)
       return verdict(this.#isSame(known.accepted.value, order.value) ? this.#sign(order) : undefined)
-    if (order.ballot < known.promised && this.#ctx.rules.promisesKept) return verdict(undefined)
-    const coordinator = this.#ctx.coordinatorOf(known.batch, order.ballot)
+    if (order.ballot < known.promised && this.ctx.rules.promisesKept) return verdict(undefined)
+    const coordinator = this.ctx.coordinatorOf(known.batch, order.ballot)
     if (!isSignedOrder(crypto, manifest, coordinator, order)) return verdict(undefined)
-    this.#ctx.events.sawOrder(known, order)
-    if (!this.#ctx.maySign(known)) return verdict(undefined)
+    this.ctx.events.sawOrder(known, order)
+    if (!this.ctx.maySign(known)) return verdict(undefined)
     const reading = this.#follows(known, order)
-    const again = () => this.#certificates.holdOrder(coordinator, () => this.consider(order, verdict))
+    const again = () => this.certificates.holdOrder(coordinator, () => this.consider(order, verdict))
     if (reading.type === 'behind')
-      return this.#certificates.afterExecution(order.batchId, reading.on, coordinator, again())
-    if (reading.type === 'missing') return this.#certificates.missing.afterArrival(reading.ids, [coordinator], again())
+      return this.certificates.afterExecution(order.batchId, reading.on, coordinator, again())
+    if (reading.type === 'missing') return this.certificates.missing.afterArrival(reading.ids, [coordinator], again())
     if (reading.type === 'fault') {
-      this.#ctx.events.falseOrder(order)
-      this.#ctx.suspect(coordinator, `an order that does not follow: ${reading.fault}`, order.batchId)
+      this.ctx.events.falseOrder(order)
+      this.ctx.suspect(coordinator, `an order that does not follow: ${reading.fault}`, order.batchId)
       return verdict(undefined)
     }
-    if (!known.committed) this.#ctx.events.progress(order.batchId, order.ballot)
+    if (!known.committed) this.ctx.events.progress(order.batchId, order.ballot)
     // The base of a forced value may be above what is executed here. What the value leaves out is
     // known only after that.
     const ahead = keyAhead(order.value.base, journal.logs)
-    if (ahead) return this.#certificates.afterExecution(order.batchId, ahead, coordinator, again())
+    if (ahead) return this.certificates.afterExecution(order.batchId, ahead, coordinator, again())
     const missing = known.committed ? [] : order.value.predecessors.filter((named) => !journal.hasArrived(named))
-    if (missing.length > 0) return this.#certificates.missing.afterArrival(missing, [coordinator], again())
+    if (missing.length > 0) return this.certificates.missing.afterArrival(missing, [coordinator], again())
     if (!known.committed && this.#isRefused(known, order, coordinator, verdict)) return
     // Refused because its PREPARE was lost; the coordinator sends that again.
-    if (
-      this.#ctx.isGuarded &&
-      !known.committed &&
-      order.ballot > 0 &&
-      !this.#guard.hasTold(order.batchId, order.ballot)
-    )
+    if (this.ctx.isGuarded && !known.committed && order.ballot > 0 && !this.guard.hasTold(order.batchId, order.ballot))
       return verdict(undefined)
-    const acceptsFrom = this.#guard.acceptsFrom(order.batchId, order.ballot)
-    if (this.#ctx.now < acceptsFrom) {
-      return this.#ctx.timers.set(`accept ${order.batchId}`, acceptsFrom, () => this.consider(order, verdict))
+    const acceptsFrom = this.guard.acceptsFrom(order.batchId, order.ballot)
+    if (this.ctx.now < acceptsFrom) {
+      return this.ctx.timers.set(`accept ${order.batchId}`, acceptsFrom, () => this.consider(order, verdict))
     }
-    const binding = this.#ctx.rules.locksBind ? this.#guard.bindingOf(known) : undefined
+    const binding = this.ctx.rules.locksBind ? this.guard.bindingOf(known) : undefined
     if (binding && !this.#isSame(binding.value, order.value)) {
-      this.#ctx.send(coordinator, { type: 'certificate', certificate: binding.certificate })
+      this.ctx.send(coordinator, { type: 'certificate', certificate: binding.certificate })
       return this.#refuse(order, coordinator, [], verdict)
     }
-    this.#ctx.persist({ type: 'accept', order })
+    this.ctx.persist({ type: 'accept', order })
     verdict(this.#sign(order))
   }
 
   /** Refuses an order that would leave a pair unordered. Returns whether it did. */
   #isRefused(known: KnownBatch, order: Order, coordinator: number, verdict: Verdict): boolean {
-    const { journal, manifest } = this.#ctx
+    const { journal, manifest } = this.ctx
     // A conflicting batch may have a certificate that cannot be read yet, and may be final
     // elsewhere. Then this order is refused, unless that certificate surely puts this batch first:
     // enough of its votes name it, or the order's value has a fast certificate too, for two fast
@@ -95,7 +86,7 @@ export class Acceptor {
     const { batch, lock } = known
     const isFast = lock?.certificate.type === 'fast' && this.#isSame(lock.value, order.value)
     const mayBeFinal = (named: Id) => {
-      const unread = this.#certificates.unreadOf(named)
+      const unread = this.certificates.unreadOf(named)
       return (
         unread &&
         !isFast &&
@@ -103,12 +94,12 @@ export class Acceptor {
         leavesOut(order.value, named, journal.logs)
       )
     }
-    if (this.#ctx.isGuarded && [...journal.pendingOn(known.batch.keys)].some(mayBeFinal)) {
-      this.#ctx.events.refused(order.batchId, order.ballot, [])
+    if (this.ctx.isGuarded && [...journal.pendingOn(known.batch.keys)].some(mayBeFinal)) {
+      this.ctx.events.refused(order.batchId, order.ballot, [])
       verdict(undefined)
       return true
     }
-    const unordered = this.#ctx.rules.neverUnordered ? this.unordered(known, order.value) : new Map()
+    const unordered = this.ctx.rules.neverUnordered ? this.unordered(known, order.value) : new Map()
     if (unordered.size > 0) {
       const shown = [...unordered.values()].flatMap((backing) => backing ?? []).slice(0, 64)
       this.#refuse(order, coordinator, backingsThatFit(shown, manifest.n), verdict, unordered.keys())
@@ -123,31 +114,31 @@ export class Acceptor {
     verdict: Verdict,
     others: Iterable<Id> = [],
   ): void {
-    this.#ctx.send(coordinator, { type: 'refuse', batchId, ballot, backings })
-    this.#ctx.events.refused(batchId, ballot, others)
+    this.ctx.send(coordinator, { type: 'refuse', batchId, ballot, backings })
+    this.ctx.events.refused(batchId, ballot, others)
     verdict(undefined)
   }
 
   #isSame(one: Value, other: Value): boolean {
-    const { clusterId } = this.#ctx.manifest
+    const { clusterId } = this.ctx.manifest
     return valueDigest(clusterId, one) === valueDigest(clusterId, other)
   }
 
   #sign(order: Order): Uint8Array {
-    const { manifest } = this.#ctx
+    const { manifest } = this.ctx
     const digest = valueDigest(manifest.clusterId, order.value)
-    return this.#ctx.sign(acceptDigest(manifest, order.batchId, order.ballot, digest))
+    return this.ctx.sign(acceptDigest(manifest, order.batchId, order.ballot, digest))
   }
 
   /** Whether the order's value follows from its votes (ballot 0) or promises. */
   #follows(known: KnownBatch, order: Order): Reading<true> {
     const { proof } = order
-    if (!this.#ctx.rules.ordersChecked) return { type: 'read', value: true }
+    if (!this.ctx.rules.ordersChecked) return { type: 'read', value: true }
     if ((order.ballot === 0) !== (proof.type === 'votes')) return { type: 'fault', fault: 'the wrong kind of proof' }
     const reading =
       proof.type === 'votes'
-        ? valueFromVotes(this.#ctx, known.batch, proof.votes)
-        : valueFromPromises(this.#ctx, known.batch, order.ballot, proof.promises)
+        ? valueFromVotes(this.ctx, known.batch, proof.votes)
+        : valueFromPromises(this.ctx, known.batch, order.ballot, proof.promises)
     if (reading.type !== 'read') return reading
     return this.#isSame(reading.value, order.value)
       ? { type: 'read', value: true }
@@ -160,7 +151,7 @@ export class Acceptor {
    * out. Each has its backing, unless that is pruned.
    */
   unordered(known: KnownBatch, value: Value): Map<Id, Backing | undefined> {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     const found = new Map<Id, Backing | undefined>(
       this.blockers(known).filter(([named]) => leavesOut(value, named, journal.logs)),
     )
@@ -174,13 +165,13 @@ export class Acceptor {
    * their backings.
    */
   blockers(known: KnownBatch): [Id, Backing][] {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     const found: [Id, Backing][] = []
     for (const named of journal.pendingOn(known.batch.keys)) {
       const other = journal.get(named)
       if (named === known.batch.id || !other) continue
       const standing =
-        other.committed || other.lock || this.#ctx.rules.acceptedStands ? this.#standingOf(other) : undefined
+        other.committed || other.lock || this.ctx.rules.acceptedStands ? this.#standingOf(other) : undefined
       if (standing && leavesOut(standing.value, known.batch.id, journal.logs)) found.push([named, standing.backing])
     }
     return found
@@ -191,7 +182,7 @@ export class Acceptor {
    * so this batch must go after them.
    */
   executedSince(known: KnownBatch): [Id, Backing][] {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     const since = [...journal.executedAbove(known.batch.keys, known.vote?.view.heights ?? new Map())]
     return since.flatMap((named) => {
       const backing = this.#backingOf(named)
@@ -200,7 +191,7 @@ export class Acceptor {
   }
 
   #backingOf(batchId: Id): Backing | undefined {
-    const other = this.#ctx.journal.get(batchId)
+    const other = this.ctx.journal.get(batchId)
     return other && this.#standingOf(other)?.backing
   }
 
@@ -210,7 +201,7 @@ export class Acceptor {
    */
   #standingOf(known: KnownBatch): { value: Value; backing: Backing } | undefined {
     const { accepted } = known
-    const binding = this.#guard.bindingOf(known)
+    const binding = this.guard.bindingOf(known)
     const holds = binding && (known.committed || !accepted || rankOf(binding.certificate) >= accepted.ballot)
     if (holds) return { value: binding.value, backing: { type: 'certificate', certificate: binding.certificate } }
     return accepted && { value: accepted.value, backing: { type: 'order', order: bareOrder(accepted) } }

@@ -18,20 +18,16 @@ import type { Phase, Round } from './round-state.js'
 import type { SweepShare } from './sweep.js'
 
 export class Root {
-  readonly #ctx: Context
-  readonly #certificates: Certificates
-  readonly #ordered: (round: Round, order: Order) => void
-
   /** `ordered`: called with the root's order once it is recorded. */
-  constructor(ctx: Context, certificates: Certificates, ordered: (round: Round, order: Order) => void) {
-    this.#ctx = ctx
-    this.#certificates = certificates
-    this.#ordered = ordered
-  }
+  constructor(
+    private readonly ctx: Context,
+    private readonly certificates: Certificates,
+    private readonly ordered: (round: Round, order: Order) => void,
+  ) {}
 
   /** Phase 2: commits the batch, orders a value, or waits for more votes. */
   evaluate(round: Round): void {
-    const { manifest, journal, self, timers, now } = this.#ctx
+    const { manifest, journal, self, timers, now } = this.ctx
     const batchId = round.batch.id
     const known = journal.get(batchId)
     if (
@@ -44,7 +40,7 @@ export class Root {
       return
     // With an own order under way its NOTICE keeps a fast certificate from becoming final. The
     // certificate would only bind signers against the order.
-    if ((round.order && this.#ctx.isGuarded) || round.isVerifying) return
+    if ((round.order && this.ctx.isGuarded) || round.isVerifying) return
     this.#leaveOutFarBack(round)
     if (round.votes.count < manifest.quorum) return
     const merged = round.votes.merged()
@@ -69,9 +65,9 @@ export class Root {
    * these votes are dropped, for their history may not exist.
    */
   #awaitHistory(round: Round, ahead: Ahead): void {
-    const { timers, now, manifest, journal } = this.#ctx
+    const { timers, now, manifest, journal } = this.ctx
     const batchId = round.batch.id
-    this.#certificates.afterExecution(batchId, ahead, this.#furthest(round, ahead.key), () => this.evaluate(round))
+    this.certificates.afterExecution(batchId, ahead, this.#furthest(round, ahead.key), () => this.evaluate(round))
     if (timers.has(`ahead ${batchId}`)) return
     timers.set(`ahead ${batchId}`, now + manifest.timing.hopTimeoutMs, () => {
       if (journal.isDecided(batchId)) return
@@ -90,8 +86,8 @@ export class Root {
 
   #leaveOutFarBack(round: Round): void {
     const { batch, votes, views } = round
-    const { logs } = this.#ctx.journal
-    const scope = this.#ctx.journal.scopeOf(batch.keys)
+    const { logs } = this.ctx.journal
+    const scope = this.ctx.journal.scopeOf(batch.keys)
     // Mostly all votes are for one view, which may speak of very many keys, so each view is checked
     // once.
     const farBack = new Set(
@@ -108,7 +104,7 @@ export class Root {
   }
 
   #furthest(round: Round, key: string): number {
-    const { self, manifest } = this.#ctx
+    const { self, manifest } = this.ctx
     let furthest = { signer: self, height: -1 }
     for (const { signature } of round.votes.shares) {
       for (const { message, signers } of signature.entries) {
@@ -121,12 +117,12 @@ export class Root {
   }
 
   #decideFast(round: Round, merged: MultiSignature, votes: VoteSet): void {
-    const { journal, manifest } = this.#ctx
+    const { journal, manifest } = this.ctx
     const batchId = round.batch.id
     round.isVerifying = true
-    this.#ctx.verify(merged, (holds) => {
+    this.ctx.verify(merged, (holds) => {
       round.isVerifying = false
-      if (holds) return this.#certificates.decide({ type: 'fast', epoch: manifest.epoch, batchId, votes })
+      if (holds) return this.certificates.decide({ type: 'fast', epoch: manifest.epoch, batchId, votes })
       if (journal.isDecided(batchId)) return
       this.#examine(round, 'vote')
       // Votes that came meanwhile may be enough without the bad ones.
@@ -135,18 +131,18 @@ export class Root {
   }
 
   #orderSlow(round: Round, merged: MultiSignature, votes: VoteSet, tally: Tally): void {
-    const { crypto, manifest, journal } = this.#ctx
+    const { crypto, manifest, journal } = this.ctx
     const batchId = round.batch.id
     const known = journal.get(batchId)
-    if (!known || known.promised > 0 || !this.#ctx.maySign(known)) return
+    if (!known || known.promised > 0 || !this.ctx.maySign(known)) return
     const missing = predecessorsOf(tally, manifest).filter((named) => !journal.hasArrived(named))
     if (missing.length > 0)
-      return this.#certificates.missing.afterArrival(missing, this.#namers(round, missing), () => this.evaluate(round))
+      return this.certificates.missing.afterArrival(missing, this.#namers(round, missing), () => this.evaluate(round))
     if (multiSignatureFault(crypto.bls, publicKeysOf(manifest), merged) !== undefined)
       return this.#examine(round, 'vote')
     const value = slowValue(tally, manifest)
-    const order = this.#ctx.recordOrder({ batchId, ballot: 0, value, proof: { type: 'votes', votes } })
-    if (order) this.#ordered(round, order)
+    const order = this.ctx.recordOrder({ batchId, ballot: 0, value, proof: { type: 'votes', votes } })
+    if (order) this.ordered(round, order)
   }
 
   /** The signers whose votes name these batches, to be asked for them first. */
@@ -161,7 +157,7 @@ export class Root {
 
   /** Phase 3b: a quorum of accepts commits the value. */
   evaluateAccepts(round: Round): void {
-    const { manifest, crypto, journal, self } = this.#ctx
+    const { manifest, crypto, journal, self } = this.ctx
     const { batch, order, accepts } = round
     if (
       batch.initiator !== self ||
@@ -176,7 +172,7 @@ export class Root {
     if (!merged || !entry || multiSignatureFault(crypto.bls, publicKeysOf(manifest), merged) !== undefined)
       return this.#examine(round, 'accept')
     const { signers } = entry
-    this.#certificates.decide({
+    this.certificates.decide({
       type: 'slow',
       epoch: manifest.epoch,
       batchId: batch.id,
@@ -193,7 +189,7 @@ export class Root {
    * that the search goes down the tree only where the fault is.
    */
   #examine(round: Round, phase: Phase): void {
-    const { crypto, manifest } = this.#ctx
+    const { crypto, manifest } = this.ctx
     const sweep = round.sweepOf(phase)
     const bad = sweep.shares.filter(
       (share) => multiSignatureFault(crypto.bls, publicKeysOf(manifest), share.signature) !== undefined,
@@ -209,13 +205,13 @@ export class Root {
     const members = membersOf(signers)
     const [only] = members
     if (members.length === 1 && only !== undefined) {
-      this.#ctx.suspect(only, reason, round.batch.id)
+      this.ctx.suspect(only, reason, round.batch.id)
       round.invalid.add(only)
       // The signer that passed the share on may have spoilt it, so the signer itself is asked,
       // once.
       if (from !== only && !round.adopted.has(only)) {
         round.adopted.set(only, from)
-        this.#ctx.send(only, round.downward(phase))
+        this.ctx.send(only, round.downward(phase))
       }
       return
     }
@@ -225,6 +221,6 @@ export class Root {
   /** Asks the signer that added a share up for its parts. */
   #askApart(round: Round, phase: Phase, { signers }: SweepShare): void {
     const top = round.tree.permutation.find((signer) => hasBit(signers, signer))
-    if (top !== undefined) this.#ctx.send(top, { type: 'ask', batchId: round.batch.id, phase, ballot: 0 })
+    if (top !== undefined) this.ctx.send(top, { type: 'ask', batchId: round.batch.id, phase, ballot: 0 })
   }
 }

@@ -19,8 +19,6 @@ export type Phase = 'vote' | 'accept'
 
 /** What a signer remembers of one round. */
 export class Round {
-  readonly batch: Batch
-  readonly reference: View
   readonly tree: Tree
   readonly votes: Sweep
   readonly accepts: Sweep
@@ -50,10 +48,12 @@ export class Round {
    */
   readonly adopted = new Map<number, number>()
 
-  constructor(ctx: Context, batch: Batch, reference: View) {
+  constructor(
+    ctx: Context,
+    readonly batch: Batch,
+    readonly reference: View,
+  ) {
     const { manifest, crypto, self } = ctx
-    this.batch = batch
-    this.reference = reference
     this.tree = ctx.treeOf(batch)
     this.votes = new Sweep(manifest.n, crypto.bls)
     this.accepts = new Sweep(manifest.n, crypto.bls)

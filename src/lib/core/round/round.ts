@@ -22,22 +22,18 @@ import { Root } from './root.js'
 import { type Phase, Round } from './round-state.js'
 
 export class Rounds {
-  readonly #ctx: Context
-  readonly #admission: Admission
-  readonly #votes: Votes
-  readonly #acceptor: Acceptor
-  readonly #certificates: Certificates
   readonly #root: Root
   readonly #rounds = new Map<Id, Round>()
   /** Signers that are connected but did not answer in time, until they answer again. */
   readonly #mute = new Set<number>()
 
-  constructor(ctx: Context, admission: Admission, votes: Votes, acceptor: Acceptor, certificates: Certificates) {
-    this.#ctx = ctx
-    this.#admission = admission
-    this.#votes = votes
-    this.#acceptor = acceptor
-    this.#certificates = certificates
+  constructor(
+    private readonly ctx: Context,
+    private readonly admission: Admission,
+    private readonly votes: Votes,
+    private readonly acceptor: Acceptor,
+    private readonly certificates: Certificates,
+  ) {
     this.#root = new Root(ctx, certificates, (round, order) => this.#ordered(round, order))
   }
 
@@ -47,49 +43,49 @@ export class Rounds {
 
   /** Phase 1a at the root: proposes an own batch. Its view is the reference for all. */
   propose(batch: Batch): void {
-    const round = this.#open(batch, this.#votes.referenceFor(batch.id))
+    const round = this.#open(batch, this.votes.referenceFor(batch.id))
     round.isProposed = true
-    this.#descend(round, 'vote', round.tree.childrenOf(this.#ctx.self))
+    this.#descend(round, 'vote', round.tree.childrenOf(this.ctx.self))
   }
 
   /**
    * Takes up an own undecided batch after a restart. Signers are asked at once, and as they connect.
    */
   resume(batch: Batch): void {
-    const round = this.#open(batch, this.#votes.referenceFor(batch.id))
-    const order = this.#ctx.journal.get(batch.id)?.orders.get(0)
+    const round = this.#open(batch, this.votes.referenceFor(batch.id))
+    const order = this.ctx.journal.get(batch.id)?.orders.get(0)
     round.isProposed = true
     this.voted(batch.id)
     if (order) {
       round.order = order
       this.#accept(round, order)
     }
-    for (const signer of this.#ctx.connected) this.#askAgain(round, signer)
+    for (const signer of this.ctx.connected) this.#askAgain(round, signer)
   }
 
   /** Phase 1a below the root. */
   onPropose(from: number, { batch, reference }: MessageOf<'propose'>): void {
-    const { self, journal } = this.#ctx
+    const { self, journal } = this.ctx
     const committed = journal.get(batch.id)?.committed
-    if (committed) return this.#ctx.send(from, { type: 'certificate', certificate: committed.certificate })
-    if (batch.initiator >= this.#ctx.manifest.n || this.#admission.isInvalid(batch.id))
-      return this.#ctx.suspect(from, 'PROPOSE of an invalid batch', batch.id)
-    if (!this.#ctx.treeOf(batch).isAncestor(from, self))
-      return this.#ctx.suspect(from, 'PROPOSE from no ancestor', batch.id)
+    if (committed) return this.ctx.send(from, { type: 'certificate', certificate: committed.certificate })
+    if (batch.initiator >= this.ctx.manifest.n || this.admission.isInvalid(batch.id))
+      return this.ctx.suspect(from, 'PROPOSE of an invalid batch', batch.id)
+    if (!this.ctx.treeOf(batch).isAncestor(from, self))
+      return this.ctx.suspect(from, 'PROPOSE from no ancestor', batch.id)
     const fault = viewFault(reference, batch.id, batch.keys)
-    if (fault !== undefined) return this.#ctx.suspect(from, `PROPOSE with ${fault}`, batch.id)
+    if (fault !== undefined) return this.ctx.suspect(from, `PROPOSE with ${fault}`, batch.id)
     const round = this.#rounds.get(batch.id) ?? this.#open(batch, reference)
     round.votes.askedBy(from)
     if (!round.isProposed) {
       round.isProposed = true
       // The first reference counts.
-      if (!this.#votes.references.has(batch.id) && !journal.get(batch.id)?.vote)
-        this.#votes.references.set(batch.id, reference)
+      if (!this.votes.references.has(batch.id) && !journal.get(batch.id)?.vote)
+        this.votes.references.set(batch.id, reference)
       this.#descend(round, 'vote', round.tree.childrenOf(self))
-      this.#admission.admit(batch, from)
+      this.admission.admit(batch, from)
       // The batch was not taken in, as its signature is bad. Nothing else would end the round.
-      if (!journal.hasArrived(batch.id) && !this.#admission.earlyBatch(batch.id)) {
-        this.#votes.references.delete(batch.id)
+      if (!journal.hasArrived(batch.id) && !this.admission.earlyBatch(batch.id)) {
+        this.votes.references.delete(batch.id)
         this.#closeLater(batch.id)
       }
     }
@@ -100,14 +96,11 @@ export class Rounds {
   /** The own vote is signed: adds it to the others. */
   voted(batchId: Id): void {
     const round = this.#rounds.get(batchId)
-    const known = this.#ctx.journal.get(batchId)
-    if (!round || !known?.vote || hasBit(round.votes.gathered, this.#ctx.self)) return
-    const message = voteDigest(this.#ctx.manifest, batchId, known.vote.view)
+    const known = this.ctx.journal.get(batchId)
+    if (!round || !known?.vote || hasBit(round.votes.gathered, this.ctx.self)) return
+    const message = voteDigest(this.ctx.manifest, batchId, known.vote.view)
     round.views.set(toHex(message), known.vote.view)
-    round.votes.add(
-      this.#ctx.self,
-      singleSignature(this.#ctx.manifest.n, this.#ctx.self, message, known.vote.signature),
-    )
+    round.votes.add(this.ctx.self, singleSignature(this.ctx.manifest.n, this.ctx.self, message, known.vote.signature))
     this.#answer(round, 'vote')
     this.#root.evaluate(round)
   }
@@ -115,7 +108,7 @@ export class Rounds {
   postponed(batchId: Id): void {
     const round = this.#rounds.get(batchId)
     if (!round) return
-    round.postponed = unionOf(round.postponed, bitmapOf(this.#ctx.manifest.n, [this.#ctx.self]))
+    round.postponed = unionOf(round.postponed, bitmapOf(this.ctx.manifest.n, [this.ctx.self]))
     this.#answer(round, 'vote')
   }
 
@@ -132,7 +125,7 @@ export class Rounds {
    * rounds end in one step.
    */
   #closeLater(batchId: Id): void {
-    const { timers, now, manifest } = this.#ctx
+    const { timers, now, manifest } = this.ctx
     const { hopTimeoutMs } = manifest.timing
     timers.set(`round ${batchId}`, (Math.ceil(now / hopTimeoutMs) + 4) * hopTimeoutMs, () =>
       this.#rounds.delete(batchId),
@@ -142,20 +135,20 @@ export class Rounds {
   /** Phase 1b: the votes of a subtree. */
   onVote(from: number, { batchId, votes, postponed }: MessageOf<'vote'>): void {
     const round = this.#rounds.get(batchId)
-    if (!round?.tree.isAncestor(this.#ctx.self, from)) return
+    if (!round?.tree.isAncestor(this.ctx.self, from)) return
     this.#heard(round, 'vote', from)
-    if (isBitmap(postponed, this.#ctx.manifest.n)) round.postponed = unionOf(round.postponed, postponed)
+    if (isBitmap(postponed, this.ctx.manifest.n)) round.postponed = unionOf(round.postponed, postponed)
     if (votes) this.#addVotes(round, from, votes)
     this.#answer(round, 'vote')
     this.#root.evaluate(round)
   }
 
   #addVotes(round: Round, from: number, votes: VoteSet): void {
-    const { manifest } = this.#ctx
+    const { manifest } = this.ctx
     const fault = votes.entries
       .map(({ view }) => viewFault(view, round.batch.id, round.batch.keys))
       .find((found) => found !== undefined)
-    if (fault !== undefined) return this.#ctx.suspect(from, `a vote with ${fault}`, round.batch.id)
+    if (fault !== undefined) return this.ctx.suspect(from, `a vote with ${fault}`, round.batch.id)
     const signature = multiSignatureOf(manifest, round.batch.id, votes)
     if (!this.#isWellFormed(round, from, signature) || !this.#add(round, 'vote', from, signature)) return
     for (const { view } of votes.entries) round.views.set(toHex(voteDigest(manifest, round.batch.id, view)), view)
@@ -164,18 +157,18 @@ export class Rounds {
 
   /** Checks the form only. Signatures are verified once, by the root. */
   #isWellFormed(round: Round, from: number, signature: MultiSignature): boolean {
-    const { manifest } = this.#ctx
+    const { manifest } = this.ctx
     const fault = multiSignatureFormFault(manifest.n, signature)
     const subtree = bitmapOf(manifest.n, round.tree.subtreeOf(from))
     if (fault === undefined && includesAll(subtree, signersOf(signature))) return true
-    this.#ctx.suspect(from, fault ?? 'shares of signers that are not below it', round.batch.id)
+    this.ctx.suspect(from, fault ?? 'shares of signers that are not below it', round.batch.id)
     return false
   }
 
   /** Adds a share; returns whether it is kept. */
   #add(round: Round, phase: Phase, from: number, signature: MultiSignature): boolean {
     const added = round.sweepOf(phase).add(from, signature)
-    if (added === 'overlap') this.#ctx.send(from, { type: 'ask', batchId: round.batch.id, phase, ballot: 0 })
+    if (added === 'overlap') this.ctx.send(from, { type: 'ask', batchId: round.batch.id, phase, ballot: 0 })
     return added === 'added'
   }
 
@@ -184,9 +177,9 @@ export class Rounds {
    */
   onAsk(from: number, { batchId, phase, ballot }: MessageOf<'ask'>): void {
     const round = this.#rounds.get(batchId)
-    if (!round?.tree.isAncestor(from, this.#ctx.self) || ballot !== 0) return
+    if (!round?.tree.isAncestor(from, this.ctx.self) || ballot !== 0) return
     const { votes, accepts } = this.sharesOf(round)
-    this.#ctx.send(from, {
+    this.ctx.send(from, {
       type: 'shares',
       batchId,
       votes: phase === 'vote' ? votes : [],
@@ -203,7 +196,7 @@ export class Rounds {
 
   onShares(from: number, { batchId, votes, accepts }: MessageOf<'shares'>): void {
     const round = this.#rounds.get(batchId)
-    if (!round?.tree.isAncestor(this.#ctx.self, from)) return
+    if (!round?.tree.isAncestor(this.ctx.self, from)) return
     for (const set of votes)
       if (!set.entries.some(({ signers }) => overlaps(signers, round.votes.gathered))) this.#addVotes(round, from, set)
     for (const set of accepts) if (!overlaps(set.signers, round.accepts.gathered)) this.#addAccepts(round, from, set)
@@ -215,18 +208,18 @@ export class Rounds {
 
   /** Phase 2 below the root, where votes disagree. */
   onOrder(from: number, { order }: MessageOf<'order'>): void {
-    const { journal, self } = this.#ctx
+    const { journal, self } = this.ctx
     const known = journal.get(order.batchId)
-    if (known?.committed) return this.#ctx.send(from, { type: 'certificate', certificate: known.committed.certificate })
+    if (known?.committed) return this.ctx.send(from, { type: 'certificate', certificate: known.committed.certificate })
     if (!known)
-      return this.#certificates.missing.afterArrival(
+      return this.certificates.missing.afterArrival(
         [order.batchId],
         [from],
-        this.#certificates.holdOrder(from, () => this.onOrder(from, { type: 'order', order })),
+        this.certificates.holdOrder(from, () => this.onOrder(from, { type: 'order', order })),
       )
-    if (!this.#ctx.treeOf(known.batch).isAncestor(from, self))
-      return this.#ctx.suspect(from, 'ORDER from no ancestor', order.batchId)
-    const round = this.#rounds.get(order.batchId) ?? this.#open(known.batch, this.#votes.referenceFor(order.batchId))
+    if (!this.ctx.treeOf(known.batch).isAncestor(from, self))
+      return this.ctx.suspect(from, 'ORDER from no ancestor', order.batchId)
+    const round = this.#rounds.get(order.batchId) ?? this.#open(known.batch, this.votes.referenceFor(order.batchId))
     round.accepts.askedBy(from)
     this.#ordered(round, order)
     this.#answer(round, 'accept')
@@ -236,17 +229,17 @@ export class Rounds {
   #ordered(round: Round, order: Order): void {
     if (!round.order) {
       round.order = order
-      this.#ctx.events.slow(order.batchId)
-      this.#descend(round, 'accept', round.tree.childrenOf(this.#ctx.self))
+      this.ctx.events.slow(order.batchId)
+      this.#descend(round, 'accept', round.tree.childrenOf(this.ctx.self))
     }
     this.#accept(round, order)
   }
 
   /** Phase 3a: adds the own accept if the order can be accepted, which may be later. */
   #accept(round: Round, order: Order): void {
-    const { manifest, self } = this.#ctx
+    const { manifest, self } = this.ctx
     const digest = valueDigest(manifest.clusterId, order.value)
-    this.#acceptor.consider(order, (signature) => {
+    this.acceptor.consider(order, (signature) => {
       // If the root signed two orders only the first one seen gets shares. Accepts of two values in
       // one sweep would look forged.
       const isAnother = round.order && valueDigest(manifest.clusterId, round.order.value) !== digest
@@ -263,7 +256,7 @@ export class Rounds {
   onAccept(from: number, { batchId, accepts }: MessageOf<'accept'>): void {
     // Without accepts the subtree refuses the order, and is not late.
     const round = this.#rounds.get(batchId)
-    if (!round?.order || !round.tree.isAncestor(this.#ctx.self, from)) return
+    if (!round?.order || !round.tree.isAncestor(this.ctx.self, from)) return
     this.#heard(round, 'accept', from)
     if (accepts) this.#addAccepts(round, from, accepts)
     this.#answer(round, 'accept')
@@ -271,7 +264,7 @@ export class Rounds {
   }
 
   #addAccepts(round: Round, from: number, { ballot, valueDigest: digest, signers, signature }: AcceptSet): void {
-    const { manifest } = this.#ctx
+    const { manifest } = this.ctx
     if (!round.order || ballot !== 0 || digest !== valueDigest(manifest.clusterId, round.order.value)) return
     const share = { entries: [{ message: acceptDigest(manifest, round.batch.id, 0, digest), signers }], signature }
     if (this.#isWellFormed(round, from, share)) this.#add(round, 'accept', from, share)
@@ -282,7 +275,7 @@ export class Rounds {
     if (!round.order || !entry) return undefined
     return {
       ballot: 0,
-      valueDigest: valueDigest(this.#ctx.manifest.clusterId, round.order.value),
+      valueDigest: valueDigest(this.ctx.manifest.clusterId, round.order.value),
       signers: entry.signers,
       signature: share.signature,
     }
@@ -293,7 +286,7 @@ export class Rounds {
    * round here. `isOld`: enough others have executed the batch, so it needs no round any more.
    */
   committed(certificate: Certificate, from: number, isOld = false): void {
-    const { journal, self } = this.#ctx
+    const { journal, self } = this.ctx
     const known = journal.get(certificate.batchId)
     let round = this.#rounds.get(certificate.batchId)
     if (!known || (!round && isOld)) return
@@ -316,7 +309,7 @@ export class Rounds {
 
   #tell(round: Round, signers: readonly number[]): void {
     for (const signer of signers) {
-      const isConnected = this.#ctx.connected.has(signer)
+      const isConnected = this.ctx.connected.has(signer)
       // One that is late itself would pass it on late.
       if (!isConnected || this.#mute.has(signer)) this.#tell(round, round.tree.childrenOf(signer))
       if (isConnected && round.passed) {
@@ -332,8 +325,8 @@ export class Rounds {
    * it, so its records must be durable first.
    */
   #sendDown(signer: number, message: Message, isOwn: boolean): void {
-    if (isOwn) this.#ctx.send(signer, message)
-    else this.#ctx.passOn(signer, message)
+    if (isOwn) this.ctx.send(signer, message)
+    else this.ctx.passOn(signer, message)
   }
 
   /** A connection closed: the signers below it are asked or told directly. */
@@ -358,14 +351,14 @@ export class Rounds {
   #isCutOff(round: Round, phase: Phase, signer: number): boolean {
     if (phase === 'accept' && !round.order) return false
     const { gathered } = round.sweepOf(phase)
-    const isAsked = round.adopted.has(signer) || round.tree.childrenOf(this.#ctx.self).includes(signer)
+    const isAsked = round.adopted.has(signer) || round.tree.childrenOf(this.ctx.self).includes(signer)
     return isAsked && round.tree.subtreeOf(signer).some((below) => below !== signer && !hasBit(gathered, below))
   }
 
   /** A signer is back: the root asks it for what is missing of it. */
   connected(signer: number): void {
     for (const round of this.#rounds.values())
-      if (round.batch.initiator === this.#ctx.self && !round.passed) this.#askAgain(round, signer)
+      if (round.batch.initiator === this.ctx.self && !round.passed) this.#askAgain(round, signer)
   }
 
   /** This signer signs again: it looks again at orders that it could not accept before. */
@@ -378,12 +371,12 @@ export class Rounds {
   }
 
   #askAgain(round: Round, signer: number): void {
-    if (!hasBit(round.votes.gathered, signer)) this.#ctx.send(signer, round.downward('vote'))
-    if (round.order && !hasBit(round.accepts.gathered, signer)) this.#ctx.send(signer, round.downward('accept'))
+    if (!hasBit(round.votes.gathered, signer)) this.ctx.send(signer, round.downward('vote'))
+    if (round.order && !hasBit(round.accepts.gathered, signer)) this.ctx.send(signer, round.downward('accept'))
   }
 
   #open(batch: Batch, reference: View): Round {
-    const round = new Round(this.#ctx, batch, reference)
+    const round = new Round(this.ctx, batch, reference)
     this.#rounds.set(batch.id, round)
     return round
   }
@@ -393,17 +386,17 @@ export class Rounds {
    * children are asked.
    */
   #descend(round: Round, phase: Phase, signers: readonly number[]): void {
-    const { manifest, timers, now, self } = this.#ctx
+    const { manifest, timers, now, self } = this.ctx
     const sweep = round.sweepOf(phase)
     const message = round.downward(phase)
     const isOwn = round.batch.initiator === self
     // With the guard on every accept waits 2Δ for notices.
-    const guardMs = phase === 'accept' && this.#ctx.isGuarded ? 2 * manifest.deltaMs : 0
+    const guardMs = phase === 'accept' && this.ctx.isGuarded ? 2 * manifest.deltaMs : 0
     for (const signer of signers) {
-      const isConnected = this.#ctx.connected.has(signer)
+      const isConnected = this.ctx.connected.has(signer)
       // A signer that is proved guilty, or was silent last time, is asked too, but not waited for:
       // its children are asked directly.
-      if (!isConnected || this.#ctx.guilty.has(signer) || this.#mute.has(signer)) {
+      if (!isConnected || this.ctx.guilty.has(signer) || this.#mute.has(signer)) {
         this.#takeOver(round, phase, signer)
         if (isConnected) this.#sendDown(signer, message, isOwn)
         continue
@@ -414,7 +407,7 @@ export class Rounds {
       timers.set(`${phase} ${round.batch.id} ${signer}`, now + timeMs, () => {
         if (round.passed) return
         this.#mute.add(signer)
-        this.#ctx.suspect(signer, `late in ${phase === 'vote' ? '1b' : '3a'}`, round.batch.id, 'late')
+        this.ctx.suspect(signer, `late in ${phase === 'vote' ? '1b' : '3a'}`, round.batch.id, 'late')
         this.#takeOver(round, phase, signer)
       })
     }
@@ -430,7 +423,7 @@ export class Rounds {
   #takeOver(round: Round, phase: Phase, signer: number): void {
     const sweep = round.sweepOf(phase)
     sweep.awaiting.delete(signer)
-    this.#ctx.timers.clear(`${phase} ${round.batch.id} ${signer}`)
+    this.ctx.timers.clear(`${phase} ${round.batch.id} ${signer}`)
     if (round.passed) return
     const below = round.tree.childrenOf(signer)
     for (const child of below) round.adopted.set(child, signer)
@@ -442,7 +435,7 @@ export class Rounds {
     this.#mute.delete(from)
     const sweep = round.sweepOf(phase)
     sweep.awaiting.delete(from)
-    this.#ctx.timers.clear(`${phase} ${round.batch.id} ${from}`)
+    this.ctx.timers.clear(`${phase} ${round.batch.id} ${from}`)
   }
 
   /**
@@ -450,10 +443,10 @@ export class Rounds {
    * up as they come.
    */
   #answer(round: Round, phase: Phase, isDue = false): void {
-    const { self, journal } = this.#ctx
+    const { self, journal } = this.ctx
     const sweep = round.sweepOf(phase)
     const abstains =
-      phase === 'accept' ? round.abstains : hasBit(round.postponed, self) || this.#admission.isInvalid(round.batch.id)
+      phase === 'accept' ? round.abstains : hasBit(round.postponed, self) || this.admission.isInvalid(round.batch.id)
     const own = hasBit(sweep.gathered, self) || abstains
     if (!sweep.flushed && !isDue && (sweep.awaiting.size > 0 || !own)) return
     if (isDue) sweep.flushed = true
@@ -461,13 +454,13 @@ export class Rounds {
     for (const { asker, signature, first } of sweep.answers()) {
       if (phase === 'accept') {
         const accepts = signature ? (this.#acceptSet(round, signature) ?? null) : null
-        if (accepts || first) this.#ctx.send(asker, { type: 'accept', batchId: round.batch.id, ballot: 0, accepts })
+        if (accepts || first) this.ctx.send(asker, { type: 'accept', batchId: round.batch.id, ballot: 0, accepts })
       } else if (signature || first) {
         const votes = signature ? voteSetOf(signature, round.views) : null
-        this.#ctx.send(asker, { type: 'vote', batchId: round.batch.id, votes, postponed: round.postponed })
+        this.ctx.send(asker, { type: 'vote', batchId: round.batch.id, votes, postponed: round.postponed })
       }
     }
-    if (!sweep.flushed) this.#ctx.timers.clear(`flush ${phase} ${round.batch.id}`)
+    if (!sweep.flushed) this.ctx.timers.clear(`flush ${phase} ${round.batch.id}`)
     sweep.flushed = true
   }
 }

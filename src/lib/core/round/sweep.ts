@@ -15,8 +15,6 @@ export interface SweepShare {
 }
 
 export class Sweep {
-  readonly #n: number
-  readonly #bls: Bls
   shares: readonly SweepShare[] = []
   /** All signers whose shares are here. */
   gathered: Bitmap
@@ -27,9 +25,10 @@ export class Sweep {
   /** Whether the first answer went up; after it shares go up as they come. */
   flushed = false
 
-  constructor(n: number, bls: Bls) {
-    this.#n = n
-    this.#bls = bls
+  constructor(
+    private readonly n: number,
+    private readonly bls: Bls,
+  ) {
     this.gathered = emptyBitmap(n)
   }
 
@@ -39,7 +38,7 @@ export class Sweep {
 
   /** Remembers a signer that asked. If it asks again it is sent everything again. */
   askedBy(signer: number): void {
-    this.#askers.set(signer, { sent: emptyBitmap(this.#n), answered: false })
+    this.#askers.set(signer, { sent: emptyBitmap(this.n), answered: false })
   }
 
   /**
@@ -62,7 +61,7 @@ export class Sweep {
 
   #keep(shares: readonly SweepShare[]): void {
     this.shares = shares
-    this.gathered = shares.reduce((all, share) => unionOf(all, share.signers), emptyBitmap(this.#n))
+    this.gathered = shares.reduce((all, share) => unionOf(all, share.signers), emptyBitmap(this.n))
   }
 
   /** Removes a bad share. */
@@ -73,7 +72,7 @@ export class Sweep {
   /** The shares as one multi-signature. Undefined if there are none, or one has malformed bytes. */
   merged(shares = this.shares): MultiSignature | undefined {
     const signatures = shares.map(({ signature }) => signature)
-    return mergeMultiSignatures(this.#bls, signatures)
+    return mergeMultiSignatures(this.bls, signatures)
   }
 
   /**

@@ -67,8 +67,6 @@ function* held(journal: Journal, heights: ReadonlyMap<string, number>, reached: 
 }
 
 export class Level {
-  readonly #ctx: FollowerContext
-  readonly #options: LevelOptions
   /** Readers that came after the last question. */
   #next: Reader[] = []
   /** The question that too few have answered so far. There is one at a time. */
@@ -76,15 +74,15 @@ export class Level {
   readonly #rounds = new Map<number, Round>()
   #lastRound = 0
 
-  constructor(ctx: FollowerContext, options: LevelOptions) {
-    this.#ctx = ctx
-    this.#options = options
-  }
+  constructor(
+    private readonly ctx: FollowerContext,
+    private readonly options: LevelOptions,
+  ) {}
 
   /** Takes in a reader. */
   wait({ requestId, keys, reached, limitMs }: Extract<Event, { type: 'level' }>): void {
-    if (!this.#ctx.rules.levelAsked) return this.#ctx.effect({ type: 'level', requestId })
-    this.#next.push({ requestId, keys, reached, until: this.#ctx.now + limitMs })
+    if (!this.ctx.rules.levelAsked) return this.ctx.effect({ type: 'level', requestId })
+    this.#next.push({ requestId, keys, reached, until: this.ctx.now + limitMs })
     if (!this.#asking) this.#begin()
   }
 
@@ -100,12 +98,12 @@ export class Level {
     this.#rounds.set(round.number, round)
     this.#asking = round
     this.#ask(round)
-    if (!this.#ctx.timers.has('level')) this.#remind()
-    if (this.#options.isWitness()) this.onNews(-1, newsFor(this.#ctx.journal, this.#question(round)))
+    if (!this.ctx.timers.has('level')) this.#remind()
+    if (this.options.isWitness()) this.onNews(-1, newsFor(this.ctx.journal, this.#question(round)))
   }
 
   #question({ number, readers }: Round): MessageOf<'news-request'> {
-    const { heightOf } = this.#options
+    const { heightOf } = this.options
     const heights = new Map([[EPOCH_KEY, heightOf(EPOCH_KEY)]])
     let reached: Reached | null = null
     for (const reader of readers) {
@@ -118,9 +116,9 @@ export class Level {
   onNews(from: number, { number, ids, isAll }: MessageOf<'news'>): void {
     const round = this.#rounds.get(number)
     if (!round) return
-    if (!isAll) return this.#options.behind(from)
+    if (!isAll) return this.options.behind(from)
     round.news.set(from, new Set(ids))
-    const { manifest, witnessBound } = this.#ctx
+    const { manifest, witnessBound } = this.ctx
     // All signers that answered name a committed batch, except for those outside its quorum, and
     // liars.
     const least = round.news.size - (manifest.n - manifest.quorum) - witnessBound
@@ -129,9 +127,7 @@ export class Level {
     for (const named of round.news.values())
       for (const batchId of named) counts.set(batchId, (counts.get(batchId) ?? 0) + 1)
     round.needed = new Set(
-      [...counts].flatMap(([batchId, count]) =>
-        count >= least && !this.#options.isExecuted(batchId) ? [batchId] : [],
-      ),
+      [...counts].flatMap(([batchId, count]) => (count >= least && !this.options.isExecuted(batchId) ? [batchId] : [])),
     )
     this.#review(round)
     if (this.#asking !== round) return
@@ -156,17 +152,17 @@ export class Level {
   #review(round: Round): void {
     const { needed, readers } = round
     // After a change of the signers others are asked again, in the next epoch.
-    if (!needed || this.#ctx.journal.end !== undefined) return
+    if (!needed || this.ctx.journal.end !== undefined) return
     for (const reader of readers) {
       if ([...needed].some((batchId) => this.#concerns(reader, batchId))) continue
       readers.delete(reader)
-      this.#ctx.effect({ type: 'level', requestId: reader.requestId })
+      this.ctx.effect({ type: 'level', requestId: reader.requestId })
     }
     if (readers.size === 0) this.#rounds.delete(round.number)
   }
 
   #concerns({ keys }: Reader, batchId: Id): boolean {
-    const batch = this.#ctx.journal.outlineOf(batchId)
+    const batch = this.ctx.journal.outlineOf(batchId)
     return !batch || !keys || shareKey(batch.keys, keys)
   }
 
@@ -175,9 +171,9 @@ export class Level {
    * late.
    */
   #remind(): void {
-    const { timers, now, manifest } = this.#ctx
+    const { timers, now, manifest } = this.ctx
     timers.set('level', now + manifest.timing.hopTimeoutMs / ASKED_AGAIN, () => {
-      this.#next = this.#next.filter(({ until }) => until > this.#ctx.now)
+      this.#next = this.#next.filter(({ until }) => until > this.ctx.now)
       for (const round of this.#rounds.values()) this.#again(round)
       if (this.#asking && !this.#rounds.has(this.#asking.number)) this.#asking = undefined
       if (this.#rounds.size > 0) this.#remind()
@@ -186,13 +182,13 @@ export class Level {
   }
 
   #again(round: Round): void {
-    for (const reader of round.readers) if (reader.until <= this.#ctx.now) round.readers.delete(reader)
+    for (const reader of round.readers) if (reader.until <= this.ctx.now) round.readers.delete(reader)
     if (round.readers.size === 0) return void this.#rounds.delete(round.number)
     this.#ask(round)
     for (const batchId of round.needed ?? []) {
-      if (this.#ctx.journal.hasArrived(batchId)) continue
+      if (this.ctx.journal.hasArrived(batchId)) continue
       // Mostly it is on its way.
-      this.#options.want(
+      this.options.want(
         [batchId],
         [...round.news].flatMap(([signer, ids]) => (signer >= 0 && ids.has(batchId) ? [signer] : [])),
       )
@@ -202,6 +198,6 @@ export class Level {
   /** Asks all signers that have not answered. */
   #ask(round: Round): void {
     const question = this.#question(round)
-    for (const signer of this.#ctx.connected) if (!round.news.has(signer)) this.#ctx.passOn(signer, question)
+    for (const signer of this.ctx.connected) if (!round.news.has(signer)) this.ctx.passOn(signer, question)
   }
 }

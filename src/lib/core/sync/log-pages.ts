@@ -29,31 +29,28 @@ interface Part {
 }
 
 export class LogPages {
-  readonly #ctx: FollowerContext
   /** The part last sent to each signer. */
   readonly #sent = new Map<number, Part>()
 
-  constructor(ctx: FollowerContext) {
-    this.#ctx = ctx
-  }
+  constructor(private readonly ctx: FollowerContext) {}
 
   /** Sends the log from a place on, without what may be on its way already. */
   send(to: number, from: number): void {
-    const { now, journal } = this.#ctx
+    const { now, journal } = this.ctx
     const sent = this.#sent.get(to)
     const part = sent && this.#isUnderWay(sent, from) ? sent : { from, to: from, at: now }
     this.#sent.set(to, part)
     for (let pages = 0; pages < PAGES_AT_ONCE; pages++) {
       const page = pageOf(journal, part.to)
       if (page.ids.length === 0) return
-      this.#ctx.send(to, page)
+      this.ctx.send(to, page)
       part.to += page.ids.length
       if (page.ids.length < LIMITS.idsPerPage) return
     }
   }
 
   #isUnderWay(sent: Part, from: number): boolean {
-    const { now, manifest } = this.#ctx
+    const { now, manifest } = this.ctx
     if (from === sent.from) return now < sent.at + manifest.timing.catchUpWaitMs
     // Whoever has read one of several pages asks for the next one.
     const isNext = from > sent.from && from < sent.to && (from - sent.from) % LIMITS.idsPerPage === 0

@@ -56,8 +56,6 @@ export interface LogSyncEvents {
 }
 
 export class LogSync {
-  readonly #ctx: FollowerContext
-  readonly #events: LogSyncEvents
   /** Signers whose page is awaited. Pages that nobody asked for are ignored. */
   readonly #asked = new Set<number>()
   /** Signers that must have a page to send, with the time of the question. */
@@ -87,16 +85,18 @@ export class LogSync {
   #turn: number
 
   /** `self`: the own index, or −1. */
-  constructor(ctx: FollowerContext, self: number, events: LogSyncEvents = {}) {
-    this.#ctx = ctx
+  constructor(
+    private readonly ctx: FollowerContext,
+    self: number,
+    private readonly events: LogSyncEvents = {},
+  ) {
     this.#pages = new LogPages(ctx)
     this.#turn = self
-    this.#events = events
   }
 
   /** Begins the comparisons at intervals. */
   start(): void {
-    const { timers, now, manifest } = this.#ctx
+    const { timers, now, manifest } = this.ctx
     timers.set('sync', now + manifest.timing.syncIntervalMs, () => {
       this.next()
       this.start()
@@ -105,7 +105,7 @@ export class LogSync {
 
   /** Compares with the next signer in turn. */
   next(): void {
-    const others = [...this.#ctx.connected].sort((a, b) => a - b)
+    const others = [...this.ctx.connected].sort((a, b) => a - b)
     const next = others.find((signer) => signer > this.#turn) ?? others[0]
     if (next === undefined) return
     this.#turn = next
@@ -115,17 +115,17 @@ export class LogSync {
   /** Another signer's history reaches further: walks its log, unless a walk is under way. */
   behind(signer: number): void {
     const askedAt = this.#expected.get(signer) ?? Number.NEGATIVE_INFINITY
-    if (this.#walk || this.#ctx.now < askedAt + this.#ctx.manifest.timing.hopTimeoutMs) return
-    this.#expected.set(signer, this.#ctx.now)
+    if (this.#walk || this.ctx.now < askedAt + this.ctx.manifest.timing.hopTimeoutMs) return
+    this.#expected.set(signer, this.ctx.now)
     this.compareWith(signer)
   }
 
   /** Tells another signer how far this one is. If their logs differ it answers with a page. */
   compareWith(signer: number): void {
-    if (!this.#ctx.connected.has(signer)) return
-    const { logs } = this.#ctx.journal
+    if (!this.ctx.connected.has(signer)) return
+    const { logs } = this.ctx.journal
     this.#asked.add(signer)
-    this.#ctx.send(signer, {
+    this.ctx.send(signer, {
       type: 'sync',
       executed: logs.count,
       digest: logs.executedDigest,
@@ -138,11 +138,11 @@ export class LogSync {
    * present epoch is the same at all signers in it.
    */
   cursorOf(signer: number): number {
-    return this.#cursors.get(signer) ?? this.#ctx.journal.beforeEpoch
+    return this.#cursors.get(signer) ?? this.ctx.journal.beforeEpoch
   }
 
   onSync(from: number, { executed, digest, from: cursor }: MessageOf<'sync'>): void {
-    const { logs } = this.#ctx.journal
+    const { logs } = this.ctx.journal
     const isAlike = executed === logs.count && digest === logs.executedDigest
     const held = isAlike ? executed : Math.min(cursor, logs.count)
     this.#held.set(from, Math.max(held, this.#held.get(from) ?? 0))
@@ -169,7 +169,7 @@ export class LogSync {
 
   /** Takes in a page of the log that is walked, or of any if none is. */
   #read(from: number, { from: cursor, ids: listed, executed, pruned }: MessageOf<'page'>): void {
-    const { journal, now } = this.#ctx
+    const { journal, now } = this.ctx
     const walk = this.#walk
     if (now < (this.#idleUntil.get(from) ?? 0) || !(walk || this.#asked.has(from))) return
     // Its log has nothing from there on, whatever it claims.
@@ -194,7 +194,7 @@ export class LogSync {
     // A log lists no batch twice, so at most as many of its batches are here as are decided here.
     if (next - lacked > journal.logs.count + journal.waiting.size) {
       this.giveUp(from)
-      return this.#ctx.suspect(from, 'a log that lists batches twice')
+      return this.ctx.suspect(from, 'a log that lists batches twice')
     }
     const last = next >= executed
     this.#isFar = !last || lacked >= FAR
@@ -216,8 +216,8 @@ export class LogSync {
     }
     // Sizes change over time, so earlier batches count for half.
     this.#arrived = { count: this.#arrived.count / 2, bytes: this.#arrived.bytes / 2 }
-    this.#events.missing?.(missing)
-    const { timers, now, manifest } = this.#ctx
+    this.events.missing?.(missing)
+    const { timers, now, manifest } = this.ctx
     // At the end of the log most missing batches are on their way already.
     timers.set('walk', now + (this.#isFar ? 0 : manifest.timing.catchUpWaitMs), () => this.#fetch())
   }
@@ -233,24 +233,24 @@ export class LogSync {
   #fetch(): void {
     const walk = this.#walk
     if (!walk) return
-    walk.begunAt ??= this.#ctx.now
+    walk.begunAt ??= this.ctx.now
     const most = this.#idleMs * Math.max(1, walk.lacked / LIMITS.idsPerPage)
-    if (this.#ctx.now - walk.begunAt > most && this.#ctx.connected.size > 1) {
+    if (this.ctx.now - walk.begunAt > most && this.ctx.connected.size > 1) {
       this.#giveWay(walk)
       return this.#leave(walk)
     }
     this.#ask(walk)
     this.#askAhead(walk)
-    this.#ctx.timers.set('walk', this.#ctx.now + 4 * this.#ctx.manifest.timing.hopTimeoutMs, () => {
+    this.ctx.timers.set('walk', this.ctx.now + 4 * this.ctx.manifest.timing.hopTimeoutMs, () => {
       this.#giveWay(walk, this.#idleMs)
-      this.#events.stalled?.(walk.signer)
+      this.events.stalled?.(walk.signer)
       this.#leave(walk)
     })
   }
 
   /** Asks for as many missing batches as may be under way. */
   #ask({ signer, missing, unasked, asked }: Walk): void {
-    const { logs } = this.#ctx.journal
+    const { logs } = this.ctx.journal
     // Those that are here already tell about how large the others are.
     if (this.#arrived.count === 0) for (const batchId of logs.from(logs.count - IDS_AT_ONCE)) this.#measure(batchId)
     const { count, bytes } = this.#arrived
@@ -259,12 +259,12 @@ export class LogSync {
     while (unasked.length > 0 && asked.size + IDS_AT_ONCE <= most) {
       const ids = unasked.splice(0, IDS_AT_ONCE).filter((batchId) => missing.has(batchId))
       for (const batchId of ids) asked.add(batchId)
-      if (ids.length > 0) this.#ctx.passOn(signer, { type: 'fetch', ids })
+      if (ids.length > 0) this.ctx.passOn(signer, { type: 'fetch', ids })
     }
   }
 
   #measure(batchId: Id): void {
-    const known = this.#ctx.journal.get(batchId)
+    const known = this.ctx.journal.get(batchId)
     if (!known) return
     this.#arrived.count++
     this.#arrived.bytes += known.batch.bytes.length
@@ -285,15 +285,15 @@ export class LogSync {
   }
 
   get #idleMs(): number {
-    return IDLE_ATTEMPTS * this.#ctx.manifest.timing.recoveryTimeoutMs
+    return IDLE_ATTEMPTS * this.ctx.manifest.timing.recoveryTimeoutMs
   }
 
   /**
    * Ignores a signer that took long for what was missing, until all others could have taken as long.
    * Otherwise it could supply one batch after another very slowly and be chosen again each time.
    */
-  #giveWay({ signer, begunAt = this.#ctx.now, lacked }: Walk, leastMs = 0): void {
-    const { now, connected, manifest } = this.#ctx
+  #giveWay({ signer, begunAt = this.ctx.now, lacked }: Walk, leastMs = 0): void {
+    const { now, connected, manifest } = this.ctx
     const tookMs = now - begunAt
     if (connected.size > 1 && tookMs > manifest.timing.hopTimeoutMs * Math.max(1, lacked / IDS_UNDER_WAY))
       this.#idleUntil.set(signer, now + Math.max(leastMs, connected.size * tookMs))
@@ -314,7 +314,7 @@ export class LogSync {
     this.#advance(this.#walk)
     this.#walk = undefined
     this.#isFar = false
-    this.#ctx.timers.clear('walk')
+    this.ctx.timers.clear('walk')
   }
 
   /** A batch is here but waits for its history. The next ones are asked for all the same. */
@@ -331,7 +331,7 @@ export class LogSync {
     if (walk.missing.size > 0) return
     this.#advance(walk)
     this.#walk = undefined
-    this.#ctx.timers.clear('walk')
+    this.ctx.timers.clear('walk')
     this.#giveWay(walk)
     if (walk.last) {
       this.#walked.add(walk.signer)
@@ -339,7 +339,7 @@ export class LogSync {
       // So much was missing that the log has grown a lot by now.
       if (walk.lacked >= FAR) this.compareWith(walk.signer)
       this.#readLater()
-    } else if (this.#ctx.now < (this.#idleUntil.get(walk.signer) ?? 0)) this.next()
+    } else if (this.ctx.now < (this.#idleUntil.get(walk.signer) ?? 0)) this.next()
     else this.compareWith(walk.signer)
   }
 
@@ -368,14 +368,14 @@ export class LogSync {
    * cannot catch up.
    */
   get beyondReach(): Id | undefined {
-    const [first] = this.#ctx.connected
-    if (first === undefined || ![...this.#ctx.connected].every((signer) => this.#pruned.has(signer))) return undefined
+    const [first] = this.ctx.connected
+    if (first === undefined || ![...this.ctx.connected].every((signer) => this.#pruned.has(signer))) return undefined
     return this.#pruned.get(first)
   }
 
   stop(): void {
     if (this.#walk) this.giveUp(this.#walk.signer)
-    this.#ctx.timers.clear('sync')
+    this.ctx.timers.clear('sync')
   }
 
   disconnected(signer: number): void {

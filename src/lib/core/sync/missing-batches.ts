@@ -23,15 +23,13 @@ const MOST_HOPS = 4096
 export const RETRIES_PER_BATCH = 64
 
 export class MissingBatches {
-  readonly #ctx: FollowerContext
-  readonly #isNeedless: (batchId: Id) => boolean
   readonly #wants = new Map<Id, Want>()
 
   /** `isNeedless`: whether a batch is here, or will never be taken in. */
-  constructor(ctx: FollowerContext, isNeedless: (batchId: Id) => boolean) {
-    this.#ctx = ctx
-    this.#isNeedless = isNeedless
-  }
+  constructor(
+    private readonly ctx: FollowerContext,
+    private readonly isNeedless: (batchId: Id) => boolean,
+  ) {}
 
   /** Runs `retry` whenever one of these batches has arrived. Asks for them, `candidates` first. */
   afterArrival(ids: readonly Id[], candidates: readonly number[], retry: () => void): void {
@@ -46,7 +44,7 @@ export class MissingBatches {
   want(ids: readonly Id[], candidates: readonly number[]): void {
     const asked = new Map<number, Id[]>()
     for (const batchId of ids) {
-      if (this.#isNeedless(batchId) || this.#wants.has(batchId)) continue
+      if (this.isNeedless(batchId) || this.#wants.has(batchId)) continue
       const want = { candidates: [...new Set(candidates)], tries: 0, retries: [] }
       this.#wants.set(batchId, want)
       if (this.#wants.size > MAX_WANTS) this.#wants.delete(this.#wants.keys().next().value ?? '')
@@ -56,7 +54,7 @@ export class MissingBatches {
     }
     for (const [signer, wanted] of asked) {
       for (let at = 0; at < wanted.length; at += LIMITS.idsPerFetch)
-        this.#ctx.send(signer, { type: 'fetch', ids: wanted.slice(at, at + LIMITS.idsPerFetch) })
+        this.ctx.send(signer, { type: 'fetch', ids: wanted.slice(at, at + LIMITS.idsPerFetch) })
     }
   }
 
@@ -64,36 +62,36 @@ export class MissingBatches {
   connected(signer: number): void {
     const ids = [...this.#wants.keys()]
     for (let at = 0; at < ids.length; at += LIMITS.idsPerFetch)
-      this.#ctx.send(signer, { type: 'fetch', ids: ids.slice(at, at + LIMITS.idsPerFetch) })
+      this.ctx.send(signer, { type: 'fetch', ids: ids.slice(at, at + LIMITS.idsPerFetch) })
   }
 
   #nextCandidate(want: Want): number | undefined {
     const first = want.candidates[want.tries]
     want.tries++
-    if (first !== undefined && this.#ctx.connected.has(first)) return first
-    const others = [...this.#ctx.connected]
+    if (first !== undefined && this.ctx.connected.has(first)) return first
+    const others = [...this.ctx.connected]
     return others[want.tries % Math.max(1, others.length)]
   }
 
   #remind(batchId: Id): void {
-    const { manifest } = this.#ctx
+    const { manifest } = this.ctx
     const tries = this.#wants.get(batchId)?.tries ?? 0
     // After all were asked, the waits grow longer and longer. Signers that connect are asked at
     // once.
     const late = tries - 16 - manifest.n
     const hops = late > 0 ? Math.min(16 * 2 ** late, MOST_HOPS) : Math.min(tries, 16)
-    this.#ctx.patience(`want ${batchId}`, manifest.timing.hopTimeoutMs * hops, () => {
+    this.ctx.patience(`want ${batchId}`, manifest.timing.hopTimeoutMs * hops, () => {
       const want = this.#wants.get(batchId)
       if (!want) return
       const signer = this.#nextCandidate(want)
-      if (signer !== undefined) this.#ctx.send(signer, { type: 'fetch', ids: [batchId] })
+      if (signer !== undefined) this.ctx.send(signer, { type: 'fetch', ids: [batchId] })
       this.#remind(batchId)
     })
   }
 
   /** Stops asking. */
   stop(): void {
-    for (const batchId of this.#wants.keys()) this.#ctx.timers.clear(`want ${batchId}`)
+    for (const batchId of this.#wants.keys()) this.ctx.timers.clear(`want ${batchId}`)
     this.#wants.clear()
   }
 
@@ -101,7 +99,7 @@ export class MissingBatches {
   arrived(batchId: Id): void {
     const want = this.#wants.get(batchId)
     this.#wants.delete(batchId)
-    this.#ctx.timers.clear(`want ${batchId}`)
+    this.ctx.timers.clear(`want ${batchId}`)
     for (const retry of want?.retries ?? []) retry()
   }
 }

@@ -26,23 +26,20 @@ interface Asked {
 }
 
 export class Vouchers {
-  readonly #ctx: Context
   readonly #asked = new Map<Id, Asked>()
   /** Certificates that came while this signer was far behind, by batch: what takes them in. */
   readonly #kept = new Map<Id, () => void>()
   /** Signers that did not answer in time, until they do or connect again. */
   readonly #mute = new Set<number>()
 
-  constructor(ctx: Context) {
-    this.#ctx = ctx
-  }
+  constructor(private readonly ctx: Context) {}
 
   /**
    * Asks all others about batches whose certificates are about to come: those that are not connected
    * yet, as after a restart, when they are.
    */
   ask(ids: readonly Id[]): void {
-    const { connected, witnessBound, manifest, self } = this.#ctx
+    const { connected, witnessBound, manifest, self } = this.ctx
     const others = manifest.signers.flatMap((_, signer) => (signer === self || this.#mute.has(signer) ? [] : signer))
     if (ids.length < FEW || others.length <= witnessBound) return
     for (let at = 0; at < ids.length; at += LIMITS.idsPerFetch) {
@@ -62,7 +59,7 @@ export class Vouchers {
   }
 
   #request(signer: number, ids: Id[]): void {
-    this.#ctx.send(signer, { type: 'certified-request', ids })
+    this.ctx.send(signer, { type: 'certified-request', ids })
   }
 
   connected(signer: number): void {
@@ -74,12 +71,12 @@ export class Vouchers {
 
   /** Answers are waited for as long as any come. */
   #endLater(): void {
-    this.#ctx.patience('vouchers', 2 * this.#ctx.manifest.timing.hopTimeoutMs, () => this.#end())
+    this.ctx.patience('vouchers', 2 * this.ctx.manifest.timing.hopTimeoutMs, () => this.#end())
   }
 
   /** The answer to a CERTIFIED-REQUEST. */
   answer({ ids }: MessageOf<'certified-request'>): MessageOf<'certified'> {
-    const { journal, isComparing } = this.#ctx
+    const { journal, isComparing } = this.ctx
     return {
       type: 'certified',
       items: ids.map((batchId) => {
@@ -112,16 +109,16 @@ export class Vouchers {
     if (!asked) return false
     if (!this.#isSettled(asked)) {
       // Nobody needs to send a certificate more than once.
-      if (asked.retries.length < this.#ctx.manifest.n) asked.retries.push(retry)
+      if (asked.retries.length < this.ctx.manifest.n) asked.retries.push(retry)
       return undefined
     }
-    return (asked.holders.get(certificateDigest(certificate))?.size ?? 0) > this.#ctx.witnessBound
+    return (asked.holders.get(certificateDigest(certificate))?.size ?? 0) > this.ctx.witnessBound
   }
 
   /** Whether more answers cannot change anything. */
   #isSettled({ awaited, holders }: Asked): boolean {
     const most = Math.max(0, ...[...holders.values()].map((signers) => signers.size))
-    return most > this.#ctx.witnessBound || most + awaited.size <= this.#ctx.witnessBound
+    return most > this.ctx.witnessBound || most + awaited.size <= this.ctx.witnessBound
   }
 
   #retry(asked: Asked): void {
@@ -145,11 +142,11 @@ export class Vouchers {
   keep(batchId: Id, retry: () => void): void {
     this.#kept.set(batchId, retry)
     if (this.#kept.size > MOST_KEPT) this.#kept.delete(this.#kept.keys().next().value ?? '')
-    if (!this.#ctx.timers.has('kept')) this.#lookLater()
+    if (!this.ctx.timers.has('kept')) this.#lookLater()
   }
 
   #lookLater(): void {
-    const { timers, now, manifest, events } = this.#ctx
+    const { timers, now, manifest, events } = this.ctx
     timers.set('kept', now + manifest.timing.catchUpWaitMs, () => {
       if (events.isFarBehind()) return this.#lookLater()
       const kept = [...this.#kept.values()]

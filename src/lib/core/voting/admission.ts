@@ -14,18 +14,16 @@ import type { Votes } from './votes.js'
 const ID_BYTES = 34
 
 export class Admission {
-  readonly #ctx: Context
-  readonly #votes: Votes
   /** Batches that wait for a lower sequence number, by initiator. */
   readonly #early = new Map<number, Map<Id, Batch>>()
   readonly #invalid = new Set<Id>()
   /** Up to which number the batches of each initiator were last asked for, and when. */
   readonly #askedTo = new Map<number, { to: number; at: number }>()
 
-  constructor(ctx: Context, votes: Votes) {
-    this.#ctx = ctx
-    this.#votes = votes
-  }
+  constructor(
+    private readonly ctx: Context,
+    private readonly votes: Votes,
+  ) {}
 
   /** Refuses a batch, as one of another epoch: it is not taken in and not asked for. */
   leave(batchId: Id): void {
@@ -44,22 +42,22 @@ export class Admission {
    * count, for with them a liar could choose who never takes in a batch.
    */
   admit(batch: Batch, from: number, isHeld = false): void {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     if (journal.hasArrived(batch.id) || this.#invalid.has(batch.id)) return
     // The id does not cover the signature. So a wrong one is the fault of the sender, and the right
     // batch may still come.
-    if (!this.#isSigned(batch)) return this.#ctx.suspect(from, 'a batch that its initiator has not signed', batch.id)
+    if (!this.#isSigned(batch)) return this.ctx.suspect(from, 'a batch that its initiator has not signed', batch.id)
     const fault = this.#fault(batch)
     if (fault !== undefined) return this.#refuse(batch, fault)
     if (isChange(batch.keys) && this.#isTooMuchForChange(isHeld ? 15 / 16 : 3 / 4)) {
       // Not refused for good: signers that had executed less may hold it, and then this one must
       // take it in too.
-      this.#ctx.suspect(batch.initiator, 'a change of the signers where too much was executed for one', batch.id)
-      return this.#ctx.events.invalid(batch)
+      this.ctx.suspect(batch.initiator, 'a change of the signers where too much was executed for one', batch.id)
+      return this.ctx.events.invalid(batch)
     }
     if (!isHeld && this.#undecidedOf(batch.initiator) >= LIMITS.undecidedPerInitiator) {
-      this.#ctx.suspect(batch.initiator, 'more undecided batches than its window', batch.id, 'flood')
-      return this.#ctx.events.invalid(batch)
+      this.ctx.suspect(batch.initiator, 'more undecided batches than its window', batch.id, 'flood')
+      return this.ctx.events.invalid(batch)
     }
     const isFull = (this.#early.get(batch.initiator)?.size ?? 0) >= LIMITS.undecidedPerInitiator
     if (batch.sequence > journal.nextSequence(batch.initiator) && !(isHeld && isFull))
@@ -69,7 +67,7 @@ export class Admission {
 
   /** Takes in a checked batch, whatever its sequence number, and those whose turn comes with it. */
   #admitNow(batch: Batch): void {
-    if (this.#ctx.journal.hasArrived(batch.id)) return
+    if (this.ctx.journal.hasArrived(batch.id)) return
     this.#arrive(batch)
     this.#admitEarly(batch.initiator)
   }
@@ -79,9 +77,9 @@ export class Admission {
    * not sign it: the certificate does not cover the signature, and the batch would be passed on.
    */
   admitCommitted(batch: Batch, from: number): boolean {
-    if (this.#ctx.journal.hasArrived(batch.id)) return true
+    if (this.ctx.journal.hasArrived(batch.id)) return true
     if (!this.#isSigned(batch)) {
-      this.#ctx.suspect(from, 'a batch that its initiator has not signed', batch.id)
+      this.ctx.suspect(from, 'a batch that its initiator has not signed', batch.id)
       return false
     }
     this.take(batch)
@@ -107,15 +105,15 @@ export class Admission {
   }
 
   #isSigned(batch: Batch): boolean {
-    const { manifest, crypto } = this.#ctx
+    const { manifest, crypto } = this.ctx
     const linkKey = manifest.signers[batch.initiator]?.linkKey
     return linkKey !== undefined && isSignedBatch(crypto.ed25519, linkKey, batch)
   }
 
   #fault(batch: Batch): string | undefined {
-    if (batch.epoch !== this.#ctx.manifest.epoch) return `epoch ${batch.epoch}`
+    if (batch.epoch !== this.ctx.manifest.epoch) return `epoch ${batch.epoch}`
     for (const transaction of batch.transactions) {
-      const fault = this.#ctx.faultOf(transaction)
+      const fault = this.ctx.faultOf(transaction)
       if (fault !== undefined) return fault
     }
     return undefined
@@ -126,7 +124,7 @@ export class Admission {
    * they speak of all keys. Honest initiators refuse such a change much earlier.
    */
   #isTooMuchForChange(part: number): boolean {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     const [keys, keyless] = [journal.logs.keys(), journal.keyless().length]
     return (
       keys.length > part * LIMITS.keysPerChange ||
@@ -137,12 +135,12 @@ export class Admission {
 
   #refuse(batch: Batch, fault: string): void {
     this.leave(batch.id)
-    this.#ctx.suspect(batch.initiator, `invalid batch: ${fault}`, batch.id)
-    this.#ctx.events.invalid(batch)
+    this.ctx.suspect(batch.initiator, `invalid batch: ${fault}`, batch.id)
+    this.ctx.events.invalid(batch)
   }
 
   #waitForSequence(batch: Batch, from: number): void {
-    const { timers, manifest } = this.#ctx
+    const { timers, manifest } = this.ctx
     const early = this.#early.get(batch.initiator) ?? new Map<Id, Batch>()
     if (early.has(batch.id)) return
     if (early.size >= LIMITS.undecidedPerInitiator) return
@@ -151,9 +149,9 @@ export class Admission {
     const { sequenceWaitMs } = manifest.timing
     const name = `sequence ${batch.id}`
     // Mostly the missing batches are on their way, each through another tree.
-    this.#ctx.patience(name, sequenceWaitMs / 4, () => {
+    this.ctx.patience(name, sequenceWaitMs / 4, () => {
       this.#askForEarlier(batch, from)
-      timers.set(name, this.#ctx.now + (3 / 4) * sequenceWaitMs, () => {
+      timers.set(name, this.ctx.now + (3 / 4) * sequenceWaitMs, () => {
         early.delete(batch.id)
         this.#admitNow(batch)
       })
@@ -165,7 +163,7 @@ export class Admission {
    * undecided, this signer was away, and the log of another one has it.
    */
   #askForEarlier({ initiator, sequence: to }: Batch, from: number): void {
-    const { journal, self, now, manifest, events } = this.#ctx
+    const { journal, self, now, manifest, events } = this.ctx
     const next = journal.nextSequence(initiator)
     if (to - next > LIMITS.undecidedPerInitiator) return events.behind(from)
     const last = this.#askedTo.get(initiator)
@@ -173,7 +171,7 @@ export class Admission {
     if (first >= to) return
     this.#askedTo.set(initiator, { to, at: now })
     for (const signer of new Set([from, initiator]))
-      if (signer !== self) this.#ctx.send(signer, { type: 'fetch-sequence', initiator, from: first, to })
+      if (signer !== self) this.ctx.send(signer, { type: 'fetch-sequence', initiator, from: first, to })
   }
 
   /** Takes in the batches whose turn in sequence has come. */
@@ -181,27 +179,27 @@ export class Admission {
     const early = this.#early.get(initiator)
     if (!early) return
     for (const batch of [...early.values()].sort((a, b) => a.sequence - b.sequence)) {
-      if (batch.sequence > this.#ctx.journal.nextSequence(initiator)) return
+      if (batch.sequence > this.ctx.journal.nextSequence(initiator)) return
       early.delete(batch.id)
-      this.#ctx.timers.clear(`sequence ${batch.id}`)
+      this.ctx.timers.clear(`sequence ${batch.id}`)
       this.#arrive(batch)
     }
   }
 
   #arrive(batch: Batch): void {
-    if (this.#ctx.journal.hasArrived(batch.id)) return
+    if (this.ctx.journal.hasArrived(batch.id)) return
     this.take(batch)
-    this.#votes.tryVote(batch.id)
+    this.votes.tryVote(batch.id)
   }
 
   /** Takes in a batch without voting. On an own one `Votes.tryVote` does, once it is on its way. */
   take(batch: Batch): void {
-    this.#ctx.persist({ type: 'batch', batch }, this.#votes.references.get(batch.id))
-    this.#ctx.events.arrived(batch.id)
+    this.ctx.persist({ type: 'batch', batch }, this.votes.references.get(batch.id))
+    this.ctx.events.arrived(batch.id)
   }
 
   #undecidedOf(initiator: number): number {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     let count = 0
     for (const batchId of journal.undecided) if (journal.get(batchId)?.batch.initiator === initiator) count++
     return count

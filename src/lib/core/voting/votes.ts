@@ -24,7 +24,6 @@ import {
 } from '../model/view.js'
 
 export class Votes {
-  readonly #ctx: Context
   /** The root's views that came with PROPOSE, until the vote is signed. */
   readonly references = new Map<Id, View>()
   /**
@@ -45,13 +44,11 @@ export class Votes {
   /** When batches were executed here, for as long as references reach back. */
   readonly #executedAt = new Map<Id, number>()
 
-  constructor(ctx: Context) {
-    this.#ctx = ctx
-  }
+  constructor(private readonly ctx: Context) {}
 
   /** Signs the vote on a batch, unless it must wait. */
   tryVote(batchId: Id): void {
-    const { journal, events, manifest } = this.#ctx
+    const { journal, events, manifest } = this.ctx
     const known = journal.get(batchId)
     if (!known || known.vote || known.committed) {
       this.#waiting.delete(batchId)
@@ -59,7 +56,7 @@ export class Votes {
     }
     if (this.#signing.has(batchId)) return
     // A vote that will never be signed counts as put off, so that others do not wait for it.
-    if (!this.#ctx.maySign(known) || journal.unvoted.has(batchId)) return events.postponed(batchId)
+    if (!this.ctx.maySign(known) || journal.unvoted.has(batchId)) return events.postponed(batchId)
     if (this.#isPutOff(known.batch)) {
       this.#waiting.add(batchId)
       return events.postponed(batchId)
@@ -71,16 +68,16 @@ export class Votes {
     const view = this.#viewOf(known)
     if (!view) return
     this.#signing.add(batchId)
-    this.#ctx.signBeside(voteDigest(manifest, batchId, view), (signature) => this.#signed(batchId, view, signature))
+    this.ctx.signBeside(voteDigest(manifest, batchId, view), (signature) => this.#signed(batchId, view, signature))
   }
 
   /** Signs the vote at once if there is none, for PROMISE needs it. */
   voteNow(batchId: Id): void {
-    const { journal, manifest, rules } = this.#ctx
+    const { journal, manifest, rules } = this.ctx
     const known = journal.get(batchId)
-    if (!known || known.vote || known.committed || !this.#ctx.maySign(known)) return
+    if (!known || known.vote || known.committed || !this.ctx.maySign(known)) return
     const view = journal.unvoted.has(batchId) && rules.lateViews ? lateView(journal, known) : this.#viewOf(known)
-    if (view) this.#signed(batchId, view, this.#ctx.sign(voteDigest(manifest, batchId, view)))
+    if (view) this.#signed(batchId, view, this.ctx.sign(voteDigest(manifest, batchId, view)))
   }
 
   /**
@@ -89,13 +86,13 @@ export class Votes {
    */
   #signed(batchId: Id, view: View, signature: Uint8Array): void {
     this.#signing.delete(batchId)
-    const known = this.#ctx.journal.get(batchId)
-    if (!known || known.vote || known.committed || !this.#ctx.maySign(known)) return
+    const known = this.ctx.journal.get(batchId)
+    if (!known || known.vote || known.committed || !this.ctx.maySign(known)) return
     this.#waiting.delete(batchId)
     this.references.delete(batchId)
     this.#catchingUp.delete(batchId)
-    this.#ctx.persist({ type: 'vote', batchId, view, signature })
-    this.#ctx.events.voted(batchId)
+    this.ctx.persist({ type: 'vote', batchId, view, signature })
+    this.ctx.events.voted(batchId)
   }
 
   /** The view to vote with; undefined if the vote must wait. */
@@ -103,7 +100,7 @@ export class Votes {
     const { id: batchId, keys } = known.batch
     const told = this.references.get(batchId)
     const isSound =
-      told && viewFault(told, batchId, keys) === undefined && !this.#ctx.journal.logs.isBeforeEpoch(told.heights, keys)
+      told && viewFault(told, batchId, keys) === undefined && !this.ctx.journal.logs.isBeforeEpoch(told.heights, keys)
     const reference = isSound ? told : undefined
     // Mostly the own view equals the reference, and need not be encoded again.
     const written =
@@ -120,7 +117,7 @@ export class Votes {
    * sign the same bytes.
    */
   referenceFor(batchId: Id): View {
-    const known = this.#ctx.journal.get(batchId)
+    const known = this.ctx.journal.get(batchId)
     if (!known) return emptyView()
     if (known.vote) return known.vote.view
     const reference = this.references.get(batchId) ??
@@ -135,7 +132,7 @@ export class Votes {
    * more of its pending batches are executed.
    */
   #written({ frozen, batch: { id, keys } }: KnownBatch, wanted: Heights): View | undefined {
-    const { journal } = this.#ctx
+    const { journal } = this.ctx
     const { logs } = journal
     if (this.#isCrowded(id)) return undefined
     const limit = pendingLimit(keys)
@@ -152,7 +149,7 @@ export class Votes {
 
   /** Whether too many batches in the view are not executed yet for it to fit. */
   #isCrowded(batchId: Id): boolean {
-    return this.#ctx.journal.logs.count < (this.#fitsFrom.get(batchId) ?? 0)
+    return this.ctx.journal.logs.count < (this.#fitsFrom.get(batchId) ?? 0)
   }
 
   /**
@@ -160,7 +157,7 @@ export class Votes {
    * most `reachBackPerKey` below the latest height.
    */
   reachBack(keys: readonly string[]): Heights {
-    const { journal, manifest, now } = this.#ctx
+    const { journal, manifest, now } = this.ctx
     const heights = new Map<string, number>()
     for (const key of journal.scopeOf(keys)) {
       const latest = journal.logs.heightOf(key)
@@ -182,10 +179,10 @@ export class Votes {
    * votes. A vote is put off for at most the recovery time-out.
    */
   #isPutOff(batch: Batch): boolean {
-    if (!this.#ctx.rules.putOff) return false
+    if (!this.ctx.rules.putOff) return false
     for (const { id, keys, until } of this.#slowNow()) {
       if (id === batch.id || !shareKey(batch.keys, keys)) continue
-      this.#ctx.timers.set(`put-off ${batch.id}`, until, () => this.tryVote(batch.id))
+      this.ctx.timers.set(`put-off ${batch.id}`, until, () => this.tryVote(batch.id))
       return true
     }
     return false
@@ -193,7 +190,7 @@ export class Votes {
 
   /** Undecided batches that need more than their votes, each for at most the recovery time-out. */
   *#slowNow(): Generator<{ id: Id; keys: readonly string[]; until: number }> {
-    const { journal, manifest, now } = this.#ctx
+    const { journal, manifest, now } = this.ctx
     for (const [id, since] of this.#slow) {
       const known = journal.get(id)
       const until = since + manifest.timing.recoveryTimeoutMs
@@ -206,7 +203,7 @@ export class Votes {
    * short fixed time, or longer if the signer is far behind.
    */
   #mustCatchUp(batch: Batch): boolean {
-    const { journal, manifest, timers, now, events } = this.#ctx
+    const { journal, manifest, timers, now, events } = this.ctx
     const reference = this.references.get(batch.id)
     const ahead = reference && keyAhead(reference.heights, journal.logs, batch.keys)
     if (!ahead) return false
@@ -225,7 +222,7 @@ export class Votes {
   }
 
   markSlow(batchId: Id): void {
-    if (!this.#slow.has(batchId)) this.#slow.set(batchId, this.#ctx.now)
+    if (!this.#slow.has(batchId)) this.#slow.set(batchId, this.ctx.now)
   }
 
   /** A batch is committed, so votes that were put off for it may be signed. */
@@ -239,9 +236,9 @@ export class Votes {
 
   /** Batches were executed, so the history of references may be here. */
   executed(ids: readonly Id[]): void {
-    for (const id of ids) this.#executedAt.set(id, this.#ctx.now)
+    for (const id of ids) this.#executedAt.set(id, this.ctx.now)
     for (const [id, at] of this.#executedAt) {
-      if (at > this.#ctx.now - this.#ctx.manifest.timing.reachBackMs) break
+      if (at > this.ctx.now - this.ctx.manifest.timing.reachBackMs) break
       this.#executedAt.delete(id)
     }
     this.#retryWaiting()

@@ -14,15 +14,16 @@ const WINDOW = 1024 * 1024
 const GLANCE = 4096
 
 export class ListFile implements SpillFile, Iterable<Uint8Array> {
-  readonly file: GrowingFile
   /** Where each value's length begins, and where the last value ends. */
   readonly #starts = [0]
   readonly #hash = createHash('sha256')
   #hashed = 0
 
   /** Finds the whole values that are in the file, at most `most` of them. */
-  constructor(file: GrowingFile, most = Number.POSITIVE_INFINITY) {
-    this.file = file
+  constructor(
+    readonly file: GrowingFile,
+    most = Number.POSITIVE_INFINITY,
+  ) {
     const read = forwards(file, GLANCE)
     for (let at = 0; this.length < most && at + LENGTH_BYTES <= file.length; this.#starts.push(at)) {
       at += LENGTH_BYTES + read(at, at + LENGTH_BYTES).reduce((length, byte) => 256 * length + byte, 0)

@@ -37,7 +37,6 @@ export interface Tables {
  */
 export class SharedTables {
   readonly #keys = new KeyTable()
-  readonly #folder: string
   /**
    * Each table by the change before which its users have forgotten everything, in the order in
    * which they were made.
@@ -45,9 +44,7 @@ export class SharedTables {
   readonly #tables = new Map<Id, Promise<Table>>()
 
   /** `folder`: that of the store beside which old ids are written. */
-  constructor(folder: string) {
-    this.#folder = folder
-  }
+  constructor(private readonly folder: string) {}
 
   /** The tables for a signer that starts. */
   async of(user: object): Promise<Tables> {
@@ -70,8 +67,8 @@ export class SharedTables {
 
   async #open(): Promise<Table> {
     // If this fails no store can be made either, and that error is reported.
-    const spill = await makeFolder(this.#folder)
-      .then(() => GrowingFile.nameless(this.#folder))
+    const spill = await makeFolder(this.folder)
+      .then(() => GrowingFile.nameless(this.folder))
       .catch(() => undefined)
     return { ids: newIdTable(spill && new ListFile(spill)), spill, users: new Set() }
   }

@@ -16,25 +16,23 @@ const SYNC_RECORDS = 1000
 export class StoreMarker {
   /** What shows that records are missing which were durable; undefined if nothing does. */
   lost: string | undefined
-  readonly #path: string
-  readonly #folder: string
   #open: { file: HeadFile; syncedAt: number } | undefined
 
   /** `folder`: that of the store. */
-  constructor(path: string, folder: string) {
-    this.#path = path
-    this.#folder = folder
-  }
+  constructor(
+    private readonly path: string,
+    private readonly folder: string,
+  ) {}
 
   /**
    * How many records there were; creates the marker if it is missing. `genesis`: the hash with
    * which the chain begins. Errors: `STORE_FAILED`.
    */
   read(genesis: Uint8Array): Head | undefined {
-    const head = readHead(this.#path)
+    const head = readHead(this.path)
     if (!head) this.#write((path) => replaceHead(path, { count: 0, chain: genesis }))
     if (head !== 'damaged') return head
-    this.lost = `${this.#path} is damaged, so nothing tells whether records are missing`
+    this.lost = `${this.path} is damaged, so nothing tells whether records are missing`
     return undefined
   }
 
@@ -43,7 +41,7 @@ export class StoreMarker {
    * It differs if the store lost records and went on with others.
    */
   compare(marked: Head, chainAtMark: Uint8Array | undefined, pruned: number, tip: Head): void {
-    this.lost ??= lossOf(this.#folder, marked, chainAtMark, pruned, tip)
+    this.lost ??= lossOf(this.folder, marked, chainAtMark, pruned, tip)
   }
 
   /** Writes how many records there are, unless some are missing already. Errors: `STORE_FAILED`. */
@@ -77,9 +75,9 @@ export class StoreMarker {
 
   #write<T>(write: (path: string) => T): T {
     try {
-      return write(this.#path)
+      return write(this.path)
     } catch (error) {
-      throw failed(`${this.#path}, which must stand apart from the store (--history FILE), cannot be written`, error)
+      throw failed(`${this.path}, which must stand apart from the store (--history FILE), cannot be written`, error)
     }
   }
 }
