@@ -143,6 +143,8 @@ const CORE_ROOMS: readonly string[] = [
   'loss',
   'membership',
   'peer-service',
+  'parts',
+  'handlers',
   'signer',
 ]
 

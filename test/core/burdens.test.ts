@@ -75,7 +75,7 @@ test('a signer that votes again and again has one vote kept', () => {
     const votes = { entries, signature: new Uint8Array(96) }
     cluster.inject(liar, 0, { type: 'vote', batchId: id, votes, postponed: bitmapOf(4, []) })
   }
-  assert.is(cluster.signers[0]?.rounds.get(id)?.views.size, 2)
+  assert.is(cluster.signers[0]?.parts.rounds.get(id)?.views.size, 2)
 })
 
 test('of the values that a signer reports as final, one is kept for each batch', () => {

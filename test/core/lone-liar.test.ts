@@ -212,7 +212,7 @@ test('the round of a batch that its initiator did not sign is forgotten', () => 
   )
   for (const batch of batches) offer(cluster, 3, 1, { type: 'propose', batch, reference: emptyView() })
   cluster.run(HOUR_MS)
-  assert.is(batches.filter(({ id }) => cluster.signers[1]?.rounds.get(id)).length, 0)
+  assert.is(batches.filter(({ id }) => cluster.signers[1]?.parts.rounds.get(id)).length, 0)
 })
 
 test('only a limited number of orders of unknown batches is kept', () => {

@@ -48,10 +48,10 @@ export function simulatedRun(n: number, txs: number, more: Partial<Scenario> = {
   const batches = group.flatMap((batchId): DescribedBatch[] => {
     const one = root.signer.journal.get(batchId)
     if (!one) return []
-    const described = describeBatch(manifest, root.signer.journal, one, root.signer.rounds.get(batchId), group)
+    const described = describeBatch(manifest, root.signer.journal, one, root.signer.parts.rounds.get(batchId), group)
     return [{ ...described, phase3Ms: phase3MsOf(noted[one.batch.initiator]?.moments.of(batchId)) }]
   })
-  const described = describeBatch(manifest, root.signer.journal, known, root.signer.rounds.get(id))
+  const described = describeBatch(manifest, root.signer.journal, known, root.signer.parts.rounds.get(id))
   const told = noted.map(({ moments, offsetMs }): Told => {
     const times = moments.of(id)?.map((moment) => ({ ...moment, at: moment.at - offsetMs }))
     return { status: 'executed', moments: times ?? null }

@@ -1,10 +1,8 @@
 /**
  * What the parts of a signer share: its keys and index, what every follower has
- * (`follower-context.ts`), and messages to itself. The parts call one another through `Events`,
- * which `signer.ts` wires.
+ * (`follower-context.ts`), and messages to itself. `parts.ts` says which parts there are.
  */
 import type { Id } from '../base/bytes.js'
-import { invariant } from '../base/errors.js'
 import { type MultiSignature, multiSignatureFault, signedParts } from '../bls/multi-signature.js'
 import { FollowerContext, type FollowerOptions } from './follower-context.js'
 import type { KnownBatch } from './journal/known-batch.js'
@@ -55,58 +53,41 @@ export interface SignerOptions extends FollowerOptions {
   hasLostRecords?: boolean
 }
 
-/** What the parts of a signer tell one another. */
+/** What happens to a batch that several parts must hear of. */
 export interface Events {
-  /** A batch has arrived, and has its place in the arrival order. */
-  arrived(batchId: Id): void
-  /** The own vote on a batch is signed and recorded. */
-  voted(batchId: Id): void
-  /** The own vote on a batch is put off. */
-  postponed(batchId: Id): void
-  /** A batch is invalid, so there will be no vote on it. */
-  invalid(batch: Batch): void
-  /** The votes on a batch alone do not decide it. */
+  /** It has its place in the arrival order. */
+  arrived(batch: Batch): void
+  /** Its votes alone do not decide it. */
   slow(batchId: Id): void
-  /** An order of this ballot was refused here, for it would leave the batch and these unordered. */
-  refused(batchId: Id, ballot: number, others: Iterable<Id>): void
-  /** An order of this ballot follows from its proof, so the batch made progress. */
-  progress(batchId: Id, ballot: number): void
-  /** An order was seen whose coordinator signed it. */
+  /** An order of it was seen that its coordinator signed. */
   sawOrder(known: KnownBatch, order: Order): void
-  /** A coordinator signed an order that does not follow from its proof. */
-  falseOrder(order: Order): void
-  /** Whether this signer knows what enough others decided while it was away. */
-  hasCaughtUp(): boolean
-  /** Whether so much is missing here that it comes with the logs of others. */
-  isFarBehind(): boolean
-  /** Another signer's history reaches further than the own, which must catch up with it. */
-  behind(signer: number): void
-  /**
-   * A certificate from `from` decides nothing here: it is a lock, or was held already. It is only
-   * passed on.
-   */
-  passOn(certificate: Certificate, from: number): void
-  /**
-   * A certificate came only because it was asked for: all are asked whether there is a higher one.
-   */
-  doubted(certificate: Certificate): void
-  /** Something changed that may make locks final. */
-  review(): void
-  /**
-   * A valid certificate of a batch that has arrived is here, whether it decides anything or not.
-   */
+  /** A valid certificate of it is here, whether that decides anything or not. */
   certified(certificate: Certificate): void
-  /**
-   * A batch is committed. `from`: the sender of the certificate, or this signer if it made it.
-   * `isOld`: enough others have executed the batch already.
-   */
-  committed(certificate: Certificate, from: number, isOld: boolean): void
+  /** `from`: who sent the certificate, or made it. `isOld`: enough others have executed it. */
+  committed(batch: Batch, certificate: Certificate, from: number, isOld: boolean): void
   executed(executed: readonly ExecutedBatch[]): void
+}
+
+/** The few calls that go up, from a part to one that stands on it. Each is explained there. */
+export interface Above {
+  rounds: Record<'voted' | 'postponed' | 'invalid', (batchId: Id) => void> & {
+    committed(certificate: Certificate, from: number): void
+  }
+  ballots: {
+    progress(batchId: Id, ballot: number): void
+    refused(batchId: Id, ballot: number, others: Iterable<Id>): void
+  }
+  notices: { inquire(certificate: Certificate): void }
+  certificates: { reviewAll(): void; readonly isFarBehind: boolean }
+  logSync: { behind(signer: number): void }
+  witness: { falseOrder(order: Order): void }
 }
 
 export class Context extends FollowerContext {
   readonly batchSize: number
-  #events: Events | undefined
+  /** Both are set by `parts.ts` before any part does anything. */
+  declare events: Events
+  declare above: Above
   /**
    * Whether records of this signer are lost. Then it signs nothing, for that could contradict what
    * it signed before.
@@ -129,16 +110,6 @@ export class Context extends FollowerContext {
       options.manifest.signers[options.self]?.publicKey ?? options.crypto.bls.publicKey(options.blsSecretKey)
     this.batchSize = options.batchSize ?? LIMITS.transactionsPerBatch
     this.hasLostRecords = this.isLossOpen || this.journal.isReturning
-  }
-
-  /** How the parts tell one another what happened. */
-  get events(): Events {
-    invariant(this.#events, 'the parts of a signer are wired before they do anything')
-    return this.#events
-  }
-
-  set events(events: Events) {
-    this.#events = events
   }
 
   /** Whether the signer started with a loss that its operator has not accepted. */
@@ -182,6 +153,11 @@ export class Context extends FollowerContext {
   /** Whether this signer may sign anything about a batch: it knows all that it said about it. */
   maySign({ isForgotten }: KnownBatch): boolean {
     return !this.isSilent && !isForgotten
+  }
+
+  /** Whether a batch is committed, and the guard, which might have questions about it, is off. */
+  isDone({ committed }: KnownBatch): boolean {
+    return committed !== undefined && !this.isGuarded
   }
 
   /** Writes a record. The batches that are executed with it are handed on at once. */

@@ -18,11 +18,11 @@ export function drawWhy(session: Session, batchId: Id): string | undefined {
   )?.[1]
   const known = signer?.journal.get(batchId)
   if (!signer || !known) return undefined
-  const { journal, rounds } = signer
+  const { journal, parts } = signer
   const group = neighboursOf(journal, known)
   const described = group.flatMap((id) => {
     const member = journal.get(id)
-    return member ? [describeBatch(journal.manifest, journal, member, rounds.get(id), group)] : []
+    return member ? [describeBatch(journal.manifest, journal, member, parts.rounds.get(id), group)] : []
   })
   const data = orderDataOf(described, journal.manifest)
   return wide(drawOrderSvg({ ...renamed(data, (id) => watcher.names.batch(id)), asked: undefined, n: run.manifest.n }))

@@ -11,7 +11,7 @@ test('a refusal of an order that was never made does not move a signer to anothe
   const ballot = 4000 + tree.permutation.indexOf(0)
   assert.is(treeOf(id, 0, cluster.manifest).permutation[ballot % 4], 0)
   for (const from of [1, 2, 3]) cluster.inject(from, 0, { type: 'refuse', batchId: id, ballot, backings: [] })
-  assert.is(cluster.signers[0]?.ballots.ballotOf(id), 0)
+  assert.is(cluster.signers[0]?.parts.ballots.ballotOf(id), 0)
 })
 
 test('no time-out asks for a ballot that does not fit into a message', () => {

@@ -137,7 +137,9 @@ test('what waits goes into the next epoch, and where that ends at once into the 
   const open = () =>
     [...epoch.journal.undecided].flatMap((batchId) => epoch.journal.get(batchId)?.batch.transactions ?? [])
   const names = () =>
-    [...executed, ...[...open(), ...epoch.signer.intake.waiting].map(nameOf)].filter((name) => 'abc'.includes(name))
+    [...executed, ...[...open(), ...epoch.signer.parts.intake.waiting].map(nameOf)].filter((name) =>
+      'abc'.includes(name),
+    )
   await until('all three', () => (epoch.manifest.epoch === 2 && names().length === 3) || failures.length > 0)
   assert.equal(failures, [])
   assert.equal(names(), ['a', 'b', 'c'])

@@ -5,11 +5,13 @@
  */
 import type { Id } from '../../base/bytes.js'
 import type { Context } from '../context.js'
-import { type Certificate, certificateFault, certifiedValue, rankOf } from '../model/certificate.js'
+import type { KnownBatch } from '../journal/known-batch.js'
+import { type Certificate, certificateFault, certifiedValue, type Order, rankOf } from '../model/certificate.js'
 import { LIMITS } from '../model/limits.js'
 import type { MessageOf } from '../model/message.js'
 import { type Ahead, keyAhead } from '../model/view.js'
 import type { VoteSet } from '../model/vote-set.js'
+import type { LogSync } from '../sync/log-sync.js'
 import { MissingBatches, RETRIES_PER_BATCH } from '../sync/missing-batches.js'
 import type { Vouchers } from '../sync/vouchers.js'
 import type { Admission } from '../voting/admission.js'
@@ -36,8 +38,26 @@ export class Certificates {
     private readonly admission: Admission,
     private readonly guard: Guard,
     private readonly vouchers: Vouchers,
+    private readonly logSync: LogSync,
   ) {
     this.missing = new MissingBatches(ctx, (batchId) => ctx.journal.hasArrived(batchId) || admission.isInvalid(batchId))
+  }
+
+  /** Whether this signer knows what enough others decided while it was away. */
+  get #hasCaughtUp(): boolean {
+    return this.logSync.hasWalked(this.guard.enoughOthers)
+  }
+
+  /** Whether so much is missing that it comes with the logs of others. */
+  get isFarBehind(): boolean {
+    // A liar could show a signer that is level a log that does not exist.
+    return this.logSync.isFarBehind && !this.#hasCaughtUp
+  }
+
+  /** A batch that a ballot or certificate is about. One that waits for its sequence is taken in. */
+  needed(batchId: Id): KnownBatch | undefined {
+    this.admission.admitEarlyNow(batchId)
+    return this.ctx.journal.get(batchId)
   }
 
   /** Takes in a certificate that this signer made and verified itself. */
@@ -49,27 +69,27 @@ export class Certificates {
   receive(from: number, certificate: Certificate): void {
     const { journal } = this.ctx
     const known = journal.get(certificate.batchId)
-    if (known?.committed) return this.ctx.events.passOn(known.committed.certificate, from)
+    if (known?.committed) return this.ctx.above.rounds.committed(known.committed.certificate, from)
     // The certificate that is held is at least as high, so that one is passed on.
     if (known?.lock && rankOf(known.lock.certificate) >= rankOf(certificate))
-      return this.ctx.events.passOn(known.lock.certificate, from)
+      return this.ctx.above.rounds.committed(known.lock.certificate, from)
     const again = () => this.receive(from, certificate)
     const isVouched = this.vouchers.vouchFor(certificate, again)
     if (isVouched === undefined) return
     if (!isVouched) {
       // A log will list the batch, and others vouch for its certificate.
-      if (this.ctx.events.isFarBehind()) return this.vouchers.keep(certificate.batchId, again)
+      if (this.isFarBehind) return this.vouchers.keep(certificate.batchId, again)
       if (!this.#isValid(from, certificate)) return
       // While this signer was away others may have decided otherwise, and this may be an old
       // certificate.
-      if (!this.ctx.events.hasCaughtUp()) this.#doubt(certificate)
+      if (!this.#hasCaughtUp) this.#doubt(certificate)
     }
     this.#take(from, certificate, isVouched)
   }
 
   /** Asks all signers whether there is a higher certificate before this one becomes final. */
   #doubt(certificate: Certificate): void {
-    if (this.ctx.rules.lateDoubted && this.guard.doubt(certificate.batchId)) this.ctx.events.doubted(certificate)
+    if (this.ctx.rules.lateDoubted && this.guard.doubt(certificate.batchId)) this.ctx.above.notices.inquire(certificate)
   }
 
   #isValid(from: number, certificate: Certificate): boolean {
@@ -86,8 +106,7 @@ export class Certificates {
     const { journal, manifest } = this.ctx
     const { batchId } = certificate
     if (journal.pastOf(batchId)) return
-    this.admission.admitEarlyNow(batchId)
-    const known = journal.get(batchId)
+    const known = this.needed(batchId)
     if (!known) return this.missing.afterArrival([batchId], [from], () => this.#take(from, certificate, isVouched))
     // Final or not, it shows what this signer has said.
     this.ctx.events.certified(certificate)
@@ -99,11 +118,11 @@ export class Certificates {
       if (certificate.type === 'fast') this.#unread.set(batchId, certificate.votes)
       return this.afterExecution(batchId, value.behindOn, from, () => this.#take(from, certificate, isVouched))
     }
-    if (isVouched) return this.#commit(certificate, from, true)
-    if (this.guard.isFinal(known, certificate, value)) return this.#commit(certificate, from)
+    if (isVouched) return this.#commit(known, certificate, from, true)
+    if (this.guard.isFinal(known, certificate, value)) return this.#commit(known, certificate, from)
     if (!known.lock || rankOf(known.lock.certificate) < rankOf(certificate))
       this.ctx.persist({ type: 'lock', certificate })
-    this.ctx.events.passOn(certificate, from)
+    this.ctx.above.rounds.committed(certificate, from)
   }
 
   /**
@@ -122,7 +141,7 @@ export class Certificates {
     if (!journal.undecided.has(batchId)) return
     const known = journal.get(batchId)
     if (!known?.lock || !this.guard.isFinal(known, known.lock.certificate, known.lock.value)) return
-    this.#commit(known.lock.certificate, this.ctx.self)
+    this.#commit(known, known.lock.certificate, this.ctx.self)
   }
 
   /** Does the same for all undecided batches. */
@@ -130,14 +149,14 @@ export class Certificates {
     for (const batchId of [...this.ctx.journal.undecided]) this.review(batchId)
   }
 
-  #commit(certificate: Certificate, from: number, isVouched = false): void {
+  #commit({ batch }: KnownBatch, certificate: Certificate, from: number, isVouched = false): void {
     const { journal } = this.ctx
     this.ctx.persist({ type: 'certificate', certificate })
-    this.ctx.events.committed(certificate, from, isVouched)
+    this.ctx.events.committed(batch, certificate, from, isVouched)
     const value = journal.get(certificate.batchId)?.committed?.value
     if (!value || journal.isExecuted(certificate.batchId)) return
     this.missing.want(value.predecessors, [from])
-    if (keyAhead(value.base, journal.logs) !== undefined) this.ctx.events.behind(from)
+    if (keyAhead(value.base, journal.logs) !== undefined) this.logSync.behind(from)
   }
 
   /** Asks again, after a restart, for what committed batches wait for. */
@@ -162,6 +181,11 @@ export class Certificates {
     }
   }
 
+  /** Holds an order whose batch is not here, and asks its sender for that. */
+  holdUntilArrival(from: number, { batchId }: Order, retry: () => void): void {
+    this.missing.afterArrival([batchId], [from], this.holdOrder(from, retry))
+  }
+
   /**
    * Runs `retry` once the log of a key has the height of `on`, or the batch is executed. Asks
    * `from` for its log.
@@ -170,7 +194,7 @@ export class Certificates {
     const retries = this.#behind.get(batchId) ?? []
     if (retries.length < RETRIES_PER_BATCH) retries.push({ on, retry })
     this.#behind.set(batchId, retries)
-    this.ctx.events.behind(from)
+    this.logSync.behind(from)
   }
 
   onFetch(from: number, { ids }: MessageOf<'fetch'>): void {

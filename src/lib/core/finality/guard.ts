@@ -74,14 +74,6 @@ export class Guard {
     return Math.min(this.ctx.manifest.syncByzantineBound + 1, this.others)
   }
 
-  /**
-   * Whether nothing is left to do for a batch here: it is committed, and the guard, which might
-   * have questions about it, is off.
-   */
-  isOver(known: KnownBatch): boolean {
-    return known.committed !== undefined && !this.ctx.isGuarded
-  }
-
   /** Whether a proof of this ballot's round was seen before. */
   knows(batchId: Id, ballot: number): boolean {
     const noticed = this.#noticed.get(batchId)
@@ -134,7 +126,7 @@ export class Guard {
     timers.set(`unread ${batchId}`, until, () => {
       this.#unread.delete(batchId)
       this.#unbelieved.add(from)
-      this.ctx.events.review()
+      this.ctx.above.certificates.reviewAll()
     })
   }
 
@@ -176,7 +168,7 @@ export class Guard {
       this.#unbelieved.delete(signer)
     }
     this.settledAt = now + 2 * manifest.deltaMs
-    timers.set('settled', this.settledAt, () => this.ctx.events.review())
+    timers.set('settled', this.settledAt, () => this.ctx.above.certificates.reviewAll())
   }
 
   /** Whether a certificate is final now. If not it is kept as a lock, and checked again later. */

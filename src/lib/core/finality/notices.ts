@@ -23,7 +23,6 @@ import type { MessageOf } from '../model/message.js'
 import { prepareDigest, timeoutDigest, valueDigest } from '../model/statement.js'
 import { leavesOut } from '../model/tally.js'
 import { heightsOn } from '../model/view.js'
-import type { Admission } from '../voting/admission.js'
 import type { Certificates } from './certificates.js'
 import type { Guard } from './guard.js'
 
@@ -45,7 +44,6 @@ export class Notices {
   constructor(
     private readonly ctx: Context,
     private readonly guard: Guard,
-    private readonly admission: Admission,
     private readonly certificates: Certificates,
   ) {}
 
@@ -73,6 +71,19 @@ export class Notices {
     this.#sighted(known, ballot, { type: 'prepare', timeouts, signature }, [timeouts.signers])
   }
 
+  /**
+   * Whether this signer has promised a ballot of which it has not told all. It is so after a restart,
+   * and until it has told them it accepts nothing in that ballot.
+   */
+  isUntold({ batch, promised }: KnownBatch, ballot: number): boolean {
+    return this.ctx.isGuarded && promised === ballot && !this.guard.hasTold(batch.id, ballot)
+  }
+
+  /** Forgets notices that came after their batch was executed. */
+  forget(batchId: Id): void {
+    if (this.ctx.journal.isExecuted(batchId)) this.guard.executed([batchId])
+  }
+
   #sighted(
     known: KnownBatch,
     ballot: number,
@@ -98,8 +109,7 @@ export class Notices {
   onNotice(from: number, notice: MessageOf<'notice'>): void {
     const { journal, events } = this.ctx
     if (!this.ctx.isGuarded) return
-    this.admission.admitEarlyNow(notice.batchId)
-    const known = journal.get(notice.batchId)
+    const known = this.certificates.needed(notice.batchId)
     if (!known) {
       this.guard.noteUnread(from, notice.batchId)
       // The heights may be many, and the batch may never come.

@@ -59,7 +59,7 @@ export class OtherEpochs {
     this.succession.wentOn(from)
     // Its page contains batches that cannot be taken in before the next epoch.
     if (message.type === 'have') this.logSync.giveUp(from)
-    else this.ctx.events.behind(from)
+    else this.logSync.behind(from)
   }
 
   #show(from: number, batchId: Id): void {

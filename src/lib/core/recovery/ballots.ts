@@ -1,35 +1,23 @@
 /**
  * Recovery (protocol.md, *Recovery*): ballots 1, 2, … for batches that make no progress. Owns
  * time-outs, joining a ballot, and the answers to its coordinator. The coordinator's part is
- * `coordinator.ts`; `acceptor.ts` decides whether an order is accepted.
+ * `coordinator.ts`; `acceptor.ts` makes promises and accepts.
  */
 
 import { bitmapOf } from '../../base/bitmap.js'
-import { type Id, toHex, uint32, utf8 } from '../../base/bytes.js'
+import { type Id, uint32, utf8 } from '../../base/bytes.js'
 import { digestOf } from '../../base/hash.js'
 import type { Context } from '../context.js'
 import type { Certificates } from '../finality/certificates.js'
-import type { Guard } from '../finality/guard.js'
 import { isEntitled, type Notices } from '../finality/notices.js'
 import type { KnownBatch } from '../journal/known-batch.js'
 import { type Backing, backedBatch, bareBacking } from '../model/certificate.js'
 import { shareKey } from '../model/dependency-keys.js'
-import type { MessageOf, PromiseOf } from '../model/message.js'
+import type { MessageOf } from '../model/message.js'
 import { backingsThatFit } from '../model/promise-budget.js'
-import {
-  MAX_BALLOT,
-  type PromiseStatement,
-  prepareDigest,
-  promiseDigest,
-  timeoutDigest,
-  valueDigest,
-  voteDigest,
-} from '../model/statement.js'
-import { reachesTooFarBack } from '../model/view.js'
+import { MAX_BALLOT, prepareDigest, timeoutDigest, valueDigest } from '../model/statement.js'
 import type { Acceptor } from '../round/acceptor.js'
-import type { Admission } from '../voting/admission.js'
 import { readBacking } from '../voting/values.js'
-import type { Votes } from '../voting/votes.js'
 import type { Coordinator, Timeout } from './coordinator.js'
 
 /** For how many recovery time-outs a signer helps others with a batch that is final for it. */
@@ -83,11 +71,8 @@ export class Ballots {
 
   constructor(
     private readonly ctx: Context,
-    private readonly admission: Admission,
-    private readonly votes: Votes,
     private readonly acceptor: Acceptor,
     private readonly certificates: Certificates,
-    private readonly guard: Guard,
     private readonly notices: Notices,
     private readonly coordinator: Coordinator,
   ) {}
@@ -265,8 +250,7 @@ export class Ballots {
   #forget(batchId: Id): void {
     this.#recoveries.delete(batchId)
     this.#unanswered.delete(batchId)
-    // The ballot was noticed after the batch was executed.
-    if (this.ctx.journal.isExecuted(batchId)) this.guard.executed([batchId])
+    this.notices.forget(batchId)
     this.coordinator.forget(batchId)
   }
 
@@ -319,7 +303,7 @@ export class Ballots {
     const known = journal.get(batchId)
     if (!known) return this.certificates.missing.afterArrival([batchId], [from], () => this.onTimeout(from, message))
     if (from !== this.ctx.self) this.notices.show(from, known)
-    if (this.guard.isOver(known)) return
+    if (this.ctx.isDone(known)) return
     const wants = this.#recoveries.get(batchId)?.timeouts.get(from)?.ballot ?? 0
     if (wants === ballot) this.coordinator.wantedAgain(from, batchId, ballot)
     // A signer may ask again for a ballot of a batch that is final here, until this one helps.
@@ -373,16 +357,13 @@ export class Ballots {
    */
   onPrepare(from: number, message: MessageOf<'prepare'>): void {
     const { batchId, ballot, signature } = message
-    const { journal, crypto, manifest, events } = this.ctx
-    this.admission.admitEarlyNow(batchId)
-    const known = journal.get(batchId)
+    const { crypto, manifest, events } = this.ctx
+    const known = this.certificates.needed(batchId)
     if (!known) return this.certificates.missing.afterArrival([batchId], [from], () => this.onPrepare(from, message))
     this.notices.show(from, known)
-    if (this.guard.isOver(known)) return
+    if (this.ctx.isDone(known)) return
     const linkKey = manifest.signers[from]?.linkKey
-    // After a restart the signer knows its promise, but not whether it told all of the ballot.
-    // Until it has, it accepts nothing in it.
-    const isUntold = this.ctx.isGuarded && known.promised === ballot && !this.guard.hasTold(batchId, ballot)
+    const isUntold = this.notices.isUntold(known, ballot)
     if (
       ballot === 0 ||
       (known.promised >= ballot && !isUntold) ||
@@ -402,43 +383,10 @@ export class Ballots {
         this.#unanswered.set(batchId, () => this.onPrepare(from, message))
       return
     }
-    this.votes.voteNow(batchId)
-    this.ctx.persist({ type: 'promise', batchId, ballot })
+    this.acceptor.promise(batchId, ballot)
     if (!known.committed) this.watch(batchId)
-    const promise = this.#promise(known, ballot)
+    const promise = this.acceptor.promiseOf(known, ballot, this.#recoveries.get(batchId)?.noted ?? [])
     if (promise) this.ctx.send(from, { type: 'promise', batchId, ballot, promise })
-  }
-
-  #promise(known: KnownBatch, ballot: number): PromiseOf | undefined {
-    const { manifest, journal } = this.ctx
-    const { vote, batch } = known
-    const accepted = this.ctx.rules.acceptedReported ? known.accepted : undefined
-    if (!vote || reachesTooFarBack(vote.view, journal.scopeOf(batch.keys), journal.logs)) return undefined
-    // A final batch needs no blockers, for its certificate fixes the value (rule 0).
-    const blockers = known.committed
-      ? new Map<Id, Backing>()
-      : new Map([
-          ...(this.#recoveries.get(batch.id)?.noted ?? []).map((backing) => [backedBatch(backing), backing] as const),
-          ...this.acceptor.executedSince(known),
-          ...this.acceptor.blockers(known),
-        ])
-    const backings = backingsThatFit(blockers.values(), manifest.n)
-    const statement: PromiseStatement = {
-      voteDigest: toHex(voteDigest(manifest, batch.id, vote.view)),
-      accepted: accepted
-        ? { ballot: accepted.ballot, valueDigest: valueDigest(manifest.clusterId, accepted.value) }
-        : null,
-      blockers: backings.map(backedBatch).sort(),
-    }
-    return {
-      ...statement,
-      view: vote.view,
-      voteSignature: vote.signature,
-      value: accepted?.value ?? null,
-      backings,
-      certificate: this.guard.boundBy(known),
-      signature: this.ctx.sign(promiseDigest(manifest, batch.id, ballot, statement)),
-    }
   }
 
   /** ORDER of a ballot above 0. The accept goes straight to the coordinator. */
@@ -447,13 +395,9 @@ export class Ballots {
     const { batchId, ballot, value } = order
     const known = journal.get(batchId)
     if (!known)
-      return this.certificates.missing.afterArrival(
-        [batchId],
-        [from],
-        this.certificates.holdOrder(from, () => this.onOrder(from, { type: 'order', order })),
-      )
+      return this.certificates.holdUntilArrival(from, order, () => this.onOrder(from, { type: 'order', order }))
     this.notices.show(from, known)
-    if (this.guard.isOver(known)) return
+    if (this.ctx.isDone(known)) return
     if (this.ctx.coordinatorOf(known.batch, ballot) !== from)
       return this.ctx.suspect(from, 'ORDER from no coordinator', batchId)
     const { proof } = order

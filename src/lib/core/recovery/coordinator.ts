@@ -129,7 +129,7 @@ export class Coordinator {
     const publicKey = manifest.signers[from]?.publicKey
     if (
       !known ||
-      this.guard.isOver(known) ||
+      this.ctx.isDone(known) ||
       attempt?.ballot !== ballot ||
       attempt.order ||
       attempt.promises.has(from) ||
@@ -183,7 +183,7 @@ export class Coordinator {
   #order(known: KnownBatch, attempt: Attempt): void {
     const { manifest, self } = this.ctx
     const batchId = known.batch.id
-    if (this.guard.isOver(known) || attempt.order || this.#attempts.get(batchId) !== attempt) return
+    if (this.ctx.isDone(known) || attempt.order || this.#attempts.get(batchId) !== attempt) return
     this.#leaveOutFarBack(known, attempt)
     // With the promises of all, at most one of two conflicting values can be forced. With those of
     // the first quorum, liars among them, both can be, in every ballot.
@@ -246,7 +246,7 @@ export class Coordinator {
     const attempt = this.#attempts.get(batchId)
     if (!accepts || !attempt?.order || attempt.ballot !== ballot || accepts.ballot !== ballot) return
     const known = journal.get(batchId)
-    if (!known || this.guard.isOver(known) || attempt.isCertified) return
+    if (!known || this.ctx.isDone(known) || attempt.isCertified) return
     const [signer, ...rest] = isBitmap(accepts.signers, manifest.n) ? membersOf(accepts.signers) : []
     if (
       signer !== from ||

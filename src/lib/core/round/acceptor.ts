@@ -1,21 +1,23 @@
 /**
  * Whether a signer accepts an order (protocol.md, *Ballot 0*): the value follows from its proof,
  * the predecessors are here, no higher ballot is promised, and no conflicting pair is left
- * unordered. Owns the accept record and refusals. Orders that must wait are considered again.
+ * unordered. Owns accepts, refusals and promises. Orders that must wait are considered again.
  */
 
-import type { Id } from '../../base/bytes.js'
+import { type Id, toHex } from '../../base/bytes.js'
 import type { Context } from '../context.js'
 import type { Certificates } from '../finality/certificates.js'
 import type { Guard } from '../finality/guard.js'
 import type { KnownBatch } from '../journal/known-batch.js'
-import { type Backing, bareOrder, isSignedOrder, type Order, rankOf } from '../model/certificate.js'
+import { type Backing, backedBatch, bareOrder, isSignedOrder, type Order, rankOf } from '../model/certificate.js'
+import type { PromiseOf } from '../model/message.js'
 import { backingsThatFit } from '../model/promise-budget.js'
-import { acceptDigest, valueDigest } from '../model/statement.js'
+import { acceptDigest, type PromiseStatement, promiseDigest, valueDigest, voteDigest } from '../model/statement.js'
 import { areSureToName, leavesOut, type Value } from '../model/tally.js'
-import { keyAhead } from '../model/view.js'
+import { keyAhead, reachesTooFarBack } from '../model/view.js'
 import { countedViews } from '../model/vote-set.js'
 import { type Reading, valueFromPromises, valueFromVotes } from '../voting/values.js'
+import type { Votes } from '../voting/votes.js'
 
 /** Called once, with the signature of the accept, or undefined if the order is refused for good. */
 type Verdict = (signature: Uint8Array | undefined) => void
@@ -23,6 +25,7 @@ type Verdict = (signature: Uint8Array | undefined) => void
 export class Acceptor {
   constructor(
     private readonly ctx: Context,
+    private readonly votes: Votes,
     private readonly certificates: Certificates,
     private readonly guard: Guard,
   ) {}
@@ -34,7 +37,7 @@ export class Acceptor {
   consider(order: Order, verdict: Verdict): void {
     const { journal, manifest, crypto } = this.ctx
     const known = journal.get(order.batchId)
-    if (!known || (known.committed && !this.ctx.isGuarded)) return
+    if (!known || this.ctx.isDone(known)) return
     if (known.accepted?.ballot === order.ballot && this.ctx.rules.oneAccept)
       return verdict(this.#isSame(known.accepted.value, order.value) ? this.#sign(order) : undefined)
     if (order.ballot < known.promised && this.ctx.rules.promisesKept) return verdict(undefined)
@@ -48,11 +51,11 @@ export class Acceptor {
       return this.certificates.afterExecution(order.batchId, reading.on, coordinator, again())
     if (reading.type === 'missing') return this.certificates.missing.afterArrival(reading.ids, [coordinator], again())
     if (reading.type === 'fault') {
-      this.ctx.events.falseOrder(order)
+      this.ctx.above.witness.falseOrder(order)
       this.ctx.suspect(coordinator, `an order that does not follow: ${reading.fault}`, order.batchId)
       return verdict(undefined)
     }
-    if (!known.committed) this.ctx.events.progress(order.batchId, order.ballot)
+    if (!known.committed) this.ctx.above.ballots.progress(order.batchId, order.ballot)
     // The base of a forced value may be above what is executed here. What the value leaves out is
     // known only after that.
     const ahead = keyAhead(order.value.base, journal.logs)
@@ -76,6 +79,45 @@ export class Acceptor {
     verdict(this.#sign(order))
   }
 
+  /** Promises a ballot. A promise contains a vote, so that is signed now if there is none. */
+  promise(batchId: Id, ballot: number): void {
+    this.votes.voteNow(batchId)
+    this.ctx.persist({ type: 'promise', batchId, ballot })
+  }
+
+  /** The promise that is recorded, to be sent. `noted`: backings that others have shown. */
+  promiseOf(known: KnownBatch, ballot: number, noted: readonly Backing[]): PromiseOf | undefined {
+    const { manifest, journal } = this.ctx
+    const { vote, batch } = known
+    const accepted = this.ctx.rules.acceptedReported ? known.accepted : undefined
+    if (!vote || reachesTooFarBack(vote.view, journal.scopeOf(batch.keys), journal.logs)) return undefined
+    // A final batch needs no blockers, for its certificate fixes the value (rule 0).
+    const blockers = known.committed
+      ? new Map<Id, Backing>()
+      : new Map([
+          ...noted.map((backing) => [backedBatch(backing), backing] as const),
+          ...this.#executedSince(known),
+          ...this.#blockers(known),
+        ])
+    const backings = backingsThatFit(blockers.values(), manifest.n)
+    const statement: PromiseStatement = {
+      voteDigest: toHex(voteDigest(manifest, batch.id, vote.view)),
+      accepted: accepted
+        ? { ballot: accepted.ballot, valueDigest: valueDigest(manifest.clusterId, accepted.value) }
+        : null,
+      blockers: backings.map(backedBatch).sort(),
+    }
+    return {
+      ...statement,
+      view: vote.view,
+      voteSignature: vote.signature,
+      value: accepted?.value ?? null,
+      backings,
+      certificate: this.guard.boundBy(known),
+      signature: this.ctx.sign(promiseDigest(manifest, batch.id, ballot, statement)),
+    }
+  }
+
   /** Refuses an order that would leave a pair unordered. Returns whether it did. */
   #isRefused(known: KnownBatch, order: Order, coordinator: number, verdict: Verdict): boolean {
     const { journal, manifest } = this.ctx
@@ -95,11 +137,11 @@ export class Acceptor {
       )
     }
     if (this.ctx.isGuarded && [...journal.pendingOn(known.batch.keys)].some(mayBeFinal)) {
-      this.ctx.events.refused(order.batchId, order.ballot, [])
+      this.ctx.above.ballots.refused(order.batchId, order.ballot, [])
       verdict(undefined)
       return true
     }
-    const unordered = this.ctx.rules.neverUnordered ? this.unordered(known, order.value) : new Map()
+    const unordered = this.ctx.rules.neverUnordered ? this.#unordered(known, order.value) : new Map()
     if (unordered.size > 0) {
       const shown = [...unordered.values()].flatMap((backing) => backing ?? []).slice(0, 64)
       this.#refuse(order, coordinator, backingsThatFit(shown, manifest.n), verdict, unordered.keys())
@@ -115,7 +157,7 @@ export class Acceptor {
     others: Iterable<Id> = [],
   ): void {
     this.ctx.send(coordinator, { type: 'refuse', batchId, ballot, backings })
-    this.ctx.events.refused(batchId, ballot, others)
+    this.ctx.above.ballots.refused(batchId, ballot, others)
     verdict(undefined)
   }
 
@@ -150,10 +192,10 @@ export class Acceptor {
    * batches that it leaves out and that are executed, or whose own standing value leaves this batch
    * out. Each has its backing, unless that is pruned.
    */
-  unordered(known: KnownBatch, value: Value): Map<Id, Backing | undefined> {
+  #unordered(known: KnownBatch, value: Value): Map<Id, Backing | undefined> {
     const { journal } = this.ctx
     const found = new Map<Id, Backing | undefined>(
-      this.blockers(known).filter(([named]) => leavesOut(value, named, journal.logs)),
+      this.#blockers(known).filter(([named]) => leavesOut(value, named, journal.logs)),
     )
     for (const named of journal.executedAbove(known.batch.keys, value.base))
       if (leavesOut(value, named, journal.logs)) found.set(named, this.#backingOf(named))
@@ -164,7 +206,7 @@ export class Acceptor {
    * Conflicting batches that are not executed and whose standing value leaves this one out, with
    * their backings.
    */
-  blockers(known: KnownBatch): [Id, Backing][] {
+  #blockers(known: KnownBatch): [Id, Backing][] {
     const { journal } = this.ctx
     const found: [Id, Backing][] = []
     for (const named of journal.pendingOn(known.batch.keys)) {
@@ -181,7 +223,7 @@ export class Acceptor {
    * Executed batches above the heights of this batch's own vote, with their backings. They stand,
    * so this batch must go after them.
    */
-  executedSince(known: KnownBatch): [Id, Backing][] {
+  #executedSince(known: KnownBatch): [Id, Backing][] {
     const { journal } = this.ctx
     const since = [...journal.executedAbove(known.batch.keys, known.vote?.view.heights ?? new Map())]
     return since.flatMap((named) => {

@@ -105,6 +105,7 @@ export class Rounds {
     this.#root.evaluate(round)
   }
 
+  /** The own vote is put off, so the answer does not wait for it. */
   postponed(batchId: Id): void {
     const round = this.#rounds.get(batchId)
     if (!round) return
@@ -212,11 +213,7 @@ export class Rounds {
     const known = journal.get(order.batchId)
     if (known?.committed) return this.ctx.send(from, { type: 'certificate', certificate: known.committed.certificate })
     if (!known)
-      return this.certificates.missing.afterArrival(
-        [order.batchId],
-        [from],
-        this.certificates.holdOrder(from, () => this.onOrder(from, { type: 'order', order })),
-      )
+      return this.certificates.holdUntilArrival(from, order, () => this.onOrder(from, { type: 'order', order }))
     if (!this.ctx.treeOf(known.batch).isAncestor(from, self))
       return this.ctx.suspect(from, 'ORDER from no ancestor', order.batchId)
     const round = this.#rounds.get(order.batchId) ?? this.#open(known.batch, this.votes.referenceFor(order.batchId))
@@ -286,8 +283,8 @@ export class Rounds {
    * round here. `isOld`: enough others have executed the batch, so it needs no round any more.
    */
   committed(certificate: Certificate, from: number, isOld = false): void {
-    const { journal, self } = this.ctx
-    const known = journal.get(certificate.batchId)
+    const { journal, self, hasSeat } = this.ctx
+    const known = hasSeat && journal.get(certificate.batchId)
     let round = this.#rounds.get(certificate.batchId)
     if (!known || (!round && isOld)) return
     if (!round?.passed) {

@@ -146,9 +146,9 @@ export class Vouchers {
   }
 
   #lookLater(): void {
-    const { timers, now, manifest, events } = this.ctx
+    const { timers, now, manifest, above } = this.ctx
     timers.set('kept', now + manifest.timing.catchUpWaitMs, () => {
-      if (events.isFarBehind()) return this.#lookLater()
+      if (above.certificates.isFarBehind) return this.#lookLater()
       const kept = [...this.#kept.values()]
       this.#kept.clear()
       for (const retry of kept) retry()

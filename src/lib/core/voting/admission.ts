@@ -53,11 +53,11 @@ export class Admission {
       // Not refused for good: signers that had executed less may hold it, and then this one must
       // take it in too.
       this.ctx.suspect(batch.initiator, 'a change of the signers where too much was executed for one', batch.id)
-      return this.ctx.events.invalid(batch)
+      return this.ctx.above.rounds.invalid(batch.id)
     }
     if (!isHeld && this.#undecidedOf(batch.initiator) >= LIMITS.undecidedPerInitiator) {
       this.ctx.suspect(batch.initiator, 'more undecided batches than its window', batch.id, 'flood')
-      return this.ctx.events.invalid(batch)
+      return this.ctx.above.rounds.invalid(batch.id)
     }
     const isFull = (this.#early.get(batch.initiator)?.size ?? 0) >= LIMITS.undecidedPerInitiator
     if (batch.sequence > journal.nextSequence(batch.initiator) && !(isHeld && isFull))
@@ -136,7 +136,7 @@ export class Admission {
   #refuse(batch: Batch, fault: string): void {
     this.leave(batch.id)
     this.ctx.suspect(batch.initiator, `invalid batch: ${fault}`, batch.id)
-    this.ctx.events.invalid(batch)
+    this.ctx.above.rounds.invalid(batch.id)
   }
 
   #waitForSequence(batch: Batch, from: number): void {
@@ -163,9 +163,9 @@ export class Admission {
    * undecided, this signer was away, and the log of another one has it.
    */
   #askForEarlier({ initiator, sequence: to }: Batch, from: number): void {
-    const { journal, self, now, manifest, events } = this.ctx
+    const { journal, self, now, manifest, above } = this.ctx
     const next = journal.nextSequence(initiator)
-    if (to - next > LIMITS.undecidedPerInitiator) return events.behind(from)
+    if (to - next > LIMITS.undecidedPerInitiator) return above.logSync.behind(from)
     const last = this.#askedTo.get(initiator)
     const first = last && now < last.at + manifest.timing.sequenceWaitMs ? Math.max(next, last.to) : next
     if (first >= to) return
@@ -195,7 +195,7 @@ export class Admission {
   /** Takes in a batch without voting. On an own one `Votes.tryVote` does, once it is on its way. */
   take(batch: Batch): void {
     this.ctx.persist({ type: 'batch', batch }, this.votes.references.get(batch.id))
-    this.ctx.events.arrived(batch.id)
+    this.ctx.events.arrived(batch)
   }
 
   #undecidedOf(initiator: number): number {

@@ -48,7 +48,7 @@ export class Votes {
 
   /** Signs the vote on a batch, unless it must wait. */
   tryVote(batchId: Id): void {
-    const { journal, events, manifest } = this.ctx
+    const { journal, above, manifest } = this.ctx
     const known = journal.get(batchId)
     if (!known || known.vote || known.committed) {
       this.#waiting.delete(batchId)
@@ -56,10 +56,10 @@ export class Votes {
     }
     if (this.#signing.has(batchId)) return
     // A vote that will never be signed counts as put off, so that others do not wait for it.
-    if (!this.ctx.maySign(known) || journal.unvoted.has(batchId)) return events.postponed(batchId)
+    if (!this.ctx.maySign(known) || journal.unvoted.has(batchId)) return above.rounds.postponed(batchId)
     if (this.#isPutOff(known.batch)) {
       this.#waiting.add(batchId)
-      return events.postponed(batchId)
+      return above.rounds.postponed(batchId)
     }
     if (this.#mustCatchUp(known.batch)) {
       this.#waiting.add(batchId)
@@ -92,7 +92,7 @@ export class Votes {
     this.references.delete(batchId)
     this.#catchingUp.delete(batchId)
     this.ctx.persist({ type: 'vote', batchId, view, signature })
-    this.ctx.events.voted(batchId)
+    this.ctx.above.rounds.voted(batchId)
   }
 
   /** The view to vote with; undefined if the vote must wait. */
@@ -203,7 +203,7 @@ export class Votes {
    * short fixed time, or longer if the signer is far behind.
    */
   #mustCatchUp(batch: Batch): boolean {
-    const { journal, manifest, timers, now, events } = this.ctx
+    const { journal, manifest, timers, now, above } = this.ctx
     const reference = this.references.get(batch.id)
     const ahead = reference && keyAhead(reference.heights, journal.logs, batch.keys)
     if (!ahead) return false
@@ -211,7 +211,7 @@ export class Votes {
     const isFarBehind = ahead.height - journal.logs.heightOf(ahead.key) > LIMITS.heightsBack
     if (this.#catchingUp.has(batch.id)) return isFarBehind || timers.has(name)
     this.#catchingUp.add(batch.id)
-    events.behind(batch.initiator)
+    above.logSync.behind(batch.initiator)
     timers.set(name, now + manifest.timing.catchUpWaitMs, () => this.tryVote(batch.id))
     return true
   }
@@ -221,7 +221,8 @@ export class Votes {
     return new Set([...this.#slowNow()].flatMap(({ keys }) => keys))
   }
 
-  markSlow(batchId: Id): void {
+  /** The votes on a batch alone do not decide it. */
+  slow(batchId: Id): void {
     if (!this.#slow.has(batchId)) this.#slow.set(batchId, this.ctx.now)
   }
 

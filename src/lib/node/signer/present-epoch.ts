@@ -94,8 +94,8 @@ export class PresentEpoch {
     return this.#signer.journal
   }
 
-  get rounds(): Signer['rounds'] {
-    return this.#signer.rounds
+  get rounds(): Signer['parts']['rounds'] {
+    return this.#signer.parts.rounds
   }
 
   get connected(): ReadonlySet<number> {

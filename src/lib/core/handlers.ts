@@ -1,0 +1,94 @@
+/** Which part of a signer handles which message of another signer (protocol.md, *Messages*). */
+import type { Context } from './context.js'
+import { noticePruned } from './loss/lost-records.js'
+import type { Message, MessageOf } from './model/message.js'
+import type { Parts } from './parts.js'
+import { newsFor } from './sync/level.js'
+
+export type Handlers = { readonly [T in Message['type']]: (from: number, message: MessageOf<T>) => void }
+
+/** The messages that a follower without a seat in the present epoch handles. */
+export const FOLLOWED: ReadonlySet<Message['type']> = new Set([
+  'certificate',
+  'finals',
+  'fetch',
+  'have',
+  'certified-request',
+  'certified',
+  'sync',
+  'page',
+  'heads-request',
+  'news',
+])
+
+const ignored = () => {}
+
+export function handlersOf(ctx: Context, parts: Parts): Handlers {
+  const { rounds, ballots, coordinator, certificates, notices, restartCheck, succession } = parts
+  const { testimony, recall, vouchers, logSync, pace, level, intake } = parts
+  return {
+    propose: (from, message) => rounds.onPropose(from, message),
+    vote: (from, message) => rounds.onVote(from, message),
+    order: (from, message) => (message.order.ballot === 0 ? rounds : ballots).onOrder(from, message),
+    accept: (from, message) => (message.ballot === 0 ? rounds : coordinator).onAccept(from, message),
+    certificate: (from, { certificate }) => certificates.receive(from, certificate),
+    ask: (from, message) => rounds.onAsk(from, message),
+    shares: (from, message) => rounds.onShares(from, message),
+    timeout: (from, message) => ballots.onTimeout(from, message),
+    prepare: (from, message) => ballots.onPrepare(from, message),
+    promise: (from, message) => coordinator.onPromise(from, message),
+    refuse: (from, message) => ballots.onRefuse(from, message),
+    notice: (from, message) => notices.onNotice(from, message),
+    inquire: (from, message) => notices.onInquire(from, message),
+    finals: (from, message) => {
+      restartCheck.onFinals(from, message)
+      succession.onFinals(from, message)
+      notices.onFinals(from, message)
+    },
+    recall: (from, message) => {
+      restartCheck.hasLost(from)
+      testimony.onRecall(from, message)
+    },
+    recalled: (from, message) => recall.onRecalled(from, message),
+    fetch: (from, message) => certificates.onFetch(from, message),
+    'fetch-sequence': (from, message) => certificates.onFetchSequence(from, message),
+    have: (from, message) => certificates.onHave(from, message),
+    'certified-request': (from, message) => ctx.send(from, vouchers.answer(message)),
+    certified: (from, message) => vouchers.onCertified(from, message),
+    sync: (from, message) => logSync.onSync(from, message),
+    page: (from, message) => {
+      logSync.onPage(from, message)
+      noticePruned(ctx, logSync.prunedBy)
+    },
+    // What a signer without its records lacks tells nothing about the logs of others. Without
+    // heights the question is only how fast it answers.
+    'heads-request': (from, { heights }) =>
+      (ctx.hasLostRecords && heights.size > 0) ||
+      ctx.send(from, { type: 'heads', heads: ctx.journal.logs.headsAt(heights) }),
+    'logs-request': (from, message) => restartCheck.onLogsRequest(from, message),
+    logs: (from, message) => restartCheck.onLogs(from, message),
+    heads: (from, message) => {
+      pace.answered(from)
+      restartCheck.onHeads(from, message)
+    },
+    // A signer that lost records, or may have to take back its log, does not answer.
+    'news-request': (from, message) => ctx.isSilent || ctx.passOn(from, newsFor(ctx.journal, message)),
+    news: (from, message) => level.onNews(from, message),
+    rest: (from) => intake.onRest(from),
+    // The witness observes these after they were handled, as all messages.
+    heard: ignored,
+    halves: ignored,
+    proof: ignored,
+    // Messages between signers and peers.
+    'changes-request': ignored,
+    changes: ignored,
+    'state-request': ignored,
+    'snapshot-request': ignored,
+    'lasting-state-request': ignored,
+    'lasting-snapshot-request': ignored,
+    'part-request': ignored,
+    state: ignored,
+    snapshot: ignored,
+    part: ignored,
+  }
+}
