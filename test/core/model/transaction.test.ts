@@ -68,10 +68,10 @@ test('keys of a transaction are sorted by UTF-8 bytes, unique, in NFC, of 1–12
 })
 
 test('typed keys are put into that form', () => {
-  // Inside a key only the two spaces that keyboards have are taken, and no invisible letters.
+  // Inside a key only the two spaces that keyboards have are taken, and no invisible or lost letters.
   const key = fc
     .string({ unit: 'grapheme', minLength: 1, maxLength: 5 })
-    .filter((typed) => typed.trim() !== '' && !/[^\S \u3000]|(?=\p{L})\p{DI}/u.test(typed.trim()))
+    .filter((typed) => typed.trim() !== '' && !/[^\S \u3000]|\ufffd|(?=\p{L})\p{DI}/u.test(typed.trim()))
   fc.assert(
     fc.property(fc.array(key, { maxLength: 8 }), (typed) => {
       const keys = typedKeys(typed)
