@@ -9,9 +9,17 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { concat } from '../../../src/lib/base/bytes.js'
 import { bool, id, list, object, text, toCbor, uint } from '../../../src/lib/base/codec.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
-import { decodeEntry, toldEntries } from '../../../src/lib/core/journal/history-entries.js'
+import {
+  decodeEntry,
+  decodeOutline,
+  encodeEntry,
+  entryOf,
+  PAST_ENTRY_BYTES,
+  toldEntries,
+} from '../../../src/lib/core/journal/history-entries.js'
 import { begunJournal, encodeSnapshot } from '../../../src/lib/core/journal/snapshot.js'
 import { Signer } from '../../../src/lib/core/signer.js'
 import { Append } from '../../../src/lib/machine/append.js'
@@ -176,6 +184,31 @@ test('a large state is set down in parts, as it was when that began, while other
   for (const { file } of [outlines, base.outlines]) await file.close()
   await rm(folder, { recursive: true })
   assert.equal(restored.digest(), before)
+})
+
+test('a state machine gets its state in a buffer of its own, not as a part of the file', () => {
+  const { cluster, base } = pruned()
+  const [state = new Uint8Array()] = base.machine.parts
+  const parts = [concat(new Uint8Array(9), state).subarray(9)]
+  class ByBuffer extends MixingMachine {
+    override restore({ buffer }: Uint8Array): void {
+      super.restore(new Uint8Array(buffer))
+    }
+  }
+  const executor = new Executor(loaded(new ByBuffer()))
+  restore({ ...base, machine: { ...base.machine, parts } }, signerOf(cluster), executor)
+  assert.equal(executor.machine.digest(), base.machine.digest)
+})
+
+test('an outline with more receipts than others may send is read back', () => {
+  const executed = Array.from({ length: 40 }, (_, index) => {
+    const receipt = `"${index}${'x'.repeat(900_000)}"`
+    return { txId: String(index).padStart(64, '0'), index, isKeyless: true, expiry: null, receipt }
+  })
+  const encoded = encodeEntry(entryOf({ id: 'cd'.repeat(32), initiator: 0, keys: [] }, true, executed))
+  assert.ok(encoded.length > PAST_ENTRY_BYTES)
+  assert.is(decodeOutline(encoded).type, 'batch')
+  assert.is(toldEntries(decodeEntry(encoded)).length, 41)
 })
 
 test('a state machine that makes another state of it is noticed', () => {

@@ -103,6 +103,22 @@ test('what a full disk does not take stays in memory, is not called durable, and
   await again.file.close()
 })
 
+test('a full disk is not tried again for every value', async () => {
+  const { writevSync } = fs
+  const list = new ListFile(new GrowingFile(path, 'w+'))
+  let tries = 0
+  fs.writevSync = () => {
+    throw new Error(`ENOSPC ${++tries}`)
+  }
+  try {
+    for (let i = 0; i < 200; i++) list.put(pieceOf(i))
+  } finally {
+    fs.writevSync = writevSync
+  }
+  await list.file.close()
+  assert.is(tries, 3)
+})
+
 test('files without a name are not one file, and a closed one does not write into the next', async () => {
   const closed = GrowingFile.nameless(folder)
   await closed.close()

@@ -3,15 +3,17 @@
  * dies in the middle.
  */
 import { createHook } from 'node:async_hooks'
-import { cpSync, existsSync, readdirSync } from 'node:fs'
+import fs, { cpSync, existsSync, readdirSync } from 'node:fs'
 import { cp, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { ClassicLevel } from 'classic-level'
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Outlines } from '../../../src/lib/node/store/checkpoint-files.js'
-import { openStore, type SignerStore, type StoreIdentity } from '../../../src/lib/node/store/store.js'
+import { isHanging, openStore, type SignerStore, type StoreIdentity } from '../../../src/lib/node/store/store.js'
 import { record, rejects, text } from './store-compliance.js'
 
 const test = suite('store, pruned')
@@ -323,6 +325,43 @@ for (const before of [0, 20])
     assert.equal([...outcomes], [before, 50])
     assert.ok(dead.some((left) => existsSync(join(left, 'base.new'))))
   })
+
+test('a later base beside records from before is refused, and these open again without it', async () => {
+  const folder = await freshFolder()
+  const store = await openStore(folder, identity)
+  await store.load()
+  await append(store, 0, 20)
+  await store.close()
+  const later = await pruned()
+  for (const name of ['base', 'outlines-1']) await cp(join(later, name), join(folder, name))
+  await refuses(folder, /the head file knows of 20 alone/)
+  await rm(join(folder, 'base'))
+  assert.is((await contents(folder)).records.length, 20)
+})
+
+test('a disk that hangs while a base is written fails the store, which can still be closed', async () => {
+  const store = await openStore(await freshFolder(), identity, { appendTimeoutMs: 2000 })
+  await store.load()
+  await append(store, 0, 10)
+  const { fdatasync } = fs
+  Object.assign(fs, { fdatasync: () => {} })
+  try {
+    assert.ok(await prune(store, 5).then(() => false, isHanging))
+    await store.close()
+  } finally {
+    Object.assign(fs, { fdatasync })
+  }
+})
+
+test('the records that were read are let go', async () => {
+  const store = await openStore(await pruned(), identity)
+  const records = new WeakRef(await store.read())
+  await new Promise((resolve) => setImmediate(resolve))
+  setFlagsFromString('--expose-gc')
+  runInNewContext('gc')()
+  assert.is(records.deref(), undefined)
+  await store.close()
+})
 
 test('appends do not wait for a large base', async () => {
   const folder = await freshFolder()

@@ -27,8 +27,9 @@ import { digestOf, sha256 } from '../../base/hash.js'
 import { LIMITS } from '../model/limits.js'
 import type { BatchOutline } from '../model/transaction.js'
 
-/** Most bytes of an encoded entry that are read. */
+/** Most bytes of an entry that are taken from others, and of one that a store has written. */
 export const PAST_ENTRY_BYTES = 2 * LIMITS.recordBytes
+const OWN_BYTES = 2 ** 31
 const ID_BYTES = 32
 const receipt = text(LIMITS.recordBytes)
 const index = uint(LIMITS.transactionsPerBatch)
@@ -94,7 +95,7 @@ const transactionsCodec = mapped(
     /** The expiry of each in seconds since 1970, 0 for never. Empty in snapshots for others. */
     expiries,
     /** The receipts as JSON (RFC 8785), a line each. In a store an empty line repeats the last. */
-    receipts: text(PAST_ENTRY_BYTES),
+    receipts: text(OWN_BYTES),
   }),
   (told, place) => {
     const { txIds, indexes, expiries, receipts } = told
@@ -273,7 +274,7 @@ export function encodeEntry(entry: PastEntry): Uint8Array {
 
 /** Decodes an entry. Errors: `BAD_ENCODING`. */
 export function decodeEntry(encoded: Uint8Array): PastEntry {
-  return fromCbor(entryCodec, encoded, PAST_ENTRY_BYTES, 'entry')
+  return fromCbor(entryCodec, encoded, OWN_BYTES, 'entry')
 }
 
 /**
@@ -282,7 +283,7 @@ export function decodeEntry(encoded: Uint8Array): PastEntry {
  * Errors: `BAD_ENCODING`.
  */
 export function decodeOutline(encoded: Uint8Array, hasKeys = true): PastOutline {
-  return fromCbor(hasKeys ? outlineCodec : withoutKeys, encoded, PAST_ENTRY_BYTES, 'entry', { shares: true })
+  return fromCbor(hasKeys ? outlineCodec : withoutKeys, encoded, OWN_BYTES, 'entry', { shares: true })
 }
 
 /** The same for many, each when its turn comes. */

@@ -16,6 +16,8 @@ import { decodeHead, HEAD_BYTES, type Head } from './store-head.js'
 const [PAST, SNAPSHOT, GROUND] = [Uint8Array.of(0xf0), Uint8Array.of(0xf2), Uint8Array.of(0xf3)]
 /** The anchor has where the records begin, both ends of GROUND and of PAST, and a digest. */
 const HEADS = 5
+/** Outlines after which it is checked that the disk has room for them. */
+const SYNC_EVERY = 5_000
 const any = bytes({ max: MAX_BYTES })
 const snapshotCodec = object({ journal: any, machine: any })
 
@@ -37,8 +39,11 @@ export async function carryOver(database: Database, files: CheckpointFiles, anch
   const outlines = files.newOutlines()
   try {
     files.dropAllBut(outlines)
-    for await (const outline of chainIn(database, GROUND, headAt(1), headAt(2))) outlines.put(outline)
-    for await (const outline of chainIn(database, PAST, headAt(3), headAt(4))) outlines.put(outline)
+    for (const chain of [
+      chainIn(database, GROUND, headAt(1), headAt(2)),
+      chainIn(database, PAST, headAt(3), headAt(4)),
+    ])
+      for await (const outline of chain) if (outlines.put(outline) % SYNC_EVERY === 0) await outlines.file.sync()
     const state = { journal, machine: machineIn(machine), kept: null }
     await files.write('base', { ...state, records: headAt(0), outlines, outlined: outlines.length })
   } finally {

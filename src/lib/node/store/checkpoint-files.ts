@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { setImmediate as turn } from 'node:timers/promises'
 import { equalBytes } from '../../base/bytes.js'
 import { bool, bytes, type Decoded, fromCbor, nullable, object, text, toCbor, uint } from '../../base/codec.js'
+import { WRITE_MS, withDeadline } from './deadline.js'
 import { GrowingFile } from './growing-file.js'
 import { ListFile } from './list-file.js'
 import { syncFolder } from './store-folder.js'
@@ -64,6 +65,7 @@ export class CheckpointFiles {
   constructor(
     private readonly folder: string,
     private readonly genesis: Uint8Array,
+    private readonly limitMs = WRITE_MS,
   ) {}
 
   /** An empty list of outlines. The others stay until a checkpoint names it. */
@@ -88,27 +90,27 @@ export class CheckpointFiles {
     await rename(this.#path('checkpoint'), this.#path('checkpoint.refused')).catch(() => {})
   }
 
-  /** Writes a checkpoint durably; returns its size in bytes. Errors: those of the system. */
+  /** Writes a checkpoint durably; returns its size in bytes. Errors: the system's, `NoAnswer`. */
   async write(name: CheckpointName, { outlines, outlined, kept, ...state }: Checkpoint): Promise<number> {
     const header = toCbor(headerCodec, {
       ...state,
       store: this.genesis,
-      outlines: { number: outlines.number, extent: await syncedExtent(outlines, outlined) },
-      kept: kept && { ...kept, index: await syncedExtent(kept.index, kept.index.length) },
+      outlines: { number: outlines.number, extent: await this.#synced(outlines, outlined) },
+      kept: kept && { ...kept, index: await this.#synced(kept.index, kept.index.length) },
     })
     const list = new ListFile(new GrowingFile(this.#path(`${name}.new`), 'w+'))
     try {
       list.put(header)
       for (const part of state.machine.parts) await turn(list.put(part))
       list.put(await list.digestOf(list.length))
-      await list.file.sync()
+      await this.inTime(list.file.sync())
     } finally {
       await list.file.close()
     }
     // The names of new lists must be durable before a checkpoint names them.
-    await syncFolder(this.folder)
-    await rename(this.#path(`${name}.new`), this.#path(name))
-    await syncFolder(this.folder)
+    await this.inTime(syncFolder(this.folder))
+    await this.inTime(rename(this.#path(`${name}.new`), this.#path(name)))
+    await this.inTime(syncFolder(this.folder))
     this.#dropOutlinesBut(outlines)
     return list.file.length
   }
@@ -144,6 +146,16 @@ export class CheckpointFiles {
     }
   }
 
+  /** Waits for one step of the disk. A whole checkpoint may take any time. Errors: `NoAnswer`. */
+  inTime(step: Promise<void>): Promise<void> {
+    return withDeadline(step, this.limitMs, 'the disk')
+  }
+
+  async #synced(list: ListFile, count: number): Promise<Extent> {
+    await this.inTime(list.file.sync())
+    return { count, digest: await list.digestOf(count) }
+  }
+
   #dropOutlinesBut({ number }: Outlines): void {
     for (const other of this.#numbers()) if (other !== number) rmSync(this.#path(`outlines-${other}`))
   }
@@ -158,11 +170,6 @@ export class CheckpointFiles {
 }
 
 type Extent = Decoded<typeof extentCodec>
-
-async function syncedExtent(list: ListFile, count: number): Promise<Extent> {
-  await list.file.sync()
-  return { count, digest: await list.digestOf(count) }
-}
 
 async function checkExtent(name: string, list: ListFile, { count, digest }: Extent): Promise<void> {
   if (list.length < count || !equalBytes(await list.digestOf(count), digest))

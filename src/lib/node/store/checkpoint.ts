@@ -83,7 +83,8 @@ export function restoreCheckpoint(
 ): void {
   const [whole] = machine.isParted ? [] : machine.parts
   if (!whole && isParted(executor.machine)) executor.machine.restoreParts(machine.parts)
-  const restoring = executor.restoring(whole, entriesIn(outlines))
+  // A machine may take the state's buffer for its own.
+  const restoring = executor.restoring(whole?.slice(), entriesIn(outlines))
   // All outlines decoded at once would take several times the memory that stays.
   function* past(): Iterable<LeftOutline> {
     for (const entry of asLeft(outlinesIn(outlines, !kept))) {

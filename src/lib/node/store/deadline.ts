@@ -3,6 +3,10 @@
 /** The disk did not answer in time. */
 export class NoAnswer extends Error {}
 
+/** How long a write may take, and how long the closing of a file. */
+export const WRITE_MS = 30_000
+export const CLOSE_MS = 2_000
+
 /** A time limit is waited for in this many steps. */
 const STEPS = 5
 
@@ -24,4 +28,9 @@ export async function withDeadline(work: Promise<void>, limitMs: number, what: s
   } finally {
     clearInterval(timer)
   }
+}
+
+/** Waits for work that nothing depends on, for a short time, whether it fails or not. */
+export function briefly(work: Promise<void>): Promise<void> {
+  return withDeadline(work, CLOSE_MS, 'closing').catch(() => {})
 }

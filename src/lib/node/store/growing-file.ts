@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { invariant } from '../../base/errors.js'
 import { oneAtATime } from '../system/one-at-a-time.js'
+import { briefly } from './deadline.js'
 
 /** Bytes that are gathered for one write. */
 const AT_ONCE = 64 * 1024
@@ -20,6 +21,8 @@ export class GrowingFile {
   /** The bytes after those on the disk. */
   readonly #pieces: Uint8Array[] = []
   #isWriting = false
+  /** The length at the last write that did not wait. A full disk is not tried for every value. */
+  #tried = 0
   readonly #inTurn = oneAtATime()
 
   /** `flags`: `w+` makes an empty file, `r+` opens one. Errors: those of the system. */
@@ -48,7 +51,7 @@ export class GrowingFile {
   append(bytes: Uint8Array): void {
     this.#pieces.push(bytes)
     this.length += bytes.length
-    if (this.length - this.#onDisk >= MOST_WAITING) return this.#writeNow()
+    if (this.length - Math.max(this.#onDisk, this.#tried) >= MOST_WAITING) return this.#writeNow()
     if (this.length - this.#onDisk < AT_ONCE || this.#isWriting) return
     this.#isWriting = true
     this.#inTurn(() => this.#write()).catch(() => {})
@@ -61,6 +64,7 @@ export class GrowingFile {
   }
 
   #writeNow(): void {
+    this.#tried = this.length
     try {
       this.#wroteUpTo(this.#onDisk + fs.writevSync(this.#file, this.#pieces, this.#onDisk))
     } catch {}
@@ -99,11 +103,12 @@ export class GrowingFile {
 
   /** Closes the file after the writes under way. What was not synced may be lost. */
   close(): Promise<void> {
-    return this.#inTurn(async () => {
+    const closed = this.#inTurn(async () => {
       const file = this.#file
       // The system gives the number to the next file that is opened.
       this.#file = -1
       if (file >= 0) await promisify(fs.close)(file)
     })
+    return briefly(closed)
   }
 }

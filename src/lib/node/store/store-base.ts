@@ -34,7 +34,7 @@ export async function readBase(
   if (content && !isInFiles) await carryOver(database, files, content)
   const base = await files.read('base')
   if (!base && isInFiles) throw new Error('the file base is missing')
-  if (base) await setAnchor(database, genesis)
+  if (base && anchor) await setAnchor(database, genesis)
   if (isOld) await dropOldBase(database)
   if (!base && anchor) await database.del(ANCHOR_KEY, { sync: true })
   return base

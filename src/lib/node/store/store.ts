@@ -15,7 +15,7 @@ import type { Store } from '../ports.js'
 import { oneAtATime } from '../system/one-at-a-time.js'
 import { dropOldFiles } from './carry-over.js'
 import { type Checkpoint, CheckpointFiles } from './checkpoint-files.js'
-import { NoAnswer, withDeadline } from './deadline.js'
+import { briefly, CLOSE_MS, NoAnswer, WRITE_MS, withDeadline } from './deadline.js'
 import { GrowingFile } from './growing-file.js'
 import { ListFile } from './list-file.js'
 import { quietly } from './quiet-work.js'
@@ -54,8 +54,6 @@ export interface StoreOptions {
   appendTimeoutMs?: number
 }
 
-const APPEND_TIMEOUT_MS = 30_000
-const CLOSE_TIMEOUT_MS = 2_000
 const SEE_TO_DISK = 'see to the disk, then start it again'
 const NO_VOTES =
   'this signer must not vote from it: bring back the whole folder, or remove it; without it the signer only follows the others, until --accept-lost-history'
@@ -68,7 +66,7 @@ const NO_VOTES =
 export async function openStore(
   folder: string,
   identity: StoreIdentity,
-  { marker, advice = NO_VOTES, appendTimeoutMs = APPEND_TIMEOUT_MS }: StoreOptions = {},
+  { marker, advice = NO_VOTES, appendTimeoutMs = WRITE_MS }: StoreOptions = {},
 ): Promise<SignerStore> {
   await makeFolder(folder)
   const database = await openDatabase(folder)
@@ -134,7 +132,7 @@ export class SignerStore implements Store, RecordReader {
     private readonly opened: Opened,
     base: Checkpoint | undefined,
   ) {
-    this.files = new CheckpointFiles(opened.folder, opened.genesis)
+    this.files = new CheckpointFiles(opened.folder, opened.genesis, opened.appendTimeoutMs)
     this.spill = this.newSpill()
     this.#headFile = new HeadFile(headPath(opened.folder), false)
     this.#base = base
@@ -161,7 +159,7 @@ export class SignerStore implements Store, RecordReader {
   /** As `load`, for records that may not fit into memory. `after`: only those after this point. */
   async read(after?: Head): Promise<StoredRecords> {
     if (this.#stopped) throw this.#stopped
-    const { marker, genesis } = this.opened
+    const { database, marker, genesis } = this.opened
     const marked = this.#tip ? undefined : marker?.read(genesis)
     const { records, tip } = await this.#inTurn.records(() => this.#readFrom(after ?? this.#start))
     this.#unread = after?.count ?? 0
@@ -173,6 +171,8 @@ export class SignerStore implements Store, RecordReader {
     this.#headFile.write(tip)
     if (marked) marker?.compare(marked, (await this.pointAt(marked.count))?.chain, this.first, tip)
     marker?.mark(tip)
+    // The process may have died between base and anchor. Only now the base is known to fit.
+    if (this.#outlines) await this.files.inTime(setAnchor(database, genesis))
     this.#deletePruned()
     return records
   }
@@ -232,11 +232,11 @@ export class SignerStore implements Store, RecordReader {
   }
 
   async #write(changes: Changes, first: number, tip: Head): Promise<void> {
-    const { folder, marker, appendTimeoutMs } = this.opened
+    const { folder, marker } = this.opened
     if (this.#failure) throw this.#failure
     if (tip.count === first) return changes.close()
     try {
-      await withDeadline(changes.write({ sync: true }), appendTimeoutMs, 'the disk')
+      await this.files.inTime(changes.write({ sync: true }))
       this.durable = tip.count
       this.#headFile.write(tip)
       marker?.mark(tip)
@@ -281,7 +281,7 @@ export class SignerStore implements Store, RecordReader {
         // Head and marker must not be before the first remaining record, not even after a power loss.
         this.#syncHeads()
         await this.files.write('base', { ...base, records: start, kept: null })
-        await setAnchor(database, genesis)
+        await this.files.inTime(setAnchor(database, genesis))
         this.#start = start
         this.#deletePruned()
       } catch (error) {
@@ -314,7 +314,6 @@ export class SignerStore implements Store, RecordReader {
     const { folder, database, marker } = this.opened
     this.#closing.abort()
     for (const inTurn of [this.#inTurn.bases, this.#inTurn.records]) await inTurn(() => {})
-    const briefly = (work?: Promise<void>) => work && withDeadline(work, CLOSE_TIMEOUT_MS, 'closing').catch(() => {})
     await briefly(this.#inTurn.deletions(() => {}))
     try {
       this.#syncHeads()
@@ -323,8 +322,8 @@ export class SignerStore implements Store, RecordReader {
       marker?.close()
       // Everything else must be closed even if this fails, as where the folder is read-only by now.
       await rm(ownerPath(folder), { force: true }).catch(() => {})
-      for (const file of [this.spill.file, this.#outlines]) await briefly(file?.close())
-      await withDeadline(database.close(), CLOSE_TIMEOUT_MS, 'closing')
+      for (const file of [this.spill.file, this.#outlines]) await file?.close()
+      await withDeadline(database.close(), CLOSE_MS, 'closing')
     }
   }
 
