@@ -326,6 +326,16 @@ for (const before of [0, 20])
     assert.ok(dead.some((left) => existsSync(join(left, 'base.new'))))
   })
 
+test('no record is deleted before its base is written', async () => {
+  const folder = await pruned()
+  const store = await openStore(folder, identity)
+  await store.load()
+  fs.mkdirSync(join(folder, 'base.new'))
+  await rejects(prune(store, 90), 'STORE_FAILED', /could not be written/)
+  await store.close()
+  assert.is((await contents(folder)).records.length, 30)
+})
+
 test('a later base beside records from before is refused, and these open again without it', async () => {
   const folder = await freshFolder()
   const store = await openStore(folder, identity)
