@@ -65,7 +65,7 @@ function run(scenario: Scenario): { received: Received[]; told: Evidence[] } {
   simulate(scenario, {
     countBytes: false,
     settleMs: SETTLE_MS,
-    rules: { halvesJoined: !values.apart },
+    rules: { gossip: !values.apart },
     wrap: (signer, index) => (liars.has(index) || index >= scenario.n ? signer : listening(signer)),
   })
   return { received, told }

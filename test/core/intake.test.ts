@@ -130,8 +130,8 @@ test('an initiator has no more undecided batches than others take in, whatever i
  * after. Returns the batches that had arrived when all had executed the change, and how that was
  * decided.
  */
-function change(rests: boolean) {
-  const cluster = new SmallCluster({ n: 5, rules: { rests } })
+function change(pauses: boolean) {
+  const cluster = new SmallCluster({ n: 5, rules: { pauses } })
   const before = cluster.propose(1, ['a']).id
   const { transaction } = eviction(cluster)
   cluster.submit(0, transaction)

@@ -40,7 +40,7 @@ const STORIES: readonly [name: string, scenario: Partial<Scenario>][] = [
 const MOST_FINALS = 5000
 
 /** Every other run has no rest before a change: then it races with all that is under way. */
-function run(scenario: Partial<Scenario>, seed: number, rules: Partial<Rules> = { rests: seed % 2 === 0 }): Result {
+function run(scenario: Partial<Scenario>, seed: number, rules: Partial<Rules> = { pauses: seed % 2 === 0 }): Result {
   return simulate({ ...CALM, ...LOAD, ...scenario, seed }, { countBytes: false, rules })
 }
 
@@ -86,7 +86,7 @@ export function testEpochs(first: number, seeds: number): void {
   ] as const)
     test(`${name}: the epoch ends at several points of the order`, () => {
       const broken = Array.from({ length: 8 }, (_, i) =>
-        run({ limitMs: 3000 }, first + i, { [rule]: false, rests: false }),
+        run({ limitMs: 3000 }, first + i, { [rule]: false, pauses: false }),
       ).filter(({ violations }) => violations.some(({ id }) => id === 'E1'))
       assert.ok(broken.length >= 2, `${broken.length} of 8 runs broke E1 without the rule ${rule}`)
     })

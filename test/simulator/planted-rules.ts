@@ -118,7 +118,7 @@ export const DIRECTED: readonly Search[] = [
 
 /** Rules that stories of their own show. The file breaks the rule and sees what it is there for. */
 export const SHOWN_ELSEWHERE: ReadonlyMap<keyof Rules, string> = new Map([
-  ['halvesJoined', 'test/core/evidence/gossip.test.ts'],
+  ['gossip', 'test/core/evidence/gossip.test.ts'],
   ['levelAsked', 'test/simulator/reads.test.ts'],
   ['measuredWaits', 'test/simulator/overload.test.ts'],
   ['proposedOnce', 'test/core/queue.test.ts'],
@@ -126,7 +126,7 @@ export const SHOWN_ELSEWHERE: ReadonlyMap<keyof Rules, string> = new Map([
   ['numbersSkipped', 'test/core/loss/pruned.test.ts'],
   ['changesConflict', 'test/simulator/epochs.ts'],
   ['changesEnd', 'test/simulator/epochs.ts'],
-  ['rests', 'test/core/intake.test.ts'],
+  ['pauses', 'test/core/intake.test.ts'],
 ])
 
 /** What breaks in a run, but for progress. */
@@ -141,6 +141,6 @@ export function planted(
   return simulate(scenario, {
     countBytes: false,
     ...options,
-    rules: { halvesJoined: false, measuredWaits: false, ...options.rules },
+    rules: { gossip: false, measuredWaits: false, ...options.rules },
   }).violations.filter(({ id }) => id !== 'L1')
 }

@@ -70,3 +70,8 @@ export function includesAll(outer: Bitmap, inner: Bitmap): boolean {
   for (let i = 0; i < inner.length; i++) if (((inner[i] ?? 0) & ~(outer[i] ?? 0)) !== 0) return false
   return true
 }
+
+/** How many signers there are in entries that share none. */
+export function countSigners(entries: readonly { signers: Bitmap }[]): number {
+  return entries.reduce((sum, { signers }) => sum + countBits(signers), 0)
+}

@@ -5,6 +5,7 @@
  */
 import type { Id } from './bytes.js'
 import { type Codec, toCbor } from './codec.js'
+import { getOrAdd } from './collections.js'
 import { sha256Id } from './hash.js'
 
 /**
@@ -21,11 +22,7 @@ export function remembered<T extends object>(codec: Codec<T>, latest: number, mo
   return {
     ...codec,
     write(value, to) {
-      let bytes = bytesOf.get(value)
-      if (!bytes) {
-        bytes = toCbor(codec, value)
-        bytesOf.set(value, bytes)
-      }
+      const bytes = getOrAdd(bytesOf, value, () => toCbor(codec, value))
       to.raw(bytes)
     },
     read(from) {

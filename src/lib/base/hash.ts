@@ -4,6 +4,7 @@
  */
 import { sha256 as portableSha256 } from '@noble/hashes/sha2.js'
 import { concat, fromHex, type Id, putHex, together, toHex, utf8 } from './bytes.js'
+import { getOrAdd } from './collections.js'
 
 /**
  * Node's own SHA-256, which is several times as fast for short input. Browsers have no synchronous
@@ -69,10 +70,6 @@ function framed(tag: string, clusterId: Id, content: readonly Uint8Array[]): Uin
     ofCluster = new Map()
     frames.set(clusterId, ofCluster)
   }
-  let frame = ofCluster.get(tag)
-  if (!frame) {
-    frame = concat(utf8(`${tag}\0`), fromHex(clusterId))
-    ofCluster.set(tag, frame)
-  }
+  const frame = getOrAdd(ofCluster, tag, () => concat(utf8(`${tag}\0`), fromHex(clusterId)))
   return together(frame, content)
 }

@@ -6,6 +6,7 @@
  */
 import { bitmapOf, countBits, membersOf } from '../base/bitmap.js'
 import { type Id, toHex } from '../base/bytes.js'
+import { dropOldest } from '../base/collections.js'
 import type { SeededRandom } from '../base/prng.js'
 import { jointSignature, mergeMultiSignatures, singleSignature } from '../bls/multi-signature.js'
 import type { Certificate, Order } from '../core/model/certificate.js'
@@ -94,7 +95,7 @@ export class Conspiracy {
     const votes = this.#votes.get(batchId) ?? new Map()
     votes.set(signer, { view, signature })
     this.#votes.set(batchId, votes)
-    if (this.#votes.size > KEPT) this.#votes.delete(this.#votes.keys().next().value ?? '')
+    dropOldest(this.#votes, KEPT)
   }
 
   /** Called with each message that a signer sent. */

@@ -36,7 +36,7 @@ import { awaitReady } from './ready.js'
 const UNENDING = new AbortController().signal
 
 /** A process that was killed or restarted, with all its signers and peers. */
-export interface Hurt {
+export interface Affected {
   cluster: string
   /** All signers of the process. */
   signers: number[]
@@ -46,7 +46,7 @@ export interface Hurt {
 }
 
 /** Killed or restarted processes. `pids`: all killed processes, if there are several. */
-export interface Killed extends Hurt {
+export interface Killed extends Affected {
   pids?: number[]
 }
 

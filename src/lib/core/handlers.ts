@@ -74,7 +74,7 @@ export function handlersOf(ctx: Context, parts: Parts): Handlers {
     // A signer that lost records, or may have to take back its log, does not answer.
     'news-request': (from, message) => ctx.isSilent || ctx.passOn(from, newsFor(ctx.journal, message)),
     news: (from, message) => level.onNews(from, message),
-    rest: (from) => intake.onRest(from),
+    rest: (from) => intake.onPause(from),
     // The witness observes these after they were handled, as all messages.
     heard: ignored,
     halves: ignored,

@@ -34,7 +34,7 @@ const ENOUGH = 400
  * In milliseconds: how long all signers hold back proposals when a change of the signers is coming,
  * and how long the change waits for batches under way.
  */
-const REST_MS = 2000
+const PAUSE_MS = 2000
 const MAX_CHANGE_WAIT_MS = 1000
 /**
  * After `hopTimeoutMs` divided by this, all have heard of the change, and their earlier proposals
@@ -45,7 +45,7 @@ const HEARD_SHARE = 10
  * The length of a pause that a signer requests, times this number, must pass before its next
  * request counts. So a liar can stop the cluster for a twentieth of the time at most.
  */
-const REST_SHARE = 20
+const PAUSE_SHARE = 20
 
 /** What a client hears of its transaction, as in `steppable.ts`. */
 type Answer =
@@ -68,8 +68,8 @@ export class Intake {
    * Until when only a change of the signers is proposed here, and when each signer last asked for
    * that.
    */
-  #restsUntil = Number.NEGATIVE_INFINITY
-  readonly #restAsked = new Map<number, number>()
+  #pausedUntil = Number.NEGATIVE_INFINITY
+  readonly #pauseAsked = new Map<number, number>()
   /** The clients' clock: seconds since 1970 at the time `at`. */
   #clock = { time: 0, at: 0 }
 
@@ -107,11 +107,11 @@ export class Intake {
     this.ctx.effect({ type: 'reply', requestId, txId, ...answer })
     if (answer.status !== 'taken') return
     this.#queue.add(txId, transaction)
-    if (!isChange(transaction.deps) || !this.ctx.rules.rests) return
+    if (!isChange(transaction.deps) || !this.ctx.rules.pauses) return
     // A change conflicts with every batch. While other batches are proposed it takes seconds, and
     // all later ones wait for it.
     for (const signer of this.ctx.connected) this.ctx.send(signer, { type: 'rest' })
-    this.#rest()
+    this.#pause()
   }
 
   #answerTo(txId: Id, transaction: Transaction, time: number, limitMs: number): Answer {
@@ -138,17 +138,17 @@ export class Intake {
   /**
    * Called when a signer has a change of the signers: nothing else is proposed until it is made.
    */
-  onRest(from: number): void {
+  onPause(from: number): void {
     const { now } = this.ctx
-    if (now < (this.#restAsked.get(from) ?? Number.NEGATIVE_INFINITY) + REST_SHARE * REST_MS) return
-    this.#restAsked.set(from, now)
-    this.#rest()
+    if (now < (this.#pauseAsked.get(from) ?? Number.NEGATIVE_INFINITY) + PAUSE_SHARE * PAUSE_MS) return
+    this.#pauseAsked.set(from, now)
+    this.#pause()
   }
 
-  #rest(): void {
+  #pause(): void {
     const { timers, now } = this.ctx
-    this.#restsUntil = now + REST_MS
-    timers.set('rest', this.#restsUntil, () => this.#pack(true))
+    this.#pausedUntil = now + PAUSE_MS
+    timers.set('pause', this.#pausedUntil, () => this.#pack(true))
   }
 
   /**
@@ -208,7 +208,7 @@ export class Intake {
     if (proposed !== undefined) {
       this.#undecided.delete(batchId)
       if (this.#underWay.delete(batchId)) this.#lastTripMs = this.ctx.now - proposed
-    } else if (!this.#isHolding && !this.#isResting) return
+    } else if (!this.#isHolding && !this.#isPaused) return
     this.#pack(this.#underWay.size === 0)
   }
 
@@ -236,7 +236,7 @@ export class Intake {
    */
   #pack(isDue: boolean): void {
     const { timers, now, batchSize } = this.ctx
-    if (this.#isResting) return this.#packChange()
+    if (this.#isPaused) return this.#packChange()
     let goes = isDue
     // After a change nothing is executed in its epoch, so new transactions wait for the next one.
     while (
@@ -261,8 +261,8 @@ export class Intake {
     }
   }
 
-  get #isResting(): boolean {
-    return this.ctx.now < this.#restsUntil
+  get #isPaused(): boolean {
+    return this.ctx.now < this.#pausedUntil
   }
 
   /**

@@ -5,6 +5,7 @@
  * batch; `intake.ts` decides when a batch is due.
  */
 import { utf8Length } from '../base/bytes.js'
+import { getOrAdd } from '../base/collections.js'
 import { EPOCH_KEY, isChange } from './model/dependency-keys.js'
 import { LIMITS } from './model/limits.js'
 import { sizeOf, type Transaction } from './model/transaction.js'
@@ -67,12 +68,7 @@ function contestedAmong(waiting: readonly Waiting[], { isContested }: KeysNow): 
   // Mostly there is none, and the groups need not be found.
   if (found.size === 0) return found
   const byKey = new Map<string, Waiting[]>()
-  for (const one of waiting)
-    for (const key of one.transaction.deps) {
-      const sharing = byKey.get(key)
-      if (sharing) sharing.push(one)
-      else byKey.set(key, [one])
-    }
+  for (const one of waiting) for (const key of one.transaction.deps) getOrAdd(byKey, key, () => []).push(one)
   // The loop also goes through what is added meanwhile.
   for (const one of found)
     for (const key of one.transaction.deps) {

@@ -88,11 +88,11 @@ export const ALL_RULES = {
    */
   numbersSkipped: true,
   /** Signers tell one another what they heard, and answer with what contradicts it. */
-  halvesJoined: true,
+  gossip: true,
   /** A change of the signers conflicts with every batch. */
   changesConflict: true,
   /** Nothing else is proposed while a change of the signers is coming. */
-  rests: true,
+  pauses: true,
   /**
    * A change of the signers ends its epoch: nothing is executed in that epoch after it, and signers
    * that executed it go on in the next one.

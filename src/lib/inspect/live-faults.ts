@@ -3,6 +3,7 @@
  * the verdicts, so that it can look again and again. `faults.ts` merges the results.
  */
 import { type Id, toHex } from '../base/bytes.js'
+import { inParts } from '../base/collections.js'
 import { MusigError } from '../base/errors.js'
 import type { Crypto } from '../bls/backend.js'
 import type { EvidenceKind } from '../core/model/evidence.js'
@@ -129,8 +130,7 @@ export class LiveFaults<R extends Report> {
       if (!this.#proofs.has(one.claim) && !this.#spoilt.has(keyOf(one)))
         wanted.set(one.claim, [...(wanted.get(one.claim) ?? []), one])
     const claims = [...wanted.values()]
-    for (let i = 0; i < claims.length; i += AT_ONCE)
-      await Promise.all(claims.slice(i, i + AT_ONCE).map((copies) => this.#checkOne(copies)))
+    for (const part of inParts(claims, AT_ONCE)) await Promise.all(part.map((copies) => this.#checkOne(copies)))
   }
 
   async #checkOne(copies: readonly Held[]): Promise<void> {

@@ -13,7 +13,7 @@ import { type Certificate, certificateCodec, certificateFault, certificateId } f
 import { isFast, scoreOf } from '../core/model/counts.js'
 import type { History } from '../core/model/history.js'
 import type { Manifest } from '../core/model/manifest.js'
-import { valueDigest } from '../core/model/statement.js'
+import { isSameValue } from '../core/model/statement.js'
 import { fastValue, tallyOf, type Value, valueCodec } from '../core/model/tally.js'
 import { type Batch, decodeBatch, isSignedBatch, transactionId } from '../core/model/transaction.js'
 import { countedViews } from '../core/model/vote-set.js'
@@ -188,7 +188,7 @@ function slowVerdict(
   verdict: CertificateVerdict,
 ): CertificateVerdict {
   const { value } = certificate
-  if (file.value && valueDigest(clusterId, file.value) !== valueDigest(clusterId, value))
+  if (file.value && !isSameValue(clusterId, file.value, value))
     return { ...verdict, reason: 'the value in the document is not the one that was certified' }
   const score = value.tallies ? scoreOf({ votes: value.tallies.m, base: value.base, inc: value.tallies.inc }) / n : null
   return { ...verdict, valid: true, score }
@@ -236,7 +236,7 @@ function fastVerdict(
   if (!derived.decisive)
     return { ...derived, reason: 'a quorum does not agree on every pair: the votes decide nothing by themselves' }
   const value = fastValue(tally, manifest)
-  if (file.value && valueDigest(manifest.clusterId, file.value) !== valueDigest(manifest.clusterId, value))
+  if (file.value && !isSameValue(manifest.clusterId, file.value, value))
     return { ...derived, reason: 'the value in the document does not follow from the votes' }
   return { ...derived, valid: true, predecessors: value.predecessors }
 }

@@ -6,6 +6,7 @@
  * the reports.
  */
 import type { Id } from '../base/bytes.js'
+import { getOrAdd } from '../base/collections.js'
 import { unreachable } from '../base/errors.js'
 import { FollowerContext, type FollowerOptions } from '../core/follower-context.js'
 import type { LeftOutline } from '../core/journal/history-entries.js'
@@ -303,8 +304,7 @@ export class Learner implements Steppable {
     if (this.#held.size >= MAX_HELD || this.#heldBytes + batch.bytes.length > LIMITS.heldBytes) return
     this.#heldBytes += batch.bytes.length
     this.#held.set(batch.id, offer)
-    const ids = this.#heldOn.get(offer.behindOn.key) ?? new Set()
-    this.#heldOn.set(offer.behindOn.key, ids.add(batch.id))
+    getOrAdd(this.#heldOn, offer.behindOn.key, () => new Set()).add(batch.id)
     this.#logSync.arrived(batch.id)
     this.#logSync.behind(from)
   }

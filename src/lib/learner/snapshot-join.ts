@@ -23,7 +23,7 @@ import { ToldChanges } from './told-changes.js'
 import type { TrialMachine } from './trial-machine.js'
 
 export interface SnapshotJoinOptions extends LearnerOptions {
-  stage: TrialMachine
+  trialMachine: TrialMachine
   /** The signer that is asked first, so that not all peers ask the same one. */
   first?: number
   /** The manifest by which links are numbered; absent: the first one. */
@@ -263,22 +263,22 @@ export class SnapshotJoin implements Steppable {
   #rehearse({ signer, changes, offer, body }: Phase & { type: 'fetching' }): void {
     this.#stopWaiting()
     const { executed } = offer
-    const { stage } = this.#options
+    const { trialMachine } = this.#options
     if (body.digest.digest() !== offer.pastDigest) refuse('snapshot', 'another past than its digest says')
     const learner = new Learner(this.#options)
     const outlines = [...outlinesIn(body.encoded)]
     const begun = begunJournal({ records: 0, executed, changes: changes.madeIn(outlines) })
     learner.restoreSnapshot(asLeft(outlines), encodeSnapshot(changes.manifest.clusterId, begun))
     if (learner.journal.logs.orderDigest !== offer.orderDigest) refuse('snapshot', 'another order than its digest says')
-    play(stage, body, learner)
-    if (stage.machineDigest() !== offer.machineDigest) refuse('snapshot', 'a state with another digest')
+    play(trialMachine, body, learner)
+    if (trialMachine.machineDigest() !== offer.machineDigest) refuse('snapshot', 'a state with another digest')
     // So that the bounds are those of the present epoch.
     this.#ctx.journal = learner.journal
     const linkKeyOf = (other: number) => this.#linkKeyIn(changes.manifest, other)
     const rehearsal = new SnapshotTrial({
       ctx: this.#ctx,
       learner,
-      stage,
+      trialMachine,
       digest: body.digest,
       isLasting: this.#isLasting,
       executed,
@@ -359,9 +359,9 @@ export class SnapshotJoin implements Steppable {
  * Loads a snapshot into the state machine of the trial. Errors: `BAD_ENCODING`, whatever the state
  * machine throws.
  */
-function play(stage: TrialMachine, body: SnapshotBody, { journal: { logs } }: Learner): void {
+function play(trialMachine: TrialMachine, body: SnapshotBody, { journal: { logs } }: Learner): void {
   try {
-    stage.restore(body.encoded, body.takeMachine(), logs)
+    trialMachine.restore(body.encoded, body.takeMachine(), logs)
   } catch (error) {
     refuse(
       'snapshot',

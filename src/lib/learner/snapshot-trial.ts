@@ -20,7 +20,7 @@ export interface SnapshotTrialOptions {
   ctx: FollowerContext
   /** Follows the signers from the snapshot on. */
   learner: Pick<Learner, 'journal' | 'beyondReach'>
-  stage: TrialMachine
+  trialMachine: TrialMachine
   /** The digest over the entries of the snapshot, and whether they are the lasting past. */
   digest: PastDigest
   isLasting: boolean
@@ -245,7 +245,7 @@ export class SnapshotTrial {
       this.#hold(executed)
       return this.#leave((signer) => this.#said.contradicted.add(signer))
     }
-    for (const entry of this.#options.stage.execute(executed, this.#options.isLasting)) {
+    for (const entry of this.#options.trialMachine.execute(executed, this.#options.isLasting)) {
       this.#options.digest.add(entry)
       this.entries.push(entry)
     }
@@ -266,10 +266,10 @@ export class SnapshotTrial {
   }
 
   #isAt({ orderDigest, machineDigest, pastDigest }: StateStatement): boolean {
-    const { learner, stage, digest } = this.#options
+    const { learner, trialMachine, digest } = this.#options
     return (
       learner.journal.logs.orderDigestAt((key) => this.#heights.get(key) ?? 0) === orderDigest &&
-      stage.machineDigest() === machineDigest &&
+      trialMachine.machineDigest() === machineDigest &&
       digest.digest() === pastDigest
     )
   }

@@ -6,6 +6,7 @@
 import { utf8 } from '../base/bytes.js'
 import { CborWriter } from '../base/cbor-writer.js'
 import { type Codec, fromCbor, mapOf, object, oneOf, toCbor } from '../base/codec.js'
+import { inParts } from '../base/collections.js'
 import { sha256 } from '../base/hash.js'
 import { SortedKeys } from './sorted-keys.js'
 
@@ -130,8 +131,8 @@ export class Table<V extends object> {
   }
 
   *#encoded(entries: readonly [string, V][]): Iterable<Uint8Array> {
-    for (let from = 0; from < entries.length; from += PART)
-      yield toCbor(this.#snapshot, { table: this.#name, entries: new Map(entries.slice(from, from + PART)) })
+    for (const part of inParts(entries, PART))
+      yield toCbor(this.#snapshot, { table: this.#name, entries: new Map(part) })
   }
 
   /** Replaces all entries. Errors: `BAD_ENCODING`; the table is then unchanged. */

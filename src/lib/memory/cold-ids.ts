@@ -28,26 +28,26 @@ export class ColdIds {
   readonly #pieces: number[] = []
 
   /**
-   * `rests`: the last `restBits` bits of the marks; `numbers`: the ids' numbers, in the same order.
+   * `tails`: the last `tailBits` bits of the marks; `numbers`: the ids' numbers, in the same order.
    */
-  constructor(spill: SpillFile, restBits: number, rests: Uint32Array, numbers: Uint32Array) {
+  constructor(spill: SpillFile, tailBits: number, tails: Uint32Array, numbers: Uint32Array) {
     this.#spill = spill
-    this.count = rests.length
-    const bucketBits = Math.max(restBits - LOW_BITS, Math.floor(Math.log2(Math.max(1, this.count / BUCKET))))
-    this.#lowBits = Math.max(0, restBits - bucketBits)
-    this.#starts = new Uint32Array(2 ** (restBits - this.#lowBits) + 1)
+    this.count = tails.length
+    const bucketBits = Math.max(tailBits - LOW_BITS, Math.floor(Math.log2(Math.max(1, this.count / BUCKET))))
+    this.#lowBits = Math.max(0, tailBits - bucketBits)
+    this.#starts = new Uint32Array(2 ** (tailBits - this.#lowBits) + 1)
     this.#lows = new Uint16Array(this.count)
     const [starts, sorted] = [this.#starts, new Uint32Array(this.count)]
-    for (const rest of rests) starts[this.#bucketOf(rest) + 1] = (starts[this.#bucketOf(rest) + 1] ?? 0) + 1
+    for (const tail of tails) starts[this.#bucketOf(tail) + 1] = (starts[this.#bucketOf(tail) + 1] ?? 0) + 1
     for (let bucket = 1; bucket < starts.length; bucket++)
       starts[bucket] = (starts[bucket] ?? 0) + (starts[bucket - 1] ?? 0)
     const next = starts.slice()
-    for (let i = 0; i < rests.length; i++) {
-      const rest = rests[i] ?? 0
-      const bucket = this.#bucketOf(rest)
+    for (let i = 0; i < tails.length; i++) {
+      const tail = tails[i] ?? 0
+      const bucket = this.#bucketOf(tail)
       const at = next[bucket] ?? 0
       next[bucket] = at + 1
-      this.#lows[at] = this.#lowOf(rest)
+      this.#lows[at] = this.#lowOf(tail)
       sorted[at] = numbers[i] ?? 0
     }
     for (let from = 0; from < sorted.length; from += PIECE) {
@@ -56,20 +56,20 @@ export class ColdIds {
     }
   }
 
-  #bucketOf(rest: number): number {
-    return rest >>> this.#lowBits
+  #bucketOf(tail: number): number {
+    return tail >>> this.#lowBits
   }
 
-  #lowOf(rest: number): number {
-    return rest & (2 ** this.#lowBits - 1)
+  #lowOf(tail: number): number {
+    return tail & (2 ** this.#lowBits - 1)
   }
 
   /**
-   * The number of the id whose mark ends in `rest`. `isIt` tells whether a number is that of the
+   * The number of the id whose mark ends in `tail`. `isIt` tells whether a number is that of the
    * wanted id.
    */
-  find(rest: number, isIt: (number: number) => boolean): number | undefined {
-    const [bucket, low] = [this.#bucketOf(rest), this.#lowOf(rest)]
+  find(tail: number, isIt: (number: number) => boolean): number | undefined {
+    const [bucket, low] = [this.#bucketOf(tail), this.#lowOf(tail)]
     const end = this.#starts[bucket + 1] ?? 0
     for (let at = this.#starts[bucket] ?? 0; at < end; at++) {
       if (this.#lows[at] !== low) continue
@@ -79,12 +79,12 @@ export class ColdIds {
     return undefined
   }
 
-  /** Writes all rests and numbers to the beginning of these lists. */
-  copyTo(rests: Uint32Array, numbers: Uint32Array): void {
+  /** Writes all tails and numbers to the beginning of these lists. */
+  copyTo(tails: Uint32Array, numbers: Uint32Array): void {
     for (let piece = 0; piece < this.#pieces.length; piece++) numbers.set(this.#piece(piece), PIECE * piece)
     for (let bucket = 0; bucket + 1 < this.#starts.length; bucket++)
       for (let at = this.#starts[bucket] ?? 0; at < (this.#starts[bucket + 1] ?? 0); at++)
-        rests[at] = ((bucket << this.#lowBits) | (this.#lows[at] ?? 0)) >>> 0
+        tails[at] = ((bucket << this.#lowBits) | (this.#lows[at] ?? 0)) >>> 0
   }
 
   #piece(index: number): Uint32Array {

@@ -17,13 +17,13 @@ const WORDS = 8
  */
 const PART_BITS = 10
 const PARTS = 2 ** PART_BITS
-const REST_BITS = 32 - PART_BITS
+const TAIL_BITS = 32 - PART_BITS
 /**
  * The number of ids in a part's slots at which they move to `ColdIds`; or this share of the part's
  * cold ids if that is more, because all of them are rewritten.
  */
-const SETTLING = 1024
-const OF_SETTLED = 1 / 16
+const COOLED_AT_ONCE = 1024
+const OF_COLD = 1 / 16
 /** Ids that are sorted into cold parts together. */
 const AT_ONCE = 2 ** 22
 const NO_SLOTS = new Uint32Array(2)
@@ -43,7 +43,7 @@ export class IdTable {
   readonly #parts: Uint32Array[] = new Array(PARTS).fill(NO_SLOTS)
   /** How many ids are in the slots of each part. */
   readonly #counts = new Uint32Array(PARTS)
-  readonly #settled: (ColdIds | undefined)[] = []
+  readonly #cold: (ColdIds | undefined)[] = []
   readonly #spill: SpillFile | undefined
   /** Between `open` and `close`: the marks of ids that have no slots yet. */
   #open: PagedNumbers | undefined
@@ -157,7 +157,7 @@ export class IdTable {
     const marks = this.#open
     if (!marks) return
     this.#open = undefined
-    if (this.#spill && this.size > SETTLING * PARTS) return this.#settleAll(marks, this.#spill)
+    if (this.#spill && this.size > COOLED_AT_ONCE * PARTS) return this.#coolAll(marks, this.#spill)
     for (let number = 0; number < this.size; number++)
       put(this.#roomFor(marks.at(number)), marks.at(number), number + 1)
   }
@@ -166,7 +166,7 @@ export class IdTable {
    * Makes cold parts of all ids at once, for one by one they would be rewritten again and again.
    * Handles as many parts together as AT_ONCE allows.
    */
-  #settleAll(marks: PagedNumbers, spill: SpillFile): void {
+  #coolAll(marks: PagedNumbers, spill: SpillFile): void {
     const ends = new Uint32Array(PARTS)
     for (let number = 0; number < this.size; number++) increase(ends, partOf(marks.at(number)))
     for (let [first, next] = [0, 0]; first < PARTS; first = next) {
@@ -176,18 +176,18 @@ export class IdTable {
         count += ends[next] ?? 0
         ends[next] = begin
       }
-      const [rests, numbers] = [new Uint32Array(count), new Uint32Array(count)]
+      const [tails, numbers] = [new Uint32Array(count), new Uint32Array(count)]
       for (let number = 0; number < this.size; number++) {
         const mark = marks.at(number)
         const part = partOf(mark)
         if (part < first || part >= next) continue
         const at = increase(ends, part)
-        rests[at] = restOf(mark)
+        tails[at] = tailOf(mark)
         numbers[at] = number
       }
       for (let [part, begin] = [first, 0]; part < next; part++) {
         const end = ends[part] ?? 0
-        this.#settled[part] = new ColdIds(spill, REST_BITS, rests.subarray(begin, end), numbers.subarray(begin, end))
+        this.#cold[part] = new ColdIds(spill, TAIL_BITS, tails.subarray(begin, end), numbers.subarray(begin, end))
         begin = end
       }
     }
@@ -258,7 +258,7 @@ export class IdTable {
       slot = (slot + step) & mask
       after = slots[slot + 1] ?? 0
     }
-    return after || 1 + (this.#settled[partOf(mark)]?.find(restOf(mark), this.#isWanted) ?? -1)
+    return after || 1 + (this.#cold[partOf(mark)]?.find(tailOf(mark), this.#isWanted) ?? -1)
   }
 
   readonly #isWanted = (number: number): boolean => this.#words.isGroupAt(number * WORDS, this.#wanted)
@@ -266,8 +266,8 @@ export class IdTable {
   /** The slots of a mark's part, with room for one more id. */
   #roomFor(mark: number): Uint32Array {
     const part = partOf(mark)
-    if (this.#spill && (this.#counts[part] ?? 0) >= Math.max(SETTLING, OF_SETTLED * (this.#settled[part]?.count ?? 0)))
-      this.#settle(part, this.#spill)
+    if (this.#spill && (this.#counts[part] ?? 0) >= Math.max(COOLED_AT_ONCE, OF_COLD * (this.#cold[part]?.count ?? 0)))
+      this.#cool(part, this.#spill)
     const old = this.#parts[part] ?? NO_SLOTS
     const count = (this.#counts[part] ?? 0) + 1
     this.#counts[part] = count
@@ -283,26 +283,26 @@ export class IdTable {
   }
 
   /** Moves the ids of a part from its slots to `ColdIds`. */
-  #settle(part: number, spill: SpillFile): void {
-    const [slots, before] = [this.#parts[part] ?? NO_SLOTS, this.#settled[part]]
+  #cool(part: number, spill: SpillFile): void {
+    const [slots, before] = [this.#parts[part] ?? NO_SLOTS, this.#cold[part]]
     let count = before?.count ?? 0
-    const rests = new Uint32Array(count + (this.#counts[part] ?? 0))
-    const numbers = new Uint32Array(rests.length)
-    before?.copyTo(rests, numbers)
+    const tails = new Uint32Array(count + (this.#counts[part] ?? 0))
+    const numbers = new Uint32Array(tails.length)
+    before?.copyTo(tails, numbers)
     for (let at = 0; at < slots.length; at += 2) {
       const after = slots[at + 1] ?? 0
       if (after === 0) continue
-      rests[count] = restOf(slots[at] ?? 0)
+      tails[count] = tailOf(slots[at] ?? 0)
       numbers[count++] = after - 1
     }
-    this.#settled[part] = new ColdIds(spill, REST_BITS, rests, numbers)
+    this.#cold[part] = new ColdIds(spill, TAIL_BITS, tails, numbers)
     slots.fill(0)
     this.#counts[part] = 0
   }
 }
 
 function partOf(mark: number): number {
-  return mark >>> REST_BITS
+  return mark >>> TAIL_BITS
 }
 
 /** Adds 1 to the count at a place; returns the count before. */
@@ -312,8 +312,8 @@ function increase(counts: Uint32Array, at: number): number {
   return before
 }
 
-function restOf(mark: number): number {
-  return mark & (2 ** REST_BITS - 1)
+function tailOf(mark: number): number {
+  return mark & (2 ** TAIL_BITS - 1)
 }
 
 /** Puts an id that is new into a free slot. `after`: its number + 1. */

@@ -4,6 +4,7 @@
  * take no room for what is forgotten.
  */
 import { compareText, concat, type Id } from '../base/bytes.js'
+import { inParts } from '../base/collections.js'
 import type { Epochs } from '../core/journal/epochs.js'
 import type { ExecutedIds } from '../core/journal/executed-ids.js'
 import type { PastEntry, PastOutline } from '../core/journal/history-entries.js'
@@ -42,8 +43,7 @@ export function forgettable(
 /** Keys, in order, with the height and head of their logs at the renewal. */
 export function* keysBefore(logs: KeyLogs, { ground }: Renewal): Iterable<PastEntry & { type: 'keys' }> {
   const all = [...ground].sort(([a], [b]) => compareText(a, b))
-  for (let from = 0; from < all.length; from += LIMITS.keysPerBatch) {
-    const some = all.slice(from, from + LIMITS.keysPerBatch)
+  for (const some of inParts(all, LIMITS.keysPerBatch)) {
     yield {
       type: 'keys',
       keys: some.map(([key]) => key),

@@ -11,6 +11,7 @@
  */
 import { performance } from 'node:perf_hooks'
 import type { Id } from '../base/bytes.js'
+import { getOrAdd } from '../base/collections.js'
 import { MusigError } from '../base/errors.js'
 import { LIMITS } from '../core/model/limits.js'
 import {
@@ -360,11 +361,7 @@ export class Driver {
   }
 
   #send(to: number, message: Message): void {
-    let frame = this.#frames.get(message)
-    if (!frame) {
-      frame = encodeMessage(this.#messages, message)
-      this.#frames.set(message, frame)
-    }
+    const frame = getOrAdd(this.#frames, message, () => encodeMessage(this.#messages, message))
     const { length } = frame
     // It may contain what others sent, more than fits. The message is lost, and the process goes
     // on.

@@ -4,6 +4,7 @@
  * `order-checker.ts`, and limits of messages and time in `limits-checker.ts`.
  */
 import type { Id } from '../base/bytes.js'
+import { getOrAdd } from '../base/collections.js'
 import { valueDigest } from '../core/model/statement.js'
 import { epochViolations } from './epoch-checker.js'
 import type { Execution, History, SignerHistory, Violation } from './history.js'
@@ -209,8 +210,7 @@ function circleViolations(all: readonly Logs[]): Violation[] {
   for (const logs of all)
     for (const log of logs.values())
       for (const [i, id] of log.entries()) {
-        const followers = after.get(id) ?? new Set()
-        after.set(id, followers)
+        const followers = getOrAdd(after, id, () => new Set())
         if (!before.has(id)) before.set(id, 0)
         const next = log[i + 1]
         if (next === undefined || followers.has(next)) continue

@@ -7,14 +7,10 @@
  */
 import { bitmapOf } from '../base/bitmap.js'
 import { type Id, toHex } from '../base/bytes.js'
-import {
-  type MultiSignature,
-  mergeMultiSignatures,
-  multiSignatureFault,
-  singleSignature,
-} from '../bls/multi-signature.js'
-import { publicKeysOf } from '../core/model/certificate.js'
+import { getOrAdd } from '../base/collections.js'
+import { type MultiSignature, mergeMultiSignatures, singleSignature } from '../bls/multi-signature.js'
 import { isFast } from '../core/model/counts.js'
+import { signaturesFault } from '../core/model/manifest.js'
 import type { Message } from '../core/model/message.js'
 import { voteDigest } from '../core/model/statement.js'
 import { fastValue, tallyOf, type Value } from '../core/model/tally.js'
@@ -142,7 +138,7 @@ export class MeshSigner implements SimulatedSigner {
     const { manifest, crypto } = this.#options
     if (!ballot.batch || ballot.committed || ballot.votes.size < manifest.quorum) return
     const merged = mergeMultiSignatures(crypto.bls, [...ballot.votes.values()])
-    if (!merged || multiSignatureFault(crypto.bls, publicKeysOf(manifest), merged) !== undefined) return
+    if (!merged || signaturesFault(crypto, manifest, merged) !== undefined) return
     const votes = voteSetOf(merged, ballot.views)
     const tally = tallyOf(ballot.batch.keys, countedViews(votes), this.#logs)
     if (!tally || 'behindOn' in tally || !isFast(tally, manifest)) return
@@ -169,12 +165,7 @@ export class MeshSigner implements SimulatedSigner {
   }
 
   #ballotOf(batchId: Id): Ballot {
-    let ballot = this.#ballots.get(batchId)
-    if (!ballot) {
-      ballot = { votes: new Map(), views: new Map() }
-      this.#ballots.set(batchId, ballot)
-    }
-    return ballot
+    return getOrAdd(this.#ballots, batchId, () => ({ votes: new Map(), views: new Map() }))
   }
 
   #sendAll(message: Message): void {

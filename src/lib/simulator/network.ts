@@ -3,6 +3,7 @@
  * keep the order of messages unless set otherwise. All links from one host share its uplink, which
  * sends one message after the other. The world knows whether the two ends of a link are running.
  */
+import { getOrAdd } from '../base/collections.js'
 import type { SeededRandom } from '../base/prng.js'
 import { type Delay, drawMs } from './delay.js'
 import type { Timeline } from './timeline.js'
@@ -158,11 +159,11 @@ export class Network<Packet> {
       links = new Map()
       this.#links[from] = links
     }
-    let link = links.get(to)
-    if (!link) {
-      link = { settings: this.#settingsOf(from, to), lastAt: 0, generation: 0, silent: false }
-      links.set(to, link)
-    }
-    return link
+    return getOrAdd(links, to, () => ({
+      settings: this.#settingsOf(from, to),
+      lastAt: 0,
+      generation: 0,
+      silent: false,
+    }))
   }
 }

@@ -3,11 +3,10 @@
  * order of every key follows from the values, and a batch that all signers saw first comes first.
  * Uses the derivation in `derivation.ts`, not the core's.
  */
-
 import { countBits } from '../base/bitmap.js'
 import type { Id } from '../base/bytes.js'
 import type { Certificate, Order, PromiseSet } from '../core/model/certificate.js'
-import { valueDigest } from '../core/model/statement.js'
+import { isSameValue, valueDigest } from '../core/model/statement.js'
 import type { Value } from '../core/model/tally.js'
 import type { VoteSet } from '../core/model/vote-set.js'
 import { componentsInOrder, countNamed, type Decided, orderInside, type Quorums, quorumsOf } from './derivation.js'
@@ -99,7 +98,7 @@ function valueFaults(
 
 function isFor(history: History, order: Order, certificate: Certificate & { type: 'slow' }): boolean {
   if (order.batchId !== certificate.batchId || order.ballot !== certificate.ballot) return false
-  return valueDigest(history.clusterId, order.value) === valueDigest(history.clusterId, certificate.value)
+  return isSameValue(history.clusterId, order.value, certificate.value)
 }
 
 function included(inc: ReadonlyMap<Id, number>, { inclusion }: Quorums): Set<Id> {

@@ -4,6 +4,7 @@
  * ids. Written apart from the core, of which it uses only the types of data.
  */
 import type { Id } from '../base/bytes.js'
+import { getOrAdd } from '../base/collections.js'
 import type { Value } from '../core/model/tally.js'
 import type { View } from '../core/model/view.js'
 import type { History, SignerHistory } from './history.js'
@@ -13,9 +14,7 @@ export function keyLogsOf({ batches }: Pick<History, 'batches'>, signer: SignerH
   const logs = new Map<string, Id[]>()
   for (const { batchId } of signer.executed)
     for (const key of batches.get(batchId)?.keys ?? []) {
-      const log = logs.get(key)
-      if (log) log.push(batchId)
-      else logs.set(key, [batchId])
+      getOrAdd(logs, key, () => []).push(batchId)
     }
   return logs
 }

@@ -3,6 +3,7 @@
  * once for each set of options.
  */
 import { compareBytes } from '../base/bytes.js'
+import { getOrAdd } from '../base/collections.js'
 import { SeededRandom } from '../base/prng.js'
 import type { Crypto } from '../bls/backend.js'
 import {
@@ -50,15 +51,9 @@ const made = new WeakMap<object, Map<string, Signers>>()
 
 /** Makes keys and manifest, always the same for the same options; remembered for each backend. */
 export function signersOf(crypto: Crypto, options: SignersOptions): Signers {
-  const known = made.get(crypto.bls) ?? new Map<string, Signers>()
-  made.set(crypto.bls, known)
+  const known = getOrAdd(made, crypto.bls, () => new Map())
   const name = JSON.stringify(options)
-  let signers = known.get(name)
-  if (!signers) {
-    signers = makeSigners(crypto, options)
-    known.set(name, signers)
-  }
-  return signers
+  return getOrAdd(known, name, () => makeSigners(crypto, options))
 }
 
 function makeSigners(

@@ -4,6 +4,7 @@
  * `workload.ts` and `faults.ts` plan a run, `simulate.ts` evaluates it.
  */
 import type { Id } from '../base/bytes.js'
+import { getOrAdd } from '../base/collections.js'
 import { SeededRandom } from '../base/prng.js'
 import type { Bls, Crypto } from '../bls/backend.js'
 import { type CryptoCounts, countedCrypto, noCounts } from '../bls/counted-crypto.js'
@@ -375,12 +376,7 @@ export class World {
   }
 
   #encode(message: Message): Uint8Array {
-    let bytes = this.#encoded.get(message)
-    if (!bytes) {
-      bytes = encodeMessage(this.#codec, message)
-      this.#encoded.set(message, bytes)
-    }
-    return bytes
+    return getOrAdd(this.#encoded, message, () => encodeMessage(this.#codec, message))
   }
 
   /** Counts and records what leaves a signer; false if a planned crash comes first. */

@@ -127,7 +127,7 @@ for (const story of stories())
     assert.ok(joined.told().every(({ guilty }) => guilty.every((signer) => signer === LIAR)))
     const knowing = new Set(joined.told().map(({ signer }) => signer))
     assert.equal([...knowing].sort(), HONEST)
-    const apart = cluster({ halvesJoined: false })
+    const apart = cluster({ gossip: false })
     tell(apart, story)
     apart.small.run(10_000)
     assert.equal(

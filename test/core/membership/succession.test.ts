@@ -140,7 +140,7 @@ test('a signer that lost records, and signs nothing, still follows the others in
 })
 
 test('a batch left undecided in an epoch is not executed in the next one, whatever others say', () => {
-  const small = new SmallCluster({ n: N, deltaMs: DELTA_MS, rules: { rests: false } })
+  const small = new SmallCluster({ n: N, deltaMs: DELTA_MS, rules: { pauses: false } })
   // So long that a link which is made anew counts.
   small.run(20 * small.manifest.timing.recoveryTimeoutMs)
   let id = ''

@@ -23,11 +23,11 @@ export function contradict(one: Statement | HeardStatement, other: Statement | H
 
 /** Parts in which some of these signers contradict a statement about the same batch. */
 export function* contradicting(
-  { said }: Observed,
+  { statements }: Observed,
   statement: Statement | HeardStatement,
   signers: Uint8Array,
 ): Generator<Held> {
-  for (const other of said.values()) {
+  for (const other of statements.values()) {
     if (!contradict(statement, other.statement)) continue
     for (const held of other.held) if (overlaps(held.signers, signers)) yield held
   }
@@ -57,7 +57,7 @@ export function* incoherentWith(
 ): Generator<{ other: Batch; held: Held }> {
   for (const otherId of rivals) {
     const isBefore = view.pending.includes(otherId)
-    for (const { statement, held: parts } of memory.get(otherId)?.said.values() ?? []) {
+    for (const { statement, held: parts } of memory.get(otherId)?.statements.values() ?? []) {
       if (statement.type !== 'vote') continue
       const held = parts.filter((one) => overlaps(one.signers, signers))
       // One before the other is how it should be, and so it mostly is on a busy key.

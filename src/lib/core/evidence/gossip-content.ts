@@ -25,9 +25,9 @@ export interface GossipContent {
  * The statements about a batch that others should hear, without those of signers with a proved
  * fault.
  */
-export function gossipContentOf(ctx: Context, batchId: Id, { said }: Observed): GossipContent {
-  const lines: GossipContent = { few: [], shown: [] }
-  const all = [...said.values()]
+export function gossipContentOf(ctx: Context, batchId: Id, { statements }: Observed): GossipContent {
+  const content: GossipContent = { few: [], shown: [] }
+  const all = [...statements.values()]
   const isRecovered = all.some(({ statement }) => statement.type === 'promise')
   const isContested = (one: Statement) =>
     // With the guard on all signers hear of orders through NOTICE.
@@ -36,13 +36,13 @@ export function gossipContentOf(ctx: Context, batchId: Id, { said }: Observed): 
       : (isRecovered && one.type !== 'vote') || all.some(({ statement }) => contradict(one, statement))
   const contested = all.filter(({ statement }) => isContested(statement))
   // Mostly all have voted alike, and there is nothing else.
-  if (contested.length === 0) return lines
+  if (contested.length === 0) return content
   const shown = shownOf(ctx, batchId)
   const guilty = bitmapOf(ctx.manifest.n, ctx.guilty)
   for (const { statement, held } of contested) {
     if (statement.type === 'order') {
       const { type, ballot, valueDigest } = statement
-      lines.shown.push({ type, ballot, valueDigest })
+      content.shown.push({ type, ballot, valueDigest })
       continue
     }
     const signers = without(
@@ -51,13 +51,13 @@ export function gossipContentOf(ctx: Context, batchId: Id, { said }: Observed): 
     )
     const few = without(signers, shown.get(statement.name) ?? guilty)
     const others = without(signers, few)
-    if (few.some((byte) => byte > 0)) lines.few.push(lineOf(statement, few, false))
-    if (others.some((byte) => byte > 0)) lines.shown.push(lineOf(statement, others, true))
+    if (few.some((byte) => byte > 0)) content.few.push(heardOf(statement, few, false))
+    if (others.some((byte) => byte > 0)) content.shown.push(heardOf(statement, others, true))
   }
-  return lines
+  return content
 }
 
-function lineOf(
+function heardOf(
   statement: Exclude<Statement, { type: 'order' }>,
   signers: Uint8Array,
   isShown: boolean,

@@ -24,7 +24,7 @@ const TELL_MS = 250
 /** To how many signers `shown` statements are told at most. */
 const TOLD_OF_SHOWN = 4
 /** Statements in one HEARD that are read. */
-const LINES_READ = 1024
+const STATEMENTS_READ = 1024
 /** For one HEARD: keys of its batches, and conflicting batches, that are compared at most. */
 const COMPARED = 16 * 1024
 const NONE: ReadonlySet<Id> = new Set()
@@ -89,7 +89,7 @@ export class Gossip {
   }
 
   #heard(batchId: Id): void {
-    if (!this.ctx.rules.halvesJoined) return
+    if (!this.ctx.rules.gossip) return
     this.#changed.add(batchId)
     this.#wake()
   }
@@ -126,11 +126,11 @@ export class Gossip {
   #gather(): void {
     const { journal, manifest, now, witnessBound } = this.ctx
     for (const batchId of this.#changed) {
-      const traces = this.witness.memory.get(batchId)
-      if (traces && !journal.isDecided(batchId) && now - traces.since < manifest.timing.hopTimeoutMs) continue
+      const observed = this.witness.memory.get(batchId)
+      if (observed && !journal.isDecided(batchId) && now - observed.since < manifest.timing.hopTimeoutMs) continue
       this.#changed.delete(batchId)
-      if (!traces) continue
-      const { few, shown } = gossipContentOf(this.ctx, batchId, traces)
+      if (!observed) continue
+      const { few, shown } = gossipContentOf(this.ctx, batchId, observed)
       this.#add(batchId, few, manifest.n - 1)
       this.#add(batchId, shown, Math.min(manifest.n - 1, witnessBound + 1, TOLD_OF_SHOWN))
     }
@@ -148,7 +148,7 @@ export class Gossip {
   #onHeard(from: number, { items }: MessageOf<'heard'>): void {
     const { now, rules } = this.ctx
     const last = this.#answeredAt.get(from)
-    if (!rules.halvesJoined || !this.#judge.isHeeded(from) || (last !== undefined && now - last < TELL_MS / 2)) return
+    if (!rules.gossip || !this.#judge.isHeeded(from) || (last !== undefined && now - last < TELL_MS / 2)) return
     this.#answeredAt.set(from, now)
     const answer = this.#answerTo(items)
     if (answer.length > 0) this.ctx.send(from, { type: 'halves', items: answer })
@@ -158,17 +158,17 @@ export class Gossip {
     const answer: SignedPart[] = []
     const parts = new Set<SignedPart>()
     let room = LIMITS.halvesBytes
-    let lines = 0
+    let read = 0
     let compared = 0
     for (const { batchId, said } of items) {
       const batch = this.ctx.journal.get(batchId)?.batch
-      for (const line of said) {
-        const view = line.type === 'vote' ? line.view : undefined
+      for (const statement of said) {
+        const view = statement.type === 'vote' ? statement.view : undefined
         if (view && batch) compared += batch.keys.length
-        if (lines++ >= LINES_READ || compared > COMPARED) return answer
+        if (read++ >= STATEMENTS_READ || compared > COMPARED) return answer
         const rivals = view && batch ? rivalsOf(this.ctx.journal, batch, view) : NONE
         compared += rivals.size
-        for (const part of this.#against(batchId, line, rivals)) {
+        for (const part of this.#against(batchId, statement, rivals)) {
           // Each part is encoded once, also if there is no room for it.
           if (parts.has(part)) continue
           parts.add(part)
@@ -187,19 +187,20 @@ export class Gossip {
    * Verified parts that contradict what another signer heard, without those of signers with a
    * proved fault.
    */
-  *#against(batchId: Id, line: HeardStatement, rivals: ReadonlySet<Id>): Generator<SignedPart> {
+  *#against(batchId: Id, statement: HeardStatement, rivals: ReadonlySet<Id>): Generator<SignedPart> {
     const { manifest, guilty, journal } = this.ctx
     const { memory } = this.witness
     const observed = memory.get(batchId)
     if (!observed) return
     const signers = without(
-      'signers' in line ? line.signers : bitmapOf(manifest.n, manifest.signers.keys()),
+      'signers' in statement ? statement.signers : bitmapOf(manifest.n, manifest.signers.keys()),
       bitmapOf(manifest.n, guilty),
     )
-    const held = [...contradicting(observed, line, signers)]
+    const held = [...contradicting(observed, statement, signers)]
     const batch = journal.get(batchId)?.batch
-    if (line.type === 'vote' && line.view && batch)
-      for (const other of incoherentWith({ memory, journal }, batch, line.view, signers, rivals)) held.push(other.held)
+    if (statement.type === 'vote' && statement.view && batch)
+      for (const other of incoherentWith({ memory, journal }, batch, statement.view, signers, rivals))
+        held.push(other.held)
     for (const one of held) if (this.#judge.isSound(one)) yield one.part
   }
 
@@ -219,7 +220,7 @@ export class Gossip {
    * for the finder may have ended meanwhile. Those that are not connected get it when they are.
    */
   #proved(evidence: Evidence, isTold: boolean): void {
-    if (!this.ctx.rules.halvesJoined) return
+    if (!this.ctx.rules.gossip) return
     const bytes = this.#encoded(evidence)
     if (bytes.length > LIMITS.proofBytes) return
     this.#seenProofs.add(sha256Id(bytes))

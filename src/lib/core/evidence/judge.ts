@@ -5,6 +5,7 @@
  */
 import { membersOf } from '../../base/bitmap.js'
 import type { Id } from '../../base/bytes.js'
+import { getOrAdd } from '../../base/collections.js'
 import type { Context } from '../context.js'
 import { type Evidence, verifyEvidence } from '../model/evidence.js'
 import { LIMITS } from '../model/limits.js'
@@ -77,10 +78,8 @@ export class Judge {
     if (judgement.type === 'fault') return this.#heldBefore(evidence)
     const { signers, batchIds } = judgement
     if (this.isTold(evidence.type, batchIds, signers)) return true
-    for (const signer of signers) {
-      const name = `${signer} ${evidence.type}`
-      this.#told.set(name, (this.#told.get(name) ?? new Set()).add(batchIds.join()))
-    }
+    for (const signer of signers)
+      getOrAdd(this.#told, `${signer} ${evidence.type}`, () => new Set()).add(batchIds.join())
     this.ctx.effect({ type: 'accuse', evidence })
     const isFirst = signers.some((signer) => !guilty.has(signer))
     for (const signer of signers) guilty.add(signer)

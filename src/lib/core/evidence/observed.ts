@@ -22,7 +22,7 @@ export interface Held {
 }
 
 /** A statement, and the parts that contain it. */
-interface Said {
+interface HeldStatement {
   statement: Statement
   held: Held[]
 }
@@ -30,7 +30,7 @@ interface Said {
 /** What was observed about one batch. */
 export interface Observed {
   /** By the names of the statements. */
-  said: Map<string, Said>
+  statements: Map<string, HeldStatement>
   /** When the first of it was observed. */
   readonly since: number
   /** About how many bytes of memory all of it takes. */
@@ -53,7 +53,7 @@ const ID_BYTES = 100
 const HEIGHT_BYTES = 150
 
 export class ObservedBatches {
-  readonly #traces = new Map<Id, Observed>()
+  readonly #batches = new Map<Id, Observed>()
   /** Batches that have not arrived. */
   readonly #strange = new Set<Id>()
   /** Parts whose lists are counted in `#bytes` already. */
@@ -65,7 +65,7 @@ export class ObservedBatches {
 
   /** What was observed about a batch, if it is remembered. */
   get(batchId: Id): Observed | undefined {
-    return this.#traces.get(batchId)
+    return this.#batches.get(batchId)
   }
 
   /**
@@ -73,24 +73,24 @@ export class ObservedBatches {
    * reached.
    */
   of(batchId: Id): Observed {
-    const known = this.#traces.get(batchId)
+    const known = this.#batches.get(batchId)
     if (known) return known
-    const traces: Observed = { said: new Map(), since: this.now(), bytes: BATCH_BYTES }
-    this.#traces.set(batchId, traces)
+    const observed: Observed = { statements: new Map(), since: this.now(), bytes: BATCH_BYTES }
+    this.#batches.set(batchId, observed)
     this.#bytes += BATCH_BYTES
     this.#strange.add(batchId)
     this.#makeRoom()
-    return traces
+    return observed
   }
 
   /** Remembers a part with one of its statements. Returns whether it was taken in. */
   keep(batchId: Id, statement: Statement, held: Held): boolean {
-    const traces = this.#traces.get(batchId)
-    if (!traces || !isKept(traces, statement, held)) return false
+    const observed = this.#batches.get(batchId)
+    if (!observed || !isKept(observed, statement, held)) return false
     // A part may contain several statements, and is in memory once.
     const bytes = STATEMENT_BYTES + (this.#counted.has(held.part) ? 0 : listsIn(held.part))
     this.#counted.add(held.part)
-    traces.bytes += bytes
+    observed.bytes += bytes
     this.#bytes += bytes
     this.#makeRoom()
     return true
@@ -104,42 +104,42 @@ export class ObservedBatches {
   #makeRoom(): void {
     const now = this.now()
     for (;;) {
-      const [oldest] = this.#traces
+      const [oldest] = this.#batches
       if (!oldest) return
       const isOld = now - oldest[1].since > LIMITS.witnessedMs
-      if (!isOld && this.#traces.size <= LIMITS.witnessedBatches && this.#bytes <= LIMITS.witnessedBytes) return
+      if (!isOld && this.#batches.size <= LIMITS.witnessedBatches && this.#bytes <= LIMITS.witnessedBytes) return
       const [strange = oldest[0]] = this.#strange.size > STRANGE && !isOld ? this.#strange : []
       this.#forget(strange)
     }
   }
 
   #forget(batchId: Id): void {
-    this.#bytes -= this.#traces.get(batchId)?.bytes ?? 0
-    this.#traces.delete(batchId)
+    this.#bytes -= this.#batches.get(batchId)?.bytes ?? 0
+    this.#batches.delete(batchId)
     this.#strange.delete(batchId)
   }
 }
 
 /** Puts a part under its statement. False if there is no room, or the part is unsound. */
-function isKept({ said }: Observed, statement: Statement, held: Held): boolean {
+function isKept({ statements }: Observed, statement: Statement, held: Held): boolean {
   if (held.isSound === false) return false
-  const known = said.get(statement.name)
+  const known = statements.get(statement.name)
   if (known) {
     known.held = known.held.filter(({ isSound }) => isSound !== false)
     if (known.held.length >= HELD_PER_STATEMENT) return false
     known.held.push(held)
     return true
   }
-  const alike = [...said.values()].filter((other) => other.statement.type === statement.type)
+  const alike = [...statements.values()].filter((other) => other.statement.type === statement.type)
   if (alike.length >= STATEMENTS_OF_A_TYPE) return false
-  said.set(statement.name, { statement, held: [held] })
+  statements.set(statement.name, { statement, held: [held] })
   return true
 }
 
 /** Whether all signers of a statement are known to have signed it. */
-export function isCovered({ said }: Observed, { name, signers }: Statement): boolean {
+export function isCovered({ statements }: Observed, { name, signers }: Statement): boolean {
   const none: Uint8Array = new Uint8Array(signers.length)
-  const all = said.get(name)?.held.reduce((sum, held) => unionOf(sum, held.signers), none)
+  const all = statements.get(name)?.held.reduce((sum, held) => unionOf(sum, held.signers), none)
   return all !== undefined && includesAll(all, signers)
 }
 
@@ -147,9 +147,13 @@ export function isCovered({ said }: Observed, { name, signers }: Statement): boo
  * For each statement of this signer one part. If it made several of one type only sound parts, for a
  * false one could be there to displace the true one.
  */
-export function* heldUnder({ said }: Observed, signer: Uint8Array, isSound: (held: Held) => boolean): Generator<Held> {
+export function* heldUnder(
+  { statements }: Observed,
+  signer: Uint8Array,
+  isSound: (held: Held) => boolean,
+): Generator<Held> {
   for (const type of ['vote', 'accept', 'promise', 'order']) {
-    const ofType = [...said.values()]
+    const ofType = [...statements.values()]
       .filter(({ statement }) => statement.type === type)
       .map(({ held }) => held.filter((one) => overlaps(one.signers, signer)))
     const isOne = ofType.flat().length === 1

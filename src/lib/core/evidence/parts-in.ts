@@ -4,7 +4,7 @@
  */
 import { bitmapOf } from '../../base/bitmap.js'
 import type { KnownBatch } from '../journal/known-batch.js'
-import { type Backing, type Certificate, halfOf, type Order } from '../model/certificate.js'
+import { type Backing, type Certificate, digestsOf, type Order } from '../model/certificate.js'
 import type { Manifest } from '../model/manifest.js'
 import type { Message, MessageOf } from '../model/message.js'
 import type { SignedPart } from '../model/signed-parts.js'
@@ -71,7 +71,7 @@ function* partsOfOrder(manifest: Manifest, order: Order): Generator<SignedPart> 
   const { batchId, ballot, proof } = order
   // First, for only a limited number of parts is read, and backings must not hide what the
   // coordinator signed.
-  yield { type: 'order', batchId, ballot, order: halfOf(manifest, order) }
+  yield { type: 'order', batchId, ballot, order: digestsOf(manifest, order) }
   if (proof.type === 'votes') yield { type: 'votes', batchId, votes: proof.votes }
   else {
     const { votes, statements, signature: promised, backings, certificate } = proof.promises

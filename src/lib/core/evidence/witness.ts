@@ -51,7 +51,7 @@ export class Witness {
 
   /** A batch has arrived, so votes that came before it can be compared. */
   arrived(batchId: Id): void {
-    for (const { statement, held } of this.memory.get(batchId)?.said.values() ?? [])
+    for (const { statement, held } of this.memory.get(batchId)?.statements.values() ?? [])
       if (statement.type === 'vote') for (const one of held) this.#compare(batchId, statement.view, one)
   }
 

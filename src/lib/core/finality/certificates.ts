@@ -4,6 +4,7 @@
  * missing wait here. `missing-batches.ts` waits for batches, `log-sync.ts` compares whole logs.
  */
 import type { Id } from '../../base/bytes.js'
+import { dropOldest, getOrAdd } from '../../base/collections.js'
 import type { Context } from '../context.js'
 import type { KnownBatch } from '../journal/known-batch.js'
 import { type Certificate, certificateFault, certifiedValue, type Order, rankOf } from '../model/certificate.js'
@@ -168,12 +169,10 @@ export class Certificates {
 
   /** Holds an order until it can be considered again. Returns the function that does so, once. */
   holdOrder(from: number, retry: () => void): () => void {
-    const orders = this.#orders.get(from) ?? new Map<object, () => void>()
+    const orders = getOrAdd(this.#orders, from, () => new Map())
     // Whatever waits has only this name of the order, so that a dropped one is freed.
     const name = {}
-    this.#orders.set(from, orders.set(name, retry))
-    const [oldest] = orders.size > ORDERS_HELD ? orders.keys() : []
-    if (oldest) orders.delete(oldest)
+    dropOldest(orders.set(name, retry), ORDERS_HELD)
     return () => {
       const again = orders.get(name)
       orders.delete(name)
@@ -191,9 +190,8 @@ export class Certificates {
    * `from` for its log.
    */
   afterExecution(batchId: Id, on: Ahead, from: number, retry: () => void): void {
-    const retries = this.#behind.get(batchId) ?? []
+    const retries = getOrAdd(this.#behind, batchId, () => [])
     if (retries.length < RETRIES_PER_BATCH) retries.push({ on, retry })
-    this.#behind.set(batchId, retries)
     this.logSync.behind(from)
   }
 

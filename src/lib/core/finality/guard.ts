@@ -5,6 +5,7 @@
  * report as final, and has the rule that makes a certificate final. `notices.ts` has its messages.
  */
 import type { Id } from '../../base/bytes.js'
+import { dropOldest, getOrAdd } from '../../base/collections.js'
 import type { Context } from '../context.js'
 import type { KnownBatch } from '../journal/known-batch.js'
 import { type Certificate, rankOf } from '../model/certificate.js'
@@ -99,11 +100,11 @@ export class Guard {
     // When it is shown to others it gets this signer's own heights.
     const notice = { ...shown, heights: new Map<string, number>() }
     this.#unread.delete(notice.batchId)
-    let noticed = this.#noticed.get(notice.batchId)
-    if (!noticed) {
-      noticed = { highest: notice, sightedAt: new Map(), answered: new Set() }
-      this.#noticed.set(notice.batchId, noticed)
-    }
+    const noticed = getOrAdd(this.#noticed, notice.batchId, () => ({
+      highest: notice,
+      sightedAt: new Map(),
+      answered: new Set<string>(),
+    }))
     if (notice.ballot > noticed.highest.ballot) noticed.highest = notice
     return noticed
   }
@@ -122,7 +123,7 @@ export class Guard {
     if (this.#unread.has(batchId) || this.#unbelieved.has(from)) return
     const { timers, now, manifest } = this.ctx
     const until = now + 4 * manifest.deltaMs
-    remember(this.#unread, batchId, until)
+    dropOldest(this.#unread.set(batchId, until), REMEMBERED)
     timers.set(`unread ${batchId}`, until, () => {
       this.#unread.delete(batchId)
       this.#unbelieved.add(from)
@@ -140,9 +141,8 @@ export class Guard {
   /** Another signer reports this value of a batch as final. */
   report(from: number, batchId: Id, digest: Id): void {
     if (!this.ctx.isGuarded || from === this.ctx.self) return
-    const reports = this.#reports.get(from) ?? new Map<Id, Id>()
-    this.#reports.set(from, reports)
-    remember(reports, batchId, digest)
+    const reports = getOrAdd(this.#reports, from, () => new Map())
+    dropOldest(reports.set(batchId, digest), REMEMBERED)
   }
 
   /**
@@ -151,7 +151,7 @@ export class Guard {
    */
   doubt(batchId: Id): boolean {
     if (!this.ctx.isGuarded || this.#askedUntil.has(batchId) || this.ctx.journal.get(batchId)?.lock) return false
-    remember(this.#askedUntil, batchId, this.ctx.now + 2 * this.ctx.manifest.deltaMs)
+    dropOldest(this.#askedUntil.set(batchId, this.ctx.now + 2 * this.ctx.manifest.deltaMs), REMEMBERED)
     return true
   }
 
@@ -260,9 +260,4 @@ export class Guard {
       this.#askedUntil.delete(batchId)
     }
   }
-}
-
-function remember<T>(map: Map<Id, T>, key: Id, value: T): void {
-  map.set(key, value)
-  if (map.size > REMEMBERED) map.delete(map.keys().next().value ?? '')
 }

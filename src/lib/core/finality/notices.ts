@@ -5,20 +5,20 @@
  */
 import { countBits, hasBit, isBitmap } from '../../base/bitmap.js'
 import type { Id } from '../../base/bytes.js'
-import { multiSignatureFault } from '../../bls/multi-signature.js'
+import { inParts } from '../../base/collections.js'
 import type { Context } from '../context.js'
 import type { KnownBatch } from '../journal/known-batch.js'
 import {
+  areSignedDigests,
   type Certificate,
-  halfOf,
-  isSignedHalf,
+  digestsOf,
   type Order,
-  publicKeysOf,
   rankOf,
   voteSetFault,
 } from '../model/certificate.js'
 import { isChange } from '../model/dependency-keys.js'
 import { LIMITS } from '../model/limits.js'
+import { signaturesFault } from '../model/manifest.js'
 import type { MessageOf } from '../model/message.js'
 import { prepareDigest, timeoutDigest, valueDigest } from '../model/statement.js'
 import { leavesOut } from '../model/tally.js'
@@ -60,7 +60,7 @@ export class Notices {
     // would not be sent the batch.
     const isTrue = proof.type === 'votes' && voteSetFault(crypto, manifest, batchId, proof.votes) === undefined
     const voters = (isTrue ? proof.votes.entries : []).map(({ signers }) => signers)
-    this.#sighted(known, ballot, { type: 'order', ...halfOf(manifest, order) }, voters)
+    this.#sighted(known, ballot, { type: 'order', ...digestsOf(manifest, order) }, voters)
   }
 
   /**
@@ -140,7 +140,7 @@ export class Notices {
     const { manifest, crypto } = this.ctx
     const coordinator = this.ctx.coordinatorOf(batch, ballot)
     if (round.type === 'order')
-      return ballot === 0 && isSignedHalf(crypto, manifest, coordinator, batchId, ballot, round)
+      return ballot === 0 && areSignedDigests(crypto, manifest, coordinator, batchId, ballot, round)
     const linkKey = manifest.signers[coordinator]?.linkKey
     return (
       ballot > 0 &&
@@ -233,8 +233,8 @@ export class Notices {
 
   /** One message for all, so that it is encoded once. */
   #ask(signers: Iterable<number>, items: { batchId: Id; rank: number }[]): void {
-    for (let at = 0; at < items.length; at += LIMITS.idsPerPage) {
-      const question = { type: 'inquire', items: items.slice(at, at + LIMITS.idsPerPage) } as const
+    for (const part of inParts(items, LIMITS.idsPerPage)) {
+      const question = { type: 'inquire', items: part } as const
       for (const signer of signers) this.ctx.send(signer, question)
     }
   }
@@ -309,5 +309,5 @@ export function isEntitled(
   const { signers, signature } = timeouts
   if (!isBitmap(signers, manifest.n) || countBits(signers) <= witnessBound) return false
   const entries = [{ message: timeoutDigest(manifest, batchId, ballot), signers }]
-  return multiSignatureFault(crypto.bls, publicKeysOf(manifest), { entries, signature }) === undefined
+  return signaturesFault(crypto, manifest, { entries, signature }) === undefined
 }

@@ -6,6 +6,7 @@
  * now. Owns the questions and the verdict; `signer.ts` acts on it.
  */
 import { type Id, toHex } from '../../base/bytes.js'
+import { getOrAdd, inParts } from '../../base/collections.js'
 import type { Context } from '../context.js'
 import { reachedIn } from '../journal/reached-in.js'
 import { rankOf } from '../model/certificate.js'
@@ -191,9 +192,7 @@ export class RestartCheck {
   }
 
   #differs(signer: number, where: string, from: Id | undefined): void {
-    const other = this.#other.get(signer) ?? { where, from: new Set() }
-    this.#other.set(signer, other)
-    other.from.add(from)
+    getOrAdd(this.#other, signer, () => ({ where, from: new Set<Id | undefined>() })).from.add(from)
   }
 
   /** The first own batch on a key that is not pruned. */
@@ -203,9 +202,7 @@ export class RestartCheck {
   }
 
   #shownBy(signer: number): Shown {
-    const shown = this.#shown.get(signer) ?? { next: 0, missing: new Set() }
-    this.#shown.set(signer, shown)
-    return shown
+    return getOrAdd(this.#shown, signer, () => ({ next: 0, missing: new Set() }))
   }
 
   #page({ keys, next }: Shown): [key: string, height: number][] {
@@ -250,8 +247,7 @@ export class RestartCheck {
       const certificate = this.ctx.journal.get(batchId)?.committed?.certificate
       return certificate ? [{ batchId, rank: rankOf(certificate) + 1 }] : []
     })
-    for (let at = 0; at < items.length; at += LIMITS.idsPerPage)
-      this.ctx.send(signer, { type: 'inquire', items: items.slice(at, at + LIMITS.idsPerPage) })
+    for (const part of inParts(items, LIMITS.idsPerPage)) this.ctx.send(signer, { type: 'inquire', items: part })
   }
 
   /** Heads take 2Δ, and answers about batches that others lack 2Δ more. */

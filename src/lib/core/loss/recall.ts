@@ -5,6 +5,7 @@
  * records of them.
  */
 import { fromHex, type Id } from '../../base/bytes.js'
+import { getOrAdd } from '../../base/collections.js'
 import { digestOf } from '../../base/hash.js'
 import type { Context } from '../context.js'
 import type { Certificates } from '../finality/certificates.js'
@@ -172,8 +173,7 @@ export class Recall {
   onRecalled(from: number, { question, needs, batches, hasRecords, said }: MessageOf<'recalled'>): void {
     const told = this.#told.get(from)
     if (told?.question !== question || !this.ctx.isReturning) return
-    const ofSigner = this.#said.get(from) ?? new Map()
-    this.#said.set(from, ofSigner)
+    const ofSigner = getOrAdd(this.#said, from, () => new Map())
     for (const one of said) {
       ofSigner.set(one.batchId, one)
       told.batches.add(one.batchId)

@@ -4,6 +4,7 @@
  */
 import { hasBit } from '../../base/bitmap.js'
 import type { Id } from '../../base/bytes.js'
+import { getOrAdd } from '../../base/collections.js'
 import type { Context } from '../context.js'
 import { partsShown } from '../evidence/parts-in.js'
 import { type Statement, statementsIn } from '../evidence/statements.js'
@@ -45,9 +46,7 @@ export class Recollection {
   }
 
   #wordOf(batchId: Id): Word {
-    const word = this.#words.get(batchId) ?? { names: new Set(), ballot: 0, orders: new Map() }
-    this.#words.set(batchId, word)
-    return word
+    return getOrAdd(this.#words, batchId, () => ({ names: new Set(), ballot: 0, orders: new Map() }))
   }
 
   #learn({ batch }: KnownBatch, word: Word, half: SignedPart): void {

@@ -5,6 +5,7 @@
  * that arrive later.
  */
 import type { Id } from '../../base/bytes.js'
+import { getOrAdd } from '../../base/collections.js'
 import type { Context } from '../context.js'
 import type { Guard } from '../finality/guard.js'
 import { isChange } from '../model/dependency-keys.js'
@@ -73,10 +74,9 @@ export class Succession {
     for (const { batchId, valueDigest: digest } of items) {
       const known = journal.get(batchId)
       if (!known || !isChange(known.batch.keys)) continue
-      const reports = this.#reports.get(batchId) ?? new Map<number, Id>()
+      const reports = getOrAdd(this.#reports, batchId, () => new Map())
       const isNew = !reports.has(from)
       reports.set(from, digest)
-      this.#reports.set(batchId, reports)
       if (isNew && journal.end === batchId) this.tell(from)
     }
     this.#compare()

@@ -3,8 +3,7 @@
  * an order a coordinator asks others to accept a value; a certificate proves that a batch is
  * committed. Whether a signer accepts an order is decided in `acceptor.ts`.
  */
-
-import { countBits } from '../../base/bitmap.js'
+import { countSigners } from '../../base/bitmap.js'
 import type { Id } from '../../base/bytes.js'
 import {
   type Codec,
@@ -18,13 +17,13 @@ import {
   tagged,
   toCbor,
 } from '../../base/codec.js'
+import { getOrAdd } from '../../base/collections.js'
 import { sha256Id, statementId } from '../../base/hash.js'
 import type { Crypto } from '../../bls/backend.js'
-import { multiSignatureFault } from '../../bls/multi-signature.js'
 import { isFast } from './counts.js'
 import type { History } from './history.js'
 import { LIMITS } from './limits.js'
-import type { Manifest } from './manifest.js'
+import { type Manifest, signaturesFault } from './manifest.js'
 import {
   acceptDigest,
   ballotCodec,
@@ -130,12 +129,9 @@ const proofCodec = proofCodecOver(orderCodec)
  * verified by themselves.
  */
 export function proofOfOrderDigest(clusterId: Id, proof: OrderProof): Id {
-  let digest = proofDigests.get(proof)
-  if (digest === undefined) {
-    digest = statementId('musig/v1/proof-of-order', clusterId, toCbor(proofCodec, withoutBackings(proof)))
-    proofDigests.set(proof, digest)
-  }
-  return digest
+  return getOrAdd(proofDigests, proof, () =>
+    statementId('musig/v1/proof-of-order', clusterId, toCbor(proofCodec, withoutBackings(proof))),
+  )
 }
 const proofDigests = new WeakMap<OrderProof, Id>()
 
@@ -157,10 +153,10 @@ export function bareBacking(backing: Backing): Backing {
 }
 
 /** An order reduced to its digests and signature. */
-export const orderHalfCodec = object({ valueDigest: id, proofDigest: id, signature: linkSignatureCodec })
-export type OrderHalf = Decoded<typeof orderHalfCodec>
+export const orderDigestsCodec = object({ valueDigest: id, proofDigest: id, signature: linkSignatureCodec })
+export type OrderDigests = Decoded<typeof orderDigestsCodec>
 
-export function halfOf({ clusterId }: Manifest, { value, proof, signature }: Order): OrderHalf {
+export function digestsOf({ clusterId }: Manifest, { value, proof, signature }: Order): OrderDigests {
   return { valueDigest: valueDigest(clusterId, value), proofDigest: proofOfOrderDigest(clusterId, proof), signature }
 }
 
@@ -178,24 +174,25 @@ export function signOrder(
 }
 
 /** Whether this signer's link key signed the order with these digests. */
-export function isSignedHalf(
+export function areSignedDigests(
   crypto: Crypto,
   manifest: Manifest,
   signer: number,
   batchId: Id,
   ballot: number,
-  half: OrderHalf,
+  digests: OrderDigests,
 ): boolean {
   const linkKey = manifest.signers[signer]?.linkKey
-  const digest = orderMessageDigest(manifest, batchId, ballot, half.valueDigest, half.proofDigest)
-  return linkKey !== undefined && crypto.ed25519.verify(linkKey, digest, half.signature)
+  const digest = orderMessageDigest(manifest, batchId, ballot, digests.valueDigest, digests.proofDigest)
+  return linkKey !== undefined && crypto.ed25519.verify(linkKey, digest, digests.signature)
 }
 
 /** Whether this coordinator signed the order. Says nothing about its value. */
 export function isSignedOrder(crypto: Crypto, manifest: Manifest, coordinator: number, order: Order): boolean {
   const { epoch, batchId, ballot } = order
   return (
-    epoch === manifest.epoch && isSignedHalf(crypto, manifest, coordinator, batchId, ballot, halfOf(manifest, order))
+    epoch === manifest.epoch &&
+    areSignedDigests(crypto, manifest, coordinator, batchId, ballot, digestsOf(manifest, order))
   )
 }
 
@@ -233,25 +230,14 @@ export function certificateDigest(certificate: Certificate): Id {
   return sha256Id(toCbor(certificateCodec, certificate))
 }
 
-/** The public keys of all signers, by index. */
-export function publicKeysOf(manifest: Manifest): Uint8Array[] {
-  let keys = publicKeys.get(manifest)
-  if (!keys) {
-    keys = manifest.signers.map((signer) => signer.publicKey)
-    publicKeys.set(manifest, keys)
-  }
-  return keys
-}
-const publicKeys = new WeakMap<Manifest, Uint8Array[]>()
-
 /** What is wrong with the signatures of a vote set, if anything. Its views are not checked. */
 export function voteSetFault(crypto: Crypto, manifest: Manifest, batchId: Id, votes: VoteSet): string | undefined {
-  return multiSignatureFault(crypto.bls, publicKeysOf(manifest), multiSignatureOf(manifest, batchId, votes))
+  return signaturesFault(crypto, manifest, multiSignatureOf(manifest, batchId, votes))
 }
 
 /** Accepts of one value, named by its digest, in one ballot. */
 export const acceptsCodec = object({ valueDigest: id, signers: bitmapCodec, signature: blsSignatureCodec })
-export type AcceptsHalf = Decoded<typeof acceptsCodec>
+export type SignedAccepts = Decoded<typeof acceptsCodec>
 
 /** What is wrong with the signatures of accepts, if anything. */
 export function acceptsFault(
@@ -259,10 +245,10 @@ export function acceptsFault(
   manifest: Manifest,
   batchId: Id,
   ballot: number,
-  { valueDigest, signers, signature }: AcceptsHalf,
+  { valueDigest, signers, signature }: SignedAccepts,
 ): string | undefined {
   const entries = [{ message: acceptDigest(manifest, batchId, ballot, valueDigest), signers }]
-  return multiSignatureFault(crypto.bls, publicKeysOf(manifest), { entries, signature })
+  return signaturesFault(crypto, manifest, { entries, signature })
 }
 
 /**
@@ -272,9 +258,7 @@ export function acceptsFault(
  */
 export function certificateFault(crypto: Crypto, manifest: Manifest, certificate: Certificate): string | undefined {
   if (certificate.epoch !== manifest.epoch) return `epoch ${certificate.epoch} is not ${manifest.epoch}`
-  const signers =
-    certificate.type === 'fast' ? certificate.votes.entries.map((entry) => entry.signers) : [certificate.signers]
-  const count = signers.reduce((sum, bitmap) => sum + countBits(bitmap), 0)
+  const count = countSigners(certificate.type === 'fast' ? certificate.votes.entries : [certificate])
   if (count < manifest.quorum) return `${count} signatures, ${manifest.quorum} are needed`
   if (certificate.type === 'fast') return voteSetFault(crypto, manifest, certificate.batchId, certificate.votes)
   return acceptsFault(crypto, manifest, certificate.batchId, certificate.ballot, {
@@ -301,8 +285,7 @@ export function certifiedValue(
   if (tally && 'behindOn' in tally) return tally
   if (!tally || !isFast(tally, manifest)) return 'undecided'
   const value = fastValue(tally, manifest)
-  const values = fastValues.get(history) ?? new WeakMap<Certificate, Value>()
-  fastValues.set(history, values.set(certificate, value))
+  getOrAdd(fastValues, history, () => new WeakMap()).set(certificate, value)
   return value
 }
 /**

@@ -8,11 +8,10 @@ import { equalBytes } from '../../base/bytes.js'
 import { bytes, type Decoded, fromCbor, id, nullable, object, tagged, toCbor, uint } from '../../base/codec.js'
 import { statementDigest } from '../../base/hash.js'
 import type { Bls, Crypto } from '../../bls/backend.js'
-import { jointSignature, multiSignatureFault } from '../../bls/multi-signature.js'
-import { publicKeysOf } from './certificate.js'
+import { jointSignature } from '../../bls/multi-signature.js'
 import { EPOCH_KEY, isChange } from './dependency-keys.js'
 import { LIMITS } from './limits.js'
-import { keyProofsOf, type Manifest, signerCodec, succeed } from './manifest.js'
+import { keyProofsOf, type Manifest, signaturesFault, signerCodec, succeed } from './manifest.js'
 import { bitmapCodec, blsSignatureCodec } from './statement.js'
 import type { Transaction } from './transaction.js'
 
@@ -109,7 +108,7 @@ export function changeFault(crypto: Crypto, manifest: Manifest, transaction: Tra
     const count = countBits(approvals.signers)
     if (count < manifest.quorum) return `${count} signers approve, ${manifest.quorum} are needed`
     const entries = [{ message: approvalDigest(manifest, next, step), signers: approvals.signers }]
-    const fault = multiSignatureFault(crypto.bls, publicKeysOf(manifest), { entries, signature: approvals.signature })
+    const fault = signaturesFault(crypto, manifest, { entries, signature: approvals.signature })
     return fault === undefined ? undefined : `approvals with ${fault}`
   } catch (error) {
     return error instanceof Error ? error.message : String(error)

@@ -3,11 +3,18 @@
  * that the manifest is enough to convict. Owns its kinds, codec and verification. Orders that do
  * not follow from their proof are judged in `false-order.ts`; `witness.ts` finds contradictions.
  */
-import { countBits, emptyBitmap, isBitmap, membersOf, unionOf } from '../../base/bitmap.js'
+import { countBits, countSigners, emptyBitmap, isBitmap, membersOf, unionOf } from '../../base/bitmap.js'
 import { compareBytes, compareText, type Id } from '../../base/bytes.js'
 import { type Codec, type Decoded, id, list, object, tagged, toCbor, uint } from '../../base/codec.js'
 import type { Crypto } from '../../bls/backend.js'
-import { acceptsCodec, acceptsFault, isSignedHalf, orderCodec, orderHalfCodec, voteSetFault } from './certificate.js'
+import {
+  acceptsCodec,
+  acceptsFault,
+  areSignedDigests,
+  orderCodec,
+  orderDigestsCodec,
+  voteSetFault,
+} from './certificate.js'
 import { falseOrderFault } from './false-order.js'
 import { LIMITS } from './limits.js'
 import type { Manifest } from './manifest.js'
@@ -44,8 +51,8 @@ function variants(batch: Codec<Batch>) {
       batchId: id,
       ballot: ballotCodec,
       signer: uint(LIMITS.signers),
-      first: orderHalfCodec,
-      second: orderHalfCodec,
+      first: orderDigestsCodec,
+      second: orderDigestsCodec,
     }),
     /** A coordinator's order whose value does not follow from its proof. */
     'false-order': object({ batch, order: orderCodec }),
@@ -66,7 +73,7 @@ export type Evidence = Decoded<ReturnType<typeof tagged<ReturnType<typeof varian
  * itself.
  */
 export type EvidenceKind = Evidence['type']
-export type PromisesHalf = Decoded<typeof promisesCodec>
+export type SignedPromises = Decoded<typeof promisesCodec>
 
 /** The guilty signers and what they did, or why the evidence proves nothing. */
 export type Judgement =
@@ -144,7 +151,7 @@ function batchFault({ ed25519 }: Crypto, manifest: Manifest, batch: Batch): stri
  * ballot. The promise is for a higher ballot.
  */
 export function denies(
-  accepted: PromisesHalf['statements'][number]['accepted'],
+  accepted: SignedPromises['statements'][number]['accepted'],
   ballot: number,
   valueDigest: Id,
 ): boolean {
@@ -219,7 +226,7 @@ const JUDGES: {
   'double-order'(crypto, manifest, { batchId, ballot, signer, first, second }) {
     if (first.valueDigest >= second.valueDigest) return fault('its two values are not two, or not in order')
     for (const [name, half] of [['first', first] as const, ['second', second] as const]) {
-      if (!isSignedHalf(crypto, manifest, signer, batchId, ballot, half))
+      if (!areSignedDigests(crypto, manifest, signer, batchId, ballot, half))
         return fault(`the ${name} order is not signed by signer ${signer}`)
     }
     return guilty([signer], [batchId], `ordered two values in ballot ${ballot}`)
@@ -261,7 +268,7 @@ export function verifyEvidence(crypto: Crypto, manifest: Manifest, evidence: Evi
 export function areBitmaps({ n }: Manifest, entries: readonly { signers: Uint8Array }[]): boolean {
   if (entries.length > n || !entries.every(({ signers }) => isBitmap(signers, n))) return false
   const all = entries.reduce((union, { signers }) => unionOf(union, signers), emptyBitmap(n))
-  return countBits(all) === entries.reduce((sum, { signers }) => sum + countBits(signers), 0)
+  return countBits(all) === countSigners(entries)
 }
 
 /** The signers that are in both. */

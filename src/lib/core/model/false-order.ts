@@ -3,14 +3,14 @@
  * its proof, whatever the history. What depends on the history proves nothing, so that an honest
  * coordinator is never accused.
  */
-import { countBits } from '../../base/bitmap.js'
+import { countBits, countSigners } from '../../base/bitmap.js'
 import type { Id } from '../../base/bytes.js'
 import type { Crypto } from '../../bls/backend.js'
 import { type Certificate, certificateFault, isSignedOrder, type Order, voteSetFault } from './certificate.js'
 import { predecessorsOf } from './counts.js'
 import type { Manifest } from './manifest.js'
 import { forcedValue, promiseSetFault } from './promises.js'
-import { valueDigest } from './statement.js'
+import { isSameValue } from './statement.js'
 import type { Value } from './tally.js'
 import type { Batch } from './transaction.js'
 import { baseOf, within } from './view.js'
@@ -41,7 +41,7 @@ export function falseOrderFault(
   if ((order.ballot === 0) !== (proof.type === 'votes')) return isFalse('the wrong kind of proof')
   if (proof.type === 'votes') {
     const { votes } = proof
-    const count = votes.entries.reduce((sum, { signers }) => sum + countBits(signers), 0)
+    const count = countSigners(votes.entries)
     if (count < manifest.quorum) return isFalse(`${count} votes, ${manifest.quorum} are needed`)
     const wrong = voteSetFault(crypto, manifest, batch.id, votes)
     if (wrong !== undefined) return isFalse(`of its votes, ${wrong}`)
@@ -50,14 +50,14 @@ export function falseOrderFault(
   const { promises } = proof
   const wrong = promiseSetFault({ crypto, manifest }, batch.id, order.ballot, promises)
   if (wrong !== undefined) return isFalse(`of its promises, ${wrong}`)
-  const m = promises.statements.reduce((sum, { signers }) => sum + countBits(signers), 0)
+  const m = countSigners(promises.statements)
   if (m < manifest.quorum) return isFalse(`${m} promises, ${manifest.quorum} are needed`)
   const certified = manifest.deltaMs > 0 ? certifiedFinding(crypto, manifest, order, promises.certificate) : undefined
   if (certified) return certified
   const forced = forcedValue({ manifest }, promises, m)
   if (forced === 'missing') return isFalse('a forced value that is not shown')
   if (forced) {
-    const same = valueDigest(manifest.clusterId, forced) === valueDigest(manifest.clusterId, value)
+    const same = isSameValue(manifest.clusterId, forced, value)
     return same ? unproved('its value is the forced one') : isFalse('another value than the forced one')
   }
   return tallyFinding(
@@ -85,7 +85,7 @@ function certifiedFinding(
   const wrong = certificateFault(crypto, manifest, certificate)
   if (wrong !== undefined) return isFalse(`a certificate with ${wrong}`)
   if (certificate.type === 'fast') return unproved('a fast certificate stands behind the value')
-  const same = valueDigest(manifest.clusterId, certificate.value) === valueDigest(manifest.clusterId, value)
+  const same = isSameValue(manifest.clusterId, certificate.value, value)
   return same ? unproved('its value is the certified one') : isFalse('another value than the certified one')
 }
 

@@ -22,10 +22,12 @@ import {
   toJson,
   uint,
 } from '../../base/codec.js'
+import { getOrAdd } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
 import { statementDigest, statementId } from '../../base/hash.js'
 import { readShare } from '../../base/share.js'
 import type { Bls, Crypto } from '../../bls/backend.js'
+import { type MultiSignature, multiSignatureFault } from '../../bls/multi-signature.js'
 import { LIMITS } from './limits.js'
 
 /**
@@ -354,4 +356,15 @@ export function checkProofs(manifest: Manifest, bls: Bls): Manifest {
     throw new MusigError('BAD_INPUT', `signer ${unproved} of the manifest lacks a valid proof of possession`)
   const unlinked = proofs.findIndex(([, link]) => !bls.verifyAll([link]))
   throw new MusigError('BAD_INPUT', `signer ${unlinked} of the manifest has a link key that its BLS key did not sign`)
+}
+
+/** The public keys of all signers, by index. */
+export function publicKeysOf(manifest: Manifest): Uint8Array[] {
+  return getOrAdd(publicKeys, manifest, () => manifest.signers.map((signer) => signer.publicKey))
+}
+const publicKeys = new WeakMap<Manifest, Uint8Array[]>()
+
+/** What is wrong with a multi-signature of a manifest's signers, if anything. */
+export function signaturesFault({ bls }: Crypto, manifest: Manifest, signed: MultiSignature): string | undefined {
+  return multiSignatureFault(bls, publicKeysOf(manifest), signed)
 }

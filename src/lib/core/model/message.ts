@@ -2,6 +2,7 @@
  * The messages between signers: shapes, limits, codec. Which message answers which: protocol.md,
  * *Messages*.
  */
+import { bitmapOf } from '../../base/bitmap.js'
 import type { Id } from '../../base/bytes.js'
 import {
   bool,
@@ -20,9 +21,10 @@ import {
   toCbor,
   uint,
 } from '../../base/codec.js'
-import { backingCodec, certificateCodec, orderCodec, orderHalfCodec } from './certificate.js'
+import { backingCodec, certificateCodec, type Order, orderCodec, orderDigestsCodec } from './certificate.js'
 import { evidenceCodec } from './evidence.js'
 import { LIMITS } from './limits.js'
+import type { Manifest } from './manifest.js'
 import { reachedCodec } from './reached.js'
 import { heardCodec, signedPartCodec } from './signed-parts.js'
 import {
@@ -34,6 +36,7 @@ import {
   MAX_BALLOT,
   promiseFields,
   stateFields,
+  valueDigest,
 } from './statement.js'
 import { valueCodec } from './tally.js'
 import { encodedBatchCodec, transactionCodec } from './transaction.js'
@@ -147,7 +150,7 @@ function variants(clusterId: Id) {
        */
       heights: allHeightsCodec,
       round: tagged({
-        order: orderHalfCodec,
+        order: orderDigestsCodec,
         prepare: object({ timeouts: timeoutsCodec, signature: linkSignatureCodec }),
       }),
     }),
@@ -275,4 +278,15 @@ export function decodeMessage<M extends Message>(codec: Codec<M>, frame: Uint8Ar
 
 export function encodeMessage(codec: Codec<Message>, message: Message): Uint8Array {
   return toCbor(codec, message)
+}
+
+/** The ACCEPT of one signer for an order. */
+export function acceptOf(
+  { clusterId, n }: Manifest,
+  { batchId, ballot, value }: Order,
+  signer: number,
+  signature: Uint8Array,
+): Message {
+  const accepts = { ballot, valueDigest: valueDigest(clusterId, value), signers: bitmapOf(n, [signer]), signature }
+  return { type: 'accept', batchId, ballot, accepts }
 }

@@ -5,15 +5,15 @@
 import { countBits, overlaps } from '../../base/bitmap.js'
 import { equalBytes, type Id, toHex } from '../../base/bytes.js'
 import type { Crypto } from '../../bls/backend.js'
-import { multiSignatureFault, signersOf } from '../../bls/multi-signature.js'
-import { type PromiseSet, publicKeysOf, voteSetFault } from './certificate.js'
-import type { Manifest } from './manifest.js'
+import { signersOf } from '../../bls/multi-signature.js'
+import { type PromiseSet, voteSetFault } from './certificate.js'
+import { type Manifest, signaturesFault } from './manifest.js'
 import { promiseDigest, valueDigest, voteDigest } from './statement.js'
 import type { Value } from './tally.js'
 
 /** What is wrong with the signatures of promises, if anything. */
 export function promisesFault(
-  { bls }: Crypto,
+  crypto: Crypto,
   manifest: Manifest,
   batchId: Id,
   { ballot, statements, signature }: Pick<PromiseSet, 'statements' | 'signature'> & { ballot: number },
@@ -22,7 +22,7 @@ export function promisesFault(
     message: promiseDigest(manifest, batchId, ballot, statement),
     signers: statement.signers,
   }))
-  return multiSignatureFault(bls, publicKeysOf(manifest), { entries, signature })
+  return signaturesFault(crypto, manifest, { entries, signature })
 }
 
 /**

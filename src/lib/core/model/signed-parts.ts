@@ -5,7 +5,7 @@
  */
 import { type Decoded, id, list, nullable, object, tagged } from '../../base/codec.js'
 import type { Crypto } from '../../bls/backend.js'
-import { acceptsCodec, acceptsFault, isSignedHalf, orderHalfCodec, voteSetFault } from './certificate.js'
+import { acceptsCodec, acceptsFault, areSignedDigests, orderDigestsCodec, voteSetFault } from './certificate.js'
 import { promisesCodec } from './evidence.js'
 import { LIMITS } from './limits.js'
 import type { Manifest } from './manifest.js'
@@ -42,7 +42,7 @@ export const signedPartCodec = tagged({
   votes: object({ batchId: id, votes: voteSetCodec }),
   accepts: object({ batchId: id, ballot: ballotCodec, accepts: acceptsCodec }),
   promises: object({ batchId: id, promises: promisesCodec }),
-  order: object({ batchId: id, ballot: ballotCodec, order: orderHalfCodec }),
+  order: object({ batchId: id, ballot: ballotCodec, order: orderDigestsCodec }),
 })
 
 export type Heard = Decoded<typeof heardCodec>
@@ -60,6 +60,6 @@ export function isSoundPart(crypto: Crypto, manifest: Manifest, part: SignedPart
     case 'promises':
       return promisesFault(crypto, manifest, batchId, part.promises) === undefined
     case 'order':
-      return isSignedHalf(crypto, manifest, signer, batchId, part.ballot, part.order)
+      return areSignedDigests(crypto, manifest, signer, batchId, part.ballot, part.order)
   }
 }

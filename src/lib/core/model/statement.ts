@@ -6,6 +6,7 @@
  */
 import type { Id } from '../../base/bytes.js'
 import { bytes, type Decoded, id, list, nullable, object, toCbor, uint } from '../../base/codec.js'
+import { getOrAdd } from '../../base/collections.js'
 import { statementDigest, statementId } from '../../base/hash.js'
 import type { Manifest } from './manifest.js'
 import { type Value, valueCodec } from './tally.js'
@@ -110,10 +111,9 @@ const valueDigests = new WeakMap<Value, Id>()
 
 /** The digest of a value: of base, predecessors and tallies. */
 export function valueDigest(clusterId: Id, value: Value): Id {
-  let digest = valueDigests.get(value)
-  if (digest === undefined) {
-    digest = statementId('musig/v1/value', clusterId, toCbor(valueCodec, value))
-    valueDigests.set(value, digest)
-  }
-  return digest
+  return getOrAdd(valueDigests, value, () => statementId('musig/v1/value', clusterId, toCbor(valueCodec, value)))
+}
+
+export function isSameValue(clusterId: Id, one: Value, other: Value): boolean {
+  return valueDigest(clusterId, one) === valueDigest(clusterId, other)
 }

@@ -215,7 +215,7 @@ class WholeBatch implements Batch {
     this.#content = content
   }
 
-  get isResting(): boolean {
+  get isDropped(): boolean {
     return this.#content === undefined
   }
 
@@ -257,7 +257,7 @@ function remember(clusterId: Id, batch: WholeBatch): WholeBatch {
 function readAlready(clusterId: Id, encoded: Uint8Array): WholeBatch | undefined {
   const known = recent.get(beginningOf(encoded))
   const batch = known?.clusterId === clusterId ? known.batch.deref() : undefined
-  return batch && !batch.isResting && equalBytes(batch.bytes, encoded) ? batch : undefined
+  return batch && !batch.isDropped && equalBytes(batch.bytes, encoded) ? batch : undefined
 }
 
 function beginningOf(encoded: Uint8Array): string {

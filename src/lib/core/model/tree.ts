@@ -4,7 +4,8 @@
  * decides who is asked when a signer is down.
  */
 import { fromHex, type Id, utf8 } from '../../base/bytes.js'
-import { digestOf } from '../../base/hash.js'
+import { dropOldest, getOrAdd } from '../../base/collections.js'
+import { digestOf, sha256Id } from '../../base/hash.js'
 import { HashStream } from '../../base/prng.js'
 import type { Manifest } from './manifest.js'
 
@@ -115,34 +116,20 @@ export class Tree {
  * The trees made last, for the tree of a batch is needed many times, by all signers of the process.
  * Manifests with equal parameters share them, as those of most epochs do.
  */
-const recent = new Map<string, Map<string, Tree>>()
-const recentOf = new WeakMap<TreeParameters, Map<string, Tree>>()
+const recent = new Map<string, Tree>()
 const MAX_RECENT = 256
-/** Clusters in this process, as in tests, whose trees are remembered. */
-const MAX_CLUSTERS = 8
+const names = new WeakMap<TreeParameters, string>()
 
 /** The tree of a batch; the root is its initiator. The same arguments always give the same tree. */
 export function treeOf(batchId: Id, root: number, parameters: TreeParameters): Tree {
-  const known = recentOf.get(parameters) ?? recentFor(parameters)
-  const name = `${batchId}/${root}`
-  let tree = known.get(name)
-  if (!tree) {
-    tree = makeTree(batchId, root, parameters)
-    known.set(name, tree)
-    if (known.size > MAX_RECENT) known.delete(known.keys().next().value ?? '')
-  }
+  const name = `${getOrAdd(names, parameters, () => nameOf(parameters))}/${batchId}/${root}`
+  const tree = getOrAdd(recent, name, () => makeTree(batchId, root, parameters))
+  dropOldest(recent, MAX_RECENT)
   return tree
 }
 
-function recentFor(parameters: TreeParameters): Map<string, Tree> {
-  const { clusterId, n, tree, signers } = parameters
-  const name = JSON.stringify([clusterId, n, tree, signers.map(({ region }) => region)])
-  const trees = recent.get(name) ?? new Map<string, Tree>()
-  recent.delete(name)
-  recent.set(name, trees)
-  if (recent.size > MAX_CLUSTERS) recent.delete(recent.keys().next().value ?? '')
-  recentOf.set(parameters, trees)
-  return trees
+function nameOf({ clusterId, n, tree, signers }: TreeParameters): string {
+  return sha256Id(utf8(JSON.stringify([clusterId, n, tree, signers.map(({ region }) => region)])))
 }
 
 function makeTree(batchId: Id, root: number, parameters: TreeParameters): Tree {
@@ -172,11 +159,6 @@ function shuffled(batchId: Id, { clusterId, n }: TreeParameters): number[] {
  */
 function byRegion(permutation: readonly number[], { signers }: TreeParameters): number[] {
   const regions = new Map<string, number[]>()
-  for (const signer of permutation) {
-    const region = signers[signer]?.region ?? ''
-    const members = regions.get(region)
-    if (members) members.push(signer)
-    else regions.set(region, [signer])
-  }
+  for (const signer of permutation) getOrAdd(regions, signers[signer]?.region ?? '', () => []).push(signer)
   return [...regions.values()].flat()
 }

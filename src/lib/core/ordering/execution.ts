@@ -4,6 +4,7 @@
  * inside a component is from `order.ts`.
  */
 import type { Id } from '../../base/bytes.js'
+import { getOrAdd } from '../../base/collections.js'
 import { isChange } from '../model/dependency-keys.js'
 import type { Value } from '../model/tally.js'
 import { type Ahead, keyAhead } from '../model/view.js'
@@ -118,9 +119,7 @@ export class Execution {
   #wait(batchId: Id, obstacle: WaitingFor): void {
     this.#waiting.set(batchId, obstacle)
     const on = 'key' in obstacle ? `key ${obstacle.key}` : `batch ${obstacle.batchId}`
-    const waiters = this.#waiters.get(on) ?? new Set()
-    waiters.add(batchId)
-    this.#waiters.set(on, waiters)
+    getOrAdd(this.#waiters, on, () => new Set()).add(batchId)
   }
 
   #release(on: string): Id[] {

@@ -3,9 +3,8 @@
  * time-outs, joining a ballot, and the answers to its coordinator. The coordinator's part is
  * `coordinator.ts`; `acceptor.ts` makes promises and accepts.
  */
-
-import { bitmapOf } from '../../base/bitmap.js'
 import { type Id, uint32, utf8 } from '../../base/bytes.js'
+import { getOrAdd } from '../../base/collections.js'
 import { digestOf } from '../../base/hash.js'
 import type { Context } from '../context.js'
 import type { Certificates } from '../finality/certificates.js'
@@ -13,9 +12,9 @@ import { isEntitled, type Notices } from '../finality/notices.js'
 import type { KnownBatch } from '../journal/known-batch.js'
 import { type Backing, backedBatch, bareBacking } from '../model/certificate.js'
 import { shareKey } from '../model/dependency-keys.js'
-import type { MessageOf } from '../model/message.js'
+import { acceptOf, type MessageOf } from '../model/message.js'
 import { backingsThatFit } from '../model/promise-budget.js'
-import { MAX_BALLOT, prepareDigest, timeoutDigest, valueDigest } from '../model/statement.js'
+import { MAX_BALLOT, prepareDigest, timeoutDigest } from '../model/statement.js'
 import type { Acceptor } from '../round/acceptor.js'
 import { readBacking } from '../voting/values.js'
 import type { Coordinator, Timeout } from './coordinator.js'
@@ -255,9 +254,7 @@ export class Ballots {
   }
 
   #recoveryOf(batchId: Id): Recovery {
-    const recovery = this.#recoveries.get(batchId) ?? new Recovery()
-    this.#recoveries.set(batchId, recovery)
-    return recovery
+    return getOrAdd(this.#recoveries, batchId, () => new Recovery())
   }
 
   #timeOut(batchId: Id): void {
@@ -392,7 +389,7 @@ export class Ballots {
   /** ORDER of a ballot above 0. The accept goes straight to the coordinator. */
   onOrder(from: number, { order }: MessageOf<'order'>): void {
     const { journal, manifest, self } = this.ctx
-    const { batchId, ballot, value } = order
+    const { batchId, ballot, proof } = order
     const known = journal.get(batchId)
     if (!known)
       return this.certificates.holdUntilArrival(from, order, () => this.onOrder(from, { type: 'order', order }))
@@ -400,18 +397,10 @@ export class Ballots {
     if (this.ctx.isDone(known)) return
     if (this.ctx.coordinatorOf(known.batch, ballot) !== from)
       return this.ctx.suspect(from, 'ORDER from no coordinator', batchId)
-    const { proof } = order
     if (proof.type === 'promises' && proof.promises.certificate?.batchId === batchId)
       this.certificates.receive(from, proof.promises.certificate)
     this.acceptor.consider(order, (signature) => {
-      if (!signature) return
-      const accepts = {
-        ballot,
-        valueDigest: valueDigest(manifest.clusterId, value),
-        signers: bitmapOf(manifest.n, [self]),
-        signature,
-      }
-      this.ctx.send(from, { type: 'accept', batchId, ballot, accepts })
+      if (signature) this.ctx.send(from, acceptOf(manifest, order, self, signature))
     })
   }
 

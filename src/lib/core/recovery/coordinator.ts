@@ -3,16 +3,16 @@
  * ballot of this signer, ORDER for the value that follows from the promises, and the certificate.
  * Owns its own attempts; `values.ts` derives the value.
  */
-
-import { bitmapOf, isBitmap, membersOf } from '../../base/bitmap.js'
+import { isBitmap, membersOf } from '../../base/bitmap.js'
 import { type Id, toHex } from '../../base/bytes.js'
 import { findBadShares, jointSignature } from '../../bls/multi-signature.js'
 import type { Context } from '../context.js'
 import type { Certificates } from '../finality/certificates.js'
 import type { Guard } from '../finality/guard.js'
 import type { KnownBatch } from '../journal/known-batch.js'
-import { type Order, publicKeysOf } from '../model/certificate.js'
-import type { Message, MessageOf, PromiseOf } from '../model/message.js'
+import type { Order } from '../model/certificate.js'
+import { publicKeysOf } from '../model/manifest.js'
+import { acceptOf, type Message, type MessageOf, type PromiseOf } from '../model/message.js'
 import { backingsFault, promisesThatFit } from '../model/promise-budget.js'
 import {
   acceptDigest,
@@ -162,17 +162,9 @@ export class Coordinator {
     const { ballot = 0, promises, accepts, order } = this.#attempts.get(batchId) ?? {}
     const promise = promises?.get(signer)
     const signature = accepts?.get(signer)
-    const { manifest } = this.ctx
-    const accepted = order &&
-      signature && {
-        ballot,
-        valueDigest: valueDigest(manifest.clusterId, order.value),
-        signers: bitmapOf(manifest.n, [signer]),
-        signature,
-      }
     return [
       ...(promise ? [{ type: 'promise' as const, batchId, ballot, promise }] : []),
-      ...(accepted ? [{ type: 'accept' as const, batchId, ballot, accepts: accepted }] : []),
+      ...(order && signature ? [acceptOf(this.ctx.manifest, order, signer, signature)] : []),
     ]
   }
 

@@ -3,7 +3,6 @@
  * the predecessors are here, no higher ballot is promised, and no conflicting pair is left
  * unordered. Owns accepts, refusals and promises. Orders that must wait are considered again.
  */
-
 import { type Id, toHex } from '../../base/bytes.js'
 import type { Context } from '../context.js'
 import type { Certificates } from '../finality/certificates.js'
@@ -12,7 +11,14 @@ import type { KnownBatch } from '../journal/known-batch.js'
 import { type Backing, backedBatch, bareOrder, isSignedOrder, type Order, rankOf } from '../model/certificate.js'
 import type { PromiseOf } from '../model/message.js'
 import { backingsThatFit } from '../model/promise-budget.js'
-import { acceptDigest, type PromiseStatement, promiseDigest, valueDigest, voteDigest } from '../model/statement.js'
+import {
+  acceptDigest,
+  isSameValue,
+  type PromiseStatement,
+  promiseDigest,
+  valueDigest,
+  voteDigest,
+} from '../model/statement.js'
 import { areSureToName, leavesOut, type Value } from '../model/tally.js'
 import { keyAhead, reachesTooFarBack } from '../model/view.js'
 import { countedViews } from '../model/vote-set.js'
@@ -162,8 +168,7 @@ export class Acceptor {
   }
 
   #isSame(one: Value, other: Value): boolean {
-    const { clusterId } = this.ctx.manifest
-    return valueDigest(clusterId, one) === valueDigest(clusterId, other)
+    return isSameValue(this.ctx.manifest.clusterId, one, other)
   }
 
   #sign(order: Order): Uint8Array {

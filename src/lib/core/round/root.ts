@@ -3,14 +3,14 @@
  * order, or waiting for more votes. Also finds the signer whose signature spoils a sum. `round.ts`
  * asks and tells the tree.
  */
-
 import { countBits, hasBit, membersOf } from '../../base/bitmap.js'
 import { type Id, toHex } from '../../base/bytes.js'
-import { type MultiSignature, multiSignatureFault } from '../../bls/multi-signature.js'
+import type { MultiSignature } from '../../bls/multi-signature.js'
 import type { Context } from '../context.js'
 import type { Certificates } from '../finality/certificates.js'
-import { type Order, publicKeysOf } from '../model/certificate.js'
+import type { Order } from '../model/certificate.js'
 import { isFast, isHopeless, predecessorsOf, type Tally } from '../model/counts.js'
+import { signaturesFault } from '../model/manifest.js'
 import { slowValue, tallyOf } from '../model/tally.js'
 import { type Ahead, keyAhead, reachesTooFarBack } from '../model/view.js'
 import { countedViews, type VoteSet, voteSetOf } from '../model/vote-set.js'
@@ -138,8 +138,7 @@ export class Root {
     const missing = predecessorsOf(tally, manifest).filter((named) => !journal.hasArrived(named))
     if (missing.length > 0)
       return this.certificates.missing.afterArrival(missing, this.#namers(round, missing), () => this.evaluate(round))
-    if (multiSignatureFault(crypto.bls, publicKeysOf(manifest), merged) !== undefined)
-      return this.#examine(round, 'vote')
+    if (signaturesFault(crypto, manifest, merged) !== undefined) return this.#examine(round, 'vote')
     const value = slowValue(tally, manifest)
     const order = this.ctx.recordOrder({ batchId, ballot: 0, value, proof: { type: 'votes', votes } })
     if (order) this.ordered(round, order)
@@ -169,7 +168,7 @@ export class Root {
       return
     const merged = accepts.merged()
     const [entry] = merged?.entries ?? []
-    if (!merged || !entry || multiSignatureFault(crypto.bls, publicKeysOf(manifest), merged) !== undefined)
+    if (!merged || !entry || signaturesFault(crypto, manifest, merged) !== undefined)
       return this.#examine(round, 'accept')
     const { signers } = entry
     this.certificates.decide({
@@ -191,9 +190,7 @@ export class Root {
   #examine(round: Round, phase: Phase): void {
     const { crypto, manifest } = this.ctx
     const sweep = round.sweepOf(phase)
-    const bad = sweep.shares.filter(
-      (share) => multiSignatureFault(crypto.bls, publicKeysOf(manifest), share.signature) !== undefined,
-    )
+    const bad = sweep.shares.filter((share) => signaturesFault(crypto, manifest, share.signature) !== undefined)
     for (const share of bad) {
       sweep.drop(share)
       this.#search(round, phase, share, `invalid ${phase} share`)

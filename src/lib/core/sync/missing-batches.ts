@@ -3,6 +3,7 @@
  * should have it, then everyone in turn, with growing waits. Owns what waits for a batch to arrive.
  */
 import type { Id } from '../../base/bytes.js'
+import { dropOldest, getOrAdd, inParts } from '../../base/collections.js'
 import type { FollowerContext } from '../follower-context.js'
 import { LIMITS } from '../model/limits.js'
 
@@ -47,22 +48,21 @@ export class MissingBatches {
       if (this.isNeedless(batchId) || this.#wants.has(batchId)) continue
       const want = { candidates: [...new Set(candidates)], tries: 0, retries: [] }
       this.#wants.set(batchId, want)
-      if (this.#wants.size > MAX_WANTS) this.#wants.delete(this.#wants.keys().next().value ?? '')
+      dropOldest(this.#wants, MAX_WANTS)
       const signer = this.#nextCandidate(want)
-      if (signer !== undefined) asked.set(signer, [...(asked.get(signer) ?? []), batchId])
+      if (signer !== undefined) getOrAdd(asked, signer, () => []).push(batchId)
       this.#remind(batchId)
     }
-    for (const [signer, wanted] of asked) {
-      for (let at = 0; at < wanted.length; at += LIMITS.idsPerFetch)
-        this.ctx.send(signer, { type: 'fetch', ids: wanted.slice(at, at + LIMITS.idsPerFetch) })
-    }
+    for (const [signer, wanted] of asked) this.#fetch(signer, wanted)
   }
 
   /** A signer is back: asks it for all of them, for it may have what nobody else has. */
   connected(signer: number): void {
-    const ids = [...this.#wants.keys()]
-    for (let at = 0; at < ids.length; at += LIMITS.idsPerFetch)
-      this.ctx.send(signer, { type: 'fetch', ids: ids.slice(at, at + LIMITS.idsPerFetch) })
+    this.#fetch(signer, [...this.#wants.keys()])
+  }
+
+  #fetch(signer: number, all: readonly Id[]): void {
+    for (const ids of inParts(all, LIMITS.idsPerFetch)) this.ctx.send(signer, { type: 'fetch', ids })
   }
 
   #nextCandidate(want: Want): number | undefined {
@@ -84,7 +84,7 @@ export class MissingBatches {
       const want = this.#wants.get(batchId)
       if (!want) return
       const signer = this.#nextCandidate(want)
-      if (signer !== undefined) this.ctx.send(signer, { type: 'fetch', ids: [batchId] })
+      if (signer !== undefined) this.#fetch(signer, [batchId])
       this.#remind(batchId)
     })
   }

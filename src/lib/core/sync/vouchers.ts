@@ -5,6 +5,7 @@
  * them. Owns the questions, the answers, and what waits for them.
  */
 import type { Id } from '../../base/bytes.js'
+import { dropOldest, getOrAdd, inParts } from '../../base/collections.js'
 import type { Context } from '../context.js'
 import { type Certificate, certificateDigest } from '../model/certificate.js'
 import { LIMITS } from '../model/limits.js'
@@ -42,8 +43,7 @@ export class Vouchers {
     const { connected, witnessBound, manifest, self } = this.ctx
     const others = manifest.signers.flatMap((_, signer) => (signer === self || this.#mute.has(signer) ? [] : signer))
     if (ids.length < FEW || others.length <= witnessBound) return
-    for (let at = 0; at < ids.length; at += LIMITS.idsPerFetch) {
-      const part = ids.slice(at, at + LIMITS.idsPerFetch)
+    for (const part of inParts(ids, LIMITS.idsPerFetch)) {
       for (const batchId of part) {
         const kept = this.#kept.get(batchId)
         this.#kept.delete(batchId)
@@ -51,10 +51,7 @@ export class Vouchers {
       }
       for (const signer of connected) if (!this.#mute.has(signer)) this.#request(signer, part)
     }
-    for (const batchId of this.#asked.keys()) {
-      if (this.#asked.size <= MOST_KEPT) break
-      this.#asked.delete(batchId)
-    }
+    dropOldest(this.#asked, MOST_KEPT)
     this.#endLater()
   }
 
@@ -65,8 +62,7 @@ export class Vouchers {
   connected(signer: number): void {
     this.#mute.delete(signer)
     const ids = [...this.#asked].flatMap(([batchId, { awaited }]) => (awaited.has(signer) ? batchId : []))
-    for (let at = 0; at < ids.length; at += LIMITS.idsPerFetch)
-      this.#request(signer, ids.slice(at, at + LIMITS.idsPerFetch))
+    for (const part of inParts(ids, LIMITS.idsPerFetch)) this.#request(signer, part)
   }
 
   /** Answers are waited for as long as any come. */
@@ -94,7 +90,7 @@ export class Vouchers {
       const asked = this.#asked.get(batchId)
       if (!asked?.awaited.delete(from)) continue
       isNews = true
-      if (digest !== null) asked.holders.set(digest, (asked.holders.get(digest) ?? new Set()).add(from))
+      if (digest !== null) getOrAdd(asked.holders, digest, () => new Set()).add(from)
       if (this.#isSettled(asked)) this.#retry(asked)
     }
     if (isNews) this.#endLater()
@@ -141,7 +137,7 @@ export class Vouchers {
   /** Keeps a certificate until others are asked about its batch, or this signer is not far behind. */
   keep(batchId: Id, retry: () => void): void {
     this.#kept.set(batchId, retry)
-    if (this.#kept.size > MOST_KEPT) this.#kept.delete(this.#kept.keys().next().value ?? '')
+    dropOldest(this.#kept, MOST_KEPT)
     if (!this.ctx.timers.has('kept')) this.#lookLater()
   }
 

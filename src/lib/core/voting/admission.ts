@@ -3,6 +3,7 @@
  * sequence, and gives each its place in the arrival order.
  */
 import type { Id } from '../../base/bytes.js'
+import { dropOldest, getOrAdd } from '../../base/collections.js'
 import type { Context } from '../context.js'
 import { isChange } from '../model/dependency-keys.js'
 import { LIMITS } from '../model/limits.js'
@@ -27,9 +28,8 @@ export class Admission {
 
   /** Refuses a batch, as one of another epoch: it is not taken in and not asked for. */
   leave(batchId: Id): void {
-    this.#invalid.add(batchId)
     // A batch that is forgotten here is only checked again.
-    if (this.#invalid.size > 4096) this.#invalid.delete(this.#invalid.values().next().value ?? '')
+    dropOldest(this.#invalid.add(batchId), 4096)
   }
 
   isInvalid(batchId: Id): boolean {
@@ -44,9 +44,7 @@ export class Admission {
   admit(batch: Batch, from: number, isHeld = false): void {
     const { journal } = this.ctx
     if (journal.hasArrived(batch.id) || this.#invalid.has(batch.id)) return
-    // The id does not cover the signature. So a wrong one is the fault of the sender, and the right
-    // batch may still come.
-    if (!this.#isSigned(batch)) return this.ctx.suspect(from, 'a batch that its initiator has not signed', batch.id)
+    if (!this.#isSigned(batch, from)) return
     const fault = this.#fault(batch)
     if (fault !== undefined) return this.#refuse(batch, fault)
     if (isChange(batch.keys) && this.#isTooMuchForChange(isHeld ? 15 / 16 : 3 / 4)) {
@@ -78,10 +76,7 @@ export class Admission {
    */
   admitCommitted(batch: Batch, from: number): boolean {
     if (this.ctx.journal.hasArrived(batch.id)) return true
-    if (!this.#isSigned(batch)) {
-      this.ctx.suspect(from, 'a batch that its initiator has not signed', batch.id)
-      return false
-    }
+    if (!this.#isSigned(batch, from)) return false
     this.take(batch)
     return true
   }
@@ -104,10 +99,13 @@ export class Admission {
     if (early) this.#admitNow(early)
   }
 
-  #isSigned(batch: Batch): boolean {
+  /** The id does not cover the signature, so a wrong one is the sender's fault, not the batch's. */
+  #isSigned(batch: Batch, from: number): boolean {
     const { manifest, crypto } = this.ctx
     const linkKey = manifest.signers[batch.initiator]?.linkKey
-    return linkKey !== undefined && isSignedBatch(crypto.ed25519, linkKey, batch)
+    if (linkKey && isSignedBatch(crypto.ed25519, linkKey, batch)) return true
+    this.ctx.suspect(from, 'a batch that its initiator has not signed', batch.id)
+    return false
   }
 
   #fault(batch: Batch): string | undefined {
@@ -141,11 +139,9 @@ export class Admission {
 
   #waitForSequence(batch: Batch, from: number): void {
     const { timers, manifest } = this.ctx
-    const early = this.#early.get(batch.initiator) ?? new Map<Id, Batch>()
-    if (early.has(batch.id)) return
-    if (early.size >= LIMITS.undecidedPerInitiator) return
+    const early = getOrAdd(this.#early, batch.initiator, () => new Map())
+    if (early.has(batch.id) || early.size >= LIMITS.undecidedPerInitiator) return
     early.set(batch.id, batch)
-    this.#early.set(batch.initiator, early)
     const { sequenceWaitMs } = manifest.timing
     const name = `sequence ${batch.id}`
     // Mostly the missing batches are on their way, each through another tree.

@@ -3,13 +3,14 @@
  * coordinator that proposes it and all who are asked to accept it compute it alike, with their own
  * history. Owns the sequence of the rules, and the checks of what backs a blocker.
  */
-import { countBits } from '../../base/bitmap.js'
+import { countSigners } from '../../base/bitmap.js'
 import type { Id } from '../../base/bytes.js'
 import type { Context } from '../context.js'
 import {
   type Backing,
   backedBatch,
   bareOrder,
+  type Certificate,
   certificateFault,
   certifiedValue,
   isSignedOrder,
@@ -17,9 +18,8 @@ import {
   type PromiseSet,
   voteSetFault,
 } from '../model/certificate.js'
-import { predecessorsOf } from '../model/counts.js'
 import { forcedValue, promiseSetFault } from '../model/promises.js'
-import { valueDigest } from '../model/statement.js'
+import { isSameValue } from '../model/statement.js'
 import { leavesOut, slowValue, tallyOf, type Value } from '../model/tally.js'
 import type { BatchOutline } from '../model/transaction.js'
 import type { Ahead } from '../model/view.js'
@@ -35,6 +35,29 @@ export type Reading<T> =
   | { type: 'missing'; ids: Id[] }
   | { type: 'fault'; fault: string }
 
+const faulty = (fault: string) => ({ type: 'fault', fault }) as const
+
+/** What a verified certificate commits. `what`: names it in a fault. */
+function readCertificate(
+  ctx: Context,
+  certificate: Certificate,
+  keys: readonly string[],
+  what: string,
+): Reading<Value> {
+  const value = certifiedValue(ctx.manifest, certificate, keys, ctx.journal.logs)
+  if (value === 'undecided') return faulty(`${what} that decides nothing`)
+  return 'behindOn' in value ? { type: 'behind', on: value.behindOn } : { type: 'read', value }
+}
+
+/** The value that verified votes give by their counts alone. */
+function readVotes({ manifest, journal }: Context, batch: BatchOutline, votes: VoteSet): Reading<Value> {
+  const tally = tallyOf(batch.keys, countedViews(votes), journal.logs)
+  if (!tally) return faulty('votes that lie too far apart')
+  return 'behindOn' in tally
+    ? { type: 'behind', on: tally.behindOn }
+    : { type: 'read', value: slowValue(tally, manifest) }
+}
+
 /** Whether the value that a backing shows leaves `batchId` out. */
 export function readBacking(ctx: Context, backing: Backing, batchId: Id): Reading<boolean> {
   const { journal, manifest, crypto } = ctx
@@ -43,19 +66,19 @@ export function readBacking(ctx: Context, backing: Backing, batchId: Id): Readin
   if (backing.type === 'order') {
     const coordinator = ctx.coordinatorOf(other, backing.order.ballot)
     if (ctx.rules.backingsVerify && !isSignedOrder(crypto, manifest, coordinator, backing.order))
-      return { type: 'fault', fault: 'a backing that its coordinator did not sign' }
+      return faulty('a backing that its coordinator did not sign')
     const following = ctx.rules.backingsVerify ? mayFollow(ctx, other, bareOrder(backing.order)) : undefined
     return following && following.type !== 'read'
       ? following
       : { type: 'read', value: leavesOut(backing.order.value, batchId, journal.logs) }
   }
   const fault = certificateFault(crypto, manifest, backing.certificate)
-  if (fault !== undefined && ctx.rules.backingsVerify) return { type: 'fault', fault: `a backing with ${fault}` }
-  const value =
-    journal.get(other.id)?.committed?.value ?? certifiedValue(manifest, backing.certificate, other.keys, journal.logs)
-  if (value === 'undecided') return { type: 'fault', fault: 'a backing that decides nothing' }
-  if ('behindOn' in value) return { type: 'behind', on: value.behindOn }
-  return { type: 'read', value: leavesOut(value, batchId, journal.logs) }
+  if (fault !== undefined && ctx.rules.backingsVerify) return faulty(`a backing with ${fault}`)
+  const value = journal.get(other.id)?.committed?.value
+  const reading = value
+    ? ({ type: 'read', value } as const)
+    : readCertificate(ctx, backing.certificate, other.keys, 'a backing')
+  return reading.type === 'read' ? { type: 'read', value: leavesOut(reading.value, batchId, journal.logs) } : reading
 }
 
 /**
@@ -66,14 +89,13 @@ export function readBacking(ctx: Context, backing: Backing, batchId: Id): Readin
  */
 function mayFollow(ctx: Context, batch: BatchOutline, { ballot, value, proof }: Order): Reading<true> {
   const { clusterId } = ctx.manifest
-  if ((ballot === 0) !== (proof.type === 'votes'))
-    return { type: 'fault', fault: 'a backing with the wrong kind of proof' }
+  if ((ballot === 0) !== (proof.type === 'votes')) return faulty('a backing with the wrong kind of proof')
   if (proof.type === 'votes') {
     const reading = valueFromVotes(ctx, batch, proof.votes)
     if (reading.type !== 'read') return reading
-    return valueDigest(clusterId, reading.value) === valueDigest(clusterId, value)
+    return isSameValue(clusterId, reading.value, value)
       ? { type: 'read', value: true }
-      : { type: 'fault', fault: 'a backing that does not follow' }
+      : faulty('a backing that does not follow')
   }
   const { promises } = proof
   const named = new Set(promises.statements.flatMap(({ blockers }) => blockers))
@@ -84,26 +106,22 @@ function mayFollow(ctx: Context, batch: BatchOutline, { ballot, value, proof }: 
     const reading = valueFromPromises(ctx, batch, ballot, set)
     if (reading.type !== 'read') return reading
     const { predecessors } = reading.value
-    const isSame =
-      valueDigest(clusterId, { ...reading.value, predecessors: value.predecessors }) === valueDigest(clusterId, value)
+    const isSame = isSameValue(clusterId, { ...reading.value, predecessors: value.predecessors }, value)
     const isWhole = predecessors.every((one) => value.predecessors.includes(one))
     const isNamed = value.predecessors.every((one) => predecessors.includes(one) || named.has(one))
     if (isSame && isWhole && isNamed) return { type: 'read', value: true }
   }
-  return { type: 'fault', fault: 'a backing that does not follow' }
+  return faulty('a backing that does not follow')
 }
 
 /** The value that follows from the votes of ballot 0 if they are not fast. */
 export function valueFromVotes(ctx: Context, batch: BatchOutline, votes: VoteSet): Reading<Value> {
-  const { manifest, crypto, journal } = ctx
+  const { manifest, crypto } = ctx
   const fault = voteSetFault(crypto, manifest, batch.id, votes)
-  if (fault !== undefined) return { type: 'fault', fault }
-  const count = votes.entries.reduce((sum, { signers }) => sum + countBits(signers), 0)
-  if (count < manifest.quorum) return { type: 'fault', fault: `${count} votes, ${manifest.quorum} are needed` }
-  const tally = tallyOf(batch.keys, countedViews(votes), journal.logs)
-  if (!tally) return { type: 'fault', fault: 'votes that lie too far apart' }
-  if ('behindOn' in tally) return { type: 'behind', on: tally.behindOn }
-  return { type: 'read', value: slowValue(tally, manifest) }
+  if (fault !== undefined) return faulty(fault)
+  const count = countSigners(votes.entries)
+  if (count < manifest.quorum) return faulty(`${count} votes, ${manifest.quorum} are needed`)
+  return readVotes(ctx, batch, votes)
 }
 
 /**
@@ -132,24 +150,19 @@ export function valueFromPromises(
 ): Reading<Value> {
   const { manifest, journal } = ctx
   const fault = promiseSetFault(ctx, batch.id, ballot, promises)
-  if (fault !== undefined) return { type: 'fault', fault }
-  const m = promises.statements.reduce((sum, statement) => sum + countBits(statement.signers), 0)
-  if (m < manifest.quorum) return { type: 'fault', fault: `${m} promises, ${manifest.quorum} are needed` }
+  if (fault !== undefined) return faulty(fault)
+  const m = countSigners(promises.statements)
+  if (m < manifest.quorum) return faulty(`${m} promises, ${manifest.quorum} are needed`)
   const certified = certifiedByPromises(ctx, batch, promises)
   if (certified) return certified
   const forced = ctx.rules.forcedValue ? forcedValue(ctx, promises, m) : undefined
-  if (forced === 'missing') return { type: 'fault', fault: 'a forced value that is not shown' }
+  if (forced === 'missing') return faulty('a forced value that is not shown')
   if (forced) return { type: 'read', value: forced }
-  const tally = tallyOf(batch.keys, countedViews(promises.votes), journal.logs)
-  if (!tally) return { type: 'fault', fault: 'votes that lie too far apart' }
-  if ('behindOn' in tally) return { type: 'behind', on: tally.behindOn }
+  const counted = readVotes(ctx, batch, promises.votes)
+  if (counted.type !== 'read') return counted
   const blockers = readBlockers(ctx, batch.id, promises)
   if (blockers.type !== 'read') return blockers
-  const value: Value = {
-    base: tally.base,
-    predecessors: predecessorsOf(tally, manifest),
-    tallies: { m, inc: tally.inc },
-  }
+  const { value } = counted
   const above = (ctx.rules.blockers ? blockers.value : []).filter((named) => leavesOut(value, named, journal.logs))
   return { type: 'read', value: { ...value, predecessors: [...value.predecessors, ...above].sort() } }
 }
@@ -166,24 +179,17 @@ function certifiedByPromises(
 ): Reading<Value> | undefined {
   const { manifest, crypto, journal, rules } = ctx
   if (!certificate || !ctx.isGuarded || !rules.certificateFirst) return undefined
-  if (certificate.batchId !== batch.id) return { type: 'fault', fault: 'a certificate of another batch' }
+  if (certificate.batchId !== batch.id) return faulty('a certificate of another batch')
   const fault = certificateFault(crypto, manifest, certificate)
-  if (fault !== undefined) return { type: 'fault', fault: `a certificate with ${fault}` }
-  const value = certifiedValue(manifest, certificate, batch.keys, journal.logs)
-  if (value === 'undecided') return { type: 'fault', fault: 'a certificate that decides nothing' }
-  if ('behindOn' in value) return { type: 'behind', on: value.behindOn }
-  if (certificate.type === 'fast' && rules.fastIsVoid) {
-    for (const backing of backings) {
-      if (
-        backing.type !== 'certificate' ||
-        backing.certificate.type !== 'slow' ||
-        !leavesOut(value, backedBatch(backing), journal.logs)
-      )
-        continue
-      const reading = readBacking(ctx, backing, batch.id)
-      if (reading.type === 'behind' || reading.type === 'missing') return reading
-      if (reading.type === 'read' && reading.value) return undefined
-    }
+  if (fault !== undefined) return faulty(`a certificate with ${fault}`)
+  const certified = readCertificate(ctx, certificate, batch.keys, 'a certificate')
+  if (certified.type !== 'read' || certificate.type === 'slow' || !rules.fastIsVoid) return certified
+  for (const backing of backings) {
+    const isSlow = backing.type === 'certificate' && backing.certificate.type === 'slow'
+    if (!isSlow || !leavesOut(certified.value, backedBatch(backing), journal.logs)) continue
+    const reading = readBacking(ctx, backing, batch.id)
+    if (reading.type === 'behind' || reading.type === 'missing') return reading
+    if (reading.type === 'read' && reading.value) return undefined
   }
-  return { type: 'read', value }
+  return certified
 }

@@ -5,6 +5,7 @@
  */
 import { createRequire } from 'node:module'
 import { toHex } from '../../base/bytes.js'
+import { dropOldest } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
 import type { Bls, SignedBy } from '../../bls/backend.js'
 import { arePartsWellFormed, checkedSecretKey, PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from '../../bls/checks.js'
@@ -87,7 +88,7 @@ function signaturePoint(bytes: Uint8Array): SignaturePoint | undefined {
 
 function remember(name: string, point: SignaturePoint): void {
   signaturePoints.set(name, point)
-  if (signaturePoints.size > MAX_SIGNATURES) signaturePoints.delete(signaturePoints.keys().next().value ?? '')
+  dropOldest(signaturePoints, MAX_SIGNATURES)
 }
 
 /** Tests the flag bit of infinity, which a sum may be. */

@@ -4,6 +4,7 @@
  */
 import { createPrivateKey, createPublicKey, type KeyObject, sign, verify } from 'node:crypto'
 import { concat, fromHex, toHex } from '../../base/bytes.js'
+import { dropOldest } from '../../base/collections.js'
 import type { Ed25519 } from '../../bls/backend.js'
 import { checkedSeed, isLinkKeyWellFormed, isLinkSignatureWellFormed } from '../../bls/checks.js'
 
@@ -40,7 +41,7 @@ function publicKeyOf(bytes: Uint8Array): KeyObject | undefined {
   try {
     const key = createPublicKey({ key: Buffer.from(concat(SPKI_PREFIX, bytes)), format: 'der', type: 'spki' })
     publicKeys.set(name, key)
-    if (publicKeys.size > MAX_PUBLIC_KEYS) publicKeys.delete(publicKeys.keys().next().value ?? '')
+    dropOldest(publicKeys, MAX_PUBLIC_KEYS)
     return key
   } catch {
     return undefined

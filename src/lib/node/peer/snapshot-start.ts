@@ -27,7 +27,7 @@ import type { Begun } from '../store/store.js'
 /** What a store begins with. `records`: how many records it takes the place of. */
 export type BegunAt = (records: number) => Begun
 
-export interface BeginningOptions extends Omit<SnapshotJoinOptions, 'stage'> {
+export interface BeginningOptions extends Omit<SnapshotJoinOptions, 'trialMachine'> {
   manifest: Manifest
   /** The state machine for the trial alone; it ends with it. */
   machine: LoadedMachine
@@ -54,7 +54,11 @@ export class Beginning {
     const { machine } = options
     this.#options = options
     this.#executor = new Executor(machine)
-    this.steppable = new SnapshotJoin({ ...options, memory: flatMemory(), stage: stageOf(this.#executor) })
+    this.steppable = new SnapshotJoin({
+      ...options,
+      memory: flatMemory(),
+      trialMachine: trialMachineOf(this.#executor),
+    })
   }
 
   close(): void {
@@ -109,7 +113,7 @@ const WORDS = {
   rehearsing: 'compares what follows from a snapshot with what signers say',
 } as const
 
-function stageOf(executor: Executor): TrialMachine {
+function trialMachineOf(executor: Executor): TrialMachine {
   return {
     restore: (past, state, logs) => {
       const restoring = executor.restoring(state, (number) => decodeEntry(past[number] ?? new Uint8Array()))

@@ -3,6 +3,7 @@
  * one process with the same seed. The lies are in `byzantine/`.
  */
 import { type Id, toHex } from '../../base/bytes.js'
+import { getOrAdd } from '../../base/collections.js'
 import { SeededRandom } from '../../base/prng.js'
 import { Conspiracy } from '../../byzantine/conspiracy.js'
 import type { Liar } from '../../byzantine/liar.js'
@@ -38,22 +39,16 @@ export class Liars {
 
   #saidBy({ manifest, crypto, blsSecretKey }: SignerOptions): Message[] {
     const name = `${manifest.clusterId}/${toHex(crypto.bls.publicKey(blsSecretKey))}`
-    const said = this.#said.get(name) ?? []
-    this.#said.set(name, said)
-    return said
+    return getOrAdd(this.#said, name, () => [])
   }
 
   #split(clusterId: Id, seed: string): Split {
     const name = `${clusterId}/${seed}`
-    const split = this.#splits.get(name) ?? new Split()
-    this.#splits.set(name, split)
-    return split
+    return getOrAdd(this.#splits, name, () => new Split())
   }
 
   #conspiracy(clusterId: Id, seed: string): Conspiracy {
     const name = `${clusterId}/${seed}`
-    const conspiracy = this.#conspiracies.get(name) ?? new Conspiracy(new SeededRandom(`conspiracy/${seed}`))
-    this.#conspiracies.set(name, conspiracy)
-    return conspiracy
+    return getOrAdd(this.#conspiracies, name, () => new Conspiracy(new SeededRandom(`conspiracy/${seed}`)))
   }
 }

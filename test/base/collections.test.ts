@@ -1,0 +1,26 @@
+/** The helpers for maps, sets and lists. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { dropOldest, getOrAdd, inParts } from '../../src/lib/base/collections.js'
+
+test('a value is made once, also one that is zero', () => {
+  const map = new Map<string, number>()
+  let made = 0
+  const valueOfKey = (key: string) => getOrAdd(map, key, () => made++)
+  assert.equal(['a', 'b', 'a', 'b'].map(valueOfKey), [0, 1, 0, 1])
+})
+
+test('the entries that were added first go first', () => {
+  const set = new Set([3, 1, 4, 5])
+  dropOldest(set, 4)
+  assert.is(set.size, 4)
+  dropOldest(set, 2)
+  assert.equal([...set], [4, 5])
+})
+
+test('a list comes in whole parts and a rest, an empty one in none', () => {
+  assert.equal([...inParts([1, 2, 3, 4, 5], 2)], [[1, 2], [3, 4], [5]])
+  assert.equal([...inParts([], 2)], [])
+})
+
+test.run()
