@@ -215,6 +215,11 @@ export function compareText(a: string, b: string): number {
   return a.length - b.length
 }
 
+/** Whether texts are sorted by `compareText`, each once. */
+export function isAscending(texts: readonly string[]): boolean {
+  return texts.every((text, i) => i === 0 || compareText(texts[i - 1] ?? '', text) < 0)
+}
+
 /** Four bytes, big-endian: the form of integers in raw concatenations. */
 export function uint32(value: number): Uint8Array {
   return Uint8Array.of(value >>> 24, value >>> 16, value >>> 8, value)

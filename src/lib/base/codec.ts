@@ -371,7 +371,16 @@ export function tagged<V extends Record<string, ObjectCodec<unknown>>>(
   }
 }
 
-/** The values of another codec, with a further check or in another form. */
+/** The values of another codec, with a further check of those that are read. `check` refuses. */
+export function checked<T>(codec: Codec<T>, check: (value: T, place: string) => unknown): Codec<T> {
+  const into = (value: T, place: string) => {
+    check(value, place)
+    return value
+  }
+  return mapped(codec, into, (value) => value)
+}
+
+/** The values of another codec in another form. */
 export function mapped<T, U>(codec: Codec<T>, into: (value: T, place: string) => U, from: (value: U) => T): Codec<U> {
   return {
     encode: (value, form) => codec.encode(from(value), form),

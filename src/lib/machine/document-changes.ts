@@ -3,7 +3,7 @@
  * `documents.ts` defines the operations.
  */
 import { utf8, utf8Length } from '../base/bytes.js'
-import { type Codec, mapped, nullable, object, refuse, text, uint } from '../base/codec.js'
+import { type Codec, checked, nullable, object, refuse, text, uint } from '../base/codec.js'
 import { MusigError, unreachable } from '../base/errors.js'
 import { LIMITS } from '../core/model/limits.js'
 import { canonicalJson, type Json, readJson } from './json.js'
@@ -34,11 +34,7 @@ export type DocumentChange =
   | { op: 'expect'; id: string; version: number }
 
 const canonicalText = nullable(
-  mapped(
-    text(MAX_DOCUMENT_BYTES),
-    (value, place) => (isCanonical(value) ? value : refuse(place, 'not canonical JSON')),
-    (value) => value,
-  ),
+  checked(text(MAX_DOCUMENT_BYTES), (value, place) => isCanonical(value) || refuse(place, 'not canonical JSON')),
 )
 
 /** Entries of the first edition, whose documents do not expire. */

@@ -5,7 +5,7 @@
  * take money from it. The core checks signatures.
  */
 import { equalBytes, toHex } from '../base/bytes.js'
-import { bytes, mapped, object, oneOf, refuse, uint } from '../base/codec.js'
+import { bytes, checked, object, oneOf, refuse, uint } from '../base/codec.js'
 import type { Transaction } from '../core/model/transaction.js'
 import { type Draft, draftOf, name, type OperationOf, objectionTo, operationOf } from './operation.js'
 import type { Receipt, StateMachine } from './state-machine.js'
@@ -14,11 +14,7 @@ import { Table } from './table.js'
 /** The highest amount with which an account is opened. */
 export const MAX_OPENING = 1_000_000
 
-const amountAboveZero = mapped(
-  uint(),
-  (value, place) => (value > 0 ? value : refuse(place, 'not above 0')),
-  (value) => value,
-)
+const amountAboveZero = checked(uint(), (value, place) => value > 0 || refuse(place, 'not above 0'))
 
 const operations = {
   /** Opens an account for the transaction's client. */

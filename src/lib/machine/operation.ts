@@ -4,7 +4,7 @@
  * these keys. Each machine executes its own operations.
  */
 import { fromUtf8, shorten, utf8 } from '../base/bytes.js'
-import { type Codec, type Decoded, fromJson, mapped, type ObjectCodec, refuse, text } from '../base/codec.js'
+import { checked, type Decoded, fromJson, type ObjectCodec, refuse, text } from '../base/codec.js'
 import { MusigError } from '../base/errors.js'
 import { findChangedNumber, isJson, isKept, rewriteNumbers } from '../base/json-text.js'
 import { notes } from '../base/notes.js'
@@ -32,14 +32,9 @@ export type OperationOf<O extends Operations> = Decoded<O[keyof O]>
  * are excluded, because Unicode versions differ about letters and normal forms, and all signers
  * must give the same answer.
  */
-export const name: Codec<string> = mapped(
-  text(100, 1),
-  (value, place) =>
-    /^[A-Za-z0-9._~:/@+-]+$/.test(value)
-      ? value
-      : refuse(place, 'a name takes letters, digits and . _ ~ : / @ + - only'),
-  (value) => value,
-)
+export const name = checked(text(100, 1), (value, place) => {
+  if (!/^[A-Za-z0-9._~:/@+-]+$/.test(value)) refuse(place, 'a name takes letters, digits and . _ ~ : / @ + - only')
+})
 
 /**
  * Whether signers execute operations with this number: an integer up to 2^53 − 1 in digits, or any

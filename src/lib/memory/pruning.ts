@@ -125,7 +125,7 @@ export class Pruning<Machine = Uint8Array> {
     this.#dueAt = executed + this.#every
     const snapshot = journal.snapshot()
     const open = snapshot.open.flatMap(({ batch }) => (batch.epoch === journal.manifest.epoch ? [batch.id] : []))
-    if (journal.logs.size <= MOST_HEADS) snapshot.heads = journal.logs.latestHeads()
+    if (journal.logs.store.size <= MOST_HEADS) snapshot.heads = journal.logs.latestHeads()
     this.#candidate = { records, executed, open, journal: encodeSnapshot(this.#clusterId, snapshot) }
     // Mostly nothing is under way, and the state machine has applied all batches already.
     this.#setDownMachine()

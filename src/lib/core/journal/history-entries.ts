@@ -9,6 +9,7 @@ import {
   bool,
   bytes,
   type Codec,
+  checked,
   type Decoded,
   fromCbor,
   id,
@@ -88,7 +89,7 @@ const MOST_EXPIRY = 2 ** 40
 const expiry = uint(MOST_EXPIRY)
 const expiries = column(6, MOST_EXPIRY)
 /** The transactions of a batch by columns, for field names would take as much as the content. */
-const transactionsCodec = mapped(
+const transactionsCodec = checked(
   object({
     txIds,
     indexes,
@@ -97,15 +98,12 @@ const transactionsCodec = mapped(
     /** The receipts as JSON (RFC 8785), a line each. In a store an empty line repeats the last. */
     receipts: text(OWN_BYTES),
   }),
-  (told, place) => {
-    const { txIds, indexes, expiries, receipts } = told
+  ({ txIds, indexes, expiries, receipts }, place) => {
     const lines = receipts === '' && indexes.length === 0 ? 0 : linesIn(receipts)
     const isOfOneLength = txIds.length === ID_BYTES * indexes.length && lines === indexes.length
     if (!isOfOneLength || (expiries.length > 0 && expiries.length !== indexes.length))
       refuse(place, 'columns of different lengths')
-    return told
   },
-  (told) => told,
 )
 
 function linesIn(lines: string): number {

@@ -2,8 +2,8 @@
  * Counts a vote set, and makes a value from the counts (protocol.md, *From votes to a value*). What
  * the counts alone decide is in `counts.ts`; the order of batches is made in `order.ts`.
  */
-import type { Id } from '../../base/bytes.js'
-import { type Codec, id, list, mapped, nullable, object, refuse, uint } from '../../base/codec.js'
+import { type Id, isAscending } from '../../base/bytes.js'
+import { type Codec, checked, id, list, mapped, nullable, object, refuse, uint } from '../../base/codec.js'
 import { predecessorsOf, type Tally } from './counts.js'
 import type { History } from './history.js'
 import { LIMITS } from './limits.js'
@@ -38,19 +38,13 @@ export interface Value {
 
 const maxNamed = LIMITS.pendingPerChange * 4
 
-export const valueCodec: Codec<Value> = mapped(
+export const valueCodec: Codec<Value> = checked(
   object({
     base: allHeightsCodec,
     predecessors: list(id, maxNamed),
     tallies: nullable(object({ m: uint(LIMITS.signers), inc: countsCodec() })),
   }),
-  (value, place) => {
-    for (let i = 1; i < value.predecessors.length; i++)
-      if ((value.predecessors[i - 1] ?? '') >= (value.predecessors[i] ?? ''))
-        refuse(place, 'predecessors are not sorted and unique')
-    return value
-  },
-  (value) => value,
+  ({ predecessors }, place) => isAscending(predecessors) || refuse(place, 'predecessors are not sorted and unique'),
 )
 
 /** Counts by id. In CBOR they are a list of pairs, for keys of maps must be text there. */
@@ -58,8 +52,7 @@ function countsCodec(): Codec<Map<Id, number>> {
   return mapped(
     list(object({ id, count: uint(LIMITS.signers) }), maxNamed),
     (pairs, place) => {
-      for (let i = 1; i < pairs.length; i++)
-        if ((pairs[i - 1]?.id ?? '') >= (pairs[i]?.id ?? '')) refuse(place, 'counts are not sorted and unique')
+      if (!isAscending(pairs.map((pair) => pair.id))) refuse(place, 'counts are not sorted and unique')
       return new Map(pairs.map((pair) => [pair.id, pair.count]))
     },
     (counts) => [...counts].map(([named, count]) => ({ id: named, count })).sort((a, b) => (a.id < b.id ? -1 : 1)),

@@ -2,11 +2,12 @@
  * Transactions and batches (protocol.md, *Transactions and batches*): shapes, limits, ids and
  * signatures. Batches are put in order, transactions are executed.
  */
-import { compareText, equalBytes, fromHex, type Id, toHex, utf8Length } from '../../base/bytes.js'
+import { compareText, equalBytes, fromHex, type Id, isAscending, toHex, utf8Length } from '../../base/bytes.js'
 import { CborReader } from '../../base/cbor-reader.js'
 import {
   bytes,
   type Codec,
+  checked,
   type Decoded,
   fromCbor,
   list,
@@ -19,6 +20,7 @@ import {
   toCbor,
   uint,
 } from '../../base/codec.js'
+import { dropOldest } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
 import { statementId } from '../../base/hash.js'
 import { notes } from '../../base/notes.js'
@@ -26,23 +28,15 @@ import type { Ed25519 } from '../../bls/backend.js'
 import { EPOCH_KEY, isChange } from './dependency-keys.js'
 import { LIMITS } from './limits.js'
 
-const key: Codec<string> = mapped(
-  text(LIMITS.keyBytes, 1),
-  (value, place) => (value.normalize('NFC') === value ? value : refuse(place, 'a dependency key that is not in NFC')),
-  (value) => value,
-)
+const key = checked(text(LIMITS.keyBytes, 1), (value, place) => {
+  if (value.normalize('NFC') !== value) refuse(place, 'a dependency key that is not in NFC')
+})
 
 /** Dependency keys: sorted by their UTF-8 bytes, each once. */
-export const dependencyKeys: Codec<string[]> = mapped(
-  list(key, LIMITS.keysPerTransaction),
-  (keys, place) => {
-    for (let i = 1; i < keys.length; i++)
-      if (compareText(keys[i - 1] ?? '', keys[i] ?? '') >= 0) refuse(place, 'dependency keys are not sorted and unique')
-    if (keys.includes(EPOCH_KEY) && !isChange(keys)) refuse(place, `${EPOCH_KEY} beside other keys`)
-    return keys
-  },
-  (keys) => keys,
-)
+export const dependencyKeys = checked(list(key, LIMITS.keysPerTransaction), (keys, place) => {
+  if (!isAscending(keys)) refuse(place, 'dependency keys are not sorted and unique')
+  if (keys.includes(EPOCH_KEY) && !isChange(keys)) refuse(place, `${EPOCH_KEY} beside other keys`)
+})
 
 const content = {
   /**
@@ -247,9 +241,7 @@ const RECENT = 64
 const recent = new Map<string, { clusterId: Id; batch: WeakRef<WholeBatch> }>()
 
 function remember(clusterId: Id, batch: WholeBatch): WholeBatch {
-  const [oldest] = recent.size >= RECENT ? recent.keys() : []
-  if (oldest !== undefined) recent.delete(oldest)
-  recent.set(beginningOf(batch.bytes), { clusterId, batch: new WeakRef(batch) })
+  dropOldest(recent.set(beginningOf(batch.bytes), { clusterId, batch: new WeakRef(batch) }), RECENT)
   return batch
 }
 
@@ -406,14 +398,9 @@ function unionOfKeys(transactions: readonly Transaction[]): string[] {
 }
 
 /** Whether a batch may have these keys: a view of it must be within its limits. */
-export function fitsBatch(keys: Iterable<string>): boolean {
-  let count = 0
-  let bytes = 0
-  for (const k of keys) {
-    count++
-    bytes += utf8Length(k)
-  }
-  return count <= LIMITS.keysPerBatch && bytes <= LIMITS.keyBytesPerBatch
+function fitsBatch(keys: readonly string[]): boolean {
+  const bytes = keys.reduce((sum, key) => sum + utf8Length(key), 0)
+  return keys.length <= LIMITS.keysPerBatch && bytes <= LIMITS.keyBytesPerBatch
 }
 
 /** About how many bytes a transaction takes in a batch. */

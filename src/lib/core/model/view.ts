@@ -3,8 +3,8 @@
  * their shape, how they are frozen at first sight, how equal sets get equal bytes, and the
  * comparison of several views of a batch.
  */
-import { type Id, utf8Length } from '../../base/bytes.js'
-import { type Codec, id, list, mapOf, mapped, object, refuse, text, uint } from '../../base/codec.js'
+import { type Id, isAscending, utf8Length } from '../../base/bytes.js'
+import { type Codec, checked, id, list, mapOf, object, refuse, text, uint } from '../../base/codec.js'
 import { remembered } from '../../base/codec-memory.js'
 import { isChange } from './dependency-keys.js'
 import type { History } from './history.js'
@@ -25,19 +25,13 @@ function heightsOf(keys: number): Codec<Map<string, number>> {
  * `pending`: further batches, sorted, each once. The limits here are those for changes of the
  * signers; `viewFault` checks the narrower ones of other batches.
  */
-const wholeView: Codec<View> = mapped(
-  object({
-    heights: allHeightsCodec,
-    pending: list(id, LIMITS.pendingPerChange),
-  }),
+const wholeView: Codec<View> = checked(
+  object({ heights: allHeightsCodec, pending: list(id, LIMITS.pendingPerChange) }),
   (view, place) => {
     for (const height of view.heights.values()) if (height === 0) refuse(place, 'a height of 0 is left out')
     if (bytesOf(view) > LIMITS.changeViewBytes) refuse(place, `a view of more than ${LIMITS.changeViewBytes} bytes`)
-    for (let i = 1; i < view.pending.length; i++)
-      if ((view.pending[i - 1] ?? '') >= (view.pending[i] ?? '')) refuse(place, 'pending ids are not sorted and unique')
-    return view
+    if (!isAscending(view.pending)) refuse(place, 'pending ids are not sorted and unique')
   },
-  (view) => view,
 )
 
 /**

@@ -6,6 +6,7 @@
  */
 import { compareText, fromHex, type Id, toHex } from '../../base/bytes.js'
 import { CborWriter } from '../../base/cbor-writer.js'
+import { getOrAdd } from '../../base/collections.js'
 import { sha256Id, statementId } from '../../base/hash.js'
 import { isChange } from '../model/dependency-keys.js'
 import type { History } from '../model/history.js'
@@ -270,11 +271,6 @@ export class KeyLogs implements History {
       this.store.restoreLatestHeads?.({ ...latest, executed: latest.executed - this.first })
   }
 
-  /** How many keys have a log. */
-  get size(): number {
-    return this.store.size
-  }
-
   keys(): string[] {
     return this.store.keys().sort(compareText)
   }
@@ -315,15 +311,12 @@ export class KeyLogs implements History {
 
   /** The logs without these batches, if they were executed last. */
   without(later: readonly Id[]): Earlier {
-    const batches = [...later].sort().join()
-    const known = this.#earlier.get(batches)
-    if (known) return known
-    const heights = new Map<string, number>()
-    for (const batchId of later)
-      for (const key of this.keysOf(batchId)) heights.set(key, (heights.get(key) ?? this.heightOf(key)) - 1)
-    const earlier = { heights, digest: this.#headsDigest(heights) }
-    this.#earlier.set(batches, earlier)
-    return earlier
+    return getOrAdd(this.#earlier, [...later].sort().join(), () => {
+      const heights = new Map<string, number>()
+      for (const batchId of later)
+        for (const key of this.keysOf(batchId)) heights.set(key, (heights.get(key) ?? this.heightOf(key)) - 1)
+      return { heights, digest: this.#headsDigest(heights) }
+    })
   }
 
   /** `heights`: where the logs of some keys end for it. */

@@ -7,10 +7,10 @@ import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import {
   bytes,
+  checked,
   type Decoded,
   fromJson,
   list,
-  mapped,
   objectWith,
   oneOf,
   refuse,
@@ -38,14 +38,10 @@ export const ACCESS_LIMITS = {
 } as const
 
 /** `https://app.example`, as a browser names the origin of a page. */
-const origin = mapped(
-  text(300, 1),
-  (typed, place) => {
-    const isOrigin = /^https?:/.test(typed) && URL.canParse(typed) && new URL(typed).origin === typed
-    return isOrigin ? typed : refuse(place, `“${typed}” is no origin such as https://app.example`)
-  },
-  (value) => value,
-)
+const origin = checked(text(300, 1), (typed, place) => {
+  const isOrigin = /^https?:/.test(typed) && URL.canParse(typed) && new URL(typed).origin === typed
+  if (!isOrigin) refuse(place, `“${typed}” is no origin such as https://app.example`)
+})
 
 const fields = { name: text(64, 1), role: oneOf(ROLES), sha256: bytes(32) }
 const optional = {
