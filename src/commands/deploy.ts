@@ -13,7 +13,7 @@ import { loadCrypto } from '../lib/node/keys/crypto.js'
 import { Keyring } from '../lib/node/keys/keyring.js'
 import { readPrivateBytes } from '../lib/node/system/private-file.js'
 
-/** The file with the passphrase of a key, for a service asks nobody; without one the terminal asks. */
+/** The file with a key's passphrase, for a service cannot ask. Without one the terminal asks. */
 async function passphraseFor({ name }: LockedKey, file: string | undefined): Promise<PassphraseFile> {
   if (file !== undefined) return { file, bytes: await readPrivateBytes(file) }
   const typed = await askPassphrase(`Passphrase for the key ${name}, for its service`, `, for ${name} is encrypted`)

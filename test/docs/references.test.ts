@@ -1,4 +1,7 @@
-/** Where a comment names a part of the documentation, as in (protocol.md, *Recovery*), that page has such a heading. */
+/**
+ * Comments are narrow, and where one names a part of the documentation, as in
+ * (protocol.md, *Recovery*), that page has such a heading.
+ */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -37,6 +40,17 @@ test('parts of the documentation that comments name are there', () => {
   const named = files.filter((file) => /\(protocol[a-z/-]*\.md/.test(joinedComments(file)))
   assert.ok(named.length > 40, `${named.length} sources name a part of the protocol`)
   assert.equal(files.flatMap(broken), [])
+})
+
+test('comments in the source have at most 100 columns', () => {
+  const sources = files.filter((file) => file.startsWith('src'))
+  const lines = sources.flatMap((file) => readFileSync(join(root, file), 'utf8').split('\n'))
+  const comments = lines.filter((line) => /^\s*(\/\*\*|\* |\/\/ (?!biome-))/.test(line))
+  assert.ok(comments.length > 1000, `${comments.length} lines of comments`)
+  assert.equal(
+    comments.filter((line) => line.length > 100),
+    [],
+  )
 })
 
 test.run()

@@ -1,4 +1,4 @@
-/** `musig manifest approve`: an operator agrees to a manifest or a change, with the signer's key. */
+/** `musig manifest approve`: an operator signs a manifest or a change with the signer's key. */
 import { basename, join } from 'node:path'
 import { Flags } from '@oclif/core'
 import { MusigError, shellWord } from '../../lib/base/errors.js'

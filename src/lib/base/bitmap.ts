@@ -59,7 +59,7 @@ export function without(a: Bitmap, b: Bitmap): Bitmap {
   return a.map((byte, i) => byte & ~(b[i] ?? 0))
 }
 
-/** A loop, for thousands of statements are compared in this way: `some` takes many times as long. */
+/** This is a loop, for it runs for thousands of statements, and `some` is many times slower. */
 export function overlaps(a: Bitmap, b: Bitmap): boolean {
   for (let i = 0; i < a.length; i++) if (((a[i] ?? 0) & (b[i] ?? 0)) !== 0) return true
   return false

@@ -90,7 +90,7 @@ export function normalized(name: string): string {
   return name.normalize('NFC').replace(/^[\s\u200b]+|[\s\u200b]+$/g, '')
 }
 
-/** The same for what people type. Errors: `BAD_INPUT`, which names `what` and an invisible character. */
+/** The same for typed text. Errors: `BAD_INPUT`, which names `what` and the hidden character. */
 export function typedText(typed: string, what: string): string {
   if (SIMPLE.test(typed)) return typed
   if (typed.length > MAX_CHARACTERS) throw new MusigError('BAD_INPUT', `${what} has ${typed.length} characters`)

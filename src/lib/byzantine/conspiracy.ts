@@ -23,9 +23,9 @@ import type { LiarTools, Lie } from './liar.js'
 /** The number of certificates kept for later, and of batches whose votes are kept. */
 const KEPT = 64
 /**
- * The most members that hand out certificates at any time. Larger groups receive so many answers to
- * them that they would never stop, so each member then pauses: all together hand out one
- * certificate a millisecond.
+ * The most members that hand out certificates at any time. The answers to them would keep a larger
+ * group busy for ever, so each member then pauses: all together hand out one certificate a
+ * millisecond.
  */
 const CALM_MEMBERS = 8
 

@@ -1,7 +1,7 @@
 /**
- * Reads a cluster as a file: how it is made, how far apart its signers are, which load it gets, what
- * happens to it when, and what must hold. Its fields are flags of `musig cluster up` and of `musig
- * bench`, and what happens is written as the commands of `musig cluster`.
+ * Reads a cluster as a file: how it is made, how far apart its signers are, which load it gets,
+ * what happens to it when, and what must hold. Its fields are flags of `musig cluster up` and of
+ * `musig bench`, and what happens is written as the commands of `musig cluster`.
  */
 import { type Command, Parser } from '@oclif/core'
 import { normalized } from '../base/typed.js'
@@ -127,7 +127,7 @@ async function eventsIn(field: Field | undefined, rules: PlanRules, count: numbe
   return events
 }
 
-/** Errors: `BAD_INPUT` if it is no command that may happen to a cluster of so many signers. */
+/** Errors: `BAD_INPUT` if it is no command that may happen to a cluster of this size. */
 async function checkEvent(
   [verb = '', ...words]: string[],
   place: string,

@@ -59,8 +59,8 @@ export interface Work {
 const API_PORT = 7443
 
 /**
- * The keys of a cluster's signers that are here, but for those whose place another one took. Errors:
- * `NOT_FOUND` if there are none.
+ * The keys of a cluster's signers that are here, but for those whose place another one took.
+ * Errors: `NOT_FOUND` if there are none.
  */
 export async function keysOf(name: string, seats: readonly Seat[], ring: Keyring): Promise<Omit<Member, 'name'>[]> {
   const { keys } = await ring.list()
@@ -79,7 +79,7 @@ export async function keysOf(name: string, seats: readonly Seat[], ring: Keyring
 /** Where the APIs of the signers at these addresses listen. */
 export function apiUrls(addresses: readonly URL[]): string[] {
   return addresses.map(({ hostname, host }, i) => {
-    // Whoever has the address of another one takes its place.
+    // A signer that has the address of another one takes its place.
     const there = new Set(addresses.slice(0, i + 1).flatMap((one) => (one.hostname === hostname ? [one.host] : [])))
     return `https://${hostname}:${API_PORT + [...there].indexOf(host)}`
   })

@@ -20,7 +20,7 @@ export interface Removal {
   removed: boolean
   /** Whether others run the signers, which then go on. */
   elsewhere: boolean
-  /** What the key with which this user signed there is called now, in the keyring; null for none. */
+  /** The present name in the keyring of the key that this user signed with; null for none. */
   keptKey: string | null
 }
 

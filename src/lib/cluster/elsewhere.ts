@@ -1,7 +1,7 @@
 /**
- * Clusters whose signers others run, elsewhere. Here such a cluster is a folder like that of a local
- * one, whose signers have `https://` addresses and no files. So every command that asks signers
- * works with it, and those that work on processes refuse it.
+ * Clusters whose signers others run, elsewhere. Here such a cluster is a folder like that of a
+ * local one, whose signers have `https://` addresses and no files. So every command that asks
+ * signers works with it, and those that work on processes refuse it.
  */
 import { MusigError } from '../base/errors.js'
 import type { ClusterRecord } from './cluster-folder.js'

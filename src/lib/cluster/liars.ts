@@ -16,7 +16,7 @@ export type WantedLiars = Omit<LiarRecord, 'seed'>
 /** Stands for no liars, so that a cluster with liars can be made honest again. */
 const NONE = 'none'
 
-/** What one running signer can be told to do: the lies that need no others, or to be honest again. */
+/** What one running signer can be told: to tell a lie that needs no others, or to stop. */
 export const LONE_LIES: readonly string[] = [...LIE_NAMES.filter((lie) => !TOGETHER.includes(lie)), NONE]
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Has the signers make a change that enough of them approve: each step is handed in as a transaction
- * once the one before is made. Who approved it, and where, makes no difference.
+ * Has the signers make a change that enough of them approve: each step is handed in as a
+ * transaction once the one before is made. Who approved it, and where, makes no difference.
  */
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -20,7 +20,7 @@ import { askingAgain } from './submission.js'
 const STEP_MS = 60_000
 /** The pause before a step is submitted again because the signers were busy. */
 const BUSY_MS = 200
-/** How often it is looked, with these pauses, whether somebody else has made it. */
+/** How often it is looked, with these pauses, whether another operator has made it. */
 const LOOKS = 5
 const NONCE_BYTES = 16
 
@@ -36,8 +36,8 @@ export interface Makers {
 
 /**
  * Makes what is left of a change. Returns the id of its last transaction, or null if all of it was
- * made before. Errors: `BAD_INPUT` if too few approve or another change was made since; those of the
- * client.
+ * made before. Errors: `BAD_INPUT` if too few approve or another change was made since; those of
+ * the client.
  */
 export async function makeChange(makers: Makers, stages: readonly Stage[]): Promise<Id | null> {
   const { missing, of } = lackOf(stages)
@@ -62,7 +62,7 @@ function leftOf(stages: readonly Stage[], { name, epoch, manifestId }: Manifest)
   )
 }
 
-/** Makes a step. Returns null if somebody else made the same one at the same moment. */
+/** Makes a step. Returns null if another operator made the same one at the same moment. */
 async function make(makers: Makers, { manifest, next, step, approvals }: Stage): Promise<Id | null> {
   const nonce = Uint8Array.from(randomBytes(NONCE_BYTES))
   const transaction = changeTransaction(makers.crypto, manifest, step, approvals, nonce)

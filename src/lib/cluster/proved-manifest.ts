@@ -33,8 +33,8 @@ export function provedManifests(json: unknown, place: Place, bls: Bls): [Manifes
 
 /**
  * What is needed to judge a cluster's evidence: the manifests of all epochs, the number of each
- * signer by its public key, and the flags for advice. A signer keeps its number, while its index may
- * change with each epoch.
+ * signer by its public key, and the flags for advice. A signer keeps its number, while its index
+ * may change with each epoch.
  */
 export function provedEpochs(
   place: Place,

@@ -58,7 +58,7 @@ export async function awaitReady(folder: ClusterFolder, record: ClusterRecord, r
   const lacking = (most: number) => signers.filter(({ links, reachable }) => links < Math.min(most, reachable))
   const settling = () => signers.filter(({ reachable, commits }) => reachable >= quorum && !commits)
   const client = new Client({ addresses: record.signers.map(({ url }) => url) })
-  // Answers take time from starting signers, so many signers are asked less often.
+  // Answers take time from starting signers, so a large cluster is asked less often.
   const lookMs = 40 + 4 * signers.length
   const all = seatedSigners(record).length
   const stalled = new Patience(stallMs)

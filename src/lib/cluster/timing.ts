@@ -1,4 +1,4 @@
-/** The waits that a new manifest gets, which follow from the number of signers and their distance. */
+/** The waits of a new manifest, which follow from the number of signers and their distance. */
 import { LOCAL_TIMING, type Timing } from '../core/model/manifest.js'
 
 /** The most undecided batches of one initiator. */

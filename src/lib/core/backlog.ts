@@ -1,6 +1,7 @@
 /**
- * Estimates how long new transactions would wait here, from how long own batches take. A transaction
- * that would be executed too late for its client only delays others, so `intake.ts` refuses it.
+ * Estimates how long new transactions would wait here, from how long own batches take. A
+ * transaction that would be executed too late for its client only delays others, so `intake.ts`
+ * refuses it.
  */
 import type { Id } from '../base/bytes.js'
 import type { Context } from './context.js'
@@ -10,8 +11,8 @@ import type { Queue } from './queue.js'
 import type { ExecutedBatch } from './steppable.js'
 
 /**
- * The most undecided batches of a signer, whatever its window: half of what others take in, for they
- * hear of decisions later.
+ * The most undecided batches of a signer, whatever its window: half of what others take in, for
+ * they hear of decisions later.
  */
 const MOST_UNDECIDED = LIMITS.undecidedPerInitiator / 2
 /** The factor by which a batch may take longer than the one before it. */

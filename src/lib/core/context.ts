@@ -30,9 +30,7 @@ export interface SignerOptions extends FollowerOptions {
   blsSecretKey: Uint8Array
   /** Ed25519 seed, 32 bytes. */
   linkSecretKey: Uint8Array
-  /**
-   * The state machine's check before consensus: why a transaction can never be valid, or undefined.
-   */
+  /** The state machine's check: why a transaction can never be valid, or undefined. */
   check: (transaction: Transaction) => string | undefined
   /**
    * Why a client must write a transaction differently, or undefined. The transaction is valid all
@@ -194,7 +192,7 @@ export class Context extends FollowerContext {
     return this.crypto.bls.sign(this.options.blsSecretKey, message)
   }
 
-  /** Signs on the signing thread, if there is one. `then` is called in this step or in a later one. */
+  /** Signs on the signing thread, if there is one. `then` runs in this step or a later one. */
   signBeside(message: Uint8Array, then: (signature: Uint8Array) => void): void {
     if (!this.options.hasSigningThread) return then(this.sign(message))
     this.#tasks.set(++this.#lastTask, (answer) => answer.type === 'signed' && then(answer.signature))

@@ -26,7 +26,7 @@ import type { Votes } from './voting/votes.js'
  */
 const MAX_PACK_WAIT_MS = 1000
 /**
- * So many transactions do not wait for the one own batch that is under way: they are enough for a
+ * This many transactions do not wait for the one own batch that is under way: they are enough for a
  * batch of their own, and signers work on one while the other travels.
  */
 const ENOUGH = 400
@@ -135,9 +135,7 @@ export class Intake {
     return refusal ? { status: 'busy', ...refusal } : { status: 'taken' }
   }
 
-  /**
-   * Called when a signer has a change of the signers: nothing else is proposed until it is made.
-   */
+  /** A signer has a change of the signers, so nothing else is proposed until that is made. */
   onPause(from: number): void {
     const { now } = this.ctx
     if (now < (this.#pauseAsked.get(from) ?? Number.NEGATIVE_INFINITY) + PAUSE_SHARE * PAUSE_MS) return
@@ -231,8 +229,8 @@ export class Intake {
    * Proposes the next batch, if it is time. An idle signer proposes at once. A busy one waits until
    * its last batch is decided, for two at a time share what the cluster can do and take longer
    * each. It waits at most four times as long as the last trip took, so that a batch that hangs
-   * does not hold up others. A full batch goes as soon as the window allows, and ENOUGH transactions
-   * beside a single other batch.
+   * does not hold up others. A full batch goes as soon as the window allows, and ENOUGH
+   * transactions beside a single other batch.
    */
   #pack(isDue: boolean): void {
     const { timers, now, batchSize } = this.ctx

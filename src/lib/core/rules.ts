@@ -69,9 +69,7 @@ export const ALL_RULES = {
    * it starts over.
    */
   headsCompared: true,
-  /**
-   * A signer that lost its records signs nothing until the others have told what they hold of it.
-   */
+  /** After a loss a signer signs nothing until the others have told what they hold of it. */
   lossRecalled: true,
   /** After a loss a signer records again what others show that it had said, and nothing else. */
   saidAgain: true,

@@ -1,6 +1,7 @@
 /**
  * A signer: `step(event) → effects` (see `steppable.ts`). Owns its life: restoring, starting, and
- * ending with its epoch or its log. `parts.ts` has what decides, `handlers.ts` who gets which message.
+ * ending with its epoch or its log. `parts.ts` has what decides, `handlers.ts` who gets which
+ * message.
  */
 import type { Id } from '../base/bytes.js'
 import { MusigError, unreachable } from '../base/errors.js'

@@ -20,9 +20,7 @@ export interface ClientRequest {
   transaction: Transaction
 }
 
-/**
- * Something that happens to a signer. `now`: milliseconds of any clock that never runs backwards.
- */
+/** What happens to a signer. `now`: milliseconds of a clock that never runs backwards. */
 export type Event =
   /**
    * Always the first event, after the records were restored. `time`: seconds since 1970, for
@@ -131,8 +129,6 @@ export interface ExecutedBatch {
 /** A signer, a learner, or a wrapper around one. */
 export interface Steppable {
   step(event: Event): Effect[]
-  /**
-   * When the next `tick` is due, in the clock of the events; undefined if nothing waits for time.
-   */
+  /** When the next `tick` is due, by the events' clock; undefined if nothing waits. */
   readonly wakeAt: number | undefined
 }

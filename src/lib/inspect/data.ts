@@ -84,8 +84,8 @@ export interface OrderBatch {
   readonly ballot?: number | undefined
   readonly phase3Ms?: number | undefined
   /**
-   * Its first transaction, by which people know it, and their number. `says`: what that one says, in
-   * a few words, if known.
+   * Its first transaction, by which people know it, and their number. `says`: what that one says,
+   * in a few words, if known.
    */
   readonly transactions?:
     | { readonly first: string | null; readonly count: number; readonly says?: string | undefined }

@@ -102,8 +102,8 @@ const ADVICE: Readonly<Record<FaultKind, (at: string, signer: number) => string>
 
 /**
  * Merges checked proofs and reports. `mayLie`: the most signers that may lie. `silent`: the members
- * that did not answer. `since`: older faults are left out. `at`: the flags with which a command acts
- * on the cluster.
+ * that did not answer. `since`: older faults are left out. `at`: the flags with which a command
+ * acts on the cluster.
  */
 export function faultsOf(
   checked: readonly Checked[],

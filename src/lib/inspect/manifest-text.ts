@@ -19,8 +19,8 @@ export function manifestLines(manifest: Manifest): string[] {
 }
 
 /**
- * A warning if a name in the manifest is not as people type it, because then another file that looks
- * the same has another cluster id. Manifests that are made now have no such names.
+ * A warning if a name in the manifest is not as people type it, because then another file that
+ * looks the same has another cluster id. Manifests that are made now have no such names.
  */
 export function spellingWarning({ name, signers }: Manifest): string | undefined {
   const odd = [name, ...signers.flatMap((signer) => [signer.name, signer.region])].find((text) => !isTyped(text))

@@ -117,7 +117,7 @@ const UP = 'M-1,0.8L1,0.8L0,-1.1Z'
 const DOWN = 'M-1,-0.8L1,-0.8L0,1.1Z'
 const SQUARE = 'M-0.8,-0.8L0.8,-0.8L0.8,0.8L-0.8,0.8Z'
 
-/** Outlines for a radius of 1 (none: a circle), and whether each is filled, hollow, or strokes only. */
+/** Outlines for a radius of 1 (none: a circle), each filled, hollow, or strokes only. */
 export const OUTLINES: Record<Shape, readonly ['filled' | 'hollow' | 'strokes', string]> = {
   disc: ['filled', ''],
   square: ['filled', SQUARE],

@@ -86,8 +86,8 @@ export class SnapshotJoin implements Steppable {
   readonly #away = new Map<number, number>()
   #turn: number
   /**
-   * Whether it asks for the lasting past. Signers of older versions know the whole one alone, and do
-   * not answer: after a silence the next one is asked the other way.
+   * Whether it asks for the lasting past. Signers of older versions know the whole one alone, and
+   * do not answer: after a silence the next one is asked the other way.
    */
   #isLasting = true
   #phase: Phase = { type: 'choosing' }

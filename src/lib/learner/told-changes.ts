@@ -58,7 +58,8 @@ export class ToldChanges {
       if (batchOf.has(txId)) batchOf.set(txId, one.id)
       if (one.type === 'batch' && isChange(one.keys)) made.push(txId)
     }
-    // A change never expires, so a renewal leaves the earlier ones, but of their batches the ids alone.
+    // A change never expires, so a renewal leaves the earlier ones, but of their batches the ids
+    // alone.
     const isRenewed = past.some(({ type }) => type === 'renewal')
     const areAll = isRenewed ? made.at(-1) === (told.at(-1) ?? made.at(-1)) : `${made.slice(epoch)}` === `${told}`
     if (!areAll || [...batchOf.values()].includes('')) refuse(PLACE, 'others than the snapshot contains')

@@ -295,7 +295,7 @@ export class Driver {
     })
   }
 
-  /** Resolves when something is gathered for which somebody waits, or after PATIENCE_MS. */
+  /** Resolves when something is gathered that a caller waits for, or after PATIENCE_MS. */
   #patience(): Promise<void> {
     return new Promise((resolve) => {
       const end = () => {

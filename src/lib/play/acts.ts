@@ -19,7 +19,7 @@ export type Deed =
 /** A deed and its moment, in virtual milliseconds. */
 export type Act = Deed & { readonly atMs: number }
 
-/** The moments at which something can be done lie on this grid, so that an address has them exactly. */
+/** The grid of moments at which something can be done, so that an address has them exactly. */
 export const MOMENT_MS = 1 / 8
 const MAX_ACTS = 1000
 const MAX_KEYS = 8

@@ -15,7 +15,7 @@ import { drawWhy } from './why.js'
 /** How far a signer is with the batch that is looked at. */
 export type Part = 'nothing' | 'has it' | 'voted' | 'accepted' | 'executed'
 
-/** There is room for the batches below so many signers, and for so many of them. */
+/** There is room for the batches below this many signers, and for this many of them. */
 export const MAX_LABELLED = 9
 const MAX_LABELS = 4
 

@@ -1,5 +1,5 @@
 /**
- * A run that somebody plays with: the simulator’s world, moved on as far as one likes, with what is
+ * A run that a person plays with: the simulator’s world, moved on as far as one likes, with what is
  * done to it in between. The same settings and acts give the same run, so that going back means to
  * run it again.
  */
@@ -108,7 +108,7 @@ export class Session {
     return Math.min(this.run.world.timeline.nextAt, this.acts[this.#done]?.atMs ?? Number.POSITIVE_INFINITY)
   }
 
-  /** When the next message arrives, or something is done again; undefined: nothing is on its way. */
+  /** When the next message arrives or something is repeated; undefined if nothing will. */
   get nextAt(): number | undefined {
     const arrivesAt = this.watcher.nextArrivalAt(this.#now)
     return arrivesAt === undefined ? undefined : Math.min(arrivesAt, this.acts[this.#done]?.atMs ?? arrivesAt)

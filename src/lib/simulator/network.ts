@@ -62,8 +62,8 @@ export class Network<Packet> {
   lossy = true
 
   /**
-   * `uplinkMbit`: the bandwidth of each host's uplink in Mbit a second; 0: unlimited. `left`: called
-   * with each message that is on its way.
+   * `uplinkMbit`: the bandwidth of each host's uplink in Mbit a second; 0: unlimited. `left`:
+   * called with each message that is on its way.
    */
   constructor(
     timeline: Timeline,

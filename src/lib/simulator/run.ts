@@ -67,7 +67,7 @@ export interface Run {
   readonly world: World
   readonly crypto: Crypto
   readonly manifest: Manifest
-  /** The scenario, with the given faults counted as restarts: progress that is owed depends on them. */
+  /** The scenario, with these faults counted as restarts, for owed progress depends on them. */
   readonly scenario: Scenario
   readonly faults: readonly Fault[]
   readonly liars: ReadonlySet<number>

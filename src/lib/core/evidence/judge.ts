@@ -60,9 +60,7 @@ export class Judge {
     })
   }
 
-  /**
-   * Whether evidence holds in an earlier epoch. Then it is sound, but there is nothing to report.
-   */
+  /** Whether evidence holds in an earlier epoch. Then it is sound, and is not reported. */
   #heldBefore(evidence: Evidence): boolean {
     const { crypto, journal } = this.ctx
     return journal.epochs.changes.some((_, i) => {
@@ -71,7 +69,7 @@ export class Judge {
     })
   }
 
-  /** Reports evidence that holds, each once. `isTold`: another signer sent it. Returns whether it holds. */
+  /** Reports evidence once, and returns whether it holds. `isTold`: another signer sent it. */
   accuse(evidence: Evidence, isTold = false): boolean {
     const { crypto, manifest, guilty } = this.ctx
     const judgement = verifyEvidence(crypto, manifest, evidence)

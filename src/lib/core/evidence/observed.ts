@@ -144,8 +144,8 @@ export function isCovered({ statements }: Observed, { name, signers }: Statement
 }
 
 /**
- * For each statement of this signer one part. If it made several of one type only sound parts, for a
- * false one could be there to displace the true one.
+ * For each statement of this signer one part. If it made several of one type only sound parts, for
+ * a false one could be there to displace the true one.
  */
 export function* heldUnder(
   { statements }: Observed,
@@ -164,9 +164,7 @@ export function* heldUnder(
   }
 }
 
-/**
- * About how many bytes the lists in a part take: ids and heights in views, blockers in promises.
- */
+/** About how many bytes a part's lists take: ids and heights of views, and blockers. */
 function listsIn(part: SignedPart): number {
   const views = part.type === 'votes' ? part.votes.entries.map(({ view }) => view) : []
   const promises = part.type === 'promises' ? part.promises.statements : []

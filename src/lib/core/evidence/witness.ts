@@ -92,7 +92,8 @@ export class Witness {
       (type === 'vote' && this.judge.isTold('double-vote', [batchId], membersOf(signers))) ||
       (type === 'accept' && this.judge.isTold('double-accept', [batchId], membersOf(signers)))
     const observed = this.memory.of(batchId)
-    // The coordinator of an order follows from the batch, so a false order could cover the true one.
+    // The coordinator of an order follows from the batch, so a false order could cover the true
+    // one.
     if (isProved || (type !== 'order' && isCovered(observed, statement))) return
     const held: Held = { from, signers, part }
     for (const other of contradicting(observed, statement, signers))
@@ -113,8 +114,8 @@ export class Witness {
   }
 
   /**
-   * Reports what two parts of the same signers prove together, unless nothing new could be reported,
-   * or one of them is unsound.
+   * Reports what two parts of the same signers prove together, unless nothing new could be
+   * reported, or one of them is unsound.
    */
   #report(evidence: Evidence | undefined, batchIds: Id[], one: Held, other: Held): void {
     if (!evidence || this.judge.isTold(evidence.type, batchIds, common(one, other))) return

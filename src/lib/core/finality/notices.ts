@@ -72,8 +72,8 @@ export class Notices {
   }
 
   /**
-   * Whether this signer has promised a ballot of which it has not told all. It is so after a restart,
-   * and until it has told them it accepts nothing in that ballot.
+   * Whether this signer has promised a ballot of which it has not told all. It is so after a
+   * restart, and until it has told them it accepts nothing in that ballot.
    */
   isUntold({ batch, promised }: KnownBatch, ballot: number): boolean {
     return this.ctx.isGuarded && promised === ballot && !this.guard.hasTold(batch.id, ballot)

@@ -18,8 +18,8 @@ import type { Earlier, Reach } from '../ordering/key-logs.js'
 import type { Guard } from './guard.js'
 
 /**
- * Own batches that another signer may lack and still count. Two that lost their stores may need this
- * one before they can catch up, so neither may wait for the other.
+ * Own batches that another signer may lack and still count. Two that lost their stores may need
+ * this one before they can catch up, so neither may wait for the other.
  */
 const MOST_MISSING = 64 * 1024
 /** Batches that one of two signers may lack if their logs are compared as a whole. */
@@ -28,8 +28,8 @@ const MOST_APART = 4096
 /** What another signer has shown. */
 interface Shown {
   /**
-   * The keys whose heads it is asked for, page by page, and where the next page begins. Absent while
-   * whole logs are compared.
+   * The keys whose heads it is asked for, page by page, and where the next page begins. Absent
+   * while whole logs are compared.
    */
   keys?: Reach
   next: number
@@ -43,13 +43,9 @@ export class RestartCheck {
   /** How far the own logs reached at the start. */
   #heights: Reach = reachOf([])
   readonly #shown = new Map<number, Shown>()
-  /**
-   * Signers whose answers are awaited, with the time of the question. Other answers are ignored.
-   */
+  /** When each awaited signer was asked. Answers of other signers are ignored. */
   readonly #asked = new Map<number, number>()
-  /**
-   * Signers that decided otherwise: in words where, and the first own batches that may be affected.
-   */
+  /** Signers that decided otherwise: where, in words, and from which own batches on. */
   readonly #other = new Map<number, { where: string; from: Set<Id | undefined> }>()
   /**
    * Signers that say that their records are lost. What they lack tells nothing about the log, and
@@ -58,12 +54,12 @@ export class RestartCheck {
   readonly #lost = new Set<number>()
   /** Signers that were asked for the digest of their logs, and have not answered yet. */
   readonly #askedForAll = new Set<number>()
-  /** When each signer was last told a digest of the own logs, which takes long if there are many. */
+  /** When each signer was last told a digest of the own logs, which may take long to make. */
   readonly #toldAt = new Map<number, number>()
 
   /**
-   * `stands`: called when the own log stands. `falls`: called when it does not. `reason`: for people;
-   * `stands`: how many of the first executed batches still count.
+   * `stands`: called when the own log stands. `falls`: called when it does not. `reason`: for
+   * people; `stands`: how many of the first executed batches still count.
    */
   constructor(
     private readonly ctx: Context,

@@ -43,7 +43,7 @@ export class Epochs {
     return this.#changes
   }
 
-  /** Whether any of the changes was a renewal, so that signers may have forgotten what it allows. */
+  /** Whether a change was a renewal, so that signers may have forgotten what it allows. */
   get isRenewed(): boolean {
     return this.#changes.some(({ transaction }) => changeOf(transaction).step.type === 'renew')
   }

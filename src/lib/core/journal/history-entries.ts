@@ -132,8 +132,8 @@ function entriesWith<T, R>(transactions: Codec<T>, receipt: Codec<R>, ofBatch = 
   return tagged({
     ...ground,
     /**
-     * Transactions of a batch from before the renewal that have not expired, so they may be handed in
-     * again.
+     * Transactions of a batch from before the renewal that have not expired, so they may be handed
+     * in again.
      */
     before: object({ id, transactions }),
     /** An executed batch, with the transactions that were executed first in it. */

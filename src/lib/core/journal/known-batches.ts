@@ -33,9 +33,7 @@ export class KnownBatches {
     return this.inMemory.get(batchId)?.committed?.certificate
   }
 
-  /**
-   * The facts about a batch that has arrived, for a change: a record about it is about to be added.
-   */
+  /** The facts about a batch that has arrived, so that a record can change them. */
   must(batchId: Id): KnownBatch {
     const known = this.inMemory.get(batchId)
     invariant(known, `batch ${batchId} arrived before anything else was recorded of it`)

@@ -2,9 +2,7 @@
 import { Reached } from '../model/reached.js'
 import type { Journal } from './journal.js'
 
-/**
- * Sequence numbers of a signer that are checked one by one. Batches missing before them never come.
- */
+/** Sequence numbers of a signer that are checked one by one. Earlier gaps never close. */
 const LOOKED_AT = 1024
 
 /**

@@ -1,7 +1,7 @@
 /**
  * The data that replaces a signer's pruned records (protocol/snapshots.md): an outline of each
- * executed batch, and a snapshot of everything else at one point of the records. `pruning.ts`
- * decides when a snapshot is made.
+ * executed batch, and a snapshot of everything else at one point of the records.
+ * `memory/pruning.ts` decides when a snapshot is made.
  */
 import { fromHex, type Id } from '../../base/bytes.js'
 import {

@@ -1,12 +1,12 @@
 /**
- * Detects lost records (protocol/loss.md): the store was lost, or replaced by an older one. A signer
- * that sees this stops signing.
+ * Detects lost records (protocol/loss.md): the store was lost, or replaced by an older one. A
+ * signer that sees this stops signing.
  */
 import { hasBit } from '../../base/bitmap.js'
 import type { Context } from '../context.js'
 import type { Certificate } from '../model/certificate.js'
 
-/** Records are lost if a valid certificate has a signature of this signer that they do not explain. */
+/** Records are lost if a valid certificate has an own signature that they do not explain. */
 export function noticeSignature(ctx: Context, certificate: Certificate): void {
   const { journal, rules, self } = ctx
   const known = journal.get(certificate.batchId)

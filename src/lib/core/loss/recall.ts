@@ -115,9 +115,9 @@ export class Recall {
       return false
     const awaited = this.#awaited()
     for (const signer of awaited) this.#ask(signer)
-    // Where it lacks what the others have pruned it must begin from a snapshot first. It asks all the
-    // same: after a restart others wait for the logs of those that do not say that they have lost
-    // theirs, and say nothing of their states meanwhile.
+    // Where it lacks what the others have pruned it must begin from a snapshot first. It asks all
+    // the same: after a restart others wait for the logs of those that do not say that they have
+    // lost theirs, and say nothing of their states meanwhile.
     if (awaited.length > 0 || this.logSync.beyondReach !== undefined) return false
     // Any n − quorum + 1 signers include one that signed a certificate. With fewer signers that
     // have their records, a decision could be lost.
@@ -244,8 +244,8 @@ export class Recall {
 
   /**
    * How many numbers are skipped because the others have pruned batches of this signer: more than
-   * it can have used, and drawn from so many that it does not come to those that it used after an
-   * earlier loss. Nobody else can foresee the number, so no liar can lead it there.
+   * it can have used, and drawn from a range so wide that it does not come to those that it used
+   * after an earlier loss. Nobody else can foresee the number, so no liar can lead it there.
    */
   #numbersUnknown(): number {
     const { journal, rules, options } = this.ctx

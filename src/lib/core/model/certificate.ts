@@ -53,9 +53,7 @@ export const certificateCodec = tagged({
   }),
 })
 
-/**
- * The proof that a batch is committed. Certificates rank: fast < slow of ballot 0 < of ballot 1 < …
- */
+/** The proof that a batch is committed. Ranks: fast < slow of ballot 0 < of ballot 1 < … */
 export type Certificate = Decoded<typeof certificateCodec>
 
 /**

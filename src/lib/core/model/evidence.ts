@@ -91,7 +91,7 @@ function guilty(signers: Iterable<number>, batchIds: Id[], text: string): Judgem
     : { type: 'guilty', signers: named, batchIds, text }
 }
 
-/** What is wrong with the first or the second half of a proof, if anything. `what`: names the part. */
+/** What is wrong with the first or the second part of a proof, if anything. `what`: its name. */
 function faultIn<T>(
   first: T,
   second: T,

@@ -56,9 +56,7 @@ export const LIMITS = {
    * it.
    */
   recordBytes: 16 * 1024 * 1024,
-  /**
-   * Bytes of the promises in an order, equal parts counted once: the order must fit into a message.
-   */
+  /** Bytes of the distinct parts of an order's promises. The order must fit into a message. */
   promisesBytes: 6 * 1024 * 1024,
   /** Least room for the backings of a promise, in bytes, however many signers there are. */
   backingBytes: 256 * 1024,

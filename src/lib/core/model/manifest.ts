@@ -77,9 +77,7 @@ const timingCodec = object({
    * each own attempt, up to 16 times as long.
    */
   recoveryTimeoutMs: uint(60 * MINUTE_MS),
-  /**
-   * How far back a root's reference view reaches: batches executed more recently are listed by id.
-   */
+  /** How far back a reference view reaches. Batches executed since are listed by id. */
   reachBackMs: uint(MINUTE_MS),
   /** How often a signer compares its log with that of another one. */
   syncIntervalMs: uint(60 * MINUTE_MS),
@@ -139,9 +137,7 @@ export type SignerEntry = Decoded<typeof signerCodec>
  */
 export type ManifestContent = Decoded<typeof firstCodec> & { succeeds?: Decoded<typeof succeeds> }
 
-/**
- * Quorum and bounds, in signers. A batch that more than `inclusion` votes name is a predecessor.
- */
+/** Quorum and bounds, in signers. A predecessor is named by more than `inclusion` votes. */
 export interface Bounds {
   n: number
   quorum: number
@@ -325,8 +321,8 @@ function manifestIn(json: unknown, what: string): Manifest {
 }
 
 /**
- * Reads a manifest and checks every key, proof of possession and link signature. `what`: names it in
- * errors. Errors: `BAD_ENCODING`, and `BAD_INPUT`, which names the signer.
+ * Reads a manifest and checks every key, proof of possession and link signature. `what`: names it
+ * in errors. Errors: `BAD_ENCODING`, and `BAD_INPUT`, which names the signer.
  */
 export function loadManifest(json: unknown, bls: Bls, what = 'manifest'): Manifest {
   return checkProofs(manifestIn(json, what), bls)

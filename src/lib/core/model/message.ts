@@ -154,9 +154,7 @@ function variants(clusterId: Id) {
         prepare: object({ timeouts: timeoutsCodec, signature: linkSignatureCodec }),
       }),
     }),
-    /**
-     * Asks whether anything contradicts certificates of these ranks: 0 is fast, b + 1 is ballot b.
-     */
+    /** Asks what contradicts certificates of these ranks: 0 is fast, b + 1 is ballot b. */
     inquire: object({ items: list(object({ batchId: id, rank: uint(MAX_BALLOT + 1) }), LIMITS.idsPerPage) }),
     /** Batches that are final for the sender, each with its value. */
     finals: object({ items: list(object({ batchId: id, valueDigest: id }), LIMITS.idsPerPage) }),

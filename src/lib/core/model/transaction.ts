@@ -93,9 +93,7 @@ export function checkIsRead({ payload }: Transaction): void {
     throw new MusigError('BAD_INPUT', 'this is the JSON form of a transaction; read it first with readTransaction')
 }
 
-/**
- * The id of a transaction: the digest of its content without the signature, with tag and clusterId.
- */
+/** The id of a transaction: the digest of tag, clusterId, and all but its signature. */
 export function transactionId(clusterId: Id, transaction: Transaction): Id {
   const known = knownIds.get(transaction)
   if (known?.clusterId === clusterId) return known.id
@@ -256,9 +254,7 @@ function beginningOf(encoded: Uint8Array): string {
   return toHex(encoded.subarray(0, BEGINNING))
 }
 
-/**
- * What is kept of a batch for ever: its tree, its views and its place in the order follow from it.
- */
+/** What is kept of a batch for ever. Its tree, views and place in the order follow from it. */
 export type BatchOutline = Pick<Batch, 'id' | 'initiator' | 'keys'>
 
 /**

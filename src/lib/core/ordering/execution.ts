@@ -15,9 +15,7 @@ import { type DecidedBatch, rankedOrder } from './ranked-pairs.js'
 /** What execution needs to know about a committed batch. */
 export type CommittedBatch = { id: Id; keys: readonly string[]; value: Value }
 
-/**
- * What a committed batch waits for: the commit of another batch, or a height that a key must reach.
- */
+/** What a committed batch waits for: another batch's commit, or a height of a key. */
 export type WaitingFor = { batchId: Id } | Ahead
 
 export class Execution {

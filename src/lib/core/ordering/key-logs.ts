@@ -55,8 +55,8 @@ export class KeyLogs implements History {
   readonly #atChange = new Map<Id, Heights>()
   #ofAnyEpoch: History | undefined
   /**
-   * The heights that were asked for last, the oldest first. Callers ask once for each transaction of
-   * a batch, and each new batch on a busy key asks for all that were executed there lately.
+   * The heights that were asked for last, the oldest first. Callers ask once for each transaction
+   * of a batch, and each new batch on a busy key asks for all that were executed there lately.
    */
   readonly #asked = new Map<Id, Heights>()
   #askedKeys = 0

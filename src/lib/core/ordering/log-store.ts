@@ -23,9 +23,7 @@ export interface LogStore {
   readonly size: number
   /** Keys in the order in which their logs began, from index `from` inclusive to `to` exclusive. */
   keys(from?: number, to?: number): string[]
-  /**
-   * Begins the log of a key above this height. `head`: the head there. Only before any `append`.
-   */
+  /** Begins the log of a key above this height and head. Only before any `append`. */
   beginAt(key: string, height: number, head: Uint8Array): void
   /** The height above which the log of a key begins. */
   beginOf(key: string): number
@@ -45,8 +43,8 @@ export interface LogStore {
   /** The head of a key's chain at a height. */
   headOf(key: string, height: number): Uint8Array
   /**
-   * The keys that have a height, sorted, each with its head there, in deterministic CBOR. Missing if
-   * that is no faster than `headOf`.
+   * The keys that have a height, sorted, each with its head there, in deterministic CBOR. Missing
+   * if that is no faster than `headOf`.
    */
   encodedHeads?(heightOf: (key: string) => number): Uint8Array[]
   /** The number of entries without a head. */

@@ -82,9 +82,7 @@ function leadOf(a: DecidedBatch, b: DecidedBatch): number {
   return b.tallies ? Number.NEGATIVE_INFINITY : 0
 }
 
-/**
- * The support for "a before b" and for "b before a", from the votes for both. Both need tallies.
- */
+/** The support for "a before b" and for "b before a". Both batches need tallies. */
 export function supportOf(
   a: Pick<DecidedBatch, 'id' | 'tallies'>,
   b: Pick<DecidedBatch, 'id' | 'tallies'>,

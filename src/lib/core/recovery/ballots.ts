@@ -52,8 +52,8 @@ class Recovery {
 }
 
 /**
- * The wait once a quorum is connected again, in hop time-outs: a few round trips, for everyone knows
- * the batch already.
+ * The wait once a quorum is connected again, in hop time-outs: a few round trips, for everyone
+ * knows the batch already.
  */
 const AT_ONCE_HOPS = 1 / 4
 
@@ -76,9 +76,7 @@ export class Ballots {
     private readonly coordinator: Coordinator,
   ) {}
 
-  /**
-   * For `musig inspect`: the ballot that a batch is in here; 0 while no higher one was asked for.
-   */
+  /** The highest ballot that this signer has wanted or promised for a batch; else 0. */
   ballotOf(batchId: Id): number {
     return Math.max(this.#recoveries.get(batchId)?.wanted ?? 0, this.ctx.journal.get(batchId)?.promised ?? 0)
   }

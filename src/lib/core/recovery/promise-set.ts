@@ -31,8 +31,8 @@ export function promiseSetOf(
     views.set(promise.voteDigest, promise.view)
     if (promise.accepted) values.set(promise.accepted.valueDigest, promise.value)
     for (const backing of promise.backings) {
-      // A certificate is preferred, for it convinces everyone. Of two orders either will do, without
-      // its own backings, for an order contains this set, and nesting is limited.
+      // A certificate is preferred, for it convinces everyone. Of two orders either will do,
+      // without its own backings, for an order contains this set, and nesting is limited.
       if (backing.type === 'certificate' || !backings.has(backedBatch(backing)))
         backings.set(backedBatch(backing), bareBacking(backing))
     }

@@ -71,9 +71,7 @@ export class Round {
     return { type: 'propose', batch: this.batch, reference: this.reference }
   }
 
-  /**
-   * Forgets the views of votes that were dropped or replaced, for a liar may vote again and again.
-   */
+  /** Forgets the views of dropped or replaced votes, for a liar may vote again and again. */
   forgetViews(): void {
     const entries = this.votes.shares.flatMap(({ signature }) => signature.entries)
     const kept = new Set(entries.map(({ message }) => toHex(message)))

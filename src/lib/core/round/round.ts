@@ -48,9 +48,7 @@ export class Rounds {
     this.#descend(round, 'vote', round.tree.childrenOf(this.ctx.self))
   }
 
-  /**
-   * Takes up an own undecided batch after a restart. Signers are asked at once, and as they connect.
-   */
+  /** Takes up an own batch after a restart. Signers are asked now, and as they connect. */
   resume(batch: Batch): void {
     const round = this.#open(batch, this.votes.referenceFor(batch.id))
     const order = this.ctx.journal.get(batch.id)?.orders.get(0)
@@ -173,9 +171,7 @@ export class Rounds {
     return added === 'added'
   }
 
-  /**
-   * An ancestor asks for the shares one by one, because shares overlap or a sum does not verify.
-   */
+  /** An ancestor asks for the shares one by one, for they overlap or their sum is bad. */
   onAsk(from: number, { batchId, phase, ballot }: MessageOf<'ask'>): void {
     const round = this.#rounds.get(batchId)
     if (!round?.tree.isAncestor(from, this.ctx.self) || ballot !== 0) return

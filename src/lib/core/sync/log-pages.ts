@@ -1,4 +1,4 @@
-/** The pages of the own log that others ask for to catch up (protocol.md, *Fetching and catching up*). */
+/** The pages of the own log that others ask for (protocol.md, *Fetching and catching up*). */
 import type { FollowerContext } from '../follower-context.js'
 import type { Journal } from '../journal/journal.js'
 import { LIMITS } from '../model/limits.js'
@@ -8,8 +8,8 @@ import type { MessageOf } from '../model/message.js'
 export const PAGES_AT_ONCE = 4
 
 /**
- * The page of a log from a place on; without ids if the log ends there. Who has forgotten that place
- * names the renewal in its stead, which is pruned too.
+ * The page of a log from a place on; without ids if the log ends there. Who has forgotten that
+ * place names the renewal in its stead, which is pruned too.
  */
 export function pageOf({ logs, pruned }: Journal, from: number): MessageOf<'page'> {
   return {
@@ -52,7 +52,7 @@ export class LogPages {
   #isUnderWay(sent: Part, from: number): boolean {
     const { now, manifest } = this.ctx
     if (from === sent.from) return now < sent.at + manifest.timing.catchUpWaitMs
-    // Whoever has read one of several pages asks for the next one.
+    // A member that has read one of several pages asks for the next one.
     const isNext = from > sent.from && from < sent.to && (from - sent.from) % LIMITS.idsPerPage === 0
     return isNext && now < sent.at + manifest.timing.hopTimeoutMs
   }

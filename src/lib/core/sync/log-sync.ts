@@ -25,7 +25,7 @@ const IDS_AT_ONCE = Math.floor(LIMITS.messageBytes / LIMITS.batchBytes)
  */
 const BYTES_UNDER_WAY = 4 * 1024 * 1024
 const IDS_UNDER_WAY = 256
-/** With so many batches missing a signer is far behind: when it has them, there are many more. */
+/** With this many batches missing a signer is far behind: when it has them, there are many more. */
 const FAR = 64
 /** Pages that wait while another signer's log is walked. */
 const PAGES_WAITING = 32
@@ -289,8 +289,9 @@ export class LogSync {
   }
 
   /**
-   * Ignores a signer that took long for what was missing, until all others could have taken as long.
-   * Otherwise it could supply one batch after another very slowly and be chosen again each time.
+   * Ignores a signer that took long for what was missing, until all others could have taken as
+   * long. Otherwise it could supply one batch after another very slowly and be chosen again each
+   * time.
    */
   #giveWay({ signer, begunAt = this.ctx.now, lacked }: Walk, leastMs = 0): void {
     const { now, connected, manifest } = this.ctx
@@ -306,9 +307,7 @@ export class LogSync {
     this.next()
   }
 
-  /**
-   * Gives up the walk of a signer that is in a later epoch. It goes on when that epoch begins here.
-   */
+  /** Gives up the walk of a signer's log. The next walk goes on from there. */
   giveUp(signer: number): void {
     if (this.#walk?.signer !== signer) return
     this.#advance(this.#walk)
@@ -348,7 +347,7 @@ export class LogSync {
     return this.#isFar
   }
 
-  /** Whether the logs of so many signers were walked to the end since they connected. */
+  /** Whether the logs of this many signers were walked to the end since they connected. */
   hasWalked(signers: number): boolean {
     return this.#walked.size >= signers
   }

@@ -36,8 +36,8 @@ export class Vouchers {
   constructor(private readonly ctx: Context) {}
 
   /**
-   * Asks all others about batches whose certificates are about to come: those that are not connected
-   * yet, as after a restart, when they are.
+   * Asks all others about batches whose certificates are about to come: those that are not
+   * connected yet, as after a restart, when they are.
    */
   ask(ids: readonly Id[]): void {
     const { connected, witnessBound, manifest, self } = this.ctx
@@ -134,7 +134,7 @@ export class Vouchers {
     for (const asked of late) this.#retry(asked)
   }
 
-  /** Keeps a certificate until others are asked about its batch, or this signer is not far behind. */
+  /** Keeps a certificate until others are asked about it, or this signer is not far behind. */
   keep(batchId: Id, retry: () => void): void {
     this.#kept.set(batchId, retry)
     dropOldest(this.#kept, MOST_KEPT)

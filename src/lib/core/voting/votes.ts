@@ -26,9 +26,7 @@ import {
 export class Votes {
   /** The root's views that came with PROPOSE, until the vote is signed. */
   readonly references = new Map<Id, View>()
-  /**
-   * Undecided batches that were not decided by votes alone, with the time since when that is known.
-   */
+  /** Undecided batches that need more than their votes, and since when that is known. */
   readonly #slow = new Map<Id, number>()
   /** Batches whose votes wait: put off, or for the history of the reference. */
   readonly #waiting = new Set<Id>()
@@ -251,11 +249,11 @@ export class Votes {
 }
 
 /**
- * The view with which a signer that lost its records votes on an older batch, if nobody holds a vote
- * of it on that batch. It must agree with the signer's other votes, which others may hold: of two
- * conflicting batches one is always in the view of the other. So it contains everything executed by
- * now, and the conflicting batches that are not executed, without those that have this batch in
- * their own view. Undefined while that is too much for a view.
+ * The view with which a signer that lost its records votes on an older batch, if nobody holds a
+ * vote of it on that batch. It must agree with the signer's other votes, which others may hold: of
+ * two conflicting batches one is always in the view of the other. So it contains everything
+ * executed by now, and the conflicting batches that are not executed, without those that have this
+ * batch in their own view. Undefined while that is too much for a view.
  */
 function lateView(journal: Journal, { batch, frozen }: KnownBatch): View | undefined {
   const { id, keys } = batch

@@ -1,7 +1,8 @@
 /**
- * The API of a signer or peer: HTTP and one WebSocket. `callers.ts` says who may ask. A signer's API
- * shares its server with plain links. Owns routes, waiting and the subscription. `http-guard.ts`
- * has the checks for all requests, `answers.ts` the answers, `changes.ts` the changes.
+ * The API of a signer or peer: HTTP and one WebSocket. `callers.ts` says who may ask. A signer's
+ * API shares its server with plain links. Owns routes, waiting and the subscription.
+ * `http-guard.ts` has the checks for all requests, `answers.ts` the answers, `changes.ts` the
+ * changes.
  *
  * POST /api/transactions /api/faults
  * GET /api/transactions[/ID] /api/batches/ID /api/certificates/ID /api/descriptions/ID
@@ -61,8 +62,8 @@ export interface ApiOptions {
   /** What POST requests may do here. */
   changes: Changes
   /**
-   * The error for a transaction that was not executed in time. `isDropped`: it never will be, as far
-   * as this member is concerned.
+   * The error for a transaction that was not executed in time. `isDropped`: it never will be, as
+   * far as this member is concerned.
    */
   late: (txId: Id, timeoutMs: number, isDropped: boolean) => Promise<MusigError>
   /**

@@ -1,7 +1,7 @@
 /**
  * Who may ask the API for what. On this machine everyone may read, and the cluster's token changes
- * things. Callers elsewhere need a token for everything but /healthz. Each token has a role, a rate,
- * and the origins of the web pages that may use it.
+ * things. Callers elsewhere need a token for everything but /healthz. Each token has a role, a
+ * rate, and the origins of the web pages that may use it.
  */
 import type { IncomingMessage } from 'node:http'
 import { excerpt } from '../../base/typed.js'

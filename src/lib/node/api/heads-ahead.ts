@@ -16,7 +16,7 @@ const LOOK_MS = 500
 const MOST_MISSING = 50_000
 /** The share of its time for which the process may have been busy. */
 const MOST_BUSY = 0.5
-/** How long it works at a time, in milliseconds: ahead, and while somebody waits. */
+/** How long it works at a time, in milliseconds: ahead, and while a caller waits. */
 const SLICE_MS = 5
 const ASKED_MS = 25
 /** Heads that are worked out for one node before the next one has its turn. */

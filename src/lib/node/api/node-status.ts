@@ -45,7 +45,7 @@ export interface NodeStatus {
   sinks: SinkStatus[]
 }
 
-/** A status that may be without the digests, which take long to work out where there are many keys. */
+/** A status that may lack the digests, which take long where there are many keys. */
 export type Brief<P extends NodeStatus> = Omit<P, 'orderDigest' | 'executedDigest' | 'machineDigest'> &
   Partial<Pick<NodeStatus, 'orderDigest' | 'executedDigest' | 'machineDigest'>>
 

@@ -1,7 +1,7 @@
 /**
  * The certificate by which browsers know an API. They trust authorities, and take no link keys. Who
- * names the host while connecting gets it, as browsers do; the library's client names none, and gets
- * the link key. The file is read again when it changes, for such certificates last some weeks.
+ * names the host while connecting gets it, as browsers do; the library's client names none, and
+ * gets the link key. The file is read again when it changes, for such certificates last some weeks.
  */
 import { readFileSync } from 'node:fs'
 import { createSecureContext, type SecureContext } from 'node:tls'

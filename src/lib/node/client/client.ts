@@ -313,8 +313,8 @@ export class Client {
   }
 
   /**
-   * The status of a signer, or of the peer in `from`, without digests, which cost it much where there
-   * are many keys.
+   * The status of a signer, or of the peer in `from`, without digests, which cost it much where
+   * there are many keys.
    */
   async briefStatus<P extends NodeStatus = StatusAnswer>(options: ReadOptions = {}): Promise<Brief<P>> {
     return (await this.#read('/api/status?brief', options)) as Brief<P>

@@ -69,7 +69,7 @@ export class Members {
     setMaxListeners(0, this.#closing.signal)
   }
 
-  /** The members to ask: this one, or else all signers, beginning with the one that answered last. */
+  /** The members to ask: this one, or else all signers, first the one that answered last. */
   order(from?: Member): Place[] {
     if (from !== undefined) return [this.known(from)]
     return [...this.#signers.slice(this.#current), ...this.#signers.slice(0, this.#current)]

@@ -39,7 +39,7 @@ const LATEST_MS = 50
 const LEAST_MS = 20
 /** The pause after all signers were asked, in milliseconds. */
 const PAUSE_MS = 100
-/** The longest time without a request to a busy signer, which may be free sooner, in milliseconds. */
+/** The most milliseconds without a request to a busy signer, which may be free sooner. */
 const MOST_REST_MS = 1_000
 /**
  * A signer is checked when it has not answered for PATIENCE times as long as usual, but within
@@ -257,8 +257,8 @@ export class Outbox {
   }
 
   /**
-   * Called when a signer failed to do what a request asked. Transactions that are in another request
-   * since are not affected.
+   * Called when a signer failed to do what a request asked. Transactions that are in another
+   * request since are not affected.
    */
   #failed(at: number, request: readonly Letter[], error: Error): void {
     this.#failedOnes(
@@ -295,8 +295,8 @@ export class Outbox {
       // A signer that was late has the transaction, and is asked again.
       if (isLate) this.#put(letter, at)
       else {
-        // Nor are others asked instead of one that is only busy. They share its work, and would do it
-        // in more batches.
+        // Nor are others asked instead of one that is only busy. They share its work, and would do
+        // it in more batches.
         if (afterMs === undefined) letter.tried = new Set([...letter.tried, at])
         this.#next(letter)
       }

@@ -1,6 +1,6 @@
 /**
  * Where signers and peers are, and how connections to them are made: plain on this machine, and
- * elsewhere over TLS to whoever proves the link key that the manifest names.
+ * elsewhere over TLS to the server that proves the link key that the manifest names.
  */
 import { Agent } from 'node:http'
 import { MusigError } from '../../base/errors.js'

@@ -56,7 +56,7 @@ export class Awaited {
     return this.#waited > 0
   }
 
-  /** Whether a transaction was handed in here by clients that all waited, and none does any more. */
+  /** Whether all clients that handed a transaction in here waited, and none does any more. */
   isGivenUp(txId: Id): boolean {
     const one = this.#all.get(txId)
     return one?.submitted !== undefined && !one.isLeft && one.waiters.length === 0

@@ -285,7 +285,7 @@ export class ProgramMachine implements StateMachine {
     }
   }
 
-  /** It has ended while nobody called it: whoever listens is told. */
+  /** It has ended while nobody called it: its listeners are told. */
   #ended(reason: string): void {
     try {
       this.#fail(reason)

@@ -1,7 +1,8 @@
 /**
  * Dials one signer again and again until there is a link, with exponential back-off and jitter.
- * Signers dial those of larger public keys, peers those that they follow. Owns the dialler's half of
- * the handshake. The owner of the link, `transport.ts` or `following.ts`, reports when it is gone.
+ * Signers dial those of larger public keys, peers those that they follow. Owns the dialler's half
+ * of the handshake. The owner of the link, `transport.ts` or `following.ts`, reports when it is
+ * gone.
  */
 import { request } from 'node:http'
 import { request as secureRequest } from 'node:https'
@@ -184,9 +185,9 @@ export class Dialling {
 }
 
 /**
- * Tells a signer of a smaller public key, which is the one that dials, that this one is up. Otherwise
- * it would find out only after its back-off. This needs no proof, for it only makes the other side
- * dial a known address a little sooner.
+ * Tells a signer of a smaller public key, which is the one that dials, that this one is up.
+ * Otherwise it would find out only after its back-off. This needs no proof, for it only makes the
+ * other side dial a known address a little sooner.
  */
 export function knock(url: URL, signer: number, context: HandshakeContext): void {
   const headers = { connection: 'Upgrade', upgrade: 'websocket' }

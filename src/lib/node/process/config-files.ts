@@ -55,8 +55,8 @@ async function readList(path: string): Promise<unknown[]> {
 }
 
 /**
- * Adds the addresses of signers to such a file, in place of those that they had there. Errors: those
- * of `readJsonFile`, `BAD_INPUT`.
+ * Adds the addresses of signers to such a file, in place of those that they had there. Errors:
+ * those of `readJsonFile`, `BAD_INPUT`.
  */
 export async function addAddresses(
   path: string,

@@ -11,9 +11,10 @@ const PORTS: Readonly<Record<string, number>> = { 'http:': 80, 'ws:': 80, 'https
 const ELSEWHERE = ['EADDRNOTAVAIL', 'ENOTFOUND', 'EAI_AGAIN']
 
 /**
- * Resolves when `server` listens at `url`. Behind a router, in a container and in a cloud an address
- * over TLS leads to this machine without being its own: then it listens at all that the machine has,
- * and the result is false. Errors: `BUSY` if another process listens there, `BAD_INPUT`.
+ * Resolves when `server` listens at `url`. Behind a router, in a container and in a cloud an
+ * address over TLS leads to this machine without being its own: then it listens at all that the
+ * machine has, and the result is false. Errors: `BUSY` if another process listens there,
+ * `BAD_INPUT`.
  */
 export async function listen(server: Server | LinkServer, url: URL): Promise<boolean> {
   const place = { port: Number(url.port || PORTS[url.protocol]), backlog: 1024 }

@@ -32,7 +32,7 @@ export interface PeerSnapshotsOptions {
   newFile: () => GrowingFile
   /** Gives the outlines of all applied batches one by one; undefined while that is not possible. */
   follow: () => (() => Uint8Array | undefined) | undefined
-  /** Calls `work` after so many milliseconds; returns a function that cancels it. */
+  /** Calls `work` after this many milliseconds; returns a function that cancels it. */
   later?: (work: () => void, ms: number) => () => void
   /** Milliseconds of a clock that never runs backwards. */
   now?: () => number
@@ -66,7 +66,7 @@ const SLICE_MS = 10
 /** The pause before it is looked again whether there is an answer. */
 const LOOK_AGAIN_MS = 100
 /**
- * After a statement there is a pause of so many times its duration, so that peers get at most a
+ * After a statement there is a pause of this many times its duration, so that peers get at most a
  * tenth of the time.
  */
 const PAUSE = 9

@@ -276,7 +276,7 @@ async function readPassphrase(file: string, key: string, warn: (message: string)
   return filedPassphrase(await readPrivateBytes(file), resolve(file), { name: key, path: resolve(key) }, warn)
 }
 
-/** Errors: `BAD_INPUT` if a manifest is not the first one of its cluster. `file`: where it is from. */
+/** Errors: `BAD_INPUT` if a manifest is not its cluster's first. `file`: where it is from. */
 export function checkFirst({ epoch }: Manifest, file: string): void {
   if (epoch > 0)
     throw new MusigError(

@@ -14,7 +14,7 @@ import type { SinkPosition, SinkRecord } from './sink.js'
 export const UNSYNCED_BYTES = 4 * 1024 * 1024
 
 /**
- * Far more than the longest line. If no whole line is found in so many bytes from the end, the
+ * Far more than the longest line. If no whole line is found in this many bytes from the end, the
  * search stops.
  */
 const LONGEST_LINE_BYTES = 64 * 1024 * 1024

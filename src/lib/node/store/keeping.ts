@@ -35,7 +35,7 @@ const PIECE = 256
 const numbers = list(uint(), 2 ** 24)
 const packed = bytes({ max: MAX_BYTES })
 const pieceCodec = object({
-  /** The keys that are in no piece before. A key's number is its place among those of all pieces. */
+  /** The keys that no earlier piece has. A key's number is its place among all of them. */
   names: list(text(LIMITS.keyBytes, 1), PIECE * LIMITS.keysPerBatch),
   batches: list(object({ epoch: uint(), sequence: nullable(uint()), records: numbers, keys: packed }), PIECE),
   /** Records about batches of earlier pieces, as pairs (place of the batch, record number). */

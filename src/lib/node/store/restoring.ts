@@ -11,7 +11,7 @@ type Log = { info(fields: object, message: string): void }
 
 /**
  * Returns a function to be called for each batch, which logs the progress every two seconds.
- * `told`: the fields of the log line after so many calls.
+ * `told`: the fields of the log line after this many calls.
  */
 export function restoringIn(
   log: Log,

@@ -46,7 +46,7 @@ export async function setAnchor(database: Database, genesis: Uint8Array): Promis
   await database.put(ANCHOR_KEY, anchorOf(genesis), { sync: true })
 }
 
-/** Deletes the first `count` records, also those that an earlier process left, and frees their room. */
+/** Deletes what is left of the first `count` records, and frees their room. */
 export async function deleteRecords(database: Database, count: number, breath: Breath): Promise<void> {
   const [first] = await database.keys({ lt: chainKey(count), limit: 1 }).all()
   for (let from = first ? countIn(first) : count; from < count; from += PORTION.records) {

@@ -17,7 +17,7 @@ export interface StoreIdentity {
 
 export type Database = ClassicLevel<Uint8Array, Uint8Array>
 
-/** Changes of a database, made all at once or not at all. Values are copied when they are put in. */
+/** Changes of a database, made all at once or not at all. It copies their values. */
 export type Changes = ReturnType<Database['batch']>
 
 /** Records that were read through and found whole, oldest first. */

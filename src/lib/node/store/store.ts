@@ -87,7 +87,7 @@ export async function openStore(
   }
 }
 
-/** Whether a store failed because its disk hangs. Threads of this process may then wait for ever. */
+/** Whether a store failed because its disk hangs. Then threads may wait for ever. */
 export function isHanging(error: MusigError): boolean {
   return error.cause instanceof NoAnswer
 }
@@ -278,7 +278,8 @@ export class SignerStore implements Store, RecordReader {
         if (this.#failure) throw this.#failure
         const start = await this.#inTurn.records(() => this.pointAt(records))
         invariant(start, 'a record that is pruned is there')
-        // Head and marker must not be before the first remaining record, not even after a power loss.
+        // Head and marker must not be before the first remaining record, not even after a power
+        // loss.
         this.#syncHeads()
         await this.files.write('base', { ...base, records: start, kept: null })
         await this.files.inTime(setAnchor(database, genesis))

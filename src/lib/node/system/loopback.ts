@@ -27,8 +27,8 @@ export function loopbackUrl(address: string, what = 'address'): URL {
 }
 
 /**
- * Reads the address of an API: a plain one on this machine, or `https://host:port` anywhere. Errors:
- * `BAD_INPUT` on everything else.
+ * Reads the address of an API: a plain one on this machine, or `https://host:port` anywhere.
+ * Errors: `BAD_INPUT` on everything else.
  */
 export function apiUrl(address: string, what = 'address'): URL {
   const url = URL.canParse(address) ? new URL(address) : undefined

@@ -36,9 +36,9 @@ export function systemCode(error: unknown): string | undefined {
 }
 
 /**
- * Whether others may read or change it. A file that root gives to a group for reading is private too:
- * so services and containers get their secrets. Windows has no such modes; the user's profile keeps
- * others out.
+ * Whether others may read or change it. A file that root gives to a group for reading is private
+ * too: so services and containers get their secrets. Windows has no such modes; the user's profile
+ * keeps others out.
  */
 function isLoose({ mode, uid }: Stats): boolean {
   const isGiven = uid === 0 && process.getuid?.() !== 0
@@ -156,8 +156,8 @@ export async function writePrivateFile(path: string, text: string, { replace = f
 }
 
 /**
- * Writes a JSON document that people hand on. The same one may be there already, for whoever types a
- * command again. Errors: `ALREADY_EXISTS` if something else is there; `BAD_INPUT`.
+ * Writes a JSON document that people hand on. The same one may be there already, for a person who
+ * types a command again. Errors: `ALREADY_EXISTS` if something else is there; `BAD_INPUT`.
  */
 export async function writeDocument(path: string, document: object): Promise<void> {
   const text = `${JSON.stringify(document, null, 2)}\n`

@@ -1,7 +1,7 @@
 /** A file whose content is read again when it changes, while the process runs. */
 import { statSync } from 'node:fs'
 
-/** How often the file is looked at while somebody asks. */
+/** How often the file is looked at while a caller asks. */
 const LOOK_MS = 1000
 
 export class WatchedFile<T> {

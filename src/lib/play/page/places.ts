@@ -55,7 +55,7 @@ export function treePlaces(parents: readonly (number | null)[]): Point[] {
   ])
 }
 
-/** How large signers can be drawn without touching one another or the edge, as a radius in pixels. */
+/** The largest radius, in pixels, at which signers touch neither one another nor the edge. */
 export function radiusFor(places: readonly Point[], width: number, height: number): number {
   let nearest = Number.POSITIVE_INFINITY
   for (let a = 0; a < places.length; a++)

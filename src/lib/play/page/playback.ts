@@ -121,7 +121,7 @@ export class Playback {
     void this.ask({ type: 'step' })
   }
 
-  /** Goes to a moment. Of several that are wanted while the worker is at one, only the last counts. */
+  /** Goes to a moment. Of several that are wanted while the worker is busy, the last counts. */
   async go(place: number): Promise<void> {
     this.isPlaying = false
     const isUnderWay = this.#wanted !== undefined
