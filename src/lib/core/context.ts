@@ -13,6 +13,7 @@ import { LIMITS } from './model/limits.js'
 import { type Manifest, publicKeysOf } from './model/manifest.js'
 import type { Message } from './model/message.js'
 import type { DurableRecord } from './model/record.js'
+import { valueDigest } from './model/statement.js'
 import { type Batch, type Transaction, transactionFault } from './model/transaction.js'
 import { type Tree, treeOf } from './model/tree.js'
 import type { View } from './model/view.js'
@@ -101,6 +102,7 @@ export class Context extends FollowerContext {
   #lastTask = 0
   #seat: { manifest: Manifest; index: number } | undefined
   readonly #toSelf: Message[] = []
+  readonly #pausedUntil = new Map<string, number>()
 
   constructor(readonly options: SignerOptions) {
     super(options)
@@ -158,6 +160,12 @@ export class Context extends FollowerContext {
     return committed !== undefined && !this.isGuarded
   }
 
+  /** A committed batch as an item of FINALS. */
+  finalOf(batchId: Id): { batchId: Id; valueDigest: Id } | undefined {
+    const committed = this.journal.get(batchId)?.committed
+    return committed && { batchId, valueDigest: valueDigest(this.manifest.clusterId, committed.value) }
+  }
+
   /** Writes a record. The batches that are executed with it are handed on at once. */
   override persist(record: DurableRecord, reference?: View): ExecutedBatch[] {
     const executed = super.persist(record, reference)
@@ -185,6 +193,13 @@ export class Context extends FollowerContext {
     if (!isReadable(order)) return undefined
     this.persist({ type: 'order', order })
     return order
+  }
+
+  /** Whether what another signer asks for is done now. It is done at most once in `pauseMs`. */
+  grants(what: string, signer: number, pauseMs: number): boolean {
+    const isDue = this.now >= (this.#pausedUntil.get(`${what} ${signer}`) ?? Number.NEGATIVE_INFINITY)
+    if (isDue) this.#pausedUntil.set(`${what} ${signer}`, this.now + pauseMs)
+    return isDue
   }
 
   /** Signs with the BLS key. */

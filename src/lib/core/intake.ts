@@ -64,12 +64,8 @@ export class Intake {
   readonly #underWay = new Set<Id>()
   /** How long the last batch without phase 3 took, in milliseconds. */
   #lastTripMs = 0
-  /**
-   * Until when only a change of the signers is proposed here, and when each signer last asked for
-   * that.
-   */
+  /** Until when only a change of the signers is proposed here. */
   #pausedUntil = Number.NEGATIVE_INFINITY
-  readonly #pauseAsked = new Map<number, number>()
   /** The clients' clock: seconds since 1970 at the time `at`. */
   #clock = { time: 0, at: 0 }
 
@@ -137,10 +133,7 @@ export class Intake {
 
   /** A signer has a change of the signers, so nothing else is proposed until that is made. */
   onPause(from: number): void {
-    const { now } = this.ctx
-    if (now < (this.#pauseAsked.get(from) ?? Number.NEGATIVE_INFINITY) + PAUSE_SHARE * PAUSE_MS) return
-    this.#pauseAsked.set(from, now)
-    this.#pause()
+    if (this.ctx.grants('pause', from, PAUSE_SHARE * PAUSE_MS)) this.#pause()
   }
 
   #pause(): void {

@@ -52,7 +52,6 @@ export class Gossip {
   #tell: Told[] = []
   /** How many signers were told something so far, which gives the next one in turn. */
   #turn = 0
-  readonly #answeredAt = new Map<number, number>()
   /** The first proof against each guilty signer, unless it is too large to be sent. */
   readonly #proofs: Evidence[] = []
   readonly #seenProofs = new Set<Id>()
@@ -146,10 +145,7 @@ export class Gossip {
   }
 
   #onHeard(from: number, { items }: MessageOf<'heard'>): void {
-    const { now, rules } = this.ctx
-    const last = this.#answeredAt.get(from)
-    if (!rules.gossip || !this.#judge.isHeeded(from) || (last !== undefined && now - last < TELL_MS / 2)) return
-    this.#answeredAt.set(from, now)
+    if (!this.ctx.rules.gossip || !this.#judge.isHeeded(from) || !this.ctx.grants('heard', from, TELL_MS / 2)) return
     const answer = this.#answerTo(items)
     if (answer.length > 0) this.ctx.send(from, { type: 'halves', items: answer })
   }

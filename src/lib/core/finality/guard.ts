@@ -47,7 +47,6 @@ export class Guard {
   readonly #askedUntil = new Map<Id, number>()
   /** Signers that told of batches which never came. */
   readonly #unbelieved = new Set<number>()
-  readonly #settledFor = new Map<number, number>()
   /** The time from which certificates may become final. */
   settledAt = 0
 
@@ -163,8 +162,7 @@ export class Guard {
     const { now, manifest, timers, rules } = this.ctx
     if (!this.ctx.isGuarded || !rules.settling) return
     if (signer !== undefined) {
-      if ((this.#settledFor.get(signer) ?? Number.NEGATIVE_INFINITY) > now) return
-      this.#settledFor.set(signer, now + manifest.timing.recoveryTimeoutMs)
+      if (!this.ctx.grants('settling', signer, manifest.timing.recoveryTimeoutMs)) return
       this.#unbelieved.delete(signer)
     }
     this.settledAt = now + 2 * manifest.deltaMs

@@ -13,7 +13,6 @@ import { rankOf } from '../model/certificate.js'
 import { LIMITS } from '../model/limits.js'
 import type { MessageOf } from '../model/message.js'
 import type { Reached } from '../model/reached.js'
-import { valueDigest } from '../model/statement.js'
 import type { Earlier, Reach } from '../ordering/key-logs.js'
 import type { Guard } from './guard.js'
 
@@ -181,9 +180,8 @@ export class RestartCheck {
   onFinals(from: number, { items }: MessageOf<'finals'>): void {
     if (!this.ctx.isComparing || from === this.guard.leaving) return
     for (const { batchId, valueDigest: digest } of items) {
-      const committed = this.ctx.journal.get(batchId)?.committed
-      if (committed && valueDigest(this.ctx.manifest.clusterId, committed.value) !== digest)
-        this.#differs(from, `batch ${batchId}`, batchId)
+      const own = this.ctx.finalOf(batchId)
+      if (own && own.valueDigest !== digest) this.#differs(from, `batch ${batchId}`, batchId)
     }
   }
 

@@ -32,9 +32,6 @@ const PART_BYTES = LIMITS.messageBytes / 8
 const ROUND_SAID = 64 * 1024
 
 export class Testimony {
-  /** When each signer was answered last. */
-  readonly #answeredAt = new Map<number, number>()
-
   constructor(
     private readonly ctx: Context,
     private readonly gossip: Gossip,
@@ -47,10 +44,9 @@ export class Testimony {
    * after its operator accepted that, for until then the records may come back with more to tell.
    */
   onRecall(from: number, { epoch, question, from: place, about }: MessageOf<'recall'>): void {
-    const { journal, manifest, now, hasLostRecords, isReturning } = this.ctx
-    const lately = now - (this.#answeredAt.get(from) ?? Number.NEGATIVE_INFINITY) < ANSWER_MS
-    if (epoch !== manifest.epoch || lately || (hasLostRecords && !isReturning)) return
-    this.#answeredAt.set(from, now)
+    const { journal, manifest, hasLostRecords, isReturning } = this.ctx
+    if (epoch !== manifest.epoch || (hasLostRecords && !isReturning)) return
+    if (!this.ctx.grants('recall', from, ANSWER_MS)) return
     // Nothing is left of what is said in pruned batches, but the asker must know that they stand.
     const first = Math.max(place, journal.pruned)
     // A signer that is further behind asks again when it has caught up.
@@ -86,14 +82,14 @@ export class Testimony {
     const batchId = known.batch.id
     const coordinates = (ballot: number) => this.ctx.coordinatorOf(known.batch, ballot) === signer
     const names = new Set<string>()
-    const halves: SignedPart[] = []
-    for (const half of this.#halves(signer, known)) {
-      if (half.batchId !== batchId || halves.length >= LIMITS.halvesPerAnswer) continue
-      const said = [...statementsIn(this.ctx, half)].filter(({ signers }) => hasBit(signers, signer))
+    const parts: SignedPart[] = []
+    for (const part of this.#partsOf(signer, known)) {
+      if (part.batchId !== batchId || parts.length >= LIMITS.halvesPerAnswer) continue
+      const said = [...statementsIn(this.ctx, part)].filter(({ signers }) => hasBit(signers, signer))
       const news = said.filter(({ name }) => !names.has(name))
       if (news.length === 0) continue
       for (const { name } of news) names.add(name)
-      halves.push(half)
+      parts.push(part)
     }
     const isSpokenOf = ({ ballot, value }: Order) =>
       coordinates(ballot) || names.has(`accept ${ballot} ${valueDigest(manifest.clusterId, value)}`)
@@ -102,14 +98,17 @@ export class Testimony {
         order ? [[order.ballot, order]] : [],
       ),
     )
-    return fitting({ batchId, halves, orders: [...orders.values()].filter(isSpokenOf).slice(-LIMITS.halvesPerAnswer) })
+    const spokenOf = [...orders.values()].filter(isSpokenOf).slice(-LIMITS.halvesPerAnswer)
+    const said = { batchId, halves: parts, orders: spokenOf }
+    // Without the orders that do not fit into a message, the asker stays silent about the batch.
+    return sizeOf(said) + ROUND_SAID > LIMITS.messageBytes ? { ...said, orders: [] } : said
   }
 
   /**
    * All signed parts held here: from records, from what was observed, and from present ballots and
    * rounds.
    */
-  *#halves(signer: number, known: KnownBatch): Generator<SignedPart> {
+  *#partsOf(signer: number, known: KnownBatch): Generator<SignedPart> {
     const { manifest, self } = this.ctx
     const batchId = known.batch.id
     yield* partsShown(manifest, known)
@@ -123,16 +122,8 @@ export class Testimony {
 
 function sizeOf({ halves, orders }: Said): number {
   const parts = [
-    ...halves.map((half) => toCbor(signedPartCodec, half)),
+    ...halves.map((part) => toCbor(signedPartCodec, part)),
     ...orders.map((order) => toCbor(orderCodec, order)),
   ]
   return parts.reduce((sum, { length }) => sum + length, 100)
-}
-
-/**
- * The entry without its orders, if it is too large for a message. Then the signer that asked stays
- * silent about the batch.
- */
-function fitting(said: Said): Said {
-  return sizeOf(said) + ROUND_SAID > LIMITS.messageBytes ? { ...said, orders: [] as Order[] } : said
 }

@@ -8,18 +8,11 @@ import type { Context } from '../context.js'
 import type { Certificates } from '../finality/certificates.js'
 import type { Notices } from '../finality/notices.js'
 import { batchIdOf, type Message } from '../model/message.js'
-import { valueDigest } from '../model/statement.js'
 import type { LogSync } from '../sync/log-sync.js'
 import type { Admission } from '../voting/admission.js'
 import type { Succession } from './succession.js'
 
 export class OtherEpochs {
-  /**
-   * When each signer was last answered that a change is made. Without a pause two signers that have
-   * both gone on would answer one another without end.
-   */
-  readonly #answeredAt = new Map<number, number>()
-
   constructor(
     private readonly ctx: Context,
     private readonly admission: Admission,
@@ -74,15 +67,11 @@ export class OtherEpochs {
    * so.
    */
   #answerFinals(from: number, items: readonly { batchId: Id; valueDigest: Id }[]): void {
-    const { journal, manifest, isComparing, now } = this.ctx
-    if (now - (this.#answeredAt.get(from) ?? Number.NEGATIVE_INFINITY) < manifest.timing.hopTimeoutMs) return
+    const { journal, manifest, isComparing } = this.ctx
     const made = items.filter(({ batchId }) => journal.epochs.changes.some((change) => change.batchId === batchId))
-    const finals = made.flatMap(({ batchId }) => {
-      const committed = journal.get(batchId)?.committed
-      return committed ? [{ batchId, valueDigest: valueDigest(manifest.clusterId, committed.value) }] : []
-    })
-    if (finals.length === 0 || isComparing) return
-    this.#answeredAt.set(from, now)
+    const finals = made.flatMap(({ batchId }) => this.ctx.finalOf(batchId) ?? [])
+    // Without a pause two signers that have both gone on would answer one another without end.
+    if (finals.length === 0 || isComparing || !this.ctx.grants('finals', from, manifest.timing.hopTimeoutMs)) return
     this.ctx.send(from, { type: 'finals', items: finals })
   }
 

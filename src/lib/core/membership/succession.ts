@@ -10,7 +10,6 @@ import type { Context } from '../context.js'
 import type { Guard } from '../finality/guard.js'
 import { isChange } from '../model/dependency-keys.js'
 import type { MessageOf } from '../model/message.js'
-import { valueDigest } from '../model/statement.js'
 
 export class Succession {
   /** Signers that report a change as final, with the digest of its value. */
@@ -106,13 +105,7 @@ export class Succession {
   }
 
   #ended(): { batchId: Id; valueDigest: Id } | undefined {
-    const { journal, manifest } = this.ctx
-    const committed = journal.end === undefined ? undefined : journal.get(journal.end)?.committed
-    return (
-      committed && {
-        batchId: committed.certificate.batchId,
-        valueDigest: valueDigest(manifest.clusterId, committed.value),
-      }
-    )
+    const { end } = this.ctx.journal
+    return end === undefined ? undefined : this.ctx.finalOf(end)
   }
 }

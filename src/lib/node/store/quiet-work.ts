@@ -6,7 +6,7 @@ import { performance } from 'node:perf_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 const WORK_MS = 5
-const REST_MS = { least: 15, most: 60 }
+const PAUSE_MS = { least: 15, most: 60 }
 /**
  * Work that has waited this long for its turn gets all the time that other work leaves, for on a
  * busy machine there would be more to do at each turn.
@@ -37,21 +37,21 @@ function shareAfter(waitedMs: number): number {
 
 function newBreath(stop: AbortSignal, share: number): Breath {
   let until = 0
-  let restMs = REST_MS.least
+  let pauseMs = PAUSE_MS.least
   return () => {
     if (stop.aborted || performance.now() < until) return undefined
     const used = performance.eventLoopUtilization()
-    return sleep(restMs).then(() => {
-      restMs = restBeside(performance.eventLoopUtilization(used).utilization, share)
+    return sleep(pauseMs).then(() => {
+      pauseMs = pauseBeside(performance.eventLoopUtilization(used).utilization, share)
       until = performance.now() + WORK_MS
     })
   }
 }
 
 /** How long to pause while other work uses this part of the time. */
-function restBeside(utilization: number, share: number): number {
+function pauseBeside(utilization: number, share: number): number {
   const part = (1 - utilization) * share
-  return Math.min(REST_MS.most, Math.max(REST_MS.least, WORK_MS / part - WORK_MS))
+  return Math.min(PAUSE_MS.most, Math.max(PAUSE_MS.least, WORK_MS / part - WORK_MS))
 }
 
 /** Resolves when the promise does, or when `stop` is signalled. */

@@ -12,7 +12,7 @@ import { type Database, genesisOf, type StoreIdentity } from './store-chain.js'
 import { type Head, readHead, replaceHead } from './store-head.js'
 
 /** The key of the identity, above every other key of the database. */
-export const IDENTITY_KEY = Uint8Array.of(0xff)
+const IDENTITY_KEY = Uint8Array.of(0xff)
 
 /** The fewest open files with which LevelDB works: 64 tables of 2 MiB, and some of its own. */
 const OPEN_FILES = 74

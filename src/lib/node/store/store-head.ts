@@ -102,22 +102,18 @@ export class HeadFile {
   }
 }
 
-/** A head in HEAD_BYTES: the count in big-endian, then the chain hash. */
-export function encodeHead({ count, chain }: Head): Buffer {
-  const encoded = Buffer.alloc(HEAD_BYTES)
-  encoded.writeBigUInt64BE(BigInt(count))
-  encoded.set(chain, COUNT_BYTES)
-  return encoded
-}
-
+/** Reads a head from HEAD_BYTES: the count in big-endian, then the chain hash. */
 export function decodeHead(encoded: Uint8Array): Head {
   const count = new DataView(encoded.buffer, encoded.byteOffset).getBigUint64(0)
   return { count: Number(count), chain: Uint8Array.from(encoded.subarray(COUNT_BYTES, HEAD_BYTES)) }
 }
 
-function encodeSlot(head: Head): Buffer {
-  const encoded = encodeHead(head)
-  return Buffer.concat([encoded, checkOf(encoded)])
+function encodeSlot({ count, chain }: Head): Buffer {
+  const slot = Buffer.alloc(SLOT_BYTES)
+  slot.writeBigUInt64BE(BigInt(count))
+  slot.set(chain, COUNT_BYTES)
+  slot.set(checkOf(slot), HEAD_BYTES)
+  return slot
 }
 
 function decodeSlot(slot: Buffer): Head | undefined {
