@@ -5,9 +5,9 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import * as assert from 'uvu/assert'
+import { canonicalJson, type Json } from '../../src/lib/base/canonical-json.js'
 import { MusigError } from '../../src/lib/base/errors.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
-import { canonicalJson, type Json } from '../../src/lib/machine/json.js'
 import { allDecoders, type Decoder, isNotJson } from './decoders.js'
 import { Mutator } from './mutator.js'
 

@@ -1,6 +1,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { fromHex, toHex, utf8 } from '../../src/lib/base/bytes.js'
+import { canonicalJson, type Json } from '../../src/lib/base/canonical-json.js'
 import type { SeededRandom } from '../../src/lib/base/prng.js'
 import {
   createPayload,
@@ -12,7 +13,7 @@ import {
   putPayload,
   updatePayload,
 } from '../../src/lib/machine/documents.js'
-import { canonicalJson, type Json, readJson } from '../../src/lib/machine/json.js'
+import { readJson } from '../../src/lib/machine/json.js'
 import { mergePatch } from '../../src/lib/machine/merge-patch.js'
 import { builtInComplies, reasonOf, transactionOf, transactionOfText } from './compliance.js'
 

@@ -3,10 +3,11 @@
  * `documents.ts` defines the operations.
  */
 import { utf8, utf8Length } from '../base/bytes.js'
+import { canonicalJson, type Json } from '../base/canonical-json.js'
 import { type Codec, checked, nullable, object, refuse, text, uint } from '../base/codec.js'
 import { MusigError, unreachable } from '../base/errors.js'
 import { LIMITS } from '../core/model/limits.js'
-import { canonicalJson, type Json, readJson } from './json.js'
+import { readJson } from './json.js'
 import { mergePatch } from './merge-patch.js'
 
 /** The longest canonical text of a document, in bytes. */

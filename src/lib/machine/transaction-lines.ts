@@ -4,6 +4,7 @@
  * (`{"deps": […], "payload": …}`), or complete ones (`{"transaction": …}`).
  */
 import { fromUtf8, utf8 } from '../base/bytes.js'
+import { canonicalJson, type Json } from '../base/canonical-json.js'
 import { fromJson } from '../base/codec.js'
 import { MusigError } from '../base/errors.js'
 import { readJsonDocuments, readJsonText, readText } from '../base/text.js'
@@ -12,7 +13,6 @@ import { LIMITS } from '../core/model/limits.js'
 import { type Transaction, transactionCodec } from '../core/model/transaction.js'
 import { documentsDraft } from './documents.js'
 import { type MachineName, readMachineName } from './edition.js'
-import { canonicalJson, type Json } from './json.js'
 import { ledgerDraft } from './ledger.js'
 import { type Draft, executable } from './operation.js'
 

@@ -8,12 +8,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { canonicalJson, type Json } from '../../../src/lib/base/canonical-json.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
 import type { Transaction } from '../../../src/lib/core/model/transaction.js'
 import { Documents } from '../../../src/lib/machine/documents.js'
 import { MAX_RECEIPT_BYTES } from '../../../src/lib/machine/receipt.js'
 import { checkMachineFile, loadMachine, machineFileName } from '../../../src/lib/node/execution/machine-file.js'
-import { receiptText } from '../../../src/lib/node/store/checkpoint.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'musig-machine-'))
 const transaction: Transaction = {
@@ -267,7 +267,7 @@ test('a receipt of any depth is one that can be written in its one form, or none
     const payload = new TextEncoder().encode(`${'[{"b":'.repeat(depth)}1${',"a":1}]'.repeat(depth)}`)
     const receipt = machine.apply({ ...transaction, payload }, position)
     assert.is(receipt.ok, depth === 200)
-    receiptText(receipt)
+    canonicalJson(receipt as Json)
   }
 })
 

@@ -6,7 +6,6 @@
 import { entryOf } from '../../../src/lib/core/journal/history-entries.js'
 import type { KeyLogs } from '../../../src/lib/core/ordering/key-logs.js'
 import type { Executor } from '../../../src/lib/node/execution/executor.js'
-import { receiptText } from '../../../src/lib/node/store/checkpoint.js'
 
 /** `logs`: those of the batches that `whole` has executed. */
 export function takeBack(executor: Executor, whole: Executor, logs: KeyLogs): void {
@@ -15,7 +14,7 @@ export function takeBack(executor: Executor, whole: Executor, logs: KeyLogs): vo
       const outcome = whole.outcome(txId)
       if (!outcome) return []
       const { index, isKeyless = false, receipt } = outcome
-      return [{ txId, index: index ?? 0, isKeyless, expiry: null, receipt: receiptText(receipt) }]
+      return [{ txId, index: index ?? 0, isKeyless, expiry: null, receipt: JSON.stringify(receipt) }]
     })
     return entryOf({ id, initiator: 0, keys: [...(logs.heightsOf(id)?.keys() ?? [])] }, true, executed)
   })

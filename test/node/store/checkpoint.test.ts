@@ -24,7 +24,7 @@ import { begunJournal, encodeSnapshot } from '../../../src/lib/core/journal/snap
 import { Signer } from '../../../src/lib/core/signer.js'
 import { Append } from '../../../src/lib/machine/append.js'
 import { Executor } from '../../../src/lib/node/execution/executor.js'
-import { receiptText, restoreCheckpoint, stateOf } from '../../../src/lib/node/store/checkpoint.js'
+import { restoreCheckpoint, stateOf } from '../../../src/lib/node/store/checkpoint.js'
 import { CheckpointFiles } from '../../../src/lib/node/store/checkpoint-files.js'
 import { MixingMachine } from '../../../src/lib/simulator/mixing-machine.js'
 import { FAKE, SmallCluster } from '../../core/small-cluster.js'
@@ -247,11 +247,20 @@ test('what another version kept, an outline with its receipts, is refused with t
   }
 })
 
-test('a receipt has one form, however it was made', () => {
-  assert.is(
-    receiptText({ ok: true, result: { b: 1, a: [undefined, 2], c: undefined } }),
-    '{"ok":true,"result":{"a":[null,2],"b":1}}',
-  )
+test('others are told a receipt in one form, however it was made, with keys or without', () => {
+  const receipt = JSON.stringify({ result: { b: 1, a: [undefined, 2], c: undefined }, ok: true })
+  const executed = [false, false, true].map((isKeyless, index) => {
+    return { txId: String(index).padStart(64, '0'), index, isKeyless, expiry: null, receipt }
+  })
+  for (const count of [2, 3]) {
+    const told = toldEntries(
+      entryOf({ id: 'cd'.repeat(32), initiator: 0, keys: ['k'] }, true, executed.slice(0, count)),
+    )
+    const receipts = told.flatMap((one) =>
+      'transactions' in one ? one.transactions.receipts.split('\n') : 'receipt' in one ? one.receipt : [],
+    )
+    assert.equal(receipts, Array(count).fill('{"ok":true,"result":{"a":[null,2],"b":1}}'))
+  }
 })
 
 test('so is a snapshot of another form', () => {

@@ -5,6 +5,7 @@
  * executed.
  */
 import { bytesOfIds, fromHex, type Id, toHex, utf8 } from '../../base/bytes.js'
+import { canonicalJson } from '../../base/canonical-json.js'
 import {
   bool,
   bytes,
@@ -95,7 +96,7 @@ const transactionsCodec = checked(
     indexes,
     /** The expiry of each in seconds since 1970, 0 for never. Empty in snapshots for others. */
     expiries,
-    /** The receipts as JSON (RFC 8785), a line each. In a store an empty line repeats the last. */
+    /** The receipts as JSON, a line each. In a store an empty line repeats the last. */
     receipts: text(OWN_BYTES),
   }),
   ({ txIds, indexes, expiries, receipts }, place) => {
@@ -186,9 +187,9 @@ export function entryOf(
   return { type: 'batch', id, initiator, isFast, keys, transactions }
 }
 
-/** The receipts of an entry's transactions, each as JSON. */
-export function receiptsIn({ receipts }: { receipts: string }): string[] {
-  const lines = receipts.split('\n')
+/** The receipts of an entry's transactions, each as JSON. `written`: rewrites one. */
+export function receiptsIn({ receipts }: { receipts: string }, written = (line: string) => line): string[] {
+  const lines = receipts.split('\n').map((line) => line && written(line))
   for (let i = 1; i < lines.length; i++) lines[i] ||= lines[i - 1] ?? ''
   return lines
 }
@@ -206,20 +207,22 @@ export function rowsOf(all: Columns, rows: readonly number[]): Columns {
 
 /**
  * An entry of a store as others are told it in the lasting past. Transactions without keys get
- * entries of their own, for signers may have executed them in different batches.
+ * entries of their own, for signers may have executed them in different batches. Receipts get the
+ * form of RFC 8785, so that equal ones are equal texts.
  */
 export function lastingEntries(entry: PastEntry): PastEntry[] {
   if (!('transactions' in entry)) return [entry.type === 'keyless' ? { ...entry, place: null } : entry]
   const { txIds, indexes, expiries } = entry.transactions
-  const [receipts, keyed, keyless] = [receiptsIn(entry.transactions), [] as number[], [] as PastEntry[]]
+  const receipts = receiptsIn(entry.transactions, (line) => canonicalJson(JSON.parse(line)))
+  const all = { ...entry.transactions, receipts: receipts.join('\n') }
+  const [keyed, keyless] = [[] as number[], [] as PastEntry[]]
   for (const [row, index] of indexes.entries()) {
     const txId = index >= KEYLESS && toHex(txIds.subarray(ID_BYTES * row, ID_BYTES * (row + 1)))
     if (txId)
       keyless.push({ type: 'keyless', txId, place: null, expiry: expiries[row] ?? 0, receipt: receipts[row] ?? '' })
     else keyed.push(row)
   }
-  const transactions =
-    keyless.length > 0 ? rowsOf(entry.transactions, keyed) : { ...entry.transactions, receipts: receipts.join('\n') }
+  const transactions = keyless.length > 0 ? rowsOf(all, keyed) : all
   if (entry.type === 'batch') return [{ ...entry, isFast: null, transactions }, ...keyless]
   return keyed.length > 0 ? [{ ...entry, transactions }, ...keyless] : keyless
 }

@@ -8,9 +8,9 @@
  * and receipts where the logs of the transaction's keys are equal up to it.
  */
 import { fromHex, type Id, toHex, utf8 } from '../../base/bytes.js'
+import { canonicalJson, type Json } from '../../base/canonical-json.js'
 import { sha256 } from '../../base/hash.js'
 import type { KeyLogs } from '../../core/ordering/key-logs.js'
-import { canonicalJson, type Json } from '../../machine/json.js'
 import type { Receipt } from '../../machine/state-machine.js'
 
 /** A transaction in the answer. */

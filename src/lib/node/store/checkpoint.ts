@@ -16,7 +16,6 @@ import {
 import type { Journal } from '../../core/journal/journal.js'
 import { reachedIn } from '../../core/journal/reached-in.js'
 import type { ExecutedBatch } from '../../core/steppable.js'
-import { canonicalJson, type Json } from '../../machine/json.js'
 import { isParted, type Receipt, type StateMachine } from '../../machine/state-machine.js'
 import type { Executor } from '../execution/executor.js'
 import type { Outcome } from '../execution/outcomes.js'
@@ -50,9 +49,9 @@ export function outlineOf({ batch, certificate }: ExecutedBatch, outcomes: reado
 /** The last receipt and its text, for many transactions in a row have the same receipt. */
 let last: { receipt: Receipt; text: string } | undefined
 
-/** A receipt as JSON in the form of RFC 8785, so that equal receipts are equal texts. */
-export function receiptText(receipt: Receipt): string {
-  if (last?.receipt !== receipt) last = { receipt, text: canonicalJson(receipt as Json) }
+/** A receipt as JSON. Sorting its keys takes five times as long, so it is done only for others. */
+function receiptText(receipt: Receipt): string {
+  if (last?.receipt !== receipt) last = { receipt, text: JSON.stringify(receipt) }
   return last.text
 }
 
