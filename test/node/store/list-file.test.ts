@@ -2,7 +2,7 @@
 import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setImmediate as turn } from 'node:timers/promises'
+import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -50,6 +50,29 @@ test(`values of any size are found at any moment, and after the file is opened a
     assertHolds(list, values)
     await list.file.close()
   }
+})
+
+test('values that are put soon keep their places, and come by themselves', async () => {
+  fs.writeFileSync(path, new Uint8Array(99).fill(255))
+  const list = new ListFile(new GrowingFile(path, 'r+'))
+  const [values, made] = [[0, 1, 2, 3, 4].map((i) => Uint8Array.of(i)), [] as number[]]
+  const putSoon = (i: number) =>
+    list.putSoon(() => {
+      made.push(i)
+      return Uint8Array.of(i)
+    })
+  putSoon(0)
+  assert.equal(made, [])
+  list.put(Uint8Array.of(1))
+  putSoon(2)
+  putSoon(3)
+  assertHolds(list, values.slice(0, 4))
+  await sleep(20)
+  putSoon(4)
+  await sleep(20)
+  assert.equal(made, [0, 2, 3, 4])
+  assertHolds(list, values)
+  await list.file.close()
 })
 
 test('of a file that is cut anywhere the whole values are found', async () => {

@@ -35,13 +35,8 @@ export function outlineOf({ batch, certificate }: ExecutedBatch, outcomes: reado
   const { txIds, transactions } = batch
   const executed = outcomes.map(({ index, isKeyless = false, receipt }) => {
     const at = index ?? 0
-    return {
-      txId: txIds[at] as Id,
-      index: at,
-      isKeyless,
-      expiry: transactions[at]?.expiry ?? null,
-      receipt: receiptText(receipt),
-    }
+    const expiry = transactions[at]?.expiry ?? null
+    return { txId: txIds[at] as Id, index: at, isKeyless, expiry, receipt: receiptText(receipt) }
   })
   return entryOf(batch, certificate.type === 'fast', executed)
 }

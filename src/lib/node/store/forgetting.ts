@@ -57,13 +57,8 @@ export class Forgetting {
       const { signer, store } = this.options
       const left = store.files.newOutlines()
       this.#earlier.push(left)
-      const until = () => performance.now() + HASHING_MS
-      for (
-        let end = until();
-        !this.#isStopped && !signer.journal.logs.hash(() => performance.now() >= end);
-        end = until()
-      )
-        await breath()
+      const hashUntil = (end: number) => signer.journal.logs.hash(() => performance.now() >= end)
+      while (!this.#isStopped && !hashUntil(performance.now() + HASHING_MS)) await breath()
       const leave = leftBy(signer.journal, renewal)
       for (let number = 0; number < outlined && !this.#isStopped; await breath())
         for (const entry of leave(decodeEntry(outlines.get(number++)))) left.put(encodeEntry(entry))

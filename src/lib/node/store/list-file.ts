@@ -12,12 +12,16 @@ const LENGTH_BYTES = 4
 /** Bytes that are read in one go where a file is read through, and where only lengths are. */
 const WINDOW = 1024 * 1024
 const GLANCE = 4096
+const SOON_MS = 3
 
 export class ListFile implements SpillFile, Iterable<Uint8Array> {
   /** Where each value's length begins, and where the last value ends. */
   readonly #starts = [0]
   readonly #hash = createHash('sha256')
   #hashed = 0
+  /** What makes the last value, until that is in the file. */
+  #soon: (() => Uint8Array) | undefined
+  readonly #timer = setTimeout(() => this.#putWaiting(), SOON_MS).unref()
 
   /** Finds the whole values that are in the file, at most `most` of them. */
   constructor(
@@ -32,12 +36,26 @@ export class ListFile implements SpillFile, Iterable<Uint8Array> {
   }
 
   get length(): number {
+    this.#putWaiting()
     return this.#starts.length - 1
+  }
+
+  /** As `put`, but the value is made in a moment, or when the list is used, so clients go first. */
+  putSoon(make: () => Uint8Array): void {
+    this.#putWaiting()
+    this.#soon = make
+    this.#timer.refresh()
+  }
+
+  #putWaiting(): void {
+    const make = this.#soon
+    this.#soon = undefined
+    if (make) this.put(make())
   }
 
   /** Appends a value, in the place of whatever the file has after those that were found. */
   put(value: Uint8Array): number {
-    if (this.file.length > this.#startOf(this.length)) this.file.cut(this.#startOf(this.length))
+    if (this.#startOf(this.length) < this.file.length) this.file.cut(this.#startOf(this.length))
     this.file.append(uint32(value.length))
     this.file.append(value)
     return this.#starts.push(this.file.length) - 2
