@@ -9,9 +9,8 @@ import type { SpillFile } from '../../memory/spill-file.js'
 import type { GrowingFile } from './growing-file.js'
 
 const LENGTH_BYTES = 4
-/** Bytes that are read in one go where a file is read through, and where only lengths are. */
+/** Bytes that are read in one go where a file is read through. */
 const WINDOW = 1024 * 1024
-const GLANCE = 4096
 const SOON_MS = 3
 
 export class ListFile implements SpillFile, Iterable<Uint8Array> {
@@ -28,10 +27,16 @@ export class ListFile implements SpillFile, Iterable<Uint8Array> {
     readonly file: GrowingFile,
     most = Number.POSITIVE_INFINITY,
   ) {
-    const read = forwards(file, GLANCE)
-    for (let at = 0; this.length < most && at + LENGTH_BYTES <= file.length; this.#starts.push(at)) {
-      at += LENGTH_BYTES + read(at, at + LENGTH_BYTES).reduce((length, byte) => 256 * length + byte, 0)
-      if (at > file.length) break
+    const read = forwards(file)
+    // Values are hashed on the way. The last one is not, for it may be the digest of the others.
+    for (let [at, last] = [0, read(0, 0)]; this.length < most && at + LENGTH_BYTES <= file.length; ) {
+      const end = at + LENGTH_BYTES + read(at, at + LENGTH_BYTES).reduce((length, byte) => 256 * length + byte, 0)
+      if (end > file.length) break
+      this.#hash.update(last)
+      this.#hashed = at
+      last = read(at, end)
+      at = end
+      this.#starts.push(end)
     }
   }
 
@@ -66,7 +71,7 @@ export class ListFile implements SpillFile, Iterable<Uint8Array> {
   }
 
   *[Symbol.iterator](): Iterator<Uint8Array> {
-    const read = forwards(this.file, WINDOW)
+    const read = forwards(this.file)
     for (let i = 0; i < this.length; i++) yield read(this.#startOf(i) + LENGTH_BYTES, this.#startOf(i + 1))
   }
 
@@ -86,10 +91,10 @@ export class ListFile implements SpillFile, Iterable<Uint8Array> {
 }
 
 /** Reads parts of a file from its beginning to its end, with few calls of the system. */
-function forwards(file: GrowingFile, ahead: number): (from: number, to: number) => Uint8Array {
+function forwards(file: GrowingFile): (from: number, to: number) => Uint8Array {
   let [at, window]: [number, Uint8Array] = [0, new Uint8Array()]
   return (from, to) => {
-    if (to > at + window.length) [at, window] = [from, file.slice(from, Math.min(file.length, to + ahead))]
+    if (to > at + window.length) [at, window] = [from, file.slice(from, Math.min(file.length, to + WINDOW))]
     return window.subarray(from - at, to - at)
   }
 }
