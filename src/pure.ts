@@ -5,6 +5,7 @@
  */
 
 export type { Id } from './lib/base/bytes.js'
+export type { Json } from './lib/base/canonical-json.js'
 export { type ErrorCode, MusigError } from './lib/base/errors.js'
 export type { Bls, Crypto, Ed25519, SignedBy } from './lib/bls/backend.js'
 export type { EvidenceKind } from './lib/core/model/evidence.js'
@@ -91,7 +92,6 @@ export {
   putPayload,
   updatePayload,
 } from './lib/machine/documents.js'
-export type { Json } from './lib/machine/json.js'
 export { accountKey, Ledger, openPayload, transferPayload } from './lib/machine/ledger.js'
 export type { Draft } from './lib/machine/operation.js'
 export type { Position, Receipt, StateMachine } from './lib/machine/state-machine.js'
