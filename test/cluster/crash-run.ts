@@ -120,6 +120,7 @@ export class CrashRun {
     this.#crashing.child.kill('SIGTERM')
     assert.equal(await endOf(this.#crashing), { code: 0, signal: null }, this.#crashing.output().slice(-2000))
     this.#crashing = await this.#bench.start(this.#signer, { flags: ['--accept-lost-history'] })
+    await until('it signs again', async () => (await this.#bench.status(this.#signer)).returning === null, NOTICE_MS)
     await this.#bench.settled()
     return lost ?? ''
   }

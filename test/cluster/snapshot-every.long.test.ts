@@ -44,6 +44,14 @@ async function pruned(): Promise<number[]> {
   )
 }
 
+/** Sends transfers until each signer has pruned enough, which takes time as well as batches. */
+async function transfersUntil(isEnough: (batches: number, signer: number) => boolean): Promise<void> {
+  await until('all have pruned', async () => {
+    await transfers()
+    return (await pruned()).every(isEnough)
+  })
+}
+
 function isLevel({ signers, peers }: ClusterStatus): boolean {
   const [first] = signers
   return peers.every(
@@ -86,8 +94,7 @@ test('signers of a new cluster prune', async () => {
   ])
   assert.equal(told(), [EVERY, EVERY, EVERY, EVERY])
   for (const account of ACCOUNTS) opened = (await cluster.tx(['open', account, '100'])).txId
-  for (let i = 0; i < 30 && (await pruned()).some((batches) => batches < EVERY); i++) await transfers()
-  assert.ok((await pruned()).every((batches) => batches >= EVERY))
+  await transfersUntil((batches) => batches >= EVERY)
 })
 
 test('peers that come when the first batches are pruned have what the signers have, and answer for receipts', async () => {
@@ -128,9 +135,7 @@ test('it stays so when it is down and up again; another distance is taken while 
   // What is pruned stays so; none of them keeps a snapshot for a peer any more, which would hold it
   // up.
   const before = await pruned()
-  for (let i = 0; i < 30 && !(await pruned()).every((batches, signer) => batches > (before[signer] ?? 0)); i++)
-    await transfers()
-  assert.ok((await pruned()).every((batches, signer) => batches > (before[signer] ?? 0)))
+  await transfersUntil((batches, signer) => batches > (before[signer] ?? 0))
   await until('the peers have it', async () => isLevel(await status()))
   await cluster.good(['cluster', 'down'])
   await cluster.document(['cluster', 'up', '--snapshot-every', '7'])
