@@ -112,7 +112,7 @@ for (const [what, change] of DAMAGES)
       // LevelDB itself finds some damage before a record is looked at.
       assert.match(
         await refusesToStart(bench, SIGNER),
-        /^Error: (?:record \d+ of|the store) .*store.* (?:is missing|is altered|cannot be read|cannot be opened: .*\.ldb).*$/,
+        /^Error: (?:record \d+ of|the store) .*store.* (?:is missing|is altered|cannot be read).*$/,
       )
     } finally {
       mend()

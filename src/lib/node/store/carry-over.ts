@@ -18,8 +18,8 @@ const [PAST, SNAPSHOT, GROUND] = [Uint8Array.of(0xf0), Uint8Array.of(0xf2), Uint
 const HEADS = 5
 /** Outlines after which it is checked that the disk has room for them. */
 const SYNC_EVERY = 5_000
-const any = bytes({ max: MAX_BYTES })
-const snapshotCodec = object({ journal: any, machine: any })
+const raw = bytes({ max: MAX_BYTES })
+const snapshotCodec = object({ journal: raw, machine: raw })
 
 /** Deletes the files with which version 0.1.0 started fast. The records say all that is in them. */
 export function dropOldFiles(folder: string): void {
@@ -62,9 +62,9 @@ async function* chainIn(database: Database, prefix: Uint8Array, start: Head, end
 
 function machineIn(encoded: Uint8Array): MachineState {
   try {
-    return { isParted: true, ...fromCbor(object({ parts: list(any, 2 ** 24), digest: bytes(32) }), encoded, MAX_BYTES) }
+    return { isParted: true, ...fromCbor(object({ parts: list(raw, 2 ** 24), digest: bytes(32) }), encoded, MAX_BYTES) }
   } catch {
-    const { state, digest } = fromCbor(object({ state: any, digest: bytes(32) }), encoded, MAX_BYTES, 'machine')
+    const { state, digest } = fromCbor(object({ state: raw, digest: bytes(32) }), encoded, MAX_BYTES, 'machine')
     return { isParted: false, parts: [state], digest }
   }
 }

@@ -76,7 +76,8 @@ export async function openStore(
     dropOldFiles(folder)
     const base = await readBase(database, new CheckpointFiles(folder, genesis), genesis).catch((error) => {
       // What the system refuses is no damage.
-      if (error.syscall || error.code === 'LEVEL_IO_ERROR') throw error
+      if (error.syscall) throw error
+      if (error.code === 'LEVEL_IO_ERROR') throw failed(`the store in ${folder} cannot be read`, error)
       throw new MusigError('STORE_FAILED', `the base of ${folder} is of no use: ${error.message}; ${advice}`)
     })
     const found = marker === undefined ? undefined : new StoreMarker(marker, folder)
