@@ -50,6 +50,15 @@ test('a transfer moves money, and only by its owner', () => {
   assert.equal(ledger.query('accounts'), { count: 2, sum: 105 })
 })
 
+test('a transfer shows in the next digest, and not in parts that were taken before it', () => {
+  const [ledger, neverAsked, restored] = [opened(), opened(), new Ledger()]
+  const [before, parts] = [ledger.digest(), ledger.parts()]
+  for (const one of [ledger, neverAsked]) one.apply(transactionOf(transferPayload('alice', 'bob', 30), ALICE))
+  assert.equal(ledger.digest(), neverAsked.digest())
+  restored.restoreParts(parts)
+  assert.equal(restored.digest(), before)
+})
+
 test('a balance is never negative and an account is opened once', () => {
   const ledger = opened()
   assert.is(

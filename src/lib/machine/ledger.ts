@@ -130,8 +130,8 @@ export class Ledger implements StateMachine {
   }
 
   #transfer({ from, to, amount }: Operation & { op: 'transfer' }, client: Uint8Array): Receipt {
-    const source = this.#accounts.get(from)
-    const target = this.#accounts.get(to)
+    const source = this.#accounts.change(from)
+    const target = this.#accounts.change(to)
     if (!source) return { ok: false, reason: `there is no account ${from}` }
     if (!equalBytes(source.owner, client)) return { ok: false, reason: `account ${from} belongs to another client` }
     if (!target) return { ok: false, reason: `there is no account ${to}` }
@@ -139,8 +139,8 @@ export class Ledger implements StateMachine {
       return { ok: false, reason: `account ${from} holds ${source.balance}, less than ${amount}` }
     if (!Number.isSafeInteger(target.balance + amount))
       return { ok: false, reason: `account ${to} cannot hold that much` }
-    this.#accounts.set(from, { ...source, balance: source.balance - amount })
-    this.#accounts.set(to, { ...target, balance: target.balance + amount })
-    return { ok: true, result: { balances: { [from]: source.balance - amount, [to]: target.balance + amount } } }
+    source.balance -= amount
+    target.balance += amount
+    return { ok: true, result: { balances: { [from]: source.balance, [to]: target.balance } } }
   }
 }
