@@ -29,20 +29,17 @@ export class Pending {
   executed({ id, keys }: Keyed): void {
     if (isChange(keys) && this.changesConflict) return
     this.#all.delete(id)
+    if (this.#all.size === 0) return this.#byKey.clear()
     for (const key of keys) {
-      const all = this.#byKey.get(key) ?? []
-      if (all.length > 1)
-        this.#byKey.set(
-          key,
-          all.filter((other) => other !== id),
-        )
-      else if (all[0] === id) this.#byKey.delete(key)
+      const others = this.#byKey.get(key)?.filter((other) => other !== id)
+      if (others?.length) this.#byKey.set(key, others)
+      else this.#byKey.delete(key)
     }
   }
 
   /** The pending batches that conflict with a batch with these keys. */
   on(keys: readonly string[]): Set<Id> {
-    if (this.changesConflict && isChange(keys)) return new Set(this.#all)
+    if (this.#all.size === 0 || (this.changesConflict && isChange(keys))) return new Set(this.#all)
     const found = new Set<Id>()
     for (const key of keys) for (const id of this.#byKey.get(key) ?? []) found.add(id)
     if (this.changesConflict) for (const id of this.#byKey.get(EPOCH_KEY) ?? []) found.add(id)
