@@ -209,6 +209,14 @@ for (const [name, codec, form, values, why] of WRONG) {
   })
 }
 
+test('short and long texts are written as the library writes them, in any alphabet', () => {
+  for (const length of [0, 23, 24, 255, 256, 511, 512, 513, 70_000])
+    for (const end of ['', 'ü', '😀']) {
+      const value = 'x'.repeat(length) + end
+      assert.is(Buffer.compare(toCbor(text(1e6), value), encodeCbor(value)), 0, `${length} and “${end}”`)
+    }
+})
+
 test('lengths of text count bytes of UTF-8', () => {
   assert.is(text(3).decode('€', 'json', ''), '€')
   assert.is(text(3, 3).decode('€', 'json', ''), '€')

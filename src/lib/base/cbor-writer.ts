@@ -8,6 +8,8 @@ const FIRST_ROOM = 1024
 /** The largest buffer that is kept for the next writer. */
 const MOST_KEPT = 2 ** 22
 const MAX_HEAD = 9
+/** The length up to which a loop copies a text faster than the platform encodes it. */
+const SHORT_TEXT = 512
 
 /** The buffer of the last finished writer. */
 let spare: Uint8Array | undefined
@@ -45,6 +47,7 @@ export class CborWriter {
 
   text(value: string): void {
     const { length } = value
+    if (length > SHORT_TEXT) return this.#encodedText(value)
     this.#room(length + MAX_HEAD)
     const start = this.#at
     this.#head(0x60, length)
@@ -53,13 +56,13 @@ export class CborWriter {
       const code = value.charCodeAt(i)
       if (code > 0x7f) {
         this.#at = start
-        return this.#wideText(value)
+        return this.#encodedText(value)
       }
       bytes[this.#at++] = code
     }
   }
 
-  #wideText(value: string): void {
+  #encodedText(value: string): void {
     const encoded = utf8(value)
     this.#head(0x60, encoded.length)
     this.raw(encoded)
