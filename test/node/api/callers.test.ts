@@ -122,7 +122,7 @@ function subscribed(headers: Record<string, string>): Promise<number> {
 
 /** Every route that the sources have, besides /healthz, which load balancers ask without a token. */
 function routes(): [method: string, path: string][] {
-  const source = readFileSync(fileURLToPath(new URL('../../../src/lib/node/api/api.ts', import.meta.url)), 'utf8')
+  const source = readFileSync(fileURLToPath(new URL('../../../src/lib/node/api/topics.ts', import.meta.url)), 'utf8')
   const topics = [...source.matchAll(/^ +case '([a-z]+)(\/?)':$/gm)].map(
     ([, topic, more]) => `${topic}${more && '/00'}`,
   )

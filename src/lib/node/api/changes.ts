@@ -18,19 +18,13 @@ import type { Reply } from '../driver.js'
 import { checkFaults, type LinkFault, linkFaultsCodec } from '../links/link-faults.js'
 import { refuseUnlessTest } from '../signer/signer-config.js'
 import { transactionAnswer } from './answers.js'
-import {
-  type Answer,
-  type AnswerInParts,
-  askAgain,
-  type Changes,
-  type Executed,
-  type Results,
-  wholeNumber,
-} from './api.js'
+import type { Answer, AnswerInParts, Changes } from './api.js'
 import type { Callers } from './callers.js'
 import { API_LIMITS, errorAnswer, isCbor, readBody, readBytes } from './http-guard.js'
+import { wholeNumber } from './parameters.js'
 import { type PartOfResults, packResults } from './results.js'
 import type { SignerSubject } from './signer-status.js'
+import { askAgain, type Executed, type Results } from './waits.js'
 
 export interface SignerChangesOptions {
   subject: SignerSubject

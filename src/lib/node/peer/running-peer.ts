@@ -14,7 +14,7 @@ import type { Effect } from '../../core/steppable.js'
 import { Learner } from '../../learner/learner.js'
 import type { SnapshotJoin } from '../../learner/snapshot-join.js'
 import { flatMemory } from '../../memory/flat-memory.js'
-import { Api, askAgain } from '../api/api.js'
+import { Api } from '../api/api.js'
 import { createApiServer } from '../api/api-server.js'
 import { checkOrigin, READS, Refusal } from '../api/http-guard.js'
 import {
@@ -25,6 +25,7 @@ import {
   peerHealthOf,
   peerStatusAnswer,
 } from '../api/peer-status.js'
+import { askAgain } from '../api/waits.js'
 import { Driver } from '../driver.js'
 import { executedBatchesIn } from '../execution/executed-log.js'
 import { Executor } from '../execution/executor.js'
