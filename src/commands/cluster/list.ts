@@ -2,7 +2,7 @@
 import { atHome } from '../../lib/base/suggestion.js'
 import { timeText } from '../../lib/base/time.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
-import { type ClusterSummary, listClusters } from '../../lib/cluster/status.js'
+import { type ClusterSummary, listClusters } from '../../lib/cluster/list.js'
 
 export default class ClusterList extends MusigCommand {
   static override summary = 'List the local clusters and how much of each runs.'

@@ -3,9 +3,10 @@ import { Args, Flags } from '@oclif/core'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { membersOf, othersText, subjectOf } from '../../lib/cli/member-args.js'
 import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
+import { idleLines } from '../../lib/cluster/idle-lines.js'
 import { type Killed, restartMembers } from '../../lib/cluster/inject-faults.js'
 import { LONE_LIES } from '../../lib/cluster/liars.js'
-import { clusterStatus, idleLines } from '../../lib/cluster/status.js'
+import { clusterStatus } from '../../lib/cluster/status.js'
 
 export default class ClusterRestart extends MusigCommand {
   static override summary = 'Start signers or peers again, stopped first if they run, and wait until they are ready.'

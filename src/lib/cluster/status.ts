@@ -14,22 +14,20 @@ import type { MachineReport } from '../node/execution/machine-watch.js'
 import type { Suspicion } from '../node/process/suspicions.js'
 import type { SinkStatus } from '../node/sinks/feed.js'
 import {
-  atCluster,
   type ClusterFolder,
   type ClusterRecord,
-  clustersOf,
   type PeerRecord,
   type SignerRecord,
   seatedSigners,
 } from './cluster-folder.js'
 import { isElsewhere } from './elsewhere.js'
-import { processGroups, statusOf } from './launch.js'
+import { statusOf } from './launch.js'
 import { peerProcessName, peerStatusOf } from './launch-peers.js'
 import { lieOf, processName } from './liars.js'
 import { type Agreement, agreementOf, type Member } from './machine-agreement.js'
 import { type NetworkState, networkOf } from './network.js'
 import { ordersOf } from './order-agreement.js'
-import { isPaused, isPeer, processesOf } from './processes.js'
+import { isPaused, processesOf } from './processes.js'
 
 /**
  * The states that a process cannot report itself: paused by a signal, running without an answer, or
@@ -41,7 +39,7 @@ type ProcessState = 'paused' | 'silent' | 'down'
 type SignerState = Health | ProcessState | 'partitioned'
 
 /** One signer, as `cluster status --json` prints it. */
-interface SignerStatus {
+export interface SignerStatus {
   index: number
   name: string
   publicKey: string
@@ -129,19 +127,6 @@ export interface ClusterStatus {
   machine: { name: string } & Agreement
   /** The faults that commands put on its network. */
   network: NetworkState
-}
-
-/** A line of `cluster list`. */
-export interface ClusterSummary {
-  cluster: string
-  id: string | null
-  n: number | null
-  /** The number of signers whose processes run here. */
-  running: number
-  /** Whether others run them, elsewhere. */
-  elsewhere: boolean
-  createdAt: string | null
-  folder: string
 }
 
 /** The time limit for a signer's manifest. */
@@ -250,59 +235,6 @@ async function heardFrom(
 }
 
 /**
- * Lines about signers and peers that run but do nothing for the cluster until a user acts. `among`:
- * only these signers.
- */
-export function idleLines({ cluster, signers, peers }: ClusterStatus, among?: readonly number[]): string[] {
-  const acceptLoss = (index: number) =>
-    isElsewhere({ signers })
-      ? 'have its operator accept the loss, with: musig signer start --accept-lost-history'
-      : `accept the loss with: musig cluster restart ${index} --accept-lost-history${atCluster(cluster)}`
-  const paused = [
-    ...signers.flatMap(({ index, state }) => (state === 'paused' ? [String(index)] : [])),
-    ...peers.flatMap(({ index, state }) => (state === 'paused' ? [`peer:${index}`] : [])),
-  ]
-  const pausedLine = `paused, and silent to the others: ${paused.join(', ')}; let them go on with: musig cluster resume ${paused.join(' ')}${atCluster(cluster)}`
-  const others = signers.flatMap(({ index, state, returning }) => {
-    if (among?.includes(index) === false) return []
-    if (state === 'returns' && returning) {
-      const gone = returning.awaits.filter((awaited) => isGone(signers[awaited]))
-      const hint = gone.length > 0 ? `; start ${gone.join(', ')}, or evict what never comes back` : ''
-      return [`signer ${index} has lost records and signs nothing yet; ${waitText(returning)}${hint}`]
-    }
-    if (state === 'begins')
-      return [
-        `signer ${index} begins from a snapshot, for the others have pruned what it lacks, and goes on by itself; after musig cluster renew there is none, and it can only be evicted`,
-      ]
-    if (state === 'follows')
-      return [
-        `signer ${index} signs nothing, for records of it are lost; bring its store back, or ${acceptLoss(index)}`,
-      ]
-    return state === 'left behind'
-      ? [
-          `signer ${index} executes nothing more, for it lacks batches that the others have pruned; bring its store back, or ${acceptLoss(index)}`,
-        ]
-      : []
-  })
-  return among || paused.length === 0 ? others : [pausedLine, ...others]
-}
-
-/** Whether no process of a signer is known, here or elsewhere. */
-function isGone(signer: SignerStatus | undefined): boolean {
-  return signer?.state === 'down' || (signer?.pid === null && signer.state === 'silent')
-}
-
-/** What a signer waits for after a loss of records. */
-function waitText({ awaits, lacks }: Returning): string {
-  if (lacks > 0)
-    return `too few others have their records to know all that was decided: bring the stores of ${lacks} more back`
-  if (awaits.length === 0) return 'it does so by itself as soon as it is level with the others'
-  const [who, whose] =
-    awaits.length === 1 ? [`signer ${awaits[0]} has`, 'it'] : [`signers ${awaits.join(', ')} have`, 'each of them']
-  return `it does so by itself once ${who} told what it had signed, which ${whose} alone may know`
-}
-
-/**
  * The manifest in the cluster's folder, or that of a later epoch that signers have reached: a
  * change may have been made after its command ended.
  */
@@ -393,40 +325,4 @@ function stateOf(
   if (!status) return 'silent'
   if (status.health !== 'no quorum') return status.health
   return status.faults.some(({ cut }) => cut) ? 'partitioned' : 'no quorum'
-}
-
-/** All clusters of a state folder, including those with a damaged file. */
-export async function listClusters(home: string): Promise<ClusterSummary[]> {
-  return Promise.all(
-    clustersOf(home).map(async (folder) => {
-      const names = new Set((await processesOf(folder)).flatMap(({ name }) => (isPeer(name) ? [] : [name])))
-      const blank = {
-        cluster: folder.name,
-        id: null,
-        n: null,
-        running: names.size,
-        elsewhere: false,
-        createdAt: null,
-        folder: folder.path,
-      }
-      try {
-        const record = folder.read()
-        const running = [...processGroups(record)].reduce(
-          (sum, [name, signers]) => sum + (names.has(name) ? signers.length : 0),
-          0,
-        )
-        const elsewhere = isElsewhere(record)
-        return {
-          ...blank,
-          id: record.id,
-          n: seatedSigners(record).length,
-          running,
-          elsewhere,
-          createdAt: record.createdAt,
-        }
-      } catch {
-        return blank
-      }
-    }),
-  )
 }

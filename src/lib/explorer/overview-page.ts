@@ -1,9 +1,10 @@
 /** The overview of a cluster: alarms, load, signers, and the latest transactions. */
 import { atCluster } from '../cluster/cluster-folder.js'
+import { idleLines } from '../cluster/idle-lines.js'
 import { machineLines } from '../cluster/machine-lines.js'
 import { networkLines } from '../cluster/network.js'
 import { orderLines } from '../cluster/order-agreement.js'
-import { type ClusterStatus, idleLines } from '../cluster/status.js'
+import type { ClusterStatus } from '../cluster/status.js'
 import type { FaultsData } from '../inspect/faults.js'
 import { link, paragraph, section, table, wide, words } from '../inspect/html.js'
 import { element } from '../inspect/markup.js'

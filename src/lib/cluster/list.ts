@@ -1,0 +1,54 @@
+/** The clusters of a state folder, from their files and the running processes. */
+import { clustersOf, seatedSigners } from './cluster-folder.js'
+import { isElsewhere } from './elsewhere.js'
+import { processGroups } from './launch.js'
+import { isPeer, processesOf } from './processes.js'
+
+/** A line of `cluster list`. */
+export interface ClusterSummary {
+  cluster: string
+  id: string | null
+  n: number | null
+  /** The number of signers whose processes run here. */
+  running: number
+  /** Whether others run them, elsewhere. */
+  elsewhere: boolean
+  createdAt: string | null
+  folder: string
+}
+
+/** All clusters of a state folder, including those with a damaged file. */
+export async function listClusters(home: string): Promise<ClusterSummary[]> {
+  return Promise.all(
+    clustersOf(home).map(async (folder) => {
+      const names = new Set((await processesOf(folder)).flatMap(({ name }) => (isPeer(name) ? [] : [name])))
+      const blank = {
+        cluster: folder.name,
+        id: null,
+        n: null,
+        running: names.size,
+        elsewhere: false,
+        createdAt: null,
+        folder: folder.path,
+      }
+      try {
+        const record = folder.read()
+        const running = [...processGroups(record)].reduce(
+          (sum, [name, signers]) => sum + (names.has(name) ? signers.length : 0),
+          0,
+        )
+        const elsewhere = isElsewhere(record)
+        return {
+          ...blank,
+          id: record.id,
+          n: seatedSigners(record).length,
+          running,
+          elsewhere,
+          createdAt: record.createdAt,
+        }
+      } catch {
+        return blank
+      }
+    }),
+  )
+}
