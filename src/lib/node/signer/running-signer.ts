@@ -9,19 +9,14 @@ import { join } from 'node:path'
 import { MusigError } from '../../base/errors.js'
 import { countedCrypto, noCounts } from '../../bls/counted-crypto.js'
 import { isChange } from '../../core/model/dependency-keys.js'
-import { Reached } from '../../core/model/reached.js'
-import { encodeRecord, recordCodec } from '../../core/model/record.js'
-import { clientSignatureOf } from '../../core/model/transaction.js'
 import type { Effect, ExecutedBatch } from '../../core/steppable.js'
 import { isParted } from '../../machine/state-machine.js'
 import { decidingVotes } from '../../watch/batch-description.js'
 import { BatchTimeline } from '../../watch/batch-timeline.js'
-import { Access } from '../api/access.js'
-import { Api } from '../api/api.js'
+import type { Api } from '../api/api.js'
 import { createApiServer } from '../api/api-server.js'
-import { localCallers, remoteCallers } from '../api/callers.js'
-import { SignerChanges } from '../api/changes.js'
-import { HEALTH, type Health, healthOf, type SignerSubject, staleness, statusAnswer } from '../api/signer-status.js'
+import type { SignerChanges } from '../api/changes.js'
+import { HEALTH, type Health, healthOf, type SignerSubject, staleness } from '../api/signer-status.js'
 import { webCertificate } from '../api/web-certificate.js'
 import { executedBatchesIn } from '../execution/executed-log.js'
 import { Executor } from '../execution/executor.js'
@@ -41,12 +36,15 @@ import { GrowingFile } from '../store/growing-file.js'
 import { restoreHeads, restoringIn } from '../store/restoring.js'
 import { openStore, type SignerStore } from '../store/store.js'
 import { bytesOf } from '../store/store-folder.js'
+import { Losses } from './losses.js'
 import { PeerSnapshots } from './peer-snapshots.js'
 import { PresentEpoch } from './present-epoch.js'
 import type { PortMakers, RunningOptions } from './running-options.js'
 import { SeenFaults } from './seen-faults.js'
+import { openApi } from './signer-api.js'
 import { SignerBeginning } from './signer-beginning.js'
 import { PID_FILE } from './signer-config.js'
+import { watchSigner } from './signer-metrics.js'
 
 /** What exists before the signer. */
 interface Parts {
@@ -57,11 +55,6 @@ interface Parts {
   addresses: AddressBook
 }
 
-/**
- * How long other signers have to answer whether they are there, in milliseconds. A client waits a
- * little longer than this after its own limit.
- */
-const ANSWER_MS = 700
 const PORTS: PortMakers = { openStore, createTransport }
 
 export class RunningSigner {
@@ -84,8 +77,8 @@ export class RunningSigner {
   readonly #changes: SignerChanges
   readonly #subject: SignerSubject
   readonly #faults: SeenFaults
+  readonly #losses: Losses
   #health: Health | undefined
-  #lost: string | undefined
 
   /**
    * Opens the store, restores the records, listens and connects. Errors: `BUSY` (port, store),
@@ -157,7 +150,7 @@ export class RunningSigner {
     const { config, log, version, ofProcess, makers = PORTS } = options
     const asked = noCounts()
     const crypto = countedCrypto(options.crypto, asked)
-    const { token, linkUrl, key } = config
+    const { linkUrl, key } = config
     const { linkSecretKey } = key
     this.#options = options
     this.#store = store
@@ -206,6 +199,7 @@ export class RunningSigner {
       },
     })
     this.#epoch = current
+    this.#losses = new Losses(options, store, current)
     this.#faults = new SeenFaults({ manifests: () => current.manifests, crypto, store: config.store, log })
     this.#peerSnapshots = new PeerSnapshots({
       manifest: {
@@ -257,7 +251,7 @@ export class RunningSigner {
       sinks: () => this.#sinks.status,
       peers: () => this.#epoch.transport.peers,
       faults: config.faults,
-      lost: () => this.#lost,
+      lost: () => this.#losses.lost,
       returning: () => this.#epoch.signer.returning,
       isComparing: () => this.#epoch.signer.isComparing,
       beyondReach: () => this.#epoch.signer.beyondReach,
@@ -269,90 +263,11 @@ export class RunningSigner {
       version,
       startedAt: performance.now(),
     }
-    this.#watch()
-    const refused = (error: unknown, path: string) => log.error({ err: error, path }, 'request failed')
-    const callers =
-      config.url.protocol === 'https:'
-        ? remoteCallers(
-            token,
-            config.access === undefined ? undefined : new Access(config.access, (why) => log.warn(why)),
-          )
-        : localCallers(token)
-    this.#changes = new SignerChanges({
-      subject: this.#subject,
-      callers,
-      submit: async (transactions, limitMs) => {
-        await options.signingThread?.verifyClients(
-          transactions.flatMap((transaction) => clientSignatureOf(config.manifest.clusterId, transaction) ?? []),
-        )
-        return current.submit(transactions, limitMs)
-      },
-      withdraw: (txIds) => current.withdraw(txIds),
-      answering: () => this.#epoch.transport.answering(ANSWER_MS),
-      setFaults: (faults) => {
-        this.#subject.faults = faults
-        this.#epoch.transport.setFaults(faults)
-      },
-      log: refused,
-    })
-    this.#api = new Api({
-      server,
-      sharedWithLinks: linkUrl === undefined,
-      subject: this.#subject,
-      callers,
-      status: () => statusAnswer(this.#subject),
-      health: async (withinMs) => {
-        const present = healthOf(this.#subject)
-        const isCutOff = withinMs !== undefined && present === 'ready' && !(await this.#reachesQuorum(withinMs))
-        const status = isCutOff ? 'no quorum' : present
-        return { isWell: status === 'ready', document: { status, connected: this.#subject.connected.size } }
-      },
-      changes: this.#changes,
-      late: (txId, timeoutMs, isDropped) => this.#changes.late(txId, timeoutMs, isDropped),
-      drop: (txIds) => this.#changes.drop(txIds),
-      isLevel: (keys, limitMs) =>
-        current.level(keys, () => executor.reached ?? new Reached(current.manifest.epoch), limitMs),
-      stale: () => staleness(healthOf(this.#subject)),
-      evidence: (name) => this.#faults.evidence.read(name),
-      metrics: () => this.#metrics.text(),
-      log: refused,
-    })
-  }
-
-  /**
-   * Whether a quorum answers within this time. A link shows only after seconds that its other end
-   * is gone.
-   */
-  async #reachesQuorum(withinMs: number): Promise<boolean> {
-    const answering = await this.#epoch.transport.answering(withinMs)
-    return 1 + answering.length >= this.#subject.manifest.quorum
-  }
-
-  #watch(): void {
-    const subject = this.#subject
-    const { executor } = subject
-    this.#metrics.watch({
-      subject,
-      gathered: () => this.#epoch.driver.queueLength,
-      links: () => this.#epoch.transport.metrics,
-      queuedBytes: () =>
-        this.#epoch.transport.connected().reduce((sum, signer) => sum + this.#epoch.transport.queuedBytes(signer), 0),
-    })
-    this.#metrics.gauge('musig_connected_signers', 'Signers with a live link to this one', () => subject.connected.size)
-    this.#metrics.gauge('musig_connected_peers', 'Peers with a link to this one', () => this.#epoch.transport.peers)
-    this.#metrics.gauge('musig_ready', 'Whether this signer could commit now', () =>
-      Number(healthOf(subject) === 'ready'),
-    )
-    this.#metrics.gauge(
-      'musig_undecided_batches',
-      'Batches that arrived and are not committed',
-      () => subject.journal.undecided.size,
-    )
-    this.#metrics.gauge(
-      'musig_waiting_transactions',
-      'Transactions submitted here and not executed',
-      () => executor.waiting.submitted,
-    )
+    watchSigner(this.#metrics, this.#subject, current)
+    const parts = { server, subject: this.#subject, epoch: current, metrics: this.#metrics, faults: this.#faults }
+    const { api, changes } = openApi(options, parts)
+    this.#api = api
+    this.#changes = changes
   }
 
   get index(): number {
@@ -371,7 +286,7 @@ export class RunningSigner {
     await this.#beginning.stop()
     await this.#epoch.stop()
     await this.#checkpoints?.end()
-    if (this.#begun) await this.#replaceRecords(this.#begun)
+    if (this.#begun) await this.#losses.replaceRecords(this.#begun)
     for (const server of [this.#server, this.#linkServer]) {
       server?.close()
       server?.closeAllConnections()
@@ -383,20 +298,6 @@ export class RunningSigner {
     await this.#store.close()
     this.forget()
     log.info({ executed: this.#executor.executedBatches, store: config.store }, 'signer stopped')
-  }
-
-  /** Puts a snapshot in the place of all records, except that their loss was accepted. */
-  async #replaceRecords(begun: BegunAt): Promise<void> {
-    const { hasLostRecords, hasSeat } = this.#epoch.signer
-    // It has come back without the snapshot meanwhile.
-    if (hasSeat && !hasLostRecords) return
-    const records = this.#store.written
-    if (this.#epoch.journal.isReturning) await this.#store.append([this.#lossRecord])
-    await this.#store.begin(records, begun(records))
-  }
-
-  get #lossRecord(): Uint8Array {
-    return encodeRecord(recordCodec(this.#options.config.manifest.clusterId), { type: 'loss' })
   }
 
   /** Undoes a start that failed half-way. */
@@ -417,38 +318,8 @@ export class RunningSigner {
     rmSync(join(this.#options.config.store, PID_FILE), { force: true })
   }
 
-  /**
-   * Reports lost records, or accepts the loss if the operator said so. Errors: `BAD_INPUT` if
-   * nothing is lost, for the flag must not stay until the next loss. Of a signer that begins with
-   * nothing, not even a marker, only the operator knows whether it ever signed.
-   */
-  async #lookForLosses(): Promise<void> {
-    const { config, log } = this.#options
-    if (!config.acceptLostHistory) return this.#noteLoss(this.#store.lost)
-    const isEmpty = this.#store.written === 0
-    if (this.#store.lost === undefined && !this.#epoch.signer.hasLostRecords && !isEmpty)
-      throw new MusigError('BAD_INPUT', `no records of signer ${config.self} are lost; leave --accept-lost-history out`)
-    log.warn(
-      { lost: this.#store.lost },
-      'lost records accepted: this signer signs again once the others have told what they hold of it',
-    )
-    await this.#store.append([this.#lossRecord])
-    this.#store.acceptLoss()
-    this.#checkpoints?.replay([this.#lossRecord], this.#epoch.stepped)
-  }
-
-  #noteLoss(lost?: string): void {
-    const { hasLostRecords, returning } = this.#epoch.signer
-    if (!hasLostRecords || returning || this.#lost !== undefined) return
-    this.#lost =
-      lost ??
-      (this.#epoch.journal.told > 0
-        ? 'it began from a snapshot, which does not tell what this signer has signed'
-        : 'a certificate holds a signature of this signer that its records know nothing of')
-    this.#options.log.error(
-      { lost: this.#lost },
-      'records are lost: this signer follows the others and signs nothing, for it could contradict what it has signed before. Bring the store back, or accept the loss once with --accept-lost-history',
-    )
+  #lookForLosses(): Promise<void> {
+    return this.#losses.atStart((records) => this.#checkpoints?.replay(records, this.#epoch.stepped))
   }
 
   #restore(start: Start): void {
@@ -512,7 +383,7 @@ export class RunningSigner {
     }
     this.#checkpoints?.stepped(now, records)
     if (this.#needsSnapshot) this.#beginning.plan()
-    this.#noteLoss()
+    this.#losses.note()
     this.#noteHealth()
   }
 

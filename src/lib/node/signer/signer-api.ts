@@ -1,0 +1,85 @@
+/** Puts the API of a signer together: who may call, what callers may change, what they are told. */
+import type { Server } from 'node:http'
+import { Reached } from '../../core/model/reached.js'
+import { clientSignatureOf } from '../../core/model/transaction.js'
+import { Access } from '../api/access.js'
+import { Api } from '../api/api.js'
+import { localCallers, remoteCallers } from '../api/callers.js'
+import { SignerChanges } from '../api/changes.js'
+import { healthOf, type SignerSubject, staleness, statusAnswer } from '../api/signer-status.js'
+import type { Metrics } from '../process/metrics.js'
+import type { PresentEpoch } from './present-epoch.js'
+import type { RunningOptions } from './running-options.js'
+import type { SeenFaults } from './seen-faults.js'
+
+/**
+ * How long other signers have to answer whether they are there, in milliseconds. A client waits a
+ * little longer than this after its own limit.
+ */
+const ANSWER_MS = 700
+
+interface Parts {
+  server: Server
+  subject: SignerSubject
+  epoch: PresentEpoch
+  metrics: Metrics
+  faults: SeenFaults
+}
+
+/** Begins to answer on the server. `changes` must be told the signer's replies. */
+export function openApi(
+  { config, log, signingThread }: RunningOptions,
+  { server, subject, epoch, metrics, faults }: Parts,
+): { api: Api; changes: SignerChanges } {
+  /** A link shows only after seconds that its other end is gone, so the others are asked. */
+  const reachesQuorum = async (withinMs: number) =>
+    1 + (await epoch.transport.answering(withinMs)).length >= subject.manifest.quorum
+  const refused = (error: unknown, path: string) => log.error({ err: error, path }, 'request failed')
+  const callers =
+    config.url.protocol === 'https:'
+      ? remoteCallers(
+          config.token,
+          config.access === undefined ? undefined : new Access(config.access, (why) => log.warn(why)),
+        )
+      : localCallers(config.token)
+  const changes = new SignerChanges({
+    subject,
+    callers,
+    submit: async (transactions, limitMs) => {
+      await signingThread?.verifyClients(
+        transactions.flatMap((transaction) => clientSignatureOf(config.manifest.clusterId, transaction) ?? []),
+      )
+      return epoch.submit(transactions, limitMs)
+    },
+    withdraw: (txIds) => epoch.withdraw(txIds),
+    answering: () => epoch.transport.answering(ANSWER_MS),
+    setFaults: (linkFaults) => {
+      subject.faults = linkFaults
+      epoch.transport.setFaults(linkFaults)
+    },
+    log: refused,
+  })
+  const api = new Api({
+    server,
+    sharedWithLinks: config.linkUrl === undefined,
+    subject,
+    callers,
+    status: () => statusAnswer(subject),
+    health: async (withinMs) => {
+      const present = healthOf(subject)
+      const isCutOff = withinMs !== undefined && present === 'ready' && !(await reachesQuorum(withinMs))
+      const status = isCutOff ? 'no quorum' : present
+      return { isWell: status === 'ready', document: { status, connected: subject.connected.size } }
+    },
+    changes,
+    late: (txId, timeoutMs, isDropped) => changes.late(txId, timeoutMs, isDropped),
+    drop: (txIds) => changes.drop(txIds),
+    isLevel: (keys, limitMs) =>
+      epoch.level(keys, () => subject.executor.reached ?? new Reached(epoch.manifest.epoch), limitMs),
+    stale: () => staleness(healthOf(subject)),
+    evidence: (name) => faults.evidence.read(name),
+    metrics: () => metrics.text(),
+    log: refused,
+  })
+  return { api, changes }
+}
