@@ -26,9 +26,7 @@ export function idleLines({ cluster, signers, peers }: ClusterStatus, among?: re
       return [`signer ${index} has lost records and signs nothing yet; ${waitText(returning)}${hint}`]
     }
     if (state === 'begins')
-      return [
-        `signer ${index} begins from a snapshot, for the others have pruned what it lacks, and goes on by itself; after musig cluster renew there is none, and it can only be evicted`,
-      ]
+      return [`signer ${index} begins from a snapshot, for the others have pruned what it lacks, and goes on by itself`]
     if (state === 'follows')
       return [
         `signer ${index} signs nothing, for records of it are lost; bring its store back, or ${acceptLoss(index)}`,
