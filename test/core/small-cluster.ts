@@ -225,6 +225,14 @@ export class SmallCluster {
     this.executed[signer] = executed
   }
 
+  /** Each signer in turn stops on the spot and starts again. */
+  restartEach(): void {
+    for (const signer of this.signers.keys()) {
+      this.crash(signer)
+      this.restart(signer)
+    }
+  }
+
   /** The signer starts again from its records. */
   restart(signer: number): void {
     this.#boot(signer)

@@ -31,10 +31,7 @@ function renewed() {
   const { transaction, next } = change(cluster, { type: 'renew', time: TIME })
   cluster.submit(1, transaction)
   cluster.run(5000)
-  for (const signer of cluster.signers.keys()) {
-    cluster.crash(signer)
-    cluster.restart(signer)
-  }
+  cluster.restartEach()
   cluster.run(1000)
   assert.ok(cluster.signers.every((signer) => signer?.journal.manifest.epoch === 1))
   return { cluster, next, over, known: [lasting, keyless, submit(['b'])] }

@@ -4,12 +4,12 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { toHex } from '../../../src/lib/base/bytes.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { Journal } from '../../../src/lib/core/journal/journal.js'
 import type { KnownBatch } from '../../../src/lib/core/journal/known-batch.js'
 import { decodeSnapshot, encodeSnapshot, type PastBatch, pastBatchOf } from '../../../src/lib/core/journal/snapshot.js'
+import { comparable } from '../../comparable.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { SmallCluster } from '../small-cluster.js'
 
@@ -22,22 +22,8 @@ function pastOf(cluster: SmallCluster, signer: number): PastBatch[] {
   return journal.logs.executed.flatMap((batchId) => outlines.get(batchId) ?? [])
 }
 
-/**
- * A value for comparison, in which the kind of byte arrays, the order of maps and the ways to be
- * absent do not matter.
- */
-function plain(value: unknown): unknown {
-  if (value instanceof Uint8Array) return toHex(value)
-  if (value instanceof Map) return plain(Object.fromEntries(value))
-  if (Array.isArray(value)) return value.map(plain)
-  if (typeof value !== 'object' || value === null) return value
-  return Object.fromEntries(
-    Object.entries(value)
-      .filter(([, field]) => field !== undefined && field !== false)
-      .map(([name, field]) => [name, plain(field)] as const)
-      .sort(([a], [b]) => (a < b ? -1 : 1)),
-  )
-}
+/** The ways in which a field is absent do not matter. */
+const plain = (value: unknown) => comparable(value, (field) => field === undefined || field === false)
 
 /** Everything that can be asked of a journal about open batches and the logs. */
 function openState(journal: Journal): object {

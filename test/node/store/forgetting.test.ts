@@ -44,10 +44,7 @@ function renewedCluster(random: SeededRandom) {
     manifest = next
     cluster.submit(1, transaction)
     cluster.run(5000)
-    for (const signer of cluster.signers.keys()) {
-      cluster.crash(signer)
-      cluster.restart(signer)
-    }
+    cluster.restartEach()
     cluster.run(1000)
   }
   assert.is(cluster.signers[0]?.journal.manifest.epoch, RENEWALS)

@@ -18,7 +18,6 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { toHex } from '../../../src/lib/base/bytes.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { encodeRecord, recordCodec } from '../../../src/lib/core/model/record.js'
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
@@ -27,6 +26,7 @@ import { flatLogsIn } from '../../../src/lib/memory/flat-logs.js'
 import { flatMemory } from '../../../src/lib/memory/flat-memory.js'
 import { Keeping, type KeepingOptions } from '../../../src/lib/node/store/keeping.js'
 import { openStore } from '../../../src/lib/node/store/store.js'
+import { comparable } from '../../comparable.js'
 import { SmallCluster } from '../../core/small-cluster.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { type Life, live } from './life.js'
@@ -40,24 +40,11 @@ const collectGarbage = runInNewContext('gc') as () => void
 
 const freshFolder = () => join(home, String(folders++))
 
-/** Bytes are bytes, whoever made the array, and a map has no order. */
-function plain(value: unknown): unknown {
-  if (value instanceof Uint8Array) return toHex(value)
-  if (value instanceof Map) return plain(Object.fromEntries(value))
-  if (Array.isArray(value)) return value.map(plain)
-  if (typeof value !== 'object' || value === null) return value
-  return Object.fromEntries(
-    Object.entries(value)
-      .map(([name, field]) => [name, plain(field)] as const)
-      .sort(([a], [b]) => (a < b ? -1 : 1)),
-  )
-}
-
 /** What a signer answers about all that it has seen. */
 function answers(cluster: SmallCluster, { signer: { journal }, executor }: Life): unknown {
   const records = cluster.records[0] ?? []
   const batches = records.flatMap((record) => (record.type === 'batch' ? [record.batch] : []))
-  return plain({
+  return comparable({
     order: journal.logs.orderDigest,
     executed: journal.logs.executed,
     pruned: journal.pruned,
@@ -153,18 +140,20 @@ for (const deltaMs of [0, 50]) {
   }
 }
 
-test('a checkpoint that is damaged, of another version or of other records is refused with one line, and all is executed again', async () => {
-  const cluster = busyCluster(FIXED_SEED, 0)
+/** The store of a signer that took all records of a busy cluster, and ended with a checkpoint. */
+async function checkpointed(seed: number) {
+  const [cluster, folder] = [busyCluster(seed, 0), freshFolder()]
   const records = cluster.records[0] ?? []
-  const folder = freshFolder()
-  const first = await live(cluster, folder)
-  await first.take(records)
-  await first.end(true)
+  const life = await live(cluster, folder)
+  await life.take(records)
+  await life.end(true)
+  return { cluster, records, folder }
+}
+
+test('a checkpoint that is damaged, of another version or of other records is refused with one line, and all is executed again', async () => {
+  const { cluster, records, folder } = await checkpointed(FIXED_SEED)
   const expected = await replayed(cluster, folder)
-  const [other, rival] = [freshFolder(), busyCluster(FIXED_SEED + 1, 0)]
-  const stranger = await live(rival, other)
-  await stranger.take(rival.records[0] ?? [])
-  await stranger.end(true)
+  const { folder: other } = await checkpointed(FIXED_SEED + 1)
   const flip = (name: string, at: number) => (copy: string) => {
     const bytes = readFileSync(join(copy, name))
     bytes[at] = (bytes[at] ?? 0) ^ 1
@@ -229,12 +218,7 @@ test('a checkpoint that was being written when the process died is as if it were
 })
 
 test('a signer that had to forget some of what it had executed executes all records again', async () => {
-  const cluster = busyCluster(FIXED_SEED, 0)
-  const records = cluster.records[0] ?? []
-  const folder = freshFolder()
-  const first = await live(cluster, folder)
-  await first.take(records)
-  await first.end(true)
+  const { cluster, records, folder } = await checkpointed(FIXED_SEED)
   const store = await openStore(folder, { clusterId: cluster.manifest.clusterId, publicKey: new Uint8Array(48) })
   await store.load()
   await store.append([encodeRecord(recordCodec(cluster.manifest.clusterId), { type: 'forget', stands: 3 })])
