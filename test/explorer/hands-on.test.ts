@@ -3,7 +3,7 @@
  * real cluster.
  */
 // time limit: 300 s
-import type { Page } from 'playwright-core'
+import type { Locator, Page } from 'playwright-core'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { Explorer } from '../../src/lib/explorer/explorer.js'
@@ -28,6 +28,24 @@ async function use(page: Page, label: string, values: Record<string, string> = {
   assert.match(await ended(page), /^(Done\.)?$/, command)
   return command
 }
+
+test('the keyboard keeps its place, and a form what was chosen, while the page is drawn anew', async () => {
+  if (chromiumPath === undefined) return skipped(1, 'no chromium on this machine (apt-get install chromium)')
+  await explorer.inBrowser(async (page) => {
+    const staysFocused = async (part: Locator) => {
+      await part.focus()
+      await page.evaluate("document.querySelector('main').id = 'old'")
+      await page.locator('#old').waitFor({ state: 'detached' })
+      assert.is(await part.and(page.locator(':focus')).count(), 1, String(part))
+    }
+    await staysFocused(page.locator('.wide').last())
+    await staysFocused(page.locator('main a[href="/signer/3"]').first())
+    await page.goto(`${explorer.url}signer/3`)
+    await page.getByLabel('lie').selectOption('equivocate')
+    await staysFocused(page.getByRole('button', { name: 'Have it lie' }))
+    assert.is(await page.getByLabel('lie').inputValue(), 'equivocate')
+  })
+})
 
 test('every change that a page offers happens, and the command beside it says the same', async () => {
   if (chromiumPath === undefined) return skipped(1, 'no chromium on this machine (apt-get install chromium)')

@@ -48,6 +48,20 @@ const enliven = (main) => {
 const isInUse = (main) =>
   document.hidden || getSelection().toString() !== '' ||
   main.querySelector(':is(input, select):focus, input[placeholder]:not(:placeholder-shown), details[open]') !== null
+// Returns what has the focus in the next page. A form with the focus moves there as it is.
+const keepFocus = (main, next) => {
+  const focused = document.activeElement
+  if (!main.contains(focused)) return undefined
+  const twinOf = (part, name) =>
+    next.querySelector(part.localName + '[' + name + '="' + CSS.escape(part.getAttribute(name)) + '"]')
+  if (focused.hasAttribute('href')) return twinOf(focused, 'href')
+  if (focused.form) {
+    twinOf(focused.form, 'action')?.replaceWith(focused.form)
+    return focused
+  }
+  const [before, after] = [main, next].map((page) => [...page.querySelectorAll('summary, [tabindex]')])
+  return after[before.indexOf(focused)]
+}
 let hasEnded = false
 const look = async () => {
   const main = document.querySelector('main')
@@ -63,12 +77,12 @@ const look = async () => {
   if (hasEnded) say('')
   hasEnded = false
   if (isInUse(main)) return
-  const href = document.activeElement?.getAttribute('href')
+  const focusAgain = keepFocus(main, next)
   const scrolled = [...main.querySelectorAll('.wide')].map((part) => part.scrollLeft)
   main.replaceWith(next)
   enliven(next)
   next.querySelectorAll('.wide').forEach((part, i) => { part.scrollLeft = scrolled[i] ?? 0 })
-  if (href) next.querySelector('a[href="' + CSS.escape(href) + '"]')?.focus({ preventScroll: true })
+  focusAgain?.focus({ preventScroll: true })
 }
 // A busy cluster is asked for a thirtieth of the time at most.
 const lookAgain = async () => {
