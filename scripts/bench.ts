@@ -10,11 +10,11 @@
  *   `--conflicts` (shares of transactions on one key) and `--entries` (numbers of signers that get
  *   transactions).
  * - `npm run bench -- --crash 1 -n 7`: the cost of killing this many signers under load.
- * - `npm run bench -- --behind 2000 -n 5`: how soon a signer that lacks so many batches is level, and
- *   what it costs the others meanwhile.
- * - `npm run bench -- --overload 10 -n 7`: what a cluster does with so many times the load that it can
- *   take, a batch for each transaction; with `--conflicts 1` all on one key, with `--busy 4` beside so
- *   many processes that keep the cores busy.
+ * - `npm run bench -- --behind 2000 -n 5`: how soon a signer that lacks this many batches is level,
+ *   and what it costs the others meanwhile.
+ * - `npm run bench -- --overload 10 -n 7`: what a cluster does with this many times the load that
+ *   it can take, a batch for each transaction; with `--conflicts 1` all on one key, with `--busy 4`
+ *   beside four processes that keep the cores busy.
  * - `npm run bench -- --etcd`: three nodes of etcd under the load of `musig bench --clients 1000`.
  * - `npm run bench -- --flame signer.svg -n 4`: draws how a signer spends its time under load.
  */

@@ -5,8 +5,8 @@
  *
  *   npm run chaos -- --minutes 5 -n 7 --seed S
  *
- * `--losses 20`: instead, two stores are lost and everything is restarted, so many times.
- * `--snapshot-every 20`: the signers prune, so that whoever lost its store begins from a snapshot.
+ * `--losses 20`: instead, two stores are lost and everything is restarted, this many times.
+ * `--snapshot-every 20`: the signers prune, so that one that lost its store begins from a snapshot.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -15,7 +15,7 @@ import { SeededRandom } from '../src/lib/base/prng.js'
 import { Client } from '../src/lib/node/client/client.js'
 import { checkHistory, type Violation } from './chaos/checker.js'
 import { accusations, certificateFaults, settled, statesOf } from './chaos/collect.js'
-import { type FaultCounts, hurt, NO_FAULTS } from './chaos/faults.js'
+import { type FaultCounts, injectFaults, NO_FAULTS } from './chaos/faults.js'
 import { loseStores } from './chaos/losses.js'
 import { OwnCluster } from './chaos/own-cluster.js'
 import { figuresOf, Transfers } from './chaos/transfers.js'
@@ -33,7 +33,7 @@ const SHOWN = 20
 interface Choices {
   n: number
   minutes: number
-  /** So many times two stores are lost; 0: other faults, for `minutes`. */
+  /** How often two stores are lost; 0: other faults, for `minutes`. */
   losses: number
   /** Executed batches between two snapshots; 0: the signers keep all. */
   snapshotEvery: number
@@ -109,7 +109,7 @@ async function chaos(
       }
     }
     const [faults] = await Promise.all([
-      losses > 0 ? loseAll() : hurt(cluster, n, n - quorum, choice, isOver, told),
+      losses > 0 ? loseAll() : injectFaults(cluster, n, n - quorum, choice, isOver, told),
       transfers.run(clients, PAUSE_MS, isOver),
     ])
     signal.throwIfAborted()

@@ -177,7 +177,7 @@ function newNode() {
 
 /** Makes the text of a signer's answer when all transactions of a request are executed. */
 function answering(): () => string {
-  const [journal, node, moments] = [new Journal(manifest), newNode(), new BatchTimeline()]
+  const [journal, node, timeline] = [new Journal(manifest), newNode(), new BatchTimeline()]
   const [batch] = batches(1) as [Batch]
   const txIds = batch.transactions.map((transaction) => transactionId(CLUSTER_ID, transaction))
   for (const txId of txIds) node.executor.waiting.submit(txId, 0)
@@ -186,7 +186,7 @@ function answering(): () => string {
     manifest,
     journal,
     executor: node.executor,
-    moments,
+    timeline,
     rounds: { get: () => undefined },
     sinks: () => [],
   }

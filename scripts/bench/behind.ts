@@ -1,6 +1,6 @@
 /**
  * What it costs that a signer was away: clients in a closed loop go on while one is killed, and
- * once it lacks so many batches it is started again. How long it takes until it is level with the
+ * once it lacks this many batches it is started again. How long it takes until it is level with the
  * others, and how long their clients wait meanwhile.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -14,7 +14,7 @@ import { OwnCluster } from '../chaos/own-cluster.js'
 
 export interface BehindSettings {
   n: number
-  /** So many batches it lacks when it is started again. */
+  /** How many batches it lacks when it is started again. */
   behind: number
   clients: number
   /** Transactions in a request, and in a batch. */

@@ -34,7 +34,7 @@ const FAULTY_LINKS = 4
 /**
  * Causes faults until `isOver`, then heals and starts everything. `told`: called with each fault.
  */
-export async function hurt(
+export async function injectFaults(
   cluster: OwnCluster,
   n: number,
   crashBound: number,

@@ -68,7 +68,7 @@ export interface Row {
 }
 
 const PATIENCE_MS = 60_000
-/** So many transactions are waited for, up to three times as long. */
+/** This many transactions are waited for, up to three times as long. */
 const LEAST = 12
 const PAUSE_MS = 2000
 const SLOW_MS = 300
@@ -97,7 +97,7 @@ export class LyingRun {
     this.#honest = Array.from({ length: n }, (_, i) => i).filter((i) => !size.liars.includes(i))
   }
 
-  /** Runs it: so many seconds calm, then as long as it takes to hurt the honest. */
+  /** Runs it: some seconds calm, then through the faults of honest signers. */
   async row(seconds: number): Promise<Row> {
     const { liars, pack } = this.#size
     const [first = 0] = liars
@@ -127,7 +127,7 @@ export class LyingRun {
       const latest = end + 2 * seconds * 1000
       while (performance.now() < end || (this.#latencies.length < LEAST && performance.now() < latest)) await sleep(100)
       this.#isMeasured = false
-      await this.#hurt()
+      await this.#injectFaults()
     } finally {
       // Also where it fails: nobody is left who looks and sends for ever.
       over.abort()
@@ -220,7 +220,7 @@ export class LyingRun {
   /**
    * Slows a link, kills a process of honest signers and starts it again, stops another for a while.
    */
-  async #hurt(): Promise<void> {
+  async #injectFaults(): Promise<void> {
     const cluster = this.#cluster
     const { killed, paused, slowed } = this.#size
     const [from, to] = slowed

@@ -28,8 +28,8 @@ export interface Seen {
    */
   namedAfter: number | null
   /**
-   * Seconds from the beginning until some signer held a proof against each of them, whoever asked
-   * for it when; null: there is none against one of them.
+   * Seconds from the beginning until some signer held a proof against each of them, whether or not
+   * it was asked for; null: there is none against one of them.
    */
   heldAfter: number | null
   /** How many of the liars were proved guilty. */

@@ -38,7 +38,7 @@ interface Choices {
   seconds: number
   turns: number
   told: (line: string) => void
-  /** Takes the cluster that runs, for whoever breaks this off. */
+  /** Takes the cluster that runs, so that it can be stopped early. */
   runs: (cluster: OwnCluster) => void
   broken: AbortSignal
 }
@@ -115,7 +115,7 @@ class Loop {
 
   /**
    * Transfers go on meanwhile: who has nothing to vote for cannot contradict itself. Errors:
-   * `Error` where a liar is not named, or somebody honest is.
+   * `Error` where a liar is not named, or an honest signer is.
    */
   async #untilNamed(client: Client, naming: Naming): Promise<void> {
     const { liars } = this.#size
@@ -160,7 +160,7 @@ class Loop {
     }
   }
 
-  /** A while until all is warm, then so many seconds that count. */
+  /** A while until all is warm, then the seconds that count. */
   async #measured(client: Client): Promise<Figures> {
     const { broken, seconds } = this.#choices
     const transfers = this.#transfers(client)

@@ -1,7 +1,7 @@
 // time limit: 600 s
 /**
- * Batches that have left the memory of signers, through the built command line: whoever comes new
- * gets them all, and what is asked of them is answered.
+ * Batches that have left the memory of signers, through the built command line: a signer that comes
+ * new gets them all, and what is asked of them is answered.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

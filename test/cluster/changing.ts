@@ -93,7 +93,7 @@ export class Load {
     for (let j = i; !this.#isOver; j++, await setTimeout(pauseMs)) {
       const draft = transferPayload(ACCOUNTS[j % 3] ?? 'a', ACCOUNTS[(j + 1) % 3] ?? 'b', 1)
       const transaction = transactionOf(this.#clusterId, draft)
-      // Whoever has no answer hands the same one in again.
+      // A client without an answer hands the same one in again.
       for (let result: TransactionResult | undefined; !result && !this.#isOver; ) {
         result = await this.#client.submit(transaction, { to: j % signers, timeoutMs: 20_000 }).catch(() => undefined)
         if (result?.status === 'executed') this.told.push(result)

@@ -156,7 +156,7 @@ export class CrashBench {
 
   /**
    * Starts a signer, whose own process has ended, as a crashing one, and waits until it is linked
-   * to all others, or to so many.
+   * to all others, or to this many.
    */
   async start(
     signer: number,
@@ -209,7 +209,7 @@ export class CrashBench {
     return { child, output: () => output, ended, isOver: () => over, steps }
   }
 
-  /** Waits until a signer has links to all others, or to so many. */
+  /** Waits until a signer has links to all others, or to this many. */
   async linked(signer: number, { isOver, output }: Crashing, count?: number): Promise<void> {
     await until(`signer ${signer} is linked`, async () => {
       assert.not.ok(isOver(), `signer ${signer} ended: ${output().slice(-1000)}`)

@@ -26,7 +26,7 @@ test.before(async () => {
 test.after(() => removeBundles())
 
 /**
- * Tells it with a cluster of its own, for whoever comes goes through all epochs before; then looks
+ * Tells it with a cluster of its own, for a new signer goes through all epochs before; then looks
  * at what is left.
  */
 function story(name: string, tell: (bench: CrashBench) => Promise<Outcome[]>): void {

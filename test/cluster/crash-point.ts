@@ -70,7 +70,7 @@ export function nameOf({ role, action, kind, nth, when }: Point): string {
   return `${role}: ${when} ${action} ${kind} ${nth}`
 }
 
-/** Of what is done with each of the other signers, so many times are gone through. */
+/** Of what is done with each of the other signers, this many times are gone through. */
 const MOST_TIMES = 2
 
 /** The points that a step is: dying before and after it, or after it was received. */

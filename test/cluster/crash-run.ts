@@ -210,7 +210,7 @@ export class CrashRun {
       i % 2 ? this.#bench.transfer('a', 'b') : this.#bench.transfer('b', 'a'),
       to,
     ])
-    // Whoever begins tends to be first everywhere, and then there is no rivalry.
+    // The batch that begins tends to be first everywhere, and then there is no rivalry.
     const begin = this.#turn % wave.length
     return [...wave.slice(begin), ...wave.slice(0, begin)]
   }

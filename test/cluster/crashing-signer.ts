@@ -1,7 +1,7 @@
 /**
  * A signer process that dies with SIGKILL where it is told to: `crashing-signer.ts
  * [--accept-lost-history] --pack FILE`, told over its IPC channel (crash-point.ts), or before it
- * begins by a variable; it ends with whoever started it. It is the product's signer, started by the
+ * begins by a variable; it ends with its parent. It is the product's signer, started by the
  * same function, on its own store and links; only what passes between these and the core is looked
  * at here. Which role it has is known at first sight of a batch, so a point waits for a batch in
  * which it has the wanted one.
@@ -152,7 +152,7 @@ function dieOnceLeft(point: Point, queued: () => number): void {
 }
 
 /**
- * Takes every thread that does the work of files: whoever waits for the disk waits for ever, as
+ * Takes every thread that does the work of files: each wait for the disk lasts for ever, as
  * when the disk hangs.
  */
 function hangDisk(folder: string): void {

@@ -41,7 +41,7 @@ async function submit(text: string): Promise<string> {
   return JSON.parse(stdout).txId
 }
 
-/** The status once all have executed so many batches: its document, its lines and its exit code. */
+/** The status once all have executed this many batches: document, lines and exit code. */
 async function statusAfter(executed: number): Promise<{ status: ClusterStatus; lines: string; code: number }> {
   const deadline = performance.now() + 30_000
   for (;;) {

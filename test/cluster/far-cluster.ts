@@ -94,7 +94,7 @@ export class FarCluster {
     await until(() => `all sign\n${this.#services.log}`, isSigning, LEVEL_MS, LOOK_MS)
   }
 
-  /** Waits until so many more batches are executed. */
+  /** Waits until this many more batches are executed. */
   async executes(more: number): Promise<void> {
     let least = Number.POSITIVE_INFINITY
     const isExecuted = async () => {

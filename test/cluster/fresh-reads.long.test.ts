@@ -6,7 +6,7 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { hurt } from '../../scripts/chaos/faults.js'
+import { injectFaults } from '../../scripts/chaos/faults.js'
 import { OwnCluster } from '../../scripts/chaos/own-cluster.js'
 import { type Access, impossibleIn } from '../../scripts/chaos/registers.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
@@ -70,7 +70,9 @@ test('reads under faults', async () => {
     }
     const counts = { reads: 0, writes: 0 }
     const [faults] = await Promise.all([
-      hurt(cluster, N, N - manifest.quorum, new SeededRandom(`reads/${seed}`), isOver, (line) => console.log(line)),
+      injectFaults(cluster, N, N - manifest.quorum, new SeededRandom(`reads/${seed}`), isOver, (line) =>
+        console.log(line),
+      ),
       ...Array.from({ length: KEYS }, (_, i) => write(`k${i}`)),
       ...[0, 1, 2].map(read),
     ])

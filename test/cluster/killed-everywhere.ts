@@ -6,7 +6,7 @@ import { nameOf, pointsOf } from './crash-point.js'
 import { CrashRun, type Traffic, tableOf } from './crash-run.js'
 
 /**
- * Registers and runs it. The points are those that the signer is seen to come to over so many
+ * Registers and runs it. The points are those that the signer is seen to come to over this many
  * `batches` in each role.
  */
 export function killedEverywhere(traffic: Traffic, batches: number): void {

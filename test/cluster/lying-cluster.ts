@@ -263,7 +263,7 @@ export class LyingCluster extends LiveCluster {
 
 /**
  * Seven signers, these liars among them, through transactions, a kill and a pause of honest ones:
- * honest signers keep to one order and state, and evidence names liars alone. `isStuck`: so many
+ * honest signers keep to one order and state, and evidence names liars alone. `isStuck`: this many
  * lie that what is handed to the honest need not be executed.
  */
 export async function sevenLive(

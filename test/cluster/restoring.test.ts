@@ -101,7 +101,7 @@ test('why a start failed is what it said itself, and not one before it', async (
     apart: [],
     liars: [],
   } as unknown as ClusterRecord
-  // Whoever reaches nobody is not waited for.
+  // A signer that reaches nobody is not waited for.
   const child = spawn(process.execPath, [
     '-e',
     'setInterval(() => {}, 1000)',

@@ -1,7 +1,7 @@
 // time limit: 900 s
 /**
- * Signers that are killed under load, at any moment of writing down their state: whoever goes on
- * from what it left has what the others have, and so has who executes everything again.
+ * Signers that are killed under load, at any moment of writing down their state: a signer that goes
+ * on from what it left has what the others have, and so has one that executes everything again.
  */
 import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'

@@ -87,7 +87,7 @@ test('a restart gives a process of its own; signers are admitted beside shared o
   )
   assert.is.not(after[3], shared)
   await bench.good(['cluster', 'admit'])
-  // A quorum makes the change, whoever is cut off.
+  // A quorum makes the change, even with a signer cut off.
   await bench.good(['cluster', 'partition', '5'])
   await bench.good(['cluster', 'evict', '1'])
   await bench.good(['cluster', 'heal'])

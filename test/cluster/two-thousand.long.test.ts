@@ -27,7 +27,7 @@ const TRANSACTIONS = 2000
 const AT_ONCE = 140
 const seed = Math.floor(Math.random() * 2 ** 32)
 
-/** Calls `work` for 0..count-1, so many at a time. */
+/** Calls `work` for 0..count-1, this many at a time. */
 async function each<T>(count: number, atOnce: number, work: (i: number) => Promise<T>): Promise<T[]> {
   const results: T[] = []
   let next = 0

@@ -8,8 +8,8 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 
 /**
- * Of so many that are handed in, the one at the first place is lost, and the answer to that at the
- * second.
+ * Of this many that are handed in, the one at the first place is lost, and the answer to that at
+ * the second.
  */
 const [EVERY, REQUEST_LOST, ANSWER_LOST] = [8, 3, 6]
 

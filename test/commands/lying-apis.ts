@@ -1,4 +1,4 @@
-/** APIs that lie to whoever asks, in front of the signers of a cluster. */
+/** APIs that lie to every caller, in front of the signers of a cluster. */
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:http'

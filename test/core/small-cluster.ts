@@ -189,7 +189,7 @@ export class SmallCluster {
     }
   }
 
-  /** A signer has made a step that brought so many records: those before a ripe snapshot go. */
+  /** A signer has made a step that brought this many records: those before a ripe snapshot go. */
   #take(self: number, records: number): void {
     this.#taken[self] = (this.#taken[self] ?? 0) + records
     const pruned = this.#prunings[self]?.look(this.now, this.#taken[self], this.records[self]?.length ?? 0)
@@ -307,7 +307,7 @@ export class SmallCluster {
   }
 
   /**
-   * Somebody wants to read these keys at a signer, or all where they are null; returns what tells
+   * A client wants to read these keys at a signer, or all where they are null; returns what tells
    * whether it was let to.
    */
   read(signer: number, keys: readonly string[] | null, limitMs = 60_000): () => boolean {
@@ -455,7 +455,7 @@ export function batchOf(message: Message): string | undefined {
 }
 
 /**
- * Delays under which signer `to` gets the PROPOSE of batch b at `arrival(to, b)`, whoever sends it,
+ * Delays under which signer `to` gets the PROPOSE of batch b at `arrival(to, b)`, from any sender,
  * and everything else takes one hop.
  */
 export function arrivals(arrival: (to: number, batchId: string) => number | undefined): (sent: Sent) => number {

@@ -59,7 +59,7 @@ if (chromiumPath === undefined) {
       await page.getByText(/^0 ms: [0-3] of [45] votes given$/).waitFor()
       await slider.press('End')
       await page.getByText(/: ([45]) of \1 votes given$/).waitFor()
-      // A certificate that somebody changed on its way proves nothing.
+      // A certificate that was changed on its way proves nothing.
       await page.route('**/certificate/*', async (route) => {
         const answer = await route.fetch()
         const certificate = (await answer.text()).replace(/"signature":"./, '"signature":"0')

@@ -2,7 +2,7 @@
 // time limit: 1800 s
 /**
  * A signer process of a real cluster, one of whose signers is down while another holds its key:
- * what it does with links costs the honest little, and whoever is dialled in vain is dialled ever
+ * what it does with links costs the honest little, and a signer dialled in vain is dialled ever
  * more rarely.
  */
 import { setTimeout as sleep } from 'node:timers/promises'

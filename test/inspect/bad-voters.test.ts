@@ -66,7 +66,7 @@ function broken(bad: readonly number[]): { signature: BatchSignature; shares: Ma
   }
 }
 
-/** So many different signers. */
+/** This many different signers. */
 function some(count: number): number[] {
   const left = [...keys.keys()]
   return Array.from({ length: count }, () => left.splice(random.upTo(left.length - 1), 1)[0] ?? 0).sort((a, b) => a - b)

@@ -1,5 +1,5 @@
 /**
- * Who is faulty, merged over what members tell: what is proved is checked here and never somebody's
+ * Who is faulty, merged over what members tell: what is proved is checked here and never a member's
  * word, what is suspected is marked as such.
  */
 import { test } from 'uvu'

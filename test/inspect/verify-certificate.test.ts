@@ -1,6 +1,6 @@
 /**
  * Verdicts on fast certificates that a cluster of honest signers would not give: undecisive votes,
- * different heights, a batch of somebody else.
+ * different heights, a batch of another initiator.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -185,7 +185,7 @@ test('a signer that does not supply what it listed costs a wait, one that discon
   alone.tell(1, listed)
   alone.pass(1)
   assert.is(alone.sent('fetch', 1).length, 1)
-  // The page of whoever left is forgotten at once.
+  // The page of a signer that left is forgotten at once.
   alone.step({ type: 'disconnected', now: alone.now, signer: 1 })
   alone.tell(2, listed)
   alone.pass(1)

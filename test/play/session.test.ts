@@ -1,5 +1,5 @@
 /**
- * Runs that somebody plays with: the same address gives the same run, going back changes nothing,
+ * Runs that a user plays with: the same address gives the same run, going back changes nothing,
  * and left alone they are those of `musig sim run`.
  */
 import { test } from 'uvu'

@@ -28,7 +28,7 @@ test('â€œRoot signer collects and aggregates all signatures and arrival ordersâ€
   const cluster = new SmallCluster({ n: 31 })
   const { id } = cluster.propose(4, ['k'])
   assert.ok(cluster.settle(id))
-  // A quorum decides; what comes later is not waited for, but whoever is in it voted so and signed.
+  // A quorum decides; what comes later is not waited for, but all in it voted so and signed.
   const { votes } = fastOf(cluster.sentOf('certificate', id)[0]?.message as Message)
   const signers = votes.entries.flatMap((entry) => membersOf(entry.signers))
   assert.ok(signers.length >= cluster.manifest.quorum)

@@ -44,7 +44,7 @@ function run(scenario: Partial<Scenario>, seed: number, rules: Partial<Rules> = 
   return simulate({ ...CALM, ...LOAD, ...scenario, seed }, { countBytes: false, rules })
 }
 
-/** Runs every story with so many seeds from `first` on. */
+/** Runs every story with this many seeds from `first` on. */
 export function testEpochs(first: number, seeds: number): void {
   for (const [name, scenario] of STORIES) {
     test(`${name}: seeds ${first} to ${first + seeds - 1}`, () => {

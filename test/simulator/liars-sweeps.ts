@@ -26,7 +26,7 @@ function bearsLiars(base: Scenario, seeds: number, first: number): number {
   return ok
 }
 
-/** Declares the tests: so many seeds for each lie, and for the guard. */
+/** Declares the tests: this many seeds for each lie, and for the guard. */
 export function liarsThatBreakNothing(seedsOfLie: number, seedsOfGuard: number): void {
   for (const lie of LIES)
     test(`one liar of seven (f_a = 1) breaks and stops nothing: ${lie}`, () => {

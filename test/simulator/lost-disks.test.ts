@@ -9,7 +9,7 @@ import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import { freshSeed } from '../fresh-seed.js'
 import { begins, KINDS, run } from './lost-disks.js'
 
-/** In so many nobody may need a snapshot. */
+/** In this many runs nobody may need a snapshot. */
 const SEEDS = 20
 
 for (const [name, more] of KINDS)

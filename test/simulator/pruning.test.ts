@@ -8,7 +8,7 @@ import { freshSeed } from '../fresh-seed.js'
 import { KINDS, pruned } from './pruning-runs.js'
 
 const test = suite('signers that prune, simulated')
-/** In so many nothing may be pruned: every second seed or so prunes. */
+/** In this many runs nothing may be pruned: every second seed or so prunes. */
 const SEEDS = 12
 
 // At this seed a snapshot was taken while committed batches waited: after the restart they were

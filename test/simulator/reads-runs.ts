@@ -32,7 +32,7 @@ export const READ_RUNS: [what: string, base: Partial<Scenario>][] = [
   ['signers that prune', { snapshotEvery: 2 }],
 ]
 
-/** One of so many events is followed by a read. */
+/** One of this many events is followed by a read. */
 const RARITY = 12
 const LIMIT_MS = 4000
 

@@ -21,7 +21,7 @@ const KINDS: ((bounds: Bounds) => Partial<Scenario>)[] = [
   ({ syncByzantineBound }) => ({ ...GUARD, liars: syncByzantineBound, lie: 'collude' }),
 ]
 
-/** Runs so many seeds from `from` on; fails with the commands that repeat what broke. */
+/** Runs this many seeds from `from` on; fails with the commands that repeat what broke. */
 export function swarm(seeds: number, from: number): void {
   const first = Number(process.env['SWARM_SEED'] ?? from)
   console.log(`swarm: SWARM_SEED=${first}`)

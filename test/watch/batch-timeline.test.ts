@@ -1,6 +1,6 @@
 /**
- * What a signer notes of when things happened to batches, and how little of it: so many batches, so
- * many moments of a kind.
+ * What a signer notes of when things happened to batches, and how little of it: few batches, and
+ * few moments of a kind.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -38,15 +38,15 @@ export default class ClusterRestart extends MusigCommand {
     const { argv, flags } = await this.parse(ClusterRestart)
     const home = this.home(flags)
     const members = membersOf(argv)
-    const hurt = await this.interruptible((signal) =>
+    const restarted = await this.interruptible((signal) =>
       restartMembers(home, flags.cluster, members, signal, {
         acceptsLoss: flags['accept-lost-history'],
         lie: flags.byzantine,
       }),
     )
-    this.log(`${subjectOf(members)} up again${othersText(members, hurt.signers)}.`)
-    for (const line of idleLines(await clusterStatus(new ClusterFolder(home, flags.cluster)), hurt.signers))
+    this.log(`${subjectOf(members)} up again${othersText(members, restarted.signers)}.`)
+    for (const line of idleLines(await clusterStatus(new ClusterFolder(home, flags.cluster)), restarted.signers))
       this.warn(line)
-    return hurt
+    return restarted
   }
 }

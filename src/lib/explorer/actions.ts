@@ -47,11 +47,11 @@ const submitting =
   }
 
 /** Changes one signer, and leads back to its page. */
-const hurting =
-  (hurt: (place: Place, signer: number, signal: AbortSignal, values: Values) => Promise<unknown>): Work =>
+const onSigner =
+  (act: (place: Place, signer: number, signal: AbortSignal, values: Values) => Promise<unknown>): Work =>
   async (place, values, signal) => {
     const signer = numberIn(values['signer'], 'signer')
-    await hurt(place, signer, signal, values)
+    await act(place, signer, signal, values)
     return `/signer/${signer}`
   }
 
@@ -194,35 +194,35 @@ const OF_SIGNER: readonly Action[] = [
     label: 'Kill',
     command: 'cluster kill SIGNER',
     fields: {},
-    work: hurting(({ home, cluster }, signer, signal) => killMembers(home, cluster, [signer], signal)),
+    work: onSigner(({ home, cluster }, signer, signal) => killMembers(home, cluster, [signer], signal)),
   },
   {
     name: 'pause',
     label: 'Pause',
     command: 'cluster pause SIGNER',
     fields: {},
-    work: hurting(({ home, cluster }, signer, signal) => pauseMembers(home, cluster, [signer], signal)),
+    work: onSigner(({ home, cluster }, signer, signal) => pauseMembers(home, cluster, [signer], signal)),
   },
   {
     name: 'resume',
     label: 'Resume',
     command: 'cluster resume SIGNER',
     fields: {},
-    work: hurting(({ home, cluster }, signer) => resumeMembers(home, cluster, [signer])),
+    work: onSigner(({ home, cluster }, signer) => resumeMembers(home, cluster, [signer])),
   },
   {
     name: 'restart',
     label: 'Restart',
     command: 'cluster restart SIGNER',
     fields: {},
-    work: hurting(({ home, cluster }, signer, signal) => restartMembers(home, cluster, [signer], signal)),
+    work: onSigner(({ home, cluster }, signer, signal) => restartMembers(home, cluster, [signer], signal)),
   },
   {
     name: 'lie',
     label: 'Have it lie',
     command: 'cluster restart SIGNER --byzantine LIE',
     fields: { lie: LONE_LIES },
-    work: hurting(({ home, cluster }, signer, signal, { lie = '' }) =>
+    work: onSigner(({ home, cluster }, signer, signal, { lie = '' }) =>
       restartMembers(home, cluster, [signer], signal, { lie }),
     ),
   },

@@ -43,12 +43,12 @@ type Phase =
       snapshot: Id
       body: SnapshotBody
     }
-  | { type: 'rehearsing'; signer: number; learner: Learner; rehearsal: SnapshotTrial }
+  | { type: 'rehearsing'; signer: number; learner: Learner; trial: SnapshotTrial }
   | { type: 'over' }
 
 /**
  * The progress of a peer that begins from a snapshot. It chooses a signer, asks it, fetches the
- * snapshot, and rehearses: it tries the snapshot out until enough signers confirm it.
+ * snapshot, and tries it out (`rehearsing`) until enough signers confirm it.
  */
 export interface BeginningProgress {
   phase: 'choosing' | 'asking' | 'fetching' | 'rehearsing' | 'over'
@@ -134,7 +134,7 @@ export class SnapshotJoin implements Steppable {
       signer: 'signer' in phase ? phase.signer : null,
       bytes: body?.at ?? 0,
       ofBytes: body?.bytes ?? 0,
-      confirmed: phase.type === 'rehearsing' ? phase.rehearsal.confirmed.length : 0,
+      confirmed: phase.type === 'rehearsing' ? phase.trial.confirmed.length : 0,
       needed: this.needed,
     }
   }
@@ -177,7 +177,7 @@ export class SnapshotJoin implements Steppable {
           ? this.#onPart(phase, message)
           : undefined
       case 'state':
-        return phase.type === 'rehearsing' ? phase.rehearsal.onState(from, message) : undefined
+        return phase.type === 'rehearsing' ? phase.trial.onState(from, message) : undefined
       default:
         return undefined
     }
@@ -243,7 +243,7 @@ export class SnapshotJoin implements Steppable {
 
   #fetch(phase: Phase & { type: 'fetching' }): void {
     const { signer, snapshot, body } = phase
-    if (body.isWhole) return this.#rehearse(phase)
+    if (body.isWhole) return this.#beginTrial(phase)
     this.#ctx.send(signer, { type: 'part-request', snapshot, at: body.at })
     this.#wait('part', PART_MS, () => this.#giveUp(signer))
   }
@@ -260,7 +260,7 @@ export class SnapshotJoin implements Steppable {
   }
 
   /** All parts are here: checks the digests, then begins the trial. */
-  #rehearse({ signer, changes, offer, body }: Phase & { type: 'fetching' }): void {
+  #beginTrial({ signer, changes, offer, body }: Phase & { type: 'fetching' }): void {
     this.#stopWaiting()
     const { executed } = offer
     const { trialMachine } = this.#options
@@ -275,7 +275,7 @@ export class SnapshotJoin implements Steppable {
     // So that the bounds are those of the present epoch.
     this.#ctx.journal = learner.journal
     const linkKeyOf = (other: number) => this.#linkKeyIn(changes.manifest, other)
-    const rehearsal = new SnapshotTrial({
+    const trial = new SnapshotTrial({
       ctx: this.#ctx,
       learner,
       trialMachine,
@@ -290,18 +290,18 @@ export class SnapshotJoin implements Steppable {
         this.#phase = { type: 'over' }
         this.#ctx.effect({
           type: 'begin',
-          executed: rehearsal.executed,
-          past: [...body.encoded, ...rehearsal.entries],
+          executed: trial.executed,
+          past: [...body.encoded, ...trial.entries],
           changes: learner.journal.epochs.changes,
           confirmedBy,
         })
       },
       failed: (reason) => this.#refuse(signer, `a snapshot that came to nothing: ${reason}`),
     })
-    this.#phase = { type: 'rehearsing', signer, learner, rehearsal }
+    this.#phase = { type: 'rehearsing', signer, learner, trial }
     this.#follow(learner, { type: 'start', now: this.#ctx.now })
     for (const other of this.#linked) this.#follow(learner, { type: 'connected', now: this.#ctx.now, signer: other })
-    rehearsal.begin()
+    trial.begin()
   }
 
   /**
@@ -312,7 +312,7 @@ export class SnapshotJoin implements Steppable {
     for (const effect of learner.step(event)) {
       const phase = this.#phase
       if (phase.type !== 'rehearsing' || phase.learner !== learner) return
-      if (effect.type === 'execute') phase.rehearsal.derived(effect.executed)
+      if (effect.type === 'execute') phase.trial.derived(effect.executed)
       else if (effect.type !== 'persist') this.#ctx.effect(effect)
       else if (effect.record.type === 'forget')
         this.#refuse(phase.signer, 'a snapshot that came to nothing: what followed it was not the last word')
@@ -321,7 +321,7 @@ export class SnapshotJoin implements Steppable {
 
   #left(signer: number): void {
     const phase = this.#phase
-    if (phase.type === 'rehearsing') phase.rehearsal.disconnected(signer)
+    if (phase.type === 'rehearsing') phase.trial.disconnected(signer)
     else if ('signer' in phase && phase.signer === signer) this.#giveUp(signer)
   }
 
@@ -343,7 +343,7 @@ export class SnapshotJoin implements Steppable {
   /** Gives this snapshot up and asks the next signer. */
   #giveUp(signer: number): void {
     this.#stopWaiting()
-    if (this.#phase.type === 'rehearsing') this.#phase.rehearsal.stop()
+    if (this.#phase.type === 'rehearsing') this.#phase.trial.stop()
     this.#away.set(signer, this.#ctx.now)
     this.#ctx.journal = this.journal
     this.#phase = { type: 'choosing' }

@@ -120,7 +120,7 @@ export class SnapshotTrial {
   /** Ends the trial without a verdict. */
   stop(): void {
     this.#isOver = true
-    for (const name of ['rehearsal', 'target', 'again']) this.#options.ctx.timers.clear(name)
+    for (const name of ['trial', 'target', 'again']) this.#options.ctx.timers.clear(name)
   }
 
   /** The learner hands a batch on. */
@@ -169,7 +169,7 @@ export class SnapshotTrial {
   #watch(): void {
     const { ctx, needed, signers } = this.#options
     const [executed, verdicts] = [this.executed, this.#verdicts]
-    ctx.timers.set('rehearsal', ctx.now + STALL_MS, () => {
+    ctx.timers.set('trial', ctx.now + STALL_MS, () => {
       const askable = [...signers()].filter((signer) => !this.#said.confirmed.has(signer)).length
       const isStalled = this.executed === executed && this.#verdicts === verdicts
       if (isStalled && this.#said.confirmed.size + askable >= needed) this.#fail('nobody confirms it')

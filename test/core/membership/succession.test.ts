@@ -280,7 +280,7 @@ test('a signer without a seat that asked while all compared their logs asks agai
   const { manifest } = small
   // So long that the change speaks of it by its height.
   small.run(2 * manifest.timing.reachBackMs)
-  // Decided in a later ballot: such a certificate tells its value to whoever has executed nothing.
+  // Decided in a later ballot: such a certificate tells its value to a signer with an empty log.
   small.delay = ({ from, message }) => (from === 0 && message.type !== 'propose' ? undefined : HOP_MS)
   evict(small)
   assert.ok(small.runUntil(() => small.executed[1]?.length === 2))

@@ -292,7 +292,7 @@ test('with the guard on an order must take the value of a slow certificate in it
   assert.match(judged(certified, { ...slow, ballot: 0 }), /does not verify/)
   assert.match(judged(certified, { ...slow, batchId: ID }), /another batch/)
 
-  // Backings are not under the signature: whoever passes a false order on could put some in.
+  // Backings are not under the signature: a signer that passes a false order on could put some in.
   const bare = order(counted, slow)
   if (bare.proof.type !== 'promises') throw new Error('no promises')
   const promises = { ...bare.proof.promises, backings: [{ type: 'certificate' as const, certificate: fast }] }

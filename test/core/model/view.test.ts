@@ -105,7 +105,7 @@ test('signers with one set and one reference write the same bytes, however far t
           return freezeView(KEYS, [...past.keys()].slice(executed).map(id), early)
         }
         const wanted = new Map(Object.entries(heights).filter(([, height]) => height > 0))
-        // A reference lies at a point of somebody's log: here where both signers reach it.
+        // A reference lies at a point of a signer's log: here where both signers reach it.
         const reached = new Map([...wanted].map(([key, height]) => [key, Math.min(height, logs.heightOf(key))]))
         const [first, second] = [at(one), at(two)].map((view) => encodedAt(view, KEYS, reached, logs))
         assert.equal(first, second)

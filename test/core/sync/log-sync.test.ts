@@ -14,7 +14,7 @@ const AT_ONCE = 8
 const UNDER_WAY = 256
 const PEER = 4
 
-/** A log of so many batches on one key, each with its certificate. */
+/** A log of this many batches on one key, each with its certificate. */
 function log(count: number): { ids: string[]; haves: MessageOf<'have'>[] } {
   const batches = Array.from({ length: count }, () => batchOn('k'))
   return { ids: idsOf(...batches), haves: chained(...batches) }
@@ -229,7 +229,7 @@ test('a signer answers every SYNC of a peer, even if that lacks nothing', () => 
   assert.equal(answer({ type: 'sync', executed: 0, digest: '0'.repeat(64), from: 9 })?.ids, [])
 })
 
-/** So many transactions, each on one of two keys and at another of four signers. */
+/** This many transactions, each on one of two keys and at another of four signers. */
 function handIn(cluster: SmallCluster, transactions: number): void {
   for (let i = 0; i < transactions; i++) {
     cluster.submit(i % 4, cluster.transaction([`k${i % 2}`]))
@@ -237,7 +237,7 @@ function handIn(cluster: SmallCluster, transactions: number): void {
   }
 }
 
-/** Four of five go on for so many transactions, while the last one is away. */
+/** Four of five go on for this many transactions, while the last one is away. */
 function leftBehind(transactions: number): SmallCluster {
   const cluster = new SmallCluster({ n: 5, deltaMs: 50 })
   cluster.crash(4)

@@ -62,8 +62,8 @@ test('a root that connects and disconnects faster than any time-out does not pos
 })
 
 /**
- * The highest ballot that a signer has asked for by the end of so many time-outs, while it is told
- * the same things again and again.
+ * The highest ballot that a signer has asked for by the end of this many time-outs, while it is
+ * told the same things again and again.
  */
 function ballotDespite(repeat: (order: Order, round: number) => Order): number {
   // Without this rule an order that is accepted already is looked at anew, as one is that cannot be

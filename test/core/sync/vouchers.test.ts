@@ -24,7 +24,7 @@ const crypto: Crypto = {
   },
 }
 
-/** Signer 4 of five is away, and misses so many batches. */
+/** Signer 4 of five is away, and misses this many batches. */
 function away(): SmallCluster {
   const cluster = new SmallCluster({ n: 5, deltaMs: 50, crypto, batchSize: 1 })
   cluster.crash(AWAY)

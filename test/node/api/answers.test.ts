@@ -44,7 +44,7 @@ function setUp() {
   const executor = new Executor(
     Object.assign(new Documents(), { watch: new MachineWatch('documents'), close: () => {} }),
   )
-  const moments = new BatchTimeline()
+  const timeline = new BatchTimeline()
   const subject: SignerSubject = {
     self: 0,
     publicKey: new Uint8Array(48),
@@ -52,7 +52,7 @@ function setUp() {
     journal,
     rounds: { get: () => undefined },
     executor,
-    moments,
+    timeline,
     sinks: () => [],
     connected: new Set([1, 2]),
     peers: () => 0,
@@ -219,7 +219,7 @@ test('a whole id is found without a look at all others, of which there may be mi
   assert.equal([...batchesLike(journal, batch.id.slice(0, 10))], [batch.id])
 })
 
-/** Logs of so many batches on 500 keys, and whether all heads are worked out. */
+/** Logs of this many batches on 500 keys, and whether all heads are worked out. */
 function longLogs(batches: number) {
   const logs = new KeyLogs('ab'.repeat(32), flatMemory().logs)
   const keys = Array.from({ length: 500 }, (_, i) => `k${i}`)

@@ -5,7 +5,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Subject } from '../../../src/lib/node/api/answers.js'
-import { conductAnswer } from '../../../src/lib/node/api/participation.js'
+import { participationAnswer } from '../../../src/lib/node/api/participation.js'
 
 test('no more than the latest 32 batches are looked at: each may have to be read from the disk, a mebibyte and more', () => {
   const asked: string[] = []
@@ -18,9 +18,9 @@ test('no more than the latest 32 batches are looked at: each may have to be read
   const subject = {
     manifest: { signers: [1, 2, 3] },
     journal: { logs: { executed }, manifest: { epoch: 0 }, get },
-    moments: { all: () => [] },
+    timeline: { all: () => [] },
   }
-  const { decisions, signers } = conductAnswer(subject as unknown as Subject)
+  const { decisions, signers } = participationAnswer(subject as unknown as Subject)
   assert.equal([asked.length, asked[0], decisions], [32, 'batch 999', 32])
   assert.equal(
     signers.map(({ counted, missingInARow }) => [counted, missingInARow]),

@@ -1,6 +1,6 @@
 /**
  * Reads and subscriptions of five signers, of which one after the other is away: no client reads
- * less than it has seen, and a subscriber hears each transaction once, whoever tells it.
+ * less than it has seen, and a subscriber hears each transaction once, from any member.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,7 +1,7 @@
 // time limit: 120 s
 /**
  * Certificates with real signatures: both backends verify every certificate of a run, no flipped
- * bit passes, and whoever is given the same bytes, signer or learner, comes to the same verdict.
+ * bit passes, and signers and learners come to the same verdict on the same bytes.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

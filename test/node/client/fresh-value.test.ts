@@ -1,5 +1,5 @@
 /**
- * A fresh value whoever lies: more than half must say the same, others are asked where some are
+ * A fresh value among liars: more than half must say the same, others are asked where some are
  * silent or lie, and values may change meanwhile.
  */
 import { setTimeout as sleep } from 'node:timers/promises'

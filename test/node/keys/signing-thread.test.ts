@@ -1,4 +1,4 @@
-/** The thread beside the signers of a process signs and verifies as they would, whoever asks. */
+/** The thread beside the signers of a process signs and verifies as each of them would. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
@@ -84,7 +84,7 @@ test('of clients it verifies many signatures, in parts, and tells the verdict on
     }
   })
   await thread.verifyClients(signatures)
-  // The last few are left to whoever needs them.
+  // The last few are left to the signer that needs them.
   assert.is(verdicts.length, 96)
   assert.equal(
     verdicts,

@@ -1,6 +1,6 @@
 // time limit: 120 s
 /**
- * A signer's links to peers: anyone's, numbered from n on, up to so many; and what those get who
+ * A signer's links to peers: anyone's, numbered from n on, up to a limit; and what those get who
  * ask too much, read too slowly, or want to speak as a signer.
  */
 import { randomBytes } from 'node:crypto'

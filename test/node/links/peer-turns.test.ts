@@ -36,7 +36,7 @@ function theTurns(): PeerTurns {
   return turns
 }
 
-/** A peer sends a chunk in which so many questions are; `told` hears of each that is answered. */
+/** A peer sends a chunk with this many questions; `told` hears of each that is answered. */
 function ask(peer: TestPeer, names: string[], told: string[] = [], bytes = 10): void {
   theTurns().received(peer, bytes)
   for (const name of names)

@@ -1,4 +1,4 @@
-/** Upgrades that nobody takes: whoever asks for them ends no signer, and is not kept. */
+/** Upgrades that nobody takes: a caller of one ends no signer, and is not kept. */
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
@@ -59,7 +59,7 @@ test('the API: a client that never closes its half is cut off', () =>
     socket.resume()
     socket.write(upgrade(port))
     await new Promise((resolve) => socket.on('end', resolve))
-    // Whoever is gone answers what is written with a reset.
+    // A caller that is gone answers what is written with a reset.
     for (let i = 0; i < 50 && !ended; i++) {
       await sleep(200)
       socket.write('x')

@@ -128,7 +128,7 @@ export class TestNode {
     return this
   }
 
-  /** Lets the first so many batches go. */
+  /** Lets this many of the first batches go. */
   prune(batches: number): this {
     this.#pruned = batches
     for (const batchId of this.logs.executed.slice(0, batches)) this.#bodies.delete(batchId)

@@ -128,7 +128,7 @@ class Dying implements Sink {
       this.#calls++
       return work()
     }
-    // One that fails (whoever was killed before may still hold the lock for a moment) comes again,
+    // One that fails (a killed sink may still hold the lock for a moment) comes again,
     // and it dies then.
     if (this.#at.when === 'after') await work()
     const begun = this.#at.when === 'during' ? work().catch(() => {}) : undefined

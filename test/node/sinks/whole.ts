@@ -41,7 +41,7 @@ export function recordsOf(path: string): SinkRecord[] {
 }
 
 /**
- * So many transactions, each once, and on each key in the order of its log, height after height.
+ * This many transactions, each once, and on each key in the order of its log, height after height.
  * `leftOut`: how many heights stand for a batch that holds nothing on its key but what was executed
  * before, because a transaction was handed in at two signers.
  */

@@ -19,7 +19,7 @@ import { newFile } from './listed-outlines.js'
 const NO_KEY = new Uint8Array(32)
 
 /**
- * A signer that has executed batches, and had to forget all but so many of them, again and again.
+ * A signer that has executed batches, and had to forget all but this many of them, again and again.
  */
 function forgetful(stands: readonly number[]): SmallCluster {
   const cluster = new SmallCluster({ n: 3 })

@@ -1,4 +1,4 @@
-/** A log that has grown too large, while somebody writes to it. */
+/** A log that has grown too large, while a process writes to it. */
 import { appendFileSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

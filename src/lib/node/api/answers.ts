@@ -117,7 +117,7 @@ export interface Subject {
   readonly rounds: Pick<Rounds, 'get'>
   readonly executor: Executor
   /** When things happened to batches, as far as remembered. */
-  readonly moments: Pick<BatchTimeline, 'of' | 'all'>
+  readonly timeline: Pick<BatchTimeline, 'of' | 'all'>
   /** The state of its sinks. */
   readonly sinks: () => SinkStatus[]
 }
@@ -239,16 +239,16 @@ function blank(txId: Id) {
 }
 
 function sharedBy(subject: Subject, known: KnownBatch): OfBatch {
-  const times = phaseTimesOf(subject.moments.of(known.batch.id))
+  const times = phaseTimesOf(subject.timeline.of(known.batch.id))
   return { ...decisionOf(subject, known), phases: times?.phases ?? {}, totalMs: times?.totalMs ?? null }
 }
 
 /** Everything known of a batch. Errors: `NOT_FOUND`. */
 export function batchAnswer(subject: Subject, batchId: Id): BatchAnswer {
-  const { manifest, journal, moments } = subject
+  const { manifest, journal, timeline } = subject
   const known = knownBatch(journal, batchId)
   const { batch, vote, accepted, committed } = known
-  const times = phaseTimesOf(moments.of(batchId))
+  const times = phaseTimesOf(timeline.of(batchId))
   return {
     batchId,
     epoch: batch.epoch,

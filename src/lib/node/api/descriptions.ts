@@ -45,7 +45,7 @@ export function descriptionAnswer(subject: Subject, batchId: Id): DescriptionAns
  * are left out, for other signers voted on them. Errors: `NOT_FOUND`.
  */
 export function groupAnswer(subject: Subject, batchId: Id): GroupAnswer {
-  const { journal, moments } = subject
+  const { journal, timeline } = subject
   const known = knownBatch(journal, batchId)
   const around = neighboursOf(journal, known).map((id) => knownBatch(journal, id))
   const group = around.filter(({ batch }) => batch.epoch === known.batch.epoch)
@@ -54,7 +54,7 @@ export function groupAnswer(subject: Subject, batchId: Id): GroupAnswer {
     batches: group.map((one) => {
       const { id, txIds } = one.batch
       const transactions = { first: txIds[0] ?? null, count: txIds.length }
-      return { ...described(subject, one, ids), phase3Ms: phase3MsOf(moments.of(id)), transactions }
+      return { ...described(subject, one, ids), phase3Ms: phase3MsOf(timeline.of(id)), transactions }
     }),
   }
 }
@@ -86,13 +86,13 @@ export interface TimelineAnswer {
 const DRIFT_MS = 2
 
 /** The moments of a batch. Errors: `NOT_FOUND`. */
-export function timelineAnswer({ journal, moments }: Subject, batchId: Id): TimelineAnswer {
+export function timelineAnswer({ journal, timeline }: Subject, batchId: Id): TimelineAnswer {
   const known = knownBatch(journal, batchId)
   // Processes agree on `timeOrigin` to a fraction of a millisecond; `Date.now()` has whole ones
   // only.
   const drift = Date.now() - (performance.timeOrigin + performance.now())
   const origin = performance.timeOrigin + (Math.abs(drift) > DRIFT_MS ? drift : 0)
-  const times = moments
+  const times = timeline
     .of(batchId)
     ?.map((moment) => ({ ...moment, at: Math.round((origin + moment.at) * 1000) / 1000 }))
   const { epoch, initiator } = known.batch

@@ -41,8 +41,8 @@ export interface ConductAnswer {
 }
 
 /** The answer to GET /api/conduct. */
-export function conductAnswer({ manifest, journal, moments }: Subject): ConductAnswer {
-  const remembered = [...moments.all()]
+export function participationAnswer({ manifest, journal, timeline }: Subject): ConductAnswer {
+  const remembered = [...timeline.all()]
   const has = (list: readonly Moment[], kind: MomentKind) => list.some(({ what }) => what === kind)
   const counted = manifest.signers.map((_, signer) => ({ signer, counted: 0, missingInARow: 0 }))
   const latest = latestCertificates(journal)

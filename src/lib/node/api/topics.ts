@@ -22,7 +22,7 @@ import { HeadsAhead } from './heads-ahead.js'
 import { API_LIMITS } from './http-guard.js'
 import { digestsOf } from './node-status.js'
 import { unescaped, wholeNumber } from './parameters.js'
-import { conductAnswer } from './participation.js'
+import { participationAnswer } from './participation.js'
 import { type IsLevel, Reads } from './reads.js'
 import type { Executed } from './waits.js'
 
@@ -76,7 +76,7 @@ export class Topics {
       case 'timelines/':
         return timelineAnswer(subject, this.#batchId(argument ?? ''))
       case 'conduct':
-        return conductAnswer(subject)
+        return participationAnswer(subject)
       case 'evidence/':
         return this.options.evidence?.(argument ?? '')
       case 'query':

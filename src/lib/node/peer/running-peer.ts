@@ -134,7 +134,7 @@ export class RunningPeer {
         options,
         { store, server, executor, learner },
         followed,
-        begins ? await rehearsedBy(options) : undefined,
+        begins ? await loadTrialMachine(options) : undefined,
       )
       restoreHeads(running.#follower.journal.logs, log)
       await listen(server, config.url)
@@ -162,14 +162,14 @@ export class RunningPeer {
   }
 
   /**
-   * `links`: the signers to which it has links, by their numbers in this manifest. `rehearsed`: the
-   * state machine for the trial of a snapshot.
+   * `links`: the signers to which it has links, by their numbers in this manifest. `trialMachine`:
+   * the state machine for the trial of a snapshot.
    */
   private constructor(
     options: RunningPeerOptions,
     parts: { store: SignerStore; server: Server; executor: Executor; learner: Learner },
     links: Followed & { manifest: Manifest },
-    rehearsed: LoadedMachine | undefined,
+    trialMachine: LoadedMachine | undefined,
   ) {
     const { config, crypto, log, version, heard, startsOver, failed } = options
     const { store, server, executor, learner } = parts
@@ -183,9 +183,9 @@ export class RunningPeer {
     this.#learner = learner
     this.#transport = new Following({ ...links, crypto, linkSecretKey: key.linkSecretKey, log })
     this.#beginning =
-      rehearsed &&
+      trialMachine &&
       new Beginning({
-        ...{ manifest, links: links.manifest, crypto, confirm, first, machine: rehearsed, log, failed },
+        ...{ manifest, links: links.manifest, crypto, confirm, first, machine: trialMachine, log, failed },
         told: (present) => {
           if (present.epoch <= links.manifest.epoch) return
           heard.manifest = present
@@ -292,7 +292,7 @@ export class RunningPeer {
       executor: this.#executor,
       // A peer sees what was decided, but not how.
       rounds: { get: () => undefined },
-      moments: { of: () => undefined, all: () => [] },
+      timeline: { of: () => undefined, all: () => [] },
       sinks: () => this.#sinks.status,
       key: config.key.linkKey,
       confirm: config.confirm,
@@ -365,7 +365,7 @@ export class RunningPeer {
  * The state machine for the trial of a snapshot. If it fails on what a signer sent, the peer starts
  * again and asks another signer.
  */
-function rehearsedBy({ config, log, startsOver }: RunningPeerOptions): Promise<LoadedMachine> {
+function loadTrialMachine({ config, log, startsOver }: RunningPeerOptions): Promise<LoadedMachine> {
   const failed = (error: MusigError) => {
     log.error({ err: error }, 'the state machine failed on a snapshot; another signer is asked')
     startsOver()

@@ -71,7 +71,7 @@ export class RunningSigner {
   readonly #beginning: SignerBeginning
   /** The confirmed snapshot that takes the place of all records. */
   #begun: BegunAt | undefined
-  readonly #moments = new BatchTimeline()
+  readonly #timeline = new BatchTimeline()
   readonly #metrics: Metrics
   readonly #api: Api
   readonly #changes: SignerChanges
@@ -181,7 +181,7 @@ export class RunningSigner {
       isAwaited: () => this.#executor.waiting.isAnyAwaited,
       observers: [
         { stepped: ({ now }, effects) => this.#look(now, effects) },
-        this.#moments,
+        this.#timeline,
         this.#metrics,
         messageLog(log),
       ],
@@ -247,7 +247,7 @@ export class RunningSigner {
       },
       publicKey: key.publicKey,
       executor,
-      moments: this.#moments,
+      timeline: this.#timeline,
       sinks: () => this.#sinks.status,
       peers: () => this.#epoch.transport.peers,
       faults: config.faults,

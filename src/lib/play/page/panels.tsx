@@ -165,7 +165,7 @@ export function Logs({ picture }: { picture: Picture }) {
   )
 }
 
-/** The drawing of so many signers can be made to fit; larger ones scroll, to be legible. */
+/** The drawing of this many signers can be made to fit; larger ones scroll, to be legible. */
 const SHRUNK = 7
 
 /** The drawing of the order; its markup is made by `inspect/`, which escapes all text. */
