@@ -69,10 +69,10 @@ export class OtherEpochs {
   #answerFinals(from: number, items: readonly { batchId: Id; valueDigest: Id }[]): void {
     const { journal, manifest, isComparing } = this.ctx
     const made = items.filter(({ batchId }) => journal.epochs.changes.some((change) => change.batchId === batchId))
-    const finals = made.flatMap(({ batchId }) => this.ctx.finalOf(batchId) ?? [])
     // Without a pause two signers that have both gone on would answer one another without end.
-    if (finals.length === 0 || isComparing || !this.ctx.grants('finals', from, manifest.timing.hopTimeoutMs)) return
-    this.ctx.send(from, { type: 'finals', items: finals })
+    if (made.length === 0 || isComparing || !this.ctx.grants('finals', from, manifest.timing.hopTimeoutMs)) return
+    const finals = made.flatMap(({ batchId }) => this.ctx.finalOf(batchId) ?? [])
+    if (finals.length > 0) this.ctx.send(from, { type: 'finals', items: finals })
   }
 
   #epochOf(message: Message): number | undefined {
