@@ -121,6 +121,22 @@ test('a signer that waits for reports of the change gets them from those that ha
   goOn(small, [late])
 })
 
+test('a signer that has gone on answers the reports of another one at most once in a hop’s time limit', () => {
+  const small = new SmallCluster({ n: N, deltaMs: DELTA_MS })
+  small.run(3 * DELTA_MS)
+  evict(small)
+  goOn(small, [0, 1, 2, 3])
+  small.run(8 * DELTA_MS)
+  const signer = small.signers[0] as Signer
+  const items = signer.journal.epochs.changes.map(({ batchId }) => ({ batchId, valueDigest: '00'.repeat(32) }))
+  const { hopTimeoutMs } = small.manifest.timing
+  const isAnswered = (hops: number, from: number) =>
+    signer
+      .step({ type: 'message', now: small.now + hops * hopTimeoutMs, from, message: { type: 'finals', items } })
+      .some((effect) => effect.type === 'send' && effect.message.type === 'finals')
+  assert.equal([isAnswered(2, 1), isAnswered(2.5, 1), isAnswered(2.5, 2), isAnswered(3, 1)], [true, false, true, true])
+})
+
 test('a signer that lost records, and signs nothing, still follows the others into the next epoch', () => {
   const small = new SmallCluster({ n: 7, deltaMs: DELTA_MS })
   const [late, others] = [3, [0, 1, 2, 4, 5]]
