@@ -3,10 +3,11 @@
  * stores are those that users of that version hold; without them these tests are skipped.
  */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import fs, { cpSync, existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
 import { ClassicLevel } from 'classic-level'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -14,6 +15,7 @@ import { concat, toHex, utf8 } from '../../../src/lib/base/bytes.js'
 import { bytes, list, object, toCbor } from '../../../src/lib/base/codec.js'
 import { digestOf } from '../../../src/lib/base/hash.js'
 import { MAX_BYTES } from '../../../src/lib/node/store/checkpoint-files.js'
+import { NoAnswer } from '../../../src/lib/node/store/deadline.js'
 import { openStore, type StoreIdentity } from '../../../src/lib/node/store/store.js'
 import { type Database, genesisOf } from '../../../src/lib/node/store/store-chain.js'
 import { skipped } from '../../skip.js'
@@ -175,6 +177,29 @@ function testAll(): void {
     }
   })
 
+  test('a full disk is not called damage, and with room the store is carried over whole', async () => {
+    const folder = released('pruned', 'signers/0/store')
+    const [identity, before] = [await identityOf(folder), await heldBefore(folder)]
+    const { writev } = fs
+    const refusals = [
+      [/only a part of what was written/, async () => ({ bytesWritten: 0 })],
+      [/ENOSPC/, () => Promise.reject(Object.assign(new Error('ENOSPC'), { syscall: 'write' }))],
+      [/the disk did not answer/, () => Promise.reject(new NoAnswer('the disk did not answer'))],
+    ] as const
+    try {
+      for (const [words, write] of refusals) {
+        Object.assign(fs, { writev: Object.assign(() => {}, { [promisify.custom]: write }) })
+        const error = await openStore(folder, identity).catch((thrown) => thrown)
+        assert.is(error.code, 'STORE_FAILED')
+        assert.match(error.message, words)
+        assert.not.match(error.message, /of no use|remove it/)
+      }
+    } finally {
+      Object.assign(fs, { writev })
+    }
+    assert.equal(await heldNow(folder, identity), before)
+  })
+
   test('a store that keeps all has all its records, also one that died while it wrote its first base', async () => {
     for (const hasDied of [false, true]) {
       const folder = released('long', 'signers/0/store')
@@ -198,6 +223,6 @@ function testAll(): void {
 }
 
 if (existsSync(RELEASED)) testAll()
-else skipped(4, 'the stores of version 0.1.0 are not beside the project')
+else skipped(5, 'the stores of version 0.1.0 are not beside the project')
 
 test.run()

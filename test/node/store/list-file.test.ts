@@ -7,6 +7,7 @@ import { promisify } from 'node:util'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { concat, equalBytes } from '../../../src/lib/base/bytes.js'
+import type { MusigError } from '../../../src/lib/base/errors.js'
 import { sha256 } from '../../../src/lib/base/hash.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { GrowingFile } from '../../../src/lib/node/store/growing-file.js'
@@ -72,6 +73,26 @@ test('values that are put soon keep their places, and come by themselves', async
   await sleep(20)
   assert.equal(made, [0, 2, 3, 4])
   assertHolds(list, values)
+  await list.file.close()
+})
+
+test('a value that comes by itself after the file was closed ends no process', async () => {
+  fs.writeFileSync(path, new Uint8Array(99).fill(255))
+  const list = new ListFile(new GrowingFile(path, 'r+'))
+  await list.file.close()
+  list.putSoon(() => Uint8Array.of(1))
+  await sleep(20)
+  assert.is(list.length, 1)
+})
+
+test('a file that cannot be opened or read again is a failure of the store, with its name', async () => {
+  const isFailure = (words: RegExp) => (error: MusigError) => error.code === 'STORE_FAILED' && words.test(error.message)
+  assert.throws(() => new GrowingFile(join(folder, 'gone', 'list'), 'w+'), isFailure(/list cannot be opened.*ENOENT/))
+  const list = new ListFile(new GrowingFile(path, 'w+'))
+  list.put(pieceOf(1))
+  await list.file.sync()
+  fs.truncateSync(path, 9)
+  assert.throws(() => list.get(0), isFailure(/list cannot be read; see to the disk/))
   await list.file.close()
 })
 

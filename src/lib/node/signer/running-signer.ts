@@ -97,6 +97,7 @@ export class RunningSigner {
       config.webCertificate === undefined ? undefined : webCertificate(config.webCertificate, (why) => log.warn(why))
     const server = createApiServer(config.url, config.key.linkSecretKey, byHost)
     let store: SignerStore | undefined
+    let start: Start | undefined
     let running: RunningSigner | undefined
     try {
       store = await (options.makers ?? PORTS).openStore(
@@ -106,7 +107,7 @@ export class RunningSigner {
       )
       // What a liar records need not be what it knows.
       const isKeeping = config.snapshotEvery === 0 && !config.lie && isParted(machine)
-      const start = await readStart(store, isKeeping, options.version, log)
+      start = await readStart(store, isKeeping, options.version, log)
       const batches =
         config.sinks.length > 0 ? executedBatchesIn(() => (running as RunningSigner).#epoch.journal) : undefined
       const executor = new Executor(machine, {
@@ -141,6 +142,7 @@ export class RunningSigner {
     } catch (error) {
       await running?.abandon()
       machine.close()
+      for (const list of [start?.outlines, start?.index]) await list?.file.close()
       await store?.close()
       throw error
     }

@@ -8,11 +8,13 @@ import { promisify } from 'node:util'
 import { invariant } from '../../base/errors.js'
 import { oneAtATime } from '../system/one-at-a-time.js'
 import { briefly } from './deadline.js'
+import { orFailed, SEE_TO_DISK } from './failures.js'
 
 /** Bytes that are gathered for one write. */
 const AT_ONCE = 64 * 1024
 /** Bytes that are written without waiting for a turn: restoring a store gives none for seconds. */
 const MOST_WAITING = 4 * 1024 * 1024
+const SHORT_WRITE = 'the disk took only a part of what was written, as a full one does'
 
 export class GrowingFile {
   length: number
@@ -25,15 +27,18 @@ export class GrowingFile {
   #tried = 0
   readonly #inTurn = oneAtATime()
 
-  /** `flags`: `w+` makes an empty file, `r+` opens one. Errors: those of the system. */
-  constructor(path: string, flags: 'w+' | 'r+') {
-    this.#file = fs.openSync(path, flags, 0o600)
+  /** `flags`: `w+` makes an empty file, `r+` opens one. Errors: `STORE_FAILED`. */
+  constructor(
+    private readonly path: string,
+    flags: 'w+' | 'r+',
+  ) {
+    this.#file = orFailed(`${path} cannot be opened; ${SEE_TO_DISK}`, () => fs.openSync(path, flags, 0o600))
     this.length = this.#onDisk = fs.fstatSync(this.#file).size
   }
 
   /**
    * A file without a name, for what does not fit into memory. Its room is free when it is closed or
-   * the process ends, so no leftover fills the disk. Errors: those of the system.
+   * the process ends, so no leftover fills the disk. Errors: `STORE_FAILED`.
    */
   static nameless(folder: string): GrowingFile {
     const file = new GrowingFile(join(folder, 'spill'), 'w+')
@@ -41,10 +46,12 @@ export class GrowingFile {
     return file
   }
 
-  /** Drops the end of a file that was just opened. */
+  /** Drops the end of a file that was just opened. If the disk refuses, the end is overwritten. */
   cut(length: number): void {
-    fs.ftruncateSync(this.#file, length)
     this.length = this.#onDisk = length
+    try {
+      fs.ftruncateSync(this.#file, length)
+    } catch {}
   }
 
   /** The bytes are not copied, so they must not change any more. */
@@ -77,11 +84,14 @@ export class GrowingFile {
     this.#pieces.splice(0, taken)
   }
 
-  /** A copy of the bytes from `from` up to, not including, `to`; all must be there. */
+  /** A copy of the bytes from `from` up to, not including, `to`. Errors: `STORE_FAILED`. */
   slice(from: number, to: number): Uint8Array {
     const bytes = new Uint8Array(to - from)
     const stored = Math.max(0, Math.min(to, this.#onDisk) - from)
-    invariant(to <= this.length && fs.readSync(this.#file, bytes, 0, stored, from) === stored, 'what is read is there')
+    invariant(to <= this.length, 'what is read was appended')
+    orFailed(`${this.path} cannot be read; ${SEE_TO_DISK}`, () => {
+      if (fs.readSync(this.#file, bytes, 0, stored, from) < stored) throw new Error('it is cut short')
+    })
     let at = this.#onDisk
     for (const piece of at < to ? this.#pieces : []) {
       if (at < to && at + piece.length > from)
@@ -96,7 +106,7 @@ export class GrowingFile {
     const { length } = this
     return this.#inTurn(async () => {
       await this.#write()
-      if (this.#onDisk < length) throw new Error('the disk took only a part of what was written')
+      if (this.#onDisk < length) throw Object.assign(new Error(SHORT_WRITE), { syscall: 'writev' })
       await promisify(fs.fdatasync)(this.#file)
     })
   }

@@ -8,6 +8,7 @@ import { dirname, join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { concat, equalBytes, fromHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
+import { failed } from './failures.js'
 import { type Database, genesisOf, type StoreIdentity } from './store-chain.js'
 import { type Head, readHead, replaceHead } from './store-head.js'
 
@@ -113,9 +114,4 @@ export function headPath(folder: string): string {
 /** The path of the file that names the process which has the store open. */
 export function ownerPath(folder: string): string {
   return join(folder, 'owner')
-}
-
-/** The error for something that could not be done, with its cause. */
-export function failed(what: string, cause: unknown): MusigError {
-  return new MusigError('STORE_FAILED', `${what}: ${cause instanceof Error ? cause.message : String(cause)}`, { cause })
 }

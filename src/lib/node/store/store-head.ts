@@ -3,11 +3,11 @@
  * last one. It is apart from the database, for a database that lost its last records looks like one
  * that never had them.
  */
-import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from 'node:fs'
+import { closeSync, fsyncSync, openSync, readFileSync, renameSync, statSync, writeSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { equalBytes, utf8 } from '../../base/bytes.js'
-import { MusigError } from '../../base/errors.js'
 import { digestOf } from '../../base/hash.js'
+import { orFailed } from './failures.js'
 
 /** A point of a chain: the number of values before it, and the chain hash (32 bytes) there. */
 export interface Head {
@@ -31,16 +31,8 @@ const SLOT_BYTES = HEAD_BYTES + CHECK_BYTES
  * such file, `damaged` if no slot is whole. Errors: `STORE_FAILED`.
  */
 export function readHead(path: string): Head | 'damaged' | undefined {
-  let bytes: Buffer
-  try {
-    bytes = readFileSync(path)
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-    throw new MusigError('STORE_FAILED', `the store's head ${path} cannot be read: ${(error as Error).message}`, {
-      cause: error,
-    })
-  }
-  return latestIn(bytes)?.head ?? 'damaged'
+  const read = () => statSync(path, { throwIfNoEntry: false }) && (latestIn(readFileSync(path))?.head ?? 'damaged')
+  return orFailed(`the store's head ${path} cannot be read`, read)
 }
 
 function latestIn(bytes: Buffer): { head: Head; slot: number } | undefined {

@@ -4,7 +4,7 @@
  * far behind the marker may be.
  */
 import { equalBytes } from '../../base/bytes.js'
-import { failed } from './store-folder.js'
+import { orFailed } from './failures.js'
 import { type Head, HeadFile, readHead, replaceHead } from './store-head.js'
 
 /**
@@ -74,11 +74,8 @@ export class StoreMarker {
   }
 
   #write<T>(write: (path: string) => T): T {
-    try {
-      return write(this.path)
-    } catch (error) {
-      throw failed(`${this.path}, which must stand apart from the store (--history FILE), cannot be written`, error)
-    }
+    const what = `${this.path}, which must stand apart from the store (--history FILE), cannot be written`
+    return orFailed(what, () => write(this.path))
   }
 }
 

@@ -16,6 +16,7 @@ import { oneAtATime } from '../system/one-at-a-time.js'
 import { dropOldFiles } from './carry-over.js'
 import { type Checkpoint, CheckpointFiles } from './checkpoint-files.js'
 import { briefly, CLOSE_MS, NoAnswer, WRITE_MS, withDeadline } from './deadline.js'
+import { failed, orFailed, SEE_TO_DISK } from './failures.js'
 import { GrowingFile } from './growing-file.js'
 import { ListFile } from './list-file.js'
 import { quietly } from './quiet-work.js'
@@ -33,7 +34,7 @@ import {
   storedAt,
   valueIn,
 } from './store-chain.js'
-import { claim, failed, headPath, makeFolder, openDatabase, ownerPath } from './store-folder.js'
+import { claim, headPath, makeFolder, openDatabase, ownerPath } from './store-folder.js'
 import { type Head, HeadFile } from './store-head.js'
 import { StoreMarker } from './store-marker.js'
 
@@ -54,7 +55,6 @@ export interface StoreOptions {
   appendTimeoutMs?: number
 }
 
-const SEE_TO_DISK = 'see to the disk, then start it again'
 const NO_VOTES =
   'this signer must not vote from it: bring back the whole folder, or remove it; without it the signer only follows the others, until --accept-lost-history'
 
@@ -76,7 +76,7 @@ export async function openStore(
     dropOldFiles(folder)
     const base = await readBase(database, new CheckpointFiles(folder, genesis), genesis).catch((error) => {
       // What the system refuses is no damage.
-      if (error.syscall) throw error
+      if (error.syscall || error.code === 'STORE_FAILED' || error instanceof NoAnswer) throw error
       if (error.code === 'LEVEL_IO_ERROR') throw failed(`the store in ${folder} cannot be read`, error)
       throw new MusigError('STORE_FAILED', `the base of ${folder} is of no use: ${error.message}; ${advice}`)
     })
@@ -256,11 +256,10 @@ export class SignerStore implements Store, RecordReader {
   }
 
   #storedAt(number: number): Uint8Array {
-    try {
-      return storedAt(this.opened.database, number)
-    } catch (error) {
-      throw failed(`record ${number} of ${this.opened.folder} cannot be read again; ${SEE_TO_DISK}`, error)
-    }
+    const { database, folder } = this.opened
+    return orFailed(`record ${number} of ${folder} cannot be read again; ${SEE_TO_DISK}`, () =>
+      storedAt(database, number),
+    )
   }
 
   /**
