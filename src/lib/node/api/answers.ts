@@ -52,7 +52,7 @@ export interface TransactionResult {
   receipt: Receipt | null
   /**
    * How long it took to be executed at this signer, from its submission, or from first sight if it
-   * was submitted elsewhere.
+   * was submitted elsewhere. Null for what was executed before the signer's last start.
    */
   latencyMs: number | null
   phases: Phases
