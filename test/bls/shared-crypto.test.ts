@@ -1,6 +1,7 @@
 /** Crypto that several signers share gives the same verdicts, and computes each once. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { utf8 } from '../../src/lib/base/bytes.js'
 import { countedCrypto, noCounts } from '../../src/lib/bls/counted-crypto.js'
 import { fake, fakeEd25519 } from '../../src/lib/bls/fake.js'
 import { sharedCrypto } from '../../src/lib/bls/shared-crypto.js'
@@ -36,6 +37,15 @@ test('the same is verified once, good or bad; whatever differs by a byte, or is 
   assert.not.ok(ed25519.verify(ed25519.publicKey(other), message, linkSignature))
   // What was signed here is known to hold.
   assert.is(counts.linkVerifications, before + 1)
+})
+
+test('the latest 16,384 verdicts are remembered, however many came before', () => {
+  const { ownVerified, isOwnKnown } = sharedCrypto({ bls: fake, ed25519: fakeEd25519 })
+  const [publicKey, signature] = [new Uint8Array(32), new Uint8Array(64)]
+  const all = Array.from({ length: 50_000 }, (_, i) => utf8(String(i)))
+  for (const message of all) ownVerified(publicKey, message, signature, true)
+  const known = all.map((message) => isOwnKnown(publicKey, message, signature))
+  assert.equal([known.indexOf(true), known.lastIndexOf(false)], [all.length - 16_384, all.length - 16_385])
 })
 
 test.run()

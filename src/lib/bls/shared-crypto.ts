@@ -23,14 +23,15 @@ export interface Verdicts {
 /** Answers each question once and remembers the latest answers. */
 class Answers {
   readonly #answers = new Map<Id, boolean>()
+  /** One iterator for good: a new one would first pass the places of all deleted answers. */
+  readonly #oldest = this.#answers.keys()
 
   to(question: Uint8Array, answer: () => boolean): boolean {
     const id = sha256Id(question)
     const known = this.#answers.get(id)
     if (known !== undefined) return known
     const found = answer()
-    const [oldest] = this.#answers.size >= KEPT ? this.#answers.keys() : []
-    if (oldest !== undefined) this.#answers.delete(oldest)
+    if (this.#answers.size >= KEPT) this.#answers.delete(this.#oldest.next().value as Id)
     this.#answers.set(id, found)
     return found
   }
