@@ -2,7 +2,7 @@
 import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises'
+import { setImmediate as turn } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -53,36 +53,23 @@ test(`values of any size are found at any moment, and after the file is opened a
   }
 })
 
-test('values that are put soon keep their places, and come by themselves', async () => {
+test('a value takes the place of what a file has at its end, also where the disk does not cut that', async () => {
+  const { ftruncateSync } = fs
   fs.writeFileSync(path, new Uint8Array(99).fill(255))
   const list = new ListFile(new GrowingFile(path, 'r+'))
-  const [values, made] = [[0, 1, 2, 3, 4].map((i) => Uint8Array.of(i)), [] as number[]]
-  const putSoon = (i: number) =>
-    list.putSoon(() => {
-      made.push(i)
-      return Uint8Array.of(i)
-    })
-  putSoon(0)
-  assert.equal(made, [])
-  list.put(Uint8Array.of(1))
-  putSoon(2)
-  putSoon(3)
-  assertHolds(list, values.slice(0, 4))
-  await sleep(20)
-  putSoon(4)
-  await sleep(20)
-  assert.equal(made, [0, 2, 3, 4])
-  assertHolds(list, values)
+  fs.ftruncateSync = () => {
+    throw new Error('EIO')
+  }
+  try {
+    list.put(Uint8Array.of(1))
+  } finally {
+    fs.ftruncateSync = ftruncateSync
+  }
+  await list.file.sync()
   await list.file.close()
-})
-
-test('a value that comes by itself after the file was closed ends no process', async () => {
-  fs.writeFileSync(path, new Uint8Array(99).fill(255))
-  const list = new ListFile(new GrowingFile(path, 'r+'))
-  await list.file.close()
-  list.putSoon(() => Uint8Array.of(1))
-  await sleep(20)
-  assert.is(list.length, 1)
+  const again = new ListFile(new GrowingFile(path, 'r+'), 1)
+  assertHolds(again, [Uint8Array.of(1)])
+  await again.file.close()
 })
 
 test('a file that cannot be opened or read again is a failure of the store, with its name', async () => {

@@ -152,7 +152,7 @@ export class Checkpoints {
 
   /** The state machine has applied a batch. `outcomes`: of transactions executed first in it. */
   applied(executed: ExecutedBatch, outcomes: readonly Outcome[]): void {
-    this.#outlines.putSoon(() => encodeEntry(outlineOf(executed, outcomes)))
+    this.#outlines.put(encodeEntry(outlineOf(executed, outcomes)))
     this.#keeping?.applied(executed.batch)
     this.#pruning.applied()
   }

@@ -11,16 +11,12 @@ import type { GrowingFile } from './growing-file.js'
 const LENGTH_BYTES = 4
 /** Bytes that are read in one go where a file is read through. */
 const WINDOW = 1024 * 1024
-const SOON_MS = 3
 
 export class ListFile implements SpillFile, Iterable<Uint8Array> {
   /** Where each value's length begins, and where the last value ends. */
   readonly #starts = [0]
   readonly #hash = createHash('sha256')
   #hashed = 0
-  /** What makes the last value, until that is in the file. */
-  #soon: (() => Uint8Array) | undefined
-  readonly #timer = setTimeout(() => this.#putWaiting(), SOON_MS).unref()
 
   /** Finds the whole values that are in the file, at most `most` of them. */
   constructor(
@@ -41,21 +37,7 @@ export class ListFile implements SpillFile, Iterable<Uint8Array> {
   }
 
   get length(): number {
-    this.#putWaiting()
     return this.#starts.length - 1
-  }
-
-  /** As `put`, but the value is made in a moment, or when the list is used, so clients go first. */
-  putSoon(make: () => Uint8Array): void {
-    this.#putWaiting()
-    this.#soon = make
-    this.#timer.refresh()
-  }
-
-  #putWaiting(): void {
-    const make = this.#soon
-    this.#soon = undefined
-    if (make) this.put(make())
   }
 
   /** Appends a value, in the place of whatever the file has after those that were found. */
