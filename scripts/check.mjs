@@ -3,20 +3,25 @@
  * floors, which must compile without Node's types, and of the page that needs those of a browser. All
  * run even if one fails.
  */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { main, root, run } from './ready.mjs'
+import { main, root } from './ready.mjs'
 
-/** Runs the checks; throws if one failed. */
-export function check() {
-  const tool = (/** @type {string} */ path) => join(root, 'node_modules', path)
-  const codes = [
-    run(process.execPath, [tool('@biomejs/biome/bin/biome'), 'check', '--error-on-warnings', '.']),
-    run(process.execPath, [tool('typescript/bin/tsc'), '-p', 'tsconfig.test.json']),
-    run(process.execPath, [tool('typescript/bin/tsc'), '-p', 'tsconfig.scripts.json']),
-    run(process.execPath, [tool('typescript/bin/tsc'), '-p', 'tsconfig.pure.json']),
-    run(process.execPath, [tool('typescript/bin/tsc'), '-p', 'tsconfig.page.json']),
-  ]
+/** @returns {Promise<number | null>} the exit code of an installed tool, whose output is shown */
+async function run(/** @type {string} */ tool, /** @type {string[]} */ args) {
+  const path = join(root, 'node_modules', tool)
+  const [code] = await once(spawn(process.execPath, [path, ...args], { cwd: root, stdio: ['ignore', 2, 2] }), 'exit')
+  return code
+}
+
+/** Runs the checks side by side; throws if one failed. */
+export async function check() {
+  const codes = await Promise.all([
+    run('@biomejs/biome/bin/biome', ['check', '--error-on-warnings', '.']),
+    ...['test', 'scripts', 'pure', 'page'].map((part) => run('typescript/bin/tsc', ['-p', `tsconfig.${part}.json`])),
+  ])
   if (codes.some((code) => code !== 0)) throw new Error('the checks failed; the lines above say where')
 }
 

@@ -126,7 +126,7 @@ await main(async () => {
   const words = args.filter((arg) => !arg.startsWith('--'))
   const own = flags.find((flag) => flag.startsWith('--folder='))?.slice('--folder='.length)
   if (!own) ready()
-  if (!own && words.length === 0) check()
+  if (!own && words.length === 0) await check()
   const files = findFiles(own ?? join(root, 'test'), words, flags.includes('--long'))
   await prepare(files.map(({ path }) => path))
   const { passed, failed, skipped } = await runAll(files)
