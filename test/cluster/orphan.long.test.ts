@@ -79,7 +79,9 @@ for (const [rivals, boundaries] of [[false, FAST] as const, [true, SLOW] as cons
         assert.ok((shown?.ballot ?? 0) > 0, `decided in ballot ${shown?.ballot}`)
         assert.match(
           sentence,
-          new RegExp(`decided in ballot ${shown?.ballot} by coordinator [1-4], because root ${ROOT} did not finish`),
+          new RegExp(
+            `\\(ballot ${shown?.ballot}\\) that signer [1-4] led, because signer ${ROOT}, which took it, did not finish`,
+          ),
         )
       }
       await run.heal(answers)
