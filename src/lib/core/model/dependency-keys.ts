@@ -11,9 +11,26 @@ import { LIMITS } from './protocol-limits.js'
 /** The dependency key of reconfiguration transactions. It conflicts with every batch. */
 export const EPOCH_KEY = 'musig:epoch'
 
-/** Whether these dependency keys are those of a reconfiguration. */
-export function isReconfiguration(keys: readonly string[]): boolean {
+/**
+ * The dependency keys of a version 2 reconfiguration, which acts as a fence (protocol/epochs.md).
+ * Earlier releases cannot decode a transaction that has another key beside `musig:epoch`, so they
+ * stop at a fence instead of executing it by the wrong rules.
+ */
+export const FENCE_KEYS: readonly string[] = [EPOCH_KEY, 'musig:fence']
+
+/** Whether these dependency keys are those of a version 2 reconfiguration. */
+export function isFence(keys: readonly string[]): boolean {
+  return keys.length === 2 && keys[0] === EPOCH_KEY && keys[1] === FENCE_KEYS[1]
+}
+
+/** Whether these dependency keys are those of a version 1 reconfiguration. */
+export function isVersion1Reconfiguration(keys: readonly string[]): boolean {
   return keys.length === 1 && keys[0] === EPOCH_KEY
+}
+
+/** Whether these dependency keys are those of a reconfiguration of either version. */
+export function isReconfiguration(keys: readonly string[]): boolean {
+  return isFence(keys) || isVersion1Reconfiguration(keys)
 }
 
 /**
