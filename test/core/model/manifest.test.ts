@@ -223,6 +223,8 @@ test('the clusterId covers everything but proofs and link signatures', () => {
     id({ tree: { strategy: 'regional', fanout: 2 } }),
     id({ tree: { strategy: 'random', fanout: 3 } }),
     id({ window: 5 }),
+    id({ retentionSeconds: 30 }),
+    id({ retentionSeconds: 31 }),
     id({ signers: entries(4) }),
     id({ signers: entries(3).map((signer, i) => (i === 1 ? { ...signer, region: 'us' } : signer)) }),
     id({ signers: entries(3).map((signer, i) => (i === 1 ? { ...signer, name: 'x' } : signer)) }),
@@ -238,6 +240,17 @@ test('a manifest round-trips through its file', () => {
   const again = readManifest(JSON.parse(JSON.stringify(manifestToJson(manifest))))
   assert.is(again.clusterId, manifest.clusterId)
   assert.equal([again.quorum, again.n, again.timing], [manifest.quorum, 7, LOCAL_TIMING])
+})
+
+test('the retention period is optional, and is written only if the manifest has one', () => {
+  const without = makeManifest(content(3, { retentionSeconds: undefined }))
+  assert.is(without.clusterId, makeManifest(content(3)).clusterId)
+  assert.not('retentionSeconds' in manifestToJson(without))
+  const manifest = makeManifest(content(3, { retentionSeconds: 60 }))
+  const again = readManifest(JSON.parse(JSON.stringify(manifestToJson(manifest))))
+  assert.equal([again.retentionSeconds, again.clusterId], [60, manifest.clusterId])
+  for (const retentionSeconds of [0, 1.5, 2 ** 40])
+    assert.throws(() => makeManifest(content(3, { retentionSeconds })), isCode('BAD_INPUT'))
 })
 
 test.run()

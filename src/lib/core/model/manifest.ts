@@ -15,6 +15,7 @@ import {
   list,
   mapped,
   object,
+  objectWith,
   oneOf,
   quoted,
   rejectValue,
@@ -137,12 +138,30 @@ const sharedSettingFields = {
   timing: timingCodec,
 }
 
-/** Links the manifest of a later epoch to its cluster and to the previous epoch's manifest. */
-const succeeds = object({ clusterId: id, manifest: id })
+/** The longest retention period: ten years, in seconds. */
+export const MAX_RETENTION_SECONDS = 3650 * 86_400
+
+/** Fields that are encoded and hashed only if the manifest has them. */
+const optionalFields = {
+  /**
+   * How long the signers keep history before they prune and garbage-collect it by themselves
+   * (protocol/retention.md). Without this field, they start no garbage-collection epochs.
+   */
+  retentionSeconds: uint(MAX_RETENTION_SECONDS),
+  /** Links the manifest of a later epoch to its cluster and to the previous epoch's manifest. */
+  succeeds: object({ clusterId: id, manifest: id }),
+}
 
 const signerFields = { signers: list(signerCodec, LIMITS.signers) }
-const genesisManifestCodec = object({ ...sharedSettingFields, ...signerFields })
-const laterManifestCodec = object({ ...sharedSettingFields, succeeds, ...signerFields })
+
+/** Returns the codec of a manifest with the same optional fields as `source`. */
+function manifestCodec(source: object) {
+  return objectWith({ ...sharedSettingFields, ...signerFields }, optionalFields, withoutUndefined(source))
+}
+
+function withoutUndefined(source: object): object {
+  return Object.fromEntries(Object.entries(source).filter(([, value]) => value !== undefined))
+}
 
 /**
  * The fields of each signer's entry that are hashed into the clusterId: all fields except the two
@@ -151,8 +170,6 @@ const laterManifestCodec = object({ ...sharedSettingFields, succeeds, ...signerF
 const identityFields = {
   signers: list(object({ name: text(64), region: text(64), publicKey: bytes(48), linkKey: bytes(32) }), LIMITS.signers),
 }
-const firstIdentity = object({ ...sharedSettingFields, ...identityFields })
-const laterIdentity = object({ ...sharedSettingFields, succeeds, ...identityFields })
 
 /** The timeouts and intervals that all signers of a cluster use, in milliseconds. */
 export type Timing = Decoded<typeof timingCodec>
@@ -165,7 +182,7 @@ export type SignerEntry = Decoded<typeof signerCodec>
  * The content of a manifest file. `machine` is the name of a built-in state machine or the digest
  * of a file. `window` is the number of undecided batches that one root signer may have.
  */
-export type ManifestContent = Decoded<typeof genesisManifestCodec> & { succeeds?: Decoded<typeof succeeds> }
+export type ManifestContent = Decoded<ReturnType<typeof manifestCodec>>
 
 /**
  * The quorum size and fault bounds, as numbers of signers. `inclusion` is the threshold for
@@ -312,9 +329,18 @@ function deriveManifest(content: ManifestContent): Manifest {
       'BAD_INPUT',
       `the manifest of epoch ${content.epoch} ${content.succeeds ? 'must not name a previous manifest' : 'must name the previous manifest'} (field “succeeds”)`,
     )
-  const identity = content.succeeds
-    ? toCbor(laterIdentity, { ...content, succeeds: content.succeeds })
-    : toCbor(firstIdentity, content)
+  const { retentionSeconds = 1 } = content
+  if (!Number.isInteger(retentionSeconds) || retentionSeconds < 1 || retentionSeconds > MAX_RETENTION_SECONDS)
+    throw new MusigError(
+      'BAD_INPUT',
+      `the manifest’s retentionSeconds is ${retentionSeconds}; give a whole number from 1 to ${MAX_RETENTION_SECONDS}, or leave the field out`,
+    )
+  const identityCodec = objectWith(
+    { ...sharedSettingFields, ...identityFields },
+    optionalFields,
+    withoutUndefined(content),
+  )
+  const identity = toCbor(identityCodec, content)
   const manifestId = statementId('musig/v1/manifest', content.succeeds?.clusterId ?? NO_CLUSTER, identity)
   return {
     ...content,
@@ -343,13 +369,9 @@ export function nextEpochManifest(
  * Converts a manifest to its JSON file format, with bytes in hex. `readManifest` is the inverse.
  */
 export function manifestToJson(manifest: ManifestContent): object {
-  const { succeeds: before } = manifest
-  return {
-    schema: 1,
-    ...((before
-      ? toJson(laterManifestCodec, { ...manifest, succeeds: before })
-      : toJson(genesisManifestCodec, manifest)) as object),
-  }
+  // The long list of signers comes last in the file.
+  const { signers, ...settings } = toJson(manifestCodec(manifest), manifest) as Record<string, unknown>
+  return { schema: 1, ...settings, signers }
 }
 
 /**
@@ -371,9 +393,7 @@ function parseManifest(json: unknown, what: string): Manifest {
       'BAD_ENCODING',
       `${what}.schema: ${quoted(schema)} is not 1, the only schema version that this release supports`,
     )
-  return deriveManifest(
-    'succeeds' in rest ? fromJson(laterManifestCodec, rest, what) : fromJson(genesisManifestCodec, rest, what),
-  )
+  return deriveManifest(fromJson(manifestCodec(rest), rest, what))
 }
 
 /**
