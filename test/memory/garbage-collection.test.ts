@@ -31,7 +31,7 @@ function append(random: SeededRandom, ...all: KeyLogs[]): string {
 
 /** Returns the same logs without the entries before a reconfiguration. */
 function without(logs: KeyLogs, change: string): KeyLogs {
-  const renewal = { change, ground: logs.epochStartHeights, time: 0 }
+  const renewal = { change, time: 0 }
   const { logs: renewed } = new CompactedJournal(CLUSTER, compactMemory())
   for (const entry of keyEntriesAtHorizon(logs, renewal))
     for (let [i, key] = [0, entry.keys[0]]; key !== undefined; key = entry.keys[++i])
@@ -66,7 +66,7 @@ for (const workedOut of ['at the change', 'later', 'in an earlier life']) {
     all.append(change, [EPOCH_KEY])
     if (isHashed) all.hash(() => false)
     all.beginEpoch(change)
-    const { epochStartHeights: ground } = all
+    const ground = new Map(all.keys().map((key) => [key, all.heightOf(key)]))
     for (let i = 0; i < 40; i++) append(random, all)
     if (isHashed) all.hash(() => false)
     for (let i = 0; i < 40; i++) append(random, all)

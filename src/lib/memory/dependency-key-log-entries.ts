@@ -81,6 +81,20 @@ export class LogEntries {
     return height < 1 || height > this.heights.at(key) ? -1 : this.#downTo(height, this.#tops.at(key)) - 1
   }
 
+  /**
+   * Returns the height of a key's last entry before the entry `end`, or undefined if it has none.
+   * No entry is read if the key has none from `end` on.
+   */
+  heightBefore(key: number, end: number): number | undefined {
+    let link = this.#tops.at(key)
+    if (link <= end) return this.heights.at(key)
+    while (link > end) {
+      const skip = this.#entries.at(4 * link - 1)
+      link = skip > end ? skip : this.#entries.at(4 * link - 2)
+    }
+    return link === 0 ? undefined : this.heightOf(link - 1)
+  }
+
   keyOf(entry: number): number {
     return this.#entries.at(4 * entry)
   }

@@ -3,7 +3,7 @@
  * rebuilt from the retained history while the journal keeps running. The rebuilt structures give
  * the same answers about retained batches, and use no memory for the discarded ones.
  */
-import { compareText, concat, type Id } from '../base/bytes.js'
+import { concat, type Id } from '../base/bytes.js'
 import { inChunks } from '../base/collections.js'
 import type { KnownBatch } from '../core/journal/batch-state.js'
 import type { Epochs } from '../core/journal/epochs.js'
@@ -11,7 +11,6 @@ import type { ExecutedIds } from '../core/journal/executed-transactions.js'
 import type { EntrySummary, HistoryEntry } from '../core/journal/execution-history-entries.js'
 import { applyHistoryEntry } from '../core/journal/journal.js'
 import { type JournalMemory, PLAIN_MEMORY } from '../core/journal/storage-interfaces.js'
-import type { Heights } from '../core/model/arrival-view.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import { decodeReconfiguration } from '../core/model/reconfiguration.js'
 import { KeyLogs } from '../core/ordering/dependency-key-logs.js'
@@ -21,8 +20,6 @@ import { KeyLogs } from '../core/ordering/dependency-key-logs.js'
  */
 export interface GcHorizon {
   change: Id
-  /** The log height of each key at the horizon. */
-  ground: Heights
   /** Transactions that expire before this Unix time, in seconds, can no longer be executed. */
   time: number
 }
@@ -40,15 +37,19 @@ export function findGcHorizon(
   const reconfigurationId = known.at(-1)?.batchId
   if (reconfigurationId === undefined || (logs.positionOf(reconfigurationId) ?? executed) >= executed) return undefined
   const isRenewed = known.some(({ transaction }) => decodeReconfiguration(transaction).step.type === 'renew')
-  return isRenewed ? { change: reconfigurationId, ground: logs.epochStartHeights, time: epochs.renewedAt } : undefined
+  return isRenewed ? { change: reconfigurationId, time: epochs.renewedAt } : undefined
 }
 
 /**
  * Yields history entries that list all keys in order, with the height and head of each log at the
  * horizon.
  */
-export function* keyEntriesAtHorizon(logs: KeyLogs, { ground }: GcHorizon): Iterable<HistoryEntry & { type: 'keys' }> {
-  const all = [...ground].sort(([a], [b]) => compareText(a, b))
+export function* keyEntriesAtHorizon(logs: KeyLogs, { change }: GcHorizon): Iterable<HistoryEntry & { type: 'keys' }> {
+  const count = logs.countThrough(change)
+  const all = logs
+    .keys()
+    .map((key) => [key, logs.heightAfter(key, count)] as const)
+    .filter(([, height]) => height > 0)
   for (const some of inChunks(all, LIMITS.keysPerBatch)) {
     yield {
       type: 'keys',
@@ -68,8 +69,7 @@ export function horizonEntryOf(
   { change: reconfigurationId }: GcHorizon,
   discardedCount: number,
 ): HistoryEntry & { type: 'renewal' } {
-  // A reconfiguration without a position was discarded earlier, and the logs start right after it.
-  const executed = (logs.positionOf(reconfigurationId) ?? logs.first - 1) + 1
+  const executed = logs.countThrough(reconfigurationId)
   return {
     type: 'renewal',
     change: reconfigurationId,

@@ -78,8 +78,9 @@ export class CompactKeyLogs implements LogStore {
     return this.#entries.heights.at(this.#numberOf(key))
   }
 
-  heights(): Uint32Array {
-    return Uint32Array.from(this.#entries.keys, (key) => this.#entries.heights.at(key))
+  heightAfter(key: string, batches: number): number {
+    const number = this.#numberOf(key)
+    return this.#entries.heightBefore(number, this.#entries.beginOf(batches)) ?? this.#heads.firstHeightOf(number)
   }
 
   differing(keys: readonly string[], heights: ReadonlyMap<string, number>): string[] {

@@ -244,7 +244,6 @@ export class Host {
     const begun = { records: records.length, executed: executed.length, changes: reconfigurations }
     const renewal = journal?.epochs.isRenewed && {
       change: reconfigurations.at(-1)?.batchId ?? '',
-      ground: journal.logs.epochStartHeights,
       time: 0,
     }
     const before = renewal ? retainedBeforeHorizon(journal, executed, renewal) : []

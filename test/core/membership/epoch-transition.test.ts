@@ -241,7 +241,7 @@ test('a batch left undecided is garbage-collected with its epoch, but only after
   for (const isExecuted of [true, false]) {
     const { journal, past } = leftOpen()
     const [change = ''] = journal.epochs.reconfigurations.map(({ batchId }) => batchId)
-    const renewal = { change, ground: journal.logs.epochStartHeights, time: 0 }
+    const renewal = { change, time: 0 }
     const renewed = new CompactedJournal(journal.manifest.clusterId)
     for (const entry of [...keyEntriesAtHorizon(journal.logs, renewal), horizonEntryOf(journal.logs, renewal, 0)])
       renewed.addEntry(entry)

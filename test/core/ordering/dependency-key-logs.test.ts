@@ -32,6 +32,34 @@ function both(name: string, run: (fresh: (cluster?: string) => KeyLogs) => void)
     test(`${name}, ${form}`, () => run((cluster = CLUSTER) => new KeyLogs(cluster, make())))
 }
 
+both('the height of a key after any number of batches is derived from its log', (fresh) => {
+  const keys = ['a', 'b', 'c', 'never']
+  const long = fc.array(fc.subarray(keys.slice(0, 3)), { maxLength: 80, size: 'max' })
+  fc.assert(
+    fc.property(long, fc.nat(9), (batches, begin) => {
+      const logs = fresh()
+      if (begin > 0) logs.beginAt('b', begin, sha256(u32(begin)))
+      const capture = () => ({ heights: keys.map((key) => logs.heightOf(key)), captured: logs.captureHeights() })
+      const earlier = [capture()]
+      for (const [i, on] of batches.entries()) {
+        logs.append(id(i), on)
+        earlier.push(capture())
+      }
+      for (const [count, { heights, captured }] of earlier.entries()) {
+        assert.equal(
+          keys.map((key) => logs.heightAfter(key, count)),
+          heights,
+        )
+        assert.equal(
+          captured.page(0, 9).sort(),
+          keys.flatMap((key, i) => (heights[i] ? [[key, heights[i]]] : [])),
+        )
+      }
+    }),
+    { seed },
+  )
+})
+
 both('heights start at 1, and a batch is at one height on each of its keys and nowhere else', (fresh) => {
   fc.assert(
     fc.property(steps, (batches) => {

@@ -84,7 +84,7 @@ test('each garbage-collection epoch retains what could be submitted again, and r
     execute(change)
     behind = []
     logs.beginEpoch(change)
-    const renewal = { change, ground: logs.epochStartHeights, time }
+    const renewal = { change, time }
     for (let i = random.upTo(20); i > 0; i--, time++) execute()
     const leave = retainedEntryFilter({ logs }, renewal)
     stored = stored.flatMap((outline) => leave(decodeEntry(outline)).map(encodeEntry))

@@ -32,6 +32,11 @@ export interface PagedHeights {
   page(from: number, to: number): [key: string, height: number][]
 }
 
+/** The heights of all logs at one time. */
+export interface CapturedHeights extends PagedHeights {
+  heightOf(key: string): number
+}
+
 /** The state of the key logs before a given set of recent batches was executed. */
 export interface EarlierLogState {
   /**
@@ -57,13 +62,8 @@ export class KeyLogs implements History {
   readonly #positions = new Map<Id, number>()
   /** The positions in the execution order of the batches that have no dependency keys. */
   readonly #keyless: number[] = []
-  /**
-   * The length of each dependency key's log at the start of the current epoch (protocol/epochs.md).
-   * `#heightsAtReconfiguration` holds the same data for epochs that have not started yet, keyed by
-   * the batch id of the reconfiguration that starts each.
-   */
-  epochStartHeights: Heights = new Map()
-  readonly #heightsAtReconfiguration = new Map<Id, Heights>()
+  /** The number of batches executed before the current epoch (protocol/epochs.md). */
+  #epochStart = 0
   #ofAnyEpoch: History | undefined
   /**
    * Caches, for recently queried batches, the batch's position in the log of each of its dependency
@@ -110,7 +110,6 @@ export class KeyLogs implements History {
     this.first = executed
     this.#horizon = [reconfigurationId, executed, digest]
     this.#digest.set(fromHex(digest))
-    this.#heightsAtReconfiguration.set(reconfigurationId, this.#heights())
   }
 
   /**
@@ -142,7 +141,6 @@ export class KeyLogs implements History {
     xorInto(this.#digest, batchId)
     this.#orderDigest = undefined
     this.#earlier.clear()
-    if (isReconfiguration(keys)) this.#heightsAtReconfiguration.set(batchId, this.#heights())
   }
 
   /**
@@ -151,11 +149,15 @@ export class KeyLogs implements History {
    * reconfiguration.
    */
   beginEpoch(reconfigurationId: Id): void {
-    for (const [before, heights] of this.#heightsAtReconfiguration) {
-      this.epochStartHeights = heights
-      this.#heightsAtReconfiguration.delete(before)
-      if (before === reconfigurationId) return
-    }
+    this.#epochStart = this.countThrough(reconfigurationId)
+  }
+
+  /**
+   * Returns the number of batches executed up to and including a reconfiguration. For one that was
+   * garbage-collected, returns the number of garbage-collected batches.
+   */
+  countThrough(reconfigurationId: Id): number {
+    return (this.positionOf(reconfigurationId) ?? this.first - 1) + 1
   }
 
   /**
@@ -174,10 +176,12 @@ export class KeyLogs implements History {
   }
 
   isBeforeEpoch(heights: Heights, keys: readonly string[]): boolean {
-    if (this.epochStartHeights.size === 0) return false
-    for (const key of isReconfiguration(keys) ? this.epochStartHeights.keys() : keys)
-      if ((heights.get(key) ?? 0) < (this.epochStartHeights.get(key) ?? 0)) return true
-    return false
+    if (this.#epochStart === 0) return false
+    return (isReconfiguration(keys) ? this.store.keys() : keys).some((key) => {
+      // Check the first entry that the vote lacks. Unlike the epoch's start, it is usually recent.
+      const height = heights.get(key) ?? 0
+      return height < this.heightOf(key) && this.first + (this.store.batchAt(key, height + 1) ?? -1) < this.#epochStart
+    })
   }
 
   /** The total number of executed batches, including garbage-collected ones. */
@@ -192,6 +196,14 @@ export class KeyLogs implements History {
 
   heightOf(key: string): number {
     return this.store.heightOf(key)
+  }
+
+  /**
+   * Returns the height that a key's log had after the first `count` executed batches. `count` must
+   * include all garbage-collected batches.
+   */
+  heightAfter(key: string, count: number): number {
+    return this.store.heightAfter(key, count - this.first)
   }
 
   differing(keys: readonly string[], heights: Heights): readonly string[] {
@@ -315,17 +327,15 @@ export class KeyLogs implements History {
   }
 
   /** Captures the current heights of all logs. The result stays unchanged as the logs grow. */
-  captureHeights(): PagedHeights {
-    const heights = this.store.heights()
+  captureHeights(): CapturedHeights {
+    const { store } = this
+    const [size, batches] = [store.size, this.executed.length]
+    const heightOf = (key: string) => store.heightAfter(key, batches)
     return {
-      size: heights.length,
-      page: (from, to) =>
-        this.store.keys(from, Math.min(to, heights.length)).map((key, i) => [key, heights[from + i] ?? 0]),
+      size,
+      heightOf,
+      page: (from, to) => store.keys(from, Math.min(to, size)).map((key) => [key, heightOf(key)]),
     }
-  }
-
-  #heights(): Heights {
-    return new Map(this.store.keys().map((key) => [key, this.heightOf(key)]))
   }
 
   /**

@@ -37,8 +37,8 @@ export interface LogStore {
   /** Appends the next batch to the log of each of its keys. */
   append(keys: readonly string[]): void
   heightOf(key: string): number
-  /** Returns the length of each dependency key's log, in the same order as `keys()`. */
-  heights(): Uint32Array
+  /** Returns the height that a key's log had after the first `batches` batches were appended. */
+  heightAfter(key: string, batches: number): number
   /**
    * Filters out dependency keys whose log is known to have the length given in `heights`. See
    * `History.differing`.
@@ -172,8 +172,9 @@ export class LogsInMaps implements LogStore {
     return log ? log.begin + log.batches.length : 0
   }
 
-  heights(): Uint32Array {
-    return Uint32Array.from(this.#logs.values(), ({ begin, batches }) => begin + batches.length)
+  heightAfter(key: string, batches: number): number {
+    const log = this.#logs.get(key)
+    return log ? log.begin + log.batches.findLastIndex((batch) => batch < batches) + 1 : 0
   }
 
   batchAt(key: string, height: number): number | undefined {

@@ -50,11 +50,10 @@ export function retainedEntryFilter(
  * the expiry times of transactions.
  */
 export function stateSyncEntryFilter(journal: Journal): (entry: HistoryEntry) => HistoryEntry[] {
-  const { epochs, logs } = journal
+  const { epochs } = journal
   const reconfigurationId = epochs.isRenewed ? epochs.reconfigurations.at(-1)?.batchId : undefined
   const retain =
-    reconfigurationId &&
-    retainedEntryFilter(journal, { change: reconfigurationId, ground: logs.epochStartHeights, time: epochs.renewedAt })
+    reconfigurationId && retainedEntryFilter(journal, { change: reconfigurationId, time: epochs.renewedAt })
   return (entry) => {
     if ('transactions' in entry && entry.transactions.expiries.length < entry.transactions.indexes.length)
       throw new MusigError(
