@@ -250,7 +250,7 @@ test('the retention period is optional, and is written only if the manifest has 
   const again = readManifest(JSON.parse(JSON.stringify(manifestToJson(manifest))))
   assert.equal([again.retentionSeconds, again.clusterId], [60, manifest.clusterId])
   for (const retentionSeconds of [0, 1.5, 2 ** 40])
-    assert.throws(() => makeManifest(content(3, { retentionSeconds })), isCode('BAD_INPUT'))
+    assert.throws(() => makeManifest(content(3, { retentionSeconds })), /retentionSeconds is/)
 })
 
 test.run()
