@@ -3,8 +3,8 @@ import { equalBytes, toHex } from '../base/bytes.js'
 import { unreachable } from '../base/errors.js'
 import { listOf } from '../base/normalize-user-input.js'
 import { timeText } from '../base/time.js'
-import type { Manifest } from '../core/model/manifest.js'
-import { type ReconfigurationStep, signerIndexOf } from '../core/model/reconfiguration.js'
+import type { Manifest, SignerEntry } from '../core/model/manifest.js'
+import { addedSignerOf, type ReconfigurationStep, removedKeyOf, signerIndexOf } from '../core/model/reconfiguration.js'
 import { boundsText } from './format-fault-bounds.js'
 
 /** A reconfiguration from one manifest to the next, in one or two steps. */
@@ -27,31 +27,37 @@ export function reconfigurationLines(reconfiguration: Reconfiguration): string[]
   const { n, quorum } = next
   return [
     `Reconfiguration of “${name}” in epoch ${epoch}, cluster id ${clusterId}`,
-    ...steps.map((step) => stepText(reconfiguration, step)),
+    ...steps.flatMap((step) => stepLines(reconfiguration, step)),
     ...(why === '' ? [] : [`Reason: ${why}`]),
     `Afterwards: ${n} ${n === 1 ? 'signer' : 'signers'}, ${quorum} are a quorum`,
     boundsText(next),
   ]
 }
 
-function stepText({ manifest, addresses }: Reconfiguration, step: ReconfigurationStep): string {
+function stepLines({ manifest, addresses }: Reconfiguration, step: ReconfigurationStep): string[] {
   const shown = (publicKey: Uint8Array) => `public key ${toHex(publicKey).slice(0, SHOWN_DIGITS)}…`
+  const leaves = (publicKey: Uint8Array) => `${signerName(manifest, publicKey)} leaves (${shown(publicKey)})`
+  function joins({ name, publicKey }: SignerEntry): string {
+    const url = addresses.find((address) => equalBytes(address.publicKey, publicKey))?.url
+    return `${name} joins${url === undefined ? '' : `, at ${url}`} (${shown(publicKey)})`
+  }
   switch (step.type) {
     case 'evict':
-      return `${evictedSignerName(manifest, step)} leaves (${shown(step.publicKey)})`
-    case 'admit': {
-      const { name, publicKey } = step.signer
-      const url = addresses.find((address) => equalBytes(address.publicKey, publicKey))?.url
-      return `${name} joins${url === undefined ? '' : `, at ${url}`} (${shown(publicKey)})`
-    }
+      return [leaves(step.publicKey)]
+    case 'admit':
+      return [joins(step.signer)]
+    case 'replace':
+      return [leaves(step.publicKey), joins(step.signer)]
     case 'renew':
-      return `The signer set stays the same; signers that prune garbage-collect old data, such as transactions that expired before ${timeText(step.time * 1000)}`
+      return [
+        `The signer set stays the same; signers that prune garbage-collect old data, such as transactions that expired before ${timeText(step.time * 1000)}`,
+      ]
     default:
       return unreachable(step)
   }
 }
 
-function evictedSignerName(manifest: Manifest, { publicKey }: { publicKey: Uint8Array }): string | undefined {
+function signerName(manifest: Manifest, publicKey: Uint8Array): string | undefined {
   return manifest.signers[signerIndexOf(manifest, publicKey)]?.name
 }
 
@@ -61,10 +67,14 @@ function evictedSignerName(manifest: Manifest, { publicKey }: { publicKey: Uint8
  */
 export function nextStepsText({ manifest, steps }: Pick<Reconfiguration, 'manifest' | 'steps'>): string | undefined {
   const tasks = steps.flatMap((step) => {
-    if (step.type === 'renew') return []
-    if (step.type === 'evict') return [`stop ${evictedSignerName(manifest, step)}’s signer`]
+    const [removed, added] = [removedKeyOf(step), addedSignerOf(step)]
     return [
-      `start ${step.signer.name}’s signer with the cluster’s genesis manifest and the new addresses (musig deploy systemd, or musig signer start --joins)`,
+      ...(removed ? [`stop ${signerName(manifest, removed)}’s signer`] : []),
+      ...(added
+        ? [
+            `start ${added.name}’s signer with the cluster’s genesis manifest and the new addresses (musig deploy systemd, or musig signer start --joins)`,
+          ]
+        : []),
     ]
   })
   return tasks.length === 0 ? undefined : `Next: ${tasks.join('; ')}`

@@ -24,7 +24,7 @@ const RETRY_MS = 50
 /** A reconfiguration that an operator first attempts at `atMs`. */
 export interface PlannedReconfiguration {
   atMs: number
-  type: ReconfigurationStep['type']
+  type: 'evict' | 'admit' | 'renew'
   /** The host to evict or admit. Unused for a garbage-collection epoch. */
   host: number
 }

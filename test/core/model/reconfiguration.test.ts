@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert'
 import { fromHex } from '../../../src/lib/base/bytes.js'
 import { fake, fakeEd25519 } from '../../../src/lib/bls/fake-signatures.js'
 import { Epochs } from '../../../src/lib/core/journal/epochs.js'
-import { EPOCH_KEY, isReconfiguration, keysConflict } from '../../../src/lib/core/model/dependency-keys.js'
+import { EPOCH_KEY, FENCE_KEYS, isReconfiguration, keysConflict } from '../../../src/lib/core/model/dependency-keys.js'
 import { type Manifest, manifestToJson, readManifest, signerEntry } from '../../../src/lib/core/model/manifest.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import {
@@ -13,6 +13,7 @@ import {
   makeReconfigurationTransaction,
   manifestAfter,
   type ReconfigurationStep,
+  type ReconfigurationVersion,
   signerIndexOf,
   validateReconfiguration,
 } from '../../../src/lib/core/model/reconfiguration.js'
@@ -40,14 +41,76 @@ const newcomer = () =>
   signerEntry(FAKE, keys[N]?.bls ?? new Uint8Array(32), keys[N]?.link ?? new Uint8Array(32), 'newcomer')
 
 /** Builds a reconfiguration of this manifest, approved by these signers. */
-function changing(step: ReconfigurationStep, approving: readonly number[], of: Manifest = manifest): Transaction {
+function changing(
+  step: ReconfigurationStep,
+  approving: readonly number[],
+  of: Manifest = manifest,
+  version: ReconfigurationVersion = 1,
+): Transaction {
   const approvals = new Map(
-    approving.map((seat) => [seat, approve(fake, of, step, keys[seat]?.bls ?? new Uint8Array(32))]),
+    approving.map((seat) => [seat, approve(fake, of, step, keys[seat]?.bls ?? new Uint8Array(32), version)]),
   )
-  const transaction = makeReconfigurationTransaction(FAKE, of, step, approvals, new Uint8Array(16))
+  const transaction = makeReconfigurationTransaction(FAKE, of, step, approvals, new Uint8Array(16), version)
   assert.ok(transaction)
   return transaction
 }
+
+const QUORUM = [0, 1, 2, 3]
+const replacing = (seat: number, signer = newcomer()): ReconfigurationStep => ({
+  type: 'replace',
+  publicKey: manifest.signers[seat]?.publicKey ?? new Uint8Array(48),
+  signer,
+})
+
+test('an approved reconfiguration cannot be turned into the other version', () => {
+  const [first, second] = [changing(evicting(4), QUORUM), changing(evicting(4), QUORUM, manifest, 2)]
+  assert.equal(second.deps, FENCE_KEYS)
+  assert.is(validateReconfiguration(FAKE, manifest, second), undefined)
+  assert.match(validateReconfiguration(FAKE, manifest, { ...first, deps: second.deps }) ?? '', /^approvals with /)
+  assert.match(validateReconfiguration(FAKE, manifest, { ...second, deps: first.deps }) ?? '', /^approvals with /)
+})
+
+test('a version 2 approval counts for no other step, and not after any step of the operators', () => {
+  const renewal: ReconfigurationStep = { type: 'renew', time: 5 }
+  const approvals = new Map(
+    QUORUM.map((i) => [i, approve(fake, manifest, renewal, keys[i]?.bls ?? new Uint8Array(32), 2)]),
+  )
+  function problemOf(from: Manifest, step: ReconfigurationStep): string {
+    const transaction = makeReconfigurationTransaction(FAKE, from, step, approvals, new Uint8Array(16), 2)
+    assert.ok(transaction)
+    return validateReconfiguration(FAKE, from, transaction) ?? 'valid'
+  }
+  assert.is(problemOf(manifest, renewal), 'valid')
+  assert.match(problemOf(manifest, { type: 'renew', time: 6 }), /^approvals with /)
+  assert.match(problemOf(manifest, evicting(4)), /^approvals with /)
+  assert.match(problemOf(manifestAfter(manifest, renewal), renewal), /^approvals with /)
+  const signer = newcomer()
+  const restored = manifestAfter(manifestAfter(manifest, { type: 'admit', signer }), {
+    type: 'evict',
+    publicKey: signer.publicKey,
+  })
+  assert.equal(restored.signers, manifest.signers)
+  assert.match(problemOf(restored, renewal), /^approvals with /)
+})
+
+test('a replacement exchanges one signer for one with new keys, under version 2 only', () => {
+  const problemOf = (step: ReconfigurationStep, of = manifest) =>
+    validateReconfiguration(FAKE, of, changing(step, QUORUM.slice(0, of.n), of, 2)) ?? 'valid'
+  assert.is(problemOf(replacing(4)), 'valid')
+  const next = manifestAfter(manifest, replacing(4))
+  assert.equal([next.epoch, next.n], [1, N])
+  assert.is(signerIndexOf(next, manifest.signers[4]?.publicKey ?? new Uint8Array()), -1)
+  assert.ok(signerIndexOf(next, newcomer().publicKey) >= 0)
+  assert.match(validateReconfiguration(FAKE, manifest, changing(replacing(4), QUORUM)) ?? '', /needs a version 2/)
+  assert.match(problemOf(replacing(4, { ...newcomer(), proof: newcomer().linkSignature })), /does not prove/)
+  const [old, fresh] = [keys[4], keys[N]]
+  assert.ok(old && fresh)
+  assert.match(problemOf(replacing(4, signerEntry(FAKE, old.bls, fresh.link, 'same'))), /needs new keys/)
+  assert.match(problemOf(replacing(4, signerEntry(FAKE, fresh.bls, old.link, 'same'))), /needs new keys/)
+  const single = [1, 2, 3, 4].reduce((from, seat) => manifestAfter(from, evicting(seat)), manifest)
+  assert.match(problemOf(replacing(0), single), /only signer/)
+  assert.match(problemOf(replacing(4), manifestAfter(manifest, evicting(4))), /does not belong/)
+})
 
 test('a reconfiguration needs the approval of a quorum of the old signer set', () => {
   assert.is(manifest.quorum, 4)

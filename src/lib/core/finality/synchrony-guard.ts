@@ -14,7 +14,7 @@ import { dropOldest, getOrAdd } from '../../base/collections.js'
 import type { KnownBatch } from '../journal/batch-state.js'
 import { type Certificate, rankOf } from '../model/certificate.js'
 import type { MessageOf } from '../model/message.js'
-import { decodeReconfiguration, signerIndexOf } from '../model/reconfiguration.js'
+import { decodeReconfiguration, removedKeyOf, signerIndexOf } from '../model/reconfiguration.js'
 import { valueDigest } from '../model/signed-statement-digests.js'
 import type { Batch } from '../model/transaction.js'
 import { omitsBatch, type Value } from '../model/vote-tally.js'
@@ -73,8 +73,8 @@ export class SynchronyGuard {
   get evictedSigner(): number | undefined {
     const { journal, manifest, self } = this.ctx
     const [reconfiguration] = journal.get(journal.closingReconfiguration ?? '')?.batch.transactions ?? []
-    const step = reconfiguration && decodeReconfiguration(reconfiguration).step
-    const signerIndex = step?.type === 'evict' ? signerIndexOf(manifest, step.publicKey) : self
+    const removed = reconfiguration && removedKeyOf(decodeReconfiguration(reconfiguration).step)
+    const signerIndex = removed ? signerIndexOf(manifest, removed) : self
     return signerIndex === self ? undefined : signerIndex
   }
 

@@ -1,16 +1,24 @@
 /**
  * Defines reconfigurations of the signer set (protocol/epochs.md): their steps, approvals and
  * validation, and the resulting manifest. A reconfiguration is the payload of a transaction with
- * the key `musig:epoch`, which conflicts with every batch (`dependency-keys.ts`).
+ * reserved keys, which conflict with every batch and give its version (`dependency-keys.ts`).
  */
 import { countBits, isBitmap } from '../../base/bitmap.js'
-import { equalBytes } from '../../base/bytes.js'
+import { equalBytes, type Id } from '../../base/bytes.js'
 import { bytes, type Decoded, fromCbor, id, nullable, object, tagged, toCbor, uint } from '../../base/codec.js'
+import { unreachable } from '../../base/errors.js'
 import { statementDigest } from '../../base/hash.js'
 import type { Bls, Crypto } from '../../bls/backend.js'
 import { jointSignature } from '../../bls/multi-signature.js'
-import { EPOCH_KEY, isReconfiguration } from './dependency-keys.js'
-import { keyProofsOf, type Manifest, nextEpochManifest, signerCodec, validateSignatures } from './manifest.js'
+import { EPOCH_KEY, FENCE_KEYS, isFence, isReconfiguration } from './dependency-keys.js'
+import {
+  keyProofsOf,
+  type Manifest,
+  nextEpochManifest,
+  type SignerEntry,
+  signerCodec,
+  validateSignatures,
+} from './manifest.js'
 import { LIMITS } from './protocol-limits.js'
 import { bitmapCodec, blsSignatureCodec } from './signed-statement-digests.js'
 import type { Transaction } from './transaction.js'
@@ -21,6 +29,8 @@ export const stepCodec = tagged({
   evict: object({ publicKey: bytes(48) }),
   /** Adds a signer, with its proof of possession and its signed link key. */
   admit: object({ signer: signerCodec }),
+  /** Removes the signer with this public key and adds another, in one epoch. */
+  replace: object({ publicKey: bytes(48), signer: signerCodec }),
   /**
    * Starts a new epoch with the same signers, so that the history before it can be
    * garbage-collected. Transactions whose expiry is earlier than `time` (Unix seconds) are never
@@ -29,11 +39,39 @@ export const stepCodec = tagged({
   renew: object({ time: uint(2 ** 40) }),
 })
 
-/** The maximum number of steps in one proposal. Replacing a signer's key takes two steps. */
+/** The maximum number of steps in one proposal. Under version 1, a replacement takes two steps. */
 export const MAX_STEPS = 2
 
 /** One step of a reconfiguration, which leads from one epoch's signer set to the next. */
 export type ReconfigurationStep = Decoded<typeof stepCodec>
+
+/**
+ * The version of a reconfiguration. The cost of version 1 grows with the number of keys, and nodes
+ * of earlier releases cannot decode version 2.
+ */
+export type ReconfigurationVersion = 1 | 2
+
+const STEPS_OF_VERSION_1: readonly ReconfigurationStep['type'][] = ['evict', 'admit', 'renew']
+
+/** Returns the reason why a version does not have this kind of step, or undefined if it does. */
+export function validateStepVersion(
+  { type }: ReconfigurationStep,
+  version: ReconfigurationVersion,
+): string | undefined {
+  return version === 1 && !STEPS_OF_VERSION_1.includes(type)
+    ? `the step “${type}” needs a version 2 reconfiguration`
+    : undefined
+}
+
+/** Returns the public key of the signer that a step removes, if it removes one. */
+export function removedKeyOf(step: ReconfigurationStep): Uint8Array | undefined {
+  return step.type === 'evict' || step.type === 'replace' ? step.publicKey : undefined
+}
+
+/** Returns the signer that a step adds, if it adds one. */
+export function addedSignerOf(step: ReconfigurationStep): SignerEntry | undefined {
+  return step.type === 'admit' || step.type === 'replace' ? step.signer : undefined
+}
 
 const reconfigurationCodec = object({
   /** The epoch that the reconfiguration starts, and the digest of that epoch's manifest. */
@@ -47,12 +85,37 @@ const reconfigurationCodec = object({
 /** The decoded payload of a reconfiguration transaction. */
 export type Reconfiguration = Decoded<typeof reconfigurationCodec>
 
-const approvalContent = object({ epoch: uint(2 ** 32), manifest: id, time: nullable(uint(2 ** 40)) })
+const version1Approval = object({ epoch: uint(2 ** 32), manifest: id, time: nullable(uint(2 ** 40)) })
+const version2Approval = object({ base: id, step: stepCodec })
 
-/** Returns the digest that a signer of the outgoing epoch signs to approve the next manifest. */
-export function approvalDigest({ clusterId, epoch }: Manifest, next: Manifest, step: ReconfigurationStep): Uint8Array {
+/**
+ * Returns the id to which a version 2 approval is bound. Every step that operators approve must
+ * lead to a manifest with a base that no earlier manifest had, because that alone prevents the
+ * replay of an approval.
+ */
+export function approvalBaseOf(manifest: Manifest): Id {
+  return manifest.manifestId
+}
+
+/**
+ * Returns the digest that a signer of the outgoing epoch signs to approve a step that leads to the
+ * manifest `next`. The versions have different tags, so an approval counts for only one of them.
+ */
+export function approvalDigest(
+  manifest: Manifest,
+  next: Manifest,
+  step: ReconfigurationStep,
+  version: ReconfigurationVersion = 1,
+): Uint8Array {
+  const { clusterId, epoch } = manifest
+  if (version === 2)
+    return statementDigest(
+      'musig/v2/approve',
+      clusterId,
+      toCbor(version2Approval, { base: approvalBaseOf(manifest), step }),
+    )
   const time = step.type === 'renew' ? step.time : null
-  const content = toCbor(approvalContent, { epoch, manifest: next.manifestId, time })
+  const content = toCbor(version1Approval, { epoch, manifest: next.manifestId, time })
   return statementDigest('musig/v1/approve', clusterId, content)
 }
 
@@ -61,17 +124,20 @@ export function approvalDigest({ clusterId, epoch }: Manifest, next: Manifest, s
  * two signers would have the same key.
  */
 export function manifestAfter(manifest: Manifest, step: ReconfigurationStep): Manifest {
-  if (step.type === 'renew') return nextEpochManifest(manifest, manifest.signers)
-  if (step.type === 'admit') return nextEpochManifest(manifest, [...manifest.signers, step.signer])
-  return nextEpochManifest(
-    manifest,
-    manifest.signers.filter(({ publicKey }) => !equalBytes(publicKey, step.publicKey)),
-  )
+  const [removed, added] = [removedKeyOf(step), addedSignerOf(step)]
+  const staying = manifest.signers.filter(({ publicKey }) => !removed || !equalBytes(publicKey, removed))
+  return nextEpochManifest(manifest, added ? [...staying, added] : staying)
 }
 
-/** Signs an approval of the manifest that results from a step. */
-export function approve(bls: Bls, manifest: Manifest, step: ReconfigurationStep, secretKey: Uint8Array): Uint8Array {
-  return bls.sign(secretKey, approvalDigest(manifest, manifestAfter(manifest, step), step))
+/** Signs an approval of a step that starts from this manifest. */
+export function approve(
+  bls: Bls,
+  manifest: Manifest,
+  step: ReconfigurationStep,
+  secretKey: Uint8Array,
+  version: ReconfigurationVersion = 1,
+): Uint8Array {
+  return bls.sign(secretKey, approvalDigest(manifest, manifestAfter(manifest, step), step, version))
 }
 
 /**
@@ -84,13 +150,14 @@ export function makeReconfigurationTransaction(
   step: ReconfigurationStep,
   approvals: ReadonlyMap<number, Uint8Array>,
   nonce: Uint8Array,
+  version: ReconfigurationVersion = 1,
 ): Transaction | undefined {
   const next = manifestAfter(manifest, step)
-  const joint = jointSignature(crypto.bls, manifest.n, approvalDigest(manifest, next, step), approvals)
+  const joint = jointSignature(crypto.bls, manifest.n, approvalDigest(manifest, next, step, version), approvals)
   if (!joint) return undefined
   const reconfiguration: Reconfiguration = { epoch: next.epoch, manifest: next.manifestId, step, approvals: joint }
   return {
-    deps: [EPOCH_KEY],
+    deps: version === 2 ? [...FENCE_KEYS] : [EPOCH_KEY],
     payload: toCbor(reconfigurationCodec, reconfiguration),
     client: null,
     nonce,
@@ -122,7 +189,8 @@ export function validateReconfiguration(
     const { step, approvals } = reconfiguration
     if (reconfiguration.epoch !== manifest.epoch + 1)
       return `the reconfiguration leads to epoch ${reconfiguration.epoch}, but the current epoch is ${manifest.epoch}`
-    const stepError = validateStep(crypto, manifest, step)
+    const version = isFence(transaction.deps) ? 2 : 1
+    const stepError = validateStepVersion(step, version) ?? validateStep(crypto, manifest, step)
     if (stepError !== undefined) return stepError
     const next = manifestAfter(manifest, step)
     if (reconfiguration.manifest !== next.manifestId)
@@ -130,7 +198,7 @@ export function validateReconfiguration(
     if (!isBitmap(approvals.signers, manifest.n)) return 'approvals of unknown signers'
     const count = countBits(approvals.signers)
     if (count < manifest.quorum) return `${count} signers approve, ${manifest.quorum} are needed`
-    const entries = [{ message: approvalDigest(manifest, next, step), signers: approvals.signers }]
+    const entries = [{ message: approvalDigest(manifest, next, step, version), signers: approvals.signers }]
     const problem = validateSignatures(crypto, manifest, { entries, signature: approvals.signature })
     return problem === undefined ? undefined : `approvals with ${problem}`
   } catch (error) {
@@ -153,13 +221,37 @@ export function isFutureReconfiguration({ epoch }: Manifest, transaction: Transa
 
 /** Returns the reason why a step cannot be applied to this manifest, or undefined if it can. */
 export function validateStep({ bls }: Crypto, manifest: Manifest, step: ReconfigurationStep): string | undefined {
-  if (step.type === 'renew') return undefined
-  if (step.type === 'evict') {
-    const isInSignerSet = manifest.signers.some(({ publicKey }) => equalBytes(publicKey, step.publicKey))
-    return isInSignerSet ? undefined : 'the key to evict does not belong to any signer'
+  switch (step.type) {
+    case 'renew':
+      return undefined
+    case 'evict':
+      return validateRemovedKey(manifest, step.publicKey)
+    case 'admit':
+      return manifest.n >= LIMITS.signers ? `more than ${LIMITS.signers} signers` : validateKeyProofs(bls, step.signer)
+    case 'replace':
+      return (
+        validateRemovedKey(manifest, step.publicKey) ??
+        validateSuccessor(manifest, step.signer) ??
+        validateKeyProofs(bls, step.signer)
+      )
+    default:
+      return unreachable(step)
   }
-  const { signer } = step
-  if (manifest.n >= LIMITS.signers) return `more than ${LIMITS.signers} signers`
+}
+
+function validateRemovedKey(manifest: Manifest, publicKey: Uint8Array): string | undefined {
+  return signerIndexOf(manifest, publicKey) < 0 ? 'the key to evict does not belong to any signer' : undefined
+}
+
+function validateSuccessor({ n, signers }: Manifest, { name, publicKey, linkKey }: SignerEntry): string | undefined {
+  if (n === 1) return 'the only signer cannot be replaced, because no signer of the next epoch would hold the history'
+  // A key that stayed would be treated both as evicted and as a signer while the epoch changes.
+  return signers.some((signer) => equalBytes(signer.publicKey, publicKey) || equalBytes(signer.linkKey, linkKey))
+    ? `signer ${name} has a key that is in the signer set already; a replacement needs new keys`
+    : undefined
+}
+
+function validateKeyProofs(bls: Bls, signer: SignerEntry): string | undefined {
   return bls.isPublicKey(signer.publicKey) && bls.verifyAll(keyProofsOf(signer))
     ? undefined
     : `signer ${signer.name} does not prove that it holds its keys`
