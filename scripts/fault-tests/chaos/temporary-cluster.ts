@@ -38,6 +38,11 @@ export class TemporaryCluster {
     return this.#musig(['cluster', 'down'])
   }
 
+  /** Runs `cluster status`. Rejects unless the cluster is ready and its nodes agree. */
+  status(args: readonly string[] = []): Promise<void> {
+    return this.#runSequentially(() => musig(this.home, ['cluster', 'status', ...args]))
+  }
+
   /** Kills a signer's process. */
   kill(signer: number): Promise<void> {
     return this.#musig(['cluster', 'kill', String(signer)])
@@ -97,7 +102,7 @@ export class TemporaryCluster {
   }
 
   #musig(args: readonly string[]): Promise<void> {
-    return this.#runSequentially(() => musig(this.home, args))
+    return this.#runSequentially(() => musig(this.home, [...args, '--json']))
   }
 
   /** Runs one command at a time, because each needs the result of the one before. */
@@ -111,7 +116,7 @@ export class TemporaryCluster {
 async function musig(home: string, args: readonly string[]): Promise<void> {
   // The command gets its own process group, so that Ctrl-C reaches only this script, which then
   // stops the cluster.
-  const child = spawn(process.execPath, [BIN, ...args, '--json'], {
+  const child = spawn(process.execPath, [BIN, ...args], {
     env: { ...process.env, MUSIG_HOME: home },
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: true,
