@@ -14,14 +14,14 @@ function digestOf(some: string[]) {
 
 /** The definition in protocol/epochs.md, written without any caching. */
 function expected(some: string[], prefix = 0): string {
-  const groups = [...new Set(some.map((id) => id.slice(0, prefix + 2)))]
+  const groups = [...new Set(some.map((id) => id.slice(0, Math.max(2, prefix + 1))))]
   const children =
-    prefix === 4
+    prefix === 3
       ? some
       : groups.map((group) =>
           expected(
             some.filter((id) => id.startsWith(group)),
-            prefix + 2,
+            group.length,
           ),
         )
   return sha256([...children].sort().join(''))

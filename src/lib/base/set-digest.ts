@@ -1,20 +1,20 @@
 /**
  * A collision-resistant digest of a growing set of ids that does not depend on the order in which
  * they were added. It is the root of a hash tree with two inner levels: ids are grouped by their
- * first two bytes, and those groups by their first byte. Adding an id invalidates only one path, so
- * the digest is cheap to keep up to date.
+ * first three hex digits, and those groups by their first two. Adding an id invalidates only one
+ * path, so the digest is cheap to keep up to date.
  */
 import { type Id, utf8 } from './bytes.js'
 import { getOrAdd } from './collections.js'
 import { sha256Id } from './hash.js'
 
-/** The ids with the same first byte, grouped by their second byte. */
+/** The ids with the same first two hex digits, grouped by their third. */
 interface Branch {
   leaves: Map<string, Leaf>
   digest: Id | undefined
 }
 
-/** The ids with the same first two bytes. */
+/** The ids with the same first three hex digits. */
 interface Leaf {
   ids: Id[]
   digest: Id
@@ -29,7 +29,7 @@ export class SetDigest {
   /** Adds an id that is not in the set yet. */
   add(id: Id): void {
     const branch = getOrAdd(this.#branches, id.slice(0, 2), () => ({ leaves: new Map(), digest: undefined }))
-    const leaf = getOrAdd(branch.leaves, id.slice(2, 4), () => ({ ids: [], digest: '' }))
+    const leaf = getOrAdd(branch.leaves, id.slice(2, 3), () => ({ ids: [], digest: '' }))
     leaf.ids.push(id)
     this.#changed.add(leaf)
     branch.digest = undefined
@@ -38,7 +38,7 @@ export class SetDigest {
 
   /**
    * Hashes changed leaves until `isTime` returns true, and returns whether it finished. Afterwards,
-   * reading `digest` hashes at most 65,536 leaf digests, however large the set is.
+   * reading `digest` hashes at most 4,096 leaf digests, however large the set is.
    */
   hash(isTime: () => boolean): boolean {
     for (const leaf of this.#changed) {
