@@ -10,6 +10,7 @@ import { Certificates } from './finality/handle-incoming-certificates.js'
 import { LogVerification } from './finality/log-verification.js'
 import { SynchronyGuard } from './finality/synchrony-guard.js'
 import { GuardMessages } from './finality/synchrony-guard-messages.js'
+import { EpochCloser } from './membership/close-epoch.js'
 import { CrossEpochMessages } from './membership/cross-epoch-messages.js'
 import { EpochTransition } from './membership/epoch-transition.js'
 import { Ballots } from './recovery/ballots.js'
@@ -26,6 +27,7 @@ import { CertificateAttestations } from './sync/confirm-certificates-with-other-
 import { LogSync } from './sync/log-sync.js'
 import { ReadBarrier } from './sync/read-barrier.js'
 import { BatchAdmission } from './voting/batch-admission.js'
+import { FenceConditions } from './voting/fence-conditions.js'
 import { Voter } from './voting/voter.js'
 
 /** Callbacks through which components report recovery results to the signer. */
@@ -56,6 +58,7 @@ export interface Components {
   stateRecoveryResponder: StateRecoveryResponder
   peerService: PeerService
   proposer: BatchProposer
+  epochCloser: EpochCloser
   epochTransition: EpochTransition
   crossEpochMessages: CrossEpochMessages
   logVerification: LogVerification
@@ -65,13 +68,14 @@ export function createComponents(
   ctx: SignerContext,
   { onLogVerified, onLogDiverged, onStateRecovered }: RecoveryCallbacks,
 ): Components {
-  const voter = new Voter(ctx)
+  const fenceConditions = new FenceConditions(ctx)
+  const voter = new Voter(ctx, fenceConditions)
   const admission = new BatchAdmission(ctx, voter)
   const guard = new SynchronyGuard(ctx)
   const attestations = new CertificateAttestations(ctx)
   const logSync = new LogSync(ctx, ctx.self, { missing: (ids) => attestations.requestAttestations(ids) })
   const certificates = new Certificates(ctx, admission, guard, attestations, logSync)
-  const acceptor = new Acceptor(ctx, voter, certificates, guard)
+  const acceptor = new Acceptor(ctx, voter, certificates, guard, fenceConditions)
   const notices = new GuardMessages(ctx, guard, certificates)
   const rounds = new Rounds(ctx, admission, voter, acceptor, certificates)
   const coordinator = new Coordinator(ctx, certificates, guard)
@@ -89,6 +93,7 @@ export function createComponents(
   const stateRecoveryResponder = new StateRecoveryResponder(ctx, gossip, rounds, coordinator)
   const peerService = new PeerService(ctx, certificates)
   const proposer = new BatchProposer(ctx, admission, voter, rounds)
+  const epochCloser = new EpochCloser(ctx, fenceConditions, voter, certificates)
   const epochTransition = new EpochTransition(ctx, guard, onLogDiverged)
   const crossEpochMessages = new CrossEpochMessages(ctx, admission, certificates, notices, logSync, epochTransition)
   const logVerification = new LogVerification(ctx, guard, onLogVerified, onLogDiverged)
@@ -100,6 +105,7 @@ export function createComponents(
       adaptiveTimeouts.startProbing()
       ballots.restartProgressTimer(batch.id)
       for (const component of [certificates.missing, logSync, readBarrier, detector]) component.onBatchArrived(batch.id)
+      epochCloser.onChange()
     },
     onSlowPath(batchId) {
       for (const component of [voter, proposer]) component.onSlowPath(batchId)
@@ -113,6 +119,7 @@ export function createComponents(
       rounds.onBatchCommitted(certificate, from, isOld)
       for (const component of [voter, logSync, attestations, proposer]) component.onBatchCommitted(id)
       if (ctx.isGuarded) for (const other of ctx.journal.pendingOn(keys)) certificates.recheckFinality(other)
+      epochCloser.onChange()
     },
     onBatchesExecuted(executed) {
       const ids = executed.map(({ batch }) => batch.id)
@@ -140,6 +147,7 @@ export function createComponents(
     stateRecoveryResponder,
     peerService,
     proposer,
+    epochCloser,
     epochTransition,
     crossEpochMessages,
     logVerification,

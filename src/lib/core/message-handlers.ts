@@ -7,6 +7,7 @@ import type { Components } from './assemble-signer.js'
 import type { Message, MessageOf } from './model/message.js'
 import type { SignerContext } from './shared-signer-state.js'
 import { detectLossFromPruning } from './state-loss/loss-detection.js'
+import { closedMessageAt } from './sync/closing-certificates.js'
 import { buildReadBarrierResponse } from './sync/read-barrier.js'
 
 export type Handlers = { readonly [T in Message['type']]: (from: number, message: MessageOf<T>) => void }
@@ -15,6 +16,7 @@ export type Handlers = { readonly [T in Message['type']]: (from: number, message
 export const NON_SIGNER_MESSAGE_TYPES: ReadonlySet<Message['type']> = new Set([
   'certificate',
   'finals',
+  'closed',
   'fetch',
   'have',
   'certified-request',
@@ -60,7 +62,11 @@ export function createHandlers(ctx: SignerContext, components: Components): Hand
     have: (from, message) => certificates.onHave(from, message),
     'certified-request': (from, message) => ctx.send(from, attestations.buildResponse(message)),
     certified: (from, message) => attestations.onCertified(from, message),
-    sync: (from, message) => logSync.onSync(from, message),
+    sync: (from, message) => {
+      logSync.onSync(from, message)
+      const closed = closedMessageAt(ctx.journal, message.executed)
+      if (closed) ctx.send(from, closed)
+    },
     page: (from, message) => {
       logSync.onPage(from, message)
       detectLossFromPruning(ctx, logSync.prunedBy)
@@ -83,6 +89,8 @@ export function createHandlers(ctx: SignerContext, components: Components): Hand
       ctx.isNonVoting || ctx.sendImmediately(from, buildReadBarrierResponse(ctx.journal, message)),
     news: (from, message) => readBarrier.onResponse(from, message),
     rest: (from) => proposer.onPause(from),
+    executed: (from, message) => components.epochCloser.onReport(from, message),
+    closed: (from, message) => components.epochCloser.onClosed(from, message),
     // The evidence component (`gossip.ts`) inspects every message after its handler has run, and
     // processes these three message types at that point. They need no handler here.
     heard: ignored,

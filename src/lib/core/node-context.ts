@@ -9,10 +9,9 @@ import type { Effect, ExecutedBatch, SuspicionKind } from './events-and-effects.
 import { Journal } from './journal/journal.js'
 import type { JournalMemory } from './journal/storage-interfaces.js'
 import type { ArrivalView } from './model/arrival-view.js'
-import type { Certificate } from './model/certificate.js'
 import type { Manifest } from './model/manifest.js'
 import type { Message } from './model/message.js'
-import type { DurableRecord, NonExecutingRecord } from './model/write-ahead-log-records.js'
+import type { DurableRecord, ExecutingRecord, NonExecutingRecord } from './model/write-ahead-log-records.js'
 import { ALL_RULES, type Rules } from './rules-that-tests-can-disable.js'
 import { Timers } from './timers.js'
 
@@ -62,11 +61,11 @@ export class NodeContext {
   }
 
   /**
-   * Writes the final certificate of a batch and executes every batch that becomes executable as a
-   * result. Returns those batches in execution order.
+   * Writes a final certificate or a closing certificate, and executes every batch that becomes
+   * executable as a result. Returns those batches in execution order.
    */
-  persistAndExecute(certificate: Certificate): ExecutedBatch[] {
-    return this.#write({ type: 'certificate', certificate })
+  persistAndExecute(record: ExecutingRecord): ExecutedBatch[] {
+    return this.#write(record)
   }
 
   #write(record: DurableRecord, reference?: ArrivalView): ExecutedBatch[] {

@@ -162,6 +162,23 @@ export const ALL_RULES = {
    * reconfiguration move to the next epoch.
    */
   changesEnd: true,
+  /** A signer votes on a fence only when a quorum has executed the same batches as the signer. */
+  stableBeforeFenceVote: true,
+  /** A signer accepts a value for a fence only when a quorum has executed the same batches. */
+  stableBeforeFenceAccept: true,
+  /**
+   * A signer does not accept a value for a fence that leaves out an undecided batch which the
+   * signer received before the fence.
+   */
+  fenceAwaitsEarlierBatches: true,
+  /** A signer signs the closing statement only when every predecessor of the fence is committed. */
+  closingAwaitsPredecessors: true,
+  /** Of several fences, the first in the decided order ends the epoch. */
+  fencesOrdered: true,
+  /** A node verifies a closing certificate before it uses it. */
+  closingVerified: true,
+  /** A node executes a fence only after exactly the batches that the closing certificate states. */
+  fenceExecutedLast: true,
   /** Timeouts grow with the measured response times of other signers. */
   measuredWaits: true,
   /** A queued transaction is not proposed while it is in another signer's batch. */

@@ -10,6 +10,7 @@ import type { Certificates } from './finality/handle-incoming-certificates.js'
 import type { Message, MessageOf } from './model/message.js'
 import { LIMITS } from './model/protocol-limits.js'
 import type { SignerContext } from './shared-signer-state.js'
+import { closedMessageAt } from './sync/closing-certificates.js'
 import { buildReadBarrierResponse } from './sync/read-barrier.js'
 import { pageOf } from './sync/serve-log-pages.js'
 
@@ -70,6 +71,8 @@ export class PeerService {
     const length = journal.logs.count
     const isAlike = executed === length && digest === journal.logs.executedDigest
     this.ctx.send(peer, pageOf(journal, isAlike ? length : from))
+    const closed = closedMessageAt(journal, executed)
+    if (closed) this.ctx.send(peer, closed)
   }
 
   /** Pushes executed batches to the peers (non-voting nodes) that have subscribed. */
@@ -79,6 +82,9 @@ export class PeerService {
       // Send the same message object to all peers, so that it is encoded only once.
       const have: Message = { type: 'have', batch, certificate }
       for (const peer of this.#subscribed) this.ctx.send(peer, have)
+      const { closing } = this.ctx.journal
+      if (closing?.batchId !== batch.id) continue
+      for (const peer of this.#subscribed) this.ctx.send(peer, { type: 'closed', closing })
     }
   }
 }

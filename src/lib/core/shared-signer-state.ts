@@ -16,6 +16,7 @@ import { LIMITS } from './model/protocol-limits.js'
 import { signerIndexOf, validateReconfiguration } from './model/reconfiguration.js'
 import { valueDigest } from './model/signed-statement-digests.js'
 import { type Batch, type Transaction, validateClientSignature } from './model/transaction.js'
+import type { ExecutingRecord } from './model/write-ahead-log-records.js'
 import { NodeContext, type NodeContextOptions } from './node-context.js'
 
 type ThreadResult = Extract<Event, { type: 'signed' | 'verified' }>
@@ -257,11 +258,11 @@ export class SignerContext extends NodeContext {
   }
 
   /**
-   * Writes a final certificate and executes batches as the base class does. Before returning, it
+   * Writes a certificate and executes batches as the base class does. Before returning, it
    * also delivers them to the state machine and notifies the other components through `events`.
    */
-  override persistAndExecute(certificate: Certificate): ExecutedBatch[] {
-    const executed = super.persistAndExecute(certificate)
+  override persistAndExecute(record: ExecutingRecord): ExecutedBatch[] {
+    const executed = super.persistAndExecute(record)
     for (const batch of executed) this.effect({ type: 'execute', executed: batch })
     if (executed.length > 0) this.events.onBatchesExecuted(executed)
     return executed

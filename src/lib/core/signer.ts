@@ -273,6 +273,7 @@ export class Signer implements Steppable {
     this.components.rounds.onSigningResumed()
     this.components.ballots.onSigningResumed()
     this.components.proposer.resume()
+    this.components.epochCloser.onChange()
   }
 
   /**

@@ -14,12 +14,14 @@ import type { Journal } from '../core/journal/journal.js'
 import { decodeSnapshot } from '../core/journal/snapshot.js'
 import type { RequiredHeight } from '../core/model/arrival-view.js'
 import { type Certificate, certificateId, certifiedValue, validateCertificate } from '../core/model/certificate.js'
+import { isSameSet } from '../core/model/closing-certificate.js'
 import type { Message, MessageOf } from '../core/model/message.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import { type Batch, isSignedBatch } from '../core/model/transaction.js'
 import type { DurableRecord } from '../core/model/write-ahead-log-records.js'
 import { NodeContext, type NodeContextOptions } from '../core/node-context.js'
 import { BatchFetcher } from '../core/sync/batch-fetcher.js'
+import { ClosingCertificates } from '../core/sync/closing-certificates.js'
 import { LogSync } from '../core/sync/log-sync.js'
 import { ReadBarrier } from '../core/sync/read-barrier.js'
 import { Confirmations } from './confirm-log-with-signers.js'
@@ -56,6 +58,7 @@ export class Learner implements Steppable {
   #logSync: LogSync
   #missingBatches: BatchFetcher
   readonly #readBarrier: ReadBarrier
+  readonly #closings: ClosingCertificates
   /**
    * Batches with a verified certificate that refers to log entries which the peer does not have
    * yet, each with the key whose log is behind.
@@ -98,6 +101,7 @@ export class Learner implements Steppable {
     })
     this.#logSync = this.#newLogSync()
     this.#missingBatches = this.#newMissingBatches()
+    this.#closings = new ClosingCertificates(ctx)
     this.#readBarrier = new ReadBarrier(ctx, {
       isExecuted: (batchId) =>
         confirm > 0 ? this.#confirmations.isDelivered(batchId) : this.journal.isExecuted(batchId),
@@ -223,6 +227,7 @@ export class Learner implements Steppable {
         return unreachable(event)
     }
     this.#commitHeld()
+    this.#onOrdered(this.#closings.record())
     const ends = this.#ctx.journal.closingReconfiguration !== undefined
     if (ends) this.#ctx.effect({ type: 'persist', record: { type: 'epoch' } })
     // The manifest also changes when the log is rolled back to before a reconfiguration.
@@ -244,6 +249,8 @@ export class Learner implements Steppable {
     switch (message.type) {
       case 'have':
         return this.#onHave(from, message)
+      case 'closed':
+        return this.#onClosed(from, message)
       case 'page':
         this.#reportedCounts.set(from, message.executed)
         return this.#ctx.connected.has(from) ? this.#logSync.onPage(from, message) : undefined
@@ -287,6 +294,18 @@ export class Learner implements Steppable {
     return problem === undefined ? undefined : `a certificate with ${problem}`
   }
 
+  #onClosed(from: number, { closing }: MessageOf<'closed'>): void {
+    const { journal } = this.#ctx
+    const problem = this.#closings.receive(closing)
+    if (problem !== undefined) return this.#distrust(from, `a closing certificate with ${problem}`, closing.batchId)
+    const { held } = this.#closings
+    if (held?.epoch !== journal.manifest.epoch) return
+    this.#missingBatches.request([held.batchId], [from])
+    // A peer that has more batches than the epoch ends with has used a certificate that was replaced.
+    const isContradicted = journal.logs.count >= held.executed && !isSameSet(held, journal.executedSet)
+    if (isContradicted && this.#confirm > 0) this.#resynchronize([...this.#linked])
+  }
+
   #onHeads(from: number, message: MessageOf<'heads'>): void {
     if (this.#confirm === 0) return
     this.#confirmations.onHeads(from, message)
@@ -306,7 +325,7 @@ export class Learner implements Steppable {
     if ('behindOn' in value) return this.#hold({ ...certified, behindOn: value.behindOn })
     this.#release(batch.id)
     if (!journal.get(batch.id)) this.#ctx.persist({ type: 'batch', batch })
-    const executed = this.#ctx.persistAndExecute(certificate)
+    const executed = this.#ctx.persistAndExecute({ type: 'certificate', certificate })
     this.#missingBatches.onBatchArrived(batch.id)
     this.#logSync.onBatchCommitted(batch.id)
     this.#fetchPredecessors([batch.id], [from])

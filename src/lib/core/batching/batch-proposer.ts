@@ -10,7 +10,7 @@
 import type { Id } from '../../base/bytes.js'
 import type { ExecutedBatch, TransactionRequest } from '../events-and-effects.js'
 import { heightBytesOf } from '../model/arrival-view.js'
-import { isReconfiguration } from '../model/dependency-keys.js'
+import { isReconfiguration, isVersion1Reconfiguration } from '../model/dependency-keys.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import { isFutureReconfiguration } from '../model/reconfiguration.js'
 import { type Batch, makeBatch, type Transaction, transactionId } from '../model/transaction.js'
@@ -141,7 +141,7 @@ export class BatchProposer {
       (expiry !== null && expiry < Math.max(time, journal.epochs.renewedAt) ? 'past its expiry' : undefined) ??
       options.objection?.(transaction) ??
       this.ctx.validateTransaction(transaction) ??
-      (isReconfiguration(transaction.deps) ? this.#checkReconfigurationLimits() : undefined)
+      (isVersion1Reconfiguration(transaction.deps) ? this.#checkReconfigurationLimits() : undefined)
     if (problem !== undefined) return { status: 'rejected', reason: problem }
     if (!isInSignerSet) return busy(`this node is not a signer in epoch ${manifest.epoch}; submit to a node that is`)
     if (hasLostRecords)
@@ -162,8 +162,8 @@ export class BatchProposer {
   }
 
   /**
-   * Returns the reason why the execution history is too large to allow a reconfiguration, or
-   * undefined if the history is small enough. The size is limited because each vote on a
+   * Returns the reason why the execution history is too large for a version 1 reconfiguration, or
+   * undefined if the history is small enough. The size is limited because each vote on such a
    * reconfiguration must state the log height of every dependency key.
    */
   #checkReconfigurationLimits(): string | undefined {
@@ -265,13 +265,11 @@ export class BatchProposer {
     const { timers, now, batchSize } = this.ctx
     if (this.#isPaused) return this.#proposeReconfiguration()
     let proposeNow = isDue
-    // No batch is executed after a reconfiguration in the same epoch. Once a reconfiguration has
-    // been executed, queued transactions therefore wait for the next epoch.
     while (
       this.#queue.waiting.length > 0 &&
       this.#undecided.size < windowOf(this.ctx.manifest) &&
       !this.ctx.isNonVoting &&
-      this.ctx.journal.closingReconfiguration === undefined
+      !this.#isEpochEnding
     ) {
       const enough = this.#inFlight.size === 1 ? Math.min(PIPELINE_THRESHOLD, batchSize) : batchSize
       if (this.#inFlight.size > 0 && !proposeNow && this.#queue.waiting.length < enough) {
@@ -291,6 +289,15 @@ export class BatchProposer {
     }
   }
 
+  /**
+   * Whether a new batch would be ordered after a reconfiguration, and so would never be executed.
+   * Queued transactions then wait for the next epoch.
+   */
+  get #isEpochEnding(): boolean {
+    const { fences, closingReconfiguration } = this.ctx.journal
+    return fences.length > 0 || closingReconfiguration !== undefined
+  }
+
   get #isPaused(): boolean {
     return this.ctx.now < this.#pausedUntil
   }
@@ -302,7 +309,7 @@ export class BatchProposer {
   #proposeReconfiguration(): void {
     const { timers, now, journal, isNonVoting, manifest } = this.ctx
     const reconfiguration = this.#queue.waiting.find(({ transaction }) => isReconfiguration(transaction.deps))
-    if (!reconfiguration || isNonVoting || journal.closingReconfiguration !== undefined) return
+    if (!reconfiguration || isNonVoting || this.#isEpochEnding) return
     const propagatedAt = reconfiguration.since + manifest.timing.hopTimeoutMs / PAUSE_PROPAGATION_DIVISOR
     const latest = reconfiguration.since + MAX_RECONFIGURATION_WAIT_MS
     const until = now < propagatedAt ? propagatedAt : latest

@@ -185,7 +185,7 @@ export class Certificates implements CertificateUpcalls {
 
   #commit({ batch }: KnownBatch, certificate: Certificate, from: number, isVouched = false): void {
     const { journal } = this.ctx
-    this.ctx.persistAndExecute(certificate)
+    this.ctx.persistAndExecute({ type: 'certificate', certificate })
     this.ctx.events.onBatchCommitted(batch, certificate, from, isVouched)
     const value = journal.get(certificate.batchId)?.committed?.value
     if (!value || journal.isExecuted(certificate.batchId)) return
@@ -246,6 +246,7 @@ export class Certificates implements CertificateUpcalls {
       bytes += batch.bytes.length
       if (bytes > LIMITS.messageBytes) return
       this.ctx.send(from, { type: 'have', batch, certificate: known?.committed?.certificate ?? null })
+      if (known?.closing) this.ctx.send(from, { type: 'closed', closing: known.closing })
     }
   }
 

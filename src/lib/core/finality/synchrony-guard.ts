@@ -236,13 +236,16 @@ export class SynchronyGuard {
    * Yields the batches of the same epoch that conflict with this batch. Executed batches up to the
    * log positions in `value.base` are skipped, because the value already orders them before this
    * batch. Batches of other epochs are skipped too, because epochs are executed one after another.
+   * So are fences, which quorum intersection alone orders against every batch.
    */
   *#conflictsOf({ id: batchId, epoch, keys }: Batch, value: Value): Iterable<Id> {
     const { journal } = this.ctx
     // In the first epoch, skip looking up each batch's epoch, because that may require a disk read.
     const isFirstEpoch = journal.epochs.reconfigurations.length === 0
     const counts = (named: Id) =>
-      named !== batchId && (isFirstEpoch || (journal.get(named)?.batch.epoch ?? epoch) === epoch)
+      named !== batchId &&
+      !journal.fences.includes(named) &&
+      (isFirstEpoch || (journal.get(named)?.batch.epoch ?? epoch) === epoch)
     for (const named of journal.pendingOn(keys)) if (counts(named)) yield named
     for (const named of journal.executedAbove(keys, value.base)) if (counts(named)) yield named
   }

@@ -6,6 +6,7 @@ import type { Id } from '../../base/bytes.js'
 import { unreachable } from '../../base/errors.js'
 import type { ArrivalView } from '../model/arrival-view.js'
 import type { Certificate, Order } from '../model/certificate.js'
+import type { ClosingCertificate } from '../model/closing-certificate.js'
 import type { Batch } from '../model/transaction.js'
 import type { Value } from '../model/vote-tally.js'
 import type { DurableRecord } from '../model/write-ahead-log-records.js'
@@ -33,6 +34,8 @@ export interface KnownBatch {
    */
   lock?: Decision | undefined
   committed?: Decision | undefined
+  /** The closing certificate, if the batch is the fence that ends its epoch. */
+  closing?: ClosingCertificate
   /**
    * True if this signer lost stored records and rejoined the cluster while the batch was undecided.
    * The signer then does not know what it signed about the batch before the loss.
@@ -51,12 +54,13 @@ export interface Decision {
 /** A record that updates the state of a batch that has already arrived. */
 export type BatchStateRecord = Extract<
   DurableRecord,
-  { type: 'vote' | 'order' | 'accept' | 'promise' | 'lock' | 'certificate' }
+  { type: 'vote' | 'order' | 'accept' | 'promise' | 'lock' | 'certificate' | 'closing' }
 >
 
 /** Returns the id of the batch that a record refers to. */
 export function batchIdIn(record: BatchStateRecord): Id {
   if ('batchId' in record) return record.batchId
+  if (record.type === 'closing') return record.closing.batchId
   return 'order' in record ? record.order.batchId : record.certificate.batchId
 }
 
@@ -100,6 +104,9 @@ export function applyToBatch(
     case 'certificate':
       known.committed = decided(known, record.certificate)
       delete known.lock
+      return
+    case 'closing':
+      known.closing = record.closing
       return
     default:
       unreachable(record)

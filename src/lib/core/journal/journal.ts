@@ -8,8 +8,9 @@ import { invariant, unreachable } from '../../base/errors.js'
 import type { ExecutedBatch } from '../events-and-effects.js'
 import { type ArrivalView, freezeView, type Heights, idsAbove } from '../model/arrival-view.js'
 import { type Certificate, certifiedValue } from '../model/certificate.js'
+import { type ClosingCertificate, type ExecutedSet, isSameSet } from '../model/closing-certificate.js'
 import type { History } from '../model/dependency-key-log-interface.js'
-import { isReconfiguration } from '../model/dependency-keys.js'
+import { isReconfiguration, isVersion1Reconfiguration } from '../model/dependency-keys.js'
 import type { ExecutedWatermark } from '../model/executed-batches-watermark.js'
 import type { Manifest } from '../model/manifest.js'
 import { decodeReconfiguration } from '../model/reconfiguration.js'
@@ -17,6 +18,7 @@ import type { Batch, BatchSummary, Transaction } from '../model/transaction.js'
 import type { Value } from '../model/vote-tally.js'
 import type { DurableRecord } from '../model/write-ahead-log-records.js'
 import { KeyLogs } from '../ordering/dependency-key-logs.js'
+import { ExecutedBatchesDigest } from '../ordering/digest-of-executed-batches.js'
 import { ExecutionScheduler, type WaitingFor } from '../ordering/execution-scheduler.js'
 import { PendingBatches } from '../ordering/pending-batches.js'
 import { ALL_RULES, type Rules } from '../rules-that-tests-can-disable.js'
@@ -80,6 +82,7 @@ export class Journal {
   /** Summaries of the pruned batches, which are a prefix of `logs.executed`. */
   readonly #prunedBatches = new Map<Id, { initiator: number; isFast: boolean | null }>()
   #execution: ExecutionScheduler
+  readonly #executedDigest = new ExecutedBatchesDigest()
   /** Whether the operator has ever acknowledged that this signer lost records. */
   hasRejoined = false
   /**
@@ -158,6 +161,7 @@ export class Journal {
       case 'promise':
       case 'lock':
       case 'certificate':
+      case 'closing':
         return this.#applyBatchRecord(record, number)
       case 'rejoin':
         this.hasRejoined = true
@@ -282,13 +286,28 @@ export class Journal {
     return this.#pending.someOn(key, (batchId) => predicate(this.batches.get(batchId)?.batch.initiator))
   }
 
+  /** The fences (version 2 reconfigurations) that have arrived in this epoch, in arrival order. */
+  get fences(): readonly Id[] {
+    return this.#pending.fences
+  }
+
+  /** The recorded closing certificate of the current epoch, if there is one. */
+  get closing(): ClosingCertificate | undefined {
+    return this.fences.map((batchId) => this.get(batchId)?.closing).find((closing) => closing !== undefined)
+  }
+
+  /** Identifies the set of batches that this node has executed. */
+  get executedSet(): ExecutedSet {
+    const digest = this.#executedDigest.read(this.logs, this.epochStartPosition)
+    return { epoch: this.manifest.epoch, executed: this.logs.count, digest }
+  }
+
   /**
-   * Returns the dependency keys on which a batch can conflict with other batches. Normally these
-   * are the batch's own keys. A reconfiguration conflicts with everything, so all known keys are
-   * returned for it.
+   * Returns the dependency keys whose log heights a vote on a batch states. These are the batch's
+   * own keys, or all known keys for a version 1 reconfiguration.
    */
   scopeOf(keys: readonly string[]): readonly string[] {
-    return this.#conflictsWithAll(keys) ? this.logs.keys() : keys
+    return this.#namesAllExecuted(keys) ? this.logs.keys() : keys
   }
 
   /**
@@ -298,7 +317,7 @@ export class Journal {
    */
   *executedAbove(keys: readonly string[], heights: Heights): Iterable<Id> {
     yield* this.logs.above(this.scopeOf(keys), heights)
-    if (this.#conflictsWithAll(keys)) yield* this.keyless()
+    if (this.#namesAllExecuted(keys)) yield* this.keyless()
   }
 
   /** Returns the batches of the current epoch that are executed and have no dependency keys. */
@@ -320,8 +339,9 @@ export class Journal {
     )
   }
 
-  #conflictsWithAll(keys: readonly string[]): boolean {
-    return this.#rules.changesConflict && isReconfiguration(keys)
+  /** Whether a vote on a batch with these keys has to name every executed batch. */
+  #namesAllExecuted(keys: readonly string[]): boolean {
+    return this.#rules.changesConflict && isVersion1Reconfiguration(keys)
   }
 
   /** Returns one more than the highest sequence number received from a root signer. */
@@ -514,9 +534,9 @@ export class Journal {
 
   #arrive(batch: Batch, number: number, reference?: ArrivalView): void {
     if (this.hasArrived(batch.id)) return
-    const conflictsWithAll = this.#conflictsWithAll(batch.keys)
-    const pending = [...this.pendingOn(batch.keys), ...(conflictsWithAll ? this.keyless() : [])]
-    const frozen = freezeView(this.scopeOf(batch.keys), pending, this.logs, conflictsWithAll ? undefined : reference)
+    const namesAll = this.#namesAllExecuted(batch.keys)
+    const pending = [...this.pendingOn(batch.keys), ...(namesAll ? this.keyless() : [])]
+    const frozen = freezeView(this.scopeOf(batch.keys), pending, this.logs, namesAll ? undefined : reference)
     this.#enter({ batch, frozen, promised: 0, orders: new Map(), records: [number] })
   }
 
@@ -536,9 +556,21 @@ export class Journal {
     if (record.type === 'certificate' && known.committed) return []
     applyToBatch(known, record, (_, certificate) => ({ certificate, value: this.#valueOf(known, certificate) }))
     if (record.type === 'vote' || record.type === 'certificate') this.#unvoted.delete(batchId)
+    if (record.type === 'closing') return this.#executeFenceIfDue()
     if (record.type !== 'certificate') return []
     this.#undecided.delete(batchId)
-    return this.#execution.commit(batchId).map((id) => this.#executed(id))
+    const executed = this.#execution.commit(batchId).map((id) => this.#executed(id))
+    this.#executedDigest.update(this.logs, this.epochStartPosition)
+    return this.fences.length > 0 ? [...executed, ...this.#executeFenceIfDue()] : executed
+  }
+
+  /** Executes the fence once exactly the batches that its closing certificate states are executed. */
+  #executeFenceIfDue(): ExecutedBatch[] {
+    const { closing } = this
+    if (!closing || this.closingReconfiguration !== undefined || !this.isDecided(closing.batchId)) return []
+    if (this.#rules.fenceExecutedLast && !isSameSet(closing, this.executedSet)) return []
+    this.#execution.executeFence(closing.batchId)
+    return [this.#executed(closing.batchId)]
   }
 
   /**

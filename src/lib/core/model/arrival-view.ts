@@ -8,7 +8,7 @@ import { type Id, isAscending, utf8Length } from '../../base/bytes.js'
 import { cachingCodec } from '../../base/caching-codec.js'
 import { type Codec, checked, id, list, mapOf, object, rejectValue, text, uint } from '../../base/codec.js'
 import type { History } from './dependency-key-log-interface.js'
-import { isReconfiguration } from './dependency-keys.js'
+import { isFence, isReconfiguration, isVersion1Reconfiguration } from './dependency-keys.js'
 import { LIMITS } from './protocol-limits.js'
 
 /**
@@ -19,7 +19,7 @@ export const heightsCodec: Codec<Map<string, number>> = heightsOf(LIMITS.keysPer
 
 /**
  * Encodes a map from dependency key to log length, with a higher limit on the number of keys. A
- * reconfiguration needs the higher limit because it conflicts on all keys.
+ * version 1 reconfiguration needs the higher limit because its votes list all keys.
  */
 export const allHeightsCodec: Codec<Map<string, number>> = heightsOf(LIMITS.keysPerChange)
 
@@ -75,10 +75,11 @@ export function pendingLimit(keys: readonly string[]): number {
 
 /**
  * Returns the dependency keys that a vote on a batch may refer to. Normally these are the batch's
- * own keys. A reconfiguration conflicts on every key, so all keys in `heights` are returned for it.
+ * own keys. A vote on a version 1 reconfiguration may refer to any key, so all keys in `heights`
+ * are returned for it.
  */
 export function keysInScope(keys: readonly string[], heights: Heights | undefined): Iterable<string> {
-  return isReconfiguration(keys) ? (heights?.keys() ?? []) : keys
+  return isVersion1Reconfiguration(keys) ? (heights?.keys() ?? []) : keys
 }
 
 /** The number of executed batches on each dependency key. An absent key has height 0. */
@@ -101,9 +102,9 @@ export function heightsOn(keys: readonly string[], history: History): Map<string
 
 /**
  * Captures this signer's current arrival view of a batch: the conflicting batches that it has
- * received so far. `keys` are the batch's keys, or all keys for a reconfiguration. `pendingIds` are
- * the conflicting batches that have arrived but are not executed. If the result equals the root
- * signer's view (`reference`), that object is reused, which saves memory and comparisons.
+ * received so far. `keys` are the keys that the vote covers. `pendingIds` are the conflicting
+ * batches that have arrived but are not executed. If the result equals the root signer's view
+ * (`reference`), that object is reused, which saves memory and comparisons.
  */
 export function freezeView(
   keys: readonly string[],
@@ -168,7 +169,7 @@ const verifiedKeysByHeights = new WeakMap<Heights, readonly string[]>()
 
 /** Whether `heights` contains only keys of the batch. */
 function coversOnlyKeys(keys: readonly string[], heights: Heights): boolean {
-  if (isReconfiguration(keys) || verifiedKeysByHeights.get(heights) === keys) return true
+  if (isVersion1Reconfiguration(keys) || verifiedKeysByHeights.get(heights) === keys) return true
   let found = 0
   for (const key of keys) if (heights.has(key)) found++
   if (found !== heights.size) return false
@@ -195,7 +196,7 @@ function differing(keys: readonly string[], heights: Heights, history: History):
  * batches `heights` refers to. Passing the batch's `keys` speeds up the search.
  */
 export function findKeyAhead(heights: Heights, history: History, keys?: readonly string[]): RequiredHeight | undefined {
-  const isOfBatch = keys && !isReconfiguration(keys) && coversOnlyKeys(keys, heights)
+  const isOfBatch = keys && !isVersion1Reconfiguration(keys) && coversOnlyKeys(keys, heights)
   for (const key of isOfBatch ? differing(keys, heights, history) : heights.keys()) {
     const height = heights.get(key) ?? 0
     if (height > history.heightOf(key)) return { key, height }
@@ -253,8 +254,8 @@ export function isTooFarBehind(
  */
 export function validateView(view: ArrivalView, batchId: Id, keys: readonly string[]): string | undefined {
   if (view.pending.includes(batchId)) return 'an arrival view that lists the batch itself'
-  if (isReconfiguration(keys)) return undefined
-  if (view.pending.length > LIMITS.pendingPerView || bytesOf(view) > LIMITS.viewBytes)
+  if (isVersion1Reconfiguration(keys)) return undefined
+  if (!isFence(keys) && (view.pending.length > LIMITS.pendingPerView || bytesOf(view) > LIMITS.viewBytes))
     return 'an arrival view that exceeds the size limit'
   return coversOnlyKeys(keys, view.heights) ? undefined : 'a height for a key that the batch does not have'
 }

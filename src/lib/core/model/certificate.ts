@@ -23,6 +23,7 @@ import { sha256Id, statementId } from '../../base/hash.js'
 import type { Crypto } from '../../bls/backend.js'
 import type { RequiredHeight } from './arrival-view.js'
 import type { History } from './dependency-key-log-interface.js'
+import { isFence } from './dependency-keys.js'
 import { type Manifest, validateSignatures } from './manifest.js'
 import { isFast } from './ordering-score.js'
 import { LIMITS } from './protocol-limits.js'
@@ -312,6 +313,8 @@ export function certifiedValue(
   history: History,
 ): Value | { behindOn: RequiredHeight } | 'undecided' {
   if (certificate.type === 'slow') return certificate.value
+  // Votes alone never decide a fence (protocol/epochs.md, *Deciding a fence*).
+  if (isFence(keys)) return 'undecided'
   const known = fastValues.get(history)?.get(certificate)
   if (known) return known
   const tally = tallyOf(keys, countedViews(certificate.votes), history)

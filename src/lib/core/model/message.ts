@@ -23,6 +23,7 @@ import {
 } from '../../base/codec.js'
 import { allHeightsCodec, heightsCodec, viewCodec } from './arrival-view.js'
 import { certificateCodec, justificationCodec, type Order, orderCodec, orderDigestsCodec } from './certificate.js'
+import { closingCertificateCodec, executedSetFields } from './closing-certificate.js'
 import { evidenceCodec } from './evidence.js'
 import { signedStatementCodec, statementDigestsCodec } from './evidence-gossip-messages.js'
 import { watermarkCodec } from './executed-batches-watermark.js'
@@ -214,6 +215,13 @@ function variants(clusterId: Id) {
      * Asks the receiver to pause its proposals because a reconfiguration is about to be proposed.
      */
     rest: object({}),
+    /**
+     * Reports the set of batches that the sender has executed, while a fence is pending. Once the
+     * sender knows which fence ends the epoch, it adds that fence and signs the report.
+     */
+    executed: object({ ...executedSetFields, fence: nullable(object({ batchId: id, signature: blsSignatureCodec })) }),
+    /** Supplies the closing certificate of an epoch, which a node needs to execute its fence. */
+    closed: object({ closing: closingCertificateCodec }),
     /** Requests the batches of one root signer whose sequence numbers lie in a range. */
     'fetch-sequence': object({ initiator: uint(LIMITS.signers), from: uint(), to: uint() }),
     /**

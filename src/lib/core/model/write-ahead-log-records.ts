@@ -20,6 +20,7 @@ import {
 import { invariant } from '../../base/errors.js'
 import { viewCodec } from './arrival-view.js'
 import { certificateCodec, orderCodec } from './certificate.js'
+import { closingCertificateCodec } from './closing-certificate.js'
 import { LIMITS } from './protocol-limits.js'
 import { ballotCodec, blsSignatureCodec } from './signed-statement-digests.js'
 import { encodedBatchCodec } from './transaction.js'
@@ -50,6 +51,8 @@ export function recordCodecWith<B>(batch: Codec<B>) {
     certificate: object({ certificate: certificateCodec }),
     /** A certificate that the synchrony guard has not yet made final. */
     lock: object({ certificate: certificateCodec }),
+    /** The closing certificate of a committed fence. */
+    closing: object({ closing: closingCertificateCodec }),
     /**
      * Records that the operator allowed this signer to sign again after it lost records. The signer
      * still signs nothing about the batches that were undecided when this record was written.
@@ -84,8 +87,11 @@ export function recordCodecWith<B>(batch: Codec<B>) {
 
 export type DurableRecord = Decoded<ReturnType<typeof recordCodec>>
 
-/** A record that cannot cause batches to be executed: any record except a final certificate. */
-export type NonExecutingRecord = Exclude<DurableRecord, { type: 'certificate' }>
+/** A record that can cause batches to be executed: a final certificate or a closing certificate. */
+export type ExecutingRecord = Extract<DurableRecord, { type: 'certificate' | 'closing' }>
+
+/** A record that cannot cause batches to be executed. */
+export type NonExecutingRecord = Exclude<DurableRecord, ExecutingRecord>
 
 export function encodeRecord(codec: Codec<DurableRecord>, record: DurableRecord): Uint8Array {
   return checkRecordSize(toCbor(codec, record))

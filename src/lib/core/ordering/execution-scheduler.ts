@@ -3,12 +3,12 @@
  * executed, and appended to the log of each of its dependency keys, once all its direct and
  * transitive predecessors are committed too. Batches may depend on each other in cycles:
  * `dependency-graph.ts` finds these strongly connected components, and `ranked-pairs.ts` orders the
- * batches within each.
+ * batches within each. A fence, and every batch ordered after one, waits until `executeFence`.
  */
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import { findKeyAhead, type RequiredHeight } from '../model/arrival-view.js'
-import { isReconfiguration } from '../model/dependency-keys.js'
+import { isFence, isReconfiguration } from '../model/dependency-keys.js'
 import type { Value } from '../model/vote-tally.js'
 import { componentsOf } from './dependency-graph.js'
 import type { KeyLogs } from './dependency-key-logs.js'
@@ -67,6 +67,13 @@ export class ExecutionScheduler {
     return executed
   }
 
+  /** Executes the fence that ends the epoch. No other batch is executed afterwards. */
+  executeFence(batchId: Id): void {
+    this.logs.append(batchId, this.committed(batchId)?.keys ?? [])
+    this.#waiting.delete(batchId)
+    this.#hasEpochEnded = true
+  }
+
   /** The committed batches that are not executed yet, each with the dependency it waits for. */
   get waiting(): ReadonlyMap<Id, WaitingFor> {
     return this.#waiting
@@ -108,7 +115,7 @@ export class ExecutionScheduler {
     const open = [start]
     for (let id = open.pop(); id !== undefined; id = open.pop()) {
       const committed = this.committed(id)
-      if (!committed) return { batchId: id }
+      if (!committed || isFence(committed.keys)) return { batchId: id }
       const { base } = committed.value
       const ahead = findKeyAhead(base, this.logs, committed.keys)
       if (ahead) return ahead

@@ -5,7 +5,7 @@
  * every later batch must be ordered after it (protocol/epochs.md).
  */
 import type { Id } from '../../base/bytes.js'
-import { EPOCH_KEY, isReconfiguration } from '../model/dependency-keys.js'
+import { EPOCH_KEY, isFence, isReconfiguration } from '../model/dependency-keys.js'
 import type { BatchSummary } from '../model/transaction.js'
 
 type Keyed = Pick<BatchSummary, 'id' | 'keys'>
@@ -14,11 +14,14 @@ export class PendingBatches {
   readonly #byKey = new Map<string, readonly Id[]>()
   /** The ids of all pending batches, including those without keys. */
   readonly #all = new Set<Id>()
+  /** The ids of the fences that have arrived in this epoch. */
+  readonly fences: Id[] = []
 
   constructor(private readonly changesConflict: boolean) {}
 
   add({ id, keys }: Keyed): void {
     this.#all.add(id)
+    if (isFence(keys)) this.fences.push(id)
     const alone = [id]
     for (const key of keys) {
       const others = this.#byKey.get(key)

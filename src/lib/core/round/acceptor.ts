@@ -22,6 +22,7 @@ import {
   rankOf,
   stripOrder,
 } from '../model/certificate.js'
+import { isFence } from '../model/dependency-keys.js'
 import type { SignedPromise } from '../model/message.js'
 import { justificationsThatFit } from '../model/promise-size-limits.js'
 import {
@@ -36,6 +37,7 @@ import { countedViews } from '../model/vote-set.js'
 import { omitsBatch, surelyIncludeBatch, type Value } from '../model/vote-tally.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import { type Evaluation, valueFromPromises, valueFromVotes } from '../voting/derive-value-from-votes.js'
+import type { FenceConditions } from '../voting/fence-conditions.js'
 import type { Voter } from '../voting/voter.js'
 
 /**
@@ -50,6 +52,7 @@ export class Acceptor {
     private readonly voter: Voter,
     private readonly certificates: Certificates,
     private readonly guard: SynchronyGuard,
+    private readonly fenceConditions: FenceConditions,
   ) {}
 
   /**
@@ -105,6 +108,10 @@ export class Acceptor {
     if (binding && !this.#isSame(binding.value, order.value)) {
       this.ctx.send(coordinator, { type: 'certificate', certificate: binding.certificate })
       return this.#reject(order, coordinator, [], verdict)
+    }
+    if (isFence(known.batch.keys) && !known.committed && !this.fenceConditions.mayAccept(order.batchId, order.value)) {
+      const retry = () => this.considerOrder(order, verdict)
+      return this.fenceConditions.awaitAccept(order.batchId, order.ballot, order.value, retry)
     }
     this.ctx.persist({ type: 'accept', order })
     verdict(this.#sign(order))

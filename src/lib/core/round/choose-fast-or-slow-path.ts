@@ -10,6 +10,7 @@ import type { MultiSignature } from '../../bls/multi-signature.js'
 import type { Certificates } from '../finality/handle-incoming-certificates.js'
 import { findKeyAhead, isViewTooOld, type RequiredHeight } from '../model/arrival-view.js'
 import type { Order } from '../model/certificate.js'
+import { isFence } from '../model/dependency-keys.js'
 import { validateSignatures } from '../model/manifest.js'
 import { isFast, isHopeless, predecessorsOf, type Tally } from '../model/ordering-score.js'
 import { countedViews, type VoteSet, voteSetOf } from '../model/vote-set.js'
@@ -57,9 +58,10 @@ export class RootSigner {
     const tally = tallyOf(round.batch.keys, countedViews(votes), journal.logs)
     if (!tally) return
     if ('behindOn' in tally) return this.#awaitHistory(round, tally.behindOn)
-    if (isFast(tally, manifest)) return this.#decideFast(round, merged, votes)
+    const isSlowOnly = isFence(round.batch.keys)
+    if (!isSlowOnly && isFast(tally, manifest)) return this.#decideFast(round, merged, votes)
     if (round.order) return
-    if (round.waitIsOver || tally.votes === manifest.n || isHopeless(tally, manifest))
+    if (isSlowOnly || round.waitIsOver || tally.votes === manifest.n || isHopeless(tally, manifest))
       return this.#orderSlow(round, merged, votes, tally)
     if (timers.has(`order ${batchId}`)) return
     timers.set(`order ${batchId}`, now + manifest.timing.orderWaitMs, () => {

@@ -5,7 +5,7 @@
 import type { Id } from '../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../base/collections.js'
 import { heightBytesOf } from '../model/arrival-view.js'
-import { isReconfiguration } from '../model/dependency-keys.js'
+import { isVersion1Reconfiguration } from '../model/dependency-keys.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import { type Batch, isSignedBatch } from '../model/transaction.js'
 import type { SignerContext } from '../shared-signer-state.js'
@@ -53,14 +53,14 @@ export class BatchAdmission {
     if (!this.#isSigned(batch, from)) return
     const problem = this.#validateBatch(batch)
     if (problem !== undefined) return this.#reject(batch, problem)
-    if (isReconfiguration(batch.keys) && this.#exceedsReconfigurationLimits(isHeld ? 15 / 16 : 3 / 4)) {
+    if (isVersion1Reconfiguration(batch.keys) && this.#exceedsReconfigurationLimits(isHeld ? 15 / 16 : 3 / 4)) {
       // Postpone the reconfiguration, but do not mark its batch as invalid. Whether it
       // exceeds the size limits depends on how much history a signer has. If signers with a shorter
       // history have admitted the batch, this signer must be able to admit it later too.
       this.ctx.suspect(batch.initiator, 'a reconfiguration whose arrival view would exceed the size limits', batch.id)
       return this.ctx.upcalls.rounds.onBatchRejected(batch.id)
     }
-    if (!isHeld && this.#undecidedOf(batch.initiator) >= LIMITS.undecidedPerInitiator) {
+    if (!isHeld && this.#openBatchesOf(batch.initiator) >= LIMITS.undecidedPerInitiator) {
       this.ctx.suspect(batch.initiator, 'more undecided batches than its window', batch.id, 'flood')
       return this.ctx.upcalls.rounds.onBatchRejected(batch.id)
     }
@@ -136,9 +136,9 @@ export class BatchAdmission {
   }
 
   /**
-   * Whether a vote on a reconfiguration would exceed the given fraction of the size limits for
-   * votes. Such a vote is large because it states the log height of every dependency key. An honest
-   * signer stops proposing reconfigurations well before votes reach this size.
+   * Whether a vote on a version 1 reconfiguration would exceed the given fraction of the size
+   * limits for votes. Such a vote is large because it states the log height of every dependency
+   * key. An honest signer stops proposing these reconfigurations well before votes reach this size.
    */
   #exceedsReconfigurationLimits(fraction: number): boolean {
     const { journal } = this.ctx
@@ -218,10 +218,20 @@ export class BatchAdmission {
     this.ctx.events.onBatchArrived(batch)
   }
 
-  #undecidedOf(initiator: number): number {
+  /**
+   * Counts the batches of a root signer that are undecided, or that arrived after a fence and are
+   * not executed. The latter may never be executed, so they could otherwise pile up without limit.
+   */
+  #openBatchesOf(initiator: number): number {
     const { journal } = this.ctx
     let count = 0
     for (const batchId of journal.undecided) if (journal.get(batchId)?.batch.initiator === initiator) count++
+    const [fence] = journal.fences
+    if (fence === undefined) return count
+    for (const batchId of journal.waiting.keys()) {
+      const known = journal.get(batchId)
+      if (known?.batch.initiator === initiator && known.frozen.pending.includes(fence)) count++
+    }
     return count
   }
 }

@@ -20,6 +20,7 @@ import {
   validateCertificate,
   validateVoteSet,
 } from '../model/certificate.js'
+import { isFence } from '../model/dependency-keys.js'
 import { forcedValue, validatePromiseSet } from '../model/promise-validation.js'
 import { isSameValue } from '../model/signed-statement-digests.js'
 import type { BatchSummary } from '../model/transaction.js'
@@ -203,8 +204,8 @@ export function valueFromPromises(
 /**
  * Applies recovery rule 0: with the synchrony guard on, a certificate in the promises determines
  * the value. A fast certificate is disregarded, however, if the promises prove that a conflicting
- * batch has a slow certificate and neither batch lists the other as a predecessor. Returns
- * undefined if no certificate determines the value.
+ * batch other than a fence has a slow certificate, and neither batch lists the other as a
+ * predecessor. Returns undefined if no certificate determines the value.
  */
 function certifiedByPromises(
   ctx: SignerContext,
@@ -220,7 +221,9 @@ function certifiedByPromises(
   if (certified.type !== 'read' || certificate.type === 'slow' || !rules.fastIsVoid) return certified
   for (const justification of justifications) {
     const isSlow = justification.type === 'certificate' && justification.certificate.type === 'slow'
-    if (!isSlow || !omitsBatch(certified.value, justifiedBatchId(justification), journal.logs)) continue
+    const other = justifiedBatchId(justification)
+    if (!isSlow || !omitsBatch(certified.value, other, journal.logs)) continue
+    if (isFence(journal.summaryOf(other)?.keys ?? [])) continue
     const evaluation = evaluateJustification(ctx, justification, batch.id)
     if (evaluation.type === 'behind' || evaluation.type === 'missing') return evaluation
     if (evaluation.type === 'read' && evaluation.value) return undefined

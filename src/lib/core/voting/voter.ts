@@ -19,11 +19,12 @@ import {
   rebaseView,
   validateView,
 } from '../model/arrival-view.js'
-import { isReconfiguration, keysConflict } from '../model/dependency-keys.js'
+import { isFence, isVersion1Reconfiguration, keysConflict } from '../model/dependency-keys.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import { voteDigest } from '../model/signed-statement-digests.js'
 import type { Batch } from '../model/transaction.js'
 import type { SignerContext } from '../shared-signer-state.js'
+import type { FenceConditions } from './fence-conditions.js'
 
 export class Voter {
   /**
@@ -56,7 +57,10 @@ export class Voter {
   /** The local execution time of each batch executed within the last `reachBackMs`. */
   readonly #executedAt = new Map<Id, number>()
 
-  constructor(private readonly ctx: SignerContext) {}
+  constructor(
+    private readonly ctx: SignerContext,
+    private readonly fenceConditions: FenceConditions,
+  ) {}
 
   /** Signs the vote on a batch unless the vote must wait. */
   tryVote(batchId: Id): void {
@@ -70,7 +74,7 @@ export class Voter {
     // Report a vote that will never be signed as postponed, so that other signers do not wait for
     // it.
     if (!this.ctx.maySign(known) || journal.unvoted.has(batchId)) return upcalls.rounds.onVotePostponed(batchId)
-    if (this.#mustPostpone(known.batch)) {
+    if (this.#mustPostpone(known.batch) || this.#awaitsStability(known.batch)) {
       this.#waiting.add(batchId)
       return upcalls.rounds.onVotePostponed(batchId)
     }
@@ -91,9 +95,15 @@ export class Voter {
     const { journal, manifest, rules } = this.ctx
     const known = journal.get(batchId)
     if (!known || known.vote || known.committed || !this.ctx.maySign(known)) return
+    if (this.#awaitsStability(known.batch)) return
     const view =
       journal.unvoted.has(batchId) && rules.lateViews ? viewAfterStateLoss(journal, known) : this.#viewOf(known)
     if (view) this.#recordVote(batchId, view, this.ctx.sign(voteDigest(manifest, batchId, view)))
+  }
+
+  /** Whether the batch is a fence, and the batches that this signer has executed are not stable. */
+  #awaitsStability({ keys }: Batch): boolean {
+    return isFence(keys) && !this.fenceConditions.mayVote
   }
 
   /**
@@ -114,6 +124,7 @@ export class Voter {
   /** Returns the arrival view to vote with, or undefined if the vote must wait. */
   #viewOf(known: KnownBatch): ArrivalView | undefined {
     const { id: batchId, keys } = known.batch
+    if (isFence(keys)) return viewOfFence(this.ctx.journal, known)
     const received = this.references.get(batchId)
     const isUsable =
       received &&
@@ -251,6 +262,8 @@ export class Voter {
 
   /** Notes that a batch is on the slow path, because its votes alone do not decide it. */
   onSlowPath(batchId: Id): void {
+    // A fence waits for the batches that are in flight, so it must not postpone votes on them.
+    if (this.ctx.journal.fences.includes(batchId)) return
     if (!this.#slowPathSince.has(batchId)) this.#slowPathSince.set(batchId, this.ctx.now)
   }
 
@@ -282,6 +295,16 @@ export class Voter {
 }
 
 /**
+ * Returns the vote content for a fence: the batches that arrived before it and are still not
+ * executed. Returns undefined while there are too many of them.
+ */
+function viewOfFence(journal: Journal, { batch, frozen }: KnownBatch): ArrivalView | undefined {
+  const pending = frozen.pending.filter((named) => !journal.isExecuted(named))
+  if (pending.length > pendingLimit(batch.keys)) return undefined
+  return { heights: heightsOn(batch.keys, journal.logs), pending }
+}
+
+/**
  * Returns the vote content (arrival view) for a batch from before this signer lost its records,
  * when no earlier vote on that batch was recovered.
  *
@@ -303,7 +326,7 @@ function viewAfterStateLoss(journal: Journal, { batch, frozen }: KnownBatch): Ar
       arrivedBefore.has(named)
     )
   })
-  const all = [...pending, ...(isReconfiguration(keys) ? journal.keyless() : [])].sort()
+  const all = [...pending, ...(isVersion1Reconfiguration(keys) ? journal.keyless() : [])].sort()
   if (all.length > pendingLimit(keys)) return undefined
   return { heights: heightsOn(journal.scopeOf(keys), journal.logs), pending: all }
 }

@@ -1,0 +1,68 @@
+/**
+ * Decides when a signer may vote on a fence or accept a value for it (protocol/epochs.md, *Stable
+ * batches*). A vote on a fence lists only unexecuted batches. It may leave out the executed ones
+ * because the signer waits until they are *stable*: a quorum has reported executing them too.
+ */
+import type { Id } from '../../base/bytes.js'
+import { type ExecutedSet, isSameSet } from '../model/closing-certificate.js'
+import { isFence } from '../model/dependency-keys.js'
+import { omitsBatch, type Value } from '../model/vote-tally.js'
+import type { SignerContext } from '../shared-signer-state.js'
+
+export class FenceConditions {
+  /** The set of executed batches that each other signer reported last. */
+  readonly reports = new Map<number, ExecutedSet>()
+  /** For each fence, the accept of the highest ballot that waits for its conditions. */
+  readonly #waiting = new Map<Id, { ballot: number; value: Value; retry: () => void }>()
+
+  constructor(private readonly ctx: SignerContext) {}
+
+  /** Whether a quorum, including this signer, has executed exactly this signer's batches. */
+  get #isStable(): boolean {
+    const { journal, manifest } = this.ctx
+    if (journal.closingReconfiguration !== undefined) return false
+    const own = journal.executedSet
+    return [...this.reports.values()].filter((report) => isSameSet(report, own)).length + 1 >= manifest.quorum
+  }
+
+  /** Whether this signer may vote on a fence now. */
+  get mayVote(): boolean {
+    return !this.ctx.rules.stableBeforeFenceVote || this.#isStable
+  }
+
+  /**
+   * Whether this signer may accept a value for a fence now. Every batch that the value leaves out
+   * must be stable, or one that this signer will never help to order before the fence.
+   */
+  mayAccept(fenceId: Id, value: Value): boolean {
+    const { journal, rules } = this.ctx
+    if (rules.stableBeforeFenceAccept && !this.#isStable) return false
+    if (!rules.fenceAwaitsEarlierBatches) return true
+    return [...journal.undecided].every(
+      (batchId) => !omitsBatch(value, batchId, journal.logs) || !this.#mayHaveVotedBefore(batchId, fenceId),
+    )
+  }
+
+  /** Whether this signer's vote on a batch may help to decide it without the fence. */
+  #mayHaveVotedBefore(batchId: Id, fenceId: Id): boolean {
+    const { journal } = this.ctx
+    const known = journal.get(batchId)
+    // A fence is never decided by votes alone, so the accept rules order any two fences.
+    if (!known || isFence(known.batch.keys)) return false
+    return known.isForgotten === true || journal.unvoted.has(batchId) || !known.frozen.pending.includes(fenceId)
+  }
+
+  /** Calls `retry` once this signer may accept the value, unless a higher ballot replaces it. */
+  awaitAccept(fenceId: Id, ballot: number, value: Value, retry: () => void): void {
+    if (ballot >= (this.#waiting.get(fenceId)?.ballot ?? 0)) this.#waiting.set(fenceId, { ballot, value, retry })
+  }
+
+  /** Retries the accepts whose conditions now hold. */
+  retryAccepts(): void {
+    for (const [fenceId, { value, retry }] of [...this.#waiting]) {
+      if (!this.ctx.journal.isDecided(fenceId) && !this.mayAccept(fenceId, value)) continue
+      this.#waiting.delete(fenceId)
+      retry()
+    }
+  }
+}
