@@ -208,6 +208,7 @@ const SECTIONS: readonly Section[] = [
       'TimelineEventKind',
       'LinkFault',
       'LinkProblem',
+      'LimitUsage',
       'SignerSetResponse',
       'MachineReport',
       'MachineCall',

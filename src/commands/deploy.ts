@@ -29,7 +29,7 @@ async function passphraseFor({ name }: LockedKey, file: string | undefined): Pro
 export default class Deploy extends MusigCommand {
   static override summary = 'Write the files that run signers under Compose, Kubernetes or systemd.'
   static override description =
-    'Deploys the signers whose keys are in the keyring. Each signer gets its configuration, a token for its operator, and an API for remote clients. You can apply the folder as it is or edit it first. It contains keys, so only you can read it. compose runs a whole cluster on one machine, for testing. kubernetes writes a StatefulSet that is spread over nodes and upgraded one signer at a time. systemd writes one service per signer.'
+    'Deploys the signers whose keys are in the keyring. Each signer gets its configuration, a token for its operator, and an API for remote clients. The folder also has alert rules for Prometheus (alerts.yml). You can apply the folder as it is or edit it first. It contains keys, so only you can read it. compose runs a whole cluster on one machine, for testing. kubernetes writes a StatefulSet that is spread over nodes and upgraded one signer at a time. systemd writes one service per signer.'
   static override examples = [
     '<%= config.bin %> deploy compose --manifest manifest.json --addresses addresses.json --out bank',
     '<%= config.bin %> deploy kubernetes --manifest manifest.json --addresses addresses.json --out bank --image registry.example/musig:1',
@@ -93,6 +93,7 @@ export default class Deploy extends MusigCommand {
     if (engine === 'kubernetes' && flags.namespace === undefined)
       this.warn('the names in api.json resolve only in the signers’ namespace; for other namespaces, give --namespace')
     const next = this.nextSteps(engine, image, flags.namespace, deployment)
+    this.log(`Alert rules, for rule_files in prometheus.yml: ${deployment.alertRules}`)
     this.log(`Written: ${deployment.folder}, with ${deployment.signers.length === 1 ? 'a key' : 'keys'} in it. Next:`)
     for (const step of next) this.log(`  ${step}`)
     return { engine, ...deployment, next }

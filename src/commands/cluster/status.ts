@@ -12,6 +12,7 @@ import { formatSignerRanges } from '../../lib/cluster/local/saved-network-faults
 import { isRemoteCluster } from '../../lib/cluster/remote-cluster.js'
 import { type ClusterStatus, clusterStatus } from '../../lib/cluster/status/collect-status.js'
 import { connectionLines } from '../../lib/cluster/status/connection-problems.js'
+import { limitLines } from '../../lib/cluster/status/limit-reports.js'
 import { versionLines } from '../../lib/cluster/status/node-versions.js'
 import { orderWarnings } from '../../lib/cluster/status/order-divergence.js'
 import { machineWarnings } from '../../lib/cluster/status/state-machine-warnings.js'
@@ -56,6 +57,8 @@ States of a peer:
 - no signer: it cannot reach any signer.
 
 Nodes with the same order digest have executed the same batches in the same order. Signers started with --byzantine are listed with their attack strategies.
+
+A warning appears before a node reaches a limit, such as its disk space or the size of a snapshot, and when a sink or a signer blocks pruning. Such warnings do not change the exit code.
 
 The exit code is 1 if fewer than a quorum of signers are ready, if honest signers have executed the same batches in different orders, or if the nodes disagree on the results of a custom state machine. The output then names the nodes that differ and, for a state machine, the first transaction that differs.`
   static override examples = [
@@ -148,6 +151,7 @@ The exit code is 1 if fewer than a quorum of signers are ready, if honest signer
       ...nonVotingWarnings(status),
       ...orderWarnings(status.orders),
       ...machineWarnings(status),
+      ...limitLines(status.limitWarnings),
     ])
       this.log(line)
   }

@@ -163,6 +163,7 @@ test('with --namespace, the objects go there and api.json has names that resolve
   await good(['deploy', 'kubernetes', ...founded('founded', '--out', at('namespaced'), '--namespace', 'on')])
   const read = (file: string) => readFileSync(at('namespaced', file), 'utf8')
   assert.is(parse(read('kustomization.yaml'), { version: '1.1' }).namespace, 'on')
+  assert.match(read('alerts.yml'), 'alert: MusigDiskSpace')
   assert.is(JSON.parse(read('api.json'))[2].url, 'https://the-bank-2.the-bank.on.svc:7443')
   const wrong = (namespace: string) => founded('founded', '--out', at('strange'), '--namespace', namespace)
   await bench.refused(['deploy', 'kubernetes', ...wrong('a.b')], 2, 'BAD_INPUT', /“a\.b” is not a valid namespace/)

@@ -202,4 +202,20 @@ test('an unusable key of one signer does not block a reconfiguration', async () 
   assert.match(outcome, /have not confirmed epoch 1/)
 })
 
+test('malformed limits are dropped, and do not hide the warnings of other signers', async () => {
+  const disk = { name: 'disk-space', subject: null, used: 9, max: 10 }
+  const reports = [[disk], 'full', [null, 7, { ...disk, used: '9' }, { ...disk, max: 0 }], [{ ...disk, name: 'later' }]]
+  overrides = reports.map((limits, index) => ({ status: statusOf(index, { limits }) }))
+  const { ready, signers, limitWarnings } = await remoteStatus()
+  assert.ok(ready)
+  assert.equal(
+    signers.map(({ limits }) => limits?.length),
+    [1, undefined, 0, 1, undefined],
+  )
+  assert.equal(
+    limitWarnings.map(({ index, name }) => [index, name]),
+    [[0, 'disk-space']],
+  )
+})
+
 test.run()

@@ -63,6 +63,7 @@ function setUp() {
     beyondReach: () => undefined,
     stateSyncProgress: () => undefined,
     storeBytes: () => 0,
+    limits: () => [],
     faults: [],
     evidence: [],
     linkProblems: () => [],

@@ -52,6 +52,8 @@ export interface DeployOptions
 /** The folder that was written. */
 export interface Deployment {
   folder: string
+  /** The path of the Prometheus alert rules in the folder. */
+  alertRules: string
   /** The cluster's name on the deployment target. */
   name: string
   /** The deployed signers: index, name on the target, and key name. */
@@ -62,6 +64,8 @@ export interface Deployment {
   mayBeAway: number
 }
 
+/** The file name of the Prometheus alert rules, among the templates and in a deployment. */
+const ALERT_RULES = 'alerts.yml'
 /** The port on which a signer in a container accepts links. */
 const LINKS_PORT = 7000
 /**
@@ -112,13 +116,22 @@ export async function deploy({ engine, out, ...options }: DeployOptions): Promis
   const draft = join(dirname(folder), `.${randomBytes(6).toString('hex')}.new`)
   await makePrivateFolder(draft)
   try {
-    await WRITERS[engine]({ ...options, manifest, allSigners, name, deployed, draft })
+    const work = { ...options, manifest, allSigners, name, deployed, draft }
+    await WRITERS[engine](work)
+    await writeTemplate(work, ALERT_RULES)
     await rename(draft, folder)
   } finally {
     await rm(draft, { recursive: true, force: true })
   }
   const signers = deployed.map((signer) => ({ ...signer, key: signer.key.name }))
-  return { folder, name, signers, n: manifest.n, mayBeAway: manifest.n - manifest.quorum }
+  return {
+    folder,
+    alertRules: join(folder, ALERT_RULES),
+    name,
+    signers,
+    n: manifest.n,
+    mayBeAway: manifest.n - manifest.quorum,
+  }
 }
 
 function checkNamespace(namespace: string, engine: DeployOptions['engine']): void {

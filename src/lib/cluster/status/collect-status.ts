@@ -14,6 +14,7 @@ import type { Health, SignerStatusResponse } from '../../node/api/signer-status.
 import { Client } from '../../node/client/client.js'
 import { Unauthorized } from '../../node/client/http-call.js'
 import type { MachineReport } from '../../node/execution/state-machine-monitor.js'
+import type { LimitUsage } from '../../node/process/limit-warnings.js'
 import type { Suspicion } from '../../node/process/suspected-signers.js'
 import type { SinkStatus } from '../../node/sinks/deliver-transactions-to-sink.js'
 import { isMachineFile } from '../../state-machines/state-machine-versions.js'
@@ -32,6 +33,7 @@ import { isPaused, processesOf } from '../local/process-control.js'
 import { isRemoteCluster } from '../remote-cluster.js'
 import { type ConnectionProblems, readLinkProblems, reasonOfFailure } from './connection-problems.js'
 import { pollManifest } from './find-current-manifest.js'
+import { findLimitWarnings, type NodeLimitWarning, readLimits } from './limit-reports.js'
 import { type Software, softwareOf } from './node-versions.js'
 import { findDivergentOrders } from './order-divergence.js'
 import { type Agreement, type ComparedNode, compareMachines } from './state-machine-divergence.js'
@@ -77,6 +79,8 @@ export interface SignerStatus extends ConnectionProblems, Software {
   machineDigest: string | null
   /** The failures and slow transactions of the signer's state machine. */
   machine: MachineReport | null
+  /** How much of each limit the node has used; null if it does not report limits. */
+  limits: LimitUsage[] | null
 }
 
 type PeerState = PeerHealth | ProcessState
@@ -103,6 +107,8 @@ interface PeerStatus extends ConnectionProblems, Software {
   suspicion: Suspicion[]
   /** The state of the peer's sinks; empty if the peer does not respond. */
   sinks: SinkStatus[]
+  /** How much of each limit the node has used; null if it does not report limits. */
+  limits: LimitUsage[] | null
 }
 
 /** A cluster, as `cluster status --json` prints it. */
@@ -137,6 +143,8 @@ export interface ClusterStatus {
   machine: { name: string } & Agreement
   /** The injected network faults. */
   network: NetworkState
+  /** The limits that nodes are about to reach. */
+  limitWarnings: NodeLimitWarning[]
 }
 
 /**
@@ -196,6 +204,7 @@ async function collectStatus(
         executedDigest: status?.executedDigest ?? null,
         machineDigest: status?.machineDigest ?? null,
         machine: status?.machine ?? null,
+        limits: readLimits(status?.limits),
       }
     }),
   )
@@ -243,6 +252,7 @@ async function collectStatus(
     ),
     machine: { name: machine, ...agreement },
     network: networkOf(folder),
+    limitWarnings: findLimitWarnings(signers, peers, Date.now()),
   }
 }
 
@@ -322,6 +332,7 @@ async function statusOfPeer(
     linkProblems: status?.linkProblems ?? [],
     suspicion: status?.suspicion ?? [],
     sinks: status?.sinks ?? [],
+    limits: readLimits(status?.limits),
   }
 }
 

@@ -5,6 +5,7 @@
 import type { Id } from '../../base/bytes.js'
 import type { MachineReport } from '../execution/state-machine-monitor.js'
 import type { LinkProblem } from '../links/link-failure-reasons.js'
+import type { LimitUsage } from '../process/limit-warnings.js'
 import type { Suspicion } from '../process/suspected-signers.js'
 import type { SinkStatus } from '../sinks/deliver-transactions-to-sink.js'
 import { OWN_CAPABILITIES } from '../supported-api-features.js'
@@ -35,6 +36,8 @@ export interface NodeStatus {
   transactions: number
   /** The size of the node's store on disk. */
   storeBytes: number
+  /** How much of each limit the node has used. Nodes of earlier releases do not report it. */
+  limits?: LimitUsage[]
   orderDigest: Id
   /**
    * A digest of the set of executed batches, independent of their order. Null while the state
@@ -72,6 +75,7 @@ export function digestsOf({
 /** The state of a running signer or peer from which its status is built. */
 export interface NodeStatusSource extends NodeState {
   storeBytes: () => number
+  limits: () => LimitUsage[]
   suspicion: () => Suspicion[]
   linkProblems: () => LinkProblem[]
   bls: string
@@ -101,6 +105,7 @@ export function nodeStatusOf(
     executed: executor.executedBatches,
     transactions: executor.executedTransactions,
     storeBytes: state.storeBytes(),
+    limits: state.limits(),
     machine: executor.machine.watch.report(),
     bls: state.bls,
     suspicion: state.suspicion(),

@@ -35,6 +35,8 @@ import { PeerTransport } from '../links/connections-from-peer-to-signers.js'
 import { applyBatch } from '../process/apply-batch.js'
 import { listen, writePidFile } from '../process/bind-server.js'
 import { droppedMessageLog } from '../process/dropped-message-log.js'
+import { LimitMonitor } from '../process/limit-monitor.js'
+import { nodeLimitMeasures } from '../process/measure-node-limits.js'
 import { Metrics } from '../process/metrics.js'
 import { Suspicions } from '../process/suspected-signers.js'
 import { Sinks } from '../sinks/sink-manager.js'
@@ -86,6 +88,7 @@ export class RunningPeer {
   readonly #executor: Executor
   readonly #sinks: Sinks
   readonly #metrics: Metrics
+  readonly #limits: LimitMonitor
   readonly #transport: PeerTransport
   readonly #driver: Driver
   readonly #discovery: SignerDiscovery
@@ -162,6 +165,7 @@ export class RunningPeer {
       )
       running.#updateHealth()
       running.#sinks.start()
+      running.#limits.start()
       running.#discovery.start()
       return running
     } catch (error) {
@@ -228,6 +232,8 @@ export class RunningPeer {
       journal: () => learner.journal,
       isNeeded: (hasUnknownSigners) => hasUnknownSigners && this.#activeNode.linked.size < enoughLinks,
     })
+    const measured = { folder: config.store, store, executor, journal: () => this.#activeNode.journal }
+    this.#limits = new LimitMonitor(nodeLimitMeasures(measured), log)
     this.#nodeState = this.#buildNodeState(version, links)
     this.#registerMetrics()
     this.#api = new Api({
@@ -274,6 +280,7 @@ export class RunningPeer {
   async stop(): Promise<void> {
     const { config, log } = this.#options
     this.#api.close()
+    this.#limits.stop()
     this.#discovery.stop()
     await this.#driver.stop()
     await this.#transport.stop()
@@ -326,6 +333,7 @@ export class RunningPeer {
       beginning: () => this.#stateSync?.steppable.progress,
       caughtUpAt: () => this.#caughtUpAt,
       storeBytes: () => diskUsageOf(config.store),
+      limits: () => this.#limits.usage(),
       suspicion: () => this.#suspicions.list(),
       linkProblems: () => this.#transport.problems.list(),
       bls: crypto.bls.name,

@@ -14,10 +14,16 @@ import type { Outcome } from '../execution/transaction-outcomes.js'
 import type { TransportMetrics } from '../links/websocket-link.js'
 import type { SinkStatus } from '../sinks/deliver-transactions-to-sink.js'
 import { DurationHistogram } from './duration-histogram.js'
+import { type LimitUsage, ruleOf } from './limit-warnings.js'
 
 /** The sources of the values that are read at each scrape. */
 export interface MetricsSources {
-  state: { readonly journal: Journal; readonly executor: Executor; readonly sinks: () => SinkStatus[] }
+  state: {
+    readonly journal: Journal
+    readonly executor: Executor
+    readonly sinks: () => SinkStatus[]
+    readonly limits: () => LimitUsage[]
+  }
   /** Returns the number of effects that wait for a durable append. */
   queuedEffects: () => number
   links: () => Readonly<TransportMetrics>
@@ -154,6 +160,15 @@ export class Metrics implements DriverObserver {
       sinks,
       ({ behind }) => behind,
     )
+    const { limits } = nodeState
+    this.#limitGauge('musig_limit_used', 'How much of the limit the node has used', limits, ({ used }) => used)
+    this.#limitGauge('musig_limit_max', 'The value of the limit', limits, ({ max }) => max)
+    this.#limitGauge(
+      'musig_limit_warning_threshold',
+      'The usage from which the node warns about the limit',
+      limits,
+      ({ name, max }) => ruleOf(name)?.warnAt(max),
+    )
     const { watch } = nodeState.executor.machine
     watch.onApplied = (durationMs) => this.#apply.observe(durationMs)
     new Counter({
@@ -251,6 +266,28 @@ export class Metrics implements DriverObserver {
         for (const sink of sinks()) {
           const value = read(sink)
           if (value !== null) this.set({ sink: sink.name }, value)
+        }
+      },
+    })
+  }
+
+  /** Registers a gauge with one value per limit, unless `read` returns undefined for the limit. */
+  #limitGauge(
+    name: string,
+    help: string,
+    limits: () => LimitUsage[],
+    read: (usage: LimitUsage) => number | undefined,
+  ): void {
+    new Gauge({
+      name,
+      help,
+      labelNames: ['limit', 'subject'],
+      registers: [this.#registry],
+      collect() {
+        this.reset()
+        for (const usage of limits()) {
+          const value = read(usage)
+          if (value !== undefined) this.set({ limit: usage.name, subject: usage.subject ?? '' }, value)
         }
       },
     })

@@ -37,6 +37,7 @@ import { applyBatch } from '../process/apply-batch.js'
 import { writePidFile } from '../process/bind-server.js'
 import type { AddressBook } from '../process/config-files.js'
 import { droppedMessageLog } from '../process/dropped-message-log.js'
+import { LimitMonitor } from '../process/limit-monitor.js'
 import { Metrics } from '../process/metrics.js'
 import { Sinks } from '../sinks/sink-manager.js'
 import { AppendOnlyFile } from '../store/append-only-file.js'
@@ -48,6 +49,7 @@ import { hostOf } from '../system/address-validation.js'
 import { listenAsSigner } from './bind-signer-servers.js'
 import { CurrentEpoch } from './components-of-current-epoch.js'
 import { FaultTracker } from './fault-tracker.js'
+import { signerLimitMeasures } from './measure-signer-limits.js'
 import type { IoFactories, RunningSignerOptions } from './running-signer-options.js'
 import { openApi } from './signer-api.js'
 import { PID_FILE } from './signer-config.js'
@@ -84,6 +86,7 @@ export class RunningSigner {
   #confirmedSnapshot: SnapshotBaseFactory | undefined
   readonly #timeline = new BatchTimeline()
   readonly #metrics: Metrics
+  readonly #limits: LimitMonitor
   readonly #api: Api
   readonly #writes: SignerWriteHandler
   readonly #nodeState: SignerStatusSource
@@ -150,6 +153,7 @@ export class RunningSigner {
       void running.#faults.loadEvidence()
       running.#updateHealth()
       running.#sinks.start()
+      running.#limits.start()
       running.#discovery?.start()
       return running
     } catch (error) {
@@ -249,7 +253,9 @@ export class RunningSigner {
         journal: () => current.journal,
         isNeeded: (hasUnknownSigners) => this.#mayNeedLaterSigners(hasUnknownSigners),
       })
-    this.#restore(start)
+    const checkpoints = this.#restore(start)
+    const measured = { folder: config.store, store, executor, journal: () => current.journal }
+    this.#limits = new LimitMonitor(signerLimitMeasures(measured, checkpoints), log)
     this.#linkServer = linkUrl && createLinkServer(current)
     current.open(this.#linkServer ?? server, addresses)
     if (config.faults.length > 0) current.transport.setFaults(config.faults)
@@ -282,6 +288,7 @@ export class RunningSigner {
       beyondReach: () => this.#epoch.unobtainableBatch,
       stateSyncProgress: () => this.#stateSync.progress,
       storeBytes: () => diskUsageOf(config.store),
+      limits: () => this.#limits.usage(),
       evidence: this.#faults.evidence.held,
       suspicion: () => this.#faults.suspicions.list(),
       linkProblems: () => this.#epoch.transport.linkProblems(),
@@ -311,6 +318,7 @@ export class RunningSigner {
   async stop(): Promise<void> {
     const { config, log } = this.#options
     this.#api.close()
+    this.#limits.stop()
     this.#discovery?.stop()
     this.#snapshotServer.stop()
     await this.#stateSync.stop()
@@ -350,7 +358,7 @@ export class RunningSigner {
     return this.#stateLoss.atStart((records) => this.#checkpoints?.replay(records, this.#epoch.steppable))
   }
 
-  #restore(start: StartupState): void {
+  #restore(start: StartupState): CheckpointManager {
     const { config, log, failed, tables, version } = this.#options
     const checkpoints = new CheckpointManager(
       {
@@ -386,6 +394,7 @@ export class RunningSigner {
       if (known && !journal.isExecuted(batchId)) this.#executor.waiting.onBatchArrived(known.batch)
     }
     this.#reportAbandonedBatches()
+    return checkpoints
   }
 
   /**

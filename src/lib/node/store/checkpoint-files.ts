@@ -85,6 +85,9 @@ export class SummaryList extends ListFile {
 }
 
 export class CheckpointFiles {
+  /** The size of the state machine in the checkpoint that was last read or written, in bytes. */
+  machineBytes = 0
+
   constructor(
     private readonly folder: string,
     private readonly genesis: Uint8Array,
@@ -131,6 +134,7 @@ export class CheckpointFiles {
     try {
       list.put(header)
       for (const part of state.machine.parts) await yieldToEventLoop(list.put(part))
+      this.machineBytes = list.bytesFrom(1)
       list.put(await list.digestOf(list.length))
       await this.withTimeout(list.file.sync())
     } finally {
@@ -169,6 +173,7 @@ export class CheckpointFiles {
       const index = kept && new ListFile(open('index'), kept.index.count)
       if (index) await checkExtent('index', index, kept.index)
       opened.length = 1
+      this.machineBytes = parts.reduce((sum, { length }) => sum + length, 0)
       const found = { ...state, summaries, summaryCount: summaries.length, machine: { ...machine, parts } }
       return { ...found, kept: kept && index && { ...kept, index } }
     } finally {

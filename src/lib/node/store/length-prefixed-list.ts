@@ -53,6 +53,11 @@ export class ListFile implements SpillFile, Iterable<Uint8Array> {
     return this.file.slice(this.#startOf(number) + LENGTH_BYTES, this.#startOf(number + 1))
   }
 
+  /** Returns the size in the file of the values from the given number on. */
+  bytesFrom(number: number): number {
+    return this.file.length - this.#startOf(number)
+  }
+
   *[Symbol.iterator](): Iterator<Uint8Array> {
     const read = sequentialReader(this.file)
     for (let i = 0; i < this.length; i++) yield read(this.#startOf(i) + LENGTH_BYTES, this.#startOf(i + 1))

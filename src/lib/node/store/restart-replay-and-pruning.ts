@@ -24,6 +24,7 @@ import {
   summarizeBatch,
 } from './build-and-restore-checkpoints.js'
 import type { Checkpoint, SummaryList } from './checkpoint-files.js'
+import { estimateHistoryBytes } from './estimate-history-size.js'
 import { FastRestartCheckpoints } from './fast-restart-checkpoints.js'
 import { GarbageCollector, type GarbageCollectorOptions } from './garbage-collector.js'
 import type { StoredRecords } from './hash-chain-of-records.js'
@@ -249,6 +250,18 @@ export class CheckpointManager {
     let next = this.#replaced
     return () =>
       next - this.#replaced < this.#summaries.length ? this.#summaries.get(next++ - this.#replaced) : undefined
+  }
+
+  /**
+   * Estimates the size of a state sync snapshot, in bytes: the history as it is now, and the state
+   * machine as it was at the latest checkpoint.
+   */
+  estimateSnapshotBytes(): number {
+    const { signer, store } = this.options
+    const { logs, epochs, epochStartPosition } = signer.journal
+    // A snapshot omits garbage-collected history, even if this signer keeps that history.
+    const first = epochs.renewedAt > 0 && logs.first === 0 ? epochStartPosition : 0
+    return estimateHistoryBytes(this.#summaries, first) + store.files.machineBytes
   }
 
   /**

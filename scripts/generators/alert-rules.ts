@@ -1,0 +1,75 @@
+/**
+ * Writes templates/alerts.yml: the Prometheus alert rules, with one alert for each limit about
+ * which a node warns. A test fails when the file is stale.
+ *
+ *   node --import tsx scripts/generators/alert-rules.ts
+ */
+import { writeFileSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
+import { stringify } from 'yaml'
+import { LIMIT_RULES, type LimitRule, ruleOf } from '../../src/lib/node/process/limit-warnings.js'
+
+const HEADER = `# Prometheus alert rules for musig. List this file under rule_files in prometheus.yml.
+# docs/operating/monitoring.md explains the alerts. scripts/generators/alert-rules.ts generates it.
+`
+
+const NODE = 'Node {{ $labels.self }} at {{ $labels.instance }}'
+const VALUES: Record<LimitRule['unit'], string> = {
+  bytes: '{{ $value | humanize1024 }}B',
+  count: '{{ $value | humanize }}',
+  seconds: '{{ $value | humanizeDuration }}',
+}
+
+const DISK = '{limit="disk-space"}'
+
+/** The alerts that do not follow from a node's own warnings. */
+const OTHER_ALERTS = [
+  {
+    alert: 'MusigDiskFillsSoon',
+    // The last condition excludes a new node, whose first minutes say little about the trend.
+    expr: `musig_limit_max${DISK} - musig_limit_used${DISK} and predict_linear(musig_limit_used${DISK}[6h], 2 * 86400) > musig_limit_max${DISK} and musig_limit_used${DISK} offset 1h`,
+    for: '1h',
+    labels: { severity: 'critical' },
+    annotations: {
+      summary: `${NODE}: the disk of the store has ${VALUES.bytes} left, and will be full within two days`,
+      description: LIMIT_RULES['disk-space'].advice,
+    },
+  },
+  {
+    alert: 'MusigSignerNotReady',
+    expr: 'musig_ready == 0',
+    for: '5m',
+    labels: { severity: 'critical' },
+    annotations: {
+      summary: `${NODE}: the signer cannot commit transactions`,
+      description: 'musig cluster status shows the reason',
+    },
+  },
+]
+
+/** Returns the name of a limit's alert, such as `MusigDiskSpace`. */
+export function alertNameOf(limit: string): string {
+  return `Musig${limit.replace(/(?:^|-)(\w)/g, (_, letter: string) => letter.toUpperCase())}`
+}
+
+/** Returns the text of templates/alerts.yml. */
+export function alertRules(): string {
+  const limitAlerts = Object.keys(LIMIT_RULES).flatMap((limit) => {
+    const rule = ruleOf(limit)
+    if (!rule) return []
+    return {
+      alert: alertNameOf(limit),
+      expr: `musig_limit_used{limit="${limit}"} >= musig_limit_warning_threshold{limit="${limit}"}`,
+      for: '5m',
+      labels: { severity: 'warning' },
+      annotations: {
+        summary: `${NODE}: ${rule.describe(VALUES[rule.unit], '{{ $labels.subject }}')}`,
+        description: rule.advice,
+      },
+    }
+  })
+  return HEADER + stringify({ groups: [{ name: 'musig', rules: [...limitAlerts, ...OTHER_ALERTS] }] }, { lineWidth: 0 })
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url))
+  writeFileSync(new URL('../../templates/alerts.yml', import.meta.url), alertRules())

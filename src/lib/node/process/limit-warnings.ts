@@ -1,0 +1,195 @@
+/**
+ * The limits that a cluster can reach just by running, and when to warn about each. A node reports
+ * how much of each limit it has used. The table here turns those reports into the warnings of the
+ * node's log and of `cluster status`, and into metrics and alert rules.
+ */
+import { timeText } from '../../base/time.js'
+
+/** How much of one limit a node has used. */
+export interface LimitUsage {
+  /** The name of the limit. A later release may report further names. */
+  name: string
+  /** The sink or signer that the entry is about; null if it is about the node itself. */
+  subject: string | null
+  used: number
+  max: number
+}
+
+/** A limit that a node is about to reach, and what the operator can do. */
+export interface LimitWarning extends LimitUsage {
+  message: string
+  advice: string
+}
+
+/** How one limit is measured and described. */
+export interface LimitRule {
+  /** A limit in seconds measures a delay, and its maximum is the longest delay that is normal. */
+  unit: 'bytes' | 'count' | 'seconds'
+  /** Returns the usage from which the limit causes a warning. */
+  warnAt(max: number): number
+  /** Describes the usage, which is already formatted with its unit. */
+  describe(used: string, subject: string): string
+  advice: string
+  /**
+   * Whether the limit applies only while the cluster has nodes of an earlier release. A node cannot
+   * tell, so only `cluster status` warns about such a limit.
+   */
+  needsOlderNodes?: true
+}
+
+const GIB = 2 ** 30
+const fraction = (part: number) => (max: number) => Math.ceil(part * max)
+
+const SHORTEN_HISTORY =
+  'garbage-collect the history on pruning signers without sinks (musig cluster renew, or a shorter retention); start any other node again from a snapshot'
+const NEW_CLUSTER = 'this count never decreases, so plan to move the application to a new cluster'
+const UPGRADE = 'upgrade all signers and peers, which removes the limit'
+
+/** The rule for each limit, by the name under which nodes report it. Names are public. */
+export const LIMIT_RULES = {
+  'disk-space': {
+    unit: 'bytes',
+    // A large disk that is shared with other programs is not in danger at 80%.
+    warnAt: (max) => Math.max(fraction(0.8)(max), max - 10 * GIB),
+    describe: (used) => `the disk of the store has ${used} in use`,
+    advice: 'a node exits when its disk is full; free some space, or enlarge the disk',
+  },
+  'unbounded-store': {
+    unit: 'bytes',
+    warnAt: (max) => Math.min(GIB, fraction(0.5)(max)),
+    describe: (used) => `the cluster has no retention, so the store grows without bound and has reached ${used}`,
+    advice: 'give the cluster a retention period, or prune (--snapshot-every) and run musig cluster renew regularly',
+  },
+  'snapshot-size': {
+    unit: 'bytes',
+    // The size is an estimate, so the margin is wider.
+    warnAt: fraction(0.7),
+    describe: (used) => `a snapshot for state sync would have about ${used}`,
+    advice:
+      'beyond the limit, no node can join or recover from a snapshot; garbage-collect the history (musig cluster renew, or a shorter retention), or keep an archive signer (--snapshot-every 0)',
+  },
+  'pruning-blocked': {
+    unit: 'seconds',
+    warnAt: fraction(1),
+    describe: (used, subject) => `${subject} has blocked pruning for ${used}`,
+    advice: 'the store grows meanwhile; repair or remove a sink, and start or replace a signer',
+  },
+  'garbage-collection-overdue': {
+    unit: 'seconds',
+    warnAt: fraction(1),
+    describe: (used) => `the next garbage-collection epoch is overdue by ${used}`,
+    advice: 'the stores grow meanwhile; check that a quorum of signers is ready and that their clocks agree',
+  },
+  heap: {
+    unit: 'bytes',
+    warnAt: fraction(0.8),
+    describe: (used) => `the JavaScript heap of the process holds ${used}`,
+    advice: 'the process exits at the limit; restart it with a higher NODE_OPTIONS=--max-old-space-size=MEGABYTES',
+  },
+  'retained-batches': {
+    unit: 'count',
+    warnAt: fraction(0.8),
+    describe: (used) => `the history holds ${used} batches`,
+    advice: SHORTEN_HISTORY,
+  },
+  'retained-transactions': {
+    unit: 'count',
+    warnAt: fraction(0.8),
+    describe: (used) => `the history holds ${used} transaction ids`,
+    advice: SHORTEN_HISTORY,
+  },
+  'key-log-entries': {
+    unit: 'count',
+    warnAt: fraction(0.8),
+    describe: (used) => `the key logs hold ${used} entries`,
+    advice: SHORTEN_HISTORY,
+  },
+  keys: {
+    unit: 'count',
+    warnAt: fraction(0.8),
+    describe: (used) => `${used} dependency keys have a log`,
+    advice: 'only a cluster with retention forgets keys; give the cluster a retention period, or a shorter one',
+  },
+  'state-entries': {
+    unit: 'count',
+    warnAt: fraction(0.8),
+    describe: (used) => `the state machine holds ${used} accounts, documents or logs`,
+    advice: NEW_CLUSTER,
+  },
+  'total-batches': {
+    unit: 'count',
+    warnAt: fraction(0.8),
+    describe: (used) => `the cluster has executed ${used} batches`,
+    advice: NEW_CLUSTER,
+  },
+  'store-records': {
+    unit: 'count',
+    warnAt: fraction(0.8),
+    describe: (used) => `${used} records have been written to the store`,
+    advice: 'remove the store of one node at a time, and start the node from a snapshot (--accept-lost-history)',
+  },
+  reconfigurations: {
+    unit: 'count',
+    warnAt: fraction(0.8),
+    describe: (used) => `the cluster has had ${used} reconfigurations`,
+    advice: `beyond the limit, no node can join or recover from a snapshot; ${NEW_CLUSTER}`,
+  },
+  'version-1-keys': {
+    unit: 'count',
+    warnAt: fraction(0.8),
+    describe: (used) => `a reconfiguration that nodes of an earlier release can follow must list ${used} keys`,
+    advice: UPGRADE,
+    needsOlderNodes: true,
+  },
+  'version-1-keyless-batches': {
+    unit: 'count',
+    warnAt: fraction(0.8),
+    describe: (used) =>
+      `a reconfiguration that nodes of an earlier release can follow must list ${used} batches without keys`,
+    advice: UPGRADE,
+    needsOlderNodes: true,
+  },
+} satisfies Record<string, LimitRule>
+
+/** Builds a node's report on one limit. */
+export function usageOf(
+  name: keyof typeof LIMIT_RULES,
+  used: number,
+  max: number,
+  subject: string | null = null,
+): LimitUsage {
+  return { name, subject, used: Math.max(0, Math.floor(used)), max: Math.max(1, Math.floor(max)) }
+}
+
+/** Returns the rule of a limit, or undefined if the limit is unknown or does not apply. */
+export function ruleOf(name: string, hasOlderNodes = false): LimitRule | undefined {
+  const rule = Object.hasOwn(LIMIT_RULES, name) ? (LIMIT_RULES as Record<string, LimitRule>)[name] : undefined
+  return rule?.needsOlderNodes && !hasOlderNodes ? undefined : rule
+}
+
+/** Returns the warnings for a node's report. `now` is the time in Unix milliseconds. */
+export function warningsOf(limits: readonly LimitUsage[], now: number, hasOlderNodes = false): LimitWarning[] {
+  return limits.flatMap((usage) => {
+    const { name, subject, used, max } = usage
+    const rule = ruleOf(name, hasOlderNodes)
+    if (!rule || used < rule.warnAt(max)) return []
+    const format = FORMATS[rule.unit]
+    const context =
+      rule.unit === 'seconds'
+        ? `since ${timeText(now - 1000 * used)}`
+        : `${Math.floor((100 * used) / max)}% of ${format(max)}`
+    return [{ ...usage, message: `${rule.describe(format(used), subject ?? '')} (${context})`, advice: rule.advice }]
+  })
+}
+
+const FORMATS: Record<LimitRule['unit'], (value: number) => string> = {
+  bytes: (value) => scaled(value, { bytes: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: GIB, TiB: 2 ** 40 }),
+  seconds: (value) => scaled(value, { s: 1, min: 60, h: 3600, d: 86_400 }),
+  count: (value) => value.toLocaleString('en-US'),
+}
+
+/** Formats a value in the largest of the ascending units that it reaches. */
+function scaled(value: number, units: Record<string, number>): string {
+  const [unit, size] = Object.entries(units).findLast(([, size]) => size <= Math.max(1, value)) ?? ['', 1]
+  return `${Number((value / size).toFixed(1))} ${unit}`
+}

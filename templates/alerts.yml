@@ -1,0 +1,133 @@
+# Prometheus alert rules for musig. List this file under rule_files in prometheus.yml.
+# docs/operating/monitoring.md explains the alerts. scripts/generators/alert-rules.ts generates it.
+groups:
+  - name: musig
+    rules:
+      - alert: MusigDiskSpace
+        expr: musig_limit_used{limit="disk-space"} >= musig_limit_warning_threshold{limit="disk-space"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the disk of the store has {{ $value | humanize1024 }}B in use"
+          description: a node exits when its disk is full; free some space, or enlarge the disk
+      - alert: MusigUnboundedStore
+        expr: musig_limit_used{limit="unbounded-store"} >= musig_limit_warning_threshold{limit="unbounded-store"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the cluster has no retention, so the store grows without bound and has reached {{ $value | humanize1024 }}B"
+          description: give the cluster a retention period, or prune (--snapshot-every) and run musig cluster renew regularly
+      - alert: MusigSnapshotSize
+        expr: musig_limit_used{limit="snapshot-size"} >= musig_limit_warning_threshold{limit="snapshot-size"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: a snapshot for state sync would have about {{ $value | humanize1024 }}B"
+          description: beyond the limit, no node can join or recover from a snapshot; garbage-collect the history (musig cluster renew, or a shorter retention), or keep an archive signer (--snapshot-every 0)
+      - alert: MusigPruningBlocked
+        expr: musig_limit_used{limit="pruning-blocked"} >= musig_limit_warning_threshold{limit="pruning-blocked"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: {{ $labels.subject }} has blocked pruning for {{ $value | humanizeDuration }}"
+          description: the store grows meanwhile; repair or remove a sink, and start or replace a signer
+      - alert: MusigGarbageCollectionOverdue
+        expr: musig_limit_used{limit="garbage-collection-overdue"} >= musig_limit_warning_threshold{limit="garbage-collection-overdue"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the next garbage-collection epoch is overdue by {{ $value | humanizeDuration }}"
+          description: the stores grow meanwhile; check that a quorum of signers is ready and that their clocks agree
+      - alert: MusigHeap
+        expr: musig_limit_used{limit="heap"} >= musig_limit_warning_threshold{limit="heap"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the JavaScript heap of the process holds {{ $value | humanize1024 }}B"
+          description: the process exits at the limit; restart it with a higher NODE_OPTIONS=--max-old-space-size=MEGABYTES
+      - alert: MusigRetainedBatches
+        expr: musig_limit_used{limit="retained-batches"} >= musig_limit_warning_threshold{limit="retained-batches"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the history holds {{ $value | humanize }} batches"
+          description: garbage-collect the history on pruning signers without sinks (musig cluster renew, or a shorter retention); start any other node again from a snapshot
+      - alert: MusigRetainedTransactions
+        expr: musig_limit_used{limit="retained-transactions"} >= musig_limit_warning_threshold{limit="retained-transactions"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the history holds {{ $value | humanize }} transaction ids"
+          description: garbage-collect the history on pruning signers without sinks (musig cluster renew, or a shorter retention); start any other node again from a snapshot
+      - alert: MusigKeyLogEntries
+        expr: musig_limit_used{limit="key-log-entries"} >= musig_limit_warning_threshold{limit="key-log-entries"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the key logs hold {{ $value | humanize }} entries"
+          description: garbage-collect the history on pruning signers without sinks (musig cluster renew, or a shorter retention); start any other node again from a snapshot
+      - alert: MusigKeys
+        expr: musig_limit_used{limit="keys"} >= musig_limit_warning_threshold{limit="keys"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: {{ $value | humanize }} dependency keys have a log"
+          description: only a cluster with retention forgets keys; give the cluster a retention period, or a shorter one
+      - alert: MusigStateEntries
+        expr: musig_limit_used{limit="state-entries"} >= musig_limit_warning_threshold{limit="state-entries"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the state machine holds {{ $value | humanize }} accounts, documents or logs"
+          description: this count never decreases, so plan to move the application to a new cluster
+      - alert: MusigTotalBatches
+        expr: musig_limit_used{limit="total-batches"} >= musig_limit_warning_threshold{limit="total-batches"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the cluster has executed {{ $value | humanize }} batches"
+          description: this count never decreases, so plan to move the application to a new cluster
+      - alert: MusigStoreRecords
+        expr: musig_limit_used{limit="store-records"} >= musig_limit_warning_threshold{limit="store-records"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: {{ $value | humanize }} records have been written to the store"
+          description: remove the store of one node at a time, and start the node from a snapshot (--accept-lost-history)
+      - alert: MusigReconfigurations
+        expr: musig_limit_used{limit="reconfigurations"} >= musig_limit_warning_threshold{limit="reconfigurations"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the cluster has had {{ $value | humanize }} reconfigurations"
+          description: beyond the limit, no node can join or recover from a snapshot; this count never decreases, so plan to move the application to a new cluster
+      - alert: MusigDiskFillsSoon
+        expr: musig_limit_max{limit="disk-space"} - musig_limit_used{limit="disk-space"} and predict_linear(musig_limit_used{limit="disk-space"}[6h], 2 * 86400) > musig_limit_max{limit="disk-space"} and musig_limit_used{limit="disk-space"} offset 1h
+        for: 1h
+        labels:
+          severity: critical
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the disk of the store has {{ $value | humanize1024 }}B left, and will be full within two days"
+          description: a node exits when its disk is full; free some space, or enlarge the disk
+      - alert: MusigSignerNotReady
+        expr: musig_ready == 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the signer cannot commit transactions"
+          description: musig cluster status shows the reason

@@ -1,0 +1,74 @@
+/** How `cluster status` reads the limits that nodes report, and words its warnings. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { findLimitWarnings, limitLines, readLimits } from '../../../src/lib/cluster/status/limit-reports.js'
+import { LIMIT_RULES, usageOf } from '../../../src/lib/node/process/limit-warnings.js'
+
+const NOW = Date.parse('2030-01-01T12:00:00Z')
+const GIB = 2 ** 30
+
+/** Nodes that respond with these reports. An undefined report stands for an earlier release. */
+function nodes(...reports: unknown[]) {
+  return reports.map((report, index) => ({ index, state: 'ready', version: '1', limits: readLimits(report) }))
+}
+
+function linesOf(...reports: unknown[]): string[] {
+  return limitLines(findLimitWarnings(nodes(...reports), [], NOW))
+}
+
+const disk = (used: number, max = 20) => usageOf('disk-space', used * GIB, max * GIB)
+
+test('a warning names the nodes, the highest value and the way out', () => {
+  const warnings = findLimitWarnings(nodes([disk(16)], [disk(15.9)], [disk(18.5)], [disk(17)]), nodes([disk(16)]), NOW)
+  assert.equal(limitLines(warnings), [
+    'warning from signer 2: the disk of the store has 18.5 GiB in use (92% of 20 GiB); also reported by signers 0,3 and peer 0',
+    `  ${LIMIT_RULES['disk-space'].advice}`,
+  ])
+})
+
+test('a large disk causes a warning only when less than 10 GiB is free', () => {
+  assert.equal(linesOf([disk(989, 1000)]), [])
+  assert.is(linesOf([disk(991, 1000)]).length, 2)
+})
+
+test('a blocker is named, with the time since which it has blocked', () => {
+  assert.equal(linesOf([usageOf('pruning-blocked', 599, 600, 'signer 1')]), [])
+  assert.is(
+    linesOf([usageOf('pruning-blocked', 5400, 600, 'sink “audit”')])[0],
+    'warning from signer 0: sink “audit” has blocked pruning for 1.5 h (since 2030-01-01T10:30:00Z)',
+  )
+})
+
+test('the limits of version 1 reconfigurations matter only while an older node responds', () => {
+  const report = [usageOf('version-1-keys', 40_000, 32_768)]
+  const count = (signers: ReturnType<typeof nodes>, peers: ReturnType<typeof nodes> = []) =>
+    findLimitWarnings(signers, peers, NOW).length
+  assert.is(count(nodes(report, [])), 0)
+  assert.is(count(nodes(report, undefined)), 1)
+  assert.is(count(nodes(report), nodes(undefined)), 1)
+  assert.is(count(nodes([usageOf('version-1-keys', 10, 32_768)], undefined)), 0)
+  const down = { index: 1, state: 'down', version: null, limits: null }
+  assert.is(findLimitWarnings([...nodes(report), down], [], NOW).length, 0)
+  assert.is(findLimitWarnings([...nodes(report), { ...down, state: 'evicted', version: '0' }], [], NOW).length, 0)
+})
+
+test('names that are not limits cause no warning', () => {
+  const entries = ['constructor', 'later-limit', '__proto__', 'A\n'].map((name) => ({ name, used: 2, max: 1 }))
+  assert.is(readLimits(entries)?.length, 2)
+  assert.equal(linesOf(entries), [])
+})
+
+test('a Byzantine report is bounded, is printed as text, and crowds out no other warning', () => {
+  const blocked = (subject: string, used: number) => usageOf('pruning-blocked', used, 600, subject)
+  const flood = Array.from({ length: 10_000 }, (_, i) =>
+    blocked(`${i}\u001b[2J\n\u202e${'x'.repeat(1000)}`, Number.MAX_SAFE_INTEGER),
+  )
+  assert.is(readLimits(flood)?.length, 256)
+  const lines = linesOf(flood, [disk(19), blocked('signer 3', 700)], [blocked('signer 3', 700)])
+  assert.is(lines.length, 9)
+  for (const line of lines) assert.ok(line.length < 250 && !/\p{C}/u.test(line), line)
+  assert.match(lines[0] ?? '', 'signer 3 has blocked pruning')
+  assert.match(lines.at(-2) ?? '', 'warning from signer 1: the disk')
+})
+
+test.run()
