@@ -16,6 +16,7 @@ export const CAPABILITIES = {
   'list-by-key': 'listing the transactions of one key',
   'subscribe-after': 'resuming a subscription',
   'subscribe-history': 'checking that a cursor belongs to the cluster’s history',
+  'reconfiguration-v2': 'version 2 reconfigurations',
 } as const
 
 /** The name of a capability. */
@@ -40,6 +41,12 @@ const MAX_CAPABILITIES = 256
 const NAME = /^[a-z][a-z0-9-]{0,63}$/
 
 const OWN_LIST = OWN_CAPABILITIES.join(', ')
+
+/**
+ * The header that both ends of a link send in its WebSocket upgrade. With it a signer can report
+ * the capabilities of nodes whose API an operator cannot reach.
+ */
+export const LINK_HEADERS: Readonly<Record<string, string>> = { [CAPABILITIES_HEADER]: OWN_LIST }
 
 /** Returns the headers that a node of this version adds to every response. */
 export function capabilityHeaders(version: string): Record<string, string> {

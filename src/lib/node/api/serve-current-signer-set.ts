@@ -1,12 +1,18 @@
 /**
- * The response to GET /api/signer-set: how one signer sees the signers of its epoch at this moment.
- * Commands read it before a reconfiguration, also for signers whose APIs they cannot reach.
+ * The response to GET /api/signer-set: how one signer sees the other nodes at this moment. Commands
+ * read it before a reconfiguration, also for nodes whose APIs they cannot reach.
  */
 import { toHex } from '../../base/bytes.js'
-import type { Manifest } from '../../core/model/manifest.js'
+import type { Journal } from '../../core/journal/journal.js'
+import { validateVersion1Limits } from '../../core/journal/version-1-limits.js'
+import type { LinkTransport } from '../links/transport.js'
 import type { AddressBook } from '../process/config-files.js'
+import { OWN_CAPABILITIES } from '../supported-api-features.js'
 
-/** The signers of an epoch, in the order of its manifest, as one of them sees them. */
+/**
+ * The signers of an epoch, in the order of its manifest, as one of them sees them. Signers of
+ * earlier releases omit the optional fields.
+ */
 export interface SignerSetResponse {
   signers: {
     publicKey: string
@@ -18,22 +24,46 @@ export interface SignerSetResponse {
     responds: boolean
     /** False if the responding signer knows that this signer is non-voting. */
     votes: boolean
+    /** The capabilities that the signer listed when its link opened; null if there is no link. */
+    capabilities?: readonly string[] | null
   }[]
+  /** The connected peers that cannot follow a version 2 reconfiguration. */
+  outdatedPeers?: { linkKey: string; address: string }[]
+  /** Why the history is too large for a version 1 reconfiguration; null if it is not. */
+  version1Problem?: string | null
 }
 
-/** Builds the response. `responding` and `nonVoting` hold indexes of the manifest. */
-export function signerSetResponse(
-  { signers }: Manifest,
-  addresses: AddressBook,
-  responding: readonly number[],
-  nonVoting: readonly number[],
-): SignerSetResponse {
+/** The state from which the response is built. Signers are given by their manifest index. */
+export interface SignerSetSource {
+  self: number
+  journal: Journal
+  addresses: AddressBook
+  transport: Pick<LinkTransport, 'capabilitiesOf' | 'listPeers'>
+  responding: readonly number[]
+  nonVoting: readonly number[]
+}
+
+/** Builds the response. */
+export function signerSetResponse({
+  self,
+  journal,
+  addresses,
+  transport,
+  responding,
+  nonVoting,
+}: SignerSetSource): SignerSetResponse {
   return {
-    signers: signers.map(({ publicKey }, index) => ({
+    signers: journal.manifest.signers.map(({ publicKey }, index) => ({
       publicKey: toHex(publicKey),
       address: addresses.get(toHex(publicKey)) ?? null,
-      responds: responding.includes(index),
+      responds: index === self || responding.includes(index),
       votes: !nonVoting.includes(index),
+      capabilities: index === self ? OWN_CAPABILITIES : (transport.capabilitiesOf(index) ?? null),
     })),
+    outdatedPeers: transport
+      .listPeers()
+      .filter(({ capabilities }) => !capabilities.includes('reconfiguration-v2'))
+      .map(({ key, address }) => ({ linkKey: key, address })),
+    version1Problem: validateVersion1Limits(journal) ?? null,
   }
 }

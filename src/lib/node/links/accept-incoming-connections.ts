@@ -7,17 +7,17 @@
  * decide which authenticated nodes get a link.
  */
 import type { IncomingMessage } from 'node:http'
-import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { TLSSocket } from 'node:tls'
-import { type WebSocket, WebSocketServer } from 'ws'
+import { WebSocketServer } from 'ws'
 import { equalBytes } from '../../base/bytes.js'
+import { capabilitiesOf, LINK_HEADERS } from '../supported-api-features.js'
 import { isLoopback } from '../system/address-validation.js'
 import { AcceptorHandshake, HANDSHAKE_BYTES, type HandshakeContext, type Identity } from './handshake.js'
 import { HandshakeGuard } from './handshake-limits.js'
 import { provedKey, signerOfSocket } from './link-tls.js'
 import type { TransportLog } from './transport-options.js'
-import type { TransportMetrics } from './websocket-link.js'
+import type { Connection, TransportMetrics } from './websocket-link.js'
 
 /** The paths on which links are opened, by the role of the dialler. */
 export const LINK_PATHS: Record<Identity['role'], string> = { signer: '/link', peer: '/peer' }
@@ -49,7 +49,7 @@ export interface LinkAcceptorOptions {
    * Opens the link. Returns false if the dialler has obtained another link in the meantime. The
    * welcome message is sent in the same event loop turn, before any frame.
    */
-  opened(dialler: Identity, webSocket: WebSocket, socket: Socket): boolean
+  opened(dialler: Identity, connection: Connection): boolean
 }
 
 /** Accepts link connections on one path until `stop` is called. */
@@ -70,6 +70,9 @@ export class LinkAcceptor {
       perMessageDeflate: false,
       maxPayload,
       autoPong: role === 'signer',
+    })
+    this.#server.on('headers', (lines) => {
+      for (const [name, value] of Object.entries(LINK_HEADERS)) lines.push(`${name}: ${value}`)
     })
   }
 
@@ -95,7 +98,10 @@ export class LinkAcceptor {
       return true
     }
     this.#server.handleUpgrade(request, socket, head, (webSocket) =>
-      this.#runHandshake(webSocket, request.socket, head.length),
+      this.#runHandshake(
+        { webSocket, socket: request.socket, capabilities: capabilitiesOf(request.headers) },
+        head.length,
+      ),
     )
     return true
   }
@@ -123,7 +129,8 @@ export class LinkAcceptor {
     return isSigner === (this.#options.role === 'signer')
   }
 
-  #runHandshake(webSocket: WebSocket, socket: Socket, early: number): void {
+  #runHandshake(connection: Connection, early: number): void {
+    const { webSocket, socket } = connection
     const { context, role, handshakeMs, maxPendingHandshakes: cap, metrics, log } = this.#options
     const acceptor = new AcceptorHandshake(context, role)
     const signer = socket instanceof TLSSocket ? signerOfSocket(context.manifest, socket) : undefined
@@ -145,7 +152,7 @@ export class LinkAcceptor {
           if (socket instanceof TLSSocket && !equalBytes(provedKey(socket) ?? new Uint8Array(), dialler.key))
             throw new Error(`handshake refused: the TLS key does not belong to ${nameOf(dialler)}`)
           step = 'done'
-          void this.#admit(dialler, webSocket, socket, guard, acceptor)
+          void this.#admit(dialler, connection, guard, acceptor)
         } else throw new Error('received a message before the handshake completed')
       },
     })
@@ -158,15 +165,14 @@ export class LinkAcceptor {
 
   async #admit(
     dialler: Identity,
-    webSocket: WebSocket,
-    socket: Socket,
+    connection: Connection,
     guard: HandshakeGuard,
     acceptor: AcceptorHandshake,
   ): Promise<void> {
     const { checkAdmission: objection, opened, log } = this.#options
     const problem = await objection(dialler)
     if (!this.#pending.has(guard)) return
-    if (problem || !opened(dialler, webSocket, socket)) {
+    if (problem || !opened(dialler, connection)) {
       const reason = problem ?? 'another session with the same key connected first'
       // Anyone can connect as a peer at any rate, so rejected peers are logged at debug level only.
       if (dialler.role === 'signer') log?.warn({ signer: dialler.index, reason }, 'link refused')
@@ -176,7 +182,7 @@ export class LinkAcceptor {
     }
     this.#pending.delete(guard)
     guard.release()
-    webSocket.send(acceptor.welcome())
+    connection.webSocket.send(acceptor.welcome())
   }
 }
 

@@ -76,8 +76,8 @@ export class PeerTransport implements Transport {
     })
     for (const signer of follow) {
       const url = linkUrl(addresses[signer] ?? '', `the address of signer ${signer}`)
-      const opened: LinkDiallerOptions['opened'] = (webSocket, socket) =>
-        this.#links.open(signer, (link) => new WebSocketLink(webSocket, socket, link))
+      const opened: LinkDiallerOptions['opened'] = (connection) =>
+        this.#links.open(signer, (link) => new WebSocketLink(connection, link))
       this.#diallers.set(signer, new LinkDialler({ signer, url, context, timing, metrics, problems, opened }))
     }
   }

@@ -5,9 +5,7 @@
  * core responds to their requests.
  */
 import type { IncomingMessage } from 'node:http'
-import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import type { WebSocket } from 'ws'
 import { type Id, toHex } from '../../base/bytes.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { TransportHandlers } from '../store-and-transport-interfaces.js'
@@ -17,7 +15,7 @@ import type { HandshakeContext, Identity } from './handshake.js'
 import { PeerScheduler, type ScheduledPeer } from './rate-limit-requests-from-peers.js'
 import { LinkTable } from './table-of-open-connections.js'
 import type { LinkTiming, TransportLog } from './transport-options.js'
-import { CLOSE_CODES, newMetrics, type TransportMetrics, WebSocketLink } from './websocket-link.js'
+import { CLOSE_CODES, type Connection, newMetrics, type TransportMetrics, WebSocketLink } from './websocket-link.js'
 
 export interface PeerLinksOptions {
   context: HandshakeContext
@@ -45,9 +43,16 @@ const MAX_UNAUTHENTICATED = 64
  */
 const TO_PEER_PACK = { bytes: PACKED_BYTES, frames: 16 } as const
 
-interface Peer extends ScheduledPeer {
+/** What a signer knows about a connected peer. */
+export interface ConnectedPeer {
+  /** The peer's link key in hex. */
   key: Id
+  /** The IP address from which the peer has connected. */
+  address: string
+  capabilities: readonly string[]
 }
+
+interface Peer extends ScheduledPeer, ConnectedPeer {}
 
 export class PeerLinks {
   /** Counters for the links to peers only. */
@@ -84,7 +89,7 @@ export class PeerLinks {
       metrics: this.metrics,
       log,
       checkAdmission: async (dialler) => this.#checkAdmission(dialler),
-      opened: (dialler, webSocket, socket) => this.#open(dialler, webSocket, socket),
+      opened: (dialler, connection) => this.#open(dialler, connection),
     })
   }
 
@@ -104,6 +109,10 @@ export class PeerLinks {
 
   get count(): number {
     return this.#links.size
+  }
+
+  list(): ConnectedPeer[] {
+    return [...this.#peers.values()]
   }
 
   /**
@@ -137,12 +146,15 @@ export class PeerLinks {
       : undefined
   }
 
-  #open({ key }: Identity, webSocket: WebSocket, socket: Socket): boolean {
+  #open({ key }: Identity, connection: Connection): boolean {
+    const { webSocket, socket, capabilities } = connection
     if (this.#links.size >= this.#maxPeers || this.#numberOf(toHex(key)) !== undefined) return false
     const end = this.#nextPeerNumber++
     const link = () => this.#links.get(end)
     const peer: Peer = {
       key: toHex(key),
+      address: socket.remoteAddress ?? '',
+      capabilities,
       pause: () => webSocket.pause(),
       resume: () => webSocket.resume(),
       get queuedBytes() {
@@ -154,7 +166,7 @@ export class PeerLinks {
       if (this.#peers.get(end) === peer) this.#scheduler.received(peer, chunk.length)
     })
     webSocket.on('ping', (data) => this.#scheduleWork(end, () => webSocket.pong(data, undefined, ignore)))
-    return this.#links.open(end, (options) => new WebSocketLink(webSocket, socket, options))
+    return this.#links.open(end, (options) => new WebSocketLink(connection, options))
   }
 
   #scheduleWork(end: number, work: () => void): void {

@@ -4,10 +4,12 @@
  * links behave like sockets: frames arrive asynchronously, in order, as copies, and with the same
  * limits.
  */
+
 import { performance } from 'node:perf_hooks'
 import type { Id } from '../../base/bytes.js'
 import { invariant, MusigError } from '../../base/errors.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
+import { OWN_CAPABILITIES } from '../supported-api-features.js'
 import { packedLength } from './framing.js'
 import type { LinkOptions, SignerLink } from './websocket-link.js'
 
@@ -98,6 +100,7 @@ interface Wire {
 
 class LocalLink implements SignerLink {
   readonly openedAt = performance.now()
+  readonly capabilities = OWN_CAPABILITIES
   readonly gone: Promise<void>
   readonly #wire: Wire
   readonly #options: LinkOptions

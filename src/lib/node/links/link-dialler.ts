@@ -6,8 +6,8 @@
  * `connections-from-peer-to-signers.ts`) reports when the link closes.
  */
 import { STATUS_CODES } from 'node:http'
-import type { Socket } from 'node:net'
 import { WebSocket } from 'ws'
+import { capabilitiesOf, LINK_HEADERS } from '../supported-api-features.js'
 import { describeConnectionFailure } from '../system/connection-failure.js'
 import { LINK_PATHS } from './accept-incoming-connections.js'
 import { PACKED_BYTES } from './framing.js'
@@ -17,7 +17,7 @@ import type { LinkProblems } from './link-failure-reasons.js'
 import { LinkAgent } from './link-tls.js'
 import { Semaphore } from './semaphore.js'
 import type { LinkTiming } from './transport-options.js'
-import type { TransportMetrics } from './websocket-link.js'
+import type { Connection, TransportMetrics } from './websocket-link.js'
 
 export interface LinkDiallerOptions {
   signer: number
@@ -27,7 +27,7 @@ export interface LinkDiallerOptions {
   metrics: TransportMetrics
   problems: LinkProblems
   /** Called when the handshake has completed, at most once for each dial. */
-  opened(webSocket: WebSocket, socket: Socket): void
+  opened(connection: Connection): void
 }
 
 /** The minimum time between two dials that dial-back requests trigger, in milliseconds. */
@@ -78,6 +78,7 @@ export class LinkDialler {
     const address = new URL(LINK_PATHS[context.self.role], url)
     const webSocket = new WebSocket(address, {
       agent: this.#agent,
+      headers: LINK_HEADERS,
       perMessageDeflate: false,
       maxPayload: PACKED_BYTES,
       handshakeTimeout: timing.handshakeMs,
@@ -86,11 +87,11 @@ export class LinkDialler {
       generateMask: (mask) => mask.fill(0),
     })
     this.#webSocket = webSocket
-    let socket: Socket | undefined
+    let connection: Connection | undefined
     let problem = 'the connection closed before the WebSocket opened'
     // The `upgrade` event provides the socket; `open` follows once the WebSocket reads from it.
-    webSocket.on('upgrade', (response) => {
-      socket = response.socket
+    webSocket.on('upgrade', ({ socket, headers }) => {
+      connection = { webSocket, socket, capabilities: capabilitiesOf(headers) }
     })
     webSocket.on('unexpected-response', (_request, { statusCode = 0 }) => {
       this.#failed(webSocket, describeUpgradeStatus(statusCode))
@@ -103,11 +104,12 @@ export class LinkDialler {
     // has already reported the reason.
     webSocket.on('close', (_code, reason) => this.#failed(webSocket, reason.length > 0 ? reason.toString() : problem))
     webSocket.on('open', () => {
-      if (socket) this.#runHandshake(webSocket, socket)
+      if (connection) this.#runHandshake(connection)
     })
   }
 
-  #runHandshake(webSocket: WebSocket, socket: Socket): void {
+  #runHandshake(connection: Connection): void {
+    const { webSocket, socket } = connection
     const { signer, context, timing } = this.#options
     const dialler = new DiallerHandshake(context, signer)
     let proved = false
@@ -125,7 +127,7 @@ export class LinkDialler {
         guard.release()
         this.#endDial()
         this.#linked = true
-        this.#options.opened(webSocket, socket)
+        this.#options.opened(connection)
       },
     })
     webSocket.send(dialler.hello())

@@ -16,7 +16,7 @@ import { MusigError } from '../../base/errors.js'
 import type { Transport, TransportHandlers } from '../store-and-transport-interfaces.js'
 import { linkUrl } from '../system/address-validation.js'
 import { isLinkTarget, LinkAcceptor } from './accept-incoming-connections.js'
-import { PeerLinks } from './connections-from-peers.js'
+import { type ConnectedPeer, PeerLinks } from './connections-from-peers.js'
 import { PACKED_BYTES } from './framing.js'
 import { type HandshakeContext, joiningSignerIdentity, signerIdentity } from './handshake.js'
 import type { LocalSigner } from './in-process-links.js'
@@ -73,6 +73,10 @@ export interface LinkTransport extends Transport {
   queuedBytes(signer: number): number
   /** The number of connected peers. */
   readonly peers: number
+  /** Returns the connected peers. */
+  listPeers(): ConnectedPeer[]
+  /** Returns the capabilities of a signer, or undefined if there is no link to it. */
+  capabilitiesOf(signer: number): readonly string[] | undefined
   /** Replaces the injected faults of the links to other signers. */
   setFaults(faults: readonly LinkFault[]): void
 }
@@ -166,8 +170,7 @@ class MeshTransport implements LinkTransport {
       onDialBackRequest: (signer) => this.#diallers.get(signer)?.onDialBackRequest(),
       failed: (signer, reason) => this.#dialBacks.onHandshakeFailed(signer, reason),
       checkAdmission: ({ index }) => this.#checkAdmission(index ?? self),
-      opened: ({ index }, webSocket, socket) =>
-        this.#links.open(index ?? self, (link) => new WebSocketLink(webSocket, socket, link)),
+      opened: ({ index }, connection) => this.#links.open(index ?? self, (link) => new WebSocketLink(connection, link)),
     })
     this.#asLocal = {
       key: toHex(this.#publicKey),
@@ -190,7 +193,7 @@ class MeshTransport implements LinkTransport {
     if (!url || !this.#shouldDial(signer) || this.#isLocal(signer)) return undefined
     const dialler = new LinkDialler({
       ...{ signer, url, context: this.#context, timing: this.#timing, metrics: this.metrics, problems: this.#problems },
-      opened: (webSocket, socket) => this.#links.open(signer, (link) => new WebSocketLink(webSocket, socket, link)),
+      opened: (connection) => this.#links.open(signer, (link) => new WebSocketLink(connection, link)),
     })
     this.#diallers.set(signer, dialler)
     return dialler
@@ -286,6 +289,14 @@ class MeshTransport implements LinkTransport {
 
   get peers(): number {
     return this.#peers.count
+  }
+
+  listPeers(): ConnectedPeer[] {
+    return this.#peers.list()
+  }
+
+  capabilitiesOf(signer: number): readonly string[] | undefined {
+    return this.#links.get(signer)?.capabilities
   }
 
   readonly #onUpgrade = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {

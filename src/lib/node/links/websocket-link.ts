@@ -77,6 +77,13 @@ export interface QueueTotal {
   readonly cap: number
 }
 
+/** An upgraded connection, and the capabilities that the other end listed in the upgrade. */
+export interface Connection {
+  webSocket: WebSocket
+  socket: Socket
+  capabilities: readonly string[]
+}
+
 export interface LinkOptions {
   /** The maximum number of bytes in this link's send queue. */
   queueBytes: number
@@ -96,6 +103,8 @@ export interface LinkOptions {
  */
 export interface SignerLink {
   readonly openedAt: number
+  /** The capabilities of the node at the other end. Earlier releases list none. */
+  readonly capabilities: readonly string[]
   /** Resolves when the link has closed, at both ends if this end can observe that. */
   readonly gone: Promise<void>
   /** The number of bytes in the send queue. */
@@ -143,6 +152,7 @@ export function closeWithReason(webSocket: WebSocket, code: number, reason: stri
 
 export class WebSocketLink implements SignerLink {
   readonly openedAt = performance.now()
+  readonly capabilities: readonly string[]
   readonly gone: Promise<void>
   readonly #webSocket: WebSocket
   readonly #socket: Socket
@@ -155,7 +165,8 @@ export class WebSocketLink implements SignerLink {
   #probes = 0
   #isVoting: boolean | undefined
 
-  constructor(webSocket: WebSocket, socket: Socket, options: LinkOptions) {
+  constructor({ webSocket, socket, capabilities }: Connection, options: LinkOptions) {
+    this.capabilities = capabilities
     this.#webSocket = webSocket
     this.#socket = socket
     this.#options = options

@@ -67,11 +67,18 @@ export function openApi(
     authenticator: callers,
     status: () => signerStatusResponse(state),
     signerSet: async () => {
-      const { manifest, self } = state
       const responding = await epoch.transport.responsiveSigners(PROBE_TIMEOUT_MS)
       const nonVoting = responding.filter((signer) => !state.isVoting(signer))
+      const { journal, self } = state
       if (!votes(healthOf(state), state.isVerifyingLog())) nonVoting.push(self)
-      return signerSetResponse(manifest, epoch.addresses, [self, ...responding], nonVoting)
+      return signerSetResponse({
+        self,
+        journal,
+        addresses: epoch.addresses,
+        transport: epoch.transport,
+        responding,
+        nonVoting,
+      })
     },
     health: async (withinMs) => {
       const current = healthOf(state)
