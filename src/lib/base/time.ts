@@ -6,6 +6,7 @@ import { MusigError } from './errors.js'
 import { excerpt, trimPasted } from './normalize-user-input.js'
 
 const UNITS_MS: Record<string, number> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
+const DURATION = /^(\d{1,9})\s?([smhd])$/
 const WRITTEN =
   /^(\d{4}-\d\d-\d\d)(?:[T ]+(\d\d:\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)?)? ?(?:Z|UTC|GMT|([+-])(\d\d):?(\d\d)?)?$/i
 
@@ -26,12 +27,24 @@ export function timeText(time: number | string | null, precision: 's' | 'ms' = '
  */
 export function readTime(typed: string, now: number): number {
   const text = trimPasted(typed).replace(/\s/g, ' ')
-  const [, number, unit = ''] = /^(\d{1,9})\s?([smhd])$/.exec(text) ?? []
-  if (number !== undefined) return now - Number(number) * (UNITS_MS[unit] ?? 0)
+  const seconds = readDurationSeconds(text)
+  if (seconds !== undefined) return now - seconds * 1000
   const time = readDate(text)
   if (time === undefined)
     throw new MusigError('BAD_INPUT', `“${excerpt(typed)}” is not a valid time; write 10m, 2h, 1d or ${timeText(now)}`)
   return time
+}
+
+/** Parses a duration such as `30s`, `10m`, `12h` or `7d` into seconds; undefined if it is none. */
+export function readDurationSeconds(typed: string): number | undefined {
+  const [, number, unit = ''] = DURATION.exec(trimPasted(typed).replace(/\s/g, ' ')) ?? []
+  return number === undefined ? undefined : (Number(number) * (UNITS_MS[unit] ?? 0)) / 1000
+}
+
+/** Formats whole seconds in the largest unit that divides them, such as `90s` or `7d`. */
+export function durationText(seconds: number): string {
+  const [unit, ms] = Object.entries(UNITS_MS).findLast(([, ms]) => (seconds * 1000) % ms === 0) ?? ['s', 1000]
+  return `${(seconds * 1000) / ms}${unit}`
 }
 
 function readDate(text: string): number | undefined {

@@ -12,7 +12,12 @@ import type { EntrySummary } from '../core/journal/execution-history-entries.js'
 import { isReconfiguration } from '../core/model/dependency-keys.js'
 import type { Manifest } from '../core/model/manifest.js'
 import type { MessageOf } from '../core/model/message.js'
-import { decodeReconfiguration, manifestAfter, validateReconfiguration } from '../core/model/reconfiguration.js'
+import {
+  decodeReconfiguration,
+  manifestAfter,
+  manifestBefore,
+  validateReconfiguration,
+} from '../core/model/reconfiguration.js'
 import { type Transaction, transactionId } from '../core/model/transaction.js'
 
 const ERROR_PATH = 'changes'
@@ -33,14 +38,16 @@ export class ReconfigurationChain {
   /** Verifies the reconfigurations in order. Throws `BAD_ENCODING` if one is invalid. */
   verify(crypto: Crypto, { changes: reconfigurations }: Pick<MessageOf<'changes'>, 'changes'>): void {
     let manifest = this.#first
-    // Each reconfiguration starts one epoch, so those before the trusted manifest are skipped.
-    const later = reconfigurations.slice(manifest.epoch)
-    for (const transaction of later) {
-      const problem = isReconfiguration(transaction.deps)
-        ? validateReconfiguration(crypto, manifest, transaction)
-        : 'no change of the signers'
+    const later: Transaction[] = []
+    for (const transaction of reconfigurations) {
+      if (!isReconfiguration(transaction.deps)) rejectValue(ERROR_PATH, 'no change of the signers')
+      const reconfiguration = decodeReconfiguration(transaction)
+      if (later.length === 0 && reconfiguration.epoch <= manifest.epoch) continue
+      const before = manifestBefore(manifest, reconfiguration)
+      const problem = validateReconfiguration(crypto, before, transaction)
       if (problem !== undefined) rejectValue(ERROR_PATH, problem)
-      manifest = manifestAfter(manifest, decodeReconfiguration(transaction).step)
+      manifest = manifestAfter(before, reconfiguration.step)
+      later.push(transaction)
     }
     this.manifest = manifest
     this.#transactions = later

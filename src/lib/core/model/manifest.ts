@@ -148,7 +148,11 @@ const optionalFields = {
    * (protocol/retention.md). Without this field, they start no garbage-collection epochs.
    */
   retentionSeconds: uint(MAX_RETENTION_SECONDS),
-  /** Links the manifest of a later epoch to its cluster and to the previous epoch's manifest. */
+  /**
+   * Links the manifest of a later epoch to its cluster and to the previous epoch's manifest. Under
+   * retention, `manifest` is instead a digest of the steps that operators have approved so far,
+   * which garbage-collection epochs leave unchanged (`approvalBaseOf`).
+   */
   succeeds: object({ clusterId: id, manifest: id }),
 }
 

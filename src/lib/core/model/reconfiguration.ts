@@ -7,13 +7,14 @@ import { countBits, isBitmap } from '../../base/bitmap.js'
 import { equalBytes, type Id } from '../../base/bytes.js'
 import { bytes, type Decoded, fromCbor, id, nullable, object, tagged, toCbor, uint } from '../../base/codec.js'
 import { unreachable } from '../../base/errors.js'
-import { statementDigest } from '../../base/hash.js'
+import { statementDigest, statementId } from '../../base/hash.js'
 import type { Bls, Crypto } from '../../bls/backend.js'
 import { jointSignature } from '../../bls/multi-signature.js'
 import { EPOCH_KEY, FENCE_KEYS, isFence, isReconfiguration } from './dependency-keys.js'
 import {
   keyProofsOf,
   type Manifest,
+  makeManifest,
   nextEpochManifest,
   type SignerEntry,
   signerCodec,
@@ -92,9 +93,36 @@ const version2Approval = object({ base: id, step: stepCodec })
  * Returns the id to which a version 2 approval is bound. Every step that operators approve must
  * lead to a manifest with a base that no earlier manifest had, because that alone prevents the
  * replay of an approval.
+ *
+ * Under retention, a garbage-collection epoch keeps the base of the other steps, so that it does
+ * not invalidate their approvals. Its own approvals are therefore bound to a single epoch.
  */
-export function approvalBaseOf(manifest: Manifest): Id {
-  return manifest.manifestId
+export function approvalBaseOf(manifest: Manifest, step: ReconfigurationStep): Id {
+  return step.type === 'renew' ? manifest.manifestId : operatorBaseOf(manifest)
+}
+
+/** Returns an id that changes with every step, except garbage-collection epochs under retention. */
+export function operatorBaseOf({ retentionSeconds, succeeds, manifestId }: Manifest): Id {
+  return retentionSeconds !== undefined && succeeds ? succeeds.manifest : manifestId
+}
+
+/**
+ * Returns the manifest of a later epoch of a cluster with retention, if only garbage-collection
+ * epochs lie in between.
+ */
+export function renewedManifest(manifest: Manifest, epoch: number): Manifest {
+  const succeeds = { clusterId: manifest.clusterId, manifest: operatorBaseOf(manifest) }
+  return makeManifest({ ...manifest, epoch, succeeds })
+}
+
+/**
+ * Returns the manifest under which a listed reconfiguration was ordered. `manifest` results from
+ * the previous entry of the list. Under retention, a list may leave out the garbage-collection
+ * epochs that directly precede another one.
+ */
+export function manifestBefore(manifest: Manifest, { epoch, step }: Reconfiguration): Manifest {
+  const hasGap = manifest.retentionSeconds !== undefined && step.type === 'renew' && epoch > manifest.epoch + 1
+  return hasGap ? renewedManifest(manifest, epoch - 1) : manifest
 }
 
 /**
@@ -112,7 +140,7 @@ export function approvalDigest(
     return statementDigest(
       'musig/v2/approve',
       clusterId,
-      toCbor(version2Approval, { base: approvalBaseOf(manifest), step }),
+      toCbor(version2Approval, { base: approvalBaseOf(manifest, step), step }),
     )
   const time = step.type === 'renew' ? step.time : null
   const content = toCbor(version1Approval, { epoch, manifest: next.manifestId, time })
@@ -126,7 +154,14 @@ export function approvalDigest(
 export function manifestAfter(manifest: Manifest, step: ReconfigurationStep): Manifest {
   const [removed, added] = [removedKeyOf(step), addedSignerOf(step)]
   const staying = manifest.signers.filter(({ publicKey }) => !removed || !equalBytes(publicKey, removed))
-  return nextEpochManifest(manifest, added ? [...staying, added] : staying)
+  const signers = added ? [...staying, added] : staying
+  const { retentionSeconds } = manifest
+  if (retentionSeconds === undefined) return nextEpochManifest(manifest, signers)
+  const { clusterId, epoch } = manifest
+  if (step.type === 'renew') return renewedManifest(manifest, epoch + 1)
+  const approved = toCbor(version2Approval, { base: operatorBaseOf(manifest), step })
+  const succeeds = { clusterId, manifest: statementId('musig/v2/base', clusterId, approved) }
+  return makeManifest({ ...manifest, epoch: epoch + 1, retentionSeconds, succeeds, signers })
 }
 
 /** Signs an approval of a step that starts from this manifest. */
