@@ -9,6 +9,7 @@ import type { KnownBatch } from '../core/journal/batch-state.js'
 import type { Journal } from '../core/journal/journal.js'
 import { treeOf } from '../core/model/aggregation-tree.js'
 import { type ArrivalView, baseOf, findKeyAhead, type Heights, idsAbove } from '../core/model/arrival-view.js'
+import type { History } from '../core/model/dependency-key-log-interface.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import { voteDigest } from '../core/model/signed-statement-digests.js'
@@ -91,7 +92,10 @@ export function describeBatch(
         : null,
     predecessors: committed
       ? [
-          ...new Set([...committed.value.predecessors, ...within(group, committed.value.base, journal, batch.id)]),
+          ...new Set([
+            ...committed.value.predecessors,
+            ...within(group, committed.value.base, journal.historyOf(batch), batch.id),
+          ]),
         ].sort()
       : [],
     tree: describedTree(manifest, known, votes, round),
@@ -123,8 +127,8 @@ function aggregatedVotes(round: Round | undefined): VoteSet | undefined {
 }
 
 /** Returns the batches of `group` that lie at or below these key log heights. */
-function within(group: readonly Id[], heights: Heights, journal: Journal, batchId: Id): Id[] {
-  return group.filter((id) => id !== batchId && journal.logs.isBelow(id, heights))
+function within(group: readonly Id[], heights: Heights, logs: History, batchId: Id): Id[] {
+  return group.filter((id) => id !== batchId && logs.isBelow(id, heights))
 }
 
 function describedVotes(
@@ -136,16 +140,17 @@ function describedVotes(
 ): DescribedVotes[] {
   const views = votes.entries.map(({ view }) => view)
   const base = baseOf(views, batch.keys)
+  const logs = journal.historyOf(batch)
   return votes.entries.map(({ view, signers }) => ({
     message: toHex(voteDigest(manifest, batch.id, view)),
     signers: setBitsOf(signers),
     before: [
-      ...new Set([...namedBy(view, batch.keys, base, journal), ...within(group, view.heights, journal, batch.id)]),
+      ...new Set([...namedBy(view, batch.keys, base, logs), ...within(group, view.heights, logs, batch.id)]),
     ].sort(),
   }))
 }
 
-function namedBy(view: ArrivalView, keys: readonly string[], base: Heights, { logs }: Journal): Iterable<Id> {
+function namedBy(view: ArrivalView, keys: readonly string[], base: Heights, logs: History): Iterable<Id> {
   return findKeyAhead(view.heights, logs) === undefined ? idsAbove(view, keys, base, logs) : view.pending
 }
 
@@ -184,9 +189,9 @@ export function neighboursOf(journal: Journal, known: KnownBatch, reach = 6): Id
   const ids = new Set<Id>([batch.id, ...(known.committed?.value.predecessors ?? [])])
   const heights = journal.logs.heightsOf(batch.id)
   for (const key of batch.keys) {
-    const at = heights?.get(key) ?? journal.logs.heightOf(key) + 1
+    const at = heights?.get(key) ?? journal.logs.acrossRestarts.heightOf(key) + 1
     for (let height = Math.max(1, at - reach); height <= at + reach; height++) {
-      const other = journal.logs.batchAt(key, height)
+      const other = journal.logs.acrossRestarts.batchAt(key, height)
       if (other !== undefined) ids.add(other)
     }
   }

@@ -55,9 +55,17 @@ export class Confirmations {
     return this.#ctx.journal.isExecuted(batchId) && !this.#waiting.some(({ batch }) => batch.id === batchId)
   }
 
-  /** The number of delivered batches on a key. */
+  /** The height up to which the batches of a key are delivered. */
   heightOf(key: string): number {
-    return this.#deliveredTips.get(key)?.height ?? 0
+    const [oldest] = this.#waiting
+    const offset = oldest ? this.#offsetOf(oldest) : this.#ctx.journal.logs.acrossRestarts.offset
+    return Math.max(offset, this.#deliveredTips.get(key)?.height ?? 0)
+  }
+
+  /** Returns the height at which the key logs last restarted before a batch, or 0. */
+  #offsetOf({ batch }: ExecutedBatch): number {
+    const { logs } = this.#ctx.journal
+    return logs.segmentAt(logs.positionOf(batch.id) ?? logs.count).offset
   }
 
   /** Records that a batch is delivered, now or before a restart. */
@@ -69,8 +77,10 @@ export class Confirmations {
   /** Records the whole local log as delivered, because the peer's state came from a snapshot. */
   markAllDelivered(): void {
     const { logs } = this.#ctx.journal
-    for (const key of logs.keys())
-      this.#deliveredTips.set(key, { height: logs.heightOf(key), head: this.#localHead(key, logs.heightOf(key)) })
+    for (const key of logs.keys()) {
+      const height = logs.acrossRestarts.heightOf(key)
+      this.#deliveredTips.set(key, { height, head: this.#localHead(key, height) })
+    }
   }
 
   /**
@@ -85,8 +95,12 @@ export class Confirmations {
 
   /** Delivers the batches that are confirmed, and schedules a request about the others. */
   deliverConfirmed(): void {
+    let oldestKept: ExecutedBatch | undefined
     this.#waiting = this.#waiting.filter((executed) => {
-      if (!this.#isConfirmed(executed)) return true
+      if ((oldestKept && this.#isAfterRestart(executed, oldestKept)) || !this.#isConfirmed(executed)) {
+        oldestKept ??= executed
+        return true
+      }
       this.markDelivered(executed)
       this.#hasProgressed = true
       this.#events.confirmed(executed)
@@ -111,10 +125,10 @@ export class Confirmations {
 
   /** Handles a signer's report of its key log heads. */
   onHeads(from: number, { heads }: MessageOf<'heads'>): void {
-    const { logs } = this.#ctx.journal
+    const logs = this.#ctx.journal.logs.acrossRestarts
     for (const [key, { height, head }] of heads) {
       // Ignore reports on keys and heights that have no batch waiting for confirmation.
-      if (height < 1 || height > logs.heightOf(key) || this.#isKeyDelivered(key)) continue
+      if (height < 1 || height > logs.heightOf(key) || logs.isDiscarded(height) || this.#isKeyDelivered(key)) continue
       if (this.#localHead(key, height) === head) this.#report(key, from, height)
       else this.#contradict(key, from, height)
     }
@@ -154,13 +168,23 @@ export class Confirmations {
 
   /** Whether every batch in the local log of a key has been delivered. */
   #isKeyDelivered(key: string): boolean {
-    return this.#ctx.journal.logs.heightOf(key) <= (this.#deliveredTips.get(key)?.height ?? 0)
+    return this.#ctx.journal.logs.acrossRestarts.heightOf(key) <= this.heightOf(key)
   }
 
-  #isConfirmed({ heights }: ExecutedBatch): boolean {
-    for (const [key, height] of heights) {
+  /**
+   * Whether a batch restarts the key logs or follows a restart that comes after `earlier`. It must
+   * then wait for `earlier`, because heights no longer show which batches precede it.
+   */
+  #isAfterRestart(executed: ExecutedBatch, earlier: ExecutedBatch): boolean {
+    return executed.restartHeight !== undefined || this.#offsetOf(executed) > this.#offsetOf(earlier)
+  }
+
+  #isConfirmed(executed: ExecutedBatch): boolean {
+    const offset = this.#offsetOf(executed)
+    for (const [key, height] of executed.heights) {
       const end = this.#deliveredTips.get(key)
-      if ((end?.height ?? 0) !== height - 1 || (end && end.head !== this.#localHead(key, height - 1))) return false
+      if (Math.max(offset, end?.height ?? 0) !== height - 1) return false
+      if (end && end.head !== this.#localHead(key, end.height)) return false
       let count = 0
       for (const reported of this.#matchingReports.get(key)?.values() ?? []) if (reported >= height) count++
       if (count < this.#needed) return false
@@ -198,7 +222,7 @@ export class Confirmations {
     const rotated = start < 0 ? keys : [...keys.slice(start), ...keys.slice(0, start)]
     const requested = rotated.slice(0, LIMITS.keysPerBatch)
     this.#lastRequestedKey = requested.at(-1) ?? ''
-    const heights = new Map(requested.map((key) => [key, logs.heightOf(key)]))
+    const heights = new Map(requested.map((key) => [key, logs.acrossRestarts.heightOf(key)]))
     for (const signer of this.#events.signers()) this.#ctx.send(signer, { type: 'heads-request', heights })
   }
 }

@@ -147,7 +147,7 @@ export class SnapshotParser {
     this.encoded.push(encoded)
   }
 
-  #addHorizonEntry(entry: HistoryEntry & { type: 'keys' | 'renewal' | 'before' }): void {
+  #addHorizonEntry(entry: HistoryEntry & { type: 'keys' | 'restart' | 'renewal' | 'before' }): void {
     if (this.#renewal || this.#batches.size > 0)
       rejectValue(ERROR_PATH, `an entry of kind “${entry.type}” behind batches`)
     this.#isRenewed = true

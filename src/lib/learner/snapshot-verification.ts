@@ -13,6 +13,7 @@ import type { HistoryDigest } from '../core/journal/execution-history-entries.js
 import type { MessageOf } from '../core/model/message.js'
 import { type StateStatement, stateDigest } from '../core/model/signed-statement-digests.js'
 import type { NodeContext } from '../core/node-context.js'
+import type { CapturedHeights } from '../core/ordering/key-logs-across-restarts.js'
 import type { Learner } from './learner.js'
 import type { VerificationMachine } from './state-machine-for-verifying-snapshots.js'
 
@@ -95,7 +96,9 @@ export class SnapshotVerification {
   #heldKeys = new Set<string>()
   /** Batches that were applied since the snapshot. */
   readonly #applied = new Set<Id>()
-  readonly #heights: Map<string, number>
+  /** The heights in the snapshot, and the heights of the keys that have changed since. */
+  readonly #snapshotHeights: CapturedHeights
+  readonly #heights = new Map<string, number>()
   /** The encoded history entries of the batches applied since the snapshot. */
   readonly entries: Uint8Array[] = []
   #target: Target | undefined
@@ -105,7 +108,7 @@ export class SnapshotVerification {
   constructor(options: SnapshotVerificationOptions) {
     const { logs } = options.learner.journal
     this.#options = options
-    this.#heights = new Map(logs.keys().map((key) => [key, logs.heightOf(key)]))
+    this.#snapshotHeights = logs.captureHeights()
     this.#verdictsBySigner.confirmed.add(options.provider)
   }
 
@@ -286,7 +289,8 @@ export class SnapshotVerification {
   #matchesState({ orderDigest, machineDigest, pastDigest: historyDigest }: StateStatement): boolean {
     const { learner, trialMachine, digest } = this.#options
     return (
-      learner.journal.logs.orderDigestAt((key) => this.#heights.get(key) ?? 0) === orderDigest &&
+      learner.journal.logs.orderDigestAt((key) => this.#heights.get(key) ?? this.#snapshotHeights.heightOf(key)) ===
+        orderDigest &&
       trialMachine.machineDigest() === machineDigest &&
       digest.digest() === historyDigest
     )

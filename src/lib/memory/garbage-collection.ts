@@ -3,7 +3,7 @@
  * rebuilt from the retained history while the journal keeps running. The rebuilt structures give
  * the same answers about retained batches, and use no memory for the discarded ones.
  */
-import { concat, type Id } from '../base/bytes.js'
+import { compareText, concat, type Id } from '../base/bytes.js'
 import { inChunks } from '../base/collections.js'
 import type { KnownBatch } from '../core/journal/batch-state.js'
 import type { Epochs } from '../core/journal/epochs.js'
@@ -13,7 +13,7 @@ import { applyHistoryEntry } from '../core/journal/journal.js'
 import { type JournalMemory, PLAIN_MEMORY } from '../core/journal/storage-interfaces.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import { decodeReconfiguration } from '../core/model/reconfiguration.js'
-import { KeyLogs } from '../core/ordering/dependency-key-logs.js'
+import { KeyLogs, type RestartRule } from '../core/ordering/dependency-key-logs.js'
 
 /**
  * The garbage-collection horizon: the start of an epoch before which all history may be discarded.
@@ -42,12 +42,18 @@ export function findGcHorizon(
 
 /**
  * Yields history entries that list all keys in order, with the height and head of each log at the
- * horizon.
+ * horizon. If the logs restarted there, one entry with their final digest replaces all keys.
  */
-export function* keyEntriesAtHorizon(logs: KeyLogs, { change }: GcHorizon): Iterable<HistoryEntry & { type: 'keys' }> {
+export function* keyEntriesAtHorizon(
+  logs: KeyLogs,
+  { change }: GcHorizon,
+): Iterable<HistoryEntry & { type: 'keys' | 'restart' }> {
   const count = logs.countThrough(change)
-  const all = logs
+  const { store, digestBefore } = logs.segmentAt(count)
+  if (digestBefore !== undefined) return yield { type: 'restart', digest: digestBefore }
+  const all = store
     .keys()
+    .sort(compareText)
     .map((key) => [key, logs.heightAfter(key, count)] as const)
     .filter(([, height]) => height > 0)
   for (const some of inChunks(all, LIMITS.keysPerBatch)) {
@@ -55,7 +61,7 @@ export function* keyEntriesAtHorizon(logs: KeyLogs, { change }: GcHorizon): Iter
       type: 'keys',
       keys: some.map(([key]) => key),
       heights: some.map(([, height]) => height),
-      heads: concat(...some.map(([key, height]) => logs.headOf(key, height))),
+      heads: concat(...some.map(([key, height]) => store.headOf(key, height))),
     }
   }
 }
@@ -83,8 +89,8 @@ export class CompactedJournal {
   readonly logs: KeyLogs
   readonly executedIds: ExecutedIds
 
-  constructor(clusterId: Id, memory: JournalMemory = PLAIN_MEMORY) {
-    this.logs = new KeyLogs(clusterId, memory.logs)
+  constructor(clusterId: Id, memory: JournalMemory = PLAIN_MEMORY, rule?: RestartRule) {
+    this.logs = new KeyLogs(clusterId, memory.logs, rule)
     this.executedIds = memory.executedIds()
   }
 

@@ -15,7 +15,8 @@ import { rankOf } from '../model/certificate.js'
 import type { ExecutedWatermark } from '../model/executed-batches-watermark.js'
 import type { MessageOf } from '../model/message.js'
 import { LIMITS } from '../model/protocol-limits.js'
-import type { EarlierLogState, PagedHeights } from '../ordering/dependency-key-logs.js'
+import type { EarlierLogState } from '../ordering/dependency-key-logs.js'
+import type { PagedHeights } from '../ordering/key-logs-across-restarts.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import type { SynchronyGuard } from './synchrony-guard.js'
 
@@ -151,7 +152,7 @@ export class LogVerification {
     const both = whole && this.#logsWithin(whole.reached)
     const comparison: ComparisonState = { keys: this.#heights, next: 0, missing: new Set() }
     if (both && both.digest === whole.digest)
-      comparison.keys = pagedHeightsOf([...both.heights.keys()].map((key) => [key, logs.heightOf(key)]))
+      comparison.keys = pagedHeightsOf([...both.heights.keys()].map((key) => [key, logs.acrossRestarts.heightOf(key)]))
     this.#comparisons.set(from, comparison)
     this.#continueComparison(from, comparison)
   }
@@ -180,12 +181,14 @@ export class LogVerification {
     const requestedKeys = new Set(page.map(([key]) => key))
     if ([...heads.keys()].some((key) => !requestedKeys.has(key))) return
     this.#requestTimes.delete(from)
+    const logs = this.ctx.journal.logs.acrossRestarts
     for (const [key, height] of page) {
       const reported = heads.get(key)
       // Treat a log height above the requested height as 0, because an honest signer never reports
-      // such a height.
-      const reached = reported && reported.height <= height ? reported.height : 0
-      if (reached > 0 && reported?.head !== toHex(this.ctx.journal.logs.headOf(key, reached)))
+      // such a height. Do the same with a height whose head is no longer known here.
+      const isComparable = reported && reported.height <= height && !logs.isDiscarded(reported.height)
+      const reached = isComparable ? reported.height : 0
+      if (reached > 0 && reported?.head !== toHex(logs.headOf(key, reached)))
         this.#recordDivergence(from, `key ${key} up to height ${reached}`, this.#firstOn(key))
       this.#collectMissing(key, reached, height, comparison.missing)
     }
@@ -228,7 +231,7 @@ export class LogVerification {
   /** Returns the first batch in a key's local log that has not been pruned. */
   #firstOn(key: string): Id | undefined {
     const { journal } = this.ctx
-    return [...journal.logs.above([key], new Map())].find((batchId) => !journal.prunedBatchOf(batchId))
+    return [...journal.logs.acrossRestarts.above([key], new Map())].find((batchId) => !journal.prunedBatchOf(batchId))
   }
 
   #comparisonWith(signer: number): ComparisonState {
@@ -252,9 +255,10 @@ export class LogVerification {
    * after position `from`, up to position `to`.
    */
   #collectMissing(key: string, from: number, to: number, ids: Set<Id>): void {
-    for (let height = from + 1; height <= to && ids.size < MAX_MISSING_BATCHES; height++) {
-      const batchId = this.ctx.journal.logs.batchAt(key, height)
-      if (batchId !== undefined) ids.add(batchId)
+    if (from >= to) return
+    for (const { batchId, height } of this.ctx.journal.logs.acrossRestarts.downFrom(key, to)) {
+      if (height <= from || ids.size >= MAX_MISSING_BATCHES) return
+      ids.add(batchId)
     }
   }
 

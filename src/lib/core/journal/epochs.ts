@@ -51,6 +51,18 @@ export class Epochs {
     return this.#reconfigurations.some(({ transaction }) => decodeReconfiguration(transaction).step.type === 'renew')
   }
 
+  /**
+   * Whether the key logs restart after a reconfiguration (protocol/retention.md): they do once an
+   * epoch has had a retention period. Without an id, or for a reconfiguration that has not started
+   * an epoch yet, this is the answer for the end of the current epoch.
+   */
+  restartsLogsAfter(reconfigurationId?: Id): boolean {
+    const adopted = this.#manifests.findIndex(({ retentionSeconds }) => retentionSeconds !== undefined)
+    return (
+      adopted >= 0 && !this.#reconfigurations.slice(0, adopted).some(({ batchId }) => batchId === reconfigurationId)
+    )
+  }
+
   /** Returns the manifest of an epoch, if this node has passed through that epoch. */
   manifestOf(epoch: number): Manifest | undefined {
     return this.#manifests.find((manifest) => manifest.epoch === epoch)

@@ -138,6 +138,11 @@ const horizonEntries = {
     heads: bytes({ max: ID_BYTES * LIMITS.keysPerBatch }),
   }),
   /**
+   * Replaces the `keys` entries if the key logs restarted at that point: the digest of all logs
+   * before the restart.
+   */
+  restart: object({ digest: id }),
+  /**
    * Describes the point up to which the history was garbage-collected: the number of batches
    * executed until then, the XOR of their ids, and the number of transactions discarded with them.
    */

@@ -4,37 +4,43 @@
  * same log for a given key. This file also computes digests over the logs, such as the orderDigest.
  * `storage-for-dependency-key-logs.ts` stores the logs, and `execution-scheduler.ts` decides which
  * batch is executed next.
+ *
+ * Under retention the logs restart after every reconfiguration (`key-logs-between-restarts.ts`).
+ * The methods of `History`, and `above` and `keys`, serve consensus: they see only the logs of the
+ * current epoch. All other heights are those that users see (`key-logs-across-restarts.ts`).
  */
-import { compareText, fromHex, type Id, toHex } from '../../base/bytes.js'
-import { CborWriter } from '../../base/cbor-writer.js'
+import { compareText, concat, fromHex, type Id, toHex } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
-import { sha256Id, statementId } from '../../base/hash.js'
+import { sha256Id } from '../../base/hash.js'
 import type { Heights } from '../model/arrival-view.js'
 import type { History } from '../model/dependency-key-log-interface.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
+import { type CapturedHeights, LogsAcrossRestarts } from './key-logs-across-restarts.js'
+import { LogSegment } from './key-logs-between-restarts.js'
 import {
-  ChainLinks,
   HEAD_BYTES,
   type LatestHeads,
   type LogStore,
   LogsInMaps,
   type MakeLogStore,
-  NO_HEAD,
-  writeHead,
 } from './storage-for-dependency-key-logs.js'
 
 /**
- * The number of executed batches on each dependency key, readable in pages. The keys are in no
- * particular order.
+ * Tells whether the logs restart after a reconfiguration. Without an id, or for a reconfiguration
+ * that has not started an epoch yet, it answers for the end of the current epoch.
  */
-export interface PagedHeights {
-  readonly size: number
-  page(from: number, to: number): [key: string, height: number][]
+export interface RestartRule {
+  restartsLogsAfter(reconfigurationId?: Id): boolean
 }
 
-/** The heights of all logs at one time. */
-export interface CapturedHeights extends PagedHeights {
-  heightOf(key: string): number
+const NEVER_RESTART: RestartRule = { restartsLogsAfter: () => false }
+
+/** Stands in for garbage-collected logs, which were long enough for any valid certificate. */
+const DISCARDED_LOGS: History = {
+  heightOf: () => Number.POSITIVE_INFINITY,
+  batchAt: () => undefined,
+  isBelow: () => false,
+  isBeforeEpoch: () => false,
 }
 
 /** The state of the key logs before a given set of recent batches was executed. */
@@ -58,13 +64,19 @@ export interface EarlierLogState {
 const MAX_CACHED_HEIGHTS = 64 * 1024
 
 export class KeyLogs implements History {
-  readonly store: LogStore
+  /** The retained segments of the logs, oldest first. Batches are appended to the last one. */
+  readonly #segments: LogSegment[]
+  /**
+   * The segment that consensus sees. It is the last one, except from the execution of a
+   * reconfiguration until the next epoch begins.
+   */
+  #current: LogSegment
+  readonly acrossRestarts: LogsAcrossRestarts
   readonly #positions = new Map<Id, number>()
   /** The positions in the execution order of the batches that have no dependency keys. */
   readonly #keyless: number[] = []
   /** The number of batches executed before the current epoch (protocol/epochs.md). */
   #epochStart = 0
-  #ofAnyEpoch: History | undefined
   /**
    * Caches, for recently queried batches, the batch's position in the log of each of its dependency
    * keys. The oldest entry comes first. The same batch is queried often: once for each of its
@@ -88,8 +100,39 @@ export class KeyLogs implements History {
   constructor(
     private readonly clusterId: Id,
     private readonly make: MakeLogStore = (chain) => new LogsInMaps(chain),
+    private readonly rule: RestartRule = NEVER_RESTART,
   ) {
-    this.store = make({ idOf: (batch) => this.executed[batch] ?? '', links: new ChainLinks(clusterId) })
+    this.#current = new LogSegment(clusterId, make)
+    this.#segments = [this.#current]
+    this.acrossRestarts = new LogsAcrossRestarts(this.#segments)
+  }
+
+  get segments(): readonly LogSegment[] {
+    return this.#segments
+  }
+
+  get #last(): LogSegment {
+    return this.#segments.at(-1) as LogSegment
+  }
+
+  /** Returns the segment to which the batch at a position of the execution order belongs. */
+  segmentAt(position: number): LogSegment {
+    return this.#segments.findLast(({ first }) => first <= position) ?? (this.#segments[0] as LogSegment)
+  }
+
+  /** The store to which batches are appended. */
+  get store(): LogStore {
+    return this.#last.store
+  }
+
+  /**
+   * Starts the logs at a restart whose earlier logs were garbage-collected. `digestBefore` is their
+   * final digest. Call it before `startAtHorizon`.
+   */
+  beginAtRestart(digestBefore: Id): void {
+    this.#current = new LogSegment(this.clusterId, this.make, digestBefore)
+    this.#segments[0] = this.#current
+    this.#orderDigest = undefined
   }
 
   /**
@@ -108,6 +151,7 @@ export class KeyLogs implements History {
    */
   startAtHorizon(reconfigurationId: Id, executed: number, digest: Id): void {
     this.first = executed
+    this.#current.first = executed
     this.#horizon = [reconfigurationId, executed, digest]
     this.#digest.set(fromHex(digest))
   }
@@ -121,13 +165,16 @@ export class KeyLogs implements History {
   }
 
   /** Returns empty logs that start at the same garbage-collection horizon as these. */
-  emptyCopy(): KeyLogs {
-    const logs = new KeyLogs(this.clusterId, this.make)
+  emptyCopy(rule = this.rule): KeyLogs {
+    const logs = new KeyLogs(this.clusterId, this.make, rule)
     if (!this.#horizon) return logs
-    for (const key of this.store.keys()) {
-      const height = this.store.beginOf(key)
-      if (height > 0) logs.beginAt(key, height, this.headOf(key, height))
-    }
+    const { store, digestBefore } = this.segmentAt(this.first)
+    if (digestBefore !== undefined) logs.beginAtRestart(digestBefore)
+    else
+      for (const key of store.keys()) {
+        const height = store.beginOf(key)
+        if (height > 0) logs.beginAt(key, height, store.headOf(key, height))
+      }
     logs.startAtHorizon(...this.#horizon)
     return logs
   }
@@ -137,10 +184,15 @@ export class KeyLogs implements History {
     if (keys.length === 0) this.#keyless.push(this.count)
     this.#positions.set(batchId, this.count)
     this.executed.push(batchId)
+    this.#current = this.#last
+    this.#last.batches.push(batchId)
     this.store.append(keys)
     xorInto(this.#digest, batchId)
     this.#orderDigest = undefined
     this.#earlier.clear()
+    if (!isReconfiguration(keys) || !this.rule.restartsLogsAfter(batchId)) return
+    this.#last.isClosed = true
+    this.#segments.push(new LogSegment(this.clusterId, this.make, this.#last))
   }
 
   /**
@@ -150,6 +202,7 @@ export class KeyLogs implements History {
    */
   beginEpoch(reconfigurationId: Id): void {
     this.#epochStart = this.countThrough(reconfigurationId)
+    this.#current = this.segmentAt(this.#epochStart)
   }
 
   /**
@@ -161,26 +214,34 @@ export class KeyLogs implements History {
   }
 
   /**
-   * Gives access to these logs without the check that rejects votes from before the current epoch.
-   * Used to evaluate certificates of earlier epochs.
+   * Returns the logs to which the certificates of an earlier epoch refer, given the reconfiguration
+   * that ended it. They do not reject votes from before the current epoch.
    */
-  get ofAnyEpoch(): History {
-    this.#ofAnyEpoch ??= {
-      heightOf: (key) => this.heightOf(key),
-      differing: (keys, heights) => this.differing(keys, heights),
-      batchAt: (key, height) => this.batchAt(key, height),
-      isBelow: (batchId, heights) => this.isBelow(batchId, heights),
+  ofEpochEndedBy(reconfigurationId: Id | undefined): History {
+    const position = reconfigurationId === undefined ? this.count : this.positionOf(reconfigurationId)
+    const segment = this.segmentAt(position ?? 0)
+    if (position === undefined && segment.isRestarted) return DISCARDED_LOGS
+    return {
+      heightOf: (key) => segment.store.heightOf(key),
+      differing: (keys, heights) => segment.store.differing?.(keys, heights) ?? keys,
+      batchAt: (key, height) => segment.batchAt(key, height),
+      isBelow: (batchId, heights) => this.#isBelowIn(segment, batchId, heights),
       isBeforeEpoch: () => false,
     }
-    return this.#ofAnyEpoch
+  }
+
+  /** The logs of the current epoch, without the check that rejects votes from before it. */
+  get ofAnyEpoch(): History {
+    return this.ofEpochEndedBy(undefined)
   }
 
   isBeforeEpoch(heights: Heights, keys: readonly string[]): boolean {
-    if (this.#epochStart === 0) return false
-    return (isReconfiguration(keys) ? this.store.keys() : keys).some((key) => {
+    const { store, first, isRestarted } = this.#current
+    if (this.#epochStart === 0 || isRestarted) return false
+    return (isReconfiguration(keys) ? store.keys() : keys).some((key) => {
       // Check the first entry that the vote lacks. Unlike the epoch's start, it is usually recent.
       const height = heights.get(key) ?? 0
-      return height < this.heightOf(key) && this.first + (this.store.batchAt(key, height + 1) ?? -1) < this.#epochStart
+      return height < this.heightOf(key) && first + (store.batchAt(key, height + 1) ?? -1) < this.#epochStart
     })
   }
 
@@ -195,7 +256,7 @@ export class KeyLogs implements History {
   }
 
   heightOf(key: string): number {
-    return this.store.heightOf(key)
+    return this.#current.store.heightOf(key)
   }
 
   /**
@@ -203,16 +264,16 @@ export class KeyLogs implements History {
    * include all garbage-collected batches.
    */
   heightAfter(key: string, count: number): number {
-    return this.store.heightAfter(key, count - this.first)
+    const { store, first, offset } = this.segmentAt(count)
+    return offset + store.heightAfter(key, count - first)
   }
 
   differing(keys: readonly string[], heights: Heights): readonly string[] {
-    return this.store.differing?.(keys, heights) ?? keys
+    return this.#current.store.differing?.(keys, heights) ?? keys
   }
 
   batchAt(key: string, height: number): Id | undefined {
-    const batch = this.store.batchAt(key, height)
-    return batch === undefined ? undefined : this.executed[batch]
+    return this.#current.batchAt(key, height)
   }
 
   /**
@@ -221,7 +282,8 @@ export class KeyLogs implements History {
    * Garbage-collected batches are skipped. At most `maxEntries` log entries are examined.
    */
   *above(keys: readonly string[], heights: Heights, maxEntries = Number.POSITIVE_INFINITY): Iterable<Id> {
-    for (const batch of this.store.above(keys, heights, maxEntries)) yield this.executed[batch] ?? ''
+    const { store, batches } = this.#current
+    for (const batch of store.above(keys, heights, maxEntries)) yield batches[batch] ?? ''
   }
 
   /** Returns a batch's zero-based position in this node's execution order, if it was executed. */
@@ -236,7 +298,7 @@ export class KeyLogs implements History {
   heightsOf(batchId: Id): Heights | undefined {
     const position = this.#positions.get(batchId)
     if (position === undefined) return undefined
-    return this.#heightsCache.get(batchId) ?? this.#cacheHeights(batchId, this.store.heightsOf(position - this.first))
+    return this.#heightsCache.get(batchId) ?? this.#cacheHeights(batchId, this.segmentAt(position).heightsAt(position))
   }
 
   #cacheHeights(batchId: Id, heights: Heights): Heights {
@@ -264,44 +326,47 @@ export class KeyLogs implements History {
   }
 
   isBelow(batchId: Id, heights: Heights): boolean {
-    const own = this.heightsOf(batchId)
+    return this.#isBelowIn(this.#current, batchId, heights)
+  }
+
+  #isBelowIn({ first, offset, batches }: LogSegment, batchId: Id, heights: Heights): boolean {
+    const position = this.positionOf(batchId) ?? -1
+    const own = position >= first && position < first + batches.length && this.heightsOf(batchId)
     if (!own) return false
     // Iterate over the smaller map, because the batch may have a thousand dependency keys while
     // `heights` has only one.
     const [fewer, more] = own.size < heights.size ? [own, heights] : [heights, own]
-    for (const key of fewer.keys()) if (more.has(key) && (heights.get(key) ?? 0) >= (own.get(key) ?? 0)) return true
+    for (const key of fewer.keys())
+      if (more.has(key) && offset + (heights.get(key) ?? 0) >= (own.get(key) ?? 0)) return true
     return false
   }
 
   /** Returns the head of a key's hash chain at the given height, by default the current one. */
-  headOf(key: string, height: number = this.heightOf(key)): Uint8Array {
-    return height < 1 || height > this.heightOf(key) ? NO_HEAD : this.store.headOf(key, height)
+  headOf(key: string, height: number = this.acrossRestarts.heightOf(key)): Uint8Array {
+    return this.acrossRestarts.headOf(key, height)
   }
 
-  /**
-   * For each dependency key in `heights`, returns the hash of the first `heights[key]` entries of
-   * the key's log, or of the whole log if it is shorter. Two nodes with equal hashes have equal
-   * logs up to that point. Keys without executed batches are omitted.
-   */
+  /** See `LogsAcrossRestarts.headsAt`. */
   headsAt(heights: Heights): Map<string, { height: number; head: Id }> {
-    const heads = new Map<string, { height: number; head: Id }>()
-    for (const [key, requestedHeight] of heights) {
-      const height = Math.min(requestedHeight, this.heightOf(key))
-      if (height > 0) heads.set(key, { height, head: toHex(this.headOf(key, height)) })
-    }
-    return heads
+    return this.acrossRestarts.headsAt(heights)
   }
 
-  /** The number of log entries whose hash-chain head has not been computed yet. */
+  /** The amount of work that `hash` has left, in log entries and batches. */
   get unhashed(): number {
-    return this.store.unhashed
+    return this.#segmentsToSummarize().reduce((sum, { unsummarized }) => sum + unsummarized, this.store.unhashed)
   }
 
   /**
-   * Computes outstanding hash-chain heads until `isTime` returns true. Returns whether it finished.
+   * Computes outstanding hash-chain heads, and prepares the digests that a restart of the logs
+   * needs, until `isTime` returns true. Returns whether it finished.
    */
   hash(isTime: () => boolean): boolean {
-    return this.store.hash(isTime)
+    return this.#segmentsToSummarize().every((segment) => segment.summarize(isTime)) && this.store.hash(isTime)
+  }
+
+  #segmentsToSummarize(): LogSegment[] {
+    if (!this.rule.restartsLogsAfter()) return []
+    return this.#segments.slice(this.#segments.findLastIndex(({ hasFinalDigest }) => hasFinalDigest) + 1)
   }
 
   /**
@@ -310,32 +375,26 @@ export class KeyLogs implements History {
    */
   latestHeads(): LatestHeads | undefined {
     const latest = this.store.latestHeads?.()
-    return latest && { ...latest, executed: this.first + latest.executed }
+    return latest && { ...latest, executed: this.#last.first + latest.executed }
   }
 
   /**
    * Restores hash-chain heads that `latestHeads` returned earlier. The logs may have grown since
-   * then, but must not have shrunk. Does nothing if the heads predate the last garbage collection.
+   * then, but must not have shrunk. Does nothing if the heads predate the last garbage collection
+   * or restart of the logs.
    */
   restoreLatestHeads(latest: LatestHeads): void {
-    if (latest.executed > this.first)
-      this.store.restoreLatestHeads?.({ ...latest, executed: latest.executed - this.first })
+    const { store, first } = this.#last
+    if (latest.executed > first) store.restoreLatestHeads?.({ ...latest, executed: latest.executed - first })
   }
 
   keys(): string[] {
-    return this.store.keys().sort(compareText)
+    return this.#current.store.keys().sort(compareText)
   }
 
   /** Captures the current heights of all logs. The result stays unchanged as the logs grow. */
   captureHeights(): CapturedHeights {
-    const { store } = this
-    const [size, batches] = [store.size, this.executed.length]
-    const heightOf = (key: string) => store.heightAfter(key, batches)
-    return {
-      size,
-      heightOf,
-      page: (from, to) => store.keys(from, Math.min(to, size)).map((key) => [key, heightOf(key)]),
-    }
+    return this.acrossRestarts.capture()
   }
 
   /**
@@ -343,7 +402,7 @@ export class KeyLogs implements History {
    * if and only if all their key logs are equal.
    */
   get orderDigest(): Id {
-    this.#orderDigest ??= this.orderDigestAt((key) => this.heightOf(key))
+    this.#orderDigest ??= this.orderDigestAt((key) => this.acrossRestarts.heightOf(key))
     return this.#orderDigest
   }
 
@@ -352,27 +411,20 @@ export class KeyLogs implements History {
    * `heightOf` returns. Keys whose log would be empty are omitted.
    */
   orderDigestAt(heightOf: (key: string) => number): Id {
-    const heads = this.store.encodedHeads?.(heightOf) ?? [this.#encodedHeads(heightOf)]
-    return statementId('musig/v1/order-digest', this.clusterId, ...heads)
-  }
-
-  #encodedHeads(heightOf: (key: string) => number): Uint8Array {
-    const keys = this.store.keys().filter((key) => heightOf(key) > 0)
-    const writer = new CborWriter()
-    writer.list(keys.length)
-    for (const key of keys.sort(compareText)) writeHead(writer, key, this.headOf(key, heightOf(key)))
-    return writer.end()
+    return this.acrossRestarts.orderDigestAt(heightOf)
   }
 
   /**
    * Returns the log lengths and digest as they were before the given batches were executed. The
-   * batches must be the last entries in the logs of their dependency keys.
+   * batches must be the last entries in the logs of their dependency keys. Returns undefined if the
+   * logs have restarted since one of them.
    */
-  without(later: readonly Id[]): EarlierLogState {
+  without(later: readonly Id[]): EarlierLogState | undefined {
+    if (later.some((batchId) => (this.positionOf(batchId) ?? 0) < this.#last.offset)) return undefined
     return getOrAdd(this.#earlier, [...later].sort().join(), () => {
       const heights = new Map<string, number>()
       for (const batchId of later)
-        for (const key of this.keysOf(batchId)) heights.set(key, (heights.get(key) ?? this.heightOf(key)) - 1)
+        for (const key of this.keysOf(batchId)) heights.set(key, (heights.get(key) ?? this.store.heightOf(key)) - 1)
       return { heights, digest: this.#headsDigest(heights) }
     })
   }
@@ -389,13 +441,16 @@ export class KeyLogs implements History {
     const positions: number[] = []
     for (const [i, key] of keys.entries()) {
       const height = heights.get(key)
-      if (!latest || height !== undefined) heads.set(this.headOf(key, height), HEAD_BYTES * i)
-      if (height !== 0) positions.push(HEAD_BYTES * i)
+      if (height === 0) continue
+      if (!latest || height !== undefined)
+        heads.set(this.store.headOf(key, height ?? this.store.heightOf(key)), HEAD_BYTES * i)
+      positions.push(HEAD_BYTES * i)
     }
     const sorted = new Uint8Array(HEAD_BYTES * positions.length)
     for (const [i, position] of positions.sort((a, b) => compareHeads(heads, a, b)).entries())
       sorted.set(heads.subarray(position, position + HEAD_BYTES), HEAD_BYTES * i)
-    return sha256Id(sorted)
+    const { digestBefore } = this.#last
+    return sha256Id(digestBefore === undefined ? sorted : concat(fromHex(digestBefore), sorted))
   }
 
   /**

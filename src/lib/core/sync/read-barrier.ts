@@ -87,7 +87,7 @@ function* batchesUnknownToRequester(
 ): Iterable<Id> {
   const keys = [...heights.keys()]
   yield* journal.pendingOn(reached ? [EPOCH_KEY] : keys)
-  yield* journal.logs.above(keys, heights)
+  yield* journal.logs.acrossRestarts.above(keys, heights)
   if (reached) yield* journal.executedOutside(reached)
 }
 

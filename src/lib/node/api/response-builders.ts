@@ -239,8 +239,8 @@ export function latestOnKey({ executor, journal }: NodeState, key: string, limit
       `cannot list the transactions before ${before}: it was not executed with the key ${excerpt(key)}`,
     )
   const latest: Id[] = []
-  for (let height = top; height > 0; height--) {
-    const batch = journal.get(journal.logs.batchAt(key, height) ?? '')?.batch
+  for (const { batchId, height } of journal.logs.acrossRestarts.downFrom(key, top)) {
+    const batch = journal.get(batchId)?.batch
     if (!batch) break
     const end = height === top ? (last?.index ?? batch.txIds.length) : batch.txIds.length
     for (let i = end - 1; i >= 0; i--) {

@@ -222,7 +222,7 @@ export class Outcomes {
     }
     const { entry, receipts } = this.#cachedEntry
     invariant(
-      entry.type !== 'keys' && entry.type !== 'renewal',
+      entry.type === 'keyless' || 'transactions' in entry,
       'the history entry at a transaction’s position lists transactions',
     )
     if (entry.type === 'keyless') {

@@ -8,6 +8,7 @@
  * holds short fingerprints of the hashes of each key's log.
  */
 import { setTimeout as sleep, setImmediate as yieldToEventLoop } from 'node:timers/promises'
+import { bytesOfIds, toHex } from '../../base/bytes.js'
 import { bytes, fromCbor, list, nullable, object, text, toCbor, uint } from '../../base/codec.js'
 import { invariant } from '../../base/errors.js'
 import { encodeSnapshot } from '../../core/journal/snapshot.js'
@@ -42,6 +43,7 @@ const HEADS_PER_TRANSACTION = 20
 const BYTES_PER_TRANSACTION = 30
 /** The number of batches in one chunk of the record index. */
 const BATCHES_PER_CHUNK = 256
+const DIGEST_BYTES = 32
 
 const numbers = list(uint(), 2 ** 24)
 const packed = bytes({ max: MAX_BYTES })
@@ -137,6 +139,7 @@ export class FastRestartCheckpoints {
     // The last chunk of the index lists no batches, so restoring the batches has not read it yet.
     // This call reads it.
     invariant(indexed.next().done, 'the index and the summaries list the same batches')
+    if (journal.logs.acrossRestarts.offset > 0) return restoreFinalDigests(journal.logs, heads)
     logs.restoreHeads(numbersIn(heads), marks)
     this.#heads = { hashed: logs.hashed, marked: logs.marked }
   }
@@ -213,11 +216,13 @@ export class FastRestartCheckpoints {
     const { journal } = signer
     if (this.#pending || this.#writing || this.#isDisabled || !canSnapshot(signer)) return
     const logs = compactKeyLogsOf(journal.logs)
-    if (this.#work + (logs.hashed - this.#heads.hashed) / HEADS_PER_TRANSACTION < work) return
+    const isRestarted = journal.logs.acrossRestarts.offset > 0
+    if (this.#work + (isRestarted ? 0 : logs.hashed - this.#heads.hashed) / HEADS_PER_TRANSACTION < work) return
     const executed = journal.logs.count
     const snapshot = encodeSnapshot(journal.manifest.clusterId, journal.snapshot())
     const later = archivedBatchesIn(journal).takeLater(executed)
-    this.#pending = { records, executed, journal: snapshot, later, ...logs.keptHeads(this.#heads.marked) }
+    const heads = isRestarted ? finalDigestsOf(journal.logs) : logs.keptHeads(this.#heads.marked)
+    this.#pending = { records, executed, journal: snapshot, later, ...heads }
     this.#heads = { hashed: logs.hashed, marked: logs.marked }
     this.#writeWhenApplied()
   }
@@ -280,6 +285,20 @@ export class FastRestartCheckpoints {
     this.#keyCount += names.length
     return toCbor(chunkCodec, { names, batches, later: [], marks: new Uint8Array() })
   }
+}
+
+/**
+ * Once the key logs have restarted (protocol/retention.md), a checkpoint holds the known final
+ * digests of the closed segments instead of heads. A restart then hashes only the later segments.
+ */
+function finalDigestsOf({ segments }: KeyLogs): Pick<PendingCheckpoint, 'heads' | 'marks'> {
+  const digests = segments.flatMap((segment) => (segment.hasFinalDigest ? segment.finalDigest : []))
+  return { heads: numbersIn(bytesOfIds(digests)), marks: new Uint32Array() }
+}
+
+function restoreFinalDigests({ segments }: KeyLogs, digests: Uint8Array): void {
+  for (let i = 0; DIGEST_BYTES * i < digests.length; i++)
+    segments[i]?.restoreFinalDigest(toHex(digests.subarray(DIGEST_BYTES * i, DIGEST_BYTES * (i + 1))))
 }
 
 function bytesOf(numbers: Uint32Array): Uint8Array {

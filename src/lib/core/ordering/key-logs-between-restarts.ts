@@ -1,0 +1,178 @@
+/**
+ * The key logs between two restarts (protocol/retention.md, *Key logs restart*). Under retention
+ * all key logs restart empty after every reconfiguration, so there is one `LogSegment` for each
+ * epoch. Without retention, one segment holds the whole history.
+ *
+ * Votes and certificates count heights from the start of their segment. Everything else adds the
+ * segment's `offset`, so that heights never decrease; see `key-logs-across-restarts.ts`.
+ */
+import { compareText, concat, fromHex, type Id, toHex } from '../../base/bytes.js'
+import { CborWriter } from '../../base/cbor-writer.js'
+import { invariant } from '../../base/errors.js'
+import { sha256, statementId } from '../../base/hash.js'
+import { SetDigest } from '../../base/set-digest.js'
+import { EPOCH_KEY } from '../model/dependency-keys.js'
+import { ChainLinks, type LogStore, type MakeLogStore, NO_HEAD, writeHead } from './storage-for-dependency-key-logs.js'
+
+export class LogSegment {
+  readonly store: LogStore
+  /** The ids of the segment's retained batches, by their numbers in the store. */
+  readonly batches: Id[] = []
+  /** The position of the first retained batch in the execution order. */
+  first = 0
+  /** Whether the segment's last batch is a reconfiguration after which the logs restarted. */
+  isClosed = false
+  /** The digests of the first `#summarized` batches. Dropped once the final digest is known. */
+  #batchDigests = new SetDigest()
+  #summarized = 0
+  #finalDigest: Id | undefined
+
+  /**
+   * `before` is the preceding segment, or its final digest if it was garbage-collected. It is
+   * undefined if the logs have never restarted.
+   */
+  constructor(
+    private readonly clusterId: Id,
+    make: MakeLogStore,
+    private readonly before?: LogSegment | Id,
+  ) {
+    this.store = make({ idOf: (batch) => this.batches[batch] ?? '', links: new ChainLinks(clusterId) })
+    if (before instanceof LogSegment) this.first = before.first + before.batches.length
+  }
+
+  get isRestarted(): boolean {
+    return this.before !== undefined
+  }
+
+  /** The number of batches executed before the logs restarted, or 0 if they never did. */
+  get offset(): number {
+    return this.isRestarted ? this.first : 0
+  }
+
+  /** The order digest at which the logs restarted, or undefined if they never did. */
+  get digestBefore(): Id | undefined {
+    return this.before instanceof LogSegment ? this.before.finalDigest : this.before
+  }
+
+  batchAt(key: string, height: number): Id | undefined {
+    const batch = this.store.batchAt(key, height)
+    return batch === undefined ? undefined : this.batches[batch]
+  }
+
+  /** Returns the heights, with the offset, of the batch at a position of the execution order. */
+  heightsAt(position: number): ReadonlyMap<string, number> {
+    const [heights, { offset }] = [this.store.heightsOf(position - this.first), this]
+    if (offset === 0) return heights
+    const raised = new Map<string, number>()
+    for (const [key, height] of heights) raised.set(key, offset + height)
+    return raised
+  }
+
+  /**
+   * Returns the head of a key's hash chain at a height within the segment. After a restart, the
+   * head also covers all earlier logs.
+   */
+  headOf(key: string, height: number): Uint8Array {
+    if (height > this.store.heightOf(key)) return NO_HEAD
+    const head = height < 1 ? NO_HEAD : this.store.headOf(key, height)
+    const { digestBefore } = this
+    return digestBefore === undefined ? head : sha256(concat(fromHex(digestBefore), head))
+  }
+
+  /**
+   * Returns the order digest as if each log of the segment ended at the height that `heightOf`
+   * returns.
+   */
+  orderDigestAt(heightOf: (key: string) => number): Id {
+    const heads = this.store.encodedHeads?.(heightOf) ?? [this.#encodedHeads(heightOf)]
+    const digest = statementId('musig/v1/order-digest', this.clusterId, ...heads)
+    const { digestBefore } = this
+    if (digestBefore === undefined) return digest
+    return statementId('musig/v1/restarted-order-digest', this.clusterId, fromHex(digestBefore), fromHex(digest))
+  }
+
+  #encodedHeads(heightOf: (key: string) => number): Uint8Array {
+    const keys = this.store.keys().filter((key) => heightOf(key) > 0)
+    const writer = new CborWriter()
+    writer.list(keys.length)
+    for (const key of keys.sort(compareText)) writeHead(writer, key, this.store.headOf(key, heightOf(key)))
+    return writer.end()
+  }
+
+  /**
+   * Whether the segment spans at most one epoch. Only then does every node hold all of its batches
+   * when it ends; a longer segment may have been partly garbage-collected.
+   */
+  get #isOneEpoch(): boolean {
+    return this.store.heightOf(EPOCH_KEY) === (this.isClosed ? 1 : 0)
+  }
+
+  get hasFinalDigest(): boolean {
+    return this.#finalDigest !== undefined
+  }
+
+  /** The amount of work that `summarize` has left, in batches or log entries. */
+  get unsummarized(): number {
+    if (this.hasFinalDigest) return 0
+    if (this.#isOneEpoch) return this.batches.length - this.#summarized
+    return this.isClosed ? this.store.unhashed : 0
+  }
+
+  /**
+   * Prepares the final digest until `isTime` returns true, and returns whether it finished. A node
+   * calls this in its spare time, so that little work is left when the epoch ends.
+   */
+  summarize(isTime: () => boolean): boolean {
+    if (this.hasFinalDigest) return true
+    if (!this.#isOneEpoch) return !this.isClosed || this.store.hash(isTime)
+    for (; this.#summarized < this.batches.length; this.#summarized++) {
+      if (isTime()) return false
+      this.#batchDigests.add(batchDigest(this.batches[this.#summarized] ?? '', this.store.heightsOf(this.#summarized)))
+    }
+    if (!this.#batchDigests.hash(isTime)) return false
+    if (this.isClosed) this.#finishWith(this.#batchDigests.digest)
+    return true
+  }
+
+  /** The digest of all logs up to the end of this segment, which must be closed. */
+  get finalDigest(): Id {
+    // Finish the earlier segments in a loop, because an archive node has too many for recursion.
+    const unfinished: LogSegment[] = []
+    for (
+      let one: LogSegment | Id | undefined = this;
+      one instanceof LogSegment && !one.hasFinalDigest;
+      one = one.before
+    )
+      unfinished.push(one)
+    for (const one of unfinished.reverse()) {
+      if (one.#isOneEpoch) one.summarize(() => false)
+      else one.#finishWith(one.orderDigestAt((key) => one.store.heightOf(key)))
+    }
+    invariant(this.#finalDigest !== undefined, 'only a closed segment has a final digest')
+    return this.#finalDigest
+  }
+
+  #finishWith(own: Id): void {
+    const before = this.digestBefore === undefined ? NO_HEAD : fromHex(this.digestBefore)
+    this.restoreFinalDigest(statementId('musig/v1/closed-logs', this.clusterId, before, fromHex(own)))
+  }
+
+  /** Sets the final digest to a value that was computed earlier. */
+  restoreFinalDigest(digest: Id): void {
+    this.#batchDigests = new SetDigest()
+    this.#finalDigest = digest
+  }
+}
+
+/** The SHA-256 of a batch's id, followed by its height on each of its keys in four bytes. */
+function batchDigest(batchId: Id, heights: ReadonlyMap<string, number>): Id {
+  const bytes = new Uint8Array(32 + 4 * heights.size)
+  const view = new DataView(bytes.buffer)
+  bytes.set(fromHex(batchId))
+  let at = 32
+  for (const height of heights.values()) {
+    view.setUint32(at, height)
+    at += 4
+  }
+  return toHex(sha256(bytes))
+}
