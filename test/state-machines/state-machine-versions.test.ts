@@ -9,9 +9,9 @@ test('new clusters get the newest state machine version, and a name without a nu
   assert.equal(
     ['ledger', 'documents', 'append', DIGEST].map((machine) => parseMachineName(newestName(machine))),
     [
-      { machine: 'ledger', version: 2 },
-      { machine: 'documents', version: 3 },
-      { machine: 'append', version: 2 },
+      { machine: 'ledger', version: 3 },
+      { machine: 'documents', version: 4 },
+      { machine: 'append', version: 3 },
       { machine: DIGEST, version: 2 },
     ],
   )
@@ -20,10 +20,10 @@ test('new clusters get the newest state machine version, and a name without a nu
 
 test('a signer rejects an unknown state machine version', () => {
   for (const name of [
-    'documents/4',
+    'documents/5',
     'documents/1',
-    'ledger/3',
-    'append/3',
+    'ledger/4',
+    'append/4',
     `${DIGEST}/3`,
     `${DIGEST}/99999999999999999999`,
   ])
@@ -31,7 +31,7 @@ test('a signer rejects an unknown state machine version', () => {
       () => parseMachineName(name),
       /the manifest requires version \d+ of the state machine .*, which this release of musig does not have/,
     )
-  assert.throws(() => machineByName('documents/4'), /version 4/)
+  assert.throws(() => machineByName('documents/5'), /version 5/)
 })
 
 test('a new cluster can be given an earlier version, under the name that earlier releases know', () => {
@@ -42,7 +42,7 @@ test('a new cluster can be given an earlier version, under the name that earlier
     'append',
     'ledger/2',
   ])
-  assert.equal(['ledger', 'ledger/0', 'ledger/3', 'ledger/01', 'dist/1'].filter(isBuiltInVersion), [])
+  assert.equal(['ledger', 'ledger/0', 'ledger/4', 'ledger/01', 'dist/1'].filter(isBuiltInVersion), [])
 })
 
 test.run()

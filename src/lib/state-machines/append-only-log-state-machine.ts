@@ -12,6 +12,8 @@ import type { Transaction } from '../core/model/transaction.js'
 import { EMPTY_RECEIPT, hasEmptyTransactions, isEmptyTransaction } from './empty-transaction.js'
 import { Table } from './key-value-table-with-digest.js'
 import type { Position, Receipt, StateMachine } from './state-machine.js'
+import { hasIncrementalDigests } from './state-machine-versions.js'
+import type { SlicedDigest } from './table-digest-interface.js'
 
 /** The head of an empty log. */
 const NO_HEAD = '00'.repeat(32)
@@ -69,12 +71,17 @@ function receiptOf(count: number): Receipt {
  * `{count}`.
  */
 export class Append implements StateMachine {
-  readonly #logs = new Table('append', text(LIMITS.keyBytes, 1), object({ count: uint(), head: id }))
+  readonly #logs: Table<{ count: number; head: Id }>
   readonly #hasEmptyTransactions: boolean
 
-  /** From `version` 2 on, a transaction with keys and no payload changes no state. */
+  /**
+   * From `version` 2 on, a transaction with keys and no payload changes no state. From version 3
+   * on, the digest is incremental.
+   */
   constructor(version = 1) {
     this.#hasEmptyTransactions = hasEmptyTransactions({ machine: 'append', version })
+    const isIncremental = hasIncrementalDigests({ machine: 'append', version })
+    this.#logs = new Table('append', text(LIMITS.keyBytes, 1), object({ count: uint(), head: id }), { isIncremental })
   }
 
   check(): string | undefined {
@@ -115,6 +122,10 @@ export class Append implements StateMachine {
 
   digest(): Uint8Array {
     return this.#logs.digest()
+  }
+
+  get slicedDigest(): SlicedDigest {
+    return this.#logs.slicedDigest
   }
 
   snapshot(): Uint8Array {

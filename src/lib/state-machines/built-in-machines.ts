@@ -10,11 +10,14 @@ import { parseMachineName } from './state-machine-versions.js'
 const MACHINES: ReadonlyMap<string, () => StateMachine> = new Map<string, () => StateMachine>([
   ['ledger', () => new Ledger()],
   ['ledger/2', () => new Ledger(2)],
+  ['ledger/3', () => new Ledger(3)],
   ['documents', () => new Documents()],
   ['documents/2', () => new Documents(2)],
   ['documents/3', () => new Documents(3)],
+  ['documents/4', () => new Documents(4)],
   ['append', () => new Append()],
   ['append/2', () => new Append(2)],
+  ['append/3', () => new Append(3)],
 ])
 
 /** The names of the built-in state machines, without version numbers. */

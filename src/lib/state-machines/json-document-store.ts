@@ -35,6 +35,8 @@ import {
 } from './parse-operation-payloads.js'
 import { findIgnoredGuard } from './reject-ineffective-document-preconditions.js'
 import type { Position, Receipt, StateMachine } from './state-machine.js'
+import { hasIncrementalDigests } from './state-machine-versions.js'
+import type { SlicedDigest } from './table-digest-interface.js'
 
 export { MAX_DOCUMENT_BYTES } from './apply-document-change.js'
 
@@ -236,7 +238,7 @@ export class Documents implements StateMachine {
   /**
    * `version` is the state machine version. In version 1, a transaction changes one document and
    * documents do not expire. From version 3 on, a transaction with keys and no payload changes no
-   * state.
+   * state. From version 4 on, the digest is incremental.
    */
   constructor(version = 1) {
     this.#isVersion1 = version === 1
@@ -244,7 +246,8 @@ export class Documents implements StateMachine {
     const [table, entry] = this.#isVersion1
       ? (['documents', entryCodecV1] as const)
       : (['documents/2', expiringEntryCodec] as const)
-    this.#documents = new Table(table, name, entry, { isSorted: true })
+    const isIncremental = hasIncrementalDigests({ machine: 'documents', version })
+    this.#documents = new Table(table, name, entry, { isSorted: true, isIncremental })
   }
 
   check(transaction: Transaction): string | undefined {
@@ -281,6 +284,10 @@ export class Documents implements StateMachine {
 
   digest(): Uint8Array {
     return this.#documents.digest()
+  }
+
+  get slicedDigest(): SlicedDigest {
+    return this.#documents.slicedDigest
   }
 
   snapshot(): Uint8Array {

@@ -1,15 +1,14 @@
 /**
- * A key-value table with a digest, which holds the state of the built-in state machines. Entries
- * are spread over 256 buckets by the hash of their key, and only changed buckets are hashed again,
- * so that the digest of a large table is cheap. A new entry is assigned to its bucket when the next
- * digest is computed.
+ * A key-value table with a digest, which holds the state of the built-in state machines. The state
+ * machine's version decides how the digest is computed.
  */
-import { utf8 } from '../base/bytes.js'
-import { CborWriter } from '../base/cbor-writer.js'
 import { type Codec, fromCbor, mapOf, object, oneOf, toCbor } from '../base/codec.js'
 import { inChunks } from '../base/collections.js'
-import { sha256 } from '../base/hash.js'
+import { finishSteps } from '../base/work-in-steps.js'
 import { SortedKeys } from './sorted-string-set.js'
+import { HashTreeDigest } from './table-digest-as-hash-tree.js'
+import { FixedBucketsDigest } from './table-digest-in-fixed-buckets.js'
+import { type Entry, type SlicedDigest, type TableDigest, valuesOf } from './table-digest-interface.js'
 
 /** The maximum number of entries, and of bytes, in a snapshot. They also limit the table. */
 const MAX_ENTRIES = 2 ** 24
@@ -17,41 +16,30 @@ const MAX_BYTES = 2 ** 31
 /** The number of entries in each part that `parts` exports. */
 const PART = 4096
 
-interface Entry<V> {
-  readonly key: string
-  value: V
-  /** The entry's bucket, which is undefined until the next digest is computed. */
-  bucket?: Bucket<V>
-}
-
-interface Bucket<V> {
-  readonly entries: Entry<V>[]
-  digest: Uint8Array | undefined
-}
-
 /**
- * A key-value table with an incremental digest. Callers must replace a value with `set`, or obtain
- * it with `change` before they mutate it; otherwise the digest is wrong.
+ * A key-value table with a digest. Callers must replace a value with `set`, or obtain it with
+ * `change` before they mutate it; otherwise the digest is wrong.
  */
 export class Table<V extends object> {
   readonly #name: string
-  readonly #entries: Codec<Map<string, V>>
   readonly #snapshot: Codec<{ table: string; entries: Map<string, V> }>
   readonly #table = new Map<string, Entry<V>>()
-  #buckets: Bucket<V>[] = emptyBuckets()
   readonly #sorted: SortedKeys | undefined
-  /** Entries that were added since the last digest and have no bucket yet. */
-  #unbucketed: Entry<V>[] = []
+  readonly #newDigest: () => TableDigest<V>
+  #digest: TableDigest<V>
 
   /**
    * `name` separates the digests of different kinds of tables. The codec `value` validates the
-   * values in snapshots. `isSorted` enables `keysBeginningWith`.
+   * values in snapshots. `isSorted` enables `keysBeginningWith`. `isIncremental` selects the hash
+   * tree as the digest.
    */
-  constructor(name: string, key: Codec<string>, value: Codec<V>, { isSorted = false } = {}) {
+  constructor(name: string, key: Codec<string>, value: Codec<V>, { isSorted = false, isIncremental = false } = {}) {
     this.#sorted = isSorted ? new SortedKeys() : undefined
     this.#name = name
-    this.#entries = mapOf(key, value, MAX_ENTRIES)
-    this.#snapshot = object({ table: oneOf([name]), entries: this.#entries })
+    const entries = mapOf(key, value, MAX_ENTRIES)
+    this.#snapshot = object({ table: oneOf([name]), entries })
+    this.#newDigest = () => (isIncremental ? new HashTreeDigest(name, value) : new FixedBucketsDigest(name, entries))
+    this.#digest = this.#newDigest()
   }
 
   get(key: string): V | undefined {
@@ -64,20 +52,20 @@ export class Table<V extends object> {
    */
   change(key: string): V | undefined {
     const known = this.#table.get(key)
-    if (known?.bucket) known.bucket.digest = undefined
+    if (known) this.#digest.beforeChange(known)
     return known?.value
   }
 
   set(key: string, value: V): void {
     const known = this.#table.get(key)
     if (known) {
+      this.#digest.beforeChange(known)
       known.value = value
-      if (known.bucket) known.bucket.digest = undefined
       return
     }
-    const entry = { key, value }
+    const entry = { key, value, group: undefined }
     this.#table.set(key, entry)
-    this.#unbucketed.push(entry)
+    this.#digest.add(entry)
     this.#sorted?.add(key)
   }
 
@@ -94,28 +82,14 @@ export class Table<V extends object> {
     for (const { value } of this.#table.values()) yield value
   }
 
-  /**
-   * SHA-256 over the name and the digests of the buckets, which are SHA-256 over their entries in
-   * deterministic CBOR. An entry's bucket follows from its key, and the encoding is unambiguous, so
-   * two tables have equal digests exactly if they have equal entries.
-   */
+  /** Returns a digest that is equal for two tables exactly if their entries are equal. */
   digest(): Uint8Array {
-    for (const entry of this.#unbucketed) {
-      const bucket = this.#buckets[sha256(utf8(entry.key))[0] ?? 0] as Bucket<V>
-      bucket.entries.push(entry)
-      bucket.digest = undefined
-      entry.bucket = bucket
-    }
-    this.#unbucketed = []
-    const digests = this.#buckets.map((bucket) => {
-      bucket.digest ??= sha256(toCbor(this.#entries, valuesOf(bucket.entries)))
-      return bucket.digest
-    })
-    const writer = new CborWriter()
-    writer.list(1 + digests.length)
-    writer.text(this.#name)
-    for (const digest of digests) writer.bytes(digest)
-    return sha256(writer.endTransient())
+    return finishSteps(this.#digest.capture())
+  }
+
+  /** Computes the same digest without a long pause. A restore replaces this object. */
+  get slicedDigest(): SlicedDigest {
+    return this.#digest
   }
 
   /** Encodes the table's name and entries as deterministic CBOR. */
@@ -159,19 +133,8 @@ export class Table<V extends object> {
 
   #replace(parts: Iterable<{ entries: Map<string, V> }>): void {
     this.#table.clear()
-    this.#buckets = emptyBuckets()
-    this.#unbucketed = []
+    this.#digest = this.#newDigest()
     this.#sorted?.clear()
     for (const { entries } of parts) for (const [key, value] of entries) this.set(key, value)
   }
-}
-
-function valuesOf<V>(entries: Iterable<Entry<V>>): Map<string, V> {
-  const values = new Map<string, V>()
-  for (const { key, value } of entries) values.set(key, value)
-  return values
-}
-
-function emptyBuckets<V>(): Bucket<V>[] {
-  return Array.from({ length: 256 }, () => ({ entries: [], digest: undefined }))
 }

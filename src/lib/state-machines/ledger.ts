@@ -5,7 +5,7 @@
  * transfer money from it. Signers verify client signatures before the ledger sees a transaction.
  */
 import { equalBytes, toHex } from '../base/bytes.js'
-import { bytes, checked, object, oneOf, rejectValue, uint } from '../base/codec.js'
+import { bytes, checked, type Decoded, object, oneOf, rejectValue, uint } from '../base/codec.js'
 import type { Transaction } from '../core/model/transaction.js'
 import { EMPTY_RECEIPT, hasEmptyTransactions, isEmptyTransaction } from './empty-transaction.js'
 import { Table } from './key-value-table-with-digest.js'
@@ -19,6 +19,8 @@ import {
   withTypedNames,
 } from './parse-operation-payloads.js'
 import type { Receipt, StateMachine } from './state-machine.js'
+import { hasIncrementalDigests } from './state-machine-versions.js'
+import type { SlicedDigest } from './table-digest-interface.js'
 
 /** The maximum opening balance of an account. */
 export const MAX_OPENING = 1_000_000
@@ -81,12 +83,17 @@ export class Ledger implements StateMachine {
    * a client, or undefined.
    */
   readonly objection: (transaction: Transaction) => string | undefined = checkExactNumbers
-  readonly #accounts = new Table('ledger', name, account)
+  readonly #accounts: Table<Decoded<typeof account>>
   readonly #hasEmptyTransactions: boolean
 
-  /** From `version` 2 on, a transaction with keys and no payload changes no state. */
+  /**
+   * From `version` 2 on, a transaction with keys and no payload changes no state. From version 3
+   * on, the digest is incremental.
+   */
   constructor(version = 1) {
     this.#hasEmptyTransactions = hasEmptyTransactions({ machine: 'ledger', version })
+    const isIncremental = hasIncrementalDigests({ machine: 'ledger', version })
+    this.#accounts = new Table('ledger', name, account, { isIncremental })
   }
 
   check(transaction: Transaction): string | undefined {
@@ -120,6 +127,10 @@ export class Ledger implements StateMachine {
 
   digest(): Uint8Array {
     return this.#accounts.digest()
+  }
+
+  get slicedDigest(): SlicedDigest {
+    return this.#accounts.slicedDigest
   }
 
   snapshot(): Uint8Array {

@@ -9,9 +9,15 @@ import { MusigError } from '../base/errors.js'
 
 /** The version of each built-in state machine that new clusters get. */
 const NEWEST_BUILT_IN: ReadonlyMap<string, number> = new Map([
-  ['ledger', 2],
-  ['documents', 3],
-  ['append', 2],
+  ['ledger', 3],
+  ['documents', 4],
+  ['append', 3],
+])
+/** The first version of each built-in state machine whose digest is incremental. */
+const FIRST_INCREMENTAL: ReadonlyMap<string, number> = new Map([
+  ['ledger', 3],
+  ['documents', 4],
+  ['append', 3],
 ])
 /** The version of the rules for subprocess state machines that new clusters get. */
 const NEWEST_FOR_FILES = 2
@@ -59,6 +65,11 @@ export function newestName(machine: string): string {
 export function isBuiltInVersion(name: string): boolean {
   const [, machine = '', digits] = /^([a-z]+)\/([1-9]\d*)$/.exec(name) ?? []
   return Number(digits) <= (NEWEST_BUILT_IN.get(machine) ?? 0)
+}
+
+/** Whether the cost of this version's digest depends on the changes rather than on the state. */
+export function hasIncrementalDigests({ machine, version }: MachineName): boolean {
+  return version >= (FIRST_INCREMENTAL.get(machine) ?? Number.POSITIVE_INFINITY)
 }
 
 function newestVersion(machine: string): number {
