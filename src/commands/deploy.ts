@@ -7,8 +7,10 @@ import { MusigCommand } from '../lib/cli/base-command.js'
 import { keysFlag, passphraseFlag } from '../lib/cli/keyring-flag.js'
 import { promptForPassphrase } from '../lib/cli/passphrase-prompt.js'
 import { fileFlag, folderFlag } from '../lib/cli/path-flags.js'
+import { retentionFlag } from '../lib/cli/retention-flag.js'
 import { DEPLOYMENT_TARGETS, type Deployment, deploy } from '../lib/cluster/deployment/write-deployment.js'
 import type { PassphraseFile } from '../lib/cluster/deployment/write-manifest-and-secrets.js'
+import { retentionLine } from '../lib/inspect/format-manifest.js'
 import { Keyring } from '../lib/node/keys/keyring.js'
 import { loadCrypto } from '../lib/node/keys/select-crypto-backend.js'
 import { readPrivateBytes } from '../lib/node/system/files-with-owner-only-permissions.js'
@@ -54,6 +56,10 @@ export default class Deploy extends MusigCommand {
       description:
         'The folder with the approvals of the manifest. Nothing is written unless all signers have approved.',
     }),
+    retention: retentionFlag({
+      description:
+        'The retention period that the manifest must have, such as 7d, or off. Nothing is written if it has another. “musig manifest create” sets the period, one day by default. Without this flag, a manifest that has none causes a warning.',
+    }),
     ...keysFlag,
     ...passphraseFlag,
     image: Flags.string({
@@ -77,6 +83,7 @@ export default class Deploy extends MusigCommand {
       crypto: loadCrypto(),
       passphrase: (key) => passphraseFor(key, flags['passphrase-file']),
       approvals: flags.approvals,
+      retentionSeconds: flags.retention,
       namespace: flags.namespace,
       templates: join(this.config.root, 'templates'),
     })
@@ -84,6 +91,11 @@ export default class Deploy extends MusigCommand {
       ['signer', 'runs as', 'key'],
       deployment.signers.map(({ index, name, key }) => [index, name, key]),
     )
+    if (deployment.retentionSeconds !== null) this.log(retentionLine(deployment.retentionSeconds))
+    else if (flags.retention === undefined)
+      this.warn(
+        'the manifest has no retention period, so the signers’ files grow without limit; a running cluster adopts one with: musig manifest propose --retention 1d (--retention off silences this warning)',
+      )
     if (engine === 'kubernetes' && deployment.mayBeAway === 0)
       this.warn(
         'every signer is needed for a quorum, so Kubernetes cannot drain a node automatically; with five signers, one can be down',

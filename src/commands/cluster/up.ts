@@ -10,6 +10,7 @@ import { ATTACK_NAMES, GROUP_ATTACKS } from '../../lib/byzantine/attack-catalog.
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import type { Plan, PlannedEvent } from '../../lib/cli/cluster-scenario-file.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
+import { retentionFlag } from '../../lib/cli/retention-flag.js'
 import { machineOf } from '../../lib/cli/state-machine-flag.js'
 import { sinkFlag } from '../../lib/cli/transaction-sink-flag.js'
 import { activeSigners, type ClusterFolder, clusterFlagSuffix } from '../../lib/cluster/cluster-folder.js'
@@ -127,6 +128,10 @@ export default class ClusterUp extends MusigCommand {
       max: MAX_SNAPSHOT_EVERY,
       helpValue: 'BATCHES',
     }),
+    retention: retentionFlag({
+      description:
+        'How long signers keep history before they discard it by themselves, such as 30s, 12h or 7d. Every transaction then needs an expiry, which this package’s clients add (default: off).',
+    }),
     seed: Flags.string({
       description: 'Derive all keys, and therefore all aggregation trees, from this seed.',
       helpValue: 'SEED',
@@ -162,6 +167,7 @@ export default class ClusterUp extends MusigCommand {
       pack,
       batchSize: flags['batch-size'],
       snapshotEvery: flags['snapshot-every'],
+      retentionSeconds: flags.retention,
       seed,
       basePort: flags['base-port'],
       peers: flags.peers,

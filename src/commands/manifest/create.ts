@@ -4,15 +4,17 @@ import { Args, Flags } from '@oclif/core'
 import { MusigError } from '../../lib/base/errors.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { folderFlag, pathOf } from '../../lib/cli/path-flags.js'
+import { retentionFlag } from '../../lib/cli/retention-flag.js'
 import { machineOf } from '../../lib/cli/state-machine-flag.js'
 import {
+  DEFAULT_RETENTION_SECONDS,
   makeGenesisManifest,
   readSignerArguments,
   writeGenesisFiles,
 } from '../../lib/cluster/deployment/genesis-manifest.js'
 import { DEFAULTS } from '../../lib/cluster/local/start-cluster.js'
 import { LIMITS } from '../../lib/core/model/protocol-limits.js'
-import { manifestLines, signerRows } from '../../lib/inspect/format-manifest.js'
+import { manifestLines, retentionText, signerRows } from '../../lib/inspect/format-manifest.js'
 import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 import { MACHINE_NAMES } from '../../lib/state-machines/built-in-machines.js'
 
@@ -73,6 +75,9 @@ export default class ManifestCreate extends MusigCommand {
       max: LIMITS.signers,
       helpValue: 'K',
     }),
+    retention: retentionFlag({
+      description: `How long signers keep history before they discard it by themselves, such as 12h or 7d. Every transaction then needs an expiry, which this package’s clients add. With off, the files grow until operators intervene (default: ${retentionText(DEFAULT_RETENTION_SECONDS)}).`,
+    }),
     out: folderFlag({ description: 'The folder for manifest.json and addresses.json.', default: '.' }),
   }
 
@@ -82,12 +87,13 @@ export default class ManifestCreate extends MusigCommand {
     if (signers.length > LIMITS.signers)
       throw new MusigError('BAD_INPUT', `${signers.length} signers are too many; a cluster has up to ${LIMITS.signers}`)
     const { distance: distanceMs, delta: deltaMs, tolerance, machine, tree, fanout } = flags
+    const { retention: retentionSeconds = DEFAULT_RETENTION_SECONDS } = flags
     const founders = await readSignerArguments(
       signers.map((word) => pathOf(word)),
       loadCrypto(),
     )
     const manifest = await makeGenesisManifest(
-      { name, tolerance, ...machineOf(machine), tree, fanout, distanceMs, deltaMs },
+      { name, tolerance, ...machineOf(machine), tree, fanout, distanceMs, deltaMs, retentionSeconds },
       founders,
     )
     const files = await writeGenesisFiles(resolve(flags.out), manifest, founders)
@@ -104,6 +110,15 @@ export default class ManifestCreate extends MusigCommand {
       this.warn(
         'every signer is needed for a quorum, so the cluster stops if one signer is lost; use at least five signers to tolerate one failure',
       )
-    return { name, clusterId, n, quorum, deltaMs: manifest.deltaMs, timing, files }
+    return {
+      name,
+      clusterId,
+      n,
+      quorum,
+      deltaMs: manifest.deltaMs,
+      retentionSeconds: manifest.retentionSeconds ?? null,
+      timing,
+      files,
+    }
   }
 }

@@ -9,7 +9,7 @@ import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
 import { readNumbering } from '../../lib/cluster/open-cluster-client.js'
 import { verifiedManifests } from '../../lib/cluster/status/load-and-verify-manifests.js'
 import { numberLines } from '../../lib/inspect/explain-signer-numbers-in-diagrams.js'
-import { evidenceText, verifyEvidenceFile } from '../../lib/inspect/verify-evidence.js'
+import { evidenceText, manifestsForEvidence, verifyEvidenceFile } from '../../lib/inspect/verify-evidence.js'
 import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 
 export default class VerifyEvidence extends MusigCommand {
@@ -34,10 +34,12 @@ export default class VerifyEvidence extends MusigCommand {
     const crypto = loadCrypto(flags.bls)
     const given = flags.manifest === undefined ? undefined : await readJsonInput(flags.manifest)
     const clusterLocation = { home: this.home(flags), cluster: flags.cluster }
-    const manifests = verifiedManifests(given, clusterLocation, crypto.bls)
+    const known = verifiedManifests(given, clusterLocation, crypto.bls)
+    // A given manifest is used as it is, because operators may have reconfigured the cluster since.
+    const manifests = given === undefined ? manifestsForEvidence(known, json) : known
     const name = nameOf(args.file)
     // Some kinds of evidence do not state their epoch, so the manifest of every epoch is tried.
-    const [latest] = manifests
+    const [latest = known[0]] = manifests
     const manifest = manifests.find((one) => verifyEvidenceFile(crypto, one, json, name).valid) ?? latest
     const verdict = verifyEvidenceFile(crypto, manifest, json, name)
     if (!verdict.valid) this.markCheckFailed()

@@ -13,6 +13,7 @@ import { type ClusterConnection, type ClusterLocation, withCluster } from '../cl
 import { FaultReportCollector } from '../cluster/status/fault-reports.js'
 import { verifiedEpochs } from '../cluster/status/load-and-verify-manifests.js'
 import { clusterClientKey } from '../cluster/submission/client-key.js'
+import { defaultExpiry } from '../core/model/retention.js'
 import { signTransaction, type Transaction } from '../core/model/transaction.js'
 import { FaultCollector } from '../inspect/fault-collector.js'
 import { nodeEd25519 } from '../node/keys/ed25519.js'
@@ -171,7 +172,8 @@ async function transactionMaker({ folder, manifest }: ClusterConnection, draft: 
   const { secretKey } = await clusterClientKey(folder)
   return () => {
     const nonce = Uint8Array.from(randomBytes(NONCE_BYTES))
-    const unsigned: Transaction = { ...draft, client: null, nonce, expiry: null, signature: null }
+    const expiry = defaultExpiry(manifest, Math.floor(Date.now() / 1000))
+    const unsigned: Transaction = { ...draft, client: null, nonce, expiry, signature: null }
     return signTransaction(nodeEd25519, manifest.clusterId, secretKey, unsigned)
   }
 }

@@ -14,6 +14,7 @@ import { homeFlagSuffix } from '../base/home-flag-for-suggested-commands.js'
 import { readJsonText, readText } from '../base/text-decoding.js'
 import { type Manifest, readManifest } from '../core/model/manifest.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
+import { manifestOfEpoch } from '../core/model/reconfiguration.js'
 import type { NodeRef } from '../node/client/client.js'
 import { attackFields, MAX_SNAPSHOT_EVERY } from '../node/process/common-signer-and-cluster-settings.js'
 import { sinksCodec } from '../node/sinks/sink-flag-parser.js'
@@ -239,25 +240,24 @@ export class ClusterFolder {
     await writeJson(this.file, { schema: 1, ...(toJson(recordCodec, record) as object) })
   }
 
-  /**
-   * Returns the path of an epoch's manifest, or of the latest manifest if `epoch` is missing or
-   * unknown.
-   */
-  manifestFile({ manifest, epochs }: ClusterRecord, epoch?: number): string {
-    if (epoch === 0) return this.resolve(manifest)
-    return this.resolve((epochs.find((known) => known.epoch === epoch) ?? epochs.at(-1))?.manifest ?? manifest)
+  /** Returns the path of the latest saved manifest, or of the latest one up to `epoch`. */
+  manifestFile({ manifest, epochs }: ClusterRecord, epoch = Number.POSITIVE_INFINITY): string {
+    return this.resolve(epochs.findLast((known) => known.epoch <= epoch)?.manifest ?? manifest)
   }
 
   /**
-   * Reads the manifest of an epoch, or the latest manifest. Its proofs of possession are not
-   * verified here, because the signers verify them. Throws `NOT_FOUND`, `BAD_INPUT` or
-   * `BAD_ENCODING`.
+   * Reads the manifest of an epoch, or the latest manifest if `epoch` is missing or unknown. The
+   * manifests of automatic epochs are derived. Proofs of possession are not verified here, because
+   * the signers verify them. Throws `NOT_FOUND`, `BAD_INPUT` or `BAD_ENCODING`.
    */
   manifest(record: ClusterRecord, epoch?: number): Manifest {
     const path = this.manifestFile(record, epoch)
-    return readManifest(
+    const saved = readManifest(
       readJson(path, () => new MusigError('NOT_FOUND', `${path} is missing: the cluster “${this.name}” is damaged`)),
     )
+    return epoch === undefined || epoch <= saved.epoch
+      ? saved
+      : (manifestOfEpoch([saved], epoch) ?? this.manifest(record))
   }
 
   #notFoundError(): MusigError {

@@ -232,7 +232,9 @@ export class ClusterInspector {
       const isPresent =
         !nodeStatus ||
         !('epoch' in nodeStatus) ||
-        (nodeStatus.epoch === manifest.epoch && nodeStatus.evictedIn === null)
+        (nodeStatus.epoch >= manifest.epoch &&
+          (nodeStatus.epoch === manifest.epoch || manifest.retentionSeconds !== undefined) &&
+          nodeStatus.evictedIn === null)
       const counts = conduct?.signers[signerIndex]
       return counts && isPresent && node !== index
         ? [{ by: name, decisions: conduct.decisions, counted: counts.counted, missingInARow: counts.missingInARow }]

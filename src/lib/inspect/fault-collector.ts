@@ -15,7 +15,7 @@ import {
   mergeFaultReports,
   type NodeSuspicions,
 } from './merge-fault-reports.js'
-import { type EvidenceVerdict, verifyEvidenceFile } from './verify-evidence.js'
+import { type EvidenceVerdict, manifestsForEvidence, verifyEvidenceFile } from './verify-evidence.js'
 
 /** A node's report on faults. */
 export interface Report {
@@ -172,7 +172,7 @@ export class FaultCollector<R extends Report> {
   #verifyCopy(document: unknown, { file, claim }: EvidenceCopy): EvidenceVerdict {
     const { manifest, earlier = [] } = this.#context
     try {
-      const context = [manifest, ...earlier].map((one) => ({
+      const context = manifestsForEvidence([manifest, ...earlier], document).map((one) => ({
         one,
         verdict: verifyEvidenceFile(this.#crypto, one, document, file),
       }))
@@ -213,7 +213,7 @@ export class FaultCollector<R extends Report> {
    */
   #numbering(epoch: number | undefined): <T extends { readonly signer: number }>(entry: T) => T {
     const { manifest, earlier = [] } = this.#context
-    const nodeManifest = earlier.find((one) => one.epoch === epoch) ?? manifest
+    const nodeManifest = [manifest, ...earlier].find((one) => one.epoch <= (epoch ?? manifest.epoch)) ?? manifest
     return (entry) => ({ ...entry, signer: this.#numberOf(nodeManifest, entry.signer) })
   }
 }

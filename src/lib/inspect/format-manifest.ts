@@ -1,6 +1,7 @@
 /** Describes a cluster's manifest for a terminal. */
 import { toHex } from '../base/bytes.js'
 import { typedText } from '../base/normalize-user-input.js'
+import { durationText } from '../base/time.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { boundsText } from './format-fault-bounds.js'
 
@@ -14,8 +15,20 @@ export function manifestLines(manifest: Manifest): string[] {
     boundsText(manifest),
     `They run the state machine ${machine}, in ${trees} with up to ${tree.fanout} children`,
     `If a batch makes no progress for ${timing.recoveryTimeoutMs} ms, another signer takes it over`,
+    retentionLine(manifest.retentionSeconds),
     ...(test ? ['This is a test cluster: it allows Byzantine signers and injected link faults'] : []),
   ]
+}
+
+/** Formats a retention period as `--retention` takes it. Undefined and 0 stand for none. */
+export function retentionText(seconds: number | undefined): string {
+  return seconds ? durationText(seconds) : 'off'
+}
+
+/** States what a cluster's retention period means for its signers. */
+export function retentionLine(seconds: number | undefined): string {
+  const effect = seconds ? 'signers discard older history by themselves' : 'signers discard no history by themselves'
+  return `Retention ${retentionText(seconds)}: ${effect}`
 }
 
 /**

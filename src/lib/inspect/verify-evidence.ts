@@ -9,6 +9,7 @@ import type { Painted, TextOptions } from '../base/sanitize-output.js'
 import type { Crypto } from '../bls/backend.js'
 import { type Evidence, type EvidenceKind, evidenceCodec, verifyEvidence } from '../core/model/evidence.js'
 import type { Manifest } from '../core/model/manifest.js'
+import { manifestOfEpoch } from '../core/model/reconfiguration.js'
 import { signerRanges } from './multi-signature-diagram-layout.js'
 import { printLines, shortId } from './terminal-formatting.js'
 
@@ -39,6 +40,18 @@ export function verifyEvidenceFile(crypto: Crypto, manifest: Manifest, json: unk
   if (result.type === 'fault') return { ...invalidVerdict, reason: result.fault }
   const { signers, batchIds, text } = result
   return { valid: true, kind: evidence.type, signers, batchIds, reason: text }
+}
+
+/**
+ * Returns the manifests under which an evidence document may be valid. `known` must contain the
+ * manifest after every step of the operators, latest first. Under retention there are too many
+ * epochs to try them all, so a stored proof names its epoch.
+ */
+export function manifestsForEvidence(known: readonly Manifest[], json: unknown): readonly Manifest[] {
+  const { epoch } = (json ?? {}) as { epoch?: unknown }
+  const isEpoch = typeof epoch === 'number' && Number.isInteger(epoch) && epoch < 2 ** 32
+  const named = isEpoch ? manifestOfEpoch(known.toReversed(), epoch) : undefined
+  return named ? [named] : known
 }
 
 function readEvidence(clusterId: Id, json: unknown, what: string): { evidence: Evidence; clusterId: unknown } {

@@ -11,6 +11,7 @@ import type { MultiSignature } from '../bls/multi-signature.js'
 import { noble, nobleEd25519 } from '../bls/noble-backend.js'
 import type { Certificate } from '../core/model/certificate.js'
 import { loadManifest as loadProved, type Manifest, publicKeysOf } from '../core/model/manifest.js'
+import { manifestOfEpoch } from '../core/model/reconfiguration.js'
 import { acceptDigest, valueDigest } from '../core/model/signed-statement-digests.js'
 import { type Batch, decodeBatch } from '../core/model/transaction.js'
 import { multiSignatureOf } from '../core/model/vote-set.js'
@@ -54,8 +55,11 @@ export interface SignatureOptions extends CryptoOptions {
   manifest?: ProvedManifest | undefined
 }
 
-/** Identifies a cluster: its manifest, or any object with its `clusterId`. */
-export type ForCluster = Pick<Manifest, 'clusterId'>
+/**
+ * Identifies a cluster: its manifest, or any object with its `clusterId`. New transactions get a
+ * default expiry only if the object also has the cluster's `retentionSeconds`.
+ */
+export type ForCluster = Pick<Manifest, 'clusterId' | 'retentionSeconds'>
 
 /** The input of `verifySignature`: a claim that the given keys signed the given messages. */
 export interface SignatureClaim {
@@ -133,7 +137,8 @@ export function verifyCertificate(
 ): CertificateVerdict {
   const proved = requireProved(manifests)
   const file = readCertificateFile(certificate, 'the document')
-  return verifyCertificateFile(crypto, proved.find(({ epoch }) => epoch === file.certificate.epoch) ?? proved[0], file)
+  const oldestFirst = proved.toSorted((a, b) => a.epoch - b.epoch)
+  return verifyCertificateFile(crypto, manifestOfEpoch(oldestFirst, file.certificate.epoch) ?? proved[0], file)
 }
 
 /**

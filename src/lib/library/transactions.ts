@@ -6,6 +6,7 @@ import { randomBytes } from '@noble/hashes/utils.js'
 import type { Id } from '../base/bytes.js'
 import { fromJson, toJson } from '../base/codec.js'
 import { MusigError } from '../base/errors.js'
+import { defaultExpiry } from '../core/model/retention.js'
 import * as core from '../core/model/transaction.js'
 import { type Transaction, transactionCodec } from '../core/model/transaction.js'
 import { plainDraft } from '../state-machines/transaction-file-parser.js'
@@ -27,6 +28,8 @@ export interface NewTransaction {
   secretKey?: Uint8Array | undefined
   /**
    * The number of seconds from now after which the transaction expires and is no longer executed.
+   * By default a transaction has no expiry. If the manifest has a retention period, the default is
+   * half of that period, but at least 30 seconds and at most an hour.
    */
   expiresIn?: number | undefined
 }
@@ -56,12 +59,13 @@ export function newTransaction(cluster: ForCluster, content: NewTransaction, opt
   const { deps, payload } = plainDraft(content.deps, content.payload)
   if (expiresIn !== undefined && !(expiresIn >= 0 && expiresIn <= MAX_EXPIRY_SECONDS))
     throw new MusigError('BAD_INPUT', `expiresIn is ${expiresIn}, not from 0 to ${MAX_EXPIRY_SECONDS} seconds`)
+  const now = Math.floor(Date.now() / 1000)
   const transaction: Transaction = {
     deps,
     payload,
     client: null,
     nonce: randomBytes(NONCE_BYTES),
-    expiry: expiresIn === undefined ? null : Math.floor(Date.now() / 1000) + Math.round(expiresIn),
+    expiry: expiresIn === undefined ? defaultExpiry(cluster, now) : now + Math.round(expiresIn),
     signature: null,
   }
   return secretKey ? signTransaction(cluster, transaction, secretKey, options) : transaction

@@ -34,7 +34,12 @@ export interface GenesisSettings {
   distanceMs: number
   /** Δ of the synchrony guard. If undefined, Δ is derived from `distanceMs`. */
   deltaMs: number | undefined
+  /** The retention period in seconds; 0: none. */
+  retentionSeconds: number
 }
+
+/** The retention period of a deployed cluster by default (operating/retention.md): one day. */
+export const DEFAULT_RETENTION_SECONDS = 86_400
 
 /** A signer as given on the command line: `alice.pub.json=wss://alice.example:7000`. */
 interface SignerWithAddress {
@@ -113,6 +118,7 @@ export async function makeGenesisManifest(
     test: false,
     tree: { strategy: tree, fanout },
     window: WINDOW,
+    ...(settings.retentionSeconds > 0 && { retentionSeconds: settings.retentionSeconds }),
     timing: timingFor(signers.length, distanceMs),
     signers: signers.map(({ signer: { kind: _, ...entry } }) => entry),
   })

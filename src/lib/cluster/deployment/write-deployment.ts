@@ -12,6 +12,7 @@ import { fromHex, toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import { loadManifest, type Manifest } from '../../core/model/manifest.js'
+import { retentionText } from '../../inspect/format-manifest.js'
 import { keyFileText } from '../../node/keys/keystore.js'
 import { checkGenesisApproved } from '../../node/keys/manifest-approvals.js'
 import { checkAddressFile, readAddressBook, readAddresses, readJsonFile } from '../../node/process/config-files.js'
@@ -45,6 +46,8 @@ export interface DeployOptions
    * The folder with the approvals of the manifest. If it is given, every signer must have approved.
    */
   approvals: string | undefined
+  /** The retention period that the manifest must have, in seconds; 0: none; undefined: any. */
+  retentionSeconds?: number | undefined
   /** The output folder to create. */
   out: string
 }
@@ -62,6 +65,8 @@ export interface Deployment {
   n: number
   /** The number of signers that can be down without losing the quorum. */
   mayBeAway: number
+  /** The manifest's retention period in seconds; null if it has none. */
+  retentionSeconds: number | null
 }
 
 /** The file name of the Prometheus alert rules, among the templates and in a deployment. */
@@ -91,6 +96,7 @@ export async function deploy({ engine, out, ...options }: DeployOptions): Promis
   if (options.namespace !== undefined) checkNamespace(options.namespace, engine)
   const manifest = loadManifest(await readJsonFile(options.manifest), options.crypto.bls, options.manifest)
   requireGenesisManifest(manifest, options.manifest)
+  checkRetention(manifest, options.manifest, options.retentionSeconds)
   if (options.approvals !== undefined) await checkGenesisApproved(manifest, options.approvals, options.crypto.bls)
   if (isMachineFile(manifest.machine))
     throw new MusigError(
@@ -131,7 +137,19 @@ export async function deploy({ engine, out, ...options }: DeployOptions): Promis
     signers,
     n: manifest.n,
     mayBeAway: manifest.n - manifest.quorum,
+    retentionSeconds: manifest.retentionSeconds ?? null,
   }
+}
+
+/** Throws `BAD_INPUT` if the manifest has another retention period than the requested one. */
+function checkRetention(manifest: Manifest, file: string, requested: number | undefined): void {
+  if (requested === undefined || requested === (manifest.retentionSeconds ?? 0)) return
+  const [agreed, wanted] = [manifest.retentionSeconds, requested].map(retentionText)
+  const running = requested === 0 ? '' : `; for a running one: musig manifest propose --retention ${wanted}`
+  throw new MusigError(
+    'BAD_INPUT',
+    `${file} has retention ${agreed}, not ${wanted}, and all signers must agree on it; for a new cluster, use: musig manifest create --retention ${wanted}${running}`,
+  )
 }
 
 function checkNamespace(namespace: string, engine: DeployOptions['engine']): void {

@@ -4,6 +4,7 @@
  */
 import { MusigError } from '../../base/errors.js'
 import { type Manifest, parseTolerance } from '../../core/model/manifest.js'
+import { retentionText } from '../../inspect/format-manifest.js'
 import { machineFileName } from '../../node/execution/state-machine-loader.js'
 import { loadCrypto } from '../../node/keys/select-crypto-backend.js'
 import { isBuiltInVersion, parseMachineName } from '../../state-machines/state-machine-versions.js'
@@ -44,6 +45,17 @@ export function checkImmutableSettings(wanted: RequestedSettings, record: Cluste
     throw new MusigError(
       'BAD_INPUT',
       `the cluster “${record.name}” already exists with ${flag} ${existing}, not ${value}; leave ${flag} out, give another --cluster, or remove it with: musig cluster rm${clusterFlagSuffix(record.name)}`,
+    )
+  }
+  if (wanted.retentionSeconds !== undefined && wanted.retentionSeconds !== (manifest.retentionSeconds ?? 0)) {
+    const [existing, value] = [manifest.retentionSeconds, wanted.retentionSeconds].map(retentionText)
+    const change =
+      wanted.retentionSeconds === 0
+        ? 'because retention cannot be turned off'
+        : `and change it with: musig cluster renew --retention ${value}${clusterFlagSuffix(record.name)}`
+    throw new MusigError(
+      'BAD_INPUT',
+      `the cluster “${record.name}” already exists with --retention ${existing}, not ${value}; leave --retention out, ${change}`,
     )
   }
   if (wanted.seed !== undefined) checkSeed(wanted.seed, manifest, loadCrypto())

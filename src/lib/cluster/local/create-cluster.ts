@@ -55,6 +55,8 @@ export interface ClusterSettings {
   batchSize: number
   /** The number of executed batches between two snapshots, after which signers prune; 0: never. */
   snapshotEvery: number
+  /** The retention period in seconds; 0: none. */
+  retentionSeconds: number
   /** The seed of all keys; undefined: random keys. */
   seed: string | undefined
 }
@@ -182,6 +184,7 @@ function manifestOf(
     test: true,
     tree: { strategy: tree, fanout },
     window: WINDOW,
+    ...(settings.retentionSeconds > 0 && { retentionSeconds: settings.retentionSeconds }),
     timing: timingFor(n, distanceMs),
     signers: keys.map((key, i) =>
       signerEntry(crypto, key.secretKey, key.linkSecretKey, `signer-${i}`, regions[i % regions.length] ?? ''),

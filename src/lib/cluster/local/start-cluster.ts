@@ -93,6 +93,7 @@ export const DEFAULTS: Omit<ClusterSettings, 'seed' | 'machineFile' | 'pack'> = 
   liars: [],
   batchSize: LIMITS.transactionsPerBatch,
   snapshotEvery: 0,
+  retentionSeconds: 0,
 }
 
 /**

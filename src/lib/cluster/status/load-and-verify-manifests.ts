@@ -5,6 +5,7 @@
 import { toHex } from '../../base/bytes.js'
 import type { Bls } from '../../bls/backend.js'
 import { checkProofs, loadManifest, type Manifest } from '../../core/model/manifest.js'
+import { manifestOfEpoch } from '../../core/model/reconfiguration.js'
 import { ClusterFolder, clusterFlagSuffix } from '../cluster-folder.js'
 import type { ClusterLocation } from '../open-cluster-client.js'
 
@@ -18,22 +19,24 @@ export function verifiedManifest(
   bls: Bls,
   epoch?: number,
 ): Manifest {
-  if (json !== undefined) return loadManifest(json, bls)
+  if (json !== undefined) {
+    const given = loadManifest(json, bls)
+    return manifestOfEpoch([given], epoch ?? given.epoch) ?? given
+  }
   const folder = new ClusterFolder(home, cluster)
   return checkProofs(folder.manifest(folder.read(), epoch), bls)
 }
 
 /**
- * Returns the manifests that a signature may belong to: the given one, or those of all the
- * cluster's epochs, latest first. Throws the errors of `verifiedManifest`.
+ * Returns the manifests that a signature may belong to: the given one, or all that are saved in the
+ * cluster's folder, latest first. Throws the errors of `verifiedManifest`.
  */
 export function verifiedManifests(json: unknown, location: ClusterLocation, bls: Bls): [Manifest, ...Manifest[]] {
   const latest = verifiedManifest(json, location, bls)
   if (json !== undefined) return [latest]
-  const earlier = Array.from({ length: latest.epoch }, (_, i) =>
-    verifiedManifest(undefined, location, bls, latest.epoch - 1 - i),
-  )
-  return [latest, ...earlier]
+  const { epochs } = new ClusterFolder(location.home, location.cluster).read()
+  const earlier = [0, ...epochs.map(({ epoch }) => epoch)].slice(0, -1).reverse()
+  return [latest, ...earlier.map((epoch) => verifiedManifest(undefined, location, bls, epoch))]
 }
 
 /**

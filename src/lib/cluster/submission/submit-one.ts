@@ -6,6 +6,7 @@
 import { randomBytes } from 'node:crypto'
 import { MusigError } from '../../base/errors.js'
 import type { LockedKey, Passphrase } from '../../base/passphrase.js'
+import { defaultExpiry } from '../../core/model/retention.js'
 import { signTransaction, type Transaction, transactionId } from '../../core/model/transaction.js'
 import type { TransactionResult } from '../../node/api/response-builders.js'
 import type { SubmitOptions } from '../../node/client/client.js'
@@ -92,7 +93,7 @@ export async function createTransactionSigner(
       payload,
       client: null,
       nonce: Uint8Array.from(randomBytes(NONCE_BYTES)),
-      expiry: null,
+      expiry: defaultExpiry(manifest, Math.floor(Date.now() / 1000)),
       signature: null,
     }
     return signTransaction(nodeEd25519, manifest.clusterId, key.secretKey, bare)

@@ -110,9 +110,19 @@ export function operatorBaseOf({ retentionSeconds, succeeds, manifestId }: Manif
  * Returns the manifest of a later epoch of a cluster with retention, if only garbage-collection
  * epochs lie in between.
  */
-export function renewedManifest(manifest: Manifest, epoch: number): Manifest {
+function renewedManifest(manifest: Manifest, epoch: number): Manifest {
   const succeeds = { clusterId: manifest.clusterId, manifest: operatorBaseOf(manifest) }
   return makeManifest({ ...manifest, epoch, succeeds })
+}
+
+/**
+ * Returns the manifest of an epoch, given the manifests that operators' steps led to, oldest first.
+ * Under retention, an epoch that is not listed is taken to be a garbage-collection epoch.
+ */
+export function manifestOfEpoch(manifests: readonly Manifest[], epoch: number): Manifest | undefined {
+  const listed = manifests.findLast((manifest) => manifest.epoch <= epoch)
+  if (listed?.epoch === epoch) return listed
+  return listed?.retentionSeconds === undefined ? undefined : renewedManifest(listed, epoch)
 }
 
 /**

@@ -83,9 +83,6 @@ export function validateRetentionOnSubmission(
   return validate(retentionSeconds, renewedAt, transaction, latest)
 }
 
-/** The start of the reason for rejecting a transaction without an expiry. Clients look for it. */
-export const NEEDS_EXPIRY = 'this cluster has a retention period, so a transaction needs an expiry'
-
 function validate(
   retentionSeconds: number,
   renewedAt: number,
@@ -105,6 +102,6 @@ function validate(
   if (expiry !== null && expiry <= latest) return undefined
   const advice = `give it one at most ${maxLifetimeSeconds(retentionSeconds)} s from now`
   return expiry === null
-    ? `${NEEDS_EXPIRY}; ${advice}`
+    ? `this cluster has a retention period, so a transaction needs an expiry; ${advice}`
     : `its expiry ${expiry} is too far ahead for the retention period of this cluster; ${advice}`
 }

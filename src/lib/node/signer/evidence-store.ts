@@ -23,6 +23,9 @@ import { readLimited } from '../system/size-limited-read.js'
 /** The maximum size of a proof's file. JSON needs a little more than two characters per byte. */
 const MAX_FILE_BYTES = 3 * LIMITS.recordBytes
 
+/** Verifies a stored proof. `epoch` is the epoch that its file names, if any. */
+type VerifyStored = (evidence: Evidence, epoch: number | undefined) => EvidenceVerdict
+
 export class EvidenceStore {
   readonly held: EvidenceSummary[] = []
   readonly #folder: string
@@ -41,15 +44,15 @@ export class EvidenceStore {
 
   /**
    * Adds a proof to the index immediately, and writes its file in the background. Returns false if
-   * the limits leave no room for the proof.
+   * the limits leave no room for the proof. `epoch` is written to the file if it is given.
    */
-  keep(evidence: Evidence, signers: number[], batchIds: Id[]): boolean {
+  keep(evidence: Evidence, signers: number[], batchIds: Id[], epoch?: number): boolean {
     const codec = evidenceCodec(this.#clusterId)
     const bytes = toCbor(codec, evidence)
     const name = `${evidence.type}-${toHex(digestOf(bytes)).slice(0, 16)}.json`
     if (this.#holds(name)) return true
     if (bytes.length > LIMITS.recordBytes) return false
-    const text = `${JSON.stringify({ schema: 1, clusterId: this.#clusterId, evidence: toJson(codec, evidence) }, null, 2)}\n`
+    const text = `${JSON.stringify({ schema: 1, clusterId: this.#clusterId, epoch, evidence: toJson(codec, evidence) }, null, 2)}\n`
     if (!this.#hasRoom(evidence.type, signers, text.length)) return false
     this.#hold(
       { kind: evidence.type, signers, batchIds, file: join('evidence', name), since: new Date().toISOString() },
@@ -82,7 +85,7 @@ export class EvidenceStore {
    * Loads and verifies the proofs that were stored before a restart. An invalid proof is reported,
    * and its file is left in place.
    */
-  async load(verify: (evidence: Evidence) => EvidenceVerdict): Promise<void> {
+  async load(verify: VerifyStored): Promise<void> {
     const names = existsSync(this.#folder) ? readdirSync(this.#folder).filter((name) => name.endsWith('.json')) : []
     for (const name of names) {
       try {
@@ -93,17 +96,14 @@ export class EvidenceStore {
     }
   }
 
-  async #loadFile(name: string, verify: (evidence: Evidence) => EvidenceVerdict): Promise<void> {
+  async #loadFile(name: string, verify: VerifyStored): Promise<void> {
     const path = join(this.#folder, name)
     const { size, mtime } = await stat(path)
     if (size > MAX_FILE_BYTES)
       throw new MusigError('BAD_INPUT', `${path} has ${size} bytes, which is too large for a proof`)
-    const evidence = fromJson(
-      evidenceCodec(this.#clusterId),
-      JSON.parse(String(await readLimited(path, MAX_FILE_BYTES)))?.evidence,
-      name,
-    )
-    const verdict = verify(evidence)
+    const json = JSON.parse(String(await readLimited(path, MAX_FILE_BYTES)))
+    const evidence = fromJson(evidenceCodec(this.#clusterId), json?.evidence, name)
+    const verdict = verify(evidence, Number.isInteger(json.epoch) ? json.epoch : undefined)
     if (verdict.type === 'fault') throw new MusigError('BAD_INPUT', `${path} is not a valid proof: ${verdict.fault}`)
     const { signers, batchIds } = verdict
     // The signer may have obtained the same proof again while this file was being read.

@@ -8,11 +8,12 @@ import { invariant } from '../../base/errors.js'
 import type { Crypto } from '../../bls/backend.js'
 import { type Evidence, type EvidenceVerdict, verifyEvidence } from '../../core/model/evidence.js'
 import type { Manifest } from '../../core/model/manifest.js'
+import { manifestOfEpoch } from '../../core/model/reconfiguration.js'
 import { type SuspectObservation, Suspicions } from '../process/suspected-signers.js'
 import { EvidenceStore } from './evidence-store.js'
 
 export interface FaultTrackerOptions {
-  /** The manifests of all epochs so far. */
+  /** The manifests that the journal lists, oldest first. */
   manifests: () => readonly Manifest[]
   crypto: Crypto
   /** The path of the signer's store folder. */
@@ -36,16 +37,18 @@ export class FaultTracker {
 
   /** Loads the proofs that were stored before a restart. */
   loadEvidence(): Promise<void> {
-    return this.evidence.load((evidence) => this.#verify(evidence))
+    return this.evidence.load((evidence, epoch) => this.#verify(evidence, epoch).verdict)
   }
 
   /** Stores and logs a proof that the protocol core has reported. */
   recordEvidence(evidence: Evidence): void {
     const { log } = this.#options
-    const verdict = this.#verify(evidence)
+    const { verdict, manifest } = this.#verify(evidence)
     invariant(verdict.type === 'guilty', 'the protocol core reported invalid evidence')
     const { signers, batchIds, text } = verdict
-    const stored = this.evidence.keep(evidence, signers, batchIds)
+    // Under retention the journal forgets old epochs, so the proof must name its own.
+    const epoch = manifest?.retentionSeconds === undefined ? undefined : manifest.epoch
+    const stored = this.evidence.keep(evidence, signers, batchIds, epoch)
     log.warn({ kind: evidence.type, guilty: signers, batchIds, kept: stored }, `evidence: ${text}`)
   }
 
@@ -59,11 +62,17 @@ export class FaultTracker {
     this.suspicions.renumber((signer) => numbers.get(toHex(before.signers[signer]?.publicKey ?? new Uint8Array())))
   }
 
-  /** Verifies evidence against the manifests of all epochs, and returns what it proves. */
-  #verify(evidence: Evidence): EvidenceVerdict {
+  /** Verifies evidence in the given epoch, or else in each listed epoch, and returns what it proves. */
+  #verify(evidence: Evidence, epoch?: number): { verdict: EvidenceVerdict; manifest?: Manifest } {
     const { crypto, manifests } = this.#options
-    const verdicts = [...manifests()].reverse().map((manifest) => verifyEvidence(crypto, manifest, evidence))
-    return verdicts.find(({ type }) => type === 'guilty') ?? (verdicts[0] as EvidenceVerdict)
+    const named = epoch === undefined ? undefined : manifestOfEpoch(manifests(), epoch)
+    let failure: EvidenceVerdict | undefined
+    for (const manifest of named ? [named] : manifests().toReversed()) {
+      const verdict = verifyEvidence(crypto, manifest, evidence)
+      if (verdict.type === 'guilty') return { verdict, manifest }
+      failure ??= verdict
+    }
+    return { verdict: failure as EvidenceVerdict }
   }
 
   /** Records and logs a suspicion. */
