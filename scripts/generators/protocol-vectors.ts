@@ -74,7 +74,7 @@ import { fastValue, slowValue, tallyOf, type Value, valueCodec } from '../../src
 import { KeyLogs } from '../../src/lib/core/ordering/dependency-key-logs.js'
 import { type DecidedBatch, rankedOrder } from '../../src/lib/core/ordering/ranked-pairs.js'
 import { framed } from '../../src/lib/learner/snapshot-parser.js'
-import { changeVectors, evidenceVectors, handshakeVectors } from './rare-message-vectors.js'
+import { changeVectors, closingVectors, evidenceVectors, handshakeVectors } from './rare-message-vectors.js'
 
 const N = 7
 const EVERYONE = [...Array(N).keys()]
@@ -491,7 +491,9 @@ export function protocolVectors(crypto: Crypto) {
   }
   const state = { said, digest: stateDigest(manifest, said) }
 
-  const changes = changeVectors(crypto, { manifest, keys }, [secret('newcomer'), secret('link key of the newcomer')])
+  const newcomer = [secret('newcomer'), secret('link key of the newcomer')] as const
+  const changes = changeVectors(crypto, { manifest, keys }, newcomer, 1)
+  const closing = closingVectors(crypto, { manifest, keys }, ids, other.id)
   const samples: { readonly [T in Message['type']]: readonly MessageOf<T>[] } = {
     propose: [{ type: 'propose', batch, reference: without }],
     vote: [
@@ -605,6 +607,8 @@ export function protocolVectors(crypto: Crypto) {
       { type: 'logs', whole: { reached: new ExecutedWatermark(0, [[1], [1]]), digest: logs.without([]).digest } },
       { type: 'logs', whole: null },
     ],
+    executed: closing.reports,
+    closed: [{ type: 'closed', closing: closing.certificate }],
     'changes-request': [{ type: 'changes-request' }],
     changes: [
       {
@@ -749,6 +753,8 @@ export function protocolVectors(crypto: Crypto) {
       })),
     handshake: handshakeVectors(crypto, { manifest, keys }),
     changes,
+    fences: changeVectors(crypto, { manifest, keys }, newcomer, 2),
+    closing: closing.json,
     evidence: evidenceVectors(crypto, { manifest, keys }),
   }
 }

@@ -2,11 +2,14 @@
  * Generates the test vectors for less frequent messages between signers: the link handshake,
  * reconfigurations, and every kind of evidence. They are part of test/vectors/protocol.json.
  */
-import { fromHex, toHex, utf8 } from '../../src/lib/base/bytes.js'
+import { fromHex, type Id, toHex, utf8 } from '../../src/lib/base/bytes.js'
 import { encodeCbor, type Plain } from '../../src/lib/base/cbor.js'
 import { toCbor, toJson } from '../../src/lib/base/codec.js'
 import { statementDigest } from '../../src/lib/base/hash.js'
+import { SetDigest } from '../../src/lib/base/set-digest.js'
 import type { Crypto } from '../../src/lib/bls/backend.js'
+import { jointSignature } from '../../src/lib/bls/multi-signature.js'
+import { closingCertificateCodec, closingDigest } from '../../src/lib/core/model/closing-certificate.js'
 import { evidenceCodec } from '../../src/lib/core/model/evidence.js'
 import { manifestToJson, signerEntry } from '../../src/lib/core/model/manifest.js'
 import {
@@ -15,6 +18,7 @@ import {
   makeReconfigurationTransaction,
   manifestAfter,
   type ReconfigurationStep,
+  type ReconfigurationVersion,
 } from '../../src/lib/core/model/reconfiguration.js'
 import { transactionCodec, transactionId } from '../../src/lib/core/model/transaction.js'
 import { Liars, type Signing } from '../../test/core/model/evidence-samples.js'
@@ -74,17 +78,21 @@ export function changeVectors(
   crypto: Crypto,
   { manifest, keys }: Signing,
   [bls, link]: readonly [Uint8Array, Uint8Array],
+  version: ReconfigurationVersion,
 ) {
+  const publicKey = manifest.signers[6]?.publicKey ?? new Uint8Array(48)
+  const signer = signerEntry(crypto, bls, link, 'newcomer', 'eu')
   const steps: ReconfigurationStep[] = [
-    { type: 'evict', publicKey: manifest.signers[6]?.publicKey ?? new Uint8Array(48) },
-    { type: 'admit', signer: signerEntry(crypto, bls, link, 'newcomer', 'eu') },
+    { type: 'evict', publicKey },
+    { type: 'admit', signer },
     { type: 'renew', time: 1_800_000_000 },
   ]
+  if (version === 2) steps.push({ type: 'replace', publicKey, signer })
   return steps.map((step) => {
     const approvals = new Map(
-      keys.slice(0, manifest.quorum).map((key, signer) => [signer, approve(crypto.bls, manifest, step, key.bls)]),
+      keys.slice(0, manifest.quorum).map((key, i) => [i, approve(crypto.bls, manifest, step, key.bls, version)]),
     )
-    const transaction = makeReconfigurationTransaction(crypto, manifest, step, approvals, utf8(step.type))
+    const transaction = makeReconfigurationTransaction(crypto, manifest, step, approvals, utf8(step.type), version)
     if (!transaction) throw new Error('cannot aggregate the approvals of a test vector')
     const { approvals: given, ...change } = decodeReconfiguration(transaction)
     const next = manifestAfter(manifest, step)
@@ -98,6 +106,24 @@ export function changeVectors(
       next: { manifestId: next.manifestId, manifest: manifestToJson(next) },
     }
   })
+}
+
+/** A closing certificate of six signers for an epoch with these batches, and one signed report. */
+export function closingVectors(crypto: Crypto, { manifest, keys }: Signing, ids: readonly Id[], batchId: Id) {
+  const set = new SetDigest()
+  for (const id of ids) set.add(id)
+  const executed = { epoch: manifest.epoch, executed: ids.length, digest: set.digest }
+  const digest = closingDigest(manifest, { ...executed, batchId })
+  const signatures = keys.slice(0, manifest.quorum).map(({ bls }) => crypto.bls.sign(bls, digest))
+  const joint = jointSignature(crypto.bls, manifest.n, digest, new Map(signatures.entries()))
+  const [signature] = signatures
+  if (!joint || !signature) throw new Error('cannot aggregate the closing statements of a test vector')
+  const certificate = { ...executed, batchId, ...joint }
+  return {
+    reports: [null, { batchId, signature }].map((fence) => ({ type: 'executed' as const, ...executed, fence })),
+    certificate,
+    json: { ids, digest: toHex(digest), certificate: toJson(closingCertificateCodec, certificate) },
+  }
 }
 
 /** One piece of evidence of each kind, with the signers that it proves faulty. */

@@ -25,7 +25,7 @@ import {
   valueDigest,
   voteDigest,
 } from '../../src/lib/core/model/signed-statement-digests.js'
-import { type Batch, makeBatch } from '../../src/lib/core/model/transaction.js'
+import { type Batch, makeBatch, type Transaction } from '../../src/lib/core/model/transaction.js'
 import { countedViews, type VoteSet, voteSetOf } from '../../src/lib/core/model/vote-set.js'
 import { slowValue, tallyOf, type Value } from '../../src/lib/core/model/vote-tally.js'
 import { promiseSetOf } from '../../src/lib/core/recovery/aggregate-promises-into-proof.js'
@@ -105,6 +105,14 @@ export class Attack {
       this.#ctx.journal.apply({ type: 'batch', batch })
       return batch
     }
+  }
+
+  /** Creates a Byzantine signer's batch that holds this transaction. */
+  batchWith(initiator: number, sequence: number, transaction: Transaction): Batch {
+    const body = { epoch: 0, initiator, sequence, time: 1, transactions: [transaction] }
+    const batch = makeBatch(FAKE.ed25519, this.cluster.manifest.clusterId, this.#keys(initiator).link, body)
+    this.#ctx.journal.apply({ type: 'batch', batch })
+    return batch
   }
 
   /** Delivers the batch to these signers, which admit it and vote. */

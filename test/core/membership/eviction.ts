@@ -7,6 +7,7 @@ import {
   makeReconfigurationTransaction,
   manifestAfter,
   type ReconfigurationStep,
+  type ReconfigurationVersion,
 } from '../../../src/lib/core/model/reconfiguration.js'
 import type { Transaction } from '../../../src/lib/core/model/transaction.js'
 import { FAKE, type SmallCluster } from '../small-cluster.js'
@@ -24,14 +25,15 @@ export function change(
   small: SmallCluster,
   step: ReconfigurationStep,
   manifest: Manifest = small.manifest,
+  version: ReconfigurationVersion = 1,
 ): { transaction: Transaction; next: Manifest } {
   const approvals = new Map(
     manifest.signers.map((_, seat) => [
       seat,
-      approve(fake, manifest, step, small.keys[seat]?.bls ?? new Uint8Array(32)),
+      approve(fake, manifest, step, small.keys[seat]?.bls ?? new Uint8Array(32), version),
     ]),
   )
-  const transaction = makeReconfigurationTransaction(FAKE, manifest, step, approvals, new Uint8Array(16))
+  const transaction = makeReconfigurationTransaction(FAKE, manifest, step, approvals, new Uint8Array(16), version)
   assert.ok(transaction)
   return { transaction: transaction as Transaction, next: manifestAfter(manifest, step) }
 }

@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { type ProtocolVectors, protocolVectors } from '../../../scripts/generators/protocol-vectors.js'
-import { decodeCbor, encodeCbor } from '../../../src/lib/base/cbor.js'
+import { decodeCbor, encodeCbor, type Plain } from '../../../src/lib/base/cbor.js'
 import { sha256 } from '../../../src/lib/base/hash.js'
 import type { Bls, SignedBy } from '../../../src/lib/bls/backend.js'
 import { noble, nobleEd25519 } from '../../../src/lib/bls/noble-backend.js'
@@ -315,7 +315,7 @@ test('the orders of the vectors are signed by the coordinator over value and pro
 test('the vectors have messages of every type, which give the same bytes after decoding', () => {
   const codec = messageCodec(clusterId)
   const types = new Set(vectors.messages.map(({ type }) => type))
-  assert.is(types.size, 43)
+  assert.is(types.size, 45)
   for (const { type, json: message, cbor } of vectors.messages as unknown as {
     type: string
     json: Json
@@ -391,6 +391,26 @@ test('the statement that a quorum approves, and the manifest after a reconfigura
     })
     verifies([{ digest, bitmap: approvals?.signers as string }], approvals?.signature as string)
   }
+})
+
+test('the approvals of version 2 reconfigurations and the closing certificate match the vectors', () => {
+  for (const { approvals, json: transaction, next, step } of vectors.fences as unknown as Json[]) {
+    assert.equal(transaction?.deps, ['musig:epoch', 'musig:fence'])
+    assert.is(itemsOf(next?.manifest?.signers).length, { evict: 6, admit: 8, renew: 7, replace: 7 }[step as string])
+    const change = decodeCbor(unhex(transaction?.payload as string)) as Map<string, Plain>
+    const content = encodeCbor(
+      new Map([
+        ['base', unhex(clusterId)],
+        ['step', change.get('step') ?? null],
+      ]),
+    )
+    const digest = hex(sha256(Buffer.concat([Buffer.from('musig/v2/approve\0'), unhex(clusterId), content])))
+    verifies([{ digest, bitmap: approvals?.signers as string }], approvals?.signature as string)
+  }
+  const certificate = json.closing?.certificate as Json
+  const digest = statement('close', clusterId, omit(certificate, 'signers', 'signature'))
+  assert.is(digest, vectors.closing.digest)
+  verifies([{ digest, bitmap: certificate.signers as string }], certificate.signature as string)
 })
 
 test('the vectors have a proof of each kind, which proves the right signers faulty', () => {
