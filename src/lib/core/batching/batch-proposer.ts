@@ -9,9 +9,8 @@
  */
 import type { Id } from '../../base/bytes.js'
 import type { ExecutedBatch, TransactionRequest } from '../events-and-effects.js'
-import { heightBytesOf } from '../model/arrival-view.js'
+import { validateVersion1Limits } from '../journal/version-1-limits.js'
 import { isReconfiguration, isVersion1Reconfiguration } from '../model/dependency-keys.js'
-import { LIMITS } from '../model/protocol-limits.js'
 import { isFutureReconfiguration } from '../model/reconfiguration.js'
 import { type Batch, makeBatch, type Transaction, transactionId } from '../model/transaction.js'
 import type { Rounds } from '../round/aggregation-tree-rounds.js'
@@ -141,7 +140,7 @@ export class BatchProposer {
       (expiry !== null && expiry < Math.max(time, journal.epochs.renewedAt) ? 'past its expiry' : undefined) ??
       options.objection?.(transaction) ??
       this.ctx.validateTransaction(transaction) ??
-      (isVersion1Reconfiguration(transaction.deps) ? this.#checkReconfigurationLimits() : undefined)
+      (isVersion1Reconfiguration(transaction.deps) ? validateVersion1Limits(journal) : undefined)
     if (problem !== undefined) return { status: 'rejected', reason: problem }
     if (!isInSignerSet) return busy(`this node is not a signer in epoch ${manifest.epoch}; submit to a node that is`)
     if (hasLostRecords)
@@ -159,23 +158,6 @@ export class BatchProposer {
     const { timers, now } = this.ctx
     this.#pausedUntil = now + PAUSE_MS
     timers.set('pause', this.#pausedUntil, () => this.#proposeIfDue(true))
-  }
-
-  /**
-   * Returns the reason why the execution history is too large for a version 1 reconfiguration, or
-   * undefined if the history is small enough. The size is limited because each vote on such a
-   * reconfiguration must state the log height of every dependency key.
-   */
-  #checkReconfigurationLimits(): string | undefined {
-    const { journal, manifest } = this.ctx
-    const keys = journal.logs.keys()
-    const maxBytes = Math.min(LIMITS.changeViewBytes / 2, Math.floor(LIMITS.keysBeforeChange / manifest.n))
-    const bytes = heightBytesOf(keys)
-    if (bytes > maxBytes || keys.length > LIMITS.keysPerChange / 2)
-      return `${keys.length} keys of ${bytes} bytes have a history; a cluster of ${manifest.n} signers can be reconfigured with at most ${LIMITS.keysPerChange / 2} keys of ${maxBytes} bytes`
-    const keyless = journal.keyless().length
-    if (keyless <= LIMITS.keylessBeforeChange) return undefined
-    return `${keyless} batches without keys were executed in this epoch; a reconfiguration allows at most ${LIMITS.keylessBeforeChange}`
   }
 
   /** The queued transactions that have not been put into a batch yet. */

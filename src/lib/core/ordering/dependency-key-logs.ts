@@ -14,7 +14,7 @@ import { getOrAdd } from '../../base/collections.js'
 import { sha256Id } from '../../base/hash.js'
 import type { Heights } from '../model/arrival-view.js'
 import type { History } from '../model/dependency-key-log-interface.js'
-import { isReconfiguration } from '../model/dependency-keys.js'
+import { isReconfiguration, isVersion1Reconfiguration } from '../model/dependency-keys.js'
 import { type CapturedHeights, LogsAcrossRestarts } from './key-logs-across-restarts.js'
 import { LogSegment } from './key-logs-between-restarts.js'
 import {
@@ -238,7 +238,7 @@ export class KeyLogs implements History {
   isBeforeEpoch(heights: Heights, keys: readonly string[]): boolean {
     const { store, first, isRestarted } = this.#current
     if (this.#epochStart === 0 || isRestarted) return false
-    return (isReconfiguration(keys) ? store.keys() : keys).some((key) => {
+    return (isVersion1Reconfiguration(keys) ? store.keys() : keys).some((key) => {
       // Check the first entry that the vote lacks. Unlike the epoch's start, it is usually recent.
       const height = heights.get(key) ?? 0
       return height < this.heightOf(key) && first + (store.batchAt(key, height + 1) ?? -1) < this.#epochStart

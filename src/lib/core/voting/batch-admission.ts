@@ -142,9 +142,9 @@ export class BatchAdmission {
    */
   #exceedsReconfigurationLimits(fraction: number): boolean {
     const { journal } = this.ctx
+    if (journal.logs.captureHeights().size > fraction * LIMITS.keysPerChange) return true
     const [keys, keyless] = [journal.logs.keys(), journal.keyless().length]
     return (
-      keys.length > fraction * LIMITS.keysPerChange ||
       keyless > fraction * LIMITS.pendingPerChange ||
       heightBytesOf(keys) + ID_BYTES * keyless > fraction * LIMITS.changeViewBytes
     )
