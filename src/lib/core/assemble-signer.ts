@@ -83,7 +83,7 @@ export function createComponents(
   const adaptiveTimeouts = new AdaptiveTimeouts(ctx)
   const readBarrier = new ReadBarrier(ctx, {
     isExecuted: (batchId) => ctx.journal.isExecuted(batchId),
-    heightOf: (key) => ctx.journal.logs.heightOf(key),
+    heightOf: (key) => ctx.journal.logs.acrossRestarts.heightOf(key),
     isVotingSigner: () => !ctx.isNonVoting,
     onBehind: (signer) => logSync.catchUpFrom(signer),
     fetchBatches: (ids, candidates) => certificates.missing.request(ids, candidates),

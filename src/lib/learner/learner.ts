@@ -105,7 +105,8 @@ export class Learner implements Steppable {
     this.#readBarrier = new ReadBarrier(ctx, {
       isExecuted: (batchId) =>
         confirm > 0 ? this.#confirmations.isDelivered(batchId) : this.journal.isExecuted(batchId),
-      heightOf: (key) => (confirm > 0 ? this.#confirmations.heightOf(key) : this.journal.logs.heightOf(key)),
+      heightOf: (key) =>
+        confirm > 0 ? this.#confirmations.heightOf(key) : this.journal.logs.acrossRestarts.heightOf(key),
       isVotingSigner: () => false,
       onBehind: (signer) => this.#logSync.catchUpFrom(signer),
       fetchBatches: (ids, candidates) => this.#missingBatches.request(ids, candidates),

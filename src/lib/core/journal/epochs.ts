@@ -63,6 +63,11 @@ export class Epochs {
     )
   }
 
+  /** Returns the batch id of the reconfiguration that ended an epoch, if a later one has begun. */
+  endOf(epoch: number): Id | undefined {
+    return this.#reconfigurations[this.#manifests.findLastIndex((manifest) => manifest.epoch <= epoch)]?.batchId
+  }
+
   /** Returns the manifest of an epoch, if this node has passed through that epoch. */
   manifestOf(epoch: number): Manifest | undefined {
     return this.#manifests.find((manifest) => manifest.epoch === epoch)

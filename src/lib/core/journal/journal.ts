@@ -56,6 +56,8 @@ export function applyHistoryEntry(entry: EntrySummary, { logs, executedIds }: Ex
       return executedIds.restore(entry.transactions.txIds, null)
     case 'renewal':
       return logs.startAtHorizon(entry.change, entry.executed, entry.digest)
+    case 'restart':
+      return logs.beginAtRestart(entry.digest)
     case 'keys':
       return entry.keys.forEach((key, i) => {
         logs.beginAt(key, entry.heights[i] ?? 0, entry.heads.subarray(ID_BYTES * i, ID_BYTES * (i + 1)))
@@ -141,7 +143,7 @@ export class Journal {
    * a certificate of the given epoch.
    */
   historyOf({ epoch }: { epoch: number }): History {
-    return epoch === this.manifest.epoch ? this.logs : this.logs.ofAnyEpoch
+    return epoch === this.manifest.epoch ? this.logs : this.logs.ofEpochEndedBy(this.epochs.endOf(epoch))
   }
 
   /**
@@ -412,6 +414,8 @@ export class Journal {
     history: Iterable<RestorableSummary>,
     { records, executed, hasRejoined, changes: reconfigurations, sequences, open, heads }: Snapshot,
   ): void {
+    // The epochs come first, because they tell the key logs where to restart.
+    for (const reconfiguration of reconfigurations) this.epochs.begin(reconfiguration)
     for (const entry of history) {
       const position = this.logs.count
       applyHistoryEntry(entry, { logs: this.logs, executedIds: this.#executedIds })
@@ -430,7 +434,6 @@ export class Journal {
     invariant(this.logs.count === executed, 'the length of the restored history matches the snapshot')
     this.#recordCount = records
     this.hasRejoined = hasRejoined
-    for (const reconfiguration of reconfigurations) this.epochs.begin(reconfiguration)
     this.#beginLogs(this.logs)
     if (heads) this.logs.restoreLatestHeads(heads)
     this.#sequences.restore(sequences)
@@ -593,9 +596,15 @@ export class Journal {
     for (const known of this.batches.inMemory.values()) {
       const { frozen, batch, vote } = known
       if (vote) continue
-      const kept = [...frozen.heights].map(([key, height]) => [key, Math.min(height, logs.heightOf(key))] as const)
-      const heights = new Map(kept.filter(([, height]) => height > 0))
-      known.frozen = { heights, pending: [...idsAbove(frozen, batch.keys, heights, this.logs)].sort() }
+      const history = this.historyOf(batch)
+      const isUndone = (batchId: Id | undefined) => batchId !== undefined && !validIds.has(batchId)
+      const heights = new Map<string, number>()
+      for (const [key, frozenHeight] of frozen.heights) {
+        let height = Math.min(frozenHeight, history.heightOf(key))
+        while (height > 0 && isUndone(history.batchAt(key, height))) height--
+        if (height > 0) heights.set(key, height)
+      }
+      known.frozen = { heights, pending: [...idsAbove(frozen, batch.keys, heights, history)].sort() }
     }
     const before = this.logs
     this.logs = logs

@@ -13,19 +13,14 @@ import { LIMITS } from './protocol-limits.js'
 
 /**
  * Encodes a map from each dependency key to its log height (the number of batches executed on that
- * key).
+ * key). The limit on the number of keys allows for a version 1 reconfiguration, which conflicts on
+ * all keys.
  */
-export const heightsCodec: Codec<Map<string, number>> = heightsOf(LIMITS.keysPerBatch)
-
-/**
- * Encodes a map from dependency key to log length, with a higher limit on the number of keys. A
- * version 1 reconfiguration needs the higher limit because its votes list all keys.
- */
-export const allHeightsCodec: Codec<Map<string, number>> = heightsOf(LIMITS.keysPerChange)
-
-function heightsOf(keys: number): Codec<Map<string, number>> {
-  return mapOf(text(LIMITS.keyBytes, 1), uint(2 ** 32 - 1), keys)
-}
+export const allHeightsCodec: Codec<Map<string, number>> = mapOf(
+  text(LIMITS.keyBytes, 1),
+  uint(2 ** 32 - 1),
+  LIMITS.keysPerChange,
+)
 
 /**
  * Encodes an arrival view: the set of conflicting batches that a signer received before a batch.

@@ -21,7 +21,7 @@ import {
   toCbor,
   uint,
 } from '../../base/codec.js'
-import { allHeightsCodec, heightsCodec, viewCodec } from './arrival-view.js'
+import { allHeightsCodec, viewCodec } from './arrival-view.js'
 import { certificateCodec, justificationCodec, type Order, orderCodec, orderDigestsCodec } from './certificate.js'
 import { closingCertificateCodec, executedSetFields } from './closing-certificate.js'
 import { evidenceCodec } from './evidence.js'
@@ -43,6 +43,9 @@ import {
 import { encodedBatchCodec, transactionCodec } from './transaction.js'
 import { voteSetCodec } from './vote-set.js'
 import { valueCodec } from './vote-tally.js'
+
+/** Heights that keep growing when the key logs restart, so they can exceed those in votes. */
+const heightsAcrossRestarts = mapOf(text(LIMITS.keyBytes, 1), uint(), LIMITS.keysPerBatch)
 
 /** The aggregate signature of the signers that accepted one value in one ballot. */
 const acceptSetCodec = object({
@@ -90,14 +93,14 @@ const peerRequests = {
    * For each listed dependency key, requests the hash of the first `heights[key]` entries of that
    * key's log. If the receiver's log is shorter, the receiver returns the hash of the whole log.
    */
-  'heads-request': object({ heights: heightsCodec }),
+  'heads-request': object({ heights: heightsAcrossRestarts }),
   /**
    * Sent before a linearizable read, to ask which batches the receiver holds that the sender has
    * not executed. `heights` gives the number of batches that the sender has executed on each
    * dependency key being read. If the read covers all keys, `reached` gives the sender's executed
    * batches as a version vector.
    */
-  'news-request': object({ number: uint(), heights: heightsCodec, reached: nullable(watermarkCodec) }),
+  'news-request': object({ number: uint(), heights: heightsAcrossRestarts, reached: nullable(watermarkCodec) }),
   /** Requests the reconfigurations that led to the current epoch. */
   'changes-request': object({}),
   /**
@@ -238,7 +241,7 @@ function variants(clusterId: Id) {
      * have no log are omitted.
      */
     heads: object({
-      heads: mapOf(text(LIMITS.keyBytes, 1), object({ height: uint(2 ** 32 - 1), head: id }), LIMITS.keysPerBatch),
+      heads: mapOf(text(LIMITS.keyBytes, 1), object({ height: uint(), head: id }), LIMITS.keysPerBatch),
     }),
     /**
      * Requests a single digest over all of the receiver's per-key logs, so that the sender can

@@ -230,11 +230,6 @@ export class KeyLogs implements History {
     }
   }
 
-  /** The logs of the current epoch, without the check that rejects votes from before it. */
-  get ofAnyEpoch(): History {
-    return this.ofEpochEndedBy(undefined)
-  }
-
   isBeforeEpoch(heights: Heights, keys: readonly string[]): boolean {
     const { store, first, isRestarted } = this.#current
     if (this.#epochStart === 0 || isRestarted) return false
