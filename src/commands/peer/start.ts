@@ -54,7 +54,10 @@ export default class PeerStart extends MusigCommand {
     }),
     'from-snapshot': Flags.boolean({
       description:
-        'If the store is empty, start from a snapshot of the signers’ state instead of the whole history. The peer uses the snapshot only after f + 1 signers have confirmed it, where f is the number of Byzantine signers that the cluster tolerates. Required if all signers prune their history.',
+        'If the store is empty, start from a snapshot of the signers’ state instead of the whole history. The peer uses the snapshot only after f + 1 signers have confirmed it, where f is the number of Byzantine signers that the cluster tolerates. Required if all signers prune their history with --snapshot-every.',
+    }),
+    archive: Flags.boolean({
+      description: 'Keep the whole history, although the manifest has a retention period.',
     }),
     ...sinkFlag,
     'machine-file': fileFlag({
@@ -77,9 +80,9 @@ export default class PeerStart extends MusigCommand {
     // Files and folders of the store must be readable by their owner only.
     process.umask(0o077)
     const { manifest, addresses, store, api, confirm, follow = null, sink: sinks = [] } = flags
-    const { 'machine-file': machineFile = null, 'from-snapshot': fromSnapshot } = flags
+    const { 'machine-file': machineFile = null, 'from-snapshot': fromSnapshot, archive } = flags
     await checkSinks(sinks)
     const peer = { manifest, addresses, store, api, confirm, follow, fromSnapshot, machineFile, name: null, sinks }
-    process.exit(await runPeer(peer, { logLevel: flags['log-level'], bls: flags.bls }))
+    process.exit(await runPeer({ ...peer, archive }, { logLevel: flags['log-level'], bls: flags.bls }))
   }
 }

@@ -104,11 +104,14 @@ export default class SignerStart extends MusigCommand {
     }),
     'snapshot-every': Flags.integer({
       description:
-        'Take a snapshot after this many executed batches, and prune the older records that every signer holds. 0 disables pruning.',
+        'Take a snapshot after this many executed batches, and prune the older records that every signer holds. With 0, the signer prunes only if the manifest has a retention period, which excludes any other value.',
       default: 0,
       min: 0,
       max: MAX_SNAPSHOT_EVERY,
       helpValue: 'BATCHES',
+    }),
+    archive: Flags.boolean({
+      description: 'Keep the whole history, although the manifest has a retention period.',
     }),
     ...sinkFlag,
     pack: fileFlag({
@@ -149,6 +152,7 @@ type SingleSignerFlags = {
   'accept-lost-history'?: string | undefined
   'batch-size': number
   'snapshot-every': number
+  archive: boolean
   sink?: string[] | undefined
 }
 
@@ -181,6 +185,7 @@ function configFromFlags(flags: SingleSignerFlags): SignerConfig {
     acceptLostHistory: flags['accept-lost-history'] === NO_VALUE,
     batchSize: flags['batch-size'],
     snapshotEvery: flags['snapshot-every'],
+    archive: flags.archive,
     sinks: flags.sink,
   }
 }

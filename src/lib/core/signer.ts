@@ -117,11 +117,12 @@ export class Signer implements Steppable {
    * Throws `BAD_ENCODING` if the snapshot is malformed.
    */
   restoreSnapshot(history: Iterable<RestorableSummary>, snapshot: Uint8Array): void {
-    this.journal.restore(history, decodeSnapshot(this.#ctx.manifest.clusterId, snapshot))
+    const decoded = decodeSnapshot(this.#ctx.manifest.clusterId, snapshot)
+    this.journal.restore(history, decoded)
     if (this.journal.hasRejoined) this.#ctx.hasLostRecords = this.#ctx.isLossUnacknowledged
     // The snapshot came from another signer and does not contain the statements that this signer
     // has signed, so treat this signer's records as lost.
-    else if (this.journal.stateSyncedCount > 0) this.#ctx.hasLostRecords = true
+    else if (this.journal.stateSyncedCount > 0 && !decoded.isIntact) this.#ctx.hasLostRecords = true
   }
 
   /**
@@ -298,7 +299,7 @@ export class Signer implements Steppable {
 
   #receive(from: number, message: Message): void {
     // Ignore messages about a pruned batch. No signer needs help with that batch, because a batch
-    // is pruned only after every signer has reported holding it.
+    // is pruned only after every signer has reported holding it, or after its epoch has ended.
     if (this.journal.prunedBatchOf(batchIdOf(message) ?? '')) return
     if (
       this.components.crossEpochMessages.handle(from, message) ||

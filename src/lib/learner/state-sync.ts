@@ -194,11 +194,13 @@ export class StateSync implements Steppable {
     const signer = candidates.find((candidate) => candidate > this.#turn) ?? candidates[0]
     if (signer === undefined) return this.#wait('choose', CONNECT_WAIT_MS, () => {})
     this.#turn = signer
-    this.#phase = { type: 'asking', signer, chain: new ReconfigurationChain(this.#options.manifest) }
+    const chain = new ReconfigurationChain(this.#options.manifest)
+    this.#phase = { type: 'asking', signer, chain }
     this.#ctx.send(signer, { type: 'changes-request' })
     this.#ctx.send(signer, { type: this.#wantsRetainedHistory ? 'lasting-snapshot-request' : 'snapshot-request' })
     this.#wait('offer', OFFER_MS, () => {
-      this.#wantsRetainedHistory = !this.#wantsRetainedHistory
+      // All signers of a cluster with a retention period offer the retained history, and no other.
+      if (chain.manifest.retentionSeconds === undefined) this.#wantsRetainedHistory = !this.#wantsRetainedHistory
       this.#giveUp(signer)
     })
   }
@@ -330,7 +332,11 @@ export class StateSync implements Steppable {
   #onDisconnected(signer: number): void {
     const phase = this.#phase
     if (phase.type === 'rehearsing') phase.trial.disconnected(signer)
-    else if ('signer' in phase && phase.signer === signer) this.#giveUp(signer)
+    else if ('signer' in phase && phase.signer === signer) {
+      this.#giveUp(signer)
+      // Every signer closes its links at the end of an epoch, which under retention is routine.
+      if (this.#options.manifest.retentionSeconds !== undefined) this.#failedAt.delete(signer)
+    }
   }
 
   /**

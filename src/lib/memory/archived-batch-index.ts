@@ -5,6 +5,7 @@
  */
 import type { Id } from '../base/bytes.js'
 import { bytes, fromCbor } from '../base/codec.js'
+import { getOrAdd } from '../base/collections.js'
 import { invariant } from '../base/errors.js'
 import { type BatchHead, type BatchStateRecord, batchIdIn, type KnownBatch } from '../core/journal/batch-state.js'
 import { emptyView } from '../core/model/arrival-view.js'
@@ -13,7 +14,6 @@ import { LIMITS } from '../core/model/protocol-limits.js'
 import { type BatchSummary, undecodedBatch } from '../core/model/transaction.js'
 import { recordCodecWith } from '../core/model/write-ahead-log-records.js'
 import type { CacheCapacity } from './batch-cache.js'
-import { PagedNumbers } from './paged-uint32-array.js'
 
 /** Reads the signer's records from disk. Records are numbered from 0, including pruned ones. */
 export interface RecordReader {
@@ -38,6 +38,13 @@ const recordCodec = recordCodecWith(bytes({ max: LIMITS.batchBytes }))
  */
 const GROUP = 4
 const IN_GROUP = GROUP - 1
+/** The number of batches whose groups share one array. */
+const BATCHES_PER_PAGE = 256
+/**
+ * Record numbers are stored modulo this number, so that they fit into 32 bits. Pruning lets a node
+ * write far more records than that, but it never holds as many.
+ */
+const RECORD_MODULUS = 2 ** 32 - 1
 /**
  * How many recently read batches stay decoded, because a batch is usually requested several times
  * in a row.
@@ -50,9 +57,10 @@ export class Archive {
   /**
    * `GROUP` numbers per batch, by its position in the execution order. The first three are record
    * numbers + 1, or 0 for none. The last is the header: 2 × root signer + 1, plus 1 for a fast
-   * certificate, or 0 if the batch is not archived.
+   * certificate, or 0 if the batch is not archived. Pruned batches have no page.
    */
-  readonly #groups = new PagedNumbers()
+  readonly #pages = new Map<number, Uint32Array>()
+  #firstPage = 0
   /** The record numbers of batches that have more than three records, by batch position. */
   readonly #overflowRecords = new Map<number, readonly number[]>()
   readonly #cache = new Map<Id, KnownBatch>()
@@ -69,16 +77,24 @@ export class Archive {
   put(position: number, { initiator, isFast }: BatchHead, records: readonly number[]): boolean {
     if (records.some((number) => number >= this.#records.durable)) return false
     const group = [
-      ...Array.from({ length: IN_GROUP }, (_, i) => (records[i] ?? -1) + 1),
+      ...Array.from({ length: IN_GROUP }, (_, i) => ((records[i] ?? -1) % RECORD_MODULUS) + 1),
       2 * initiator + Number(isFast) + 1,
     ]
-    for (let i = 0; i < GROUP; i++) this.#groups.put(GROUP * position + i, group[i] ?? 0)
+    getOrAdd(this.#pages, pageOf(position), () => new Uint32Array(GROUP * BATCHES_PER_PAGE)).set(
+      group,
+      offsetOf(position),
+    )
     if (records.length > IN_GROUP) this.#overflowRecords.set(position, records.slice(IN_GROUP))
     return true
   }
 
   has(position: number): boolean {
-    return this.#groups.at(GROUP * position + IN_GROUP) !== 0
+    return this.#at(position, IN_GROUP) !== 0
+  }
+
+  /** Returns one number from the group of the batch at a position. */
+  #at(position: number, index: number): number {
+    return this.#pages.get(pageOf(position))?.[offsetOf(position) + index] ?? 0
   }
 
   /**
@@ -86,7 +102,7 @@ export class Archive {
    * archived.
    */
   headOf(position: number): BatchHead | undefined {
-    const head = this.#groups.at(GROUP * position + IN_GROUP) - 1
+    const head = this.#at(position, IN_GROUP) - 1
     return head < 0 ? undefined : { initiator: head >>> 1, isFast: head % 2 === 1 }
   }
 
@@ -139,7 +155,7 @@ export class Archive {
 
   /** Removes a batch from the archive, because another record about it will be written. */
   remove(position: number, id: Id): void {
-    this.#groups.put(GROUP * position + IN_GROUP, 0)
+    this.#pages.get(pageOf(position))?.set([0], offsetOf(position) + IN_GROUP)
     this.#overflowRecords.delete(position)
     this.#cache.delete(id)
   }
@@ -147,14 +163,27 @@ export class Archive {
   /** Removes a pruned batch. All earlier batches must have been pruned already. */
   prune(position: number, id: Id): void {
     this.remove(position, id)
-    this.#groups.releaseBefore(GROUP * position)
+    if (pageOf(position) === this.#firstPage) return
+    this.#firstPage = pageOf(position)
+    for (const page of this.#pages.keys()) if (page < this.#firstPage) this.#pages.delete(page)
   }
 
   /** The numbers of a batch's records. */
   recordsOf(position: number): number[] {
-    const inGroup = Array.from({ length: IN_GROUP }, (_, i) => this.#groups.at(GROUP * position + i) - 1)
-    return [...inGroup.filter((number) => number >= 0), ...(this.#overflowRecords.get(position) ?? [])]
+    const last = this.#records.durable - 1
+    const inGroup = Array.from({ length: IN_GROUP }, (_, i) => this.#at(position, i) - 1)
+      .filter((remainder) => remainder >= 0)
+      .map((remainder) => last - ((last - remainder) % RECORD_MODULUS))
+    return [...inGroup, ...(this.#overflowRecords.get(position) ?? [])]
   }
+}
+
+function pageOf(position: number): number {
+  return Math.floor(position / BATCHES_PER_PAGE)
+}
+
+function offsetOf(position: number): number {
+  return GROUP * (position % BATCHES_PER_PAGE)
 }
 
 function isLater(record: { type: string }): record is BatchStateRecord {

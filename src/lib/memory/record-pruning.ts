@@ -1,13 +1,15 @@
 /**
- * Decides when a signer prunes its records (protocol/snapshots.md). After a configured number of
- * executed batches, the signer takes a snapshot. Once nothing before the snapshot is needed, the
- * snapshot replaces those records. A batch is needed until every other signer has reported that it
- * holds the batch. Everything executed since an undecided batch arrived is needed too, because
- * recovery may have to present it. The node decides where records and snapshots are stored.
+ * Decides when a signer prunes its records in a cluster without a retention period
+ * (protocol/snapshots.md). After a configured number of executed batches, the signer takes a
+ * snapshot. Once nothing before the snapshot is needed, the snapshot replaces those records. A
+ * batch is needed until every other signer has reported that it holds the batch. Everything
+ * executed since an undecided batch arrived is needed too, because recovery may have to present it.
+ * The node decides where records and snapshots are stored.
  */
 import type { Id } from '../base/bytes.js'
 import type { Journal } from '../core/journal/journal.js'
 import { encodeSnapshot } from '../core/journal/snapshot.js'
+import type { GcHorizon } from './garbage-collection.js'
 
 /** The part of a signer's state that pruning reads. */
 export interface PrunableSigner {
@@ -32,6 +34,8 @@ export interface Pruned<Machine> {
   machine: Machine
   /** How many more batches, in execution order, this snapshot prunes. */
   batches: number
+  /** Under retention, the point up to which the history may be garbage-collected with them. */
+  horizon?: GcHorizon | undefined
 }
 
 /**
@@ -53,7 +57,7 @@ const MAX_SNAPSHOT_HEADS = 65_536
  * The maximum number of batches pruned in one step. Very many can accumulate while another signer
  * is offline.
  */
-const BATCHES_PER_STEP = 1000
+export const BATCHES_PER_STEP = 1000
 
 interface Candidate<Machine> extends Omit<Pruned<Machine>, 'machine' | 'batches'> {
   executed: number
@@ -139,6 +143,11 @@ export class Pruning<Machine = Uint8Array> {
     // Usually the state machine has already applied all batches, so its snapshot can be taken now.
     this.#snapshotMachine()
     return ready
+  }
+
+  /** The number of batches that are due to be pruned, or undefined if none are. */
+  get due(): number | undefined {
+    return this.#candidate?.executed
   }
 
   /** Notes that the state machine has applied one more batch. */

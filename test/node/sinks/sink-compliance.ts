@@ -478,7 +478,7 @@ function mergingCompliance<P>(test: Test, name: string, places: SinkPlaces<P>): 
     await until('it stops', () => feed.status.state === 'stopped')
     assert.is(
       feed.status.lastError,
-      'the sink lacks transaction 0, which is pruned here: fill the sink first from an archive node (--snapshot-every 0)',
+      'the sink lacks transaction 0, which is pruned here: fill the sink first from an archive node (--archive)',
     )
     await feed.stop(2000)
   })

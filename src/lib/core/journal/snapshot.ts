@@ -3,7 +3,7 @@
  * each executed batch, and a snapshot of all other journal state at one point in the record log.
  * `memory/record-pruning.ts` decides when to take a snapshot.
  */
-import { fromHex, type Id } from '../../base/bytes.js'
+import { concat, fromHex, type Id } from '../../base/bytes.js'
 import {
   bool,
   bytes,
@@ -44,7 +44,16 @@ export function summarizeBatch({ batch, certificate, skipped }: ExecutedBatch): 
 }
 
 /** The journal's state at one point in the record log, excluding the execution history. */
-export type Snapshot = Decoded<ReturnType<typeof snapshotCodec>>
+export type Snapshot = Decoded<ReturnType<typeof snapshotCodec>> & {
+  /**
+   * Whether the signer knows everything that it has signed in the snapshot's epoch, even if its
+   * history came from state sync. Only clusters with a retention period use this field.
+   */
+  isIntact?: true
+}
+
+/** The byte (CBOR `true`) that precedes an encoded snapshot with the field `isIntact`. */
+const INTACT = 0xf5
 
 /** Returns the initial journal snapshot of a node that has completed state sync. */
 export function snapshotAfterStateSync(begun: Pick<Snapshot, 'records' | 'executed' | 'changes'>): Snapshot {
@@ -125,10 +134,13 @@ function snapshotCodec(clusterId: Id) {
 }
 
 export function encodeSnapshot(clusterId: Id, snapshot: Snapshot): Uint8Array {
-  return toCbor(snapshotCodec(clusterId), snapshot)
+  const encoded = toCbor(snapshotCodec(clusterId), snapshot)
+  return snapshot.isIntact ? concat(Uint8Array.of(INTACT), encoded) : encoded
 }
 
 /** Decodes a journal snapshot. Throws `BAD_ENCODING` if it is malformed. */
 export function decodeSnapshot(clusterId: Id, encoded: Uint8Array): Snapshot {
-  return fromCbor(snapshotCodec(clusterId), encoded, MAX_BYTES, 'snapshot')
+  const isIntact = encoded[0] === INTACT
+  const snapshot = fromCbor(snapshotCodec(clusterId), encoded.subarray(Number(isIntact)), MAX_BYTES, 'snapshot')
+  return isIntact ? { ...snapshot, isIntact } : snapshot
 }

@@ -22,11 +22,13 @@ export function detectLossFromCertificate(ctx: SignerContext, certificate: Certi
 
 /**
  * Concludes that this signer has lost records if too many signers have pruned a batch that it
- * lacks. `prunedBy` is the number of those signers. An honest signer prunes a batch only after
- * every signer has reported holding it, so this signer must once have held the batch.
+ * lacks. `prunedBy` is the number of those signers. Without retention, an honest signer prunes a
+ * batch only after every signer has reported holding it, so this signer must once have held the
+ * batch. Under retention, only a signer that has executed nothing assumes a loss.
  */
 export function detectLossFromPruning(ctx: SignerContext, prunedBy: number): void {
   const { journal, isInSignerSet, byzantineBound: witnessBound, manifest } = ctx
+  if (manifest.retentionSeconds !== undefined && journal.logs.count > 0) return
   // Set the threshold higher than the number of Byzantine signers, because even an honest signer's
   // report can wrongly suggest a loss. A signer that started from a snapshot reports all batches in
   // that snapshot as pruned, including batches that this signer has simply not received yet.

@@ -171,7 +171,7 @@ export function evictionOf({ epochs, manifest }: Journal, publicKey: Uint8Array)
  * - `returns`: the signer is recovering from state loss. It signs again once the other signers have
  *   sent it its earlier statements and it has caught up.
  * - `left behind`: the signer lacks batches that all connected signers have pruned.
- * - `begins`: the signer has an empty store and lacks pruned batches, so it runs state sync.
+ * - `begins`: the signer lacks pruned batches, and runs state sync.
  * - `evicted`: the signer was removed from the signer set.
  * - `joining`: the signer was admitted, and follows until it reaches the epoch in which it joins.
  */
@@ -197,7 +197,7 @@ export const HEALTH_LOG_MESSAGES: Record<Health, string> = {
   evicted: 'evicted: this node is no longer in the signer set',
   joining: 'joining: this node follows the signers until it reaches the epoch in which it becomes a signer',
   'left behind':
-    'left behind: this signer lacks batches that every reachable signer has pruned, so it executes nothing more. Restore its store, connect an archive node (--snapshot-every 0), or accept the loss (--accept-lost-history) to start from a snapshot',
+    'left behind: this signer lacks batches that every reachable signer has pruned, so it executes nothing more. Restore its store, connect an archive node (--archive), or accept the loss (--accept-lost-history) to start from a snapshot. Under retention, a signer with an intact store starts from a snapshot by itself, unless it runs with --archive',
   begins: 'starting from a snapshot, because every reachable signer has pruned batches that this signer lacks',
 }
 

@@ -28,6 +28,13 @@ export interface ExecutedBatches {
    * remain.
    */
   readonly pruned: number
+  /** The number of batches at the start of the log that are garbage-collected. */
+  readonly collected?: number
+  /**
+   * Under retention, the number of batches at the end of each epoch that is not garbage-collected,
+   * and at the garbage-collection horizon. Otherwise it is empty.
+   */
+  readonly epochEnds?: readonly number[]
   /** Returns a batch with its certificate, or undefined if the batch is pruned. */
   bodyOf(batchId: Id): { batch: Batch; certificate: Certificate } | undefined
   heightsOf(batchId: Id): ReadonlyMap<string, number> | undefined
@@ -42,6 +49,21 @@ export function executedBatchesIn(journal: () => Journal): ExecutedBatches {
     get pruned() {
       return journal().pruned
     },
+    get collected() {
+      return journal().manifest.retentionSeconds === undefined ? 0 : journal().logs.first
+    },
+    get epochEnds() {
+      const { manifest, epochs, logs, closingReconfiguration } = journal()
+      if (manifest.retentionSeconds === undefined) return []
+      const ends = logs.first > 0 ? [logs.first] : []
+      const add = (batchId: Id | undefined) => {
+        const position = logs.positionOf(batchId ?? '')
+        return position !== undefined && ends.push(position + 1)
+      }
+      add(closingReconfiguration)
+      epochs.reconfigurations.findLast(({ batchId }) => !add(batchId))
+      return ends
+    },
     bodyOf(batchId) {
       const known = journal().get(batchId)
       return known?.committed && { batch: known.batch, certificate: known.committed.certificate }
@@ -53,6 +75,7 @@ export function executedBatchesIn(journal: () => Journal): ExecutedBatches {
 /** The part of the executor that the log reads. */
 interface ExecutorReader {
   readonly executedTransactions: number
+  readonly executedBatches: number
   outcome(txId: Id): Outcome | undefined
   heightOf(key: string): number
   idAt(position: number): Id
@@ -78,6 +101,24 @@ export class ExecutedLog {
   /** The position of the first transaction whose batch is not pruned. */
   get firstUnprunedPosition(): number {
     return this.countOf(this.#batches.pruned)
+  }
+
+  /**
+   * The number of transactions at the start of the log that are garbage-collected. Only the last of
+   * them, a reconfiguration, can still be looked up by its position.
+   */
+  get collected(): number {
+    const { collected = 0 } = this.#batches
+    return collected === 0 ? 0 : this.countOf(collected)
+  }
+
+  /**
+   * The positions at which the digest of the log starts again: under retention, those of the
+   * reconfigurations, so that the digest never needs garbage-collected history.
+   */
+  get digestStarts(): number[] {
+    const { epochEnds = [] } = this.#batches
+    return epochEnds.filter((end) => end <= this.#executor.executedBatches).map((end) => this.countOf(end) - 1)
   }
 
   /** How many transactions of the log are in the first `batches` batches. */

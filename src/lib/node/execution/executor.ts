@@ -23,6 +23,7 @@ import { notifyWaiters, type TrackedTransaction } from './clients-waiting-for-tr
 import { AppliedHeights } from './count-applied-batches-per-key.js'
 import { type ExecutedBatches, ExecutedLog } from './executed-transaction-log.js'
 import { PendingTransactions } from './pending-transactions.js'
+import { RestoredHistory } from './restored-execution-history.js'
 import type { LoadedMachine } from './state-machine-loader.js'
 import { type Outcome, Outcomes } from './transaction-outcomes.js'
 
@@ -71,10 +72,10 @@ export class Executor {
   #countsBeforeGc = { batches: 0, forgotten: 0, repeated: 0 }
   /**
    * The batches applied since the latest garbage-collection epoch, in order, and the number of
-   * transactions executed by the end of each batch.
+   * outcomes before each batch.
    */
   #batches: Id[] = []
-  #ends = new PagedNumbers()
+  #starts = new PagedNumbers()
   #digest: { at: number; digest: Id } | undefined
   /**
    * The executed watermark: the set of applied batches. Undefined if the node started from a
@@ -107,27 +108,12 @@ export class Executor {
   beginRestore(state?: Uint8Array, entryAt?: (number: number) => HistoryEntry): HistoryRestorer {
     if (state) this.machine.restore(state)
     this.ids.open()
-    this.#countsBeforeGc = { batches: 0, forgotten: 0, repeated: 0 }
-    this.#previousOutcomes = undefined
-    this.#batches.length = 0
-    this.#outcomes = new Outcomes(this.#batches, this.#spill, this.ids, entryAt)
-    this.#ends = new PagedNumbers()
-    this.#digest = undefined
-    const endLast = () => {
-      if (this.#batches.length > 0) this.#ends.push(this.#outcomes.size)
-    }
+    const history = new RestoredHistory(this.#spill, this.ids, entryAt)
     return {
-      entry: (entry) => {
-        if (entry.type === 'renewal')
-          this.#countsBeforeGc = { batches: entry.executed, forgotten: entry.forgotten, repeated: 0 }
-        if (entry.type === 'batch') {
-          endLast()
-          this.#batches.push(entry.id)
-        }
-        this.#outcomes.restoreEntry(entry)
-      },
+      entry: (entry) => history.add(entry),
       end: (logs, reached) => {
-        endLast()
+        this.replaceHistory(history)
+        this.#digest = undefined
         this.ids.close()
         this.reached = reached
         this.restored = reached
@@ -135,6 +121,20 @@ export class Executor {
         this.machine.watch.history?.skip(this.#outcomes.ids(), this.machineDigest)
       },
     }
+  }
+
+  /**
+   * Switches to a rebuilt history, which must end with the last applied batch. Transactions keep
+   * their positions, except for those before the garbage-collection horizon.
+   */
+  replaceHistory({ outcomes, batches, starts, discarded, ids, spill }: RestoredHistory): void {
+    this.#previousOutcomes = undefined
+    this.#outcomes = outcomes
+    this.#batches = batches
+    this.#starts = starts
+    this.ids = ids
+    this.#spill = spill
+    this.#countsBeforeGc = { batches: discarded.batches, forgotten: discarded.transactions, repeated: 0 }
   }
 
   /**
@@ -147,6 +147,7 @@ export class Executor {
     const numbers = this.ids.of(batch.txIds)
     const outcomes: Outcome[] = []
     const ended: TrackedTransaction[] = []
+    const start = this.#outcomes.size
     let digestMs = 0
     // No state digest is recorded during replay. Record one now, so that a state that differs from
     // other signers' states can be detected.
@@ -179,7 +180,7 @@ export class Executor {
     // A reconfiguration ends its epoch, so the watermark then covers all batches of that epoch.
     this.reached = isReconfiguration(batch.keys) ? new ExecutedWatermark(batch.epoch + 1) : this.reached?.with(batch)
     this.#batches.push(batch.id)
-    this.#ends.push(this.#outcomes.size)
+    this.#starts.push(start)
     this.#heights.update(heights)
     if (now !== undefined) history?.looked(this.machineDigest)
     this.log?.notifyGrowth()
@@ -272,7 +273,7 @@ export class Executor {
     const batchId = this.#batches[at]
     if (batchId === undefined) return undefined
     const applied = { batchId, txIds: [] as Id[], placeless: [] as Id[] }
-    for (const txId of this.#outcomes.ids(at === 0 ? 0 : this.#ends.at(at - 1), this.#ends.at(at)))
+    for (const txId of this.#outcomes.ids(this.#outcomesBefore(at), this.#outcomesBefore(at + 1)))
       applied[this.#outcomes.get(txId)?.batchId === batchId ? 'txIds' : 'placeless'].push(txId)
     return applied
   }
@@ -286,8 +287,13 @@ export class Executor {
 
   /** How many transactions had been executed after the first `batches` batches. */
   countOf(batches: number): number {
-    const last = Math.min(batches, this.executedBatches) - this.#countsBeforeGc.batches - 1
-    return last < 0 ? 0 : this.#ends.at(last)
+    const outcomes = this.#outcomesBefore(Math.max(0, batches - this.#countsBeforeGc.batches))
+    return this.#firstPositionSinceGc + outcomes - this.#countsBeforeGc.repeated
+  }
+
+  /** The number of outcomes before the batch with this index in `#batches`. */
+  #outcomesBefore(index: number): number {
+    return index < this.#batches.length ? this.#starts.at(index) : this.#outcomes.size
   }
 
   get executedTransactions(): number {
@@ -300,26 +306,16 @@ export class Executor {
   }
 
   /**
-   * Starts a garbage-collection epoch. The current outcomes stay readable until the next such
-   * epoch; after that, only the outcomes of unexpired transactions remain. `outcomes` holds those
-   * unexpired outcomes. `batches`, `ids` and `spill` are used for everything executed from now on.
+   * Starts a garbage-collection epoch in a cluster without retention. The current outcomes stay
+   * readable until the next such epoch; after that, only the outcomes of unexpired transactions
+   * remain. The given history holds those unexpired outcomes, and no batch.
    */
-  garbageCollect({
-    ids,
-    spill,
-    outcomes,
-    batches,
-  }: {
-    ids: IdTable
-    spill: SpillFile
-    outcomes: Outcomes
-    batches: Id[]
-  }): void {
+  garbageCollect({ ids, spill, outcomes, batches }: RestoredHistory): void {
     const { executedBatches, executedTransactions } = this
     this.#previousOutcomes = this.#outcomes
     this.#outcomes = outcomes
     this.#batches = batches
-    this.#ends = new PagedNumbers()
+    this.#starts = new PagedNumbers()
     this.ids = ids
     this.#spill = spill
     this.#countsBeforeGc = {

@@ -39,6 +39,8 @@ const configCodec = object({
   follow: nullable(list(uint(LIMITS.signers), LIMITS.signers)),
   /** Whether a peer with an empty store starts from a snapshot instead of the whole history. */
   fromSnapshot: bool,
+  /** The peer keeps its whole history, although the manifest has a retention period. */
+  archive: bool,
   /** The peer's name in logs and metrics. If null, the name is derived from the peer's key. */
   name: nullable(text(64, 1)),
   /** The sinks for executed transactions, each in the syntax of `--sink`. */
@@ -46,7 +48,7 @@ const configCodec = object({
 })
 
 /** The configuration of a peer, with the paths of its files and of its store folder. */
-export type PeerConfig = Decoded<typeof configCodec>
+export type PeerConfig = Omit<Decoded<typeof configCodec>, 'archive'> & { archive?: boolean }
 
 /** The number of hex digits of the key that a peer's default name contains. */
 const NAME_DIGITS = 8
@@ -66,6 +68,8 @@ export interface LoadedPeer {
   follow: number[]
   sinks: readonly SinkSpec[]
   fromSnapshot: boolean
+  /** The period after which this peer prunes by itself, or undefined if it does not. */
+  retentionSeconds: number | undefined
   /** The index of the first signer from which to request a snapshot. */
   first: number
 }
@@ -77,7 +81,7 @@ export async function readPeerConfig(file: string): Promise<PeerConfig> {
   const json = await readJsonFile(file)
   return fromJson(
     configCodec,
-    typeof json === 'object' && json !== null && !Array.isArray(json) ? { sinks: [], ...json } : json,
+    typeof json === 'object' && json !== null && !Array.isArray(json) ? { sinks: [], archive: false, ...json } : json,
     file,
   )
 }
@@ -132,6 +136,7 @@ export async function loadPeer(config: PeerConfig, crypto: LoadedCrypto): Promis
     confirm,
     follow,
     fromSnapshot,
+    retentionSeconds: config.archive ? undefined : manifest.retentionSeconds,
     first,
     sinks,
   }

@@ -7,10 +7,9 @@ import type { Server } from 'node:http'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { MusigError } from '../../base/errors.js'
-import type { Effect } from '../../core/events-and-effects.js'
+import type { Effect, Event } from '../../core/events-and-effects.js'
 import { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
 import type { Manifest } from '../../core/model/manifest.js'
-import { decodeRecord, recordCodec } from '../../core/model/write-ahead-log-records.js'
 import { Learner } from '../../learner/learner.js'
 import type { StateSync } from '../../learner/state-sync.js'
 import { compactMemory } from '../../memory/create-memory-efficient-journal-tables.js'
@@ -38,15 +37,17 @@ import { droppedMessageLog } from '../process/dropped-message-log.js'
 import { LimitMonitor } from '../process/limit-monitor.js'
 import { nodeLimitMeasures } from '../process/measure-node-limits.js'
 import { Metrics } from '../process/metrics.js'
+import { PruningReports } from '../process/reports-of-pruned-history.js'
 import { Suspicions } from '../process/suspected-signers.js'
 import { Sinks } from '../sinks/sink-manager.js'
-import { restoreCheckpoint } from '../store/build-and-restore-checkpoints.js'
 import { openStore, type SignerStore } from '../store/leveldb-record-store.js'
 import { restoreHeads, restoreProgressLogger } from '../store/report-progress-during-restore.js'
+import type { CheckpointManager } from '../store/restart-replay-and-pruning.js'
 import { ADVICE } from '../store/store-errors.js'
 import { diskUsageOf } from '../store/store-folder.js'
 import { newIdTable } from '../store/transaction-ids-shared-by-signers.js'
 import { type FollowedSigners, followedIn, type LoadedPeer } from './peer-config.js'
+import { restorePeer } from './restore-peer-from-store.js'
 import { type Discovered, epochAhead, SignerDiscovery } from './signer-discovery.js'
 import { StateSyncRunner } from './state-sync-runner.js'
 
@@ -56,9 +57,10 @@ export interface RunningPeerOptions {
   log: Logger
   version: string
   /**
-   * The latest manifest that signers reported during state sync. It survives in-process restarts.
+   * What survives in-process restarts: the latest manifest that signers reported during state sync,
+   * and whether a snapshot must replace the peer's records.
    */
-  latestKnown: Discovered & { manifest?: Manifest }
+  latestKnown: Discovered & { manifest?: Manifest; isLeftBehind?: boolean }
   /** Requests that the peer be stopped and restarted from its store. */
   restart: () => void
   /** Called when the peer has failed permanently, so that the process must exit. */
@@ -74,7 +76,7 @@ const HEALTH_MESSAGES: Record<PeerHealth, string> = {
   behind: 'behind the signers',
   'no signer': 'no link to any signer',
   'left behind':
-    'left behind: this peer cannot execute further batches, because every reachable signer has pruned batches that it lacks. Let it follow an unpruned signer (--snapshot-every 0), or remove its folder and start it with --from-snapshot',
+    'left behind: this peer cannot execute further batches, because every reachable signer has pruned batches that it lacks. Let it follow an archive node (--archive), or remove its folder and start it with --from-snapshot. Under retention, a peer starts from a snapshot by itself, unless it runs with --archive',
   begins: 'starting from a snapshot; reads are unavailable until the snapshot is confirmed',
 }
 
@@ -87,6 +89,9 @@ export class RunningPeer {
   readonly #stateSync: StateSyncRunner | undefined
   readonly #executor: Executor
   readonly #sinks: Sinks
+  /** Prunes the peer's store under retention. */
+  readonly #checkpoints: CheckpointManager | undefined
+  readonly #pruningReports: PruningReports
   readonly #metrics: Metrics
   readonly #limits: LimitMonitor
   readonly #transport: PeerTransport
@@ -108,6 +113,7 @@ export class RunningPeer {
     const machine = await loadMachine(config.manifest.machine, config.machineFile, { log, failed: options.failed })
     const server = createApiServer(config.url)
     let store: SignerStore | undefined
+    let checkpoints: CheckpointManager | undefined
     let running: RunningPeer | undefined
     try {
       store = await openStore(
@@ -119,10 +125,9 @@ export class RunningPeer {
           onDamage: options.failed,
         },
       )
-      const codec = recordCodec(clusterId)
       const records = await store.read()
       const base = store.takeBase()
-      const begins = config.fromSnapshot && !base && records.length === 0
+      const begins = options.latestKnown.isLeftBehind || (config.fromSnapshot && !base && records.length === 0)
       const batches =
         config.sinks.length > 0 ? executedBatchesIn(() => (running as RunningPeer).#activeNode.journal) : undefined
       const executor = new Executor(machine, { batches, spill: store.spill, ids: newIdTable(store.spill) })
@@ -132,20 +137,18 @@ export class RunningPeer {
         confirm: config.confirm,
         memory: compactMemory({ ids: executor.ids, spill: store.spill, records: store }),
       })
-      const restored = restoreProgressLogger(log)
-      if (base) restoreCheckpoint(base, { node: learner, executor, restored })
-      for (const record of records) {
-        for (const executed of learner.restore([decodeRecord(codec, record)])) {
-          executor.execute(executed)
-          restored()
-        }
-      }
+      if (!begins)
+        checkpoints = restorePeer({
+          ...{ store, base, records, learner, executor, log, failed: options.failed },
+          retentionSeconds: config.retentionSeconds,
+          sinksWaitingFor: (executed) => (running as RunningPeer).#sinks.waitingFor(executed),
+        })
       const { manifest: own = config.manifest } = begins ? options.latestKnown : learner.journal
       const manifest = epochAhead(options.latestKnown, own) ?? own
       const followed = { manifest, ...(await followedIn(config, manifest)) }
       running = new RunningPeer(
         options,
-        { store, server, executor, learner },
+        { store, server, executor, learner, checkpoints },
         followed,
         begins ? await loadVerificationMachine(options) : undefined,
       )
@@ -164,13 +167,14 @@ export class RunningPeer {
         'peer started',
       )
       running.#updateHealth()
-      running.#sinks.start()
+      if (!options.latestKnown.isLeftBehind) running.#sinks.start()
       running.#limits.start()
       running.#discovery.start()
       return running
     } catch (error) {
       await running?.cleanUpFailedStart()
       machine.close()
+      await checkpoints?.close()
       await store?.close()
       throw error
     }
@@ -182,7 +186,13 @@ export class RunningPeer {
    */
   private constructor(
     options: RunningPeerOptions,
-    parts: { store: SignerStore; server: Server; executor: Executor; learner: Learner },
+    parts: {
+      store: SignerStore
+      server: Server
+      executor: Executor
+      learner: Learner
+      checkpoints: CheckpointManager | undefined
+    },
     links: FollowedSigners & { manifest: Manifest },
     trialMachine: LoadedMachine | undefined,
   ) {
@@ -196,6 +206,8 @@ export class RunningPeer {
     this.#sinks = new Sinks(config, executor, log)
     this.#metrics = new Metrics(config.name, () => true)
     this.#learner = learner
+    this.#checkpoints = parts.checkpoints
+    this.#pruningReports = new PruningReports(() => learner.journal, config.sinks.length > 0)
     this.#transport = new PeerTransport({ ...links, crypto, linkSecretKey: key.linkSecretKey, log })
     this.#stateSync =
       trialMachine &&
@@ -206,7 +218,10 @@ export class RunningPeer {
           latestKnown.manifest = present
           restart()
         },
-        persistSnapshot: (begun) => store.installSnapshot(0, begun(0)),
+        persistSnapshot: async (makeBase) => {
+          await store.installSnapshot(store.written, makeBase(store.written))
+          latestKnown.isLeftBehind = false
+        },
         done: restart,
       })
     this.#driver = new Driver({
@@ -215,14 +230,19 @@ export class RunningPeer {
       store,
       transport: this.#transport,
       executed: (batch) => {
-        applyBatch({ executor, metrics: this.#metrics, log }, batch)
+        const outcomes = applyBatch({ executor, metrics: this.#metrics, log }, batch)
+        this.#checkpoints?.onBatchApplied(batch, outcomes)
         this.#updateHealth()
       },
       hasWaitingClients: () => executor.waiting.hasWaiters,
       // The peer enters the next epoch by restarting from its records.
       onEpochEnd: restart,
       failed,
-      observers: [{ recordStep: (_, effects) => this.#onStep(effects) }, this.#metrics, droppedMessageLog(log)],
+      observers: [
+        { recordStep: (event, effects) => this.#onStep(event, effects) },
+        this.#metrics,
+        droppedMessageLog(log),
+      ],
     })
     const byzantineBound =
       links.manifest.deltaMs > 0 ? links.manifest.syncByzantineBound : links.manifest.asyncByzantineBound
@@ -284,11 +304,13 @@ export class RunningPeer {
     this.#discovery.stop()
     await this.#driver.stop()
     await this.#transport.stop()
+    await this.#checkpoints?.end()
     this.#server.close()
     this.#server.closeAllConnections()
     await this.#sinks.stop()
     this.#executor.machine.close()
     this.#stateSync?.close()
+    await this.#checkpoints?.close()
     await this.#store.close()
     this.removePidFile()
     log.info({ executed: this.#executor.executedBatches, store: config.store }, 'peer stopped')
@@ -372,8 +394,10 @@ export class RunningPeer {
     )
   }
 
-  #onStep(effects: readonly Effect[]): void {
+  #onStep(event: Event, effects: readonly Effect[]): void {
     this.#stateSync?.stepped(effects)
+    this.#checkpoints?.onStep(event.now, effects.filter(({ type }) => type === 'persist').length)
+    if (this.#checkpoints) this.#restartIfLeftBehind(event)
     for (const effect of effects) {
       if (effect.type !== 'suspect') continue
       const { signer, kind, reason, batchId } = effect
@@ -381,6 +405,17 @@ export class RunningPeer {
       this.#options.log[isNew ? 'warn' : 'debug']({ suspect: signer, kind, reason, batchId }, 'suspicion')
     }
     this.#updateHealth()
+  }
+
+  /** Restarts the peer into state sync if the signers have pruned batches that it lacks. */
+  #restartIfLeftBehind(event: Event): void {
+    const { latestKnown, log, restart } = this.#options
+    this.#pruningReports.onStep(event)
+    if (!this.#pruningReports.isLeftBehind || latestKnown.isLeftBehind) return
+    log.warn('the signers have pruned batches that this peer lacks, so a snapshot will replace its records')
+    latestKnown.isLeftBehind = true
+    latestKnown.manifest = this.#learner.journal.manifest
+    restart()
   }
 
   #updateHealth(): void {

@@ -14,8 +14,9 @@ import {
   retainedHistoryEntries,
   toRestorableSummaries,
 } from '../../core/journal/execution-history-entries.js'
-import { encodeSnapshot, snapshotAfterStateSync } from '../../core/journal/snapshot.js'
+import { encodeSnapshot, type Snapshot, snapshotAfterStateSync } from '../../core/journal/snapshot.js'
 import type { Manifest } from '../../core/model/manifest.js'
+import { decodeReconfiguration } from '../../core/model/reconfiguration.js'
 import type { VerificationMachine } from '../../learner/state-machine-for-verifying-snapshots.js'
 import { StateSync, type StateSyncOptions } from '../../learner/state-sync.js'
 import { compactMemory } from '../../memory/create-memory-efficient-journal-tables.js'
@@ -26,9 +27,15 @@ import type { StateSyncBase } from '../store/leveldb-record-store.js'
 
 /**
  * Builds the initial content of a store from a confirmed snapshot. `records` is the number of
- * existing records that the snapshot replaces.
+ * existing records that the snapshot replaces. `own` is what a signer carries over from them.
  */
-export type SnapshotBaseFactory = (records: number) => StateSyncBase
+export type SnapshotBaseFactory = (records: number, own?: Pick<Snapshot, 'open' | 'isIntact'>) => StateSyncBase
+
+/** The epoch of a confirmed snapshot, and the root signers of its batches in that epoch. */
+export interface SnapshotEpoch {
+  epoch: number
+  rootSigners: ReadonlySet<number>
+}
 
 export interface StateSyncRunnerOptions extends Omit<StateSyncOptions, 'trialMachine'> {
   manifest: Manifest
@@ -36,7 +43,7 @@ export interface StateSyncRunnerOptions extends Omit<StateSyncOptions, 'trialMac
   machine: LoadedMachine
   log: Logger
   /** Makes the confirmed snapshot durable. */
-  persistSnapshot: (makeBase: SnapshotBaseFactory) => Promise<void>
+  persistSnapshot: (makeBase: SnapshotBaseFactory, epoch: SnapshotEpoch) => Promise<void>
   /** Called when the snapshot is durable, so that the node can restart from it. */
   done: () => void
   /** Called if the snapshot cannot be made durable. */
@@ -96,11 +103,18 @@ export class StateSyncRunner {
     const state = unlessFailed(() => captureMachineState(this.#executor.machine), undefined)
     if (!state) return
     const machine = { ...state, parts: [...state.parts] }
-    const makeBase: SnapshotBaseFactory = (records) => {
-      const journal = snapshotAfterStateSync({ records, executed, changes: [...reconfigurations] })
+    const makeBase: SnapshotBaseFactory = (records, own) => {
+      const journal = { ...snapshotAfterStateSync({ records, executed, changes: [...reconfigurations] }), ...own }
       return { history, journal: encodeSnapshot(manifest.clusterId, journal), machine }
     }
-    begin(makeBase).then(
+    const [rootSigners, latest] = [new Set<number>(), reconfigurations.at(-1)]
+    for (const entry of decodeSummaries(history, false)) {
+      if (entry.type !== 'batch') continue
+      if (entry.id === latest?.batchId) rootSigners.clear()
+      else rootSigners.add(entry.initiator)
+    }
+    const { epoch } = latest ? decodeReconfiguration(latest.transaction) : manifest
+    begin(makeBase, { epoch, rootSigners }).then(
       () => {
         log.info(
           { executed, confirmedBy, bytes: machine.parts.reduce((sum, { length }) => sum + length, 0) },

@@ -44,6 +44,8 @@ export interface CurrentEpochOptions {
   executed: (batch: ExecutedBatch) => void
   hasWaitingClients: () => boolean
   observers: readonly DriverObserver[]
+  /** Called when the journal has entered the next epoch, before the signer takes a step in it. */
+  onEpochEntered: () => void
   /** Called when the next epoch has started. */
   onEpochStarted: () => void
   /** Called with the replies to the queued transactions that were resubmitted in the new epoch. */
@@ -142,6 +144,14 @@ export class CurrentEpoch {
 
   isHeldByAll(executed: number): boolean {
     return this.#signer.isHeldByAll(executed)
+  }
+
+  /** The other signers that have not reported holding the first `executed` batches. */
+  signersLacking(executed: number): number[] {
+    const { logSync } = this.#signer.components
+    return [...this.manifest.signers.keys()].filter(
+      (signer) => signer !== this.self && !logSync.isHeldBy(signer, executed),
+    )
   }
 
   restoreSnapshot(...snapshot: Parameters<Signer['restoreSnapshot']>): void {
@@ -355,6 +365,7 @@ export class CurrentEpoch {
     // get no response.
     const { journal, hasLostRecords, isVerifyingLog } = this.#signer
     journal.apply({ type: 'epoch' })
+    this.#options.onEpochEntered()
     this.#signer = new Signer({
       ...this.#signerOptions(hasLostRecords && !journal.isRecoveringState, journal),
       isToCompare: isVerifyingLog,

@@ -8,7 +8,7 @@ import type { Server } from 'node:http'
 import { join } from 'node:path'
 import { MusigError } from '../../base/errors.js'
 import { countedCrypto, zeroCryptoCounts } from '../../bls/signature-operation-counters.js'
-import type { Effect, ExecutedBatch } from '../../core/events-and-effects.js'
+import type { Effect, Event, ExecutedBatch } from '../../core/events-and-effects.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import { decidingVotes } from '../../diagnostics/batch-description.js'
 import { BatchTimeline } from '../../diagnostics/batch-timeline.js'
@@ -32,13 +32,13 @@ import { createLinkServer } from '../links/link-tls.js'
 import { createTransport } from '../links/transport.js'
 import type { LinkServer } from '../links/transport-options.js'
 import { SignerDiscovery } from '../peer/signer-discovery.js'
-import type { SnapshotBaseFactory } from '../peer/state-sync-runner.js'
 import { applyBatch } from '../process/apply-batch.js'
 import { writePidFile } from '../process/bind-server.js'
 import type { AddressBook } from '../process/config-files.js'
 import { droppedMessageLog } from '../process/dropped-message-log.js'
 import { LimitMonitor } from '../process/limit-monitor.js'
 import { Metrics } from '../process/metrics.js'
+import { PruningReports } from '../process/reports-of-pruned-history.js'
 import { Sinks } from '../sinks/sink-manager.js'
 import { AppendOnlyFile } from '../store/append-only-file.js'
 import { openStore, type SignerStore } from '../store/leveldb-record-store.js'
@@ -52,9 +52,9 @@ import { FaultTracker } from './fault-tracker.js'
 import { signerLimitMeasures } from './measure-signer-limits.js'
 import type { IoFactories, RunningSignerOptions } from './running-signer-options.js'
 import { openApi } from './signer-api.js'
-import { PID_FILE } from './signer-config.js'
+import { PID_FILE, prunes } from './signer-config.js'
 import { registerSignerMetrics } from './signer-metrics.js'
-import { SignerStateSync } from './signer-state-sync.js'
+import { type ConfirmedSnapshot, SignerStateSync } from './signer-state-sync.js'
 import { SnapshotServer } from './snapshot-server.js'
 import { StateLossHandler } from './state-loss-handler.js'
 
@@ -83,7 +83,8 @@ export class RunningSigner {
   readonly #stateSync: SignerStateSync
   readonly #discovery: SignerDiscovery | undefined
   /** The snapshot that state sync has confirmed. It replaces all records when the signer stops. */
-  #confirmedSnapshot: SnapshotBaseFactory | undefined
+  #confirmedSnapshot: ConfirmedSnapshot | undefined
+  readonly #pruningReports: PruningReports
   readonly #timeline = new BatchTimeline()
   readonly #metrics: Metrics
   readonly #limits: LimitMonitor
@@ -125,7 +126,7 @@ export class RunningSigner {
         },
       )
       // A Byzantine signer uses no checkpoints, because its records may differ from its state.
-      const usesCheckpoints = config.snapshotEvery === 0 && !config.lie && isCheckpointable(machine)
+      const usesCheckpoints = !prunes(config) && !config.lie && isCheckpointable(machine)
       start = await readStartupState(store, usesCheckpoints, options.version, log)
       const batches =
         config.sinks.length > 0 ? executedBatchesIn(() => (running as RunningSigner).#epoch.journal) : undefined
@@ -176,6 +177,7 @@ export class RunningSigner {
     this.#server = server
     this.#executor = executor
     this.#sinks = new Sinks(config, executor, log)
+    this.#pruningReports = new PruningReports(() => this.#epoch.journal, config.sinks.length > 0)
     this.#metrics = new Metrics(String(config.self), ofProcess)
     this.#metrics.watchSigning(cryptoCounts)
     const current = new CurrentEpoch({
@@ -199,11 +201,12 @@ export class RunningSigner {
       executed: (batch) => this.#onBatchExecuted(batch),
       hasWaitingClients: () => this.#executor.waiting.hasWaiters,
       observers: [
-        { recordStep: ({ now }, effects) => this.#onStep(now, effects) },
+        { recordStep: (event, effects) => this.#onStep(event, effects) },
         this.#timeline,
         this.#metrics,
         droppedMessageLog(log),
       ],
+      onEpochEntered: () => this.#checkpoints?.onEpochStarted(),
       onEpochStarted: () => {
         // The injected link faults refer to signer indexes of the previous epoch, so clear them.
         this.#nodeState.faults = []
@@ -240,8 +243,8 @@ export class RunningSigner {
     this.#stateSync = new SignerStateSync({
       ...{ ...options, crypto },
       isNeeded: () => this.#needsSnapshot,
-      confirmed: (begun) => {
-        this.#confirmedSnapshot = begun
+      confirmed: (snapshot) => {
+        this.#confirmedSnapshot = snapshot
         options.restart()
       },
     })
@@ -370,13 +373,25 @@ export class RunningSigner {
         executor: this.#executor,
         store: this.#store,
         every: config.snapshotEvery,
-        areTaken: (executed) => executed <= this.#snapshotServer.pruningLimit && this.#sinks.haveReceived(executed),
+        retentionSeconds: config.retentionSeconds,
+        areTaken: (executed) =>
+          // A signer that fetches past epochs has not verified its log yet.
+          !(config.retentionSeconds && this.#epoch.isFollowingLaterEpoch) &&
+          executed <= this.#snapshotServer.pruningLimit &&
+          this.#sinks.waitingFor(executed).length === 0,
+        waitsFor: (executed) => [
+          ...this.#sinks.waitingFor(executed).map((name) => ({ kind: 'sink' as const, name })),
+          ...(config.retentionSeconds ? [] : this.#epoch.signersLacking(executed)).map((signer) => ({
+            kind: 'signer' as const,
+            name: String(signer),
+          })),
+        ],
         restored: restoreProgressLogger(log),
         failed,
-        // A signer with sinks never garbage-collects, because a sink may have to be compared with
-        // the whole history.
+        // Without retention, a signer with sinks never garbage-collects, because a sink may have to
+        // be compared with the whole history.
         idsBehind:
-          config.sinks.length > 0
+          config.sinks.length > 0 && !config.retentionSeconds
             ? undefined
             : (reconfigurationId) => {
                 log.info({ batchId: reconfigurationId }, 'garbage-collecting the history before the renewed epoch')
@@ -409,7 +424,7 @@ export class RunningSigner {
       )
   }
 
-  #onStep(now: number, effects: readonly Effect[]): void {
+  #onStep(event: Event, effects: readonly Effect[]): void {
     let records = 0
     for (const effect of effects) {
       if (effect.type === 'persist') records++
@@ -418,8 +433,10 @@ export class RunningSigner {
       if (effect.type === 'accuse') this.#faults.recordEvidence(effect.evidence)
       if (effect.type === 'suspect') this.#faults.suspect(effect)
     }
-    this.#checkpoints?.onStep(now, records)
+    this.#checkpoints?.onStep(event.now, records)
+    this.#pruningReports.onStep(event)
     if (this.#needsSnapshot) this.#stateSync.schedule()
+    else if (this.#options.config.retentionSeconds && !this.#pruningReports.areCredible) this.#stateSync.cancel()
     this.#stateLoss.reportLoss()
     this.#updateHealth()
   }
@@ -430,12 +447,14 @@ export class RunningSigner {
    * A pruning signer does so as soon as any signer has pruned batches that it lacks, because with
    * the synchrony guard too few signers may be left to attest that a batch is final. An unpruned
    * signer keeps fetching batches as long as any signer has them. A Byzantine signer never uses
-   * state sync.
+   * state sync. Under retention, a pruning signer with an intact store uses it too.
    */
   get #needsSnapshot(): boolean {
-    const { snapshotEvery, lie: strategy } = this.#options.config
-    const { needsSnapshot, unobtainableBatch: beyondReach } = this.#epoch
-    return needsSnapshot && !strategy && (snapshotEvery > 0 || beyondReach !== undefined)
+    const { config } = this.#options
+    const { needsSnapshot, unobtainableBatch, hasLostRecords, signer } = this.#epoch
+    if (config.retentionSeconds && this.#pruningReports.isLeftBehind && (!hasLostRecords || signer.isStateDisposable))
+      return true
+    return needsSnapshot && !config.lie && (prunes(config) || unobtainableBatch !== undefined)
   }
 
   /** Whether the signers of this signer's epoch may be too few to let it catch up. */
@@ -443,6 +462,9 @@ export class RunningSigner {
     const { self, hasLostRecords, connected, manifest, isFollowingLaterEpoch } = this.#epoch
     if (isFollowingLaterEpoch) return true
     if (this.#options.config.lie || this.#health === 'evicted' || this.#health === 'begins') return false
+    // Too few signers may have kept this epoch to finalize it, but an archive node can supply it.
+    const { suggestLaterEpoch, areCredible } = this.#pruningReports
+    if (suggestLaterEpoch && !(areCredible && this.#options.config.retentionSeconds)) return true
     return self < 0 || hasLostRecords || (hasUnknownSigners && connected.size + 1 < manifest.quorum)
   }
 

@@ -93,6 +93,8 @@ const optional = {
    * absent, the signer never prunes.
    */
   snapshotEvery: uint(MAX_SNAPSHOT_EVERY),
+  /** The signer keeps its whole history, although the manifest has a retention period. */
+  archive: bool,
   /** The sinks for executed transactions, each in the syntax of `--sink`. */
   sinks: sinksCodec,
   /** Test clusters only: the link faults to inject from the start. */
@@ -133,6 +135,8 @@ export interface LoadedConfig {
   acceptLostHistory: boolean
   batchSize: number
   snapshotEvery: number
+  /** The period after which this signer prunes by itself, or undefined if it does not. */
+  retentionSeconds: number | undefined
   sinks: readonly SinkSpec[]
   faults: readonly LinkFault[]
   lie: AttackConfig | undefined
@@ -209,6 +213,7 @@ export async function loadConfig(
     machineFile,
     batchSize = LIMITS.transactionsPerBatch,
     snapshotEvery = 0,
+    archive = false,
     faults = [],
     lie: strategy,
   } = config
@@ -220,6 +225,7 @@ export async function loadConfig(
   }
   await checkSignerAddresses({ addresses: config.addresses, store, history, ...sockets }, manifest, warn)
   if (faults.length > 0) requireTestCluster(manifest)
+  checkPruning(manifest, snapshotEvery, archive)
   if (strategy) checkAttack(strategy, manifest, snapshotEvery)
   checkFaults(faults, self, manifest.n)
   return {
@@ -239,6 +245,8 @@ export async function loadConfig(
     acceptLostHistory: acceptsLoss(config, manifest, key.publicKey, warn),
     batchSize,
     snapshotEvery,
+    // A Byzantine signer keeps all records, as `checkAttack` explains.
+    retentionSeconds: archive || strategy ? undefined : manifest.retentionSeconds,
     sinks,
     faults,
     lie: strategy,
@@ -259,6 +267,26 @@ function acceptsLoss(
     `--accept-lost-history=${excerpt(named)} does not name this signer and is ignored; its public key begins with ${toHex(publicKey).slice(0, 12)}`,
   )
   return false
+}
+
+/** Whether a signer prunes, after a number of batches or after the retention period. */
+export function prunes({ snapshotEvery, retentionSeconds }: LoadedConfig): boolean {
+  return snapshotEvery > 0 || retentionSeconds !== undefined
+}
+
+/** Throws `BAD_INPUT` if `--snapshot-every` contradicts the manifest or `--archive`. */
+function checkPruning({ retentionSeconds }: Manifest, snapshotEvery: number, archive: boolean): void {
+  if (snapshotEvery === 0) return
+  if (archive)
+    throw new MusigError(
+      'BAD_INPUT',
+      `an archive signer never prunes; remove --archive or --snapshot-every ${snapshotEvery}`,
+    )
+  if (retentionSeconds !== undefined)
+    throw new MusigError(
+      'BAD_INPUT',
+      `the signers of this cluster prune by themselves after its retention period of ${retentionSeconds} s; remove --snapshot-every ${snapshotEvery}`,
+    )
 }
 
 /** Throws `BAD_INPUT` unless the attack strategy exists and this signer is allowed to run it. */

@@ -6,6 +6,7 @@
 import type { MusigError } from '../../base/errors.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
+import type { SnapshotFacts } from '../../core/state-loss/return-by-state-sync.js'
 import type { StateSyncProgress } from '../../learner/state-sync.js'
 import { Driver } from '../driver.js'
 import { loadMachine } from '../execution/state-machine-loader.js'
@@ -19,7 +20,12 @@ export interface SignerStateSyncOptions
   /** Whether the signer still needs a snapshot. */
   isNeeded: () => boolean
   /** Called when enough signers have confirmed the snapshot. */
-  confirmed: (begun: SnapshotBaseFactory) => void
+  confirmed: (snapshot: ConfirmedSnapshot) => void
+}
+
+/** A snapshot that enough signers have confirmed. */
+export interface ConfirmedSnapshot extends SnapshotFacts {
+  makeBase: SnapshotBaseFactory
 }
 
 /** The components of one attempt to fetch and verify a snapshot. */
@@ -77,6 +83,14 @@ export class SignerStateSync {
     }, START_DELAY_MS)
   }
 
+  /** Abandons the state sync, because the signer has caught up in another way. */
+  cancel(): void {
+    if (!this.#timer) return
+    clearTimeout(this.#timer)
+    this.#timer = undefined
+    this.#restartAttempt()
+  }
+
   async stop(): Promise<void> {
     this.#isStopped = true
     clearTimeout(this.#timer)
@@ -84,12 +98,12 @@ export class SignerStateSync {
     await this.#stopAttempt()
   }
 
-  /** Stops the current attempt, if there is one, and starts a new attempt. */
+  /** Stops the current attempt, if there is one, and starts a new one unless cancelled. */
   #restartAttempt(): void {
     this.#transition = this.#transition
       .then(async () => {
         await this.#stopAttempt()
-        if (!this.#isStopped) await this.#startAttempt()
+        if (!this.#isStopped && this.#timer) await this.#startAttempt()
       })
       .catch((error: unknown) => this.#options.failed(error as MusigError))
   }
@@ -123,7 +137,11 @@ export class SignerStateSync {
         this.#latestManifest = present
         this.#restartAttempt()
       },
-      persistSnapshot: async (begun) => confirmed(begun),
+      persistSnapshot: async (makeBase, { epoch, rootSigners }) => {
+        // The signer's index is known only in the epoch of the links, so assume the worst in another.
+        const hasOwnBatch = epoch !== links.epoch || rootSigners.has(signerIndexOf(links, config.key.publicKey))
+        confirmed({ makeBase, epoch, hasOwnBatch })
+      },
       done: () => {},
     })
     const driver = new Driver({

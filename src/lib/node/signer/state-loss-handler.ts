@@ -4,11 +4,19 @@
  * sign again.
  */
 import { MusigError } from '../../base/errors.js'
+import { signerIndexOf } from '../../core/model/reconfiguration.js'
 import { encodeRecord, recordCodec } from '../../core/model/write-ahead-log-records.js'
-import type { SnapshotBaseFactory } from '../peer/state-sync-runner.js'
+import { judgeReturn, ownUnexecutedBatches } from '../../core/state-loss/return-by-state-sync.js'
 import type { SignerStore } from '../store/leveldb-record-store.js'
 import type { CurrentEpoch } from './components-of-current-epoch.js'
 import type { RunningSignerOptions } from './running-signer-options.js'
+import type { ConfirmedSnapshot } from './signer-state-sync.js'
+
+const RETURN_MESSAGES = {
+  discard: 'the snapshot is not of a later epoch than this signer’s records, so it keeps them',
+  vote: 'the snapshot replaces this signer’s records, which show that it has signed nothing in the snapshot’s epoch',
+  recover: 'the snapshot replaces this signer’s records, which do not show what it has signed in the snapshot’s epoch',
+} as const
 
 export class StateLossHandler {
   /** A description of how the loss was detected, or undefined if no loss is reported. */
@@ -64,14 +72,32 @@ export class StateLossHandler {
     )
   }
 
-  /** Replaces all records with a snapshot, keeping only the fact that the loss was accepted. */
-  async replaceRecords(makeBase: SnapshotBaseFactory): Promise<void> {
-    const { hasLostRecords, isInSignerSet } = this.epoch.signer
+  /**
+   * Replaces all records with a snapshot in one atomic step. Of a loss, only the fact that it was
+   * accepted remains. Call this after the signer has processed its last event.
+   */
+  async replaceRecords(snapshot: ConfirmedSnapshot): Promise<void> {
+    const { hasLostRecords, isInSignerSet, journal } = this.epoch.signer
+    const { makeBase } = snapshot
+    if (journal.manifest.retentionSeconds !== undefined && !hasLostRecords) return this.#returnWithIntactStore(snapshot)
     // The signer has recovered in the meantime and no longer needs the snapshot.
     if (isInSignerSet && !hasLostRecords) return
     const records = this.store.written
     if (this.epoch.journal.isRecoveringState) await this.store.append([this.#lossRecord])
     await this.store.installSnapshot(records, makeBase(records))
+  }
+
+  async #returnWithIntactStore(snapshot: ConfirmedSnapshot): Promise<void> {
+    const { config, log } = this.options
+    const { journal } = this.epoch.signer
+    const verdict = judgeReturn(journal, snapshot)
+    log.info({ epoch: journal.manifest.epoch, snapshotEpoch: snapshot.epoch }, RETURN_MESSAGES[verdict])
+    if (verdict === 'discard') return
+    const indexIn = (epoch: number) =>
+      signerIndexOf(journal.epochs.manifestOf(epoch) ?? journal.manifest, config.key.publicKey)
+    const own = { open: ownUnexecutedBatches(journal, indexIn), isIntact: true as const }
+    const records = this.store.written
+    await this.store.installSnapshot(records, snapshot.makeBase(records, verdict === 'vote' ? own : undefined))
   }
 
   get #lossRecord(): Uint8Array {

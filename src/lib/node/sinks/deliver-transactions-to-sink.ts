@@ -14,7 +14,7 @@ import {
   isNextHeld,
   type SinkProgress,
 } from './find-already-delivered-transactions.js'
-import { RetryLaterError, type Sink, type SinkRecord, sinkRecord } from './sink-interface.js'
+import { RetryLaterError, type Sink, SinkGapError, type SinkRecord, sinkRecord } from './sink-interface.js'
 
 /**
  * The state of a sink:
@@ -81,6 +81,8 @@ export class SinkFeeder {
   #lastError: string | null = null
   #since = new Date()
   #attempts = 0
+  /** Whether the sink has stopped because it lacks transactions that this node has pruned. */
+  hasGap = false
   #running: Promise<void> = Promise.resolve()
 
   constructor(options: FeedOptions) {
@@ -190,12 +192,7 @@ export class SinkFeeder {
       progress = advanceProgress(progress)
       digest.next()
       if (isHeld) continue
-      if (at < log.firstUnprunedPosition) {
-        throw new MusigError(
-          'CHECK_FAILED',
-          `the sink lacks transaction ${at}, which is pruned here: fill the sink first from an archive node (--snapshot-every 0)`,
-        )
-      }
+      if (at < log.firstUnprunedPosition) throw new SinkGapError(at)
       const record = sinkRecord(log.at(at), countOf(progress) - 1, progress.later === 0 ? digest.value : null)
       bytes += sizeOf(record)
       records.push(record)
@@ -208,6 +205,7 @@ export class SinkFeeder {
     const message = (error instanceof Error ? error.message || error.name : String(error))
       .replace(/\p{Cc}+/gu, ' ')
       .slice(0, MAX_ERROR_CHARACTERS)
+    this.hasGap = error instanceof SinkGapError
     const code = error instanceof MusigError ? error.code : undefined
     this.#enter(code === 'CHECK_FAILED' ? 'stopped' : code === 'BUSY' ? 'waiting' : 'failing', message)
   }

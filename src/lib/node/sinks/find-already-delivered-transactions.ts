@@ -9,7 +9,7 @@ import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import type { ExecutedLog } from '../execution/executed-transaction-log.js'
 import { LogDigest } from './digest-of-log-prefix.js'
-import type { HeldRecord, Sink, SinkPosition } from './sink-interface.js'
+import { type HeldRecord, type Sink, SinkGapError, type SinkPosition } from './sink-interface.js'
 
 export interface SinkProgress {
   /** The length of the log prefix that is completely in the sink. */
@@ -58,6 +58,7 @@ export async function findProgress(
   comparison: Comparison,
 ): Promise<{ progress: SinkProgress; digest: LogDigest } | undefined> {
   const { log, clusterId, position } = comparison
+  if (position.count < log.collected) throw new SinkGapError(position.count)
   if (position.count <= log.size && (position.logDigest !== null || position.count === 0)) {
     const digest =
       comparison.digest.count <= position.count ? comparison.digest.copy() : LogDigest.empty(log, clusterId)
@@ -72,7 +73,10 @@ export async function findProgress(
   return { progress, digest }
 }
 
-/** Looks up each transaction of the sink in the log. */
+/**
+ * Looks up each transaction of the sink in the log. Of the garbage-collected transactions only the
+ * last, a reconfiguration, is compared: every node delivers the same transactions before it.
+ */
 async function findProgressByScan({
   sink,
   log,
@@ -81,8 +85,12 @@ async function findProgressByScan({
   onWaiting: waits,
 }: Comparison): Promise<SinkProgress | undefined> {
   const found: number[] = []
+  const { collected } = log
+  let count = 0
   for await (const page of sink.held()) {
     for (const held of page) {
+      if (++count === collected && held.txId !== log.idAt(collected - 1)) throw historyMismatch(held.txId)
+      if (count <= collected) continue
       let progress = log.positionOf(held.txId)
       while (progress === undefined) {
         throwIfHeightPassed(sink, log, held)
@@ -99,19 +107,19 @@ async function findProgressByScan({
     await new Promise((resolve) => setImmediate(resolve))
     if (signal.aborted) return undefined
   }
-  if (found.length !== position.count)
+  if (count !== position.count)
     throw new MusigError(
       'CHECK_FAILED',
-      `the sink holds only ${found.length} of its ${position.count} transactions, so it cannot be compared with this node’s log`,
+      `the sink holds only ${count} of its ${position.count} transactions, so it cannot be compared with this node’s log`,
     )
-  return progressFrom(found, log.size)
+  return progressFrom(found, collected, log.size)
 }
 
-function progressFrom(found: readonly number[], size: number): SinkProgress {
+function progressFrom(found: readonly number[], collected: number, size: number): SinkProgress {
   const bits = bitmapOf(size, found)
-  let reached = 0
+  let reached = collected
   while (reached < size && hasBit(bits, reached)) reached++
-  const later = found.length - reached
+  const later = collected + found.length - reached
   return { prefixLength: reached, later, ...(later > 0 && { bits }) }
 }
 

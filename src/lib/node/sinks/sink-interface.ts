@@ -4,6 +4,7 @@
  * `deliver-transactions-to-sink.ts` decides what is delivered and when.
  */
 import type { Id } from '../../base/bytes.js'
+import { MusigError } from '../../base/errors.js'
 import { readJson } from '../../state-machines/deterministic-json.js'
 import type { Receipt } from '../../state-machines/state-machine.js'
 import type { ExecutedTransaction } from '../execution/executed-transaction-log.js'
@@ -105,6 +106,16 @@ export class RetryLaterError extends Error {
   constructor(message: string, pauseMs: number) {
     super(message)
     this.pauseMs = pauseMs
+  }
+}
+
+/** The sink lacks the transaction at position `from`, which this node has pruned. */
+export class SinkGapError extends MusigError {
+  constructor(from: number) {
+    super(
+      'CHECK_FAILED',
+      `the sink lacks transaction ${from}, which is pruned here: fill the sink first from an archive node (--archive)`,
+    )
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * Creates all sinks of a node from its configuration, and starts and stops them together. Also
- * reports whether every sink has received the batches that are about to be pruned.
+ * reports which sinks still need the batches that are about to be pruned.
  * `deliver-transactions-to-sink.ts` delivers to each sink.
  */
 import { join } from 'node:path'
@@ -18,7 +18,7 @@ import { WebhookSink } from './webhook-sink.js'
 /** The part of a node's configuration that its sinks need. */
 export interface SinksConfig {
   sinks: readonly SinkSpec[]
-  manifest: { clusterId: string; name: string }
+  manifest: { clusterId: string; name: string; retentionSeconds?: number | undefined }
   /** The store folder, which holds the positions of sinks that cannot report their own. */
   store: string
 }
@@ -32,10 +32,12 @@ const STOP_MS = 2_000
 export class Sinks {
   readonly #feeds: readonly SinkFeeder[]
   readonly #log: ExecutedLog | undefined
+  readonly #hasRetention: boolean
 
   /** The executor must keep its log if there are sinks. */
   constructor(config: SinksConfig, { log }: Pick<Executor, 'log'>, logger: Logger) {
     this.#log = log
+    this.#hasRetention = config.manifest.retentionSeconds !== undefined
     this.#feeds = config.sinks.map((spec) => {
       invariant(log, 'an executor that feeds sinks keeps its log')
       const { name, type, target } = spec
@@ -64,12 +66,15 @@ export class Sinks {
   }
 
   /**
-   * Whether every sink has all transactions of the first `batches` batches, so that these may be
-   * pruned.
+   * Returns the names of the sinks that still need some of the first `batches` batches, which must
+   * therefore not be pruned. Under retention, a sink with a gap needs none, because only an archive
+   * node can fill it.
    */
-  haveReceived(batches: number): boolean {
+  waitingFor(batches: number): string[] {
     const transactions = this.#log?.countOf(batches) ?? 0
-    return this.#feeds.every(({ deliveredCount: taken }) => taken >= transactions)
+    return this.#feeds
+      .filter(({ deliveredCount, hasGap }) => deliveredCount < transactions && !(hasGap && this.#hasRetention))
+      .map(({ status }) => status.name)
   }
 }
 

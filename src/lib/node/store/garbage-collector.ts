@@ -18,7 +18,7 @@ import { CompactedJournal, type GcHorizon } from '../../memory/garbage-collectio
 import { compactKeyLogsOf } from '../../memory/memory-efficient-dependency-key-logs.js'
 import type { IdTable } from '../../memory/transaction-id-table.js'
 import type { Executor } from '../execution/executor.js'
-import { Outcomes } from '../execution/transaction-outcomes.js'
+import { RestoredHistory } from '../execution/restored-execution-history.js'
 import { runInBackground, type YieldPoint } from './background-task-scheduler.js'
 import { entriesIn } from './build-and-restore-checkpoints.js'
 import type { SummaryList } from './checkpoint-files.js'
@@ -35,9 +35,10 @@ export interface GarbageCollectorOptions {
   store: SignerStore
   /**
    * Returns the table of transaction ids to use once the history up to the given reconfiguration
-   * has been garbage-collected.
+   * has been garbage-collected. Without it, only the disk is collected, and the next start frees
+   * the memory.
    */
-  idsBehind: (reconfigurationId: Id) => Promise<IdTable>
+  idsBehind?: ((reconfigurationId: Id) => Promise<IdTable>) | undefined
 }
 
 export class GarbageCollector {
@@ -48,8 +49,8 @@ export class GarbageCollector {
    */
   #spill: ListFile
   /**
-   * The files from before the last garbage collection. Transaction outcomes are still read from
-   * them until the next garbage collection.
+   * The files from before the last garbage collection. Without retention, transaction outcomes are
+   * still read from them until the next garbage collection.
    */
   #previousFiles: ListFile[] = []
 
@@ -70,7 +71,7 @@ export class GarbageCollector {
     replace: (summaries: SummaryList) => void,
   ): Promise<void> {
     return runInBackground(this.#stopping.signal, async (yieldPoint) => {
-      const { signer, store } = this.options
+      const { signer, store, idsBehind } = this.options
       const retained = store.files.newSummaryList()
       this.#previousFiles.push(retained)
       const hashUntil = (end: number) => signer.journal.logs.hash(() => performance.now() >= end)
@@ -78,12 +79,14 @@ export class GarbageCollector {
       const retain = retainedEntryFilter(signer.journal, horizon)
       for (let number = 0; number < summaryCount && !this.#isStopped; await yieldPoint())
         for (const entry of retain(decodeEntry(summaries.get(number++)))) retained.put(encodeEntry(entry))
-      if (this.#isStopped) return prune(summaries, summaryCount)
+      // Under retention, the next start repeats the whole step, so that no collection is skipped.
+      if (this.#isStopped) return this.#hasRetention ? undefined : prune(summaries, summaryCount)
       await prune(retained, retained.length)
+      if (!idsBehind) return
       await this.#rebuildTables(
         retained,
         { summaries, replaced: summaryCount - retained.length },
-        horizon.change,
+        { reconfigurationId: horizon.change, ids: await idsBehind(horizon.change) },
         yieldPoint,
         replace,
       )
@@ -98,16 +101,16 @@ export class GarbageCollector {
   async #rebuildTables(
     retained: SummaryList,
     { summaries, replaced }: { summaries: SummaryList; replaced: number },
-    reconfigurationId: Id,
+    { reconfigurationId, ids }: { reconfigurationId: Id; ids: IdTable },
     yieldPoint: YieldPoint,
     replace: (summaries: SummaryList) => void,
   ): Promise<void> {
-    const { signer, executor, store, idsBehind } = this.options
-    const [ids, spill, batches] = [await idsBehind(reconfigurationId), store.newSpill(), [] as Id[]]
+    const { signer, executor, store } = this.options
+    const spill = store.newSpill()
     this.#previousFiles.push(spill)
     const memory = compactMemory({ ids, keys: compactKeyLogsOf(signer.journal.logs).table, spill })
     const compacted = new CompactedJournal(signer.journal.manifest.clusterId, memory)
-    const outcomes = new Outcomes(batches, spill, ids, entriesIn(retained))
+    const history = new RestoredHistory(spill, ids, entriesIn(retained))
     let [next, isBefore] = [0, true]
     function* unread() {
       for (; next + replaced < summaries.length; next++) {
@@ -123,7 +126,7 @@ export class GarbageCollector {
         // Compute the hash chains of the key logs now. Otherwise the first request for a hash would
         // have to compute them all.
         compacted.logs.hash(() => false)
-        if (isBefore) outcomes.restoreEntry(entry)
+        if (isBefore || this.#hasRetention) history.add(entry)
         if (entry.type === 'before' && entry.id === reconfigurationId) isBefore = false
         if (this.#isStopped) return
         await yieldPoint()
@@ -133,12 +136,19 @@ export class GarbageCollector {
     }
     while (compacted.logs.count < signer.journal.logs.count) compacted.append(signer.journal)
     signer.journal.garbageCollect(compacted)
-    executor.garbageCollect({ ids, spill, outcomes, batches })
+    if (this.#hasRetention) executor.replaceHistory(history)
+    else executor.garbageCollect(history)
     replace(retained)
     const unused = this.#previousFiles.slice(0, -2)
     this.#previousFiles = [summaries, this.#spill]
     this.#spill = spill
+    if (this.#hasRetention) unused.push(...this.#previousFiles.splice(0))
     for (const { file } of unused) await file.close()
+  }
+
+  /** Under retention, the batches after the horizon are not pruned, and must stay readable. */
+  get #hasRetention(): boolean {
+    return this.options.signer.journal.manifest.retentionSeconds !== undefined
   }
 
   get #isStopped(): boolean {

@@ -4,8 +4,8 @@
  * pruned records.
  *
  * The time of a restart depends on how many records follow the latest checkpoint.
- * `memory/record-pruning.ts` decides when a pruning signer writes a checkpoint, and
- * `fast-restart-checkpoints.ts` when an archive node does.
+ * `memory/pruning-after-retention-period.ts` or `memory/record-pruning.ts` decides when a pruning
+ * node writes a checkpoint, and `fast-restart-checkpoints.ts` when an archive node does.
  */
 import type { Logger } from 'pino'
 import { equalBytes } from '../../base/bytes.js'
@@ -14,7 +14,8 @@ import type { ExecutedBatch } from '../../core/events-and-effects.js'
 import { encodeEntry } from '../../core/journal/execution-history-entries.js'
 import { decodeRecord, isRollbackRecord, recordCodec } from '../../core/model/write-ahead-log-records.js'
 import type { Signer } from '../../core/signer.js'
-import { findGcHorizon } from '../../memory/garbage-collection.js'
+import { findGcHorizon, type GcHorizon } from '../../memory/garbage-collection.js'
+import { RetentionPruning } from '../../memory/pruning-after-retention-period.js'
 import { type Pruned, Pruning } from '../../memory/record-pruning.js'
 import type { Outcome } from '../execution/transaction-outcomes.js'
 import {
@@ -30,6 +31,9 @@ import { GarbageCollector, type GarbageCollectorOptions } from './garbage-collec
 import type { StoredRecords } from './hash-chain-of-records.js'
 import type { ListFile } from './length-prefixed-list.js'
 import type { SignerStore } from './leveldb-record-store.js'
+import { SpooledParts } from './machine-snapshot-in-temporary-file.js'
+import { type PruningBlocker, PruningBlockers } from './pruning-blockers.js'
+import { storeError } from './store-errors.js'
 
 /**
  * The data from which a signer starts: its checkpoint, if any, the records after the checkpoint,
@@ -86,24 +90,28 @@ export async function readStartupState(
 }
 
 export interface CheckpointManagerOptions extends Pick<GarbageCollectorOptions, 'executor' | 'store'> {
-  /** The running signer. */
+  /** The running signer or peer. */
   signer: Pick<Signer, 'journal' | 'hasLostRecords' | 'isVerifyingLog' | 'isHeldByAll' | 'restoreSnapshot'>
   /** The number of executed batches between two prunings; 0 disables pruning. */
   every: number
+  /** The period after which the node prunes, instead of after a number of batches. */
+  retentionSeconds?: number | undefined
   /**
    * Whether all consumers of this node's log have finished with the first `executed` batches. The
    * consumers are the sinks (exporters of executed batches) and the peers (non-voting nodes).
    */
   areTaken: (executed: number) => boolean
+  /** Names the sinks and signers for which the pruning of the first `executed` batches waits. */
+  waitsFor?: (executed: number) => Omit<PruningBlocker, 'sinceMs'>[]
   /** Called for each batch that is restored. */
   restored: () => void
   /** Called when the store has failed. */
   failed: (error: MusigError) => void
   /** Settings for the fast-restart checkpoints of an archive node. */
-  keeping: { version: string; work?: number; failed: (error: unknown) => void }
+  keeping?: { version: string; work?: number; failed: (error: unknown) => void }
   /**
    * Provides the table of transaction ids to use after a garbage collection. If this option is
-   * absent, the signer performs no garbage collection.
+   * absent, the node garbage-collects only under retention, and then only its disk.
    */
   idsBehind?: GarbageCollectorOptions['idsBehind'] | undefined
 }
@@ -112,10 +120,11 @@ export interface CheckpointManagerOptions extends Pick<GarbageCollectorOptions, 
  * The state machine's snapshot for a checkpoint. It is captured once the state machine has applied
  * all batches that the checkpoint covers.
  */
-type MachineCapture = Pick<Checkpoint, 'machine' | 'summaryCount'>
+type MachineCapture = Pick<Checkpoint, 'machine' | 'summaryCount'> & { spooled?: SpooledParts }
 
 export class CheckpointManager {
-  readonly #pruning: Pruning<MachineCapture>
+  readonly #pruning: Pruning<MachineCapture> | RetentionPruning<MachineCapture>
+  readonly #blockers = new PruningBlockers(() => this.#findBlockers())
   readonly #fastRestart: FastRestartCheckpoints | undefined
   readonly #garbageCollector: GarbageCollector | undefined
   readonly #index: ListFile | undefined
@@ -136,24 +145,39 @@ export class CheckpointManager {
     private readonly options: CheckpointManagerOptions,
     { checkpoint, summaries, index }: StartupState,
   ) {
-    const { signer, executor, store, every, idsBehind, restored } = options
+    const { signer, executor, store, every, retentionSeconds, idsBehind, restored } = options
     this.#summaries = summaries
     this.#index = index
     this.#records = checkpoint?.records.count ?? 0
     this.#fastRestart =
-      index && new FastRestartCheckpoints({ signer, executor, store, summaries, index, ...options.keeping })
-    this.#garbageCollector = idsBehind && new GarbageCollector({ signer, executor, store, idsBehind })
+      index &&
+      options.keeping &&
+      new FastRestartCheckpoints({ signer, executor, store, summaries, index, ...options.keeping })
+    if (idsBehind || retentionSeconds)
+      this.#garbageCollector = new GarbageCollector({ signer, executor, store, idsBehind })
     const restore = (indexEntries?: Iterator<IndexEntry>) =>
       checkpoint && restoreCheckpoint(checkpoint, { node: signer, executor, restored }, indexEntries)
     if (checkpoint?.kept) this.#fastRestart?.restore(checkpoint.kept.heads, restore)
     else restore()
-    this.#pruning = new Pruning(
-      signer,
-      signer.journal.manifest.clusterId,
-      every,
-      this.#captureMachine.bind(this),
-      options.areTaken,
+    const { clusterId } = signer.journal.manifest
+    this.#pruning = retentionSeconds
+      ? new RetentionPruning({
+          node: signer,
+          retentionSeconds,
+          captureMachine: () => this.#spool(this.#captureMachine()),
+          releaseMachine: ({ spooled }) => void spooled?.close(),
+          areConsumed: options.areTaken,
+          clock: () => Date.now() / 1000,
+        })
+      : new Pruning(signer, clusterId, every, () => this.#captureMachine(), options.areTaken)
+  }
+
+  #spool({ machine, summaryCount }: MachineCapture): MachineCapture {
+    const { store, failed } = this.options
+    const spooled = new SpooledParts(machine.parts, store.newSpill(), (error) =>
+      failed(storeError('a snapshot of the state machine cannot be written', error)),
     )
+    return { machine: { ...machine, parts: spooled }, summaryCount, spooled }
   }
 
   #captureMachine(): MachineCapture {
@@ -167,9 +191,9 @@ export class CheckpointManager {
    * Replays the records that were stored before a restart. Records are decoded one at a time,
    * because decoding all at once would multiply the peak memory use. `stepped` receives the
    * records: it is the signer itself or, in a test cluster, a wrapper that makes the signer
-   * Byzantine.
+   * Byzantine. `retracts` is false for a peer, whose rollbacks undo no batch that it has applied.
    */
-  replay(records: StoredRecords, stepped: Pick<Signer, 'restore'>): void {
+  replay(records: StoredRecords, stepped: Pick<Signer, 'restore'>, retracts = true): void {
     const { signer, executor, restored } = this.options
     const codec = recordCodec(signer.journal.manifest.clusterId)
     const { pruned } = signer.journal
@@ -181,17 +205,25 @@ export class CheckpointManager {
     let position = signer.journal.logs.count
     let validCount = Math.min(...rollbackCounts)
     for (const encoded of records) {
-      for (const executed of stepped.restore([decodeRecord(codec, encoded)])) {
+      const record = decodeRecord(codec, encoded)
+      this.#records++
+      for (const executed of stepped.restore([record])) {
         // Batches that a later record rolls back must not reach the state machine.
-        if (position++ < validCount) this.onBatchApplied(executed, executor.execute(executed))
+        if (position++ < validCount || !retracts) this.onBatchApplied(executed, executor.execute(executed))
         restored()
       }
+      // A snapshot is useless if a later record rolls the log back.
+      if (record.type === 'epoch' && rollbackCounts.length === 0) this.onEpochStarted()
       if (rollbackCounts.length === 0 || !isRollbackRecord(encoded)) continue
       position = rollbackCounts.shift() ?? 0
       validCount = Math.min(...rollbackCounts)
     }
-    this.#records += records.length
     this.#fastRestart?.onReplayFinished()
+  }
+
+  /** Called after the journal has entered an epoch, before it applies any further record. */
+  onEpochStarted(): void {
+    if (this.#pruning instanceof RetentionPruning) this.#pruning.onEpochStarted(this.#records)
   }
 
   /** Called after the state machine has applied a batch. `outcomes` excludes duplicates. */
@@ -208,27 +240,46 @@ export class CheckpointManager {
   onStep(now: number, records: number): void {
     this.#records += records
     this.#fastRestart?.poll(now, this.#records)
+    this.#blockers.poll(now)
     const pruned = !this.#writing && this.#pruning.poll(now, this.#records, this.options.store.written)
     if (!pruned) return
-    this.#writing = this.#prune(pruned).then(() => {
-      this.#writing = undefined
-    }, this.options.failed)
+    const { journal } = this.options.signer
+    const horizon = this.options.retentionSeconds ? pruned.horizon : findGcHorizon(journal, journal.pruned)
+    this.#writing = this.#prune(pruned, horizon)
+      .finally(() => pruned.machine.spooled?.close())
+      .then(() => {
+        this.#writing = undefined
+      }, this.options.failed)
+  }
+
+  /** What keeps this node from pruning records that are due. */
+  get blockers(): readonly PruningBlocker[] {
+    return this.#blockers.current
+  }
+
+  #findBlockers(): Omit<PruningBlocker, 'sinceMs'>[] {
+    const { signer, every, retentionSeconds, waitsFor } = this.options
+    if (!every && !retentionSeconds) return []
+    if (signer.hasLostRecords || signer.isVerifyingLog) return [{ kind: 'self', name: '' }]
+    const { due } = this.#pruning
+    return due === undefined ? [] : (waitsFor?.(due) ?? [])
   }
 
   /**
-   * Writes a checkpoint that replaces the pruned records. If the cluster has agreed on a garbage
-   * collection since the previous such checkpoint, also deletes the history that the garbage
-   * collection covers.
+   * Writes a checkpoint that replaces the pruned records, and deletes the history before the
+   * garbage-collection horizon, if there is one.
    */
-  async #prune({ records, journal, machine: { machine, summaryCount } }: Pruned<MachineCapture>): Promise<void> {
-    const { signer, store } = this.options
+  async #prune(
+    { records, journal, machine: { machine, summaryCount } }: Pruned<MachineCapture>,
+    horizon: GcHorizon | undefined,
+  ): Promise<void> {
+    const { store } = this.options
     const prune = (summaries: SummaryList, count: number) =>
       store.prune(records, { summaries, summaryCount: count, journal, machine })
-    const renewal = findGcHorizon(signer.journal, signer.journal.pruned)
-    if (!renewal || !this.#garbageCollector) return prune(this.#summaries, summaryCount - this.#replaced)
+    if (!horizon || !this.#garbageCollector) return prune(this.#summaries, summaryCount - this.#replaced)
     this.#isCollecting = true
     await this.#garbageCollector.collect(
-      renewal,
+      horizon,
       this.#summaries,
       summaryCount - this.#replaced,
       prune,
@@ -276,6 +327,7 @@ export class CheckpointManager {
 
   /** Closes the files. Call this only when no more transaction outcomes will be read. */
   async close(): Promise<void> {
+    if (this.#pruning instanceof RetentionPruning) this.#pruning.close()
     await this.#garbageCollector?.close()
     for (const list of [this.#summaries, this.#index]) await list?.file.close()
   }
