@@ -148,6 +148,11 @@ export class StateSync implements Steppable {
     return wakes.length > 0 ? Math.min(...wakes) : undefined
   }
 
+  get #hasRetention(): boolean {
+    const { manifest, links = manifest } = this.#options
+    return links.retentionSeconds !== undefined
+  }
+
   get #learner(): Learner | undefined {
     return this.#phase.type === 'rehearsing' ? this.#phase.learner : undefined
   }
@@ -194,13 +199,12 @@ export class StateSync implements Steppable {
     const signer = candidates.find((candidate) => candidate > this.#turn) ?? candidates[0]
     if (signer === undefined) return this.#wait('choose', CONNECT_WAIT_MS, () => {})
     this.#turn = signer
-    const chain = new ReconfigurationChain(this.#options.manifest)
-    this.#phase = { type: 'asking', signer, chain }
+    this.#phase = { type: 'asking', signer, chain: new ReconfigurationChain(this.#options.manifest) }
     this.#ctx.send(signer, { type: 'changes-request' })
     this.#ctx.send(signer, { type: this.#wantsRetainedHistory ? 'lasting-snapshot-request' : 'snapshot-request' })
     this.#wait('offer', OFFER_MS, () => {
       // All signers of a cluster with a retention period offer the retained history, and no other.
-      if (chain.manifest.retentionSeconds === undefined) this.#wantsRetainedHistory = !this.#wantsRetainedHistory
+      if (!this.#hasRetention) this.#wantsRetainedHistory = !this.#wantsRetainedHistory
       this.#giveUp(signer)
     })
   }
@@ -335,7 +339,7 @@ export class StateSync implements Steppable {
     else if ('signer' in phase && phase.signer === signer) {
       this.#giveUp(signer)
       // Every signer closes its links at the end of an epoch, which under retention is routine.
-      if (this.#options.manifest.retentionSeconds !== undefined) this.#failedAt.delete(signer)
+      if (this.#hasRetention) this.#failedAt.delete(signer)
     }
   }
 

@@ -10,7 +10,6 @@ import { BATCHES_PER_STEP, PRUNING_POLL_MS, type PrunableSigner, type Pruned } f
 
 export interface RetentionPruningOptions<Machine> {
   node: Pick<PrunableSigner, 'journal' | 'hasLostRecords' | 'isVerifyingLog'>
-  retentionSeconds: number
   /** Takes a snapshot of the state machine. */
   captureMachine: () => Machine
   /** Called with a snapshot of the state machine that will never be used. */
@@ -24,8 +23,8 @@ export interface RetentionPruningOptions<Machine> {
 /** The state of the node at the start of an epoch. */
 interface EpochSnapshot<Machine> extends Pick<Pruned<Machine>, 'records' | 'journal' | 'horizon'> {
   executed: number
-  /** The Unix time, in seconds, from which the snapshot may replace its records. */
-  dueAt: number
+  /** The Unix time, in seconds, at which the epoch began. */
+  startedAt: number
   /** Set once the state machine has applied the same batches. */
   machine?: Machine
 }
@@ -53,7 +52,7 @@ export class RetentionPruning<Machine> {
    * counts all records up to and including that one.
    */
   onEpochStarted(records: number): void {
-    const { node, retentionSeconds, releaseMachine, clock } = this.options
+    const { node, releaseMachine, clock } = this.options
     const { journal } = node
     const executed = journal.logs.count
     // Records that reveal a state loss must be kept. A peer that rebuilds its log has applied more.
@@ -69,7 +68,7 @@ export class RetentionPruning<Machine> {
       executed,
       journal: snapshot,
       horizon: findGcHorizon(journal, executed),
-      dueAt: startedAt + retentionSeconds,
+      startedAt,
     })
     this.#captureMachine()
   }
@@ -88,15 +87,18 @@ export class RetentionPruning<Machine> {
   /** The number of batches that are due to be pruned, or undefined if none are. */
   get due(): number | undefined {
     const [oldest] = this.#snapshots
-    return oldest && oldest.dueAt <= this.options.clock() ? oldest.executed : undefined
+    const { node, clock } = this.options
+    const { retentionSeconds = Number.POSITIVE_INFINITY } = node.journal.manifest
+    return oldest && oldest.startedAt + retentionSeconds <= clock() ? oldest.executed : undefined
   }
 
   /**
    * Polls for pruning. Once the oldest snapshot can replace its records, the journal prunes its
    * batches over several calls, and then the snapshot is returned with the horizon up to which the
-   * history may be garbage-collected. The parameters are those of `Pruning.poll`.
+   * history may be garbage-collected. `written` counts the records that reach the disk before any
+   * later write.
    */
-  poll(now: number, _records: number, written: number): Pruned<Machine> | undefined {
+  poll(now: number, written: number): Pruned<Machine> | undefined {
     if (now < this.#nextPollAt) return undefined
     this.#nextPollAt = now + PRUNING_POLL_MS
     const { node, areConsumed } = this.options

@@ -34,7 +34,7 @@ export interface Pruned<Machine> {
   machine: Machine
   /** How many more batches, in execution order, this snapshot prunes. */
   batches: number
-  /** Under retention, the point up to which the history may be garbage-collected with them. */
+  /** The point up to which the history may be garbage-collected in the same step, if known. */
   horizon?: GcHorizon | undefined
 }
 

@@ -7,6 +7,7 @@ import type { Id } from '../../base/bytes.js'
 import { invariant, MusigError } from '../../base/errors.js'
 import type { Journal } from '../../core/journal/journal.js'
 import type { Certificate } from '../../core/model/certificate.js'
+import { decodeReconfiguration, manifestAfter } from '../../core/model/reconfiguration.js'
 import type { Batch, Transaction } from '../../core/model/transaction.js'
 import type { Outcome } from './transaction-outcomes.js'
 
@@ -28,13 +29,15 @@ export interface ExecutedBatches {
    * remain.
    */
   readonly pruned: number
+  /** Whether the current epoch has a retention period. */
+  readonly hasRetention?: boolean
   /** The number of batches at the start of the log that are garbage-collected. */
   readonly collected?: number
   /**
-   * Under retention, the number of batches at the end of each epoch that is not garbage-collected,
-   * and at the garbage-collection horizon. Otherwise it is empty.
+   * The numbers of batches that precede each epoch with a retention period, from the
+   * garbage-collection horizon on.
    */
-  readonly epochEnds?: readonly number[]
+  readonly epochStarts?: readonly number[]
   /** Returns a batch with its certificate, or undefined if the batch is pruned. */
   bodyOf(batchId: Id): { batch: Batch; certificate: Certificate } | undefined
   heightsOf(batchId: Id): ReadonlyMap<string, number> | undefined
@@ -49,20 +52,14 @@ export function executedBatchesIn(journal: () => Journal): ExecutedBatches {
     get pruned() {
       return journal().pruned
     },
-    get collected() {
-      return journal().manifest.retentionSeconds === undefined ? 0 : journal().logs.first
+    get hasRetention() {
+      return journal().manifest.retentionSeconds !== undefined
     },
-    get epochEnds() {
-      const { manifest, epochs, logs, closingReconfiguration } = journal()
-      if (manifest.retentionSeconds === undefined) return []
-      const ends = logs.first > 0 ? [logs.first] : []
-      const add = (batchId: Id | undefined) => {
-        const position = logs.positionOf(batchId ?? '')
-        return position !== undefined && ends.push(position + 1)
-      }
-      add(closingReconfiguration)
-      epochs.reconfigurations.findLast(({ batchId }) => !add(batchId))
-      return ends
+    get collected() {
+      return journal().logs.first
+    },
+    get epochStarts() {
+      return startsOfEpochsWithRetention(journal())
     },
     bodyOf(batchId) {
       const known = journal().get(batchId)
@@ -70,6 +67,23 @@ export function executedBatchesIn(journal: () => Journal): ExecutedBatches {
     },
     heightsOf: (batchId) => journal().logs.heightsOf(batchId),
   }
+}
+
+function startsOfEpochsWithRetention(journal: Journal): number[] {
+  const { manifest, epochs, logs, closingReconfiguration } = journal
+  const starts: number[] = []
+  // The executor applies a reconfiguration before the journal enters the next epoch.
+  const [closing] = journal.get(closingReconfiguration ?? '')?.batch.transactions ?? []
+  if (closing && manifestAfter(manifest, decodeReconfiguration(closing).step).retentionSeconds !== undefined)
+    starts.push(logs.count)
+  for (let back = 0; epochs.manifestOf(manifest.epoch - back)?.retentionSeconds !== undefined; back++) {
+    const batchId = epochs.reconfigurations.at(-1 - back)?.batchId
+    if (batchId === undefined) break
+    const position = logs.positionOf(batchId)
+    starts.push(position === undefined ? logs.first : position + 1)
+    if (position === undefined) break
+  }
+  return starts
 }
 
 /** The part of the executor that the log reads. */
@@ -103,13 +117,18 @@ export class ExecutedLog {
     return this.countOf(this.#batches.pruned)
   }
 
+  /** Whether the cluster has a retention period. */
+  get hasRetention(): boolean {
+    return this.#batches.hasRetention === true
+  }
+
   /**
-   * The number of transactions at the start of the log that are garbage-collected. Only the last of
-   * them, a reconfiguration, can still be looked up by its position.
+   * Under retention, the number of garbage-collected transactions at the start of the log. Only
+   * the last of them, a reconfiguration, can still be looked up by its position.
    */
   get collected(): number {
     const { collected = 0 } = this.#batches
-    return collected === 0 ? 0 : this.countOf(collected)
+    return collected > 0 && this.hasRetention ? this.countOf(collected) : 0
   }
 
   /**
@@ -117,8 +136,10 @@ export class ExecutedLog {
    * reconfigurations, so that the digest never needs garbage-collected history.
    */
   get digestStarts(): number[] {
-    const { epochEnds = [] } = this.#batches
-    return epochEnds.filter((end) => end <= this.#executor.executedBatches).map((end) => this.countOf(end) - 1)
+    const { epochStarts = [] } = this.#batches
+    return epochStarts
+      .filter((start) => start <= this.#executor.executedBatches)
+      .map((start) => this.countOf(start) - 1)
   }
 
   /** How many transactions of the log are in the first `batches` batches. */

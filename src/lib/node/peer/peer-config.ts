@@ -68,8 +68,7 @@ export interface LoadedPeer {
   follow: number[]
   sinks: readonly SinkSpec[]
   fromSnapshot: boolean
-  /** The period after which this peer prunes by itself, or undefined if it does not. */
-  retentionSeconds: number | undefined
+  archive: boolean
   /** The index of the first signer from which to request a snapshot. */
   first: number
 }
@@ -136,7 +135,7 @@ export async function loadPeer(config: PeerConfig, crypto: LoadedCrypto): Promis
     confirm,
     follow,
     fromSnapshot,
-    retentionSeconds: config.archive ? undefined : manifest.retentionSeconds,
+    archive: config.archive ?? false,
     first,
     sinks,
   }

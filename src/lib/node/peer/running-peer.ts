@@ -89,7 +89,7 @@ export class RunningPeer {
   readonly #stateSync: StateSyncRunner | undefined
   readonly #executor: Executor
   readonly #sinks: Sinks
-  /** Prunes the peer's store under retention. */
+  /** Prunes the peer's store under retention. It is absent during state sync. */
   readonly #checkpoints: CheckpointManager | undefined
   readonly #pruningReports: PruningReports
   readonly #metrics: Metrics
@@ -140,7 +140,7 @@ export class RunningPeer {
       if (!begins)
         checkpoints = restorePeer({
           ...{ store, base, records, learner, executor, log, failed: options.failed },
-          retentionSeconds: config.retentionSeconds,
+          archive: config.archive,
           sinksWaitingFor: (executed) => (running as RunningPeer).#sinks.waitingFor(executed),
         })
       const { manifest: own = config.manifest } = begins ? options.latestKnown : learner.journal
@@ -397,7 +397,7 @@ export class RunningPeer {
   #onStep(event: Event, effects: readonly Effect[]): void {
     this.#stateSync?.stepped(effects)
     this.#checkpoints?.onStep(event.now, effects.filter(({ type }) => type === 'persist').length)
-    if (this.#checkpoints) this.#restartIfLeftBehind(event)
+    if (this.#checkpoints?.followsRetention) this.#restartIfLeftBehind(event)
     for (const effect of effects) {
       if (effect.type !== 'suspect') continue
       const { signer, kind, reason, batchId } = effect

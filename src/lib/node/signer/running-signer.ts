@@ -52,7 +52,7 @@ import { FaultTracker } from './fault-tracker.js'
 import { signerLimitMeasures } from './measure-signer-limits.js'
 import type { IoFactories, RunningSignerOptions } from './running-signer-options.js'
 import { openApi } from './signer-api.js'
-import { PID_FILE, prunes } from './signer-config.js'
+import { PID_FILE } from './signer-config.js'
 import { registerSignerMetrics } from './signer-metrics.js'
 import { type ConfirmedSnapshot, SignerStateSync } from './signer-state-sync.js'
 import { SnapshotServer } from './snapshot-server.js'
@@ -126,7 +126,7 @@ export class RunningSigner {
         },
       )
       // A Byzantine signer uses no checkpoints, because its records may differ from its state.
-      const usesCheckpoints = !prunes(config) && !config.lie && isCheckpointable(machine)
+      const usesCheckpoints = config.snapshotEvery === 0 && !config.lie && isCheckpointable(machine)
       start = await readStartupState(store, usesCheckpoints, options.version, log)
       const batches =
         config.sinks.length > 0 ? executedBatchesIn(() => (running as RunningSigner).#epoch.journal) : undefined
@@ -373,30 +373,26 @@ export class RunningSigner {
         executor: this.#executor,
         store: this.#store,
         every: config.snapshotEvery,
-        retentionSeconds: config.retentionSeconds,
+        archive: config.archive,
+        hasSinks: config.sinks.length > 0,
         areTaken: (executed) =>
           // A signer that fetches past epochs has not verified its log yet.
-          !(config.retentionSeconds && this.#epoch.isFollowingLaterEpoch) &&
+          !(this.#followsRetention && this.#epoch.isFollowingLaterEpoch) &&
           executed <= this.#snapshotServer.pruningLimit &&
           this.#sinks.waitingFor(executed).length === 0,
         waitsFor: (executed) => [
           ...this.#sinks.waitingFor(executed).map((name) => ({ kind: 'sink' as const, name })),
-          ...(config.retentionSeconds ? [] : this.#epoch.signersLacking(executed)).map((signer) => ({
+          ...(this.#followsRetention ? [] : this.#epoch.signersLacking(executed)).map((signer) => ({
             kind: 'signer' as const,
             name: String(signer),
           })),
         ],
         restored: restoreProgressLogger(log),
         failed,
-        // Without retention, a signer with sinks never garbage-collects, because a sink may have to
-        // be compared with the whole history.
-        idsBehind:
-          config.sinks.length > 0 && !config.retentionSeconds
-            ? undefined
-            : (reconfigurationId) => {
-                log.info({ batchId: reconfigurationId }, 'garbage-collecting the history before the renewed epoch')
-                return tables.idsBehind(reconfigurationId)
-              },
+        idsBehind: (reconfigurationId) => {
+          log.info({ batchId: reconfigurationId }, 'garbage-collecting the history before the renewed epoch')
+          return tables.idsBehind(reconfigurationId)
+        },
       },
       start,
     )
@@ -436,7 +432,7 @@ export class RunningSigner {
     this.#checkpoints?.onStep(event.now, records)
     this.#pruningReports.onStep(event)
     if (this.#needsSnapshot) this.#stateSync.schedule()
-    else if (this.#options.config.retentionSeconds && !this.#pruningReports.areCredible) this.#stateSync.cancel()
+    else if (this.#followsRetention && !this.#pruningReports.areCredible) this.#stateSync.cancel()
     this.#stateLoss.reportLoss()
     this.#updateHealth()
   }
@@ -452,9 +448,17 @@ export class RunningSigner {
   get #needsSnapshot(): boolean {
     const { config } = this.#options
     const { needsSnapshot, unobtainableBatch, hasLostRecords, signer } = this.#epoch
-    if (config.retentionSeconds && this.#pruningReports.isLeftBehind && (!hasLostRecords || signer.isStateDisposable))
+    if (this.#followsRetention && this.#pruningReports.isLeftBehind && (!hasLostRecords || signer.isStateDisposable))
       return true
-    return needsSnapshot && !config.lie && (prunes(config) || unobtainableBatch !== undefined)
+    return (
+      needsSnapshot &&
+      !config.lie &&
+      (config.snapshotEvery > 0 || this.#followsRetention || unobtainableBatch !== undefined)
+    )
+  }
+
+  get #followsRetention(): boolean {
+    return this.#checkpoints?.followsRetention === true
   }
 
   /** Whether the signers of this signer's epoch may be too few to let it catch up. */
@@ -464,7 +468,7 @@ export class RunningSigner {
     if (this.#options.config.lie || this.#health === 'evicted' || this.#health === 'begins') return false
     // Too few signers may have kept this epoch to finalize it, but an archive node can supply it.
     const { suggestLaterEpoch, areCredible } = this.#pruningReports
-    if (suggestLaterEpoch && !(areCredible && this.#options.config.retentionSeconds)) return true
+    if (suggestLaterEpoch && !(areCredible && this.#followsRetention)) return true
     return self < 0 || hasLostRecords || (hasUnknownSigners && connected.size + 1 < manifest.quorum)
   }
 

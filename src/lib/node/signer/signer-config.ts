@@ -135,8 +135,8 @@ export interface LoadedConfig {
   acceptLostHistory: boolean
   batchSize: number
   snapshotEvery: number
-  /** The period after which this signer prunes by itself, or undefined if it does not. */
-  retentionSeconds: number | undefined
+  /** Whether the signer keeps everything even under retention. */
+  archive: boolean
   sinks: readonly SinkSpec[]
   faults: readonly LinkFault[]
   lie: AttackConfig | undefined
@@ -246,7 +246,7 @@ export async function loadConfig(
     batchSize,
     snapshotEvery,
     // A Byzantine signer keeps all records, as `checkAttack` explains.
-    retentionSeconds: archive || strategy ? undefined : manifest.retentionSeconds,
+    archive: archive || strategy !== undefined,
     sinks,
     faults,
     lie: strategy,
@@ -267,11 +267,6 @@ function acceptsLoss(
     `--accept-lost-history=${excerpt(named)} does not name this signer and is ignored; its public key begins with ${toHex(publicKey).slice(0, 12)}`,
   )
   return false
-}
-
-/** Whether a signer prunes, after a number of batches or after the retention period. */
-export function prunes({ snapshotEvery, retentionSeconds }: LoadedConfig): boolean {
-  return snapshotEvery > 0 || retentionSeconds !== undefined
 }
 
 /** Throws `BAD_INPUT` if `--snapshot-every` contradicts the manifest or `--archive`. */

@@ -18,7 +18,7 @@ import { WebhookSink } from './webhook-sink.js'
 /** The part of a node's configuration that its sinks need. */
 export interface SinksConfig {
   sinks: readonly SinkSpec[]
-  manifest: { clusterId: string; name: string; retentionSeconds?: number | undefined }
+  manifest: { clusterId: string; name: string }
   /** The store folder, which holds the positions of sinks that cannot report their own. */
   store: string
 }
@@ -32,12 +32,10 @@ const STOP_MS = 2_000
 export class Sinks {
   readonly #feeds: readonly SinkFeeder[]
   readonly #log: ExecutedLog | undefined
-  readonly #hasRetention: boolean
 
   /** The executor must keep its log if there are sinks. */
   constructor(config: SinksConfig, { log }: Pick<Executor, 'log'>, logger: Logger) {
     this.#log = log
-    this.#hasRetention = config.manifest.retentionSeconds !== undefined
     this.#feeds = config.sinks.map((spec) => {
       invariant(log, 'an executor that feeds sinks keeps its log')
       const { name, type, target } = spec
@@ -73,7 +71,7 @@ export class Sinks {
   waitingFor(batches: number): string[] {
     const transactions = this.#log?.countOf(batches) ?? 0
     return this.#feeds
-      .filter(({ deliveredCount, hasGap }) => deliveredCount < transactions && !(hasGap && this.#hasRetention))
+      .filter(({ deliveredCount, hasGap }) => deliveredCount < transactions && !(hasGap && this.#log?.hasRetention))
       .map(({ status }) => status.name)
   }
 }

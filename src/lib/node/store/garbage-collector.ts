@@ -53,6 +53,11 @@ export class GarbageCollector {
    * still read from them until the next garbage collection.
    */
   #previousFiles: ListFile[] = []
+  /**
+   * Whether the current collection began under retention. The batches after its horizon are then
+   * not pruned, and must stay readable.
+   */
+  #hasRetention = false
 
   constructor(private readonly options: GarbageCollectorOptions) {
     this.#spill = options.store.spill
@@ -70,6 +75,7 @@ export class GarbageCollector {
     prune: (summaries: SummaryList, summaryCount: number) => Promise<void>,
     replace: (summaries: SummaryList) => void,
   ): Promise<void> {
+    this.#hasRetention = this.options.signer.journal.manifest.retentionSeconds !== undefined
     return runInBackground(this.#stopping.signal, async (yieldPoint) => {
       const { signer, store, idsBehind } = this.options
       const retained = store.files.newSummaryList()
@@ -144,11 +150,6 @@ export class GarbageCollector {
     this.#spill = spill
     if (this.#hasRetention) unused.push(...this.#previousFiles.splice(0))
     for (const { file } of unused) await file.close()
-  }
-
-  /** Under retention, the batches after the horizon are not pruned, and must stay readable. */
-  get #hasRetention(): boolean {
-    return this.options.signer.journal.manifest.retentionSeconds !== undefined
   }
 
   get #isStopped(): boolean {

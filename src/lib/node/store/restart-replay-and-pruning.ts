@@ -14,7 +14,7 @@ import type { ExecutedBatch } from '../../core/events-and-effects.js'
 import { encodeEntry } from '../../core/journal/execution-history-entries.js'
 import { decodeRecord, isRollbackRecord, recordCodec } from '../../core/model/write-ahead-log-records.js'
 import type { Signer } from '../../core/signer.js'
-import { findGcHorizon, type GcHorizon } from '../../memory/garbage-collection.js'
+import { findGcHorizon } from '../../memory/garbage-collection.js'
 import { RetentionPruning } from '../../memory/pruning-after-retention-period.js'
 import { type Pruned, Pruning } from '../../memory/record-pruning.js'
 import type { Outcome } from '../execution/transaction-outcomes.js'
@@ -92,10 +92,15 @@ export async function readStartupState(
 export interface CheckpointManagerOptions extends Pick<GarbageCollectorOptions, 'executor' | 'store'> {
   /** The running signer or peer. */
   signer: Pick<Signer, 'journal' | 'hasLostRecords' | 'isVerifyingLog' | 'isHeldByAll' | 'restoreSnapshot'>
-  /** The number of executed batches between two prunings; 0 disables pruning. */
+  /** Without retention, the number of executed batches between two prunings; 0 disables them. */
   every: number
-  /** The period after which the node prunes, instead of after a number of batches. */
-  retentionSeconds?: number | undefined
+  /** Whether the node keeps everything even under retention. */
+  archive?: boolean
+  /**
+   * Whether the node has sinks. Without retention it then never garbage-collects, because a sink
+   * may have to be compared with the whole history.
+   */
+  hasSinks?: boolean
   /**
    * Whether all consumers of this node's log have finished with the first `executed` batches. The
    * consumers are the sinks (exporters of executed batches) and the peers (non-voting nodes).
@@ -111,7 +116,7 @@ export interface CheckpointManagerOptions extends Pick<GarbageCollectorOptions, 
   keeping?: { version: string; work?: number; failed: (error: unknown) => void }
   /**
    * Provides the table of transaction ids to use after a garbage collection. If this option is
-   * absent, the node garbage-collects only under retention, and then only its disk.
+   * absent, the node garbage-collects only its disk.
    */
   idsBehind?: GarbageCollectorOptions['idsBehind'] | undefined
 }
@@ -123,10 +128,11 @@ export interface CheckpointManagerOptions extends Pick<GarbageCollectorOptions, 
 type MachineCapture = Pick<Checkpoint, 'machine' | 'summaryCount'> & { spooled?: SpooledParts }
 
 export class CheckpointManager {
-  readonly #pruning: Pruning<MachineCapture> | RetentionPruning<MachineCapture>
+  readonly #pruning: Pruning<MachineCapture>
+  readonly #retention: RetentionPruning<MachineCapture>
   readonly #blockers = new PruningBlockers(() => this.#findBlockers())
   readonly #fastRestart: FastRestartCheckpoints | undefined
-  readonly #garbageCollector: GarbageCollector | undefined
+  readonly #garbageCollector: GarbageCollector
   readonly #index: ListFile | undefined
   #summaries: SummaryList
   /**
@@ -145,7 +151,7 @@ export class CheckpointManager {
     private readonly options: CheckpointManagerOptions,
     { checkpoint, summaries, index }: StartupState,
   ) {
-    const { signer, executor, store, every, retentionSeconds, idsBehind, restored } = options
+    const { signer, executor, store, every, idsBehind, restored } = options
     this.#summaries = summaries
     this.#index = index
     this.#records = checkpoint?.records.count ?? 0
@@ -153,23 +159,25 @@ export class CheckpointManager {
       index &&
       options.keeping &&
       new FastRestartCheckpoints({ signer, executor, store, summaries, index, ...options.keeping })
-    if (idsBehind || retentionSeconds)
-      this.#garbageCollector = new GarbageCollector({ signer, executor, store, idsBehind })
+    this.#garbageCollector = new GarbageCollector({ signer, executor, store, idsBehind })
     const restore = (indexEntries?: Iterator<IndexEntry>) =>
       checkpoint && restoreCheckpoint(checkpoint, { node: signer, executor, restored }, indexEntries)
     if (checkpoint?.kept) this.#fastRestart?.restore(checkpoint.kept.heads, restore)
     else restore()
     const { clusterId } = signer.journal.manifest
-    this.#pruning = retentionSeconds
-      ? new RetentionPruning({
-          node: signer,
-          retentionSeconds,
-          captureMachine: () => this.#spool(this.#captureMachine()),
-          releaseMachine: ({ spooled }) => void spooled?.close(),
-          areConsumed: options.areTaken,
-          clock: () => Date.now() / 1000,
-        })
-      : new Pruning(signer, clusterId, every, () => this.#captureMachine(), options.areTaken)
+    this.#pruning = new Pruning(signer, clusterId, every, () => this.#captureMachine(), options.areTaken)
+    this.#retention = new RetentionPruning({
+      node: signer,
+      captureMachine: () => this.#spool(this.#captureMachine()),
+      releaseMachine: ({ spooled }) => void spooled?.close(),
+      areConsumed: options.areTaken,
+      clock: () => Date.now() / 1000,
+    })
+  }
+
+  /** Whether the node prunes after the retention period. A cluster may adopt one while it runs. */
+  get followsRetention(): boolean {
+    return !this.options.archive && this.options.signer.journal.manifest.retentionSeconds !== undefined
   }
 
   #spool({ machine, summaryCount }: MachineCapture): MachineCapture {
@@ -223,14 +231,15 @@ export class CheckpointManager {
 
   /** Called after the journal has entered an epoch, before it applies any further record. */
   onEpochStarted(): void {
-    if (this.#pruning instanceof RetentionPruning) this.#pruning.onEpochStarted(this.#records)
+    if (this.followsRetention) this.#retention.onEpochStarted(this.#records)
   }
 
   /** Called after the state machine has applied a batch. `outcomes` excludes duplicates. */
   onBatchApplied(executed: ExecutedBatch, outcomes: readonly Outcome[]): void {
     this.#summaries.put(encodeEntry(summarizeBatch(executed, outcomes)))
-    this.#fastRestart?.onBatchApplied(executed.batch)
+    if (!this.followsRetention) this.#fastRestart?.onBatchApplied(executed.batch)
     this.#pruning.applied()
+    this.#retention.applied()
   }
 
   /**
@@ -239,17 +248,22 @@ export class CheckpointManager {
    */
   onStep(now: number, records: number): void {
     this.#records += records
-    this.#fastRestart?.poll(now, this.#records)
+    if (!this.followsRetention) this.#fastRestart?.poll(now, this.#records)
     this.#blockers.poll(now)
-    const pruned = !this.#writing && this.#pruning.poll(now, this.#records, this.options.store.written)
+    const pruned = !this.#writing && this.#pollPruning(now)
     if (!pruned) return
-    const { journal } = this.options.signer
-    const horizon = this.options.retentionSeconds ? pruned.horizon : findGcHorizon(journal, journal.pruned)
-    this.#writing = this.#prune(pruned, horizon)
+    this.#writing = this.#prune(pruned)
       .finally(() => pruned.machine.spooled?.close())
       .then(() => {
         this.#writing = undefined
       }, this.options.failed)
+  }
+
+  #pollPruning(now: number): Pruned<MachineCapture> | undefined {
+    const { signer, store, hasSinks } = this.options
+    if (this.followsRetention) return this.#retention.poll(now, store.written)
+    const pruned = this.#pruning.poll(now, this.#records, store.written)
+    return pruned && !hasSinks ? { ...pruned, horizon: findGcHorizon(signer.journal, signer.journal.pruned) } : pruned
   }
 
   /** What keeps this node from pruning records that are due. */
@@ -258,10 +272,10 @@ export class CheckpointManager {
   }
 
   #findBlockers(): Omit<PruningBlocker, 'sinceMs'>[] {
-    const { signer, every, retentionSeconds, waitsFor } = this.options
-    if (!every && !retentionSeconds) return []
+    const { signer, every, waitsFor } = this.options
+    if (!every && !this.followsRetention) return []
     if (signer.hasLostRecords || signer.isVerifyingLog) return [{ kind: 'self', name: '' }]
-    const { due } = this.#pruning
+    const { due } = this.followsRetention ? this.#retention : this.#pruning
     return due === undefined ? [] : (waitsFor?.(due) ?? [])
   }
 
@@ -269,14 +283,16 @@ export class CheckpointManager {
    * Writes a checkpoint that replaces the pruned records, and deletes the history before the
    * garbage-collection horizon, if there is one.
    */
-  async #prune(
-    { records, journal, machine: { machine, summaryCount } }: Pruned<MachineCapture>,
-    horizon: GcHorizon | undefined,
-  ): Promise<void> {
+  async #prune({
+    records,
+    journal,
+    machine: { machine, summaryCount },
+    horizon,
+  }: Pruned<MachineCapture>): Promise<void> {
     const { store } = this.options
     const prune = (summaries: SummaryList, count: number) =>
       store.prune(records, { summaries, summaryCount: count, journal, machine })
-    if (!horizon || !this.#garbageCollector) return prune(this.#summaries, summaryCount - this.#replaced)
+    if (!horizon) return prune(this.#summaries, summaryCount - this.#replaced)
     this.#isCollecting = true
     await this.#garbageCollector.collect(
       horizon,
@@ -320,15 +336,15 @@ export class CheckpointManager {
    * last event.
    */
   async end(): Promise<void> {
-    this.#garbageCollector?.stop()
-    await this.#fastRestart?.end(this.#records)
+    this.#garbageCollector.stop()
+    if (!this.followsRetention) await this.#fastRestart?.end(this.#records)
     await this.#writing
   }
 
   /** Closes the files. Call this only when no more transaction outcomes will be read. */
   async close(): Promise<void> {
-    if (this.#pruning instanceof RetentionPruning) this.#pruning.close()
-    await this.#garbageCollector?.close()
+    this.#retention.close()
+    await this.#garbageCollector.close()
     for (const list of [this.#summaries, this.#index]) await list?.file.close()
   }
 }
