@@ -14,19 +14,21 @@ const cluster = new DoubleSpend()
 test.after(() => cluster.end())
 
 test('a signer that executed the same batches in another order is detected, and a lagging signer is not compared', () => {
-  const told = (index: number, executedDigest: string | null, orderDigest: string) => ({
-    index,
-    executedDigest,
-    orderDigest,
+  const told = (index: number, executedDigest: string | null, order: string, machineDigest = 'm') => ({
+    ...{ index, executedDigest, machineDigest },
+    ...{ orderDigest: null, epochOrderDigest: order },
   })
   assert.equal(
-    findDivergentOrders([told(0, 'ab', 'ab'), told(1, 'ab', 'ab'), told(2, 'a', 'a'), told(3, null, 'b')]),
+    findDivergentOrders([told(0, 'ab', 'ab'), told(1, 'ab', 'ab'), told(2, 'a', 'a'), told(3, null, 'b')], true),
     [],
   )
   assert.equal(
-    findDivergentOrders([told(0, 'ab', 'ab'), told(1, 'ab', 'ba'), told(2, 'a', 'a'), told(3, 'ab', 'ab')]),
+    findDivergentOrders([told(0, 'ab', 'ab'), told(1, 'ab', 'ba'), told(2, 'a', 'a'), told(3, 'ab', 'ab')], true),
     [[0, 3], [1]],
   )
+  const inEarlierEpoch = [told(0, 'ab', '', 'ab'), told(1, 'ab', '', 'ba')]
+  assert.equal(findDivergentOrders(inEarlierEpoch, true), [[0], [1]])
+  assert.equal(findDivergentOrders(inEarlierEpoch, false), [], 'a custom state machine may be at fault itself')
 })
 
 test('without the guard, honest signers disagree on who has the money, status reports it, and evidence names the Byzantine signers', async () => {

@@ -53,7 +53,8 @@ export default class ClusterRestart extends MusigCommand {
     this.log(`${sentenceSubjectOf(nodes)} up again${othersText(nodes, restarted.signers)}.`)
     const folder = new ClusterFolder(home, flags.cluster)
     if (flags.byzantine !== undefined) for (const line of provokeHint(folder)) this.log(line)
-    for (const line of nonVotingWarnings(await clusterStatus(folder), restarted.signers)) this.warn(line)
+    for (const line of nonVotingWarnings(await clusterStatus(folder, { digests: 'none' }), restarted.signers))
+      this.warn(line)
     return restarted
   }
 }

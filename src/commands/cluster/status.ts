@@ -10,6 +10,7 @@ import { portOf } from '../../lib/cluster/local/check-immutable-settings.js'
 import { networkLines } from '../../lib/cluster/local/inject-network-faults.js'
 import { formatSignerRanges } from '../../lib/cluster/local/saved-network-faults.js'
 import { isRemoteCluster } from '../../lib/cluster/remote-cluster.js'
+import { comparableOrderOf, missingDigestLines } from '../../lib/cluster/status/collect-digests.js'
 import { type ClusterStatus, clusterStatus } from '../../lib/cluster/status/collect-status.js'
 import { connectionLines } from '../../lib/cluster/status/connection-problems.js'
 import { limitLines } from '../../lib/cluster/status/limit-reports.js'
@@ -56,7 +57,7 @@ States of a peer:
 - begins: it is fetching and verifying a snapshot.
 - no signer: it cannot reach any signer.
 
-Nodes with the same order digest have executed the same batches in the same order. Signers started with --byzantine are listed with their attack strategies.
+Nodes with the same order digest have executed the same batches in the same order. The digest in the table covers the current epoch, unless a node runs an earlier release. Signers started with --byzantine are listed with their attack strategies.
 
 A warning appears before a node reaches a limit, such as its disk space or the size of a snapshot, and when a sink or a signer blocks pruning. Such warnings do not change the exit code.
 
@@ -80,16 +81,21 @@ The exit code is 1 if fewer than a quorum of signers are ready, if honest signer
       await this.interruptible((signal) => this.watch(folder, signal))
       return undefined
     }
-    const status = await clusterStatus(folder)
+    const status = await this.collect(folder)
     if (!status.ready || status.orders.length + status.machine.differing.length > 0) this.markCheckFailed()
     this.show(status)
     return status
   }
 
+  /** Only the JSON output has the field `orderDigest`, which can be slow with many keys. */
+  private collect(folder: ClusterFolder): Promise<ClusterStatus> {
+    return clusterStatus(folder, { digests: this.jsonEnabled() ? 'all' : 'incremental' })
+  }
+
   private async watch(folder: ClusterFolder, signal: AbortSignal): Promise<void> {
     this.note('Watching; Ctrl-C ends it.')
     while (!signal.aborted) {
-      const status = await clusterStatus(folder)
+      const status = await this.collect(folder)
       if (this.jsonEnabled()) this.logJsonLine(status)
       else {
         clearScreen()
@@ -122,7 +128,7 @@ The exit code is 1 if fewer than a quorum of signers are ready, if honest signer
         signer.state,
         ...(far ? [new URL(signer.url).host] : [signer.pid ?? undefined, portOf(signer.url)]),
         signer.executed ?? undefined,
-        signer.orderDigest?.slice(0, SHOWN_ID_DIGITS),
+        comparableOrderOf(signer)?.slice(0, SHOWN_ID_DIGITS),
         signer.machineDigest?.slice(0, SHOWN_ID_DIGITS),
       ]),
     )
@@ -149,6 +155,7 @@ The exit code is 1 if fewer than a quorum of signers are ready, if honest signer
       ...versionLines(status),
       ...connectionLines(status),
       ...nonVotingWarnings(status),
+      ...missingDigestLines(status),
       ...orderWarnings(status.orders),
       ...machineWarnings(status),
       ...limitLines(status.limitWarnings),
@@ -167,7 +174,7 @@ The exit code is 1 if fewer than a quorum of signers are ready, if honest signer
         portOf(peer.url),
         peer.executed ?? undefined,
         peer.behind ?? undefined,
-        peer.orderDigest?.slice(0, SHOWN_ID_DIGITS),
+        comparableOrderOf(peer)?.slice(0, SHOWN_ID_DIGITS),
         peer.machineDigest?.slice(0, SHOWN_ID_DIGITS),
       ]),
     )

@@ -183,7 +183,7 @@ export default class ClusterUp extends MusigCommand {
       const up = await this.bringUp(home, flags.cluster, wanted, signal)
       if (longestMs > 0) await applyRegionLatencies(home, flags.cluster, plan?.distanceMs ?? (() => 0))
       // Digests are slow to compute if there are many keys, and only --json prints them.
-      const status = await clusterStatus(up.folder, { isBrief: !this.jsonEnabled() })
+      const status = await clusterStatus(up.folder, { digests: this.jsonEnabled() ? 'all' : 'none' })
       this.printSummary(up, status)
       for (const line of nonVotingWarnings(status)) this.warn(line)
       const result = {

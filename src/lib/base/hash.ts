@@ -6,12 +6,19 @@ import { sha256 as portableSha256 } from '@noble/hashes/sha2.js'
 import { concat, concatTransient, fromHex, type Id, putHex, toHex, utf8 } from './bytes.js'
 import { getOrAdd } from './collections.js'
 
+/** Computes a SHA-256 digest from input that arrives in parts. */
+interface Hasher {
+  update(part: Uint8Array): unknown
+  digest(): Uint8Array
+}
+
 /**
  * Node's native SHA-256, which is several times as fast for short input. Browsers have no
  * synchronous equivalent.
  */
 interface NodeCrypto {
   hash(algorithm: 'sha256', data: Uint8Array, encoding: 'hex' | 'latin1'): string
+  createHash(algorithm: 'sha256'): Hasher
 }
 const { process } = globalThis as { process?: { getBuiltinModule?: (name: string) => NodeCrypto | undefined } }
 const nodeCrypto = process?.getBuiltinModule?.('node:crypto')
@@ -57,6 +64,13 @@ export function statementDigest(tag: string, clusterId: Id, content: Uint8Array)
 /** The digest of a statement as an id; the content may consist of several parts. */
 export function statementId(tag: string, clusterId: Id, ...content: Uint8Array[]): Id {
   return sha256Id(framed(tag, clusterId, content))
+}
+
+/** Starts the digest of a statement whose content is too large to hash in one call. */
+export function statementHasher(tag: string, clusterId: Id): Hasher {
+  const hasher = nodeCrypto ? nodeCrypto.createHash('sha256') : portableSha256.create()
+  hasher.update(framed(tag, clusterId, []))
+  return hasher
 }
 
 /**

@@ -73,7 +73,7 @@ export class LoadGenerator {
    * respond, even if the workload needs no setup.
    */
   async prepare(onProgress: (detail: string) => void): Promise<void> {
-    await this.#client.status()
+    await this.#client.briefStatus()
     const waiting = this.#traffic.setupTransactions()
     for (let at = 0; at < waiting.length; at += 250) {
       onProgress(`${at} of ${waiting.length} accounts`)

@@ -155,7 +155,7 @@ async function waitForConvergence({ client, folder }: ClusterConnection, signal:
   const startedAt = performance.now()
   for (;;) {
     signal.throwIfAborted()
-    const { signers } = await clusterStatus(folder, { isBrief: true })
+    const { signers } = await clusterStatus(folder, { digests: 'none' })
     const honest = signers.filter(({ lie: strategy, state }) => strategy === null && !INACTIVE_STATES.includes(state))
     const responses = await Promise.all(
       honest.map(async ({ index }) => {
@@ -240,7 +240,7 @@ export async function checkDurability(
 }
 
 async function transactionsIn(client: Client): Promise<number> {
-  return (await client.status()).transactions
+  return (await client.briefStatus()).transactions
 }
 
 function latencyAt(percentile: number): (loadResult: LoadResult) => number {

@@ -112,7 +112,7 @@ export class ClusterInspector {
     const { tookMs, endedAt, orders, machine } = this.#lastComparison ?? {}
     const isBrief = endedAt !== undefined && at - endedAt < COMPARISON_PAUSE_FACTOR * (tookMs ?? 0)
     const { folder, client } = this.#connection
-    const status = await clusterStatus(folder, { isBrief, client })
+    const status = await clusterStatus(folder, { digests: isBrief ? 'none' : 'incremental', client })
     if (isBrief) return { ...status, orders: orders ?? status.orders, machine: machine ?? status.machine }
     const now = performance.now()
     this.#lastComparison = { tookMs: now - at, endedAt: now, orders: status.orders, machine: status.machine }

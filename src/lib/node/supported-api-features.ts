@@ -17,6 +17,7 @@ export const CAPABILITIES = {
   'subscribe-after': 'resuming a subscription',
   'subscribe-history': 'checking that a cursor belongs to the cluster’s history',
   'reconfiguration-v2': 'version 2 reconfigurations',
+  'status-incremental': 'a status with only the incremental digests',
 } as const
 
 /** The name of a capability. */

@@ -10,10 +10,9 @@ import { nextChainHead } from '../base/hash.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import type { Transaction } from '../core/model/transaction.js'
 import { EMPTY_RECEIPT, hasEmptyTransactions, isEmptyTransaction } from './empty-transaction.js'
-import { Table } from './key-value-table-with-digest.js'
+import { declareWholeState, Table } from './key-value-table-with-digest.js'
 import type { Position, Receipt, StateMachine } from './state-machine.js'
 import { hasIncrementalDigests } from './state-machine-versions.js'
-import type { SlicedDigest } from './table-digest-interface.js'
 
 /** The head of an empty log. */
 const NO_HEAD = '00'.repeat(32)
@@ -82,6 +81,7 @@ export class Append implements StateMachine {
     this.#hasEmptyTransactions = hasEmptyTransactions({ machine: 'append', version })
     const isIncremental = hasIncrementalDigests({ machine: 'append', version })
     this.#logs = new Table('append', text(LIMITS.keyBytes, 1), object({ count: uint(), head: id }), { isIncremental })
+    declareWholeState(this, this.#logs)
   }
 
   check(): string | undefined {
@@ -122,10 +122,6 @@ export class Append implements StateMachine {
 
   digest(): Uint8Array {
     return this.#logs.digest()
-  }
-
-  get slicedDigest(): SlicedDigest {
-    return this.#logs.slicedDigest
   }
 
   snapshot(): Uint8Array {

@@ -21,7 +21,7 @@ import {
 import type { Json } from './deterministic-json.js'
 import { queryDocuments } from './document-queries.js'
 import { EMPTY_RECEIPT, hasEmptyTransactions, isEmptyTransaction } from './empty-transaction.js'
-import { Table } from './key-value-table-with-digest.js'
+import { declareWholeState, Table } from './key-value-table-with-digest.js'
 import {
   checkExactNumbers,
   type Draft,
@@ -36,7 +36,6 @@ import {
 import { findIgnoredGuard } from './reject-ineffective-document-preconditions.js'
 import type { Position, Receipt, StateMachine } from './state-machine.js'
 import { hasIncrementalDigests } from './state-machine-versions.js'
-import type { SlicedDigest } from './table-digest-interface.js'
 
 export { MAX_DOCUMENT_BYTES } from './apply-document-change.js'
 
@@ -248,6 +247,7 @@ export class Documents implements StateMachine {
       : (['documents/2', expiringEntryCodec] as const)
     const isIncremental = hasIncrementalDigests({ machine: 'documents', version })
     this.#documents = new Table(table, name, entry, { isSorted: true, isIncremental })
+    declareWholeState(this, this.#documents)
   }
 
   check(transaction: Transaction): string | undefined {
@@ -284,10 +284,6 @@ export class Documents implements StateMachine {
 
   digest(): Uint8Array {
     return this.#documents.digest()
-  }
-
-  get slicedDigest(): SlicedDigest {
-    return this.#documents.slicedDigest
   }
 
   snapshot(): Uint8Array {

@@ -6,6 +6,7 @@ import { type Codec, fromCbor, mapOf, object, oneOf, toCbor } from '../base/code
 import { inChunks } from '../base/collections.js'
 import { finishSteps } from '../base/work-in-steps.js'
 import { SortedKeys } from './sorted-string-set.js'
+import type { StateMachine } from './state-machine.js'
 import { HashTreeDigest } from './table-digest-as-hash-tree.js'
 import { FixedBucketsDigest } from './table-digest-in-fixed-buckets.js'
 import { type Entry, type SlicedDigest, type TableDigest, valuesOf } from './table-digest-interface.js'
@@ -137,4 +138,17 @@ export class Table<V extends object> {
     this.#sorted?.clear()
     for (const { entries } of parts) for (const [key, value] of entries) this.set(key, value)
   }
+}
+
+/** The table of each built-in state machine. It is not part of the machines' public interface. */
+const tables = new WeakMap<StateMachine, { readonly slicedDigest: SlicedDigest }>()
+
+/** Declares that the digest of a state machine is the digest of this table. */
+export function declareWholeState<V extends object>(machine: StateMachine, table: Table<V>): void {
+  tables.set(machine, table)
+}
+
+/** Returns the sliced form of a built-in state machine's digest, or undefined for a custom one. */
+export function slicedDigestOf(machine: StateMachine): SlicedDigest | undefined {
+  return tables.get(machine)?.slicedDigest
 }

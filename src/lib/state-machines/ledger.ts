@@ -8,7 +8,7 @@ import { equalBytes, toHex } from '../base/bytes.js'
 import { bytes, checked, type Decoded, object, oneOf, rejectValue, uint } from '../base/codec.js'
 import type { Transaction } from '../core/model/transaction.js'
 import { EMPTY_RECEIPT, hasEmptyTransactions, isEmptyTransaction } from './empty-transaction.js'
-import { Table } from './key-value-table-with-digest.js'
+import { declareWholeState, Table } from './key-value-table-with-digest.js'
 import {
   checkExactNumbers,
   type Draft,
@@ -20,7 +20,6 @@ import {
 } from './parse-operation-payloads.js'
 import type { Receipt, StateMachine } from './state-machine.js'
 import { hasIncrementalDigests } from './state-machine-versions.js'
-import type { SlicedDigest } from './table-digest-interface.js'
 
 /** The maximum opening balance of an account. */
 export const MAX_OPENING = 1_000_000
@@ -94,6 +93,7 @@ export class Ledger implements StateMachine {
     this.#hasEmptyTransactions = hasEmptyTransactions({ machine: 'ledger', version })
     const isIncremental = hasIncrementalDigests({ machine: 'ledger', version })
     this.#accounts = new Table('ledger', name, account, { isIncremental })
+    declareWholeState(this, this.#accounts)
   }
 
   check(transaction: Transaction): string | undefined {
@@ -127,10 +127,6 @@ export class Ledger implements StateMachine {
 
   digest(): Uint8Array {
     return this.#accounts.digest()
-  }
-
-  get slicedDigest(): SlicedDigest {
-    return this.#accounts.slicedDigest
   }
 
   snapshot(): Uint8Array {

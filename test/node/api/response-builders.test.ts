@@ -11,8 +11,7 @@ import { type Batch, makeBatch, transactionId } from '../../../src/lib/core/mode
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
 import { BatchTimeline } from '../../../src/lib/diagnostics/batch-timeline.js'
 import { compactMemory } from '../../../src/lib/memory/create-memory-efficient-journal-tables.js'
-import { BackgroundLogHasher } from '../../../src/lib/node/api/background-log-hashing.js'
-import { digestsOf } from '../../../src/lib/node/api/node-status.js'
+import { hashInBackground } from '../../../src/lib/node/api/background-hashing.js'
 import {
   batchResponse,
   candidateBatchIds,
@@ -21,6 +20,7 @@ import {
   transactionResponse,
 } from '../../../src/lib/node/api/response-builders.js'
 import { healthOf, type SignerStatusSource } from '../../../src/lib/node/api/signer-status.js'
+import { StatusDigests } from '../../../src/lib/node/api/status-digests.js'
 import { Executor } from '../../../src/lib/node/execution/executor.js'
 import { MachineMonitor } from '../../../src/lib/node/execution/state-machine-monitor.js'
 import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
@@ -109,11 +109,12 @@ function setUp() {
   return { subject, arrive, commit, txId }
 }
 
-test('the two state digests are consistent: neither includes a batch that is executed but not yet durable', () => {
+test('the two state digests are consistent: neither includes a batch that is executed but not yet durable', async () => {
   const { subject, arrive, commit } = setUp()
+  const digests = new StatusDigests(subject)
   const [first, second] = [arrive('d'), arrive('e')]
   commit(first, 0, [], { m: 4, inc: new Map() })
-  const before = digestsOf(subject)
+  const before = await digests.read(false)
   assert.is(before.orderDigest, subject.journal.logs.orderDigest)
   const { certificate } = subject.journal.get(first.id)?.committed ?? {}
   assert.ok(certificate)
@@ -121,13 +122,15 @@ test('the two state digests are consistent: neither includes a batch that is exe
   const [executed] = certificate
     ? subject.journal.apply({ type: 'certificate', certificate: { ...certificate, batchId: second.id } })
     : []
-  const during = digestsOf(subject)
-  assert.equal([during.orderDigest, during.machineDigest], [before.orderDigest, before.machineDigest])
+  const during = await digests.read(false)
+  assert.equal(during, { ...before, executedDigest: null })
   if (executed) subject.executor.execute(executed)
-  const after = digestsOf(subject)
+  const after = await digests.read(false)
   assert.is(after.orderDigest, subject.journal.logs.orderDigest)
   assert.is.not(after.orderDigest, before.orderDigest)
+  assert.is.not(after.epochOrderDigest, before.epochOrderDigest)
   assert.is.not(after.machineDigest, before.machineDigest)
+  digests.stop()
 })
 
 test('score and votes of phase 3 are the agreed ones, over all signers', () => {
@@ -230,17 +233,6 @@ function longLogs(batches: number) {
   return logs
 }
 
-test('heads of long logs are computed between other work', async () => {
-  const logs = longLogs(400)
-  const ahead = new BackgroundLogHasher(() => logs)
-  let turns = 0
-  const timer = setInterval(() => turns++, 1)
-  await ahead.hashAll()
-  clearInterval(timer)
-  ahead.stop()
-  assert.ok(turns > 1, `${turns} turns for others`)
-})
-
 test('heads are computed in advance, so that the first request does not block the signer', async () => {
   const logs = longLogs(20)
   const hash = logs.hash.bind(logs)
@@ -249,9 +241,9 @@ test('heads are computed in advance, so that the first request does not block th
     isThrough = hash(isTime)
     return isThrough
   }
-  const ahead = new BackgroundLogHasher(() => logs)
+  const stop = hashInBackground([{ work: () => logs, maxUnhashed: 0 }])
   await until('all heads', () => isThrough)
-  ahead.stop()
+  stop()
 })
 
 test('a signer is ready if it reaches a quorum, including itself', () => {

@@ -153,7 +153,7 @@ function throwIfEnded(folder: ClusterFolder, signers: readonly StartedSigner[]):
 
 /** Updates a signer's status. */
 async function pollSigner(client: Client, record: ClusterRecord, started: StartedSigner): Promise<void> {
-  const status = await statusOf(client, started.signer, true)
+  const status = await statusOf(client, started.signer)
   if (!status) return
   started.executed ??= status.executed
   started.links = isReadyInLaterEpoch(status, record) ? started.reachable : status.connected.length + 1

@@ -175,11 +175,10 @@ export async function peerStatusOf(
   client: Client,
   record: ClusterRecord,
   { index }: PeerRecord,
-  isBrief = false,
   failed: (error: unknown) => void = () => {},
 ): Promise<Brief<PeerStatusResponse> | undefined> {
   try {
-    const status = await readPeerStatus(client, index, STATUS_TIMEOUT_MS, isBrief)
+    const status = await readPeerStatus(client, index, STATUS_TIMEOUT_MS)
     if (status.role === 'peer' && status.clusterId === record.id) return status
     failed(new Error('another node responds there'))
   } catch (error) {

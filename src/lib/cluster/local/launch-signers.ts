@@ -119,18 +119,13 @@ export async function abortStart(
 }
 
 /**
- * Returns a signer's status, or undefined if the signer does not respond or another process
- * responds at its address. `isBrief` omits the digests. Throws `Unauthorized` if the signer rejects
- * the token.
+ * Returns a signer's status without digests, or undefined if the signer does not respond or another
+ * process responds at its address. Throws `Unauthorized` if the signer rejects the token.
  */
-export async function statusOf(
-  client: Client,
-  signer: SignerRecord,
-  isBrief = false,
-): Promise<Brief<SignerStatusResponse> | undefined> {
+export async function statusOf(client: Client, signer: SignerRecord): Promise<Brief<SignerStatusResponse> | undefined> {
   try {
     const requestOptions = { from: signer.index, timeoutMs: STATUS_TIMEOUT_MS }
-    const status = await readSignerStatus(client, requestOptions, isBrief)
+    const status = await readSignerStatus(client, requestOptions)
     return status.publicKey === toHex(signer.publicKey) ? status : undefined
   } catch (error) {
     if (error instanceof Unauthorized) throw error

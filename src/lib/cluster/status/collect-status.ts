@@ -31,6 +31,7 @@ import { peerProcessName, peerStatusOf } from '../local/launch-peers.js'
 import { STATUS_TIMEOUT_MS } from '../local/launch-signers.js'
 import { isPaused, processesOf } from '../local/process-control.js'
 import { isRemoteCluster } from '../remote-cluster.js'
+import { NO_DIGESTS, type NodeDigests, withDigests } from './collect-digests.js'
 import { type ConnectionProblems, readLinkProblems, reasonOfFailure } from './connection-problems.js'
 import { pollManifest } from './find-current-manifest.js'
 import { findLimitWarnings, type NodeLimitWarning, readLimits } from './limit-reports.js'
@@ -51,7 +52,7 @@ type ProcessState = 'paused' | 'silent' | 'down'
 type SignerState = Health | ProcessState | 'partitioned'
 
 /** One signer, as `cluster status --json` prints it. */
-export interface SignerStatus extends ConnectionProblems, Software {
+export interface SignerStatus extends ConnectionProblems, Software, NodeDigests {
   index: number
   name: string
   publicKey: string
@@ -73,10 +74,6 @@ export interface SignerStatus extends ConnectionProblems, Software {
   /** The attack strategy; null for an honest signer. */
   lie: string | null
   executed: number | null
-  orderDigest: string | null
-  /** A digest of the set of executed batches, independent of their order. */
-  executedDigest: string | null
-  machineDigest: string | null
   /** The failures and slow transactions of the signer's state machine. */
   machine: MachineReport | null
   /** How much of each limit the node has used; null if it does not report limits. */
@@ -86,7 +83,7 @@ export interface SignerStatus extends ConnectionProblems, Software {
 type PeerState = PeerHealth | ProcessState
 
 /** One peer, as `cluster status --json` prints it. */
-interface PeerStatus extends ConnectionProblems, Software {
+interface PeerStatus extends ConnectionProblems, Software, NodeDigests {
   index: number
   name: string
   url: string
@@ -100,8 +97,6 @@ interface PeerStatus extends ConnectionProblems, Software {
    */
   behind: number | null
   behindMs: number | null
-  orderDigest: string | null
-  machineDigest: string | null
   machine: MachineReport | null
   /** The suspicious behaviour of signers that the peer has observed. */
   suspicion: Suspicion[]
@@ -148,19 +143,24 @@ export interface ClusterStatus {
 }
 
 /**
- * Returns the status of a cluster. `isBrief` skips the digests, which are expensive if there are
- * many keys. A caller that polls can pass its own `client`. Throws `NOT_FOUND` for an unknown
- * cluster, and an error for a damaged file.
+ * The digests in a status. `incremental` omits the `orderDigest` if all nodes can be compared
+ * without it, because its cost can grow with the number of keys.
+ */
+type DigestChoice = 'none' | 'incremental' | 'all'
+
+/**
+ * Returns the status of a cluster. A caller that polls can pass its own `client`. Throws
+ * `NOT_FOUND` for an unknown cluster, and an error for a damaged file.
  */
 export async function clusterStatus(
   folder: ClusterFolder,
-  { isBrief = false, client }: { isBrief?: boolean; client?: Client } = {},
+  { digests = 'all', client }: { digests?: DigestChoice; client?: Client } = {},
 ): Promise<ClusterStatus> {
   const record = folder.read()
-  if (client) return collectStatus(client, folder, record, isBrief)
+  if (client) return collectStatus(client, folder, record, digests)
   const own = new Client({ clusterFile: folder.file })
   try {
-    return await collectStatus(own, folder, record, isBrief)
+    return await collectStatus(own, folder, record, digests)
   } finally {
     own.close()
   }
@@ -170,19 +170,19 @@ async function collectStatus(
   client: Client,
   folder: ClusterFolder,
   record: ClusterRecord,
-  isBrief: boolean,
+  digests: DigestChoice,
 ): Promise<ClusterStatus> {
   const running = new Map((await processesOf(folder)).map(({ name, pid }) => [name, pid]))
   const isRemote = isRemoteCluster(record)
   const peerResponses = Promise.all(
-    record.peers.map((peer) => statusOfPeer(client, record, peer, running.get(peerProcessName(peer)) ?? null, isBrief)),
+    record.peers.map((peer) => statusOfPeer(client, record, peer, running.get(peerProcessName(peer)) ?? null)),
   )
   const reported = await Promise.all(
     record.signers.map(async (signer): Promise<Omit<SignerStatus, 'seat'>> => {
       const pid = running.get(processName(signer.index, record)) ?? null
       const paused = pid !== null && (await isPaused(pid))
       const runs = pid !== null || isRemote
-      const { status, health, unreachable = null } = !runs || paused ? {} : await querySigner(client, signer, isBrief)
+      const { status, health, unreachable = null } = !runs || paused ? {} : await querySigner(client, signer)
       return {
         index: signer.index,
         name: signer.name,
@@ -200,9 +200,7 @@ async function collectStatus(
         returning: status?.returning ?? null,
         lie: attackOf(signer.index, record)?.strategy ?? null,
         executed: status?.executed ?? null,
-        orderDigest: status?.orderDigest ?? null,
-        executedDigest: status?.executedDigest ?? null,
-        machineDigest: status?.machineDigest ?? null,
+        ...NO_DIGESTS,
         machine: status?.machine ?? null,
         limits: readLimits(status?.limits),
       }
@@ -214,7 +212,7 @@ async function collectStatus(
     manifest.signers.map(({ publicKey }, manifestIndex) => [toHex(publicKey), manifestIndex]),
   )
   const indexes = new Map(reported.map(({ index, publicKey }) => [manifestIndexes.get(publicKey), index]))
-  const signers = reported.map((signer): SignerStatus => {
+  const briefSigners = reported.map((signer): SignerStatus => {
     const { returning, publicKey } = signer
     const awaits = returning?.awaits.flatMap((manifestIndex) => indexes.get(manifestIndex) ?? []) ?? []
     // A signer that cannot link may still be in an earlier epoch, with other indexes.
@@ -227,13 +225,15 @@ async function collectStatus(
       returning: returning && { ...returning, awaits },
     }
   })
-  const ready = signers.filter(({ state }) => state === 'ready').length >= quorum
+  const ready = briefSigners.filter(({ state }) => state === 'ready').length >= quorum
   const bounds = { n, quorum, crashBound, asyncByzantineBound, syncByzantineBound, deltaMs }
-  const peers = (await peerResponses).map((peer) => ({
+  const briefPeers = (await peerResponses).map((peer) => ({
     ...peer,
     linkProblems: readLinkProblems(peer.linkProblems, indexes),
   }))
-  const agreement = isBrief ? compareMachines([]) : await agreementIn(client, machine, signers, peers)
+  const brief = { signers: briefSigners, peers: briefPeers }
+  const { signers, peers } = digests === 'none' ? brief : await withDigests(client, brief, digests === 'incremental')
+  const agreement = await agreementIn(client, machine, signers, peers)
   return {
     cluster: record.name,
     id: record.id,
@@ -249,6 +249,7 @@ async function collectStatus(
     // A signer that is still verifying its log after a restart may yet roll back its order.
     orders: findDivergentOrders(
       signers.filter(({ lie: strategy, state }) => strategy === null && state !== 'compares'),
+      !isMachineFile(machine),
     ),
     machine: { name: machine, ...agreement },
     network: networkOf(folder),
@@ -276,11 +277,10 @@ function indexesIn(folder: ClusterFolder, record: ClusterRecord, epoch: number |
 async function querySigner(
   client: Client,
   signer: SignerRecord,
-  isBrief: boolean,
 ): Promise<{ status?: Brief<SignerStatusResponse>; health?: Health | undefined; unreachable?: string }> {
   const requestOptions = { from: signer.index, timeoutMs: STATUS_TIMEOUT_MS }
   try {
-    const status = await readSignerStatus(client, requestOptions, isBrief)
+    const status = await readSignerStatus(client, requestOptions)
     return status.publicKey === toHex(signer.publicKey) ? { status } : { unreachable: 'another node responds there' }
   } catch (error) {
     if (!(error instanceof Unauthorized)) return { unreachable: reasonOfFailure(error) }
@@ -309,7 +309,6 @@ async function statusOfPeer(
   record: ClusterRecord,
   peer: PeerRecord,
   pid: number | null,
-  isBrief: boolean,
 ): Promise<PeerStatus> {
   const { index, name, url, confirm } = peer
   const paused = pid !== null && (await isPaused(pid))
@@ -317,7 +316,7 @@ async function statusOfPeer(
   const failed = (error: unknown) => {
     unreachable = reasonOfFailure(error)
   }
-  const status = pid === null || paused ? undefined : await peerStatusOf(client, record, peer, isBrief, failed)
+  const status = pid === null || paused ? undefined : await peerStatusOf(client, record, peer, failed)
   return {
     ...{ index, name, url, pid, confirm },
     state: pid === null ? 'down' : paused ? 'paused' : (status?.health ?? 'silent'),
@@ -325,8 +324,7 @@ async function statusOfPeer(
     executed: status?.executed ?? null,
     behind: status?.behind ?? null,
     behindMs: status?.behindMs ?? null,
-    orderDigest: status?.orderDigest ?? null,
-    machineDigest: status?.machineDigest ?? null,
+    ...NO_DIGESTS,
     machine: status?.machine ?? null,
     unreachable,
     linkProblems: status?.linkProblems ?? [],

@@ -4,29 +4,25 @@
  * sets of batches are not compared, because one of them may merely be behind.
  */
 import { formatSignerRanges } from '../local/saved-network-faults.js'
-
-/**
- * A signer's digests of its executed batches. They are null if the signer does not respond or has
- * not applied all its batches yet.
- */
-interface SignerDigests {
-  index: number
-  /** A digest of the order of the batches on each key. */
-  orderDigest: string | null
-  /** A digest of the set of batches, whatever their order. */
-  executedDigest: string | null
-}
+import { comparableOrderOf, type NodeDigests } from './collect-digests.js'
 
 /**
  * If the same batches were executed in several orders, returns the signers of each order. Returns
- * an empty list if all signers agree.
+ * an empty list if all signers agree. The state of a built-in state machine follows from the order,
+ * so with `isBuiltInMachine` it reveals a divergence in an epoch that the order digest omits.
  */
-export function findDivergentOrders(signers: readonly SignerDigests[]): number[][] {
+export function findDivergentOrders(
+  signers: readonly (NodeDigests & { index: number })[],
+  isBuiltInMachine: boolean,
+): number[][] {
   const sets = new Map<string, Map<string, number[]>>()
-  for (const { index, orderDigest, executedDigest } of signers) {
-    if (orderDigest === null || executedDigest === null) continue
+  for (const signer of signers) {
+    const { index, executedDigest, machineDigest } = signer
+    const digest = comparableOrderOf(signer)
+    if (digest === null || executedDigest === null) continue
+    const order = isBuiltInMachine ? `${digest} ${machineDigest}` : digest
     const orders = sets.get(executedDigest) ?? new Map<string, number[]>()
-    sets.set(executedDigest, orders.set(orderDigest, [...(orders.get(orderDigest) ?? []), index]))
+    sets.set(executedDigest, orders.set(order, [...(orders.get(order) ?? []), index]))
   }
   return [...sets.values()].filter((orders) => orders.size > 1).flatMap((orders) => [...orders.values()])
 }

@@ -4,7 +4,7 @@
  * Unknown fields are allowed for later releases, and optional ones may be missing in earlier ones.
  */
 import { MusigError } from '../../base/errors.js'
-import type { Brief } from '../../node/api/node-status.js'
+import type { Brief, NodeStatus } from '../../node/api/node-status.js'
 import type { PeerStatusResponse } from '../../node/api/peer-status.js'
 import type { Health, SignerStatusResponse } from '../../node/api/signer-status.js'
 import type { Client, ReadOptions } from '../../node/client/client.js'
@@ -52,6 +52,7 @@ const NODE_STATUS: Fields = {
   connected: listOf(isCount),
   executed: optional(isCount),
   orderDigest: optional(nullable(isText)),
+  epochOrderDigest: optional(nullable(isText)),
   executedDigest: optional(nullable(isText)),
   machineDigest: optional(nullable(isText)),
   machine: optional(
@@ -102,28 +103,30 @@ const MACHINE_HISTORY: Fields = {
   now: objectOf({ sum: isId, digest: isText }),
 }
 
-/** Reads a signer's status, without digests if `isBrief`. Throws `BAD_ENCODING` if malformed. */
-export async function readSignerStatus(
-  client: Client,
-  options: ReadOptions,
-  isBrief = true,
-): Promise<Brief<SignerStatusResponse>> {
-  const status = checked(await (isBrief ? client.briefStatus(options) : client.status(options)), SIGNER_STATUS)
+/** Reads a signer's status, without digests. Throws `BAD_ENCODING` if malformed. */
+export async function readSignerStatus(client: Client, options: ReadOptions): Promise<Brief<SignerStatusResponse>> {
+  const status = checked(await client.briefStatus(options), SIGNER_STATUS)
   return { ...status, faults: status.faults ?? [], suspicion: status.suspicion ?? [] }
 }
 
-/** Reads a peer's status. Throws `BAD_ENCODING` if malformed. */
+/** Reads a peer's status, without digests. Throws `BAD_ENCODING` if malformed. */
 export async function readPeerStatus(
   client: Client,
   peer: number,
   timeoutMs: number,
-  isBrief = true,
 ): Promise<Brief<PeerStatusResponse>> {
-  const request = isBrief
-    ? client.briefStatus<PeerStatusResponse>({ from: { peer }, timeoutMs })
-    : client.peerStatus(peer, { timeoutMs })
+  const request = client.briefStatus<PeerStatusResponse>({ from: { peer }, timeoutMs })
   const status = checked(await request, PEER_STATUS)
   return { ...status, suspicion: status.suspicion ?? [] }
+}
+
+/** Reads the status of a signer or peer with its digests. Throws `BAD_ENCODING` if malformed. */
+export async function readDigests(
+  client: Client,
+  options: ReadOptions,
+  isIncremental: boolean,
+): Promise<Brief<NodeStatus>> {
+  return checked(await (isIncremental ? client.incrementalStatus(options) : client.status(options)), NODE_STATUS)
 }
 
 /** Reads a signer's health, which needs no token. Throws `BAD_ENCODING` if malformed. */

@@ -6,13 +6,14 @@
  * Votes and certificates count heights from the start of their segment. Everything else adds the
  * segment's `offset`, so that heights never decrease; see `key-logs-across-restarts.ts`.
  */
-import { compareText, concat, fromHex, type Id, toHex } from '../../base/bytes.js'
-import { CborWriter } from '../../base/cbor-writer.js'
+import { concat, fromHex, type Id, toHex } from '../../base/bytes.js'
 import { invariant } from '../../base/errors.js'
 import { sha256, statementId } from '../../base/hash.js'
 import { SetDigest } from '../../base/set-digest.js'
+import { finishSteps, type Steps } from '../../base/work-in-steps.js'
 import { EPOCH_KEY } from '../model/dependency-keys.js'
-import { ChainLinks, type LogStore, type MakeLogStore, NO_HEAD, writeHead } from './storage-for-dependency-key-logs.js'
+import { computeOrderDigest } from './order-digest.js'
+import { ChainLinks, type LogStore, type MakeLogStore, NO_HEAD } from './storage-for-dependency-key-logs.js'
 
 export class LogSegment {
   readonly store: LogStore
@@ -84,19 +85,22 @@ export class LogSegment {
    * returns.
    */
   orderDigestAt(heightOf: (key: string) => number): Id {
-    const heads = this.store.encodedHeads?.(heightOf) ?? [this.#encodedHeads(heightOf)]
-    const digest = statementId('musig/v1/order-digest', this.clusterId, ...heads)
+    return finishSteps(this.#computeOrderDigest(heightOf))
+  }
+
+  /**
+   * Computes the order digest as it was after the first `count` executed batches, which must end in
+   * this segment. The logs may grow between the steps.
+   */
+  orderDigestAfter(count: number): Steps<Id> {
+    return this.#computeOrderDigest((key) => this.store.heightAfter(key, count - this.first))
+  }
+
+  *#computeOrderDigest(heightOf: (key: string) => number): Steps<Id> {
+    const digest = yield* computeOrderDigest(this.clusterId, this.store, heightOf)
     const { digestBefore } = this
     if (digestBefore === undefined) return digest
     return statementId('musig/v1/restarted-order-digest', this.clusterId, fromHex(digestBefore), fromHex(digest))
-  }
-
-  #encodedHeads(heightOf: (key: string) => number): Uint8Array {
-    const keys = this.store.keys().filter((key) => heightOf(key) > 0)
-    const writer = new CborWriter()
-    writer.list(keys.length)
-    for (const key of keys.sort(compareText)) writeHead(writer, key, this.store.headOf(key, heightOf(key)))
-    return writer.end()
   }
 
   /**

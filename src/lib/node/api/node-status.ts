@@ -38,7 +38,17 @@ export interface NodeStatus {
   storeBytes: number
   /** How much of each limit the node has used. Nodes of earlier releases do not report it. */
   limits?: LimitUsage[]
+  /**
+   * A digest of the order of the batches on each key. With `ledger/3`, `documents/4`, `append/3`
+   * and later versions it equals `epochOrderDigest`. In other clusters its cost grows with the
+   * number of keys.
+   */
   orderDigest: Id
+  /**
+   * A digest of the order of the current epoch's batches, which the node maintains incrementally.
+   * Nodes of earlier releases do not report it.
+   */
+  epochOrderDigest?: Id
   /**
    * A digest of the set of executed batches, independent of their order. Null while the state
    * machine has not applied all of them.
@@ -54,23 +64,9 @@ export interface NodeStatus {
   sinks: SinkStatus[]
 }
 
-/** A status in which the digests are optional, because they are slow to compute with many keys. */
+/** A status in which the digests are optional, because a request can omit them. */
 export type Brief<P extends NodeStatus> = Omit<P, 'orderDigest' | 'executedDigest' | 'machineDigest'> &
   Partial<Pick<NodeStatus, 'orderDigest' | 'executedDigest' | 'machineDigest'>>
-
-/** Returns the digests with which nodes compare what they have executed. */
-export function digestsOf({
-  journal,
-  executor,
-}: Pick<NodeState, 'journal' | 'executor'>): Pick<NodeStatus, 'orderDigest' | 'executedDigest' | 'machineDigest'> {
-  const isApplied = executor.executedBatches === journal.logs.count
-  return {
-    // Computed at the last applied batch, so that it describes the same state as `machineDigest`.
-    orderDigest: isApplied ? journal.logs.orderDigest : journal.logs.orderDigestAt((key) => executor.heightOf(key)),
-    executedDigest: isApplied ? journal.logs.executedDigest : null,
-    machineDigest: executor.machineDigest,
-  }
-}
 
 /** The state of a running signer or peer from which its status is built. */
 export interface NodeStatusSource extends NodeState {

@@ -14,12 +14,12 @@ import { capabilityHeaders } from '../supported-api-features.js'
 import { systemCode } from '../system/files-with-owner-only-permissions.js'
 import { type Authenticator, isCorsPreflight } from './authentication.js'
 import { ExecutionWaits, type WaitOptions } from './await-transaction-execution.js'
-import { BackgroundLogHasher } from './background-log-hashing.js'
 import type { NodeStatusSource } from './node-status.js'
 import { type AwaitCaughtUp, ReadConsistency } from './read-consistency.js'
 import { API_LIMITS, errorResponse, HttpError, REACHED_HEADER, sendJson, sendParts } from './request-validation.js'
 import type { HandlerResponse, ServedNode } from './route-handlers.js'
 import { findRoute, type Route } from './routes.js'
+import { StatusDigests } from './status-digests.js'
 import { SubscriptionServer } from './subscription-server.js'
 import { Revocations } from './token-revocation.js'
 import { urlOf } from './url-parameters.js'
@@ -39,7 +39,7 @@ export interface ApiOptions extends ServedNode, WaitOptions {
 
 export class Api {
   readonly #reads: ReadConsistency
-  readonly #heads: BackgroundLogHasher
+  readonly #digests: StatusDigests
   readonly #waits: ExecutionWaits
   readonly #subscribers: SubscriptionServer
   readonly #revocations: Revocations
@@ -51,7 +51,7 @@ export class Api {
 
   constructor(private readonly options: ApiOptions) {
     this.#reads = new ReadConsistency(options.state.executor, options.awaitCaughtUp)
-    this.#heads = new BackgroundLogHasher(() => options.state.journal.logs)
+    this.#digests = new StatusDigests(options.state)
     this.#waits = new ExecutionWaits(options)
     this.#revocations = new Revocations((request) => options.authenticator.recheck?.(request))
     this.#subscribers = new SubscriptionServer({
@@ -84,7 +84,7 @@ export class Api {
   close(): void {
     this.options.server.off('request', this.#onRequest)
     this.options.server.off('upgrade', this.#onUpgrade)
-    this.#heads.stop()
+    this.#digests.stop()
     this.#waits.close()
     this.#subscribers.close()
     this.#revocations.close()
@@ -177,7 +177,7 @@ export class Api {
     if (route && route.handler !== 'websocket') {
       this.#checkAvailable(route)
       const waiter = () => this.#waits.waiterFor(response)
-      const call = { node: this.options, reads: this.#reads, heads: this.#heads, request, url, parameter, waiter }
+      const call = { node: this.options, reads: this.#reads, digests: this.#digests, request, url, parameter, waiter }
       const result = await route.handler(call)
       if (result) return result
     }

@@ -8,8 +8,6 @@ import { invariant, MusigError } from '../../base/errors.js'
 import { excerpt, idPrefix } from '../../base/normalize-user-input.js'
 import { plain } from '../../base/sanitize-output.js'
 import type { AwaitExecution } from './await-transaction-execution.js'
-import type { BackgroundLogHasher } from './background-log-hashing.js'
-import { digestsOf } from './node-status.js'
 import type { ReadConsistency } from './read-consistency.js'
 import { API_LIMITS } from './request-validation.js'
 import {
@@ -20,6 +18,7 @@ import {
   type TransactionResult,
   transactionResponse,
 } from './response-builders.js'
+import type { StatusDigests } from './status-digests.js'
 import { unescaped, wholeNumber } from './url-parameters.js'
 
 /** What handlers need from the signer or peer that they serve. */
@@ -86,7 +85,7 @@ export type HandlerResponse = JsonResponse | StreamedResponse | TextResponse
 interface RequestContext {
   node: ServedNode
   reads: ReadConsistency
-  heads: BackgroundLogHasher
+  digests: StatusDigests
   request: IncomingMessage
   url: URL
   /** The value of the parameter in the route's path, still escaped. */
@@ -197,11 +196,11 @@ export async function queryState({ node, reads, url }: RequestContext): Promise<
   }
 }
 
-/** Returns the node's status, with its digests unless `brief` is given. */
-export async function showStatus({ node, heads, url }: RequestContext): Promise<object> {
+/** Returns the node's status. `brief` omits all digests, and `incremental` the `orderDigest`. */
+export async function showStatus({ node, digests, url }: RequestContext): Promise<object> {
   if (url.searchParams.has('brief')) return node.status()
-  await heads.hashAll()
-  return { ...node.status(), ...digestsOf(node.state) }
+  const computed = await digests.read(url.searchParams.has('incremental'))
+  return { ...node.status(), ...computed }
 }
 
 /** Responds with 200 if the node is ready, and with 503 otherwise. */

@@ -334,6 +334,15 @@ export class Client {
   }
 
   /**
+   * Returns the status of a signer, or of the peer named by `from`, without the `orderDigest`, which
+   * can be expensive when there are many keys. A node of an earlier release returns its full status
+   * instead, which has no `epochOrderDigest`.
+   */
+  async incrementalStatus<P extends NodeStatus = SignerStatusResponse>(options: ReadOptions = {}): Promise<Brief<P>> {
+    return (await this.#status('/api/status?incremental', options)) as Brief<P>
+  }
+
+  /**
    * Returns the signer set as one signer currently sees it: the signers' addresses, and which of
    * them respond and vote. Throws `NOT_FOUND` if the node is a peer or runs an older version.
    */

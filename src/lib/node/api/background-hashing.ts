@@ -1,0 +1,69 @@
+/**
+ * Does deferred hashing in the background: the heads of the key logs, and the incremental digests
+ * of the order and of the state machine. Otherwise the first request for a head or a digest would
+ * have to compute all missing hashes, which takes seconds after a long run. A process hashes for
+ * all its nodes in turn while it has spare time.
+ */
+import { performance } from 'node:perf_hooks'
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
+import type { DeferredHashing } from '../../base/work-in-steps.js'
+
+/** How often the process checks for missing hashes, in milliseconds. */
+const POLL_INTERVAL_MS = 250
+/** The process counts as busy from this event loop utilization on. */
+const MAX_UTILIZATION = 0.5
+/** How long hashing runs before it yields, in milliseconds. */
+const SLICE_MS = 5
+
+/** Deferred hashing of one node. */
+export interface HashingTask {
+  /** Returns the current work, if any. A node may replace the structures that it hashes. */
+  work: () => DeferredHashing | undefined
+  /**
+   * If more hashes than this are missing, they are computed even in a busy process, because
+   * requests would otherwise take too long.
+   */
+  maxUnhashed: number
+}
+
+const tasks = new Set<HashingTask>()
+let timer: NodeJS.Timeout | undefined
+let lastUtilization = performance.eventLoopUtilization()
+let isWorking = false
+
+/** Works on the given tasks in the background. Returns a function that stops it. */
+export function hashInBackground(own: readonly HashingTask[]): () => void {
+  for (const task of own) tasks.add(task)
+  timer ??= setInterval(poll, POLL_INTERVAL_MS).unref()
+  return () => {
+    for (const task of own) tasks.delete(task)
+    if (tasks.size > 0) return
+    clearInterval(timer)
+    timer = undefined
+  }
+}
+
+/** Hashes until no task lacks too many hashes, yielding to other work in between. */
+async function poll(): Promise<void> {
+  const { utilization } = performance.eventLoopUtilization(lastUtilization)
+  lastUtilization = performance.eventLoopUtilization()
+  if (isWorking) return
+  isWorking = true
+  // A task leaves the round once it has caught up, so that the round ends although batches arrive.
+  const due = new Set(tasks)
+  while (due.size > 0)
+    for (const task of due) {
+      if (!tasks.has(task) || hashSlice(task, utilization >= MAX_UTILIZATION)) due.delete(task)
+      await yieldToEventLoop()
+    }
+  isWorking = false
+}
+
+/** Hashes for one time slice. Returns true once the task is no longer behind. */
+function hashSlice({ work, maxUnhashed }: HashingTask, isBusy: boolean): boolean {
+  const hashing = work()
+  const allowed = isBusy ? maxUnhashed : 0
+  if (!hashing || hashing.unhashed <= allowed) return true
+  const end = performance.now() + SLICE_MS
+  return hashing.hash(() => performance.now() >= end)
+}
