@@ -640,6 +640,10 @@ export function protocolVectors(crypto: Crypto) {
       },
     ],
     part: [{ type: 'part', snapshot: toHex(state.digest), at: 0, bytes: past.body }],
+    'renewal-approval': [
+      { type: 'renewal-approval', epoch: 0, time: 1_800_000_000, signature: closing.certificate.signature },
+    ],
+    'renewal-request': [{ type: 'renewal-request', epoch: 0, time: 1_800_000_000 }],
     rest: [{ type: 'rest' }],
     recall: [{ type: 'recall', epoch: 0, question: 1, from: 1, about: [batch.id] }],
     recalled: [

@@ -10,6 +10,7 @@ import { Certificates } from './finality/handle-incoming-certificates.js'
 import { LogVerification } from './finality/log-verification.js'
 import { SynchronyGuard } from './finality/synchrony-guard.js'
 import { GuardMessages } from './finality/synchrony-guard-messages.js'
+import { AutomaticRenewal } from './membership/automatic-renewal.js'
 import { EpochCloser } from './membership/close-epoch.js'
 import { CrossEpochMessages } from './membership/cross-epoch-messages.js'
 import { EpochTransition } from './membership/epoch-transition.js'
@@ -59,6 +60,7 @@ export interface Components {
   peerService: PeerService
   proposer: BatchProposer
   epochCloser: EpochCloser
+  renewal: AutomaticRenewal
   epochTransition: EpochTransition
   crossEpochMessages: CrossEpochMessages
   logVerification: LogVerification
@@ -148,6 +150,7 @@ export function createComponents(
     peerService,
     proposer,
     epochCloser,
+    renewal: new AutomaticRenewal(ctx, proposer),
     epochTransition,
     crossEpochMessages,
     logVerification,

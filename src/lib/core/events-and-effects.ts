@@ -59,8 +59,11 @@ export type Event =
   /** The results of the `sign` and `verify` effects. */
   | { type: 'signed'; now: number; task: number; signature: Uint8Array }
   | { type: 'verified'; now: number; task: number; holds: boolean }
-  /** Runs the timers that are due. Must be sent at `wakeAt`, and is harmless at any other time. */
-  | { type: 'tick'; now: number }
+  /**
+   * Runs the timers that are due. Must be sent at `wakeAt`, and is harmless at any other time.
+   * `time` is the wall clock in Unix seconds, so that an idle signer notices when it is corrected.
+   */
+  | { type: 'tick'; now: number; time?: number }
 
 /**
  * The reason why a signer is suspected: it responded late, sent invalid data, has too many

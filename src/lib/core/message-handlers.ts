@@ -89,6 +89,8 @@ export function createHandlers(ctx: SignerContext, components: Components): Hand
       ctx.isNonVoting || ctx.sendImmediately(from, buildReadBarrierResponse(ctx.journal, message)),
     news: (from, message) => readBarrier.onResponse(from, message),
     rest: (from) => proposer.onPause(from),
+    'renewal-request': (from, message) => components.renewal.onRequest(from, message),
+    'renewal-approval': (from, message) => components.renewal.onApproval(from, message),
     executed: (from, message) => components.epochCloser.onReport(from, message),
     closed: (from, message) => components.epochCloser.onClosed(from, message),
     // The evidence component (`gossip.ts`) inspects every message after its handler has run, and

@@ -179,6 +179,16 @@ export const ALL_RULES = {
   closingVerified: true,
   /** A node executes a fence only after exactly the batches that the closing certificate states. */
   fenceExecutedLast: true,
+  /** A signer approves a cut-off time only if that time has safely passed on its own clock. */
+  cutOffPassed: true,
+  /** A signer approves no cut-off time from long ago, with which epochs could follow in a burst. */
+  cutOffRecent: true,
+  /** A signer approves a cut-off time only a whole retention period after the previous one. */
+  cutOffsApart: true,
+  /** A signer leaves a garbage-collection epoch to another signer only once in each epoch. */
+  yieldsOnce: true,
+  /** Under retention, a signer admits no batch with a transaction that expires late or never. */
+  expiriesBounded: true,
   /** Timeouts grow with the measured response times of other signers. */
   measuredWaits: true,
   /** A queued transaction is not proposed while it is in another signer's batch. */

@@ -47,7 +47,7 @@ export class PeerService {
       case 'heads-request':
         return this.ctx.send(from, { type: 'heads', heads: journal.logs.headsAt(message.heights) })
       case 'changes-request': {
-        const reconfigurations = journal.epochs.reconfigurations.map(({ transaction }) => transaction)
+        const reconfigurations = journal.epochs.chain.map(({ transaction }) => transaction)
         return reconfigurations.length > LIMITS.changesTold
           ? undefined
           : this.ctx.sendImmediately(from, { type: 'changes', changes: reconfigurations })

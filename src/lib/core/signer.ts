@@ -161,6 +161,7 @@ export class Signer implements Steppable {
   step(event: Event): Effect[] {
     if (this.#isStopped) return []
     this.#ctx.now = Math.max(this.#ctx.now, event.now)
+    if (event.type === 'tick' && event.time !== undefined) this.components.proposer.setClock(event.time)
     this.#ctx.timers.run(this.#ctx.now)
     this.#handleEvent(event)
     const { self } = this.#ctx
@@ -183,7 +184,8 @@ export class Signer implements Steppable {
         proposer.setClock(event.time ?? 0)
         return this.#start()
       case 'submit':
-        return proposer.submit(event.requests, event.time, event.limitMs)
+        proposer.submit(event.requests, event.time, event.limitMs)
+        return this.components.renewal.hurry()
       case 'withdraw':
         return proposer.withdraw(event.txIds)
       case 'level':
@@ -252,6 +254,7 @@ export class Signer implements Steppable {
     this.#resumeUndecided()
     logSync.start()
     stateRecovery.begin()
+    this.components.renewal.poll()
   }
 
   /** Resumes signing, as after any restart, now that the earlier statements have been recovered. */

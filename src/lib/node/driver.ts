@@ -403,7 +403,7 @@ export class Driver {
   #onTimer(): void {
     this.#cancelTimer()
     const due = this.#options.steppable.wakeAt
-    if (due !== undefined && due <= this.#now()) this.#step({ type: 'tick', now: this.#now() })
+    if (due !== undefined && due <= this.#now()) this.#step({ type: 'tick', now: this.#now(), time: this.#time() })
     // Reschedule even if the tick did not change the steppable's wake-up time.
     this.#scheduleTick()
   }

@@ -12,6 +12,7 @@ import type { ExecutedBatch, TransactionRequest } from '../events-and-effects.js
 import { validateVersion1Limits } from '../journal/version-1-limits.js'
 import { isReconfiguration, isVersion1Reconfiguration } from '../model/dependency-keys.js'
 import { isFutureReconfiguration } from '../model/reconfiguration.js'
+import { validateRetentionInBatch, validateRetentionOnSubmission } from '../model/retention.js'
 import { type Batch, makeBatch, type Transaction, transactionId } from '../model/transaction.js'
 import type { Rounds } from '../round/aggregation-tree-rounds.js'
 import type { SignerContext } from '../shared-signer-state.js'
@@ -80,6 +81,11 @@ export class BatchProposer {
    * time at which it was taken.
    */
   #clock = { time: 0, at: 0 }
+  /**
+   * Whether a transaction was queued whose expiry only a later epoch allows (protocol/retention.md).
+   * This happens when the cluster has been idle, so that its cut-off time is old.
+   */
+  awaitsRenewal = false
 
   constructor(
     private readonly ctx: SignerContext,
@@ -94,6 +100,17 @@ export class BatchProposer {
   /** Sets the wall clock used for batch timestamps, in Unix seconds. */
   setClock(time: number): void {
     this.#clock = { time, at: this.ctx.now }
+  }
+
+  /** The wall clock in Unix seconds: the last reading, plus the time that has elapsed since. */
+  get time(): number {
+    return this.#clock.time + Math.floor((this.ctx.now - this.#clock.at) / 1000)
+  }
+
+  /** Queues a valid reconfiguration that this signer has built itself. No client waits for it. */
+  submitOwn(transaction: Transaction): void {
+    this.#enqueue(transactionId(this.ctx.manifest.clusterId, transaction), transaction)
+    this.#proposeIfDue(false)
   }
 
   /**
@@ -118,13 +135,22 @@ export class BatchProposer {
     const txId = transactionId(this.ctx.manifest.clusterId, transaction)
     const result = this.#checkSubmission(txId, transaction, time, limitMs)
     this.ctx.effect({ type: 'reply', requestId, txId, ...result })
-    if (result.status !== 'taken') return
+    if (result.status === 'taken') this.#enqueue(txId, transaction)
+  }
+
+  #enqueue(txId: Id, transaction: Transaction): void {
     this.#queue.add(txId, transaction)
+    if (!this.#fitsEpoch(transaction)) this.awaitsRenewal = true
     if (!isReconfiguration(transaction.deps) || !this.ctx.rules.pauses) return
     // Ask all signers to pause. A reconfiguration conflicts with every batch, so with concurrent
     // proposals it would take seconds and delay all later batches.
     for (const signer of this.ctx.connected) this.ctx.send(signer, { type: 'rest' })
     this.#pause()
+  }
+
+  #fitsEpoch(transaction: Transaction): boolean {
+    const { manifest, journal } = this.ctx
+    return validateRetentionInBatch(manifest, journal.epochs.renewedAt, transaction) === undefined
   }
 
   #checkSubmission(txId: Id, transaction: Transaction, time: number, limitMs: number): SubmitResult {
@@ -140,6 +166,7 @@ export class BatchProposer {
       (expiry !== null && expiry < Math.max(time, journal.epochs.renewedAt) ? 'past its expiry' : undefined) ??
       options.objection?.(transaction) ??
       this.ctx.validateTransaction(transaction) ??
+      validateRetentionOnSubmission(manifest, journal.epochs.renewedAt, transaction, time) ??
       (isVersion1Reconfiguration(transaction.deps) ? validateVersion1Limits(journal) : undefined)
     if (problem !== undefined) return { status: 'rejected', reason: problem }
     if (!isInSignerSet) return busy(`this node is not a signer in epoch ${manifest.epoch}; submit to a node that is`)
@@ -196,7 +223,8 @@ export class BatchProposer {
         if (
           !this.#queue.has(txId) &&
           !journal.hasExecuted(txId) &&
-          this.ctx.validateTransaction(transaction) === undefined
+          this.ctx.validateTransaction(transaction) === undefined &&
+          this.#fitsEpoch(transaction)
         )
           this.#queue.add(txId, transaction)
       }
@@ -251,7 +279,7 @@ export class BatchProposer {
       this.#queue.waiting.length > 0 &&
       this.#undecided.size < windowOf(this.ctx.manifest) &&
       !this.ctx.isNonVoting &&
-      !this.#isEpochEnding
+      !this.isEpochEnding
     ) {
       const enough = this.#inFlight.size === 1 ? Math.min(PIPELINE_THRESHOLD, batchSize) : batchSize
       if (this.#inFlight.size > 0 && !proposeNow && this.#queue.waiting.length < enough) {
@@ -275,7 +303,7 @@ export class BatchProposer {
    * Whether a new batch would be ordered after a reconfiguration, and so would never be executed.
    * Queued transactions then wait for the next epoch.
    */
-  get #isEpochEnding(): boolean {
+  get isEpochEnding(): boolean {
     const { fences, closingReconfiguration } = this.ctx.journal
     return fences.length > 0 || closingReconfiguration !== undefined
   }
@@ -291,7 +319,7 @@ export class BatchProposer {
   #proposeReconfiguration(): void {
     const { timers, now, journal, isNonVoting, manifest } = this.ctx
     const reconfiguration = this.#queue.waiting.find(({ transaction }) => isReconfiguration(transaction.deps))
-    if (!reconfiguration || isNonVoting || this.#isEpochEnding) return
+    if (!reconfiguration || isNonVoting || this.isEpochEnding) return
     const propagatedAt = reconfiguration.since + manifest.timing.hopTimeoutMs / PAUSE_PROPAGATION_DIVISOR
     const latest = reconfiguration.since + MAX_RECONFIGURATION_WAIT_MS
     const until = now < propagatedAt ? propagatedAt : latest
@@ -312,7 +340,8 @@ export class BatchProposer {
     const slow = rules.holdBack ? this.voter.slowPathKeys() : new Set<string>()
     const { proposable: present, later } = this.#queue.proposable()
     if (later !== undefined) timers.set('elsewhere', later, () => this.#proposeIfDue(this.#inFlight.size === 0))
-    const { taken, held, isSplit } = selectNextBatch(present, batchSize, {
+    const fitting = this.awaitsRenewal ? present.filter(({ transaction }) => this.#fitsEpoch(transaction)) : present
+    const { taken, held, isSplit } = selectNextBatch(fitting, batchSize, {
       isHeld: (key, since) => slow.has(key) && now < since + recoveryTimeoutMs,
       isContested: (key) => journal.isPendingOn(key, (initiator) => initiator !== self),
     })
@@ -324,9 +353,7 @@ export class BatchProposer {
 
   #propose(transactions: Transaction[]): void {
     const { crypto, manifest, journal, self, options, now } = this.ctx
-    // The wall clock was last read when a transaction was submitted, so add the time that has
-    // elapsed since then.
-    const time = this.#clock.time + Math.floor((now - this.#clock.at) / 1000)
+    const { time } = this
     const body = { epoch: manifest.epoch, initiator: self, sequence: journal.nextSequence(self), time, transactions }
     const batch = makeBatch(crypto.ed25519, manifest.clusterId, options.linkSecretKey, body, { isRead: true })
     this.#undecided.set(batch.id, now)

@@ -13,6 +13,9 @@ import { LIMITS } from '../model/protocol-limits.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import type { Observation } from './signed-statement-cache.js'
 
+/** Evidence does not name its epoch, so each epoch that is tried costs one verification. */
+const EARLIER_EPOCHS_TRIED = 16
+
 export class EvidenceVerifier {
   /** The batches for which evidence has already been reported, by signer and kind of evidence. */
   readonly #reported = new Map<string, Set<string>>()
@@ -78,10 +81,8 @@ export class EvidenceVerifier {
    */
   #isValidInEarlierEpoch(evidence: Evidence): boolean {
     const { crypto, journal } = this.ctx
-    return journal.epochs.reconfigurations.some((_, i) => {
-      const before = journal.epochs.manifestOf(this.ctx.manifest.epoch - 1 - i)
-      return before !== undefined && verifyEvidence(crypto, before, evidence).type === 'guilty'
-    })
+    const earlier = journal.epochs.manifests.slice(-1 - EARLIER_EPOCHS_TRIED, -1).reverse()
+    return earlier.some((manifest) => verifyEvidence(crypto, manifest, evidence).type === 'guilty')
   }
 
   /**

@@ -5,7 +5,7 @@
 import type { Id } from '../../base/bytes.js'
 import { invariant } from '../../base/errors.js'
 import type { Manifest } from '../model/manifest.js'
-import { decodeReconfiguration, manifestAfter } from '../model/reconfiguration.js'
+import { decodeReconfiguration, manifestAfter, manifestBefore, manifestOfEpoch } from '../model/reconfiguration.js'
 import type { Transaction } from '../model/transaction.js'
 
 /** An executed reconfiguration. The transaction is kept here because its batch may be pruned. */
@@ -14,8 +14,12 @@ export interface ExecutedReconfiguration {
   transaction: Transaction
 }
 
+function isRenewal({ transaction }: ExecutedReconfiguration): boolean {
+  return decodeReconfiguration(transaction).step.type === 'renew'
+}
+
 export class Epochs {
-  /** The manifest of each epoch, starting with the epoch in which this node started. */
+  /** The manifest in which this node started, then the one after each listed reconfiguration. */
   readonly #manifests: Manifest[]
   readonly #reconfigurations: ExecutedReconfiguration[] = []
   /**
@@ -38,9 +42,25 @@ export class Epochs {
     return this.#manifests.at(-1) as Manifest
   }
 
-  /** The reconfigurations that started the later epochs, in order. */
+  /**
+   * The reconfigurations that started the later epochs, in order. Under retention, the list lacks
+   * the garbage-collection epochs that `dropCollected` has dropped.
+   */
   get reconfigurations(): readonly ExecutedReconfiguration[] {
     return this.#reconfigurations
+  }
+
+  /**
+   * The reconfigurations that another node needs to derive the current manifest and cut-off time.
+   * All nodes of an epoch have the same list, whatever they have garbage-collected.
+   */
+  get chain(): ExecutedReconfiguration[] {
+    return this.#reconfigurations.filter((_, i) => !this.#isSuperseded(i))
+  }
+
+  /** The first manifest, and the manifest after each of `reconfigurations`. */
+  get manifests(): readonly Manifest[] {
+    return this.#manifests
   }
 
   /**
@@ -48,7 +68,7 @@ export class Epochs {
    * may no longer hold old batches.
    */
   get isRenewed(): boolean {
-    return this.#reconfigurations.some(({ transaction }) => decodeReconfiguration(transaction).step.type === 'renew')
+    return this.#reconfigurations.some(isRenewal)
   }
 
   /**
@@ -70,13 +90,14 @@ export class Epochs {
 
   /** Returns the manifest of an epoch, if this node has passed through that epoch. */
   manifestOf(epoch: number): Manifest | undefined {
-    return this.#manifests.find((manifest) => manifest.epoch === epoch)
+    return epoch > this.manifest.epoch ? undefined : manifestOfEpoch(this.#manifests, epoch)
   }
 
   /** Starts the epoch that follows an executed reconfiguration. */
   begin(reconfiguration: ExecutedReconfiguration): void {
-    const { epoch, manifest, step } = decodeReconfiguration(reconfiguration.transaction)
-    const next = manifestAfter(this.manifest, step)
+    const decoded = decodeReconfiguration(reconfiguration.transaction)
+    const { epoch, manifest, step } = decoded
+    const next = manifestAfter(manifestBefore(this.manifest, decoded), step)
     invariant(
       next.epoch === epoch && next.manifestId === manifest,
       'an executed reconfiguration leads to the manifest that it names',
@@ -84,6 +105,24 @@ export class Epochs {
     this.#manifests.push(next)
     if (step.type === 'renew') this.renewedAt = Math.max(this.renewedAt, step.time)
     this.#reconfigurations.push(reconfiguration)
+  }
+
+  /**
+   * Drops each garbage-collection epoch under retention that is directly followed by another one
+   * whose batch is garbage-collected (protocol/retention.md, *The list of reconfigurations*).
+   */
+  dropCollected(isCollected: (batchId: Id) => boolean): void {
+    for (let i = this.#reconfigurations.findLastIndex(({ batchId }) => isCollected(batchId)) - 1; i >= 0; i--) {
+      if (!this.#isSuperseded(i)) continue
+      this.#reconfigurations.splice(i, 1)
+      this.#manifests.splice(i + 1, 1)
+    }
+  }
+
+  /** Whether a reconfiguration and the next one are garbage-collection epochs under retention. */
+  #isSuperseded(index: number): boolean {
+    const pair = this.#reconfigurations.slice(index, index + 2)
+    return this.#manifests[index]?.retentionSeconds !== undefined && pair.length === 2 && pair.every(isRenewal)
   }
 
   /**

@@ -416,6 +416,7 @@ export class Journal {
   ): void {
     // The epochs come first, because they tell the key logs where to restart.
     for (const reconfiguration of reconfigurations) this.epochs.begin(reconfiguration)
+    this.epochs.dropCollected((batchId) => !this.isExecuted(batchId))
     for (const entry of history) {
       const position = this.logs.count
       applyHistoryEntry(entry, { logs: this.logs, executedIds: this.#executedIds })
@@ -469,6 +470,7 @@ export class Journal {
     this.#execution = this.#newExecution()
     for (const batchId of this.#prunedBatches.keys()) if (!this.isExecuted(batchId)) this.#prunedBatches.delete(batchId)
     this.#discardAbandonedBatches()
+    this.epochs.dropCollected((batchId) => !this.isExecuted(batchId))
   }
 
   /**
@@ -481,7 +483,8 @@ export class Journal {
     const renewal = this.epochs.reconfigurations.findLast(({ batchId }) => this.logs.positionOf(batchId) === undefined)
     const epoch = renewal ? decodeReconfiguration(renewal.transaction).epoch : 0
     const isOver = ({ expiry }: Transaction, txId: Id) =>
-      this.hasExecuted(txId) || (expiry !== null && expiry < this.epochs.renewedAt)
+      this.hasExecuted(txId) ||
+      (expiry === null ? this.manifest.retentionSeconds !== undefined : expiry < this.epochs.renewedAt)
     for (const { batch } of this.abandonedBatches())
       if (
         batch.epoch < epoch &&

@@ -219,6 +219,13 @@ function variants(clusterId: Id) {
      */
     rest: object({}),
     /**
+     * Asks the receiver to approve a garbage-collection epoch with this cut-off time, which would
+     * end `epoch`. Sent only in a cluster with retention.
+     */
+    'renewal-request': object({ epoch: epochCodec, time: uint(2 ** 40) }),
+    /** The response to RENEWAL-REQUEST, if the receiver approves. */
+    'renewal-approval': object({ epoch: epochCodec, time: uint(2 ** 40), signature: blsSignatureCodec }),
+    /**
      * Reports the set of batches that the sender has executed, while a fence is pending. Once the
      * sender knows which fence ends the epoch, it adds that fence and signs the report.
      */

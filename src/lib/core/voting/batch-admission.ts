@@ -7,6 +7,7 @@ import { dropOldest, getOrAdd } from '../../base/collections.js'
 import { heightBytesOf } from '../model/arrival-view.js'
 import { isVersion1Reconfiguration } from '../model/dependency-keys.js'
 import { LIMITS } from '../model/protocol-limits.js'
+import { validateRetentionInBatch } from '../model/retention.js'
 import { type Batch, isSignedBatch } from '../model/transaction.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import type { Voter } from './voter.js'
@@ -127,9 +128,12 @@ export class BatchAdmission {
   }
 
   #validateBatch(batch: Batch): string | undefined {
-    if (batch.epoch !== this.ctx.manifest.epoch) return `epoch ${batch.epoch}`
+    const { manifest, journal, rules } = this.ctx
+    if (batch.epoch !== manifest.epoch) return `epoch ${batch.epoch}`
     for (const transaction of batch.transactions) {
-      const problem = this.ctx.validateTransaction(transaction)
+      const problem =
+        this.ctx.validateTransaction(transaction) ??
+        (rules.expiriesBounded ? validateRetentionInBatch(manifest, journal.epochs.renewedAt, transaction) : undefined)
       if (problem !== undefined) return problem
     }
     return undefined

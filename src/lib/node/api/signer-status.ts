@@ -150,11 +150,10 @@ export function votes(health: Health, isVerifyingLog: boolean): boolean {
 }
 
 /** Returns the epoch in which a signer was evicted, or undefined if it was not. */
-export function evictionOf({ epochs, manifest }: Journal, publicKey: Uint8Array): number | undefined {
+export function evictionOf({ epochs }: Journal, publicKey: Uint8Array): number | undefined {
   let wasSigner = false
-  for (let epoch = manifest.epoch - epochs.reconfigurations.length; epoch <= manifest.epoch; epoch++) {
-    const isSigner =
-      epochs.manifestOf(epoch)?.signers.some((signer) => equalBytes(signer.publicKey, publicKey)) === true
+  for (const { epoch, signers } of epochs.manifests) {
+    const isSigner = signers.some((signer) => equalBytes(signer.publicKey, publicKey))
     if (wasSigner && !isSigner) return epoch
     wasSigner = isSigner
   }

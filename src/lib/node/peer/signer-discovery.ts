@@ -139,10 +139,9 @@ export class SignerDiscovery {
   }
 }
 
-function hasUnknownSigners(book: AddressBook, { epochs, manifest }: Journal): boolean {
+function hasUnknownSigners(book: AddressBook, { epochs }: Journal): boolean {
   const unknown = new Set(book.keys())
-  for (let epoch = epochs.first.epoch; epoch <= manifest.epoch; epoch++)
-    for (const { publicKey } of epochs.manifestOf(epoch)?.signers ?? []) unknown.delete(toHex(publicKey))
+  for (const { signers } of epochs.manifests) for (const { publicKey } of signers) unknown.delete(toHex(publicKey))
   return unknown.size > 0
 }
 

@@ -158,12 +158,9 @@ export class CurrentEpoch {
     this.#signer.restoreSnapshot(...snapshot)
   }
 
-  /** The manifests of all epochs so far. */
-  get manifests(): Manifest[] {
-    const { epochs, manifest } = this.#signer.journal
-    return Array.from({ length: manifest.epoch + 1 }, (_, epoch) => epochs.manifestOf(epoch)).filter(
-      (one) => one !== undefined,
-    )
+  /** The manifests that the journal lists, oldest first. */
+  get manifests(): readonly Manifest[] {
+    return this.#signer.journal.epochs.manifests
   }
 
   /** The addresses that the links of this epoch use. */

@@ -4,6 +4,7 @@
  * the executed transactions that have not expired, which are needed to recognize duplicates. A
  * signer stores this history after a garbage collection, and sends it to nodes that use state sync.
  */
+import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { type HistoryEntry, retainedHistoryEntries, rowsOf } from '../../core/journal/execution-history-entries.js'
 import type { Journal } from '../../core/journal/journal.js'
@@ -14,7 +15,7 @@ import { type GcHorizon, horizonEntryOf, keyEntriesAtHorizon } from '../../memor
  * collection. Call that function with the entries in order.
  */
 export function retainedEntryFilter(
-  journal: Pick<Journal, 'logs'>,
+  journal: Pick<Journal, 'logs' | 'epochs'>,
   horizon: GcHorizon,
 ): (entry: HistoryEntry) => HistoryEntry[] {
   /**
@@ -23,7 +24,10 @@ export function retainedEntryFilter(
    */
   const keys = keyEntriesAtHorizon(journal.logs, horizon)
   let [discardedCount, isBefore] = [0, true]
-  const isUnexpired = (expiry = 0) => expiry === 0 || expiry >= horizon.time
+  const listed = reconfigurationsToKeep(journal.epochs, horizon)
+  /** An expiry of 0 stands for none. */
+  const isUnexpired = (expiry = 0, batchId = '') =>
+    expiry === 0 ? (listed?.has(batchId) ?? true) : expiry >= horizon.time
   function retain(entry: HistoryEntry): HistoryEntry[] {
     if (entry.type === 'batch' && entry.id === horizon.change) {
       isBefore = false
@@ -34,13 +38,24 @@ export function retainedEntryFilter(
     if (entry.type === 'renewal') discardedCount += entry.forgotten
     if (!('transactions' in entry)) return []
     const { indexes, expiries } = entry.transactions
-    const kept = indexes.flatMap((_, i) => (isUnexpired(expiries[i]) ? i : []))
+    const kept = indexes.flatMap((_, i) => (isUnexpired(expiries[i], entry.id) ? i : []))
     discardedCount += indexes.length - kept.length
     if (kept.length === 0) return []
     const transactions = kept.length < indexes.length ? rowsOf(entry.transactions, kept) : entry.transactions
     return [{ type: 'before', id: entry.id, transactions }]
   }
   return (entry) => (isBefore ? [...keys, ...retain(entry)] : [entry])
+}
+
+/**
+ * Under retention, a transaction without an expiry can never be executed again, so its id is
+ * discarded. Returns the batches that are exempt, because state sync checks the list of
+ * reconfigurations against their ids. Returns undefined if all such transactions are kept.
+ */
+function reconfigurationsToKeep(epochs: Journal['epochs'], { change, time }: GcHorizon): Set<Id> | undefined {
+  const after = epochs.manifests[epochs.reconfigurations.findIndex(({ batchId }) => batchId === change) + 1]
+  if (time === 0 || after?.retentionSeconds === undefined) return undefined
+  return new Set(epochs.chain.map(({ batchId }) => batchId))
 }
 
 /**

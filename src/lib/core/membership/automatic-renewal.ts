@@ -1,0 +1,140 @@
+/**
+ * Starts garbage-collection epochs without an operator (protocol/retention.md). When one is due,
+ * the signers take turns to request approvals of a cut-off time, and the first that has a quorum
+ * submits the reconfiguration. Approvals never contradict each other, so nothing here is durable.
+ * In a cluster without retention, this component sends nothing and sets no timer.
+ */
+import { bitmapOf } from '../../base/bitmap.js'
+import type { BatchProposer } from '../batching/batch-proposer.js'
+import { nextRenewalAt } from '../journal/next-renewal.js'
+import { isReconfiguration } from '../model/dependency-keys.js'
+import { validateSignatures } from '../model/manifest.js'
+import type { MessageOf } from '../model/message.js'
+import { approvalDigest, makeReconfigurationTransaction, manifestAfter } from '../model/reconfiguration.js'
+import { clockMarginSeconds, cutOffAt, renewalDueAt } from '../model/retention.js'
+import type { SignerContext } from '../shared-signer-state.js'
+
+/** A reconfiguration is identified by its epoch, so it needs no random nonce. */
+const NONCE = Uint8Array.of(0)
+
+/** This signer's request for approvals of one cut-off time. */
+interface Attempt {
+  time: number
+  /** The time on the events' clock at which the signer gives up and tries a later cut-off time. */
+  until: number
+  /** The signers that have responded. Each is heard once, so invalid responses cost little. */
+  responded: Set<number>
+  approvals: Map<number, Uint8Array>
+}
+
+export class AutomaticRenewal {
+  #attempt: Attempt | undefined
+  /** Since when a garbage-collection epoch has been due, on the events' clock. */
+  #dueSince: number | undefined
+  /** Until when this signer leaves the garbage-collection epoch to another that has asked. */
+  #yieldsUntil = Number.NEGATIVE_INFINITY
+  /** The signers to which this signer has yielded. It yields once to each in an epoch. */
+  readonly #yieldedTo = new Set<number>()
+
+  constructor(
+    private readonly ctx: SignerContext,
+    private readonly proposer: BatchProposer,
+  ) {}
+
+  /** Requests approvals if it is this signer's turn, and checks again periodically. */
+  poll(): void {
+    const { manifest, timers, now, connected } = this.ctx
+    const { retentionSeconds, timing, quorum } = manifest
+    if (retentionSeconds === undefined) return
+    timers.set('renewal', now + timing.hopTimeoutMs, () => this.poll())
+    if (this.#attempt && now >= this.#attempt.until) this.#attempt = undefined
+    if (!this.#isDue(retentionSeconds) || connected.size + 1 < quorum) {
+      this.#dueSince = undefined
+      return
+    }
+    this.#dueSince ??= now
+    // A signer with waiting clients does not wait for its turn, because other signers may be idle.
+    const ahead = this.proposer.awaitsRenewal ? 0 : [...connected].filter((other) => this.#isAhead(other)).length
+    if (now < Math.max(this.#yieldsUntil, this.#dueSince + ahead * this.#turnMs)) return
+    const time = cutOffAt(retentionSeconds, this.proposer.time)
+    this.#attempt ??= { time, until: now + this.#turnMs, responded: new Set(), approvals: new Map() }
+    const request = { type: 'renewal-request', epoch: manifest.epoch, time: this.#attempt.time } as const
+    for (const signer of [this.ctx.self, ...connected])
+      if (!this.#attempt.responded.has(signer)) this.ctx.send(signer, request)
+  }
+
+  /** Polls at once if a transaction waits for the next epoch and no request is in flight. */
+  hurry(): void {
+    if (!this.#attempt && this.proposer.awaitsRenewal) this.poll()
+  }
+
+  /** Approves a cut-off time if this signer's own clock allows it. */
+  onRequest(from: number, { epoch, time }: MessageOf<'renewal-request'>): void {
+    const { manifest, isNonVoting, self, now } = this.ctx
+    if (epoch !== manifest.epoch || isNonVoting || !this.#isAcceptable(time)) return
+    if (!this.ctx.passesRateLimit('renewal', from, manifest.timing.hopTimeoutMs / 2)) return
+    this.ctx.send(from, { type: 'renewal-approval', epoch, time, signature: this.ctx.sign(this.#digestOf(time)) })
+    // Of two signers that ask at the same time, only the one whose turn comes first continues.
+    if (from === self || (this.#attempt && !this.#isAhead(from))) return
+    if (this.#yieldedTo.has(from) && this.ctx.rules.yieldsOnce) return
+    this.#yieldedTo.add(from)
+    this.#yieldsUntil = now + this.#turnMs
+    this.#attempt = undefined
+  }
+
+  /** Counts an approval, and submits the reconfiguration when a quorum has approved. */
+  onApproval(from: number, { epoch, time, signature }: MessageOf<'renewal-approval'>): void {
+    const { crypto, manifest } = this.ctx
+    const attempt = this.#attempt
+    if (epoch !== manifest.epoch || attempt?.time !== time || attempt.responded.has(from)) return
+    attempt.responded.add(from)
+    const entries = [{ message: this.#digestOf(time), signers: bitmapOf(manifest.n, [from]) }]
+    if (validateSignatures(crypto, manifest, { entries, signature }) !== undefined)
+      return this.ctx.suspect(from, 'an invalid approval of a garbage-collection epoch')
+    if (attempt.approvals.set(from, signature).size < manifest.quorum) return
+    this.#attempt = undefined
+    const step = { type: 'renew', time } as const
+    const transaction = makeReconfigurationTransaction(crypto, manifest, step, attempt.approvals, NONCE, 2)
+    if (transaction && !this.#isReconfiguring) this.proposer.submitOwn(transaction)
+  }
+
+  /** How long one signer may try before the next one does. */
+  get #turnMs(): number {
+    return this.ctx.manifest.timing.recoveryTimeoutMs
+  }
+
+  /** Whether a signer's turn comes before this signer's. The order rotates with each epoch. */
+  #isAhead(signer: number): boolean {
+    const { epoch, n } = this.ctx.manifest
+    return (signer + epoch) % n < (this.ctx.self + epoch) % n
+  }
+
+  #isDue(retentionSeconds: number): boolean {
+    const { journal, isNonVoting } = this.ctx
+    if (isNonVoting || this.proposer.time < renewalDueAt(retentionSeconds, journal.epochs.renewedAt)) return false
+    return (this.proposer.awaitsRenewal || nextRenewalAt(journal) !== undefined) && !this.#isReconfiguring
+  }
+
+  /** Whether some reconfiguration of this epoch is queued, in flight or executed. */
+  get #isReconfiguring(): boolean {
+    return this.proposer.isEpochEnding || this.proposer.waiting.some(({ deps }) => isReconfiguration(deps))
+  }
+
+  #isAcceptable(cutOff: number): boolean {
+    const { manifest, journal, rules } = this.ctx
+    const { retentionSeconds } = manifest
+    if (retentionSeconds === undefined) return false
+    const [own, margin] = [cutOffAt(retentionSeconds, this.proposer.time), clockMarginSeconds(retentionSeconds)]
+    return (
+      (cutOff <= own + margin || !rules.cutOffPassed) &&
+      (cutOff >= own - margin || !rules.cutOffRecent) &&
+      (cutOff >= journal.epochs.renewedAt + retentionSeconds || !rules.cutOffsApart)
+    )
+  }
+
+  #digestOf(time: number): Uint8Array {
+    const { manifest } = this.ctx
+    const step = { type: 'renew', time } as const
+    return approvalDigest(manifest, manifestAfter(manifest, step), step, 2)
+  }
+}
