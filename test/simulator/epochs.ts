@@ -15,6 +15,9 @@ const STORIES: readonly [name: string, scenario: Partial<Scenario>][] = [
     'two are evicted and one is admitted at about the same time: changes race with one another and with votes',
     { evicts: 2, admits: 1 },
   ],
+  ['a signer is replaced in one step under load', { evicts: 0, replaces: 1 }],
+  ['version 1 evicts and admits while signers crash', { admits: 1, restarts: 2, reconfigurationVersion: '1' }],
+  ['both versions compete, with the synchrony guard', { renews: 2, deltaMs: 50, reconfigurationVersion: 'mixed' }],
   ['an epoch is renewed under load, twice', { evicts: 0, renews: 2 }],
   ['an epoch is renewed, and one lies', { evicts: 0, renews: 1, liars: 1, deltaMs: 50, restarts: 1 }],
   [
@@ -30,7 +33,7 @@ const STORIES: readonly [name: string, scenario: Partial<Scenario>][] = [
   ['one says again in an epoch what it said in another', { liars: 1, lie: 'replay', admits: 1 }],
   ['records are pruned across the change', { txs: 20, snapshotEvery: 3, restarts: 1 }],
   ['messages travel as bytes', { bytes: true, admits: 1 }],
-  ['a peer follows', { peers: 1, confirm: 2 }],
+  ['a peer follows', { peers: 1, confirm: 2, admits: 1 }],
 ]
 
 /** Far more FINAL messages than a reconfiguration of seven signers needs. */
@@ -75,18 +78,19 @@ export function testEpochs(first: number, seeds: number): void {
       liars: 3,
       deltaMs: 50,
       limitMs: 20_000,
+      reconfigurationVersion: '1',
       seed: 3003,
     }
     assert.equal(simulate(scenario, { countBytes: false, trace }).violations, [])
   })
 
   for (const [rule, name] of [
-    ['changesConflict', 'a change that does not conflict with every batch'],
+    ['changesConflict', 'a version 1 reconfiguration that does not conflict with every batch'],
     ['changesEnd', 'signers that go on in the old epoch behind the change'],
   ] as const)
     test(`${name}: the epoch ends at several points of the order`, () => {
       const broken = Array.from({ length: 8 }, (_, i) =>
-        run({ limitMs: 3000 }, first + i, { [rule]: false, pauses: false }),
+        run({ limitMs: 3000, reconfigurationVersion: '1' }, first + i, { [rule]: false, pauses: false }),
       ).filter(({ violations }) => violations.some(({ id }) => id === 'E1'))
       assert.ok(broken.length >= 2, `${broken.length} of 8 runs broke E1 without the rule ${rule}`)
     })

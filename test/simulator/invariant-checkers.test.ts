@@ -88,6 +88,7 @@ function goodHistory(): History {
       ],
       accepts: [],
       sentBeforeDurable: [],
+      executedBeforeLoss: [],
       isUp: true,
     })),
     transactions: new Map([transaction(A, 1, 11), transaction(B, 2, 21)]),

@@ -129,6 +129,13 @@ export const SHOWN_ELSEWHERE: ReadonlyMap<keyof Rules, string> = new Map([
   ['numbersSkipped', 'test/core/state-loss/pruned.test.ts'],
   ['changesConflict', 'test/simulator/epochs.ts'],
   ['changesEnd', 'test/simulator/epochs.ts'],
+  ['stableBeforeFenceVote', 'test/core/membership/close-epoch.test.ts'],
+  ['stableBeforeFenceAccept', 'test/core/membership/close-epoch.test.ts'],
+  ['fenceAwaitsEarlierBatches', 'test/core/membership/close-epoch.test.ts'],
+  ['closingAwaitsPredecessors', 'test/core/membership/close-epoch.test.ts'],
+  ['fencesOrdered', 'test/core/membership/close-epoch.test.ts'],
+  ['closingVerified', 'test/core/membership/close-epoch.test.ts'],
+  ['fenceExecutedLast', 'test/core/membership/close-epoch.test.ts'],
   ['pauses', 'test/core/batching/batch-proposer.test.ts'],
 ])
 

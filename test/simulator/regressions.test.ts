@@ -195,7 +195,8 @@ const REGRESSIONS: [wrong: string, scenario: Partial<Scenario>][] = [
 ]
 
 for (const [wrong, change] of REGRESSIONS) {
-  const scenario = { ...DEFAULT_SCENARIO, ...change }
+  // A run without a reconfiguration version was found when there was only version 1.
+  const scenario: Scenario = { ...DEFAULT_SCENARIO, reconfigurationVersion: '1', ...change }
   test(`${wrong}: ${replayCommand(scenario)}`, () => {
     const { verdict, violations } = simulate(scenario, { countBytes: false })
     assert.is(verdict, 'ok', JSON.stringify(violations))

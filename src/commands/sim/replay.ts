@@ -115,10 +115,10 @@ async function readTrace(file: string): Promise<NonNullable<ReturnType<typeof sc
 
 /**
  * Returns the index of the first line in which a trace and a run differ, or undefined if they
- * match.
+ * match. The first line is the input of the run, and lacks settings that are newer than the trace.
  */
 function firstDifference(lines: readonly string[], steps: readonly TraceLine[]): number | undefined {
-  const at = steps.findIndex((step, i) => traceText(step) !== lines[i])
+  const at = steps.findIndex((step, i) => i > 0 && traceText(step) !== lines[i])
   if (at >= 0) return at
   return lines.length === steps.length ? undefined : steps.length
 }

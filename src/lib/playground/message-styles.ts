@@ -43,6 +43,13 @@ export const MESSAGE_STYLES: readonly MessageStyle[] = [
     types: ['notice', 'inquire', 'finals'],
   },
   {
+    name: 'signers agree on the batches that end the epoch',
+    phase: 'reconfiguration',
+    shape: 'open-diamond',
+    tone: 'line2',
+    types: ['executed', 'closed'],
+  },
+  {
     name: 'a signer fetches what it missed',
     phase: '',
     shape: 'box',

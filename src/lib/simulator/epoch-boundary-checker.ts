@@ -1,7 +1,8 @@
 /**
  * Checks invariant E1: every epoch ends at the same position of the order at all nodes. All nodes
  * that executed a reconfiguration have executed the same batches before it and no batch of the old
- * epoch after it, and all nodes end an epoch with the same reconfiguration.
+ * epoch after it, and all nodes end an epoch with the same reconfiguration. No node has executed
+ * any other batch of that epoch, even if the node crashed or never reached the reconfiguration.
  */
 import type { Id } from '../base/bytes.js'
 import type { History, SignerHistory, Violation } from './history-of-simulated-run.js'
@@ -12,7 +13,7 @@ const EPOCH_KEY = 'musig:epoch'
 
 /** Returns the violations of invariant E1 in a run. */
 export function epochViolations(history: History): Violation[] {
-  const ends = new Map<number, { reconfigurationId: Id; before: ReadonlySet<Id>; who: number }>()
+  const ends = new Map<number, EpochEnd>()
   const texts = [...history.signers, ...history.peers].flatMap((node) =>
     completedEpochs(history, node).flatMap(({ epoch, reconfigurationId, before, behind }) => {
       const name = hostName(node.signer, history.n)
@@ -36,7 +37,32 @@ export function epochViolations(history: History): Violation[] {
       return faults
     }),
   )
-  return texts.map((text) => ({ id: 'E1', text }))
+  return [...texts, ...findLostBatches(history, ends)].map((text) => ({ id: 'E1', text }))
+}
+
+/** The end of an epoch at the first node that reached it. `before` holds the epoch's batches. */
+interface EpochEnd {
+  reconfigurationId: Id
+  before: ReadonlySet<Id>
+  who: number
+}
+
+/** Describes the batches that a node executed in an epoch, and that the end of the epoch omits. */
+function findLostBatches(history: History, ends: ReadonlyMap<number, EpochEnd>): string[] {
+  const { n, batches, isGuarded } = history
+  return [...history.signers, ...history.peers].flatMap(({ signer, executed, executedBeforeLoss }) => {
+    // With the synchrony guard, a signer that loses its records is faulty, and the others may
+    // replace a decision that was final only there (protocol/guard.md).
+    const ids = [...executed.map(({ batchId }) => batchId), ...(isGuarded ? [] : executedBeforeLoss)]
+    return ids.flatMap((id) => {
+      const epoch = batches.get(id)?.epoch ?? -1
+      const end = ends.get(epoch)
+      if (!end || id === end.reconfigurationId || end.before.has(id)) return []
+      return [
+        `${hostName(signer, n)} executed ${shortId(id)}, and ${hostName(end.who, n)} ended epoch ${epoch} without it`,
+      ]
+    })
+  })
 }
 
 interface CompletedEpoch {

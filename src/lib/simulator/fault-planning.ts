@@ -4,7 +4,7 @@
  */
 import type { SeededRandom } from '../base/prng.js'
 import { hostName } from './queries-on-simulation-history.js'
-import type { Scenario } from './scenario.js'
+import { countNewSigners, type Scenario } from './scenario.js'
 
 /** A fault that the simulator injects into a run. */
 export type Fault =
@@ -148,10 +148,11 @@ export function planLosses({ n, losses, windowMs }: Scenario, faults: readonly F
  * Plans the life of each peer: it joins at a random time, may crash and restart, and may
  * temporarily lose its link to a signer.
  */
-export function planPeers({ n, peers, windowMs }: Scenario, random: SeededRandom): Fault[] {
+export function planPeers(scenario: Scenario, random: SeededRandom): Fault[] {
+  const { n, peers, windowMs } = scenario
   const randomTime = () => random.fraction() * (windowMs + TAIL_MS)
   return Array.from({ length: peers }, (_, i): Fault[] => {
-    const signer = n + i
+    const signer = n + countNewSigners(scenario) + i
     const joins = { type: 'join' as const, signer, atMs: random.fraction() ** 2 * 6000 }
     const later = () => joins.atMs + 1 + randomTime()
     const faults: Fault[] = [joins]

@@ -97,12 +97,12 @@ function summary(data: unknown): string {
   return parts.join(', ')
 }
 
-/** Merges the fields of a nested batch, order or certificate into the fields of its message. */
+/** Merges the fields of a nested batch, order or certificate into those of its message. */
 function flattenFields(data: Record<string, unknown>): Record<string, unknown> {
   const inner: Record<string, unknown> = {}
   for (const [key, value] of Object.entries(data)) {
     if (
-      ['batch', 'order', 'certificate', 'executed', 'transaction'].includes(key) &&
+      ['batch', 'order', 'certificate', 'closing', 'fence', 'executed', 'transaction'].includes(key) &&
       typeof value === 'object' &&
       value !== null
     )
@@ -123,10 +123,12 @@ export function headerLine(scenario: Scenario, bls: Bls['name'] = 'fake'): Trace
 
 /**
  * Reads the scenario and the BLS backend from the first line of a trace. Missing settings get their
- * defaults. Returns undefined if the line holds no scenario.
+ * defaults, except that a trace without a reconfiguration version was written by a release that had
+ * only version 1. Returns undefined if the line holds no scenario.
  */
 export function scenarioOf(line: TraceLine | undefined): { scenario: Scenario; bls: Bls['name'] } | undefined {
   if (line?.what !== 'scenario' || typeof line.data !== 'object' || line.data === null) return undefined
   const { bls, ...settings } = line.data as Partial<Scenario> & { bls?: unknown }
-  return { scenario: { ...DEFAULT_SCENARIO, ...settings }, bls: bls === 'noble' || bls === 'blst' ? bls : 'fake' }
+  const scenario: Scenario = { ...DEFAULT_SCENARIO, reconfigurationVersion: '1', ...settings }
+  return { scenario, bls: bls === 'noble' || bls === 'blst' ? bls : 'fake' }
 }

@@ -28,6 +28,8 @@ export interface SignerHistory {
   signer: number
   /** Every batch that the node executed, across all restarts. */
   executed: Execution[]
+  /** The batches that the node had executed before it lost its records or began from a snapshot. */
+  executedBeforeLoss: Id[]
   /** For each restart, the batches executed before it and the batches restored from disk. */
   restarts: { before: Id[]; restored: Id[] }[]
   /** Batches in the order in which their arrival was durably recorded. */

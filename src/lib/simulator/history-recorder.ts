@@ -79,6 +79,7 @@ export class Recorder {
     this.signers = Array.from({ length: n + peers }, (_, signer) => ({
       signer,
       executed: [],
+      executedBeforeLoss: [],
       restarts: [],
       arrivals: [],
       votes: [],
@@ -125,9 +126,9 @@ export class Recorder {
 
   /** Checks that a signer's own statements in a message are durable before the message is sent. */
   sent(signer: number, message: Message, signerIndex: number): void {
-    this.#of(signer).sentBeforeDurable.push(
-      ...(this.#writeAheadCheckers[signer]?.findUndurableStatements(message, signerIndex) ?? []),
-    )
+    const { sentBeforeDurable, executed } = this.#of(signer)
+    const checker = this.#writeAheadCheckers[signer]
+    sentBeforeDurable.push(...(checker?.findUndurableStatements(message, signerIndex, executed.length) ?? []))
   }
 
   /** Called with each batch that a signer executed. */
@@ -176,7 +177,9 @@ export class Recorder {
   /** Called when a signer loses records. Rebuilds its history from the records that remain. */
   lost(signer: number, left: readonly DurableRecord[]): void {
     this.records = this.records.filter((owned) => owned.signer !== signer)
-    Object.assign(this.#of(signer), { executed: [], arrivals: [], votes: [], accepts: [] })
+    const history = this.#of(signer)
+    history.executedBeforeLoss.push(...history.executed.map(({ batchId }) => batchId))
+    Object.assign(history, { executed: [], arrivals: [], votes: [], accepts: [] })
     this.signersWithStateLoss.add(signer)
     for (const record of left) this.durable(signer, record)
   }

@@ -16,6 +16,7 @@ import {
   componentsInOrder,
   countListedBatches,
   type DecidedBatch,
+  isFence,
   orderComponent,
   type Quorums,
   quorumsOf,
@@ -43,7 +44,23 @@ export function orderViolations(history: History, logs: Logs): Violation[] {
   for (const component of components)
     for (const id of orderComponent(component, decided)) positions.set(id, positions.size)
   const unfair = fairnessViolations(history, [...executions.keys()], quorumsAt)
-  return [...values, ...checkKeyOrders(logs, positions), ...unfair].map((text) => ({ id: 'O1', text }))
+  return [...values, ...checkKeyOrders(logs, positions), ...checkFences(history, decided), ...unfair].map((text) => ({
+    id: 'O1',
+    text,
+  }))
+}
+
+/**
+ * Describes each executed batch that lists a fence of its own epoch as a predecessor. Such a batch
+ * is never executed, unless it is the fence that ends the epoch.
+ */
+function checkFences({ batches }: History, decided: ReadonlyMap<Id, DecidedBatch>): string[] {
+  return [...decided].flatMap(([batchId, { keys, before }]) => {
+    const epoch = batches.get(batchId)?.epoch
+    const fence = [...before].find((id) => isFence(batches.get(id)?.keys) && batches.get(id)?.epoch === epoch)
+    if (fence === undefined || isFence(keys)) return []
+    return [`batch ${shortId(batchId)} was executed although it is ordered after the fence ${shortId(fence)}`]
+  })
 }
 
 function firstExecutions(history: History): Map<Id, Execution> {
@@ -70,6 +87,7 @@ function checkValue(
   const before = predecessorsInValue(logs, value)
   const name = `batch ${shortId(batchId)}`
   if (certificate.type === 'fast') {
+    if (isFence(history.batches.get(batchId)?.keys)) return [`${name} is a fence and was committed by votes alone`]
     const { m, inc } = countVotes(logs, certificate.votes)
     const undecided = [...inc].find(([, count]) => count < quorums.quorum && m - count < quorums.quorum)
     if (m < quorums.quorum) return [`${name} was committed fast with ${m} votes, a quorum is ${quorums.quorum}`]
@@ -126,12 +144,19 @@ function fromVotes(logs: Logs, quorums: Quorums, votes: VoteSet): Expected {
 
 /**
  * Whether a slow certificate among the justifications voids a fast certificate. That is the case if
- * neither of the two batches has the other as a predecessor.
+ * neither of the two batches has the other as a predecessor, and the slow one is not a fence.
  */
-function isVoid(batchId: Id, before: ReadonlySet<Id>, logs: Logs, { backings: justifications }: PromiseSet): boolean {
+function isVoid(
+  batches: History['batches'],
+  batchId: Id,
+  before: ReadonlySet<Id>,
+  logs: Logs,
+  { backings: justifications }: PromiseSet,
+): boolean {
   return justifications.some((justification) => {
     if (justification.type !== 'certificate' || justification.certificate.type !== 'slow') return false
     return (
+      !isFence(batches.get(justification.certificate.batchId)?.keys) &&
       !before.has(justification.certificate.batchId) &&
       !predecessorsInValue(logs, justification.certificate.value).has(batchId)
     )
@@ -155,7 +180,7 @@ function fromPromises(
     return { m, inc, before: new Set(), digest: valueDigest(clusterId, certificate.value) }
   if (certificate) {
     const before = included(countVotes(logs, certificate.votes).inc, quorums)
-    if (!isVoid(batchId, before, logs, promises)) return { m, inc, before, isFast: true }
+    if (!isVoid(batches, batchId, before, logs, promises)) return { m, inc, before, isFast: true }
   }
   const needed = m - (quorums.n - quorums.quorum) - quorums.byzantineCount
   const reported = new Map<Id, number>()

@@ -39,6 +39,7 @@ export function isFaultFree({
   peers,
   evicts,
   admits,
+  replaces,
   renews,
   topology,
 }: Scenario): boolean {
@@ -57,6 +58,7 @@ export function isFaultFree({
     peers,
     evicts,
     admits,
+    replaces,
     renews,
   ]
   return faults.every((count) => count === 0) && !reorder && topology === 'tree'

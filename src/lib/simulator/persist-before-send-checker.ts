@@ -1,7 +1,8 @@
 /**
  * Checks invariant D2 each time a signer sends a message: the signer's own statement (a batch,
- * vote, accept, promise or order) may be sent only after its record is durable. The rule also
- * applies inside messages that forward other signers' statements. One instance tracks one signer.
+ * vote, accept, promise, order or report of executed batches) may be sent only after its records
+ * are durable. The rule also applies inside messages that forward other signers' statements. One
+ * instance tracks one signer.
  */
 import { hasBit } from '../base/bitmap.js'
 import type { Id } from '../base/bytes.js'
@@ -26,6 +27,7 @@ export class WriteAheadChecker {
     if (record.type === 'batch') this.#durable.add(`batch ${record.batch.id}`)
     if (record.type === 'vote') this.#durable.add(`vote ${record.batchId}`)
     if (record.type === 'promise') this.#durable.add(`promise ${record.batchId} ${record.ballot}`)
+    if (record.type === 'certificate') this.#durable.add(`certificate ${record.certificate.batchId}`)
     if (record.type === 'epoch') this.#epoch++
     if (record.type === 'accept' || record.type === 'order') {
       const { batchId, ballot, value } = record.order
@@ -34,10 +36,12 @@ export class WriteAheadChecker {
   }
 
   /**
-   * Describes the sender's own statements in a message that are not durable yet. The second
-   * argument is the sender's index in the signer set.
+   * Describes the sender's own statements in a message that are not durable yet. `signerIndex` is
+   * the sender's index in the signer set, and `executed` the number of its durably executed batches.
    */
-  findUndurableStatements(message: Message, signerIndex: number): string[] {
+  findUndurableStatements(message: Message, signerIndex: number, executed: number): string[] {
+    if (message.type === 'executed' && message.executed > executed)
+      return [`report of ${message.executed} executed batches`]
     return this.#ownStatements(message, signerIndex).flatMap((name) => {
       const [what = '', batchId = ''] = name.split(' ')
       return this.#durable.has(name) ? [] : [`${what} of batch ${shortId(batchId)}`]
@@ -59,6 +63,8 @@ export class WriteAheadChecker {
         ]
       case 'promise':
         return [`vote ${message.batchId}`, `promise ${message.batchId} ${message.ballot}`]
+      case 'executed':
+        return message.fence ? [`certificate ${message.fence.batchId}`] : []
       case 'order': {
         // Any signer may forward an order of ballot 0. Only the coordinator sends those of later
         // ballots.

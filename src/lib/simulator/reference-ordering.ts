@@ -167,6 +167,11 @@ export function conflict(a: readonly string[], b: readonly string[]): boolean {
   return a.includes('musig:epoch') || b.includes('musig:epoch') || a.some((key) => b.includes(key))
 }
 
+/** Whether a batch with these keys is a fence, that is, a version 2 reconfiguration. */
+export function isFence(keys: readonly string[] = []): boolean {
+  return keys.includes('musig:fence')
+}
+
 function compare(a: Id, b: Id): number {
   return a < b ? -1 : a > b ? 1 : 0
 }

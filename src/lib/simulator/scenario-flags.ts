@@ -1,7 +1,7 @@
 /**
  * Describes the scenario settings as command-line flags, in the order in which the help lists them.
  */
-import { DEFAULT_SCENARIO, type Scenario, TOPOLOGIES, TREES } from './scenario.js'
+import { DEFAULT_SCENARIO, RECONFIGURATION_VERSIONS, type Scenario, TOPOLOGIES, TREES } from './scenario.js'
 
 /**
  * The flag of one setting. A `whole` or `number` is not negative, and a `share` is a fraction from
@@ -102,11 +102,23 @@ export const SETTINGS: readonly Setting[] = [
   },
   { name: 'evicts', kind: 'whole', summary: 'Number of signers that are evicted during the run.' },
   { name: 'admits', kind: 'whole', summary: 'Number of signers that are admitted during the run.' },
+  { name: 'replaces', kind: 'whole', summary: 'Number of signers that are replaced by a new signer in one step.' },
   {
     name: 'renews',
     flag: 'gc-epochs',
     kind: 'whole',
     summary: 'Number of garbage-collection epochs (reconfigurations that keep the same signers).',
+  },
+  {
+    name: 'evictByzantine',
+    kind: 'switch',
+    summary: 'Evict or replace the Byzantine signers first, instead of random signers.',
+  },
+  {
+    name: 'reconfigurationVersion',
+    kind: 'choice',
+    choices: RECONFIGURATION_VERSIONS,
+    summary: 'Version of the reconfigurations. With “mixed”, each attempt has a random version.',
   },
   {
     name: 'topology',

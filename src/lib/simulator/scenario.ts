@@ -23,6 +23,8 @@ export type Topology = (typeof TOPOLOGIES)[number]
 
 /** The strategies for building a batch's tree when signers are in several regions. */
 export const TREES = ['regional', 'random'] as const
+/** The valid values of `Scenario.reconfigurationVersion`. */
+export const RECONFIGURATION_VERSIONS = ['1', '2', 'mixed'] as const
 /** The size in bytes of a transaction in a bundle. */
 export const BUNDLED_BYTES = 128
 const MAX_BUNDLE = LIMITS.payloadBytes / BUNDLED_BYTES
@@ -120,11 +122,17 @@ export interface Scenario {
   snapshotEvery: number
   /**
    * The number of signers that are evicted during the run. `admits` is the number that are
-   * admitted, and `renews` is the number of garbage-collection epochs.
+   * admitted, `replaces` the number that are replaced in one step, and `renews` the number of
+   * garbage-collection epochs.
    */
   evicts: number
   admits: number
+  replaces: number
   renews: number
+  /** Whether the operators evict or replace the Byzantine signers first, instead of random ones. */
+  evictByzantine: boolean
+  /** The version of the reconfigurations. With `mixed`, each attempt has a random version. */
+  reconfigurationVersion: '1' | '2' | 'mixed'
   /**
    * The number of regions, to which signers are assigned round-robin. A message between two regions
    * takes `regionMs` longer or, with `wideArea`, the typical delay between cloud regions.
@@ -192,7 +200,10 @@ export const DEFAULT_SCENARIO: Scenario = {
   snapshotEvery: 0,
   evicts: 0,
   admits: 0,
+  replaces: 0,
   renews: 0,
+  evictByzantine: false,
+  reconfigurationVersion: '2',
   regions: 0,
   regionMs: 40,
   wideArea: false,
@@ -234,6 +245,7 @@ export function validateScenario(
     'snapshotEvery',
     'evicts',
     'admits',
+    'replaces',
     'renews',
     'regions',
     'load',
@@ -296,11 +308,7 @@ export function validateScenario(
   if (scenario.topology === 'mesh' && scenario.peers > 0) reject('the mesh topology does not support peers')
   if (scenario.snapshotEvery > 0 && scenario.peers > 0)
     reject('--snapshot-every cannot be combined with --peers, because simulated peers need the unpruned history')
-  if (scenario.evicts >= n) reject(`cannot evict ${scenario.evicts} of ${n} signers; at least one must remain`)
-  if (scenario.n + scenario.admits > LIMITS.signers)
-    reject(`admits is ${scenario.admits}; a cluster has at most ${LIMITS.signers} signers`)
-  if (scenario.topology === 'mesh' && scenario.evicts + scenario.admits + scenario.renews > 0)
-    reject('the mesh topology does not support reconfiguration')
+  validateReconfigurations(scenario, reject)
   if (scenario.liars > n) reject(`${scenario.liars} Byzantine signers are more than the ${n} signers`)
   if (!ATTACK_CHOICES.includes(scenario.lie))
     reject(`“${scenario.lie}” is not an attack strategy; choose one of ${ATTACK_CHOICES.join(', ')}`)
@@ -308,6 +316,32 @@ export function validateScenario(
   parseDelay(scenario.disk)
   parseDelay(scenario.signing)
   parseTolerance(scenario.tolerance)
+}
+
+/** Returns the number of reconfigurations that the operators of a run carry out. */
+export function countReconfigurations({ evicts, admits, replaces, renews }: Scenario): number {
+  return evicts + admits + replaces + renews
+}
+
+/** Returns the number of signers that are not in the genesis manifest and join during the run. */
+export function countNewSigners({ admits, replaces }: Scenario): number {
+  return admits + replaces
+}
+
+function validateReconfigurations(scenario: Scenario, reject: (text: string) => never): void {
+  const { n, evicts, admits, replaces, reconfigurationVersion, topology } = scenario
+  if (evicts >= n) reject(`cannot evict ${evicts} of ${n} signers; at least one must remain`)
+  if (evicts + replaces >= n)
+    reject(`cannot evict ${evicts} and replace ${replaces} of ${n} signers; at least one must remain`)
+  if (n + admits > LIMITS.signers) reject(`admits is ${admits}; a cluster has at most ${LIMITS.signers} signers`)
+  if (!RECONFIGURATION_VERSIONS.includes(reconfigurationVersion))
+    reject(
+      `reconfigurationVersion is “${reconfigurationVersion}”; choose one of ${RECONFIGURATION_VERSIONS.join(', ')}`,
+    )
+  if (replaces > 0 && reconfigurationVersion === '1')
+    reject('version 1 cannot replace a signer in one step; use --reconfiguration-version 2, or --evicts and --admits')
+  if (topology === 'mesh' && countReconfigurations(scenario) > 0)
+    reject('the mesh topology does not support reconfiguration')
 }
 
 /** Validates the region, bandwidth and load settings. */

@@ -26,7 +26,7 @@ import { memoizeCrypto } from './memoized-crypto.js'
 import { checkTransaction } from './order-sensitive-state-machine.js'
 import { hostName, shortId } from './queries-on-simulation-history.js'
 import { WIDE_AREA_TIMING } from './region-latencies.js'
-import { type Scenario, validateScenario } from './scenario.js'
+import { countNewSigners, countReconfigurations, type Scenario, validateScenario } from './scenario.js'
 import { getSigners, type Signers } from './signer-keys.js'
 import { type RunObserver, World } from './simulated-cluster.js'
 import type { SimulatedSigner } from './simulated-machine-running-a-signer.js'
@@ -107,7 +107,7 @@ export function startRun(scenario: Scenario, options: RunOptions = {}): Run {
     crypto,
     plan,
     faults,
-    reconfigurations: planReconfigurations(scenario, new SeededRandom(`changes/${scenario.seed}`)),
+    reconfigurations: planReconfigurations(scenario, new SeededRandom(`changes/${scenario.seed}`), byzantineSigners),
     make: (self, counted, records, hasLostRecords) =>
       makeSigner(scenario, options, signers, { self, crypto: counted, records, hasLostRecords }, group),
     memory: options.memory ?? plainMemory,
@@ -133,7 +133,7 @@ function signersFor(scenario: Scenario, { crypto, timing }: RunOptions): Signers
     regions: regions > 1 ? Array.from({ length: regions }, (_, i) => `region-${i}`) : [],
     tree,
     timing: { ...(wideArea ? WIDE_AREA_TIMING : {}), ...timing },
-    ...(scenario.admits > 0 && { spare: scenario.admits }),
+    spare: countNewSigners(scenario),
   })
 }
 
@@ -197,7 +197,7 @@ export function signersNeededForProgress(
 
 /** Returns the run's history so far. The accusations are left empty. */
 export function historyOf({ world, manifest, byzantineSigners, scenario }: Run): History {
-  const n = scenario.n + scenario.admits
+  const n = scenario.n + countNewSigners(scenario)
   const isHonest = (host: number): boolean => world.hosts[host]?.isUp === true && !byzantineSigners.has(host)
   const isProgressRequired = [...world.recorder.manifests.values()].every((one) => {
     const up = one.signers.filter((_, signerIndex) => isHonest(world.signerIndexes.hostOf(one, signerIndex))).length
@@ -234,12 +234,7 @@ export function historyOf({ world, manifest, byzantineSigners, scenario }: Run):
     isGuarded: manifest.deltaMs > 0,
     // Each reconfiguration counts as an attempt, because all signers reconnect to each other.
     attempts:
-      1 +
-      world.timeline.now / manifest.timing.recoveryTimeoutMs +
-      scenario.restarts +
-      scenario.evicts +
-      scenario.admits +
-      scenario.renews,
+      1 + world.timeline.now / manifest.timing.recoveryTimeoutMs + scenario.restarts + countReconfigurations(scenario),
     faultFreeLatencyMs: null,
   }
 }

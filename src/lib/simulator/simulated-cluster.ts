@@ -336,10 +336,12 @@ export class World {
     const ports = {
       timeline: this.timeline,
       random: new SeededRandom(`operators/${scenario.seed}`),
+      version: scenario.reconfigurationVersion,
       crypto,
       keys,
       signerIndexes: this.signerIndexes,
       latest: () => this.latest(),
+      epochOf: (host: number) => this.hosts[host]?.manifest.epoch ?? 0,
       up: () => this.hosts.filter((host) => host.isUp && this.#isSigner(host.index)).map((host) => host.index),
       join: (host: number) => this.faultInjector.join(host),
       submit: (host: number, transaction: Transaction) => {
