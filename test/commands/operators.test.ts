@@ -25,6 +25,8 @@ const FOUNDERS = ['alice', 'bob', 'carol', 'dave', 'erin'] as const
 const ALL = [...FOUNDERS, 'frank', 'grace'] as const
 type Name = (typeof ALL)[number]
 
+const VERSION_1 = ['--reconfiguration-version', '1'] as const
+
 const bench = new Bench()
 const running = new Map<Name, RunningSigner>()
 const apis = new Map<Name, string>()
@@ -149,7 +151,7 @@ test('the other operators evict a signer that is down, and approvals of somethin
   const propose = (name: Name, out: string, ...more: string[]) =>
     good('manifest', 'propose', ...more, '--out', out, ...asking(name))
   const proposed = await propose('alice', evict, '--evict', 'erin', '--why', 'gone\u001b[31m since May')
-  assert.equal([proposed.epoch, proposed.n, proposed.needed], [0, 4, 4])
+  assert.equal([proposed.epoch, proposed.n, proposed.needed, proposed.version], [0, 4, 4, 2])
   const shown = await bench.musig(['manifest', 'show', evict])
   assert.match(shown.stdout, /erin leaves/)
   assert.match(shown.stdout, /Reason: gone.* since May/)
@@ -179,9 +181,19 @@ test('the other operators evict a signer that is down, and approvals of somethin
     'NO_QUORUM',
     /^the cluster would stop after evicting dave: .* only 3 can vote \(erin is not responding\).* --force$/,
   )
-  // The approval of the signer that leaves does not count in the second step.
-  const replacing = await propose('bob', join(bench.folder, 'five.json'), '--evict', 'erin', '--admit', half('frank'))
-  assert.equal([replacing.needed, (replacing.approvers as string[]).toSorted()], [4, FOUNDERS.slice(0, 4)])
+  // Under version 1, the approval of the signer that leaves does not count in the second step.
+  for (const [flags, approvers, steps] of [
+    [[], FOUNDERS, ['replace']],
+    [VERSION_1, FOUNDERS.slice(0, 4), ['evict', 'admit']],
+  ] as const) {
+    const file = join(bench.folder, `${steps.join('-')}-erin.json`)
+    const replacing = await propose('bob', file, '--evict', 'erin', '--admit', half('frank'), ...flags)
+    assert.equal([replacing.needed, (replacing.approvers as string[]).toSorted()], [4, approvers])
+    assert.equal(
+      JSON.parse(readFileSync(file, 'utf8')).steps.map(({ type }: { type: string }) => type),
+      steps,
+    )
+  }
   const elsewhere = join(bench.folder, 'elsewhere')
   await good('manifest', 'create', 'bank', half('dave'), '--out', elsewhere)
   const wrong = [await approve('dave', other), await approve('dave', join(elsewhere, 'manifest.json'))]
@@ -241,9 +253,9 @@ test('an address that a remaining signer has is rejected by propose, approve and
   await bench.refused(approving, 2, 'BAD_INPUT', /does not admit that key as a signer/)
 })
 
-test('a new signer replaces another, using the first manifest and the new addresses', async () => {
+test('a new signer replaces another under version 1, using the first manifest and the new addresses', async () => {
   const replace = join(bench.folder, 'replace.json')
-  const proposing = ['manifest', 'propose', '--evict', 'dave', '--out', replace, ...asking('bob')]
+  const proposing = ['manifest', 'propose', '--evict', 'dave', '--out', replace, ...VERSION_1, ...asking('bob')]
   await bench.refused([...proposing, '--admit', half('alice')], 2, 'BAD_INPUT', /a signer is called “alice” already/)
   await good(...proposing, '--admit', half('frank'))
   const shown = await bench.musig(['manifest', 'show', replace])

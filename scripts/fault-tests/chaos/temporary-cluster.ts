@@ -70,6 +70,16 @@ export class TemporaryCluster {
     return this.#musig(['cluster', 'evict', String(signer)])
   }
 
+  /** Admits a new signer, and waits until it is ready. */
+  admit(): Promise<void> {
+    return this.#musig(['cluster', 'admit'])
+  }
+
+  /** Replaces a signer with a new one, and waits until the new one is ready. */
+  replace(signer: number): Promise<void> {
+    return this.#musig(['cluster', 'replace', String(signer)])
+  }
+
   /** Pauses or resumes a signer's process. */
   pause(signer: number, isPaused: boolean): Promise<unknown> {
     return this.#runSequentially(() => (isPaused ? pauseNodes : resumeNodes)(this.home, this.cluster, [signer]))

@@ -2,6 +2,7 @@
 import { Flags } from '@oclif/core'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { forceFlag } from '../../lib/cli/force-flag.js'
+import { reconfigurationVersionFlag } from '../../lib/cli/reconfiguration-version-flag.js'
 import { admitSigner, type SignerSetChange } from '../../lib/cluster/reconfiguration/reconfigure-local-cluster.js'
 
 export default class ClusterAdmit extends MusigCommand {
@@ -15,14 +16,15 @@ export default class ClusterAdmit extends MusigCommand {
       helpValue: 'NAME',
     }),
     ...forceFlag,
+    ...reconfigurationVersionFlag,
     ...clusterFlag,
   }
 
   async run(): Promise<SignerSetChange> {
     const { flags } = await this.parse(ClusterAdmit)
-    const { name, force, cluster } = flags
+    const { name, force, cluster, 'reconfiguration-version': version } = flags
     const changed = await this.interruptible((signal) =>
-      admitSigner(this.home(flags), cluster, { name, force, signal, warn: (line) => this.warn(line) }),
+      admitSigner(this.home(flags), cluster, { name, force, version, signal, warn: (line) => this.warn(line) }),
     )
     const { epoch, signer, n, quorum } = changed
     this.log(`Signer ${signer} is admitted: epoch ${epoch} has ${n} signers, and a quorum of ${quorum}.`)

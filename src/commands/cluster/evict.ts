@@ -2,6 +2,7 @@
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { forceFlag } from '../../lib/cli/force-flag.js'
 import { signerArg } from '../../lib/cli/parse-node-names.js'
+import { reconfigurationVersionFlag } from '../../lib/cli/reconfiguration-version-flag.js'
 import { evictSigner, type SignerSetChange } from '../../lib/cluster/reconfiguration/reconfigure-local-cluster.js'
 
 export default class ClusterEvict extends MusigCommand {
@@ -12,13 +13,14 @@ export default class ClusterEvict extends MusigCommand {
   static override args = {
     signer: signerArg({ ignoreStdin: true, description: 'The signer, by its number.', required: true }),
   }
-  static override flags = { ...forceFlag, ...clusterFlag }
+  static override flags = { ...forceFlag, ...reconfigurationVersionFlag, ...clusterFlag }
 
   async run(): Promise<SignerSetChange> {
     const { args, flags } = await this.parse(ClusterEvict)
     const changed = await this.interruptible((signal) =>
       evictSigner(this.home(flags), flags.cluster, args.signer, signal, {
         force: flags.force,
+        version: flags['reconfiguration-version'],
         warn: (line) => this.warn(line),
       }),
     )

@@ -6,6 +6,7 @@ import { MusigError } from '../../lib/base/errors.js'
 import { listOf } from '../../lib/base/normalize-user-input.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag, pathOf } from '../../lib/cli/path-flags.js'
+import { reconfigurationVersionFlag } from '../../lib/cli/reconfiguration-version-flag.js'
 import { operatorTargetFlags } from '../../lib/cli/where-to-submit-reconfiguration.js'
 import { buildProposal, fileNameOf } from '../../lib/cluster/reconfiguration/build-proposal.js'
 import {
@@ -14,10 +15,7 @@ import {
   proposalToJson,
   stagesOf,
 } from '../../lib/cluster/reconfiguration/proposal-file.js'
-import {
-  checkProposedAddresses,
-  fetchCurrentManifest,
-} from '../../lib/cluster/reconfiguration/reconfiguration-client.js'
+import { completeProposal, fetchCurrentManifest } from '../../lib/cluster/reconfiguration/reconfiguration-client.js'
 import { reconfigurationLines } from '../../lib/inspect/format-reconfiguration.js'
 import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 import { writeDocument } from '../../lib/node/system/files-with-owner-only-permissions.js'
@@ -25,7 +23,7 @@ import { writeDocument } from '../../lib/node/system/files-with-owner-only-permi
 export default class ManifestPropose extends MusigCommand {
   static override summary = 'Propose a reconfiguration of the signer set to the other operators.'
   static override description =
-    'A proposal evicts a signer, admits one, replaces one (with both flags), or starts a garbage-collection epoch. It is a file that you send to the other operators, who each review and approve it. Once a quorum has approved, anyone can submit it with “musig manifest change”.'
+    'A proposal evicts a signer, admits one, replaces one in a single step (with both flags), or starts a garbage-collection epoch. It is a file that you send to the other operators, who each review and approve it. Once a quorum has approved, anyone can submit it with “musig manifest change”.'
   static override examples = [
     '<%= config.bin %> manifest propose --evict bob --why "gone since May" --cluster bank',
     '<%= config.bin %> manifest propose --admit eve.pub.json=wss://eve.example:7000 --cluster bank',
@@ -49,20 +47,30 @@ export default class ManifestPropose extends MusigCommand {
     out: fileFlag({
       description: 'The output file for the proposal (default: named after the reconfiguration, as in evict-bob.json).',
     }),
+    ...reconfigurationVersionFlag,
     ...operatorTargetFlags,
   }
 
   async run(): Promise<object> {
     const { flags } = await this.parse(ManifestPropose)
-    const { evict, admit, renew, why, cluster, api, 'token-file': tokenFile } = flags
+    const {
+      evict,
+      admit,
+      renew,
+      why,
+      cluster,
+      api,
+      'token-file': tokenFile,
+      'reconfiguration-version': version,
+    } = flags
     if (evict === undefined && admit === undefined && !renew)
       throw new MusigError('BAD_INPUT', 'say what changes: --evict SIGNER, --admit FILE=ADDRESS, both, or --renew')
     const crypto = loadCrypto()
     const target = { home: this.home(flags), cluster, api, tokenFile }
     const manifest = await fetchCurrentManifest(target, crypto)
-    const proposal = await buildProposal(manifest, { evict, admit, renew, why }, crypto)
-    const warning = await checkProposedAddresses(target, proposal)
-    if (warning !== undefined) this.warn(warning)
+    const draft = await buildProposal(manifest, { evict, admit, renew, why, version }, crypto)
+    const { proposal, warnings } = await completeProposal(target, draft, version)
+    for (const warning of warnings) this.warn(warning)
     const file = flags.out ?? fileNameOf(proposal)
     await writeDocument(file, proposalToJson(proposal))
     const next = manifestAtEnd(proposal)
@@ -74,6 +82,6 @@ export default class ManifestPropose extends MusigCommand {
       `Written: ${file}. Next: send it to the other operators; ${needed} of ${who} must approve it, each with: musig manifest approve ${file}${proposal.addresses.length > 0 ? ' --addresses addresses.json' : ''}`,
     )
     const { clusterId, epoch } = manifest
-    return { clusterId, epoch, n: next.n, quorum: next.quorum, needed, approvers, file }
+    return { clusterId, epoch, n: next.n, quorum: next.quorum, needed, approvers, file, version: proposal.version }
   }
 }

@@ -10,9 +10,13 @@ import {
   surveySigners,
 } from '../../../src/lib/cluster/reconfiguration/probe-signers.js'
 import { missingApprovals, stagesOf } from '../../../src/lib/cluster/reconfiguration/proposal-file.js'
-import { checkQuorum, mayPassSoon } from '../../../src/lib/cluster/reconfiguration/quorum-check.js'
+import {
+  checkQuorum,
+  checkSnapshotConfirmation,
+  mayPassSoon,
+} from '../../../src/lib/cluster/reconfiguration/quorum-check.js'
 import { checkAgainstSigners } from '../../../src/lib/cluster/reconfiguration/validate-address-of-new-signer.js'
-import { type SignerEntry, signerEntry } from '../../../src/lib/core/model/manifest.js'
+import { makeManifest, type SignerEntry, signerEntry } from '../../../src/lib/core/model/manifest.js'
 import type { ReconfigurationStep } from '../../../src/lib/core/model/reconfiguration.js'
 import type { Client } from '../../../src/lib/node/client/client.js'
 import { Unauthorized } from '../../../src/lib/node/client/http-call.js'
@@ -34,6 +38,11 @@ const key = (name: string): string => toHex(entry(name).publicKey)
 const manifestOf = (names: string) => testManifest([...names].map(entry))
 const evict = (name: string): ReconfigurationStep => ({ type: 'evict', publicKey: entry(name).publicKey })
 const admit = (name: string): ReconfigurationStep => ({ type: 'admit', signer: entry(name) })
+const replace = (old: string, name: string): ReconfigurationStep => ({
+  type: 'replace',
+  publicKey: entry(old).publicKey,
+  signer: entry(name),
+})
 const renew: ReconfigurationStep = { type: 'renew', time: 0 }
 const stages = (names: string, ...steps: ReconfigurationStep[]) => stagesOf({ manifest: manifestOf(names), steps })
 const blocked = (byName: Record<string, Obstacle>) =>
@@ -62,6 +71,23 @@ test('a signer that is not started does not count, unless the cluster can grow i
   assert.equal(checkQuorum(stages('abc', admit('f')), blocked({})), { warning })
   assert.equal(checkQuorum(stages('abcd', evict('d'), admit('f')), blocked({})), { warning })
   assert.match(checkQuorum(stages('abc', admit('f'), evict('c')), blocked({})).problem ?? '', 'after admitting f')
+})
+
+test('a replacement needs a quorum without the signer that leaves and the one that joins', () => {
+  assert.equal(checkQuorum(stages('abcde', replace('e', 'f')), eIsDown), {})
+  assert.equal(checkQuorum(stages('abcde', replace('d', 'f')), blocked({})), {})
+  assert.match(checkQuorum(stages('abcde', replace('d', 'f')), eIsDown).problem ?? '', 'after replacing d with f')
+  assert.match(checkQuorum(stages('abcd', replace('d', 'f')), blocked({})).warning ?? '', 'until f runs')
+})
+
+test('a signer cannot join pruning signers that are too few to confirm its snapshot', () => {
+  const problemOf = (names: string, step: ReconfigurationStep, deltaMs = 50) =>
+    checkSnapshotConfirmation(stagesOf({ manifest: makeManifest({ ...manifestOf(names), deltaMs }), steps: [step] }))
+      .problem
+  assert.match(problemOf('a', admit('f')) ?? '', /^f could never vote: .* 2 other signers confirm, .* only 1$/)
+  assert.ok(problemOf('ab', replace('b', 'f')))
+  for (const passes of [problemOf('a', admit('f'), 0), problemOf('ab', admit('f')), problemOf('ab', evict('b'))])
+    assert.is(passes, undefined)
 })
 
 test('without a quorum now, even a renewal fails, and the cause is named', () => {
@@ -124,7 +150,7 @@ test('a joiner may take the address of the signer that it replaces, and of no ot
   const check = (url: string, steps: ReconfigurationStep[], ...reports: Report[]) => {
     const addresses = [{ publicKey: entry('f').publicKey, url }]
     const api = { url: 'https://a.test:7443', publicKey: key('a'), withholdsVotes: false }
-    return checkAgainstSigners({ manifest: manifestOf('abcde'), steps, why: '', addresses }, [api], reports)
+    return checkAgainstSigners({ manifest: manifestOf('abcde'), steps, version: 1, why: '', addresses }, [api], reports)
   }
   assert.is(check('wss://d.test:7000', [evict('d'), admit('f')], report('a')), undefined)
   assert.throws(() => check('wss://d.test:7000', [evict('e'), admit('f')], report('a')), /f and d/)

@@ -131,7 +131,13 @@ test('the status does not show the manifest of a single signer', async () => {
 })
 
 test('a signer that alone responds is not believed by propose or change', async () => {
-  const proposal: Proposal = { manifest: invented, steps: [{ type: 'renew', time: 0 }], why: '', addresses: [] }
+  const proposal: Proposal = {
+    manifest: invented,
+    version: 1,
+    steps: [{ type: 'renew', time: 0 }],
+    why: '',
+    addresses: [],
+  }
   const key = await openKeyFile(folder.resolve('signers/4/key.json'), crypto)
   assert.ok(key.kind === 'signer')
   const approvals = new Map([[0, signApproval(crypto.bls, approvalSubjectOf(proposal), key).signatures]])
@@ -175,7 +181,13 @@ test('a malformed status counts as no response of that signer', async () => {
 })
 
 test('an error or a malformed status of one signer does not block a proposal', async () => {
-  const proposal: Proposal = { manifest: genesis, steps: [{ type: 'renew', time: 0 }], why: '', addresses: [] }
+  const proposal: Proposal = {
+    manifest: genesis,
+    version: 1,
+    steps: [{ type: 'renew', time: 0 }],
+    why: '',
+    addresses: [],
+  }
   const approvals = new Map<number, readonly Uint8Array[]>()
   for (const { index, key: path } of record.signers) {
     const key = await openKeyFile(folder.resolve(path), crypto)

@@ -4,8 +4,15 @@ import { MusigError } from '../../base/errors.js'
 import { excerpt, listOf } from '../../base/normalize-user-input.js'
 import type { Crypto } from '../../bls/backend.js'
 import type { Manifest, SignerEntry } from '../../core/model/manifest.js'
-import { type ReconfigurationStep, signerIndexOf } from '../../core/model/reconfiguration.js'
+import {
+  addedSignerOf,
+  type ReconfigurationStep,
+  type ReconfigurationVersion,
+  removedKeyOf,
+  signerIndexOf,
+} from '../../core/model/reconfiguration.js'
 import { readSignerArguments } from '../deployment/genesis-manifest.js'
+import { stepsInVersion } from './choose-version.js'
 import { checkProposal, type Proposal } from './proposal-file.js'
 
 /**
@@ -20,6 +27,8 @@ export interface RequestedReconfiguration {
   /** Whether to start a garbage-collection epoch with the same signers. */
   renew: boolean
   why: string
+  /** The version that the operator insists on. Without it, the proposal has version 2. */
+  version?: ReconfigurationVersion | undefined
 }
 
 /** The assumed maximum clock skew, in seconds. */
@@ -38,34 +47,40 @@ export function safePastTime(): number {
  */
 export async function buildProposal(
   manifest: Manifest,
-  { evict, admit, renew, why }: RequestedReconfiguration,
+  { evict, admit, renew, why, version = 2 }: RequestedReconfiguration,
   crypto: Crypto,
 ): Promise<Proposal> {
   const leaver = evict === undefined ? undefined : findSigner(manifest, evict)
-  const steps: ReconfigurationStep[] = leaver ? [{ type: 'evict', publicKey: leaver.publicKey }] : []
   const joiners = admit === undefined ? [] : await readSignerArguments([admit], crypto)
-  for (const { signer } of joiners) {
+  const [joiner] = joiners.map(({ signer }) => {
     const { kind: _, ...entry } = signer
     if (manifest.signers.some(({ name }) => name === entry.name && name !== leaver?.name))
       throw new MusigError('BAD_INPUT', `a signer is called “${entry.name}” already; change “name” in ${admit}`)
-    steps.push({ type: 'admit', signer: entry })
-  }
+    return entry
+  })
+  const steps = stepsInVersion(signerSetSteps(leaver?.publicKey, joiner), version)
   if (renew) steps.push({ type: 'renew', time: safePastTime() })
   const addresses = joiners.map(({ signer, address: url }) => ({ publicKey: signer.publicKey, url }))
-  const proposal = { manifest, why, steps, addresses }
+  const proposal = { manifest, why, steps, addresses, version }
   checkProposal(proposal, crypto)
   return proposal
+}
+
+/** Returns the single step that removes one signer, adds one, or does both; none for neither. */
+export function signerSetSteps(
+  publicKey: Uint8Array | undefined,
+  signer: SignerEntry | undefined,
+): ReconfigurationStep[] {
+  if (publicKey) return [signer ? { type: 'replace', publicKey, signer } : { type: 'evict', publicKey }]
+  return signer ? [{ type: 'admit', signer }] : []
 }
 
 /** The name of a proposal's file, as in `evict-bob.json`. */
 export function fileNameOf({ manifest, steps }: Proposal): string {
   const [step, ...more] = steps
-  const who =
-    step?.type === 'evict'
-      ? manifest.signers[signerIndexOf(manifest, step.publicKey)]?.name
-      : step?.type === 'admit'
-        ? step.signer.name
-        : manifest.epoch
+  const removed = step && removedKeyOf(step)
+  const signer = removed ? manifest.signers[signerIndexOf(manifest, removed)] : step && addedSignerOf(step)
+  const who = signer?.name ?? manifest.epoch
   return `${more.length > 0 ? 'replace' : step?.type}-${String(who).replace(/[^\w.-]/g, '_')}.json`
 }
 

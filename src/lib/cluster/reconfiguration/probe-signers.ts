@@ -1,11 +1,12 @@
 /**
- * Finds out, before a reconfiguration, which signers can vote and which addresses they have. A
- * signer's own report counts where its API responds. For any other signer, the majority of the
- * signers that do respond decides, because an operator may reach only one API.
+ * Finds out, before a reconfiguration, which signers can vote, which addresses they have, and which
+ * nodes are outdated. A signer's own report counts where its API responds. For any other signer,
+ * the majority of the responding signers decides, because an operator may reach only one API.
  */
 
 import { toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
+import { excerpt } from '../../base/normalize-user-input.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { SignerSetResponse } from '../../node/api/serve-current-signer-set.js'
 import type { Health } from '../../node/api/signer-status.js'
@@ -14,7 +15,8 @@ import { Unauthorized } from '../../node/client/http-call.js'
 import { RESPONSE_TIMEOUT_MS } from '../../node/client/query-all-nodes.js'
 import type { ClusterRecord } from '../cluster-folder.js'
 import { attackOf } from '../local/configure-byzantine-signers.js'
-import { readHealth, readSignerStatus } from '../status/validate-status-responses.js'
+import { softwareOf } from '../status/node-versions.js'
+import { readHealth, readPeerStatus, readSignerStatus } from '../status/validate-status-responses.js'
 
 /** A signer API that a client can query. Lists of endpoints use the client's indexes. */
 export interface Endpoint {
@@ -28,7 +30,7 @@ export interface Endpoint {
 }
 
 /** Why a signer cannot vote now. */
-export type Obstacle = Exclude<Health, 'ready'> | 'unresponsive' | 'non-voting'
+export type Obstacle = Exclude<Health, 'ready'> | 'unresponsive' | 'non-voting' | 'outdated'
 
 /** The status that one signer has reported. */
 export interface Report {
@@ -36,7 +38,35 @@ export interface Report {
   health: Health
   /** The signer's view of the signer set; undefined if it did not accept the caller's token. */
   signers?: SignerSetResponse['signers'] | undefined
+  /** Whether the signer lacks version 2 reconfigurations; undefined if it rejected the token. */
+  isOutdated?: boolean
+  /** Whether the signer has pruned any batch. */
+  hasPruned?: boolean
+  outdatedPeers?: SignerSetResponse['outdatedPeers'] | undefined
+  version1Problem?: SignerSetResponse['version1Problem'] | undefined
 }
+
+/** A client, and the nodes that it can query. */
+export interface ClusterAccess {
+  client: Client
+  endpoints: readonly Endpoint[]
+  /** The client's indexes of the peers in the cluster's folder. */
+  peers: readonly number[]
+}
+
+/** The state of a cluster before a reconfiguration. Signers are given by public key in hex. */
+export interface Survey {
+  reports: readonly Report[]
+  /** Why each signer cannot vote. Voters are absent. */
+  obstacles: ReadonlyMap<string, Obstacle>
+  /** The signers that are known to lack version 2 reconfigurations. */
+  outdatedSigners: ReadonlySet<string>
+  /** The running peers of the cluster's folder that lack version 2 reconfigurations. */
+  outdatedPeers: readonly number[]
+}
+
+/** The longest reason from a signer that a message quotes, in characters. */
+const MAX_REASON_CHARACTERS = 200
 
 const WITHHOLDING_STRATEGIES: readonly unknown[] = ['silent', 'withhold', 'bad-share']
 
@@ -53,6 +83,35 @@ export function endpointsOf(record: ClusterRecord): Endpoint[] {
 /** Returns the client's indexes of the signers that are not evicted. */
 export function currentSigners(endpoints: readonly Endpoint[]): number[] {
   return endpoints.flatMap(({ isEvicted }, index) => (isEvicted ? [] : [index]))
+}
+
+/**
+ * Asks all nodes about their state. What the `leaving` signers report about other signers counts
+ * only if no other signer reports it, so that a signer cannot talk its way out of its eviction.
+ */
+export async function surveyCluster(
+  { client, endpoints, peers }: ClusterAccess,
+  manifest: Manifest,
+  leaving: readonly string[],
+): Promise<Survey> {
+  const [all, peerStatuses] = await Promise.all([
+    surveySigners(client, endpoints, manifest),
+    Promise.all(peers.map((peer) => readPeerStatus(client, peer, RESPONSE_TIMEOUT_MS).catch(() => undefined))),
+  ])
+  const hasOtherView = all.some(({ publicKey, signers }) => signers && !leaving.includes(publicKey))
+  const reports = all.map((report) =>
+    hasOtherView && leaving.includes(report.publicKey) ? { ...report, signers: undefined } : report,
+  )
+  return {
+    reports,
+    obstacles: obstaclesOf(manifest, reports, endpoints),
+    outdatedSigners: outdatedSignersOf(manifest, reports),
+    outdatedPeers: peers.filter((_, i) => peerStatuses[i] && isOutdated(softwareOf(peerStatuses[i]).capabilities)),
+  }
+}
+
+function isOutdated(capabilities: readonly string[] | null): boolean {
+  return !capabilities?.includes('reconfiguration-v2')
 }
 
 /** Asks the signers of a manifest for their reports. Signers that do not respond have none. */
@@ -72,9 +131,14 @@ export async function surveySigners(
     // A signer reports its health without a token.
     if (!status) return { publicKey: publicKey ?? '', health: await readHealth(client, options) }
     if (publicKey !== undefined && status.publicKey !== publicKey) return undefined
-    const report = { publicKey: status.publicKey, health: status.health }
+    const report = {
+      publicKey: status.publicKey,
+      health: status.health,
+      isOutdated: isOutdated(softwareOf(status).capabilities),
+      hasPruned: status.pruned > 0,
+    }
     const view = await client.signerSet(options).catch(() => undefined)
-    if (view) return { ...report, signers: view.signers }
+    if (view) return { ...report, ...wellFormed(view) }
     if (status.epoch !== manifest.epoch) return report
     // An older signer lists only its open links, and a link outlasts a frozen process. So the
     // links count only for signers that the client cannot ask directly.
@@ -96,11 +160,32 @@ export async function surveySigners(
         : undefined,
     ),
   )
-  return reports.flatMap((report) => (report ? [{ ...report, signers: wellFormed(report.signers) }] : []))
+  return reports.filter((report) => report !== undefined)
 }
 
-function wellFormed(signers: Report['signers']): Report['signers'] {
-  return Array.isArray(signers) ? signers.filter((signer) => typeof signer?.publicKey === 'string') : undefined
+/** Drops the malformed parts of a response, and shortens the texts that messages quote. */
+function wellFormed({ signers, outdatedPeers, version1Problem: problem }: SignerSetResponse): Partial<Report> {
+  const peers = Array.isArray(outdatedPeers) ? outdatedPeers : []
+  return {
+    signers: Array.isArray(signers) ? signers.filter((signer) => typeof signer?.publicKey === 'string') : undefined,
+    outdatedPeers: peers
+      .filter((peer) => typeof peer?.linkKey === 'string' && typeof peer.address === 'string')
+      .map(({ linkKey, address }) => ({ linkKey, address: excerpt(address) })),
+    version1Problem:
+      typeof problem === 'string' ? problem.slice(0, MAX_REASON_CHARACTERS) : problem === null ? null : undefined,
+  }
+}
+
+/** Returns the public keys in hex of the signers that are known to lack version 2. */
+export function outdatedSignersOf({ signers }: Manifest, reports: readonly Report[]): Set<string> {
+  function isKnownOutdated(key: string): boolean {
+    const own = reports.find(({ publicKey }) => publicKey === key)?.isOutdated
+    if (own !== undefined) return own
+    const views = reports.flatMap((report) => (report.signers && !report.isOutdated ? [report.signers] : []))
+    const listed = views.map((view) => view.find(({ publicKey }) => publicKey === key)?.capabilities)
+    return 2 * listed.filter((names) => Array.isArray(names) && isOutdated(names)).length > views.length
+  }
+  return new Set(signers.map(({ publicKey }) => toHex(publicKey)).filter(isKnownOutdated))
 }
 
 /** Returns why each signer of a manifest cannot vote, by public key in hex. Voters are absent. */

@@ -9,13 +9,17 @@ import { MusigError } from '../../base/errors.js'
 import type { Crypto } from '../../bls/backend.js'
 import { loadManifest, type Manifest, manifestToJson } from '../../core/model/manifest.js'
 import {
+  addedSignerOf,
   approvalDigest,
   MAX_STEPS,
   manifestAfter,
   type ReconfigurationStep,
+  type ReconfigurationVersion,
+  removedKeyOf,
   signerIndexOf,
   stepCodec,
   validateStep,
+  validateStepVersion,
 } from '../../core/model/reconfiguration.js'
 import { type ApprovalSubject, type Approvals, genesisSubject } from '../../node/keys/manifest-approvals.js'
 import { checkAddresses } from '../../node/process/validate-advertised-addresses.js'
@@ -23,16 +27,25 @@ import { linkUrl } from '../../node/system/address-validation.js'
 
 const codec = object({
   why: text(1000),
-  /** A key is replaced in two steps: the old key is evicted, then the new key is admitted. */
+  /** Version 2 has one step. Version 1 replaces a key by an eviction and then an admission. */
   steps: list(stepCodec, MAX_STEPS),
   /** The link addresses of the joining signers. */
   addresses: list(object({ publicKey: bytes(48), url: text(200, 1) }), MAX_STEPS),
 })
 
-/** A proposed reconfiguration, with the manifest that it starts from. */
-export type Proposal = Decoded<typeof codec> & { manifest: Manifest }
+/**
+ * A proposed reconfiguration, with the manifest that it starts from. The file holds the version as
+ * its `schema`, so that earlier releases refuse to approve a version that they do not know.
+ */
+export type Proposal = Decoded<typeof codec> & { manifest: Manifest; version: ReconfigurationVersion }
 
-type ProposedSteps = Pick<Proposal, 'manifest' | 'steps'>
+/** The part of a proposal that approvals cover. */
+export type ProposedSteps = Pick<Proposal, 'manifest' | 'steps' | 'version'>
+
+/** Returns the public keys, in hex, of the signers that these steps remove. */
+export function leavingKeysOf(steps: readonly ReconfigurationStep[]): string[] {
+  return steps.flatMap((step) => removedKeyOf(step) ?? []).map(toHex)
+}
 
 /** One step of a reconfiguration, with the manifests before and after it. */
 export interface Stage {
@@ -44,7 +57,10 @@ export interface Stage {
 }
 
 /** Returns the steps in order. Throws `BAD_INPUT` if a step does not lead to a valid manifest. */
-export function stagesOf({ manifest: first, steps }: ProposedSteps, approvals: Approvals = new Map()): Stage[] {
+export function stagesOf(
+  { manifest: first, steps }: Omit<ProposedSteps, 'version'>,
+  approvals: Approvals = new Map(),
+): Stage[] {
   const stages: Stage[] = []
   for (const [i, step] of steps.entries()) {
     const manifest = stages.at(-1)?.next ?? first
@@ -61,16 +77,16 @@ export function stagesOf({ manifest: first, steps }: ProposedSteps, approvals: A
 }
 
 /** Returns the manifest after the last step of a reconfiguration. */
-export function manifestAtEnd(proposed: ProposedSteps): Manifest {
+export function manifestAtEnd(proposed: Omit<ProposedSteps, 'version'>): Manifest {
   return stagesOf(proposed).at(-1)?.next ?? proposed.manifest
 }
 
-/**
- * Returns the digests that an approval signs: one per step, bound to the epoch that the step ends.
- */
+/** Returns the digests that an approval signs, one per step. */
 export function approvalSubjectOf(proposed: ProposedSteps): ApprovalSubject {
   const { name, epoch, signers } = proposed.manifest
-  const digests = stagesOf(proposed).map(({ manifest, next, step }) => approvalDigest(manifest, next, step))
+  const digests = stagesOf(proposed).map(({ manifest, next, step }) =>
+    approvalDigest(manifest, next, step, proposed.version),
+  )
   return { name: `this change of “${name}” in epoch ${epoch}`, digests, signers }
 }
 
@@ -97,7 +113,7 @@ export function missingApprovals(stages: readonly Stage[]): { missing: number; o
 /** Returns the content of a proposal's file. */
 export function proposalToJson(proposal: Proposal): object {
   return {
-    schema: 1,
+    schema: proposal.version,
     ...(toJson(codec, proposal) as object),
     manifest: manifestToJson(proposal.manifest),
   }
@@ -130,8 +146,13 @@ export function readProposal(json: unknown, crypto: Crypto, what = 'proposal'): 
   if (typeof json !== 'object' || json === null) rejectValue(what, 'not an object')
   if (!isProposal(json)) rejectValue(what, 'not a reconfiguration proposal; create one with “musig manifest propose”')
   const { schema, manifest, ...rest } = json as Record<string, unknown>
-  if (schema !== 1) rejectValue(`${what}.schema`, 'unsupported version; this release reads only version 1')
-  const proposal = { ...fromJson(codec, rest, what), manifest: loadManifest(manifest, crypto.bls) }
+  if (schema !== 1 && schema !== 2)
+    rejectValue(`${what}.schema`, 'unsupported version; this release reads only versions 1 and 2')
+  const proposal: Proposal = {
+    ...fromJson(codec, rest, what),
+    manifest: loadManifest(manifest, crypto.bls),
+    version: schema,
+  }
   checkProposal(proposal, crypto)
   return proposal
 }
@@ -139,12 +160,17 @@ export function readProposal(json: unknown, crypto: Crypto, what = 'proposal'): 
 /** Throws `BAD_INPUT` if a step is invalid or an address cannot be dialled. */
 export function checkProposal(proposal: Proposal, crypto: Crypto): void {
   if (proposal.steps.length === 0) throw new MusigError('BAD_INPUT', 'the proposal changes nothing: it has no steps')
+  if (proposal.version === 2 && proposal.steps.length > 1)
+    throw new MusigError(
+      'BAD_INPUT',
+      `a version 2 proposal has one step, not ${proposal.steps.length}; propose it again`,
+    )
   for (const { manifest, step } of stagesOf(proposal)) {
-    const problem = validateStep(crypto, manifest, step)
+    const problem = validateStepVersion(step, proposal.version) ?? validateStep(crypto, manifest, step)
     if (problem !== undefined) throw new MusigError('BAD_INPUT', `this change cannot be made: ${problem}`)
   }
   // Approvals do not cover the addresses, so an entry must not redirect any other signer.
-  const joiners = proposal.steps.flatMap((step) => (step.type === 'admit' ? [step.signer] : []))
+  const joiners = proposal.steps.flatMap((step) => addedSignerOf(step) ?? [])
   const addresses = proposal.addresses.map(({ publicKey, url }, i, all) => {
     const owner = joiners.find((signer) => equalBytes(signer.publicKey, publicKey))?.name
     if (owner === undefined)

@@ -6,7 +6,7 @@
 import { toHex } from '../../base/bytes.js'
 import { listOf } from '../../base/normalize-user-input.js'
 import type { Manifest } from '../../core/model/manifest.js'
-import { signerIndexOf } from '../../core/model/reconfiguration.js'
+import { addedSignerOf, removedKeyOf, signerIndexOf } from '../../core/model/reconfiguration.js'
 import type { Obstacle } from './probe-signers.js'
 import type { Stage } from './proposal-file.js'
 
@@ -31,11 +31,16 @@ const REASONS: Readonly<Record<Obstacle, string>> = {
   begins: 'in state sync',
   evicted: 'evicted',
   joining: 'still catching up after admission',
+  outdated: 'too old for a version 2 reconfiguration',
 }
 const NOT_STARTED = 'not started yet'
 
-/** The obstacles that usually end without an operator, within seconds. */
 const TRANSIENT_OBSTACLES: readonly Obstacle[] = ['no quorum', 'compares', 'returns', 'begins', 'joining']
+
+/** Whether an obstacle usually ends without an operator, within seconds. */
+export function isTransient(obstacle: Obstacle): boolean {
+  return TRANSIENT_OBSTACLES.includes(obstacle)
+}
 
 /**
  * Checks the remaining steps. `obstacles` describes the signers before the first of these steps. A
@@ -61,7 +66,9 @@ export function checkQuorum(stages: readonly Stage[], obstacles: ReadonlyMap<str
     const missing = causes.length > current.crashBound ? causes : absent
     return {
       problem: `the cluster cannot commit a reconfiguration now: ${shortfall(current, missing)}`,
-      advice: 'Bring the missing signers back first.',
+      advice: missing.some(({ reason }) => reason === REASONS.outdated)
+        ? 'Upgrade the older signers, and bring the missing signers back first.'
+        : 'Bring the missing signers back first.',
     }
   }
   for (const stage of stages) {
@@ -83,8 +90,25 @@ export function checkQuorum(stages: readonly Stage[], obstacles: ReadonlyMap<str
 
 /** Whether the check would pass once the signers that are starting or recovering can vote. */
 export function mayPassSoon(stages: readonly Stage[], obstacles: ReadonlyMap<string, Obstacle>): boolean {
-  const permanent = new Map([...obstacles].filter(([, obstacle]) => !TRANSIENT_OBSTACLES.includes(obstacle)))
+  const permanent = new Map([...obstacles].filter(([, obstacle]) => !isTransient(obstacle)))
   return checkQuorum(stages, permanent).problem === undefined
+}
+
+/**
+ * Checks that a signer which joins a pruning cluster can start: it needs a snapshot, which more
+ * signers must confirm than may be Byzantine (protocol/peers.md, SNAP-18).
+ */
+export function checkSnapshotConfirmation(stages: readonly Stage[]): QuorumVerdict {
+  for (const { step, next } of stages) {
+    const added = addedSignerOf(step)
+    const needed = 1 + (next.deltaMs > 0 ? next.syncByzantineBound : next.asyncByzantineBound)
+    if (added && next.n - 1 < needed)
+      return {
+        problem: `${added.name} could never vote: the signers prune, so it must start from a snapshot that ${needed} other signers confirm, but there would be only ${next.n - 1}`,
+        advice: 'A cluster of this size can take a new signer only if a signer keeps its whole history.',
+      }
+  }
+  return {}
 }
 
 interface Missing {
@@ -101,7 +125,9 @@ function shortfall({ n, quorum }: Manifest, missing: readonly Missing[]): string
 }
 
 function stepName({ step, manifest }: Stage): string {
-  if (step.type === 'renew') return 'starting the garbage-collection epoch'
-  if (step.type === 'admit') return `admitting ${step.signer.name}`
-  return `evicting ${manifest.signers[signerIndexOf(manifest, step.publicKey)]?.name}`
+  const [removed, added] = [removedKeyOf(step), addedSignerOf(step)]
+  const leaver = removed && manifest.signers[signerIndexOf(manifest, removed)]
+  if (leaver) return added ? `replacing ${leaver.name} with ${added.name}` : `evicting ${leaver.name}`
+  if (added) return `admitting ${added.name}`
+  return step.type === 'renew' ? 'starting the garbage-collection epoch' : 'this reconfiguration'
 }

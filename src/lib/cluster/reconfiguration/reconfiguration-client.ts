@@ -4,10 +4,10 @@
  * current one.
  */
 
-import { toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import type { Crypto } from '../../bls/backend.js'
 import { checkProofs, type Manifest } from '../../core/model/manifest.js'
+import type { ReconfigurationVersion } from '../../core/model/reconfiguration.js'
 import { Client } from '../../node/client/client.js'
 import { RESPONSE_TIMEOUT_MS } from '../../node/client/query-all-nodes.js'
 import { readToken } from '../../node/client/read-cluster-addresses.js'
@@ -19,9 +19,15 @@ import type { ClusterLocation } from '../open-cluster-client.js'
 import { recordEpoch } from '../save-new-epoch.js'
 import { type ManifestPoll, pollManifest } from '../status/find-current-manifest.js'
 import { readSignerStatus } from '../status/validate-status-responses.js'
-import { currentSigners, type Endpoint, endpointsOf, type Report, surveySigners } from './probe-signers.js'
-import { manifestAtEnd, type Proposal, stagesOf } from './proposal-file.js'
-import { type ReconfigurationOptions, submitReconfiguration } from './submit-reconfiguration.js'
+import { renewedTo } from './apply-step.js'
+import { chooseVersion, outdatedNodesWarning } from './choose-version.js'
+import { type ClusterAccess, currentSigners, endpointsOf, type Report, surveyCluster } from './probe-signers.js'
+import { leavingKeysOf, type Proposal, stagesOf } from './proposal-file.js'
+import {
+  type AppliedReconfiguration,
+  type ReconfigurationOptions,
+  submitReconfiguration,
+} from './submit-reconfiguration.js'
 import { checkAgainstSigners } from './validate-address-of-new-signer.js'
 
 /**
@@ -54,25 +60,29 @@ export async function fetchCurrentManifest(target: OperatorTarget, { bls }: Cryp
 }
 
 /**
- * Checks the address of a joining signer against the addresses that the signers report. Returns a
- * warning if no signer reported any. Throws `BAD_INPUT` on a conflict.
+ * Completes a proposal with what the signers report: chooses its version unless the operator has
+ * `requested` one, and checks the address of a joining signer. Throws `BAD_INPUT` if the address is
+ * taken, and the errors of `chooseVersion`.
  */
-export async function checkProposedAddresses(target: OperatorTarget, proposal: Proposal): Promise<string | undefined> {
-  if (proposal.addresses.length === 0) return undefined
-  const { client, endpoints } = clientOf(target)
+export async function completeProposal(
+  target: OperatorTarget,
+  draft: Proposal,
+  requested: ReconfigurationVersion | undefined,
+): Promise<{ proposal: Proposal; warnings: string[] }> {
+  const access = clientOf(target)
   try {
-    return checkAgainstSigners(proposal, endpoints, await surveySigners(client, endpoints, proposal.manifest))
+    const survey = await surveyCluster(access, draft.manifest, leavingKeysOf(draft.steps))
+    const { warning, ...choice } = chooseVersion(draft, survey, requested)
+    const proposal = { ...draft, ...choice }
+    const warnings = [
+      warning,
+      outdatedNodesWarning(proposal, survey),
+      checkAgainstSigners(proposal, access.endpoints, survey.reports),
+    ]
+    return { proposal, warnings: warnings.filter((line) => line !== undefined) }
   } finally {
-    client.close()
+    access.client.close()
   }
-}
-
-/** The result of a reconfiguration. */
-export interface ReconfigurationResult {
-  /** The manifest after the reconfiguration. */
-  manifest: Manifest
-  /** The id of the last transaction; null if the reconfiguration had already been applied. */
-  txId: string | null
 }
 
 /**
@@ -84,10 +94,9 @@ export async function applyProposal(
   { proposal, approvals, crypto }: { proposal: Proposal; approvals: Approvals; crypto: Crypto },
   signal: AbortSignal,
   options: Omit<ReconfigurationOptions, 'signal'> = {},
-): Promise<ReconfigurationResult> {
-  const stages = stagesOf(proposal, approvals)
+): Promise<AppliedReconfiguration> {
   const access = clientOf(target)
-  const { client, endpoints, stored } = access
+  const { client, endpoints } = access
   signal.addEventListener('abort', () => client.close(), { once: true })
   try {
     const cluster = target.api === undefined ? target.cluster : undefined
@@ -100,27 +109,33 @@ export async function applyProposal(
       const warning = checkAgainstSigners(proposal, endpoints, reports)
       if (warning !== undefined) options.warn?.(warning)
     }
-    const txId = await submitReconfiguration(
-      { ...options, signal, client, endpoints, crypto, cluster, fetchManifest: present, check },
-      stages,
-    )
-    // The approvals show that a proposal is genuine only if it starts from a trusted manifest.
-    const isGenuine = async (): Promise<boolean> => {
-      if (stages.some(({ manifest }) => manifest.manifestId === stored?.manifestId)) return true
-      const { manifest, isConfirmed } = await poll(access)
-      return isConfirmed && manifest?.manifestId === stages.at(-1)?.next.manifestId
-    }
-    if (cluster !== undefined && (await isGenuine())) {
+    const context = { ...options, ...access, signal, crypto, cluster, fetchManifest: present, check }
+    const applied = await submitReconfiguration(context, proposal, approvals)
+    if (cluster !== undefined) {
+      const manifests = await genuineManifests(access, proposal, applied.manifest)
       const folder = new ClusterFolder(target.home, cluster)
       await withLock(target.home, folder, async () => {
         const record = folder.read()
-        for (const { next } of stages) await recordEpoch(folder, record, next)
+        for (const manifest of manifests) await recordEpoch(folder, record, manifest)
       })
     }
-    return { manifest: manifestAtEnd(proposal), txId }
+    return applied
   } finally {
     client.close()
   }
+}
+
+/**
+ * Returns the manifests that may be saved after a proposal has led to `last`. The approvals show
+ * that a proposal is genuine only if it starts from a trusted manifest, and under retention they do
+ * not cover the epoch in which it was applied. In other cases most signers must confirm the result.
+ */
+async function genuineManifests(access: SignerAccess, proposal: Proposal, last: Manifest): Promise<Manifest[]> {
+  const stages = stagesOf(proposal)
+  const proposed = stages.at(-1)?.next.manifestId === last.manifestId ? stages.map(({ next }) => next) : undefined
+  if (proposed && stages.some(({ manifest }) => manifest.manifestId === access.stored?.manifestId)) return proposed
+  const { manifest, isConfirmed } = await poll(access)
+  return isConfirmed && manifest && renewedTo(last, manifest) ? (proposed ?? [last]) : []
 }
 
 /**
@@ -134,11 +149,7 @@ async function checkCallerKeepsAccess({ client, endpoints }: SignerAccess, { ste
     ),
   )
   const [one, ...more] = statuses.filter((status) => !!status)
-  if (
-    one &&
-    more.length === 0 &&
-    steps.some((step) => step.type === 'evict' && toHex(step.publicKey) === one.publicKey)
-  )
+  if (one && more.length === 0 && leavingKeysOf(steps).includes(one.publicKey))
     throw new MusigError(
       'BAD_INPUT',
       `the signer of ${one.name} leaves with this change; give the approvals to an operator whose signer stays`,
@@ -146,9 +157,7 @@ async function checkCallerKeepsAccess({ client, endpoints }: SignerAccess, { ste
 }
 
 /** A client and the signer APIs that the client can query. */
-interface SignerAccess {
-  client: Client
-  endpoints: Endpoint[]
+interface SignerAccess extends ClusterAccess {
   /** The latest manifest in the cluster's folder; undefined if the operator named one API. */
   stored: Manifest | undefined
 }
@@ -158,13 +167,19 @@ function clientOf({ home, cluster, api, tokenFile }: OperatorTarget): SignerAcce
     const folder = new ClusterFolder(home, cluster)
     const record = folder.read()
     const stored = folder.manifest(record)
-    return { client: new Client({ clusterFile: folder.file }), endpoints: endpointsOf(record), stored }
+    return {
+      client: new Client({ clusterFile: folder.file }),
+      endpoints: endpointsOf(record),
+      peers: record.peers.map(({ index }) => index),
+      stored,
+    }
   }
   const token = tokenFile === undefined ? undefined : readToken(tokenFile)
   const url = loopbackUrl(api, 'the API').origin
   return {
     client: new Client({ addresses: [url], token }),
     endpoints: [{ url, publicKey: undefined, withholdsVotes: false }],
+    peers: [],
     stored: undefined,
   }
 }

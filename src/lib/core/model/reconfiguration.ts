@@ -110,7 +110,7 @@ export function operatorBaseOf({ retentionSeconds, succeeds, manifestId }: Manif
  * Returns the manifest of a later epoch of a cluster with retention, if only garbage-collection
  * epochs lie in between.
  */
-function renewedManifest(manifest: Manifest, epoch: number): Manifest {
+export function renewedManifest(manifest: Manifest, epoch: number): Manifest {
   const succeeds = { clusterId: manifest.clusterId, manifest: operatorBaseOf(manifest) }
   return makeManifest({ ...manifest, epoch, succeeds })
 }

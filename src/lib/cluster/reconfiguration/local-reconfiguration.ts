@@ -1,0 +1,196 @@
+/**
+ * Applies a reconfiguration to a local cluster. A reconfiguration needs the approval of a quorum.
+ * All keys are in the cluster's folder, so this module signs the approvals itself. It also records
+ * the new epoch in the folder.
+ */
+import { equalBytes, toHex } from '../../base/bytes.js'
+import type { Manifest } from '../../core/model/manifest.js'
+import {
+  type ReconfigurationStep,
+  type ReconfigurationVersion,
+  signerIndexOf,
+} from '../../core/model/reconfiguration.js'
+import { Client } from '../../node/client/client.js'
+import { openKeyFile } from '../../node/keys/keystore.js'
+import { type Approvals, signApproval } from '../../node/keys/manifest-approvals.js'
+import { type LoadedCrypto, loadCrypto } from '../../node/keys/select-crypto-backend.js'
+import { ClusterFolder, type ClusterRecord, clusterFlagSuffix, type SignerRecord } from '../cluster-folder.js'
+import { withLockedCluster } from '../cluster-lock.js'
+import { requireLocalCluster } from '../remote-cluster.js'
+import { recordEpoch } from '../save-new-epoch.js'
+import { type ManifestPoll, pollManifest } from '../status/find-current-manifest.js'
+import { chooseVersion } from './choose-version.js'
+import { currentSigners, endpointsOf, surveyCluster } from './probe-signers.js'
+import {
+  approvalSubjectOf,
+  checkProposal,
+  leavingKeysOf,
+  missingApprovals,
+  type ProposedSteps,
+  stagesOf,
+} from './proposal-file.js'
+import { type ReconfigurationOptions, submitReconfiguration } from './submit-reconfiguration.js'
+
+/** How a caller controls the reconfiguration of a local cluster. */
+export interface LocalOptions extends ReconfigurationOptions {
+  /** The version to use. By default it depends on the releases that the nodes run. */
+  version?: ReconfigurationVersion | undefined
+}
+
+/** The result of reconfiguring a local cluster. */
+export interface LocalResult {
+  cluster: string
+  /** The epoch that the reconfiguration started. */
+  epoch: number
+  /**
+   * Null if an interrupted command had already applied the reconfiguration, and this command only
+   * finished the remaining work.
+   */
+  txId: string | null
+  /** The number of signers after the reconfiguration, and their quorum. */
+  n: number
+  quorum: number
+}
+
+/** Locks a local cluster while `work` reconfigures it. Throws `BAD_INPUT` if it is remote. */
+export function withReconfiguration<T>(
+  home: string,
+  cluster: string,
+  options: LocalOptions,
+  work: (reconfiguration: LocalReconfiguration) => Promise<T>,
+): Promise<T> {
+  requireLocalCluster(
+    new ClusterFolder(home, cluster).read(),
+    `propose the reconfiguration to their operators: musig manifest propose${clusterFlagSuffix(cluster)}`,
+  )
+  return withLockedCluster(home, cluster, async (folder, record) => {
+    const reconfiguration = await LocalReconfiguration.begin(folder, record, options)
+    const { signal } = options
+    // Closing the client ends all pending requests with the state known so far.
+    signal.addEventListener('abort', () => reconfiguration.close(), { once: true })
+    try {
+      signal.throwIfAborted()
+      return await work(reconfiguration)
+    } finally {
+      reconfiguration.close()
+    }
+  })
+}
+
+/** The state of a local cluster during a reconfiguration. */
+export class LocalReconfiguration {
+  readonly folder: ClusterFolder
+  readonly record: ClusterRecord
+  readonly crypto: LoadedCrypto = loadCrypto()
+  readonly #client: Client
+  readonly #options: LocalOptions
+  #manifest: Manifest
+
+  private constructor(folder: ClusterFolder, record: ClusterRecord, client: Client, options: LocalOptions) {
+    this.#options = options
+    this.folder = folder
+    this.record = record
+    this.#client = client
+    this.#manifest = folder.manifest(record)
+  }
+
+  /**
+   * Starts from the manifest that most signers report, because an interrupted command may have
+   * reconfigured the cluster without recording the result.
+   */
+  static async begin(
+    folder: ClusterFolder,
+    record: ClusterRecord,
+    options: LocalOptions,
+  ): Promise<LocalReconfiguration> {
+    const reconfiguration = new LocalReconfiguration(folder, record, new Client({ clusterFile: folder.file }), options)
+    try {
+      const { manifest, isConfirmed, claimedEpoch } = await reconfiguration.#poll()
+      // If no signer responds in time, a second request throws the reason.
+      if (claimedEpoch === undefined) await reconfiguration.#client.manifest()
+      if (manifest && isConfirmed) await reconfiguration.#adopt(manifest)
+    } catch (error) {
+      reconfiguration.close()
+      throw error
+    }
+    return reconfiguration
+  }
+
+  /** The manifest of the current epoch. */
+  get manifest(): Manifest {
+    return this.#manifest
+  }
+
+  /**
+   * Chooses the version for steps, approves them and submits them. Throws `BAD_INPUT` if a step is
+   * invalid, and the errors of `chooseVersion` and `submitReconfiguration`.
+   */
+  async apply(steps: ReconfigurationStep[]): Promise<LocalResult> {
+    const { manifest, crypto, record } = this
+    if (steps.length === 0) return this.#result(null)
+    const access = {
+      client: this.#client,
+      endpoints: endpointsOf(record),
+      peers: record.peers.map(({ index }) => index),
+    }
+    const survey = await surveyCluster(access, manifest, leavingKeysOf(steps))
+    const { warning, ...choice } = chooseVersion({ manifest, steps }, survey, this.#options.version)
+    const proposal = { ...choice, manifest, why: '', addresses: [] }
+    checkProposal(proposal, crypto)
+    if (warning !== undefined) this.#options.warn?.(warning)
+    const context = {
+      ...this.#options,
+      ...access,
+      crypto,
+      fetchManifest: async () => (await this.#poll()).manifest ?? manifest,
+      cluster: record.name,
+      local: { prunes: record.snapshotEvery > 0 },
+    }
+    const applied = await submitReconfiguration(context, proposal, await this.#approve(proposal))
+    for (const { next } of stagesOf(proposal).slice(0, -1)) await this.#adopt(next)
+    await this.#adopt(applied.manifest)
+    return this.#result(applied.txId)
+  }
+
+  /** Signs enough approvals. A signer that leaves approves only if the others are too few. */
+  async #approve(proposed: ProposedSteps): Promise<Approvals> {
+    const { manifest, crypto, record } = this
+    const subject = approvalSubjectOf(proposed)
+    const approvals = new Map<number, readonly Uint8Array[]>()
+    const isEnough = () =>
+      approvals.size >= manifest.quorum && missingApprovals(stagesOf(proposed, approvals)).missing === 0
+    const keyErrors: unknown[] = []
+    const leaving = leavingKeysOf(proposed.steps)
+    const rank = ({ publicKey }: SignerRecord) => Number(leaving.includes(toHex(publicKey)))
+    for (const signer of [...record.signers].sort((a, b) => rank(a) - rank(b))) {
+      const signerIndex = signerIndexOf(manifest, signer.publicKey)
+      if (signerIndex < 0 || isEnough()) continue
+      const key = await openKeyFile(this.folder.resolve(signer.key), crypto).catch((error: unknown) => {
+        keyErrors.push(error)
+      })
+      if (key?.kind === 'signer' && equalBytes(key.publicKey, signer.publicKey))
+        approvals.set(signerIndex, signApproval(crypto.bls, subject, key).signatures)
+    }
+    // An unusable key matters only if the other keys are too few.
+    if (!isEnough() && keyErrors.length > 0) throw keyErrors[0]
+    return approvals
+  }
+
+  #result(txId: string | null): LocalResult {
+    const { epoch, n, quorum } = this.manifest
+    return { cluster: this.record.name, epoch, n, quorum, txId }
+  }
+
+  close(): void {
+    this.#client.close()
+  }
+
+  #poll(): Promise<ManifestPoll> {
+    return pollManifest(this.#client, currentSigners(endpointsOf(this.record)), this.#manifest)
+  }
+
+  /** Saves and adopts the manifest if it belongs to a later epoch. */
+  async #adopt(manifest: Manifest): Promise<void> {
+    if (await recordEpoch(this.folder, this.record, manifest)) this.#manifest = manifest
+  }
+}

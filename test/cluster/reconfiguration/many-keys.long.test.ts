@@ -1,0 +1,65 @@
+// time limit: 900 s
+/** Real signers are evicted, admitted and replaced under load, beyond the limits of version 1. */
+import { join } from 'node:path'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { DocumentLoad, fillDocuments } from '../../../scripts/benchmarks/reconfiguration-pause/document-load.js'
+import type { SignerSetChange } from '../../../src/lib/cluster/reconfiguration/reconfigure-local-cluster.js'
+import { Client } from '../../../src/lib/node/client/client.js'
+import { until } from '../../until.js'
+import { bench, cluster } from '../reconfiguration-fixture.js'
+
+const KEYS = 40_000
+const CLUSTERS = { archive: [], pruning: ['--snapshot-every', '5'] }
+
+test.after(async () => {
+  for (const name of Object.keys(CLUSTERS)) await bench.musig(['cluster', 'rm', '--cluster', name])
+  bench.remove()
+})
+
+for (const [name, flags] of Object.entries(CLUSTERS))
+  test(`${name}: with ${KEYS} keys, no write is lost or repeated by an eviction, an admission and a replacement`, async () => {
+    await cluster('up', '-n', '5', '--machine', 'documents', ...flags, '--cluster', name)
+    const client = new Client({ clusterFile: join(bench.home, 'clusters', name, 'cluster.json') })
+    const manifest = await client.manifest()
+    await fillDocuments(client, manifest, KEYS)
+    const version1 = ['cluster', 'evict', '0', '--reconfiguration-version', '1', '--cluster', name]
+    await bench.refused(version1, 1, 'REJECTED', /^no step was submitted, because \d+ keys have a history/)
+    const load = new DocumentLoad(client, manifest)
+    try {
+      const steps = [
+        [
+          ['evict', '0'],
+          [1, 0, 4],
+        ],
+        [['admit'], [2, 5, 5]],
+        [
+          ['replace', '1'],
+          [3, 6, 5],
+        ],
+      ] as const
+      await load.awaitWrites(20)
+      for (const [args, expected] of steps) {
+        const { epoch, signer, n } = await cluster<SignerSetChange>(...args, '--cluster', name)
+        assert.equal([epoch, signer, n], expected)
+        if (signer > 0)
+          await until(
+            `signer ${signer} is ready`,
+            async () => (await client.health({ from: signer })).status === 'ready',
+            180_000,
+            200,
+          )
+        await load.awaitWrites(20)
+      }
+      // Without signer 2, a quorum needs the votes of both new signers.
+      await cluster('kill', '2', '--cluster', name)
+      await load.awaitWrites(20)
+      await load.verify([3, 4, 5, 6], KEYS)
+    } finally {
+      client.close()
+      await load.stop()
+    }
+    await cluster('rm', '--cluster', name)
+  })
+
+test.run()

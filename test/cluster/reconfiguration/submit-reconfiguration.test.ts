@@ -1,0 +1,124 @@
+/**
+ * Submits approved steps to mock signers that validate them, while automatic garbage-collection
+ * epochs begin and a Byzantine signer lies.
+ */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { toHex } from '../../../src/lib/base/bytes.js'
+import { MusigError } from '../../../src/lib/base/errors.js'
+import { fake, fakeEd25519 } from '../../../src/lib/bls/fake-signatures.js'
+import { approvalSubjectOf, type ProposedSteps } from '../../../src/lib/cluster/reconfiguration/proposal-file.js'
+import { submitReconfiguration } from '../../../src/lib/cluster/reconfiguration/submit-reconfiguration.js'
+import { type Manifest, makeManifest } from '../../../src/lib/core/model/manifest.js'
+import {
+  decodeReconfiguration,
+  manifestAfter,
+  type ReconfigurationStep,
+  type ReconfigurationVersion,
+  validateReconfiguration,
+} from '../../../src/lib/core/model/reconfiguration.js'
+import type { Transaction } from '../../../src/lib/core/model/transaction.js'
+import type { Client } from '../../../src/lib/node/client/client.js'
+import { OWN_CAPABILITIES } from '../../../src/lib/node/supported-api-features.js'
+import { getSigners } from '../../../src/lib/simulator/signer-keys.js'
+
+const crypto = { bls: fake, ed25519: fakeEd25519 }
+const made = getSigners(crypto, { n: 5, tolerance: '1/2', fanout: 2, regions: [], timing: {}, deltaMs: 0, spare: 0 })
+const genesis = makeManifest({ ...made.manifest, retentionSeconds: 60 })
+const endpoints = genesis.signers.map(({ publicKey }) => ({
+  url: '',
+  publicKey: toHex(publicKey),
+  withholdsVotes: false,
+}))
+const evict = (index: number): ReconfigurationStep => ({
+  type: 'evict',
+  publicKey: genesis.signers[index]?.publicKey ?? new Uint8Array(),
+})
+const RENEW: ReconfigurationStep = { type: 'renew', time: 1 }
+
+class MockSigners {
+  current: Manifest = genesis
+  /** The signer to which each transaction was submitted. */
+  readonly recipients: (number | undefined)[] = []
+  /** What happens to the next transactions: another step comes first, perhaps with a false receipt. */
+  readonly races: { step: ReconfigurationStep; hasFalseReceipt?: boolean }[] = []
+  version1Problem: string | null = null
+
+  execute(step: ReconfigurationStep): void {
+    this.current = manifestAfter(this.current, step)
+  }
+
+  /** Submits an eviction of signer 4 that was approved in the first epoch. */
+  evict(version: ReconfigurationVersion = 2) {
+    const proposed: ProposedSteps = { manifest: genesis, steps: [evict(4)], version }
+    const { digests } = approvalSubjectOf(proposed)
+    const approvals = new Map(
+      made.keys.map(({ bls }, index) => [index, digests.map((digest) => fake.sign(bls, digest))]),
+    )
+    const client = {
+      manifest: async () => this.current,
+      briefStatus: async ({ from }: { from: number }) => ({
+        ...endpoints[from],
+        health: 'ready',
+        connected: [],
+        capabilities: OWN_CAPABILITIES,
+      }),
+      signerSet: async () => ({ signers: [], version1Problem: this.version1Problem }),
+      submit: async (transaction: Transaction, { to }: { to?: number }) => this.#submit(transaction, to),
+    } as unknown as Client
+    const { signal } = new AbortController()
+    const context = { client, endpoints, peers: [], signal, crypto, cluster: undefined, fetchManifest: client.manifest }
+    return submitReconfiguration(context, proposed, approvals)
+  }
+
+  #submit(transaction: Transaction, to: number | undefined): object {
+    this.recipients.push(to)
+    const race = this.races.shift()
+    if (race) this.execute(race.step)
+    if (!race?.hasFalseReceipt) {
+      const problem = validateReconfiguration(crypto, this.current, transaction)
+      if (problem !== undefined) throw new MusigError('REJECTED', problem)
+      this.execute(decodeReconfiguration(transaction).step)
+    }
+    return { txId: 'id', receipt: { ok: true } }
+  }
+}
+
+test('approvals outlast garbage-collection epochs before and during the submission, and count once', async () => {
+  const signers = new MockSigners()
+  signers.execute(RENEW)
+  signers.execute(RENEW)
+  signers.races.push({ step: RENEW }, { step: RENEW, hasFalseReceipt: true })
+  const { txId, manifest } = await signers.evict()
+  assert.equal([txId, manifest.epoch, manifest.n, manifest.manifestId], ['id', 5, 4, signers.current.manifestId])
+  signers.execute(RENEW)
+  const again = await signers.evict()
+  assert.equal([again.txId, again.manifest.epoch, signers.recipients.length], [null, 6, 3])
+})
+
+test('another step of the operators invalidates the approvals, and any epoch those of version 1', async () => {
+  const signers = new MockSigners()
+  signers.races.push({ step: evict(3) })
+  assert.match(await signers.evict().then(String, String), /the current epoch is 1/)
+  assert.match(await signers.evict().then(String, String), /propose it again/)
+  const renewed = new MockSigners()
+  renewed.execute(RENEW)
+  assert.match(await renewed.evict(1).then(String, String), /propose it again/)
+})
+
+test('an eviction is never submitted to the signer that it evicts', async () => {
+  for (let run = 0; run < 40; run++) {
+    const signers = new MockSigners()
+    await signers.evict()
+    assert.ok([0, 1, 2, 3].includes(signers.recipients[0] ?? 4))
+  }
+})
+
+test('beyond its limits, a version 1 proposal is not submitted', async () => {
+  const signers = new MockSigners()
+  signers.version1Problem = 'too many keys'
+  assert.match(await signers.evict(1).then(String, String), /too many keys; .* propose it again as version 2/)
+  assert.equal(signers.recipients, [])
+})
+
+test.run()
