@@ -20,18 +20,26 @@ import { getSigners } from '../../src/lib/simulator/signer-keys.js'
 import { hex, u32 } from '../core/model/independent-decoder.js'
 import { FAKE } from '../core/small-cluster.js'
 import { freshSeed } from '../fresh-seed.js'
+import { TinyScratch } from './tiny-scratch-space.js'
 
 const seed = freshSeed()
 console.log(`key logs: seed ${seed}`)
 const CLUSTER = 'ab'.repeat(32)
 const id = (i: number): string => hex(sha256(u32(i)))
 
+/** Logs whose keys are far apart in the table, so that using one key evicts the others. */
+function coldLogs() {
+  const keys = new KeyTable(new TinyScratch().space)
+  for (const key of ['a', 'b', 'c']) keys.of([key, ...Array.from({ length: 63 }, (_, i) => key + i)])
+  return compactMemory({ keys }).logs
+}
+
 const steps = fc.array(fc.uniqueArray(fc.constantFrom('a', 'b', 'c', 'é', '😀', '～'), { maxLength: 4 }), {
   maxLength: 12,
 })
 
 test('the heads of very many entries equal the heads computed for each key separately, wherever the entries are stored', () => {
-  const [logs, few] = [new KeyLogs(CLUSTER, compactMemory({ spill: new SpillInMemory() }).logs), new KeyLogs(CLUSTER)]
+  const [logs, few] = [new KeyLogs(CLUSTER, compactMemory({ spill: new SpillInMemory(), keys: new KeyTable(new TinyScratch(1024, 1000).space) }).logs), new KeyLogs(CLUSTER)]
   const keys = Array.from({ length: 1000 }, (_, i) => `k${i}`)
   for (let i = 0; i < 700; i++) {
     logs.append(id(i), keys)
@@ -55,10 +63,12 @@ test('heads that were saved before a restart equal the recomputed heads, and so 
   fc.assert(
     fc.property(fc.nat(70), fc.nat(70), fc.nat(70), fc.infiniteStream(fc.nat(100)), (told, hashed, more, picks) => {
       const pick = (below: number) => (picks.next().value ?? 0) % below
-      const [first, second, third, whole] = Array.from(
-        { length: 4 },
-        () => new KeyLogs(CLUSTER, compactMemory().logs),
-      ) as [KeyLogs, KeyLogs, KeyLogs, KeyLogs]
+      const [first, second, third, whole] = Array.from({ length: 4 }, () => new KeyLogs(CLUSTER, coldLogs())) as [
+        KeyLogs,
+        KeyLogs,
+        KeyLogs,
+        KeyLogs,
+      ]
       const append = (from: number, to: number, ...all: KeyLogs[]) => {
         for (let i = from; i < to; i++) for (const logs of all) logs.append(id(i), keys.slice(i % 3))
       }
@@ -91,7 +101,7 @@ test('views are compared with flat logs as with plain ones', () => {
   const heights = fc.dictionary(fc.constantFrom(...keys), fc.nat(14)).map((some) => new Map(Object.entries(some)))
   fc.assert(
     fc.property(steps, heights, fc.subarray(keys), fc.nat(20), fc.nat(3), (batches, since, asked, most, begin) => {
-      const [flat, plain] = [new KeyLogs(CLUSTER, compactMemory().logs), new KeyLogs(CLUSTER)]
+      const [flat, plain] = [new KeyLogs(CLUSTER, coldLogs()), new KeyLogs(CLUSTER)]
       for (const logs of [flat, plain]) {
         if (begin > 0) logs.beginAt('b', begin, sha256(u32(begin)))
         batches.forEach((on, i) => {
@@ -118,31 +128,19 @@ test('views are compared with flat logs as with plain ones', () => {
 })
 
 test('requesting the heads of very many short logs does not read each entry separately', () => {
-  let reads = 0
-  class Watched extends SpillInMemory {
-    override get(place: number): Uint8Array {
-      reads++
-      return super.get(place)
-    }
-  }
-  const logs = new KeyLogs(CLUSTER, compactMemory({ spill: new Watched() }).logs)
-  const keys = Array.from({ length: 100_000 }, (_, i) => `k${i}`)
-  for (let i = 0; i < 800; i++) logs.append(id(i), keys.slice(1000 * (i % 100), 1000 * (i % 100) + 1000))
+  const scratch = new TinyScratch(64, 20_000)
+  const logs = new KeyLogs(CLUSTER, compactMemory({ keys: new KeyTable(scratch.space) }).logs)
+  const keys = Array.from({ length: 10_000 }, (_, i) => `k${i}`)
+  for (let i = 0; i < 80; i++) logs.append(id(i), keys.slice(1000 * (i % 10), 1000 * (i % 10) + 1000))
+  scratch.reads = 0
   for (const key of keys) logs.headOf(key)
-  assert.ok(reads < 50_000, `${reads} reads`)
+  assert.ok(scratch.reads < 20_000, `${scratch.reads} reads`)
 })
 
 test('batches without keys are found without reading the keys of all other batches', () => {
-  let reads = 0
-  class Watched extends SpillInMemory {
-    override get(place: number): Uint8Array {
-      reads++
-      return super.get(place)
-    }
-  }
-  const [records, spill] = [{ first: 0, durable: 0, recordAt: () => new Uint8Array() }, new Watched()]
+  const [records, scratch] = [{ first: 0, durable: 0, recordAt: () => new Uint8Array() }, new TinyScratch(16, 1000)]
   const { manifest } = getSigners(FAKE, { n: 1, tolerance: '1/2', deltaMs: 0, fanout: 2, regions: [], timing: {} })
-  const journal = new Journal(manifest, { memory: compactMemory({ records, spill }) })
+  const journal = new Journal(manifest, { memory: compactMemory({ records, keys: new KeyTable(scratch.space) }) })
   const keys = Array.from({ length: 1000 }, (_, i) => `k${i}`)
   const past = Array.from({ length: 700 }, (_, i) => ({
     type: 'batch' as const,
@@ -153,18 +151,18 @@ test('batches without keys are found without reading the keys of all other batch
     transactions: { txIds: new Uint8Array() },
   }))
   journal.restore(past, snapshotAfterStateSync({ records: 0, executed: past.length, changes: [] }))
-  reads = 0
+  scratch.reads = 0
   assert.equal(
     journal.keyless(),
     [3, 103, 203, 303, 403, 503, 603].map((i) => id(i)),
   )
-  assert.is(reads, 0)
+  assert.is(scratch.reads, 0)
 })
 
 test('logs that share a key table behave as if each had its own', () => {
   fc.assert(
     fc.property(steps, steps, (batches, others) => {
-      const table = new KeyTable()
+      const table = new KeyTable(new TinyScratch().space)
       const [one, other, alone] = [
         new KeyLogs(CLUSTER, compactMemory({ keys: table }).logs),
         new KeyLogs(CLUSTER, compactMemory({ keys: table }).logs),

@@ -62,13 +62,4 @@ test('groups and ascending numbers are found wherever they are', () => {
   }
 })
 
-test('a group overwrites the numbers at its index, also beyond the end and in the spill file', () => {
-  const numbers = new PagedNumbers({ spill: new SpillInMemory(), pieces: 1 })
-  for (let i = 0; i < 50_000; i++) numbers.push(1)
-  for (const place of [0, 16_384, 50_000, 70_000]) numbers.putGroup(place, Uint32Array.of(2, 3))
-  assert.is(numbers.length, 70_002)
-  for (const place of [0, 16_384, 50_000, 70_000]) assert.ok(numbers.isGroupAt(place, Uint32Array.of(2, 3)), `${place}`)
-  assert.equal([numbers.at(2), numbers.at(16_386), numbers.at(60_000)], [1, 1, 0])
-})
-
 test.run()

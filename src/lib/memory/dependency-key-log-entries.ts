@@ -5,37 +5,47 @@
  * entries and batches in execution order.
  */
 
+import { FileBackedRows } from './file-backed-rows.js'
 import { PagedNumbers } from './paged-uint32-array.js'
+import type { ScratchSpace } from './scratch-space.js'
 import type { SpillFile } from './spill-file.js'
 
-/** The number of pages of entries that stay in memory, enough for the latest 500,000 entries. */
-const IN_MEMORY = 128
+/** The list of keys is only read in order, so few of its pages need to stay in memory. */
+const KEY_PAGES_IN_MEMORY = 8
+/** The fields of an entry. A key's row in `#tops` has the first two. */
+const [LINK, HEIGHT, SKIP, KEY] = [0, 1, 2, 3]
 
 export class LogEntries {
   /**
-   * Four numbers per entry: its key, its height, a link to the entry one height below, and a skip
-   * link to the height with the lowest set bit cleared. Skip links make the search for any height
+   * Four numbers per entry: a link to the entry one height below, its height, a skip link to the
+   * height with the lowest set bit cleared, and its key. Skip links make the search for any height
    * logarithmic. A link to entry e is stored as e + 1, and 0 means none.
    */
-  readonly #entries: PagedNumbers
+  readonly #entries: FileBackedRows
   readonly #entry = new Uint32Array(4)
   /** For each key, a link to its highest entry, and the height of that entry. */
-  readonly #tops = new PagedNumbers()
-  readonly heights = new PagedNumbers()
-  /** The numbers of all keys that have a log. */
-  readonly keys: number[] = []
+  readonly #tops: FileBackedRows
+  /** The numbers of all keys that have a log, in the order in which the logs started. */
+  readonly keys: PagedNumbers
   /** For each batch, the number of the first entry after its own entries. */
   readonly #ends = new PagedNumbers()
 
-  /** `spill` is the file for older entries. */
-  constructor(spill?: SpillFile) {
-    this.#entries = new PagedNumbers({ spill, pieces: IN_MEMORY })
+  /** `spill` is the file for the list of keys, and `scratch` holds rarely used rows. */
+  constructor(spill: SpillFile | undefined, scratch: ScratchSpace | undefined) {
+    this.#entries = new FileBackedRows(4, scratch, { growsWhileLoading: false })
+    this.#tops = new FileBackedRows(2, scratch)
+    this.keys = new PagedNumbers({ spill, pieces: KEY_PAGES_IN_MEMORY })
+  }
+
+  /** Returns the height of a key's log. */
+  topHeightOf(key: number): number {
+    return this.#tops.at(key, HEIGHT)
   }
 
   /** Declares that a key's known log starts above this height. */
   beginAt(key: number, height: number): void {
     this.keys.push(key)
-    this.heights.put(key, height)
+    this.#tops.put(key, HEIGHT, height)
   }
 
   /** Appends the next batch to the log of each of its keys. */
@@ -45,40 +55,41 @@ export class LogEntries {
   }
 
   #push(key: number): void {
-    const top = this.#tops.at(key)
-    const height = this.heights.at(key) + 1
+    const top = this.#tops.at(key, LINK)
+    const height = this.topHeightOf(key) + 1
     if (height === 1) this.keys.push(key)
-    this.#entry[0] = key
-    this.#entry[1] = height
-    this.#entry[2] = top
-    this.#entry[3] = height % 2 === 1 ? top : this.#downTo(height & (height - 1), top)
-    this.#entries.pushGroup(this.#entry)
-    this.#tops.put(key, this.length)
-    this.heights.put(key, height)
+    this.#entry[KEY] = key
+    this.#entry[HEIGHT] = height
+    this.#entry[LINK] = top
+    this.#entry[SKIP] = height % 2 === 1 ? top : this.#downTo(height & (height - 1), top)
+    this.#entries.write(this.length, this.#entry)
+    this.#tops.put(key, LINK, this.length)
+    this.#tops.put(key, HEIGHT, height)
   }
 
   /**
    * Follows links down from a higher entry of a key, and returns the link to its entry at `height`.
    */
   #downTo(height: number, from: number): number {
-    let entry = from
+    let entry = height === 0 ? 0 : from
     while (entry !== 0) {
-      const at = 4 * (entry - 1)
-      const above = this.#entries.at(at + 1)
+      const above = this.#entries.at(entry - 1, HEIGHT)
       if (above <= height) return entry
-      entry = this.#entries.at(at + ((above & (above - 1)) >= height ? 3 : 2))
+      entry = this.#entries.at(entry - 1, (above & (above - 1)) >= height ? SKIP : LINK)
     }
     return 0
   }
 
   /** The total number of log entries. */
   get length(): number {
-    return this.#entries.length / 4
+    return this.#entries.length
   }
 
   /** Returns the number of a key's entry at a height, or −1 if it is not known. */
   at(key: number, height: number): number {
-    return height < 1 || height > this.heights.at(key) ? -1 : this.#downTo(height, this.#tops.at(key)) - 1
+    const [link, top] = [this.#tops.at(key, LINK), this.topHeightOf(key)]
+    if (height < 1 || height > top) return -1
+    return (height === top ? link : this.#downTo(height, link)) - 1
   }
 
   /**
@@ -86,21 +97,21 @@ export class LogEntries {
    * No entry is read if the key has none from `end` on.
    */
   heightBefore(key: number, end: number): number | undefined {
-    let link = this.#tops.at(key)
-    if (link <= end) return this.heights.at(key)
+    let link = this.#tops.at(key, LINK)
+    if (link <= end) return this.topHeightOf(key)
     while (link > end) {
-      const skip = this.#entries.at(4 * link - 1)
-      link = skip > end ? skip : this.#entries.at(4 * link - 2)
+      const skip = this.#entries.at(link - 1, SKIP)
+      link = skip > end ? skip : this.#entries.at(link - 1, LINK)
     }
     return link === 0 ? undefined : this.heightOf(link - 1)
   }
 
   keyOf(entry: number): number {
-    return this.#entries.at(4 * entry)
+    return this.#entries.at(entry, KEY)
   }
 
   heightOf(entry: number): number {
-    return this.#entries.at(4 * entry + 1)
+    return this.#entries.at(entry, HEIGHT)
   }
 
   /**

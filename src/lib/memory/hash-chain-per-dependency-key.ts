@@ -1,18 +1,14 @@
 /**
  * The hash chains over the key logs (protocol/execution.md, *Execution*). For each key this class
  * keeps the latest chain head and saves the head at every sixteenth height, from which any other
- * head is a few hashes away. There may be very many keys, so the data is in typed arrays, and its
- * older part in a spill file. `memory-efficient-dependency-key-logs.ts` decides when heads are
- * computed.
+ * head is a few hashes away. There may be very many keys, so older and rarely used heads are in
+ * files. `memory-efficient-dependency-key-logs.ts` decides when heads are computed.
  */
 import type { Id } from '../base/bytes.js'
-import {
-  type ChainLinks,
-  HEAD_BYTES,
-  type LatestHeads,
-  NO_HEAD,
-} from '../core/ordering/storage-for-dependency-key-logs.js'
+import { type ChainLinks, HEAD_BYTES } from '../core/ordering/storage-for-dependency-key-logs.js'
+import { FileBackedRows } from './file-backed-rows.js'
 import { PagedNumbers } from './paged-uint32-array.js'
+import type { ScratchSpace } from './scratch-space.js'
 import type { SpillFile } from './spill-file.js'
 
 const WORDS = HEAD_BYTES / 4
@@ -24,87 +20,77 @@ const HEAD_EVERY = 16
  */
 const IN_MEMORY = 16
 
-/** Chain heads that were computed before a restart, in their in-memory layout. */
-interface KeptHeads {
-  /** The number of log entries whose heads have been computed. */
-  entries: number
-  /**
-   * The numbers of the keys, the height of each key's latest head, and these heads as eight words
-   * each.
-   */
-  keys: Uint32Array
-  heights: Uint32Array
-  heads: Uint32Array
-}
+/** A head with its height. */
+type HeadAt = [height: number, head: Uint8Array]
+
+/** A row holds a head and then its height. A row of zeros is the head of an empty log. */
+const [ROW_WORDS, HEIGHT] = [WORDS + 1, WORDS]
 
 export class KeyChains {
   readonly #links: ChainLinks
-  /** The latest chain head of each key and its height, indexed by key number. */
-  readonly #heights = new PagedNumbers()
-  readonly #heads = new PagedNumbers()
+  /** The latest chain head of each key, indexed by key number. */
+  readonly #latest: FileBackedRows
   /** The saved heads: the log entry of each in ascending order, and the heads in the same order. */
   #markedEntries: PagedNumbers
   #marks: PagedNumbers
+  /** For a key whose older history was garbage-collected, the head at which its known log starts. */
+  readonly #first: FileBackedRows
   /**
-   * For a key whose older history was garbage-collected, the height and head at which its known log
-   * starts.
+   * For a key that was restored without saved heads, its head at the restore. No lower head is
+   * known, except at the start of the log.
    */
-  readonly #firstHeights = new PagedNumbers()
-  readonly #firstHeads = new PagedNumbers()
-  /**
-   * For a key that was restored without saved heads, its height and head at the restore. No lower
-   * head is known, except at the start of the log.
-   */
-  readonly #restoredHeights = new PagedNumbers()
-  readonly #restoredHeads = new PagedNumbers()
-  readonly #words = new Uint32Array(WORDS)
-  readonly #bytes = new Uint8Array(this.#words.buffer)
+  #restored: FileBackedRows
+  /** One row, and two views of its head. */
+  readonly #row = new Uint32Array(ROW_WORDS)
+  readonly #words = this.#row.subarray(0, WORDS)
+  readonly #bytes = new Uint8Array(this.#row.buffer, 0, HEAD_BYTES)
   /** The number of log entries, from the first on, whose heads have been computed. */
   entries = 0
 
   readonly #spill: SpillFile | undefined
+  readonly #scratch: ScratchSpace | undefined
 
-  /** `spill` is the file for older heads. */
-  constructor(links: ChainLinks, spill?: SpillFile) {
+  /** `spill` is the file for older heads, and `scratch` holds the heads of rarely used keys. */
+  constructor(links: ChainLinks, spill: SpillFile | undefined, scratch: ScratchSpace | undefined) {
     this.#links = links
     this.#spill = spill
+    this.#scratch = scratch
+    this.#latest = new FileBackedRows(ROW_WORDS, scratch)
+    this.#first = new FileBackedRows(ROW_WORDS, scratch)
+    this.#restored = new FileBackedRows(ROW_WORDS, scratch)
     this.#markedEntries = new PagedNumbers({ spill, pieces: IN_MEMORY / WORDS })
     this.#marks = new PagedNumbers({ spill, pieces: IN_MEMORY })
   }
 
   /** Returns the height of a key's latest computed head, or 0 if it has none. */
   heightOf(number: number): number {
-    return this.#heights.at(number)
+    return this.#latest.at(number, HEIGHT)
+  }
+
+  /** Returns a key's latest computed head. The next call of any method overwrites the result. */
+  peekLatest(number: number): Uint8Array {
+    this.#latest.read(number, this.#words)
+    return this.#bytes
   }
 
   /** Returns the height above which the log of a key is known. */
   firstHeightOf(number: number): number {
-    return this.#firstHeights.at(number)
-  }
-
-  /** Returns the height at which a key's known log starts, and the chain head at that height. */
-  beginningOf(number: number): [height: number, head: Uint8Array] {
-    const height = this.firstHeightOf(number)
-    return [height, height === 0 ? NO_HEAD : this.#headIn(this.#firstHeads, number)]
+    return this.#first.at(number, HEIGHT)
   }
 
   /** Declares that a key's known log starts above `height`, where the chain head is `head`. */
   beginAt(number: number, height: number, head: Uint8Array): void {
-    this.#bytes.set(head)
-    this.#firstHeights.put(number, height)
-    this.#heights.put(number, height)
-    this.#firstHeads.putGroup(WORDS * number, this.#words)
-    this.#heads.putGroup(WORDS * number, this.#words)
+    this.#write(this.#first, number, height, head)
+    this.#latest.write(number, this.#row)
   }
 
   /** Discards all heads except those at the start of each log, so that they can be recomputed. */
-  resetHeads(keys: readonly number[]): void {
-    for (const key of keys) {
-      this.#firstHeads.readGroup(WORDS * key, this.#words)
-      this.#heads.putGroup(WORDS * key, this.#words)
-      this.#heights.put(key, this.firstHeightOf(key))
-      this.#restoredHeights.put(key, 0)
+  resetHeads(): void {
+    for (let key = 0; key < this.#latest.length; key++) {
+      this.#first.read(key, this.#row)
+      this.#latest.write(key, this.#row)
     }
+    this.#restored = new FileBackedRows(ROW_WORDS, this.#scratch)
     this.#markedEntries = new PagedNumbers({ spill: this.#spill, pieces: IN_MEMORY / WORDS })
     this.#marks = new PagedNumbers({ spill: this.#spill, pieces: IN_MEMORY })
     this.entries = 0
@@ -116,11 +102,9 @@ export class KeyChains {
    */
   add(keys: Uint32Array, nameOf: (number: number) => string, batchId: Id): void {
     for (const number of keys) {
-      const height = this.#heights.at(number) + 1
-      this.#heads.readGroup(WORDS * number, this.#words)
-      this.#bytes.set(this.#links.after(this.#bytes, nameOf(number), height, batchId))
-      this.#heads.putGroup(WORDS * number, this.#words)
-      this.#heights.put(number, height)
+      this.#latest.read(number, this.#row)
+      const height = (this.#row[HEIGHT] ?? 0) + 1
+      this.#write(this.#latest, number, height, this.#links.after(this.#bytes, nameOf(number), height, batchId))
       if (height % HEAD_EVERY === 0) {
         this.#markedEntries.push(this.entries)
         this.#marks.pushGroup(this.#words)
@@ -130,44 +114,31 @@ export class KeyChains {
   }
 
   /**
-   * Returns the nearest known head at or below a height of a key, with its height. Returns
-   * undefined if the heads must first be recomputed with `resetHeads`. `entryAt` maps a height to
-   * its log entry.
+   * Returns the nearest known head at or below a height of a key. Returns undefined if the heads
+   * must first be recomputed with `resetHeads`. `entryAt` maps a height to its log entry.
    */
-  below(
-    number: number,
-    height: number,
-    entryAt: (height: number) => number,
-  ): [from: number, head: Uint8Array] | undefined {
-    const latest = this.heightOf(number)
-    if (height >= latest) return [latest, this.#headIn(this.#heads, number)]
+  below(number: number, height: number, entryAt: (height: number) => number): HeadAt | undefined {
+    if (height >= this.heightOf(number)) return this.#read(this.#latest, number)
     const from = height - (height % HEAD_EVERY)
-    const [first, left] = [this.beginningOf(number), this.#restoredHeights.at(number)]
-    if (from > Math.max(first[0], left))
-      return [from, this.#headIn(this.#marks, this.#markedEntries.lastUpTo(entryAt(from)))]
-    if (left > first[0] && height >= left) return [left, this.#headIn(this.#restoredHeads, number)]
+    const [first, restored] = [this.#read(this.#first, number), this.#read(this.#restored, number)]
+    if (from > Math.max(first[0], restored[0])) {
+      this.#marks.readGroup(WORDS * this.#markedEntries.lastUpTo(entryAt(from)), this.#words)
+      return [from, this.#bytes.slice()]
+    }
+    if (restored[0] > first[0] && height >= restored[0]) return restored
     return from <= first[0] ? first : undefined
   }
 
-  #headIn(heads: PagedNumbers, index: number): Uint8Array {
-    heads.readGroup(WORDS * index, this.#words)
-    return this.#bytes.slice()
+  #read(heads: FileBackedRows, number: number): HeadAt {
+    heads.read(number, this.#row)
+    return [this.#row[HEIGHT] ?? 0, this.#bytes.slice()]
   }
 
-  /** Exports the latest heads for the next start. `keys` lists all keys that have a log. */
-  kept(keys: readonly number[]): KeptHeads {
-    const known = Uint32Array.from(keys.filter((key) => this.heightOf(key) > 0))
-    const heads = new Uint32Array(WORDS * known.length)
-    known.forEach((key, i) => {
-      this.#heads.readGroup(WORDS * key, this.#words)
-      heads.set(this.#words, WORDS * i)
-    })
-    return {
-      entries: this.entries,
-      keys: known,
-      heights: known.map((key) => this.heightOf(key)),
-      heads,
-    }
+  /** Writes a row, and leaves it in `#row`. */
+  #write(heads: FileBackedRows, number: number, height: number, head: Uint8Array): void {
+    this.#bytes.set(head)
+    this.#row[HEIGHT] = height
+    heads.write(number, this.#row)
   }
 
   /** The number of saved heads. */
@@ -190,32 +161,25 @@ export class KeyChains {
     return marks
   }
 
-  /** Restores only the latest head of each key, as of the first `entries` log entries. */
-  restoreLatest(entries: number, keys: Uint32Array, { heights, heads }: LatestHeads): void {
-    keys.forEach((key, i) => {
-      this.#bytes.set(heads.subarray(HEAD_BYTES * i, HEAD_BYTES * (i + 1)))
-      this.#heads.putGroup(WORDS * key, this.#words)
-      this.#heights.put(key, heights[i] ?? 0)
-      this.#restoredHeights.put(key, heights[i] ?? 0)
-      this.#restoredHeads.putGroup(WORDS * key, this.#words)
-    })
-    this.entries = entries
+  /** Restores a key's latest head, without the saved heads below it. */
+  restoreLatest(number: number, height: number, head: Uint8Array): void {
+    this.#write(this.#latest, number, height, head)
+    this.#restored.write(number, this.#row)
   }
 
-  /**
-   * Restores the heads that were computed for the same logs before a restart. No head may have been
-   * computed yet. `marks` holds the saved heads in parts, as `marksFrom` returns them.
-   */
-  restore({ entries, keys, heights, heads }: KeptHeads, marks: Iterable<Uint32Array>): void {
-    keys.forEach((key, i) => {
-      this.#heights.put(key, heights[i] ?? 0)
-      for (let word = 0; word < WORDS; word++) this.#heads.put(WORDS * key + word, heads[WORDS * i + word] ?? 0)
-    })
+  /** Restores a key's latest head from `heads`. `restoreMarks` restores the saved heads below it. */
+  restore(number: number, height: number, heads: Uint32Array, index: number): void {
+    for (let word = 0; word < WORDS; word++) this.#row[word] = heads[WORDS * index + word] ?? 0
+    this.#row[HEIGHT] = height
+    this.#latest.write(number, this.#row)
+  }
+
+  /** Restores the saved heads from their parts, as `marksFrom` returns them. */
+  restoreMarks(marks: Iterable<Uint32Array>): void {
     for (const part of marks) {
       const count = part.length / (1 + WORDS)
       this.#markedEntries.pushAll(part.subarray(0, count))
       this.#marks.pushAll(part.subarray(count))
     }
-    this.entries = entries
   }
 }

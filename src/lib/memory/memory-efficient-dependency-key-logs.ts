@@ -1,8 +1,9 @@
 /**
  * The key logs in typed arrays, because a cluster may have very many keys and a process many
- * signers. Old entries move to a spill file. This class behaves like `LogsInMaps`.
+ * signers. Old entries and rarely used keys move to files. This class behaves like `LogsInMaps`.
  */
 import { invariant } from '../base/errors.js'
+import { finishSteps, type Steps } from '../base/work-in-steps.js'
 import type { KeyLogs } from '../core/ordering/dependency-key-logs.js'
 import {
   type Chain,
@@ -23,6 +24,8 @@ import type { SpillFile } from './spill-file.js'
 const RANDOM_ACCESS_COST = 256
 /** `hash` checks its time budget after this many entries. */
 const ENTRIES_PER_TIME_CHECK = 256
+/** How many keys one step of a scan over all keys covers. */
+const KEYS_PER_STEP = 1024
 
 /** Returns the store behind a node's key logs, which must be the compact one. */
 export function compactKeyLogsOf({ store }: KeyLogs): CompactKeyLogs {
@@ -48,16 +51,18 @@ export class CompactKeyLogs implements LogStore {
   constructor(chain: Chain, table: KeyTable, spill?: SpillFile) {
     this.table = table
     this.#chain = chain
-    this.#entries = new LogEntries(spill)
-    this.#heads = new KeyChains(chain.links, spill)
+    this.#entries = new LogEntries(spill, table.scratch)
+    this.#heads = new KeyChains(chain.links, spill, table.scratch)
   }
 
   get size(): number {
     return this.#entries.keys.length
   }
 
-  keys(from?: number, to?: number): string[] {
-    return this.#entries.keys.slice(from, to).map((key) => this.table.keyOf(key))
+  keys(from = 0, to = this.size): string[] {
+    const keys: string[] = []
+    for (let i = from; i < Math.min(to, this.size); i++) keys.push(this.table.keyOf(this.#entries.keys.at(i)))
+    return keys
   }
 
   beginAt(key: string, height: number, head: Uint8Array): void {
@@ -75,17 +80,20 @@ export class CompactKeyLogs implements LogStore {
   }
 
   heightOf(key: string): number {
-    return this.#entries.heights.at(this.#numberOf(key))
+    return this.#entries.topHeightOf(this.#numberOf(key))
   }
 
   heightAfter(key: string, batches: number): number {
-    const number = this.#numberOf(key)
-    return this.#entries.heightBefore(number, this.#entries.beginOf(batches)) ?? this.#heads.firstHeightOf(number)
+    return this.#heightBefore(this.#numberOf(key), this.#entries.beginOf(batches))
+  }
+
+  #heightBefore(number: number, entry: number): number {
+    return this.#entries.heightBefore(number, entry) ?? this.#heads.firstHeightOf(number)
   }
 
   differing(keys: readonly string[], heights: ReadonlyMap<string, number>): string[] {
     const [numbers, wanted] = [this.table.of(keys), this.table.heightsIn(heights, keys)]
-    return keys.filter((_, i) => this.#entries.heights.at(numbers[i] ?? 0) !== wanted[i])
+    return keys.filter((_, i) => this.#entries.topHeightOf(numbers[i] ?? 0) !== wanted[i])
   }
 
   batchAt(key: string, height: number): number | undefined {
@@ -98,7 +106,8 @@ export class CompactKeyLogs implements LogStore {
     const found = new Set<number>()
     let batch = -1
     for (const [i, key] of numbers.entries()) {
-      const top = this.#entries.heights.at(key)
+      const top = this.#entries.topHeightOf(key)
+      if (top <= (known[i] ?? 0)) continue
       for (let height = Math.max(known[i] ?? 0, this.#heads.firstHeightOf(key)) + 1; height <= top; height++) {
         if (limit-- <= 0) return
         const entry = this.#entries.at(key, height)
@@ -139,7 +148,7 @@ export class CompactKeyLogs implements LogStore {
    * restored and an older head is requested, which is rare.
    */
   #recomputeAll<T>(below: () => T | undefined): T {
-    this.#heads.resetHeads(this.#entries.keys)
+    this.#heads.resetHeads()
     this.hash(() => false)
     const found = below()
     invariant(found, 'a head is known below every height once all are worked out')
@@ -186,40 +195,80 @@ export class CompactKeyLogs implements LogStore {
   }
 
   /**
-   * Exports the computed chain heads for the checkpoint. `heads` holds the number of hashed
-   * entries, then the heights and heads of the keys in the order in which their logs started.
-   * `marks` holds the saved heads from number `since` on.
+   * Exports the computed chain heads for the checkpoint: the number of hashed entries, then the
+   * heights and heads of the keys in the order in which their logs started. The export describes
+   * the time of the first step, and the logs may grow between its steps.
    */
-  keptHeads(since: number): { heads: Uint32Array; marks: Uint32Array } {
-    const { entries, heights, heads } = this.#heads.kept(this.#entries.keys)
-    const all = new Uint32Array(1 + heights.length + heads.length)
+  *exportHeads(): Steps<Uint32Array> {
+    const entries = this.hashed
+    const count = this.#sizeBefore(entries)
+    const all = new Uint32Array(1 + count * (1 + HEAD_BYTES / 4))
+    const heads = new Uint8Array(all.buffer, 4 * (1 + count))
     all[0] = entries
-    all.set(heights, 1)
-    all.set(heads, 1 + heights.length)
-    return { heads: all, marks: this.#heads.marksFrom(since) }
+    for (let i = 0; i < count; i++) {
+      const number = this.#entries.keys.at(i)
+      const height = this.#heightBefore(number, entries)
+      all[1 + i] = height
+      heads.set(this.#peekHead(number, height), HEAD_BYTES * i)
+      if (i % KEYS_PER_STEP === KEYS_PER_STEP - 1) yield
+    }
+    return all
   }
 
-  /** Restores the chain heads that `keptHeads` exported before a restart. */
+  /** Returns a head without copying it if it is the key's latest one, so use the result at once. */
+  #peekHead(number: number, height: number): Uint8Array {
+    if (height === this.#heads.heightOf(number)) return this.#heads.peekLatest(number)
+    return this.headOf(this.table.keyOf(number), height)
+  }
+
+  /** Returns the number of keys whose log had started before an entry was appended. */
+  #sizeBefore(entry: number): number {
+    let [low, high] = [0, this.size]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (this.#heightBefore(this.#entries.keys.at(middle), entry) > 0) low = middle + 1
+      else high = middle
+    }
+    return low
+  }
+
+  /** Exports the saved heads from number `since` on. */
+  exportMarks(since: number): Uint32Array {
+    return this.#heads.marksFrom(since)
+  }
+
+  /** Restores what `exportHeads` and `exportMarks` returned. No head may have been computed yet. */
   restoreHeads(all: Uint32Array, marks: Iterable<Uint32Array>): void {
     const count = (all.length - 1) / (1 + HEAD_BYTES / 4)
-    const keys = Uint32Array.from(this.#entries.keys.slice(0, count))
-    const [heights, heads] = [all.subarray(1, 1 + count), all.subarray(1 + count)]
-    this.#heads.restore({ entries: all[0] ?? 0, keys, heights, heads }, marks)
+    const heads = all.subarray(1 + count)
+    for (let i = 0; i < count; i++) this.#heads.restore(this.#entries.keys.at(i), all[1 + i] ?? 0, heads, i)
+    this.#heads.restoreMarks(marks)
+    this.#heads.entries = all[0] ?? 0
   }
 
-  /** Exports only the latest head of each key, which takes far less space than `keptHeads`. */
   latestHeads(): LatestHeads {
-    const { entries, keys, heights, heads } = this.#heads.kept(this.#entries.keys)
-    const executed = this.#entries.batchOf(entries)
+    const all = finishSteps(this.exportHeads())
+    const count = this.#sizeBefore(this.hashed)
     return {
-      executed,
-      keys: Array.from(keys, (key) => this.table.keyOf(key)),
-      heights: [...heights],
-      heads: new Uint8Array(heads.buffer),
+      executed: this.#entries.batchOf(this.hashed),
+      keys: this.keys(0, count),
+      heights: [...all.subarray(1, 1 + count)],
+      heads: new Uint8Array(all.buffer, 4 * (1 + count)),
     }
   }
 
-  restoreLatestHeads(latest: LatestHeads): void {
-    this.#heads.restoreLatest(this.#entries.endOf(latest.executed - 1), this.table.of(latest.keys), latest)
+  /** Returns the results of `exportHeads` and `exportMarks` at once. */
+  keptHeads(since: number): { heads: Uint32Array; marks: Uint32Array } {
+    return { heads: finishSteps(this.exportHeads()), marks: this.exportMarks(since) }
+  }
+
+  restoreLatestHeads({ executed, keys, heights, heads }: LatestHeads): void {
+    for (const [i, key] of keys.entries())
+      this.#heads.restoreLatest(
+        this.table.add(key),
+        heights[i] ?? 0,
+        heads.subarray(HEAD_BYTES * i, HEAD_BYTES * (i + 1)),
+      )
+    this.#heads.entries = this.#entries.endOf(executed - 1)
   }
 }

@@ -89,12 +89,6 @@ export class PagedNumbers {
     for (let i = 0; i < group.length; i++) group[i] = page?.[start + i] ?? 0
   }
 
-  /** Writes a group at a position, growing the array like `put`. */
-  putGroup(position: number, group: Uint32Array): void {
-    this.put(position + group.length - 1, group[group.length - 1] ?? 0)
-    this.#pages[position >>> BITS]?.set(group, position % PAGE_SIZE)
-  }
-
   /** Whether the array holds this group at a position, which must be in range. */
   isGroupAt(position: number, group: Uint32Array): boolean {
     const page = this.#pageOf(position)

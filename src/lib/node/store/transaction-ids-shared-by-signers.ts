@@ -5,11 +5,12 @@
  */
 import { randomBytes } from 'node:crypto'
 import type { Id } from '../../base/bytes.js'
-import { KeyTable } from '../../memory/assign-numbers-to-dependency-keys.js'
+import type { KeyTable } from '../../memory/assign-numbers-to-dependency-keys.js'
 import type { SpillFile } from '../../memory/spill-file.js'
 import { IdTable } from '../../memory/transaction-id-table.js'
 import { AppendOnlyFile } from './append-only-file.js'
 import { ListFile } from './length-prefixed-list.js'
+import { newKeyTable } from './scratch-files.js'
 import { makeFolder } from './store-folder.js'
 
 /** Creates an id table. `spill` is the file for older ids; without it they stay in memory. */
@@ -40,15 +41,17 @@ export interface Tables {
  * previous table. When no signer uses a table any more, the table and its file are deleted.
  */
 export class SharedTables {
-  readonly #keys = new KeyTable()
+  readonly #keys: KeyTable
   /**
    * The transaction id tables in creation order. Each garbage collection starts a new table, which
    * is keyed by the id of the reconfiguration up to which the history was collected.
    */
   readonly #tables = new Map<Id, Promise<Table>>()
 
-  /** `folder` is the store folder in which older ids are written. */
-  constructor(private readonly folder: string) {}
+  /** `folder` is the store folder in which older ids and rarely used keys are written. */
+  constructor(private readonly folder: string) {
+    this.#keys = newKeyTable(folder)
+  }
 
   /** Returns the tables for a signer that is starting. */
   async of(user: object): Promise<Tables> {
