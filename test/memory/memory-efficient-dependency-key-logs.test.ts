@@ -39,7 +39,13 @@ const steps = fc.array(fc.uniqueArray(fc.constantFrom('a', 'b', 'c', 'é', '😀
 })
 
 test('the heads of very many entries equal the heads computed for each key separately, wherever the entries are stored', () => {
-  const [logs, few] = [new KeyLogs(CLUSTER, compactMemory({ spill: new SpillInMemory(), keys: new KeyTable(new TinyScratch(1024, 1000).space) }).logs), new KeyLogs(CLUSTER)]
+  const [logs, few] = [
+    new KeyLogs(
+      CLUSTER,
+      compactMemory({ spill: new SpillInMemory(), keys: new KeyTable(new TinyScratch(1024, 1000).space) }).logs,
+    ),
+    new KeyLogs(CLUSTER),
+  ]
   const keys = Array.from({ length: 1000 }, (_, i) => `k${i}`)
   for (let i = 0; i < 700; i++) {
     logs.append(id(i), keys)

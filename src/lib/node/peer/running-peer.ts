@@ -43,6 +43,7 @@ import { Sinks } from '../sinks/sink-manager.js'
 import { openStore, type SignerStore } from '../store/leveldb-record-store.js'
 import { restoreHeads, restoreProgressLogger } from '../store/report-progress-during-restore.js'
 import type { CheckpointManager } from '../store/restart-replay-and-pruning.js'
+import { newKeyTable } from '../store/scratch-files.js'
 import { ADVICE } from '../store/store-errors.js'
 import { diskUsageOf } from '../store/store-folder.js'
 import { newIdTable } from '../store/transaction-ids-shared-by-signers.js'
@@ -130,19 +131,28 @@ export class RunningPeer {
       const begins = options.latestKnown.isLeftBehind || (config.fromSnapshot && !base && records.length === 0)
       const batches =
         config.sinks.length > 0 ? executedBatchesIn(() => (running as RunningPeer).#activeNode.journal) : undefined
-      const executor = new Executor(machine, { batches, spill: store.spill, ids: newIdTable(store.spill) })
+      const keys = newKeyTable(config.store)
+      const executor = new Executor(machine, {
+        batches,
+        spill: store.spill,
+        ids: newIdTable(store.spill),
+        keyTable: keys,
+      })
       const learner = new Learner({
         manifest: config.manifest,
         crypto: options.crypto,
         confirm: config.confirm,
-        memory: compactMemory({ ids: executor.ids, spill: store.spill, records: store }),
+        memory: compactMemory({ ids: executor.ids, keys, spill: store.spill, records: store }),
       })
+      const restored = { store, base, records, learner, executor, log, failed: options.failed }
       if (!begins)
-        checkpoints = restorePeer({
-          ...{ store, base, records, learner, executor, log, failed: options.failed },
-          archive: config.archive,
-          sinksWaitingFor: (executed) => (running as RunningPeer).#sinks.waitingFor(executed),
-        })
+        checkpoints = keys.load(() =>
+          restorePeer({
+            ...restored,
+            archive: config.archive,
+            sinksWaitingFor: (executed) => (running as RunningPeer).#sinks.waitingFor(executed),
+          }),
+        )
       const { manifest: own = config.manifest } = begins ? options.latestKnown : learner.journal
       const manifest = epochAhead(options.latestKnown, own) ?? own
       const followed = { manifest, ...(await followedIn(config, manifest)) }

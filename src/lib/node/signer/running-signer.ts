@@ -256,7 +256,7 @@ export class RunningSigner {
         journal: () => current.journal,
         isNeeded: (hasUnknownSigners) => this.#mayNeedLaterSigners(hasUnknownSigners),
       })
-    const checkpoints = this.#restore(start)
+    const checkpoints = options.tables.keys.load(() => this.#restore(start))
     const measured = { folder: config.store, store, executor, journal: () => current.journal }
     this.#limits = new LimitMonitor(signerLimitMeasures(measured, checkpoints), log)
     this.#linkServer = linkUrl && createLinkServer(current)
