@@ -60,6 +60,13 @@ export default class Deploy extends MusigCommand {
       description:
         'The retention period that the manifest must have, such as 7d, or off. Nothing is written if it has another. “musig manifest create” sets the period, one day by default. Without this flag, a manifest that has none causes a warning.',
     }),
+    archive: Flags.string({
+      description:
+        'The key name of a signer that keeps its whole history despite the retention period (systemd only). Repeat the flag for several signers.',
+      multiple: true,
+      multipleNonGreedy: true,
+      helpValue: 'KEY',
+    }),
     ...keysFlag,
     ...passphraseFlag,
     image: Flags.string({
@@ -85,6 +92,7 @@ export default class Deploy extends MusigCommand {
       approvals: flags.approvals,
       retentionSeconds: flags.retention,
       namespace: flags.namespace,
+      archive: flags.archive,
       templates: join(this.config.root, 'templates'),
     })
     this.table(

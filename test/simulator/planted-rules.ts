@@ -136,6 +136,11 @@ export const SHOWN_ELSEWHERE: ReadonlyMap<keyof Rules, string> = new Map([
   ['fencesOrdered', 'test/core/membership/close-epoch.test.ts'],
   ['closingVerified', 'test/core/membership/close-epoch.test.ts'],
   ['fenceExecutedLast', 'test/core/membership/close-epoch.test.ts'],
+  ['cutOffPassed', 'test/simulator/retention.test.ts'],
+  ['cutOffRecent', 'test/simulator/retention.test.ts'],
+  ['cutOffsApart', 'test/simulator/retention.test.ts'],
+  ['yieldsOnce', 'test/simulator/retention.test.ts'],
+  ['expiriesBounded', 'test/simulator/retention.test.ts'],
   ['pauses', 'test/core/batching/batch-proposer.test.ts'],
 ])
 

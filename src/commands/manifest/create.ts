@@ -2,6 +2,7 @@
 import { resolve } from 'node:path'
 import { Args, Flags } from '@oclif/core'
 import { MusigError } from '../../lib/base/errors.js'
+import { retentionText } from '../../lib/base/retention-period.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { folderFlag, pathOf } from '../../lib/cli/path-flags.js'
 import { retentionFlag } from '../../lib/cli/retention-flag.js'
@@ -14,7 +15,7 @@ import {
 } from '../../lib/cluster/deployment/genesis-manifest.js'
 import { DEFAULTS } from '../../lib/cluster/local/start-cluster.js'
 import { LIMITS } from '../../lib/core/model/protocol-limits.js'
-import { manifestLines, retentionText, signerRows } from '../../lib/inspect/format-manifest.js'
+import { manifestLines, signerRows } from '../../lib/inspect/format-manifest.js'
 import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 import { MACHINE_NAMES } from '../../lib/state-machines/built-in-machines.js'
 

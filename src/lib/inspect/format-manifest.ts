@@ -1,7 +1,7 @@
 /** Describes a cluster's manifest for a terminal. */
 import { toHex } from '../base/bytes.js'
 import { typedText } from '../base/normalize-user-input.js'
-import { durationText } from '../base/time.js'
+import { retentionText } from '../base/retention-period.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { boundsText } from './format-fault-bounds.js'
 
@@ -18,11 +18,6 @@ export function manifestLines(manifest: Manifest): string[] {
     retentionLine(manifest.retentionSeconds),
     ...(test ? ['This is a test cluster: it allows Byzantine signers and injected link faults'] : []),
   ]
-}
-
-/** Formats a retention period as `--retention` takes it. Undefined and 0 stand for none. */
-export function retentionText(seconds: number | undefined): string {
-  return seconds ? durationText(seconds) : 'off'
 }
 
 /** States what a cluster's retention period means for its signers. */

@@ -42,7 +42,9 @@ export function isFaultFree({
   replaces,
   renews,
   topology,
+  retentionSeconds,
 }: Scenario): boolean {
+  if (retentionSeconds > 0) return false
   const faults = [
     crashes,
     restarts,

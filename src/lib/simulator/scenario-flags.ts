@@ -100,6 +100,11 @@ export const SETTINGS: readonly Setting[] = [
     kind: 'whole',
     summary: 'Number of executed batches between two snapshots, after which signers prune their records; 0 for never.',
   },
+  {
+    name: 'retentionSeconds',
+    kind: 'whole',
+    summary: 'Retention period: signers start a garbage-collection epoch by themselves this often; 0 for never.',
+  },
   { name: 'evicts', kind: 'whole', summary: 'Number of signers that are evicted during the run.' },
   { name: 'admits', kind: 'whole', summary: 'Number of signers that are admitted during the run.' },
   { name: 'replaces', kind: 'whole', summary: 'Number of signers that are replaced by a new signer in one step.' },

@@ -121,6 +121,11 @@ export interface Scenario {
    */
   snapshotEvery: number
   /**
+   * The manifest's retention period, about once in which the signers start a garbage-collection
+   * epoch by themselves. 0 turns retention off.
+   */
+  retentionSeconds: number
+  /**
    * The number of signers that are evicted during the run. `admits` is the number that are
    * admitted, `replaces` the number that are replaced in one step, and `renews` the number of
    * garbage-collection epochs.
@@ -198,6 +203,7 @@ export const DEFAULT_SCENARIO: Scenario = {
   peers: 0,
   confirm: 0,
   snapshotEvery: 0,
+  retentionSeconds: 0,
   evicts: 0,
   admits: 0,
   replaces: 0,
@@ -243,6 +249,7 @@ export function validateScenario(
     'peers',
     'confirm',
     'snapshotEvery',
+    'retentionSeconds',
     'evicts',
     'admits',
     'replaces',
@@ -340,7 +347,7 @@ function validateReconfigurations(scenario: Scenario, reject: (text: string) => 
     )
   if (replaces > 0 && reconfigurationVersion === '1')
     reject('version 1 cannot replace a signer in one step; use --reconfiguration-version 2, or --evicts and --admits')
-  if (topology === 'mesh' && countReconfigurations(scenario) > 0)
+  if (topology === 'mesh' && countReconfigurations(scenario) + scenario.retentionSeconds > 0)
     reject('the mesh topology does not support reconfiguration')
 }
 

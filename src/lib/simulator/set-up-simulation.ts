@@ -134,6 +134,7 @@ function signersFor(scenario: Scenario, { crypto, timing }: RunOptions): Signers
     tree,
     timing: { ...(wideArea ? WIDE_AREA_TIMING : {}), ...timing },
     spare: countNewSigners(scenario),
+    retentionSeconds: scenario.retentionSeconds,
   })
 }
 
@@ -234,7 +235,10 @@ export function historyOf({ world, manifest, byzantineSigners, scenario }: Run):
     isGuarded: manifest.deltaMs > 0,
     // Each reconfiguration counts as an attempt, because all signers reconnect to each other.
     attempts:
-      1 + world.timeline.now / manifest.timing.recoveryTimeoutMs + scenario.restarts + countReconfigurations(scenario),
+      1 +
+      world.timeline.now / manifest.timing.recoveryTimeoutMs +
+      scenario.restarts +
+      Math.max(countReconfigurations(scenario), world.latest().epoch),
     faultFreeLatencyMs: null,
   }
 }

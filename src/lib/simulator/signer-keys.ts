@@ -39,6 +39,8 @@ export interface SignersOptions {
    * The number of spare signers, which are not in the genesis manifest and may be admitted later.
    */
   spare?: number
+  /** The retention period. Default: 0, for none. */
+  retentionSeconds?: number
 }
 
 /**
@@ -66,7 +68,18 @@ export function getSigners(crypto: Crypto, options: SignersOptions): Signers {
 
 function makeSigners(
   crypto: Crypto,
-  { n, tolerance, deltaMs, fanout, regions, tree = 'regional', timing, window = 4, spare = 0 }: SignersOptions,
+  {
+    n,
+    tolerance,
+    deltaMs,
+    fanout,
+    regions,
+    tree = 'regional',
+    timing,
+    window = 4,
+    spare = 0,
+    retentionSeconds = 0,
+  }: SignersOptions,
 ): Signers {
   const random = new SeededRandom('simulated signers')
   const unordered = Array.from({ length: n }, () => ({ bls: secretKey(random), link: random.bytes(32) }))
@@ -83,6 +96,7 @@ function makeSigners(
     test: true,
     tree: { strategy: regions.length > 0 ? tree : 'random', fanout },
     window,
+    ...(retentionSeconds > 0 && { retentionSeconds }),
     timing: { ...LOCAL_TIMING, ...timing },
     signers: keys.map(({ bls, link }, i) =>
       signerEntry(crypto, bls, link, `signer-${i}`, regions[i % Math.max(1, regions.length)] ?? ''),

@@ -27,6 +27,8 @@ export interface ClientPorts {
   /** Whether a signer has executed a transaction. */
   hasExecuted(signer: number, txId: Id): boolean
   submit(signer: number, requestId: number, planned: PlannedTransaction): void
+  /** Returns the transaction with the default expiry from now on, if the cluster needs one. */
+  withExpiry(planned: PlannedTransaction): PlannedTransaction
 }
 
 interface PendingRequest {
@@ -84,6 +86,7 @@ export class Clients {
     const history = this.transactions.get(reply.txId)
     if (reply.status === 'busy' || !history) return this.#ports.timeline.after(RETRY_MS, () => this.#submit(index))
     if (this.#isSettled(reply.txId)) return
+    if (reply.reason.includes('expiry')) return this.#replace(index)
     history.rejectedAt = this.#ports.timeline.now
     history.rejection = reply.reason
     this.#settle(index)
@@ -123,9 +126,24 @@ export class Clients {
     this.#submit(index)
   }
 
+  /**
+   * Submits a transaction with a new expiry to a random signer. The rejected one stays unsettled in
+   * the history, because another signer may have executed it or may still do so.
+   */
+  #replace(index: number): void {
+    this.#ports.timeline.after(RETRY_MS, () => {
+      const planned = this.#plan[index]
+      if (!planned || this.#isSettled(planned.txId)) return
+      this.#plan[index] = { ...this.#ports.withExpiry(planned), signer: -1 }
+      this.#submit(index)
+    })
+  }
+
   #submit(index: number): void {
-    const planned = this.#plan[index]
-    if (!planned || this.#isSettled(planned.txId)) return
+    const latest = this.#plan[index]
+    if (!latest || this.#isSettled(latest.txId)) return
+    const planned = latest.transaction.expiry === null ? this.#ports.withExpiry(latest) : latest
+    this.#plan[index] = planned
     const { timeline, random } = this.#ports
     const known = this.transactions.get(planned.txId)
     const signer = !known && this.#ports.isUp(planned.signer) ? planned.signer : this.#anySigner(random)

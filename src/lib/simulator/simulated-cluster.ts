@@ -10,8 +10,10 @@ import type { Bls, Crypto } from '../bls/backend.js'
 import { type CryptoCounts, countedCrypto, zeroCryptoCounts } from '../bls/signature-operation-counters.js'
 import type { Effect, ExecutedBatch } from '../core/events-and-effects.js'
 import type { JournalMemory } from '../core/journal/storage-interfaces.js'
+import { isFence } from '../core/model/dependency-keys.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { batchIdOf, decodeMessage, encodeMessage, type Message, messageCodec } from '../core/model/message.js'
+import { defaultExpiry } from '../core/model/retention.js'
 import { type Transaction, transactionId } from '../core/model/transaction.js'
 import { type DurableRecord, decodeRecord, encodeRecord, recordCodec } from '../core/model/write-ahead-log-records.js'
 import type { RecordReader } from '../memory/archived-batch-index.js'
@@ -275,6 +277,7 @@ export class World {
       memory: () => this.#options.memory(),
       writeMs: () => drawMs(disk, this.#random),
       clockOffsetMs: () => this.#random.upTo(1 << 20),
+      wallClock: (jumpedMs) => this.#wallClock(jumpedMs),
       torn: (count) => this.#random.upTo(count),
       costMs: (messages) => {
         const total = costs.signatures * scenario.signMs + costs.verifications * scenario.verifyMs
@@ -341,6 +344,7 @@ export class World {
       keys,
       signerIndexes: this.signerIndexes,
       latest: () => this.latest(),
+      renewedAt: () => Math.max(...this.hosts.map(({ journal }) => journal?.epochs.renewedAt ?? 0)),
       epochOf: (host: number) => this.hosts[host]?.manifest.epoch ?? 0,
       up: () => this.hosts.filter((host) => host.isUp && this.#isSigner(host.index)).map((host) => host.index),
       join: (host: number) => this.faultInjector.join(host),
@@ -353,8 +357,29 @@ export class World {
   }
 
   #submit(signer: number, requestId: number, transaction: Transaction): void {
-    const time = START_UNIX_SECONDS + Math.floor((this.timeline.now + (this.hosts[signer]?.jumpedMs ?? 0)) / 1000)
+    const time = this.#wallClock(this.hosts[signer]?.jumpedMs)
     this.#deliver(signer, { type: 'submit', requests: [{ requestId, transaction }], time })
+  }
+
+  /** Returns the Unix time in seconds on a clock that has jumped by this much. */
+  #wallClock(jumpedMs = 0): number {
+    return START_UNIX_SECONDS + Math.floor((this.timeline.now + jumpedMs) / 1000)
+  }
+
+  #withExpiry(planned: PlannedTransaction): PlannedTransaction {
+    const { manifest } = this.#options.signers
+    const expiry = defaultExpiry(manifest, this.#wallClock())
+    if (expiry === null) return planned
+    const transaction = { ...planned.transaction, expiry }
+    return { ...planned, transaction, txId: transactionId(manifest.clusterId, transaction) }
+  }
+
+  /** Tells the checkers of a reconfiguration that a signer has submitted by itself. */
+  #trackAutomaticRenewal(record: DurableRecord): void {
+    if (this.#options.scenario.retentionSeconds === 0 || record.type !== 'batch' || !isFence(record.batch.keys)) return
+    const { txIds, keys } = record.batch
+    for (const txId of txIds)
+      if (!this.clients.transactions.has(txId)) this.clients.trackOperatorTransaction(txId, keys)
   }
 
   #makeClients(plan: readonly PlannedTransaction[]): Clients {
@@ -366,6 +391,7 @@ export class World {
         isUp: (signer) => this.hosts[signer]?.isUp === true,
         hasExecuted: (signer, txId) => this.#executedTxs[signer]?.has(txId) === true,
         submit: (signer, requestId, { transaction }) => this.#submit(signer, requestId, transaction),
+        withExpiry: (planned) => this.#withExpiry(planned),
       },
       plan,
     )
@@ -393,6 +419,7 @@ export class World {
    */
   #releasedAt(signer: number, effect: Effect): boolean {
     if (effect.type === 'persist') {
+      this.#trackAutomaticRenewal(effect.record)
       this.recorder.durable(signer, effect.record)
       const signerIndex = this.#signerIndexOf(signer)
       if (signerIndex >= 0) this.#options.spy?.recorded(signerIndex, effect.record)

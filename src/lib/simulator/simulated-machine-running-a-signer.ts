@@ -3,7 +3,7 @@
  * a time, carries out the signer's effects once the disk releases them, and crashes and restarts
  * the signer. `fault-injector.ts` tracks which hosts are connected.
  */
-import type { Id } from '../base/bytes.js'
+import { fromHex, type Id } from '../base/bytes.js'
 import type { Effect, Event, ExecutedBatch, Steppable } from '../core/events-and-effects.js'
 import type { EntrySummary, RestorableSummary } from '../core/journal/execution-history-entries.js'
 import type { Journal } from '../core/journal/journal.js'
@@ -49,6 +49,8 @@ export interface HostPorts {
   writeMs(): number
   /** Samples the offset of the signer's clock, which applies until the next restart. */
   clockOffsetMs(): number
+  /** Returns the Unix time in seconds on a clock that has jumped by this much. */
+  wallClock(jumpedMs: number): number
   torn: TornWrite
   /** Returns the CPU time of a step that received and sent this many messages. */
   costMs(messages: number): number
@@ -74,8 +76,8 @@ export interface HostPorts {
 }
 
 /**
- * Returns the history that garbage collection retains from before its horizon. All transaction ids
- * are retained, because simulated transactions never expire.
+ * Returns the history that garbage collection retains from before its horizon, without the ids of
+ * expired transactions.
  */
 function retainedBeforeHorizon(
   journal: Journal,
@@ -84,8 +86,10 @@ function retainedBeforeHorizon(
 ): RestorableSummary[] {
   const end = horizonEntryOf(journal.logs, renewal, 0)
   const transactions = executed.slice(0, end.executed).map((one): EntrySummary => {
-    const { id, transactions } = summarizeBatch(one)
-    return { type: 'before', id, transactions }
+    const { id, transactions, txIds } = one.batch
+    const isKept = (index: number) =>
+      one.skipped.get(index) !== 'duplicate' && (transactions[index]?.expiry ?? renewal.time) >= renewal.time
+    return { type: 'before', id, transactions: { txIds: fromHex(txIds.filter((_, index) => isKept(index)).join('')) } }
   })
   return [...keyEntriesAtHorizon(journal.logs, renewal), ...transactions.slice(0, -1), end, ...transactions.slice(-1)]
 }
@@ -144,6 +148,11 @@ export class Host {
     })
   }
 
+  /** The wall clock for `start` and `tick` events. Only signers under retention need it. */
+  get #time(): { time?: number } {
+    return this.#manifest.retentionSeconds === undefined ? {} : { time: this.#ports.wallClock(this.jumpedMs) }
+  }
+
   get isUp(): boolean {
     return this.#signer !== undefined
   }
@@ -158,7 +167,7 @@ export class Host {
     const signer = this.#make()
     const now = this.#ports.timeline.now + this.#offsetMs
     signer.restore([])
-    signer.step({ type: 'start', now })
+    signer.step({ type: 'start', now, ...this.#time })
     for (const other of others) signer.step({ type: 'connected', now, signer: other })
     this.#scheduleTick()
   }
@@ -197,7 +206,7 @@ export class Host {
     for (const executed of signer.restore(left)) this.#applied(executed)
     this.#recordCount += left.length
     this.#manifest = signer.journal?.manifest ?? this.#ports.manifest
-    this.deliver({ type: 'start' })
+    this.deliver({ type: 'start', ...this.#time })
     return [...this.#executed]
   }
 
@@ -240,11 +249,11 @@ export class Host {
   copyStateFrom({ executed, manifest, journal }: Host): void {
     const { records } = this.#disk
     const lossRecord = records.findLast(({ type }) => type === 'loss' || type === 'return')
-    const reconfigurations = [...(journal?.epochs.reconfigurations ?? [])]
+    const reconfigurations = journal?.epochs.chain ?? []
     const begun = { records: records.length, executed: executed.length, changes: reconfigurations }
     const renewal = journal?.epochs.isRenewed && {
       change: reconfigurations.at(-1)?.batchId ?? '',
-      time: 0,
+      time: journal.epochs.renewedAt,
     }
     const before = renewal ? retainedBeforeHorizon(journal, executed, renewal) : []
     const discardedCount = renewal ? journal.epochStartPosition : 0
@@ -278,10 +287,7 @@ export class Host {
     if (renewal) this.#garbageCollect((this.#signer as Signer).journal, renewal)
   }
 
-  /**
-   * Garbage-collects the history before the horizon, on disk and in memory. Transaction ids are
-   * retained, because simulated transactions never expire.
-   */
+  /** Garbage-collects the history before the horizon, on disk and in memory. */
   #garbageCollect(journal: Journal, renewal: GcHorizon): void {
     journal.logs.hash(() => false)
     const before = retainedBeforeHorizon(journal, this.#executed, renewal)
@@ -388,7 +394,7 @@ export class Host {
       if (number !== this.#tickNumber) return
       this.#tickAt = Number.POSITIVE_INFINITY
       this.#countTick(timeline.now)
-      this.deliver({ type: 'tick' })
+      this.deliver({ type: 'tick', ...this.#time })
     })
   }
 

@@ -69,6 +69,8 @@ export interface OperatorPorts {
   /** Returns the manifest of the highest epoch that any signer has reached. */
   latest(): Manifest
   epochOf(host: number): number
+  /** Returns the latest cut-off time that any running node knows. */
+  renewedAt(): number
   /** Returns the signer hosts that are running. */
   up(): number[]
   /** Starts a new signer, which follows the order without voting until it is admitted. */
@@ -151,7 +153,7 @@ export class Operators {
 
   #stepOf(manifest: Manifest, { type, host, newHost = -1 }: PlannedReconfiguration): ReconfigurationStep {
     const { crypto, keys, signerIndexes } = this.#ports
-    if (type === 'renew') return { type, time: 0 }
+    if (type === 'renew') return { type, time: this.#ports.renewedAt() }
     const publicKey = manifest.signers[signerIndexes.indexIn(manifest, host)]?.publicKey ?? new Uint8Array(48)
     if (type === 'evict') return { type, publicKey }
     const { bls, link } = keys[newHost] as SecretKeys

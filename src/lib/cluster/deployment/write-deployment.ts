@@ -11,8 +11,8 @@ import { dirname, join, resolve } from 'node:path'
 import { fromHex, toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
+import { retentionText } from '../../base/retention-period.js'
 import { loadManifest, type Manifest } from '../../core/model/manifest.js'
-import { retentionText } from '../../inspect/format-manifest.js'
 import { keyFileText } from '../../node/keys/keystore.js'
 import { checkGenesisApproved } from '../../node/keys/manifest-approvals.js'
 import { checkAddressFile, readAddressBook, readAddresses, readJsonFile } from '../../node/process/config-files.js'
@@ -37,7 +37,7 @@ import { fillTemplate, mergeDocuments, yamlText } from './yaml-template.js'
 export const DEPLOYMENT_TARGETS = ['compose', 'kubernetes', 'systemd'] as const
 
 export interface DeployOptions
-  extends Pick<DeploymentContext, 'ring' | 'crypto' | 'passphrase' | 'image' | 'namespace' | 'templates'> {
+  extends Pick<DeploymentContext, 'ring' | 'crypto' | 'passphrase' | 'image' | 'namespace' | 'archive' | 'templates'> {
   engine: (typeof DEPLOYMENT_TARGETS)[number]
   /** The paths of the manifest and of the address file. */
   manifest: string
@@ -106,6 +106,11 @@ export async function deploy({ engine, out, ...options }: DeployOptions): Promis
   const allSigners = await readSignerAddresses(manifest, options.addresses)
   const name = toResourceName(manifest.name)
   const keys = await findLocalKeys(manifest.name, allSigners, options.ring)
+  checkArchiveSigners(
+    options.archive ?? [],
+    keys.map(({ key }) => key.name),
+    engine,
+  )
   const joiner = keys.find(({ index }) => index >= manifest.n)
   if (joiner && engine !== 'systemd')
     throw new MusigError(
@@ -150,6 +155,20 @@ function checkRetention(manifest: Manifest, file: string, requested: number | un
     'BAD_INPUT',
     `${file} has retention ${agreed}, not ${wanted}, and all signers must agree on it; for a new cluster, use: musig manifest create --retention ${wanted}${running}`,
   )
+}
+
+function checkArchiveSigners(names: readonly string[], keys: readonly string[], engine: DeployOptions['engine']): void {
+  if (names.length > 0 && engine !== 'systemd')
+    throw new MusigError(
+      'BAD_INPUT',
+      `--archive applies only to systemd; for ${engine}, add --archive to a signer’s command in the written files`,
+    )
+  const unknown = names.find((name) => !keys.includes(name))
+  if (unknown !== undefined)
+    throw new MusigError(
+      'BAD_INPUT',
+      `--archive ${excerpt(unknown)} is not the key of a deployed signer; there are ${keys.join(', ')}`,
+    )
 }
 
 function checkNamespace(namespace: string, engine: DeployOptions['engine']): void {
@@ -287,6 +306,7 @@ async function writeSystemd(work: DeploymentContext): Promise<void> {
       ...(isRemote ? [`--api ${apis[signer.index]} --access ${installed}/access.json`] : []),
       ...(secrets.includes('passphrase') ? [`--passphrase-file ${installed}/passphrase`] : []),
       ...(signer.index >= manifest.n ? ['--joins'] : []),
+      ...(work.archive?.includes(signer.key.name) ? ['--archive'] : []),
     ]
     await writePrivateFile(join(folder, 'environment'), `MUSIG_SIGNER_FLAGS=${flags.join(' ')}\n`)
   }

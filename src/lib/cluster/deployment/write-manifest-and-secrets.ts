@@ -54,6 +54,8 @@ export interface DeploymentContext {
   image: string
   /** The Kubernetes namespace; undefined if it is chosen when the folder is applied. */
   namespace: string | undefined
+  /** The key names of the deployed signers that keep their whole history. */
+  archive?: readonly string[] | undefined
   /** The folder of the templates. */
   templates: string
   /** The folder that is being written. */

@@ -3,8 +3,8 @@
  * change. `start-cluster.ts` applies the settings that can change.
  */
 import { MusigError } from '../../base/errors.js'
+import { retentionText } from '../../base/retention-period.js'
 import { type Manifest, parseTolerance } from '../../core/model/manifest.js'
-import { retentionText } from '../../inspect/format-manifest.js'
 import { machineFileName } from '../../node/execution/state-machine-loader.js'
 import { loadCrypto } from '../../node/keys/select-crypto-backend.js'
 import { isBuiltInVersion, parseMachineName } from '../../state-machines/state-machine-versions.js'

@@ -111,6 +111,8 @@ export interface ClusterStatus {
   cluster: string
   id: string
   epoch: number
+  /** The retention period in seconds; null if the cluster has none. */
+  retentionSeconds: number | null
   n: number
   quorum: number
   crashBound: number
@@ -238,6 +240,7 @@ async function collectStatus(
     cluster: record.name,
     id: record.id,
     epoch: manifest.epoch,
+    retentionSeconds: manifest.retentionSeconds ?? null,
     ...bounds,
     ready,
     signers,

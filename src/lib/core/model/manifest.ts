@@ -28,6 +28,7 @@ import { getOrAdd } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
 import { parseFraction } from '../../base/fraction.js'
 import { statementDigest, statementId } from '../../base/hash.js'
+import { MAX_RETENTION_SECONDS } from '../../base/retention-period.js'
 import type { Bls, Crypto } from '../../bls/backend.js'
 import { type MultiSignature, validateMultiSignature } from '../../bls/multi-signature.js'
 import { LIMITS } from './protocol-limits.js'
@@ -137,9 +138,6 @@ const sharedSettingFields = {
   window: uint(1024),
   timing: timingCodec,
 }
-
-/** The longest retention period: ten years, in seconds. */
-export const MAX_RETENTION_SECONDS = 3650 * 86_400
 
 /** Fields that are encoded and hashed only if the manifest has them. */
 const optionalFields = {
