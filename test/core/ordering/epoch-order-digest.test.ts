@@ -38,7 +38,10 @@ test('it separates the same orders as the orderDigest, also for every prefix of 
   })
   const distinct = (values: unknown[]) => new Set(values.map(String)).size
   assert.ok(distinct(pairs) > 20 && distinct(pairs) < pairs.length)
-  assert.equal([distinct(pairs.map(([all]) => all)), distinct(pairs.map(([, epoch]) => epoch))], [distinct(pairs), distinct(pairs)])
+  assert.equal(
+    [distinct(pairs.map(([all]) => all)), distinct(pairs.map(([, epoch]) => epoch))],
+    [distinct(pairs), distinct(pairs)],
+  )
 })
 
 for (const keys of [[EPOCH_KEY], FENCE_KEYS])
@@ -57,7 +60,10 @@ for (const keys of [[EPOCH_KEY], FENCE_KEYS])
     assert.is(digestOf(collected, 3), following.digest)
     append(logs, ['a3', 'b4', 'ab5'])
     append(collected, ['b4', 'a3', 'ab5'])
-    assert.not.ok(following.hash(() => true), 'the work can be interrupted')
+    assert.not.ok(
+      following.hash(() => true),
+      'the work can be interrupted',
+    )
     const expected = following.digest
     assert.is(following.unhashed, 0)
     assert.is(digestOf(collected, 3), expected, 'after garbage collection')

@@ -211,6 +211,33 @@ test('the execution history is processed in slices of ten milliseconds, with equ
   assert.equal([outlines, serving.take('state').length], [10, 1])
 })
 
+test('a slow order digest is computed in slices, and the response describes the state at its start', () => {
+  const serving = new Serving()
+  serving.execute(3)
+  const { logs } = serving.journal
+  const expected = [3, logs.orderDigest, serving.executor.machineDigest]
+  const state = serving.machine.snapshot()
+  const segment = logs.segmentAt(3)
+  const orderDigestAfter = segment.orderDigestAfter.bind(segment)
+  segment.orderDigestAfter = function* (count) {
+    for (let step = 0; step < 10; step++, yield) serving.now += 5
+    return yield* orderDigestAfter(count)
+  }
+  serving.snapshots.onRequest(ALICE, { type: 'snapshot-request' })
+  serving.pass(0)
+  assert.equal([serving.sent.length, serving.snapshots.pruningLimit], [0, 3])
+  serving.execute(2, ['a', 'b'])
+  serving.snapshots.onRequest(BOB, { type: 'state-request', from: 0 })
+  serving.pass(400)
+  assert.is(serving.sent.length, 1, 'a later request waits for the pause')
+  const { message: offer } = serving.take('snapshot')[0] ?? {}
+  assert.ok(offer)
+  assert.equal([offer.executed, offer.orderDigest, offer.machineDigest], expected)
+  assert.equal(serving.fetch(offer)?.takeMachine(), state)
+  serving.pass(400)
+  assert.is(serving.take('state')[0]?.message.executed, 5)
+})
+
 test('the chunks of a snapshot match the offer, also if a chunk ends inside an entry or spans both sections', () => {
   const serving = new Serving()
   serving.machine.padding = 2.5 * LIMITS.partBytes

@@ -9,13 +9,16 @@
  */
 import { type Id, toHex } from '../../base/bytes.js'
 import { MusigError, unreachable } from '../../base/errors.js'
+import type { Steps } from '../../base/work-in-steps.js'
 import type { Ed25519 } from '../../bls/backend.js'
 import { fullHistoryEntries } from '../../core/journal/execution-history-entries.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { Message, MessageOf, SnapshotRequest } from '../../core/model/message.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { type StateStatement, stateDigest } from '../../core/model/signed-statement-digests.js'
+import type { KeyLogs } from '../../core/ordering/dependency-key-logs.js'
 import type { Signer } from '../../core/signer.js'
+import { slicedDigestOf } from '../../state-machines/key-value-table-with-digest.js'
 import type { Executor } from '../execution/executor.js'
 import type { AppendOnlyFile } from '../store/append-only-file.js'
 import { StateSyncHistory } from '../store/encode-history-for-state-sync.js'
@@ -58,6 +61,17 @@ interface HistoryRequests {
   snapshots: Set<number>
   history?: StateSyncHistory | undefined
   signed?: SignedStatement | undefined
+  response?: PendingResponse | undefined
+}
+
+/** A response whose state is fixed, and whose order digest is still being computed. */
+interface PendingResponse {
+  /** The key logs that the steps read. The response is void if the signer replaces them. */
+  logs: KeyLogs
+  executed: number
+  steps: Steps<void>
+  startedAt: number
+  workMs: number
 }
 
 interface CachedSnapshot {
@@ -69,7 +83,7 @@ interface CachedSnapshot {
 }
 
 /**
- * The length of one time slice for reading the history, and of the pause after it, in milliseconds.
+ * The length of one time slice of work, and of the pause after it, in milliseconds.
  */
 const SLICE_MS = 10
 /** The delay before retrying when the signer cannot respond yet, in milliseconds. */
@@ -137,7 +151,8 @@ export class SnapshotServer {
   get pruningLimit(): number {
     if (this.#epoch !== this.#options.manifest.epoch) return Number.POSITIVE_INFINITY
     const retainedBatches = this.#retainedHistory.history?.batches ?? Number.POSITIVE_INFINITY
-    return Math.min(retainedBatches, ...[...this.#snapshots.values()].map(({ offer }) => offer.executed))
+    const pending = this.#fullHistory.response?.executed ?? Number.POSITIVE_INFINITY
+    return Math.min(retainedBatches, pending, ...[...this.#snapshots.values()].map(({ offer }) => offer.executed))
   }
 
   stop(): void {
@@ -150,7 +165,7 @@ export class SnapshotServer {
     this.#discardSnapshots()
     for (const requests of [this.#fullHistory, this.#retainedHistory]) {
       requests.history?.file.close().catch(() => {})
-      requests.history = requests.signed = undefined
+      requests.history = requests.signed = requests.response = undefined
     }
   }
 
@@ -236,32 +251,66 @@ export class SnapshotServer {
     this.#scheduleCleanup()
     const startedAt = this.#now()
     const isSliceOver = () => this.#now() - startedAt >= SLICE_MS
-    // Hash the key logs first, because the retained history contains their head hashes.
-    if (!this.#options.signer.journal.logs.hash(isSliceOver) || !history.advance(this.#options.executor, isSliceOver)) {
+    const { signer, executor } = this.#options
+    const { logs } = signer.journal
+    if (requests.response?.logs !== logs) {
+      requests.response = undefined
+      // Hash the key logs first, because the retained history contains their head hashes.
+      const isHashed = logs.hash(isSliceOver) && (slicedDigestOf(executor.machine)?.hash(isSliceOver) ?? true)
+      if (isHashed && history.advance(executor, isSliceOver)) {
+        const steps = this.#responseSteps(requests, history)
+        requests.response = { logs, executed: executor.executedBatches, steps, startedAt, workMs: 0 }
+      }
+    }
+    const { response } = requests
+    const isSent = response !== undefined && this.#runSlice(response.steps)
+    if (response) response.workMs += this.#now() - startedAt
+    if (!isSent) {
       this.#scheduleWorkAfter(SLICE_MS)
       return false
     }
-    const statement = this.#statement(requests, history)
-    for (const [peer, from] of requests.states) this.#sendState(peer, from, statement)
-    const offer = requests.snapshots.size > 0 ? this.#offer(statement, history) : undefined
-    if (offer) for (const peer of requests.snapshots) this.#options.send(peer, offer)
-    clearRequests(requests)
-    this.#notBefore = this.#now() + PAUSE_FACTOR * (this.#now() - startedAt)
+    requests.response = undefined
+    this.#notBefore = response.startedAt + (1 + PAUSE_FACTOR) * response.workMs
+    if (requests.states.size + requests.snapshots.size > 0) this.#scheduleWork()
     return true
   }
 
-  /** Returns this signer's signed statement about its current state. */
-  #statement(requests: HistoryRequests, history: StateSyncHistory): SignedStatement {
+  /** Runs one step, which may be long, and then one time slice. Returns whether the steps ended. */
+  #runSlice(steps: Steps<void>): boolean {
+    let step = steps.next()
+    for (const end = this.#now() + SLICE_MS; !step.done && this.#now() < end; ) step = steps.next()
+    return step.done === true
+  }
+
+  /**
+   * Responds to the requests that wait at the first step. That step also fixes the state which the
+   * response describes, so the signer may execute batches between the later ones.
+   */
+  *#responseSteps(requests: HistoryRequests, history: StateSyncHistory): Steps<void> {
+    const [states, snapshots] = [[...requests.states], [...requests.snapshots]]
+    let offer = snapshots.length > 0 ? this.#reusableOffer(history) : undefined
+    const state = snapshots.length > 0 && !offer ? this.#takeSnapshot(history) : undefined
+    if (states.length > 0 || state) {
+      const statement = yield* this.#statement(requests, history)
+      for (const [peer, from] of states) this.#sendState(peer, from, statement)
+      if (state) offer = this.#cacheSnapshot(statement, history, state)
+    }
+    if (offer) for (const peer of snapshots) this.#options.send(peer, offer)
+    for (const [peer] of states) requests.states.delete(peer)
+    for (const peer of snapshots) requests.snapshots.delete(peer)
+  }
+
+  /** Returns this signer's signed statement about its state at the first step. */
+  *#statement(requests: HistoryRequests, history: StateSyncHistory): Steps<SignedStatement> {
     const { signer, executor, manifest, ed25519, linkSecretKey } = this.#options
     const executed = executor.executedBatches
     if (requests.signed?.executed === executed) return requests.signed
     const machineDigest = executor.reportedDigest
     if (machineDigest === undefined)
       throw new MusigError('MACHINE_FAILED', 'the state machine does not provide a digest of its state')
-    const { logs } = signer.journal
-    const isApplied = logs.count === executed
-    const orderDigest = isApplied ? logs.orderDigest : logs.orderDigestAt((key) => executor.heightOf(key))
-    const statement = { executed, orderDigest, machineDigest, pastDigest: history.digest.digest() }
+    const pastDigest = history.digest.digest()
+    const orderDigest = yield* signer.journal.logs.segmentAt(executed).orderDigestAfter(executed)
+    const statement = { executed, orderDigest, machineDigest, pastDigest }
     requests.signed = { ...statement, signature: ed25519.sign(linkSecretKey, stateDigest(manifest, statement)) }
     return requests.signed
   }
@@ -275,41 +324,42 @@ export class SnapshotServer {
     this.#options.send(peer, { type: 'state', ...statement, from: first, ids })
   }
 
-  /**
-   * Returns a snapshot offer for peers. It reuses the newest snapshot if that is recent or the
-   * cache is full, and otherwise creates a snapshot.
-   */
-  #offer(statement: SignedStatement, history: StateSyncHistory): MessageOf<'snapshot'> | undefined {
-    const { executor, manifest, warn, newFile } = this.#options
+  /** Returns the offer of the newest snapshot if that is recent or current, or the cache is full. */
+  #reusableOffer(history: StateSyncHistory): MessageOf<'snapshot'> | undefined {
     const newest = [...this.#snapshots.values()].findLast((cached) => cached.history === history)
     const now = this.#now()
-    if (
-      newest &&
-      (this.#snapshots.size >= MAX_CACHED_SNAPSHOTS ||
-        now - newest.madeAt < FRESH_MS ||
-        newest.offer.executed === statement.executed)
-    ) {
-      newest.usedAt = now
-      return newest.offer
-    }
-    const { machine: made } = executor
-    const state = made.offer ? made.offer() : made.snapshot()
+    if (!newest) return undefined
+    const isCurrent = now - newest.madeAt < FRESH_MS || newest.offer.executed === this.#options.executor.executedBatches
+    if (!isCurrent && this.#snapshots.size < MAX_CACHED_SNAPSHOTS) return undefined
+    newest.usedAt = now
+    return newest.offer
+  }
+
+  /** Returns the state machine's snapshot, or undefined if there is none that can be sent. */
+  #takeSnapshot(history: StateSyncHistory): Uint8Array | undefined {
+    const { executor, warn } = this.#options
+    const { machine } = executor
+    const state = machine.offer ? machine.offer() : machine.snapshot()
     if (!state) {
       warn('a peer requested a snapshot, but the state machine does not create snapshots')
       return undefined
     }
+    const bytes = history.file.length + state.length
+    if (bytes <= LIMITS.snapshotBytes) return state
+    warn(`a peer requested a snapshot, but it would have ${bytes} bytes and the limit is ${LIMITS.snapshotBytes}`)
+    return undefined
+  }
+
+  /** Keeps a snapshot for peers to fetch, and returns its offer. */
+  #cacheSnapshot(statement: SignedStatement, history: StateSyncHistory, state: Uint8Array): MessageOf<'snapshot'> {
+    const { manifest, newFile } = this.#options
     const offer = {
       type: 'snapshot' as const,
       ...statement,
       pastBytes: history.file.length,
       machineBytes: state.length,
     }
-    if (offer.pastBytes + offer.machineBytes > LIMITS.snapshotBytes) {
-      warn(
-        `a peer requested a snapshot, but it would have ${offer.pastBytes + offer.machineBytes} bytes and the limit is ${LIMITS.snapshotBytes}`,
-      )
-      return undefined
-    }
+    const now = this.#now()
     const machine = newFile()
     machine.append(state)
     this.#snapshots.set(toHex(stateDigest(manifest, statement)), { offer, history, machine, madeAt: now, usedAt: now })
@@ -343,9 +393,10 @@ export class SnapshotServer {
   }
 }
 
-function clearRequests({ states, snapshots }: HistoryRequests): void {
-  states.clear()
-  snapshots.clear()
+function clearRequests(requests: HistoryRequests): void {
+  requests.states.clear()
+  requests.snapshots.clear()
+  requests.response = undefined
 }
 
 function scheduleTimer(work: () => void, ms: number): () => void {
