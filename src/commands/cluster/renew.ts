@@ -2,31 +2,48 @@
  * `musig cluster renew`: starts a garbage-collection epoch with the same signers. Signers that
  * prune then discard the earlier history.
  */
+import { retentionText } from '../../lib/base/retention-period.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { forceFlag } from '../../lib/cli/force-flag.js'
 import { reconfigurationVersionFlag } from '../../lib/cli/reconfiguration-version-flag.js'
+import { retentionFlag } from '../../lib/cli/retention-flag.js'
 import { type GcEpochResult, startGcEpoch } from '../../lib/cluster/reconfiguration/reconfigure-local-cluster.js'
+import { setRetention } from '../../lib/cluster/reconfiguration/set-retention.js'
 
 export default class ClusterRenew extends MusigCommand {
   static override summary =
     'Start a garbage-collection epoch, so that the signers of a local cluster discard old history.'
   static override description =
     'Submits a reconfiguration that keeps the same signers, approved with the keys in the cluster’s folder. The current epoch ends when the reconfiguration is executed. Signers that prune (cluster up --snapshot-every) then discard the earlier history from disk and memory while they keep running. They retain the application state, the number of batches executed on each dependency key, and the transactions that have not expired. Afterwards no node has the whole history. Under load, commits pause for about half a second.'
-  static override examples = ['<%= config.bin %> cluster renew', '<%= config.bin %> cluster renew --json']
-  static override flags = { ...forceFlag, ...reconfigurationVersionFlag, ...clusterFlag }
+  static override examples = [
+    '<%= config.bin %> cluster renew',
+    '<%= config.bin %> cluster renew --json',
+    '<%= config.bin %> cluster renew --retention 12h',
+  ]
+  static override flags = {
+    retention: retentionFlag({
+      description:
+        'Give the cluster this retention period instead, such as 30s, 12h or 7d, or change its period. The signers then start such epochs by themselves, and every transaction needs an expiry. Retention cannot be turned off again.',
+    }),
+    ...forceFlag,
+    ...reconfigurationVersionFlag,
+    ...clusterFlag,
+  }
 
   async run(): Promise<GcEpochResult> {
     const { flags } = await this.parse(ClusterRenew)
+    const { cluster, retention, force, 'reconfiguration-version': version } = flags
+    const options = { force, version, warn: (line: string) => this.warn(line) }
     const renewed = await this.interruptible((signal) =>
-      startGcEpoch(this.home(flags), flags.cluster, signal, undefined, {
-        force: flags.force,
-        version: flags['reconfiguration-version'],
-        warn: (line) => this.warn(line),
-      }),
+      retention === undefined
+        ? startGcEpoch(this.home(flags), cluster, signal, undefined, options)
+        : setRetention(this.home(flags), cluster, retention, { ...options, signal }),
     )
-    this.log(
-      `Epoch ${renewed.epoch} has begun, with the same ${renewed.n} signers: the earlier history can now be garbage-collected.`,
-    )
+    const effect =
+      retention === undefined
+        ? 'the earlier history can now be garbage-collected'
+        : `they now keep history for ${retentionText(retention)}`
+    this.log(`Epoch ${renewed.epoch} has begun, with the same ${renewed.n} signers: ${effect}.`)
     return renewed
   }
 }

@@ -7,6 +7,7 @@ import { listOf } from '../../lib/base/normalize-user-input.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag, pathOf } from '../../lib/cli/path-flags.js'
 import { reconfigurationVersionFlag } from '../../lib/cli/reconfiguration-version-flag.js'
+import { retentionFlag } from '../../lib/cli/retention-flag.js'
 import { operatorTargetFlags } from '../../lib/cli/where-to-submit-reconfiguration.js'
 import { buildProposal, fileNameOf } from '../../lib/cluster/reconfiguration/build-proposal.js'
 import {
@@ -23,7 +24,7 @@ import { writeDocument } from '../../lib/node/system/files-with-owner-only-permi
 export default class ManifestPropose extends MusigCommand {
   static override summary = 'Propose a reconfiguration of the signer set to the other operators.'
   static override description =
-    'A proposal evicts a signer, admits one, replaces one in a single step (with both flags), or starts a garbage-collection epoch. It is a file that you send to the other operators, who each review and approve it. Once a quorum has approved, anyone can submit it with “musig manifest change”.'
+    'A proposal evicts a signer, admits one, replaces one in a single step (with both flags), sets the retention period, or starts a garbage-collection epoch. It is a file that you send to the other operators, who each review and approve it. Once a quorum has approved, anyone can submit it with “musig manifest change”.'
   static override examples = [
     '<%= config.bin %> manifest propose --evict bob --why "gone since May" --cluster bank',
     '<%= config.bin %> manifest propose --admit eve.pub.json=wss://eve.example:7000 --cluster bank',
@@ -43,6 +44,11 @@ export default class ManifestPropose extends MusigCommand {
       description: 'Keep the same signers, and let signers that prune discard old history.',
       exclusive: ['evict', 'admit'],
     }),
+    retention: retentionFlag({
+      description:
+        'Keep the same signers, and adopt this retention period, such as 12h or 7d. Every transaction then needs an expiry. Retention cannot be turned off again.',
+      exclusive: ['evict', 'admit', 'renew'],
+    }),
     why: Flags.string({ description: 'The reason, shown to the other operators.', default: '', helpValue: 'TEXT' }),
     out: fileFlag({
       description: 'The output file for the proposal (default: named after the reconfiguration, as in evict-bob.json).',
@@ -57,18 +63,22 @@ export default class ManifestPropose extends MusigCommand {
       evict,
       admit,
       renew,
+      retention,
       why,
       cluster,
       api,
       'token-file': tokenFile,
       'reconfiguration-version': version,
     } = flags
-    if (evict === undefined && admit === undefined && !renew)
-      throw new MusigError('BAD_INPUT', 'say what changes: --evict SIGNER, --admit FILE=ADDRESS, both, or --renew')
+    if (evict === undefined && admit === undefined && retention === undefined && !renew)
+      throw new MusigError(
+        'BAD_INPUT',
+        'say what changes: --evict SIGNER, --admit FILE=ADDRESS, both, --retention DURATION, or --renew',
+      )
     const crypto = loadCrypto()
     const target = { home: this.home(flags), cluster, api, tokenFile }
     const manifest = await fetchCurrentManifest(target, crypto)
-    const draft = await buildProposal(manifest, { evict, admit, renew, why, version }, crypto)
+    const draft = await buildProposal(manifest, { evict, admit, renew, retention, why, version }, crypto)
     const { proposal, warnings } = await completeProposal(target, draft, version)
     for (const warning of warnings) this.warn(warning)
     const file = flags.out ?? fileNameOf(proposal)

@@ -2,7 +2,7 @@
 import { equalBytes, toHex } from '../base/bytes.js'
 import { unreachable } from '../base/errors.js'
 import { listOf } from '../base/normalize-user-input.js'
-import { timeText } from '../base/time.js'
+import { durationText, timeText } from '../base/time.js'
 import type { Manifest, SignerEntry } from '../core/model/manifest.js'
 import { addedSignerOf, type ReconfigurationStep, removedKeyOf, signerIndexOf } from '../core/model/reconfiguration.js'
 import { boundsText } from './format-fault-bounds.js'
@@ -51,6 +51,10 @@ function stepLines({ manifest, addresses }: Reconfiguration, step: Reconfigurati
     case 'renew':
       return [
         `The signer set stays the same; signers that prune garbage-collect old data, such as transactions that expired before ${timeText(step.time * 1000)}`,
+      ]
+    case 'retention':
+      return [
+        `The signer set stays the same; signers keep history for ${durationText(step.seconds)}, and every transaction needs an expiry`,
       ]
     default:
       return unreachable(step)

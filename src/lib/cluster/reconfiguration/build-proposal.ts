@@ -2,6 +2,7 @@
 import { toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { excerpt, listOf } from '../../base/normalize-user-input.js'
+import { MAX_RETENTION_SECONDS, retentionText } from '../../base/retention-period.js'
 import type { Crypto } from '../../bls/backend.js'
 import type { Manifest, SignerEntry } from '../../core/model/manifest.js'
 import {
@@ -11,6 +12,7 @@ import {
   removedKeyOf,
   signerIndexOf,
 } from '../../core/model/reconfiguration.js'
+import { clockMarginSeconds } from '../../core/model/retention.js'
 import { readSignerArguments } from '../deployment/genesis-manifest.js'
 import { stepsInVersion } from './choose-version.js'
 import { checkProposal, type Proposal } from './proposal-file.js'
@@ -26,6 +28,8 @@ export interface RequestedReconfiguration {
   admit?: string | undefined
   /** Whether to start a garbage-collection epoch with the same signers. */
   renew: boolean
+  /** The retention period to adopt, in seconds. */
+  retention?: number | undefined
   why: string
   /** The version that the operator insists on. Without it, the proposal has version 2. */
   version?: ReconfigurationVersion | undefined
@@ -36,9 +40,25 @@ const MAX_CLOCK_SKEW_S = 10
 /** The minimum number of public key digits that identify a signer. */
 const MIN_KEY_DIGITS = 6
 
-/** A time that all clocks have passed, in seconds since 1970. */
-export function safePastTime(): number {
-  return Math.floor(Date.now() / 1000) - MAX_CLOCK_SKEW_S
+/**
+ * A time that all clocks have passed, in seconds since 1970. Under retention, it is no earlier than
+ * the cut-off time of an automatic epoch that has just begun.
+ */
+export function safePastTime({ retentionSeconds }: Pick<Manifest, 'retentionSeconds'> = {}): number {
+  const margin = retentionSeconds === undefined ? MAX_CLOCK_SKEW_S : clockMarginSeconds(retentionSeconds)
+  return Math.floor(Date.now() / 1000) - Math.min(MAX_CLOCK_SKEW_S, margin)
+}
+
+/** Returns the step that sets the retention period. Throws `BAD_INPUT` for 0 or the current one. */
+export function retentionStep({ name, retentionSeconds }: Manifest, seconds: number): ReconfigurationStep {
+  if (seconds === (retentionSeconds ?? 0))
+    throw new MusigError('BAD_INPUT', `“${name}” has retention ${retentionText(seconds)} already; nothing would change`)
+  if (seconds === 0)
+    throw new MusigError(
+      'BAD_INPUT',
+      `retention cannot be turned off, because transaction ids may have been discarded; give a long period instead, up to ${retentionText(MAX_RETENTION_SECONDS)}`,
+    )
+  return { type: 'retention', seconds }
 }
 
 /**
@@ -47,7 +67,7 @@ export function safePastTime(): number {
  */
 export async function buildProposal(
   manifest: Manifest,
-  { evict, admit, renew, why, version = 2 }: RequestedReconfiguration,
+  { evict, admit, renew, retention, why, version = 2 }: RequestedReconfiguration,
   crypto: Crypto,
 ): Promise<Proposal> {
   const leaver = evict === undefined ? undefined : findSigner(manifest, evict)
@@ -59,7 +79,8 @@ export async function buildProposal(
     return entry
   })
   const steps = stepsInVersion(signerSetSteps(leaver?.publicKey, joiner), version)
-  if (renew) steps.push({ type: 'renew', time: safePastTime() })
+  if (renew) steps.push({ type: 'renew', time: safePastTime(manifest) })
+  if (retention !== undefined) steps.push(retentionStep(manifest, retention))
   const addresses = joiners.map(({ signer, address: url }) => ({ publicKey: signer.publicKey, url }))
   const proposal = { manifest, why, steps, addresses, version }
   checkProposal(proposal, crypto)

@@ -8,6 +8,7 @@ import { equalBytes, type Id } from '../../base/bytes.js'
 import { bytes, type Decoded, fromCbor, id, nullable, object, tagged, toCbor, uint } from '../../base/codec.js'
 import { unreachable } from '../../base/errors.js'
 import { statementDigest, statementId } from '../../base/hash.js'
+import { MAX_RETENTION_SECONDS } from '../../base/retention-period.js'
 import type { Bls, Crypto } from '../../bls/backend.js'
 import { jointSignature } from '../../bls/multi-signature.js'
 import { EPOCH_KEY, FENCE_KEYS, isFence, isReconfiguration } from './dependency-keys.js'
@@ -38,6 +39,8 @@ export const stepCodec = tagged({
    * executed again.
    */
   renew: object({ time: uint(2 ** 40) }),
+  /** Adopts a retention period or changes it (protocol/retention.md). No step removes it. */
+  retention: object({ seconds: uint(MAX_RETENTION_SECONDS) }),
 })
 
 /** The maximum number of steps in one proposal. Under version 1, a replacement takes two steps. */
@@ -165,7 +168,7 @@ export function manifestAfter(manifest: Manifest, step: ReconfigurationStep): Ma
   const [removed, added] = [removedKeyOf(step), addedSignerOf(step)]
   const staying = manifest.signers.filter(({ publicKey }) => !removed || !equalBytes(publicKey, removed))
   const signers = added ? [...staying, added] : staying
-  const { retentionSeconds } = manifest
+  const retentionSeconds = step.type === 'retention' ? step.seconds : manifest.retentionSeconds
   if (retentionSeconds === undefined) return nextEpochManifest(manifest, signers)
   const { clusterId, epoch } = manifest
   if (step.type === 'renew') return renewedManifest(manifest, epoch + 1)
@@ -269,6 +272,9 @@ export function validateStep({ bls }: Crypto, manifest: Manifest, step: Reconfig
   switch (step.type) {
     case 'renew':
       return undefined
+    case 'retention':
+      if (step.seconds === manifest.retentionSeconds) return `the retention period is ${step.seconds} s already`
+      return step.seconds === 0 ? 'the retention period must be at least 1 s' : undefined
     case 'evict':
       return validateRemovedKey(manifest, step.publicKey)
     case 'admit':
