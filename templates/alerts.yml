@@ -18,7 +18,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the cluster has no retention, so the store grows without bound and has reached {{ $value | humanize1024 }}B"
-          description: give the cluster a retention period, or prune (--snapshot-every) and run musig cluster renew regularly
+          description: "give the cluster a retention period: musig manifest propose --retention 1d, or in a local cluster musig cluster renew --retention 1d"
       - alert: MusigSnapshotSize
         expr: musig_limit_used{limit="snapshot-size"} >= musig_limit_warning_threshold{limit="snapshot-size"}
         for: 5m
@@ -26,7 +26,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: a snapshot for state sync would have about {{ $value | humanize1024 }}B"
-          description: beyond the limit, no node can join or recover from a snapshot; garbage-collect the history (musig cluster renew, or a shorter retention), or keep an archive signer (--snapshot-every 0)
+          description: beyond the limit, no node can join or recover from a snapshot; give the cluster a retention period or a shorter one, and keep an archive signer if the state itself is that large
       - alert: MusigPruningBlocked
         expr: musig_limit_used{limit="pruning-blocked"} >= musig_limit_warning_threshold{limit="pruning-blocked"}
         for: 5m
@@ -34,7 +34,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: {{ $labels.subject }} has blocked pruning for {{ $value | humanizeDuration }}"
-          description: the store grows meanwhile; repair or remove a sink, and start or replace a signer
+          description: the store grows meanwhile; if the cause is a sink, repair or remove it, and if it is a signer, start or replace it
       - alert: MusigGarbageCollectionOverdue
         expr: musig_limit_used{limit="garbage-collection-overdue"} >= musig_limit_warning_threshold{limit="garbage-collection-overdue"}
         for: 5m
@@ -42,7 +42,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the next garbage-collection epoch is overdue by {{ $value | humanizeDuration }}"
-          description: the stores grow meanwhile; check that a quorum of signers is ready and that their clocks agree
+          description: the stores grow meanwhile, and new transactions will have to wait; check that a quorum of signers is ready and that their clocks agree
       - alert: MusigHeap
         expr: musig_limit_used{limit="heap"} >= musig_limit_warning_threshold{limit="heap"}
         for: 5m
@@ -58,7 +58,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the history holds {{ $value | humanize }} batches"
-          description: garbage-collect the history on pruning signers without sinks (musig cluster renew, or a shorter retention); start any other node again from a snapshot
+          description: give the cluster a retention period, or a shorter one; on an archive node, turn pruning on or start again from a snapshot
       - alert: MusigRetainedTransactions
         expr: musig_limit_used{limit="retained-transactions"} >= musig_limit_warning_threshold{limit="retained-transactions"}
         for: 5m
@@ -66,7 +66,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the history holds {{ $value | humanize }} transaction ids"
-          description: garbage-collect the history on pruning signers without sinks (musig cluster renew, or a shorter retention); start any other node again from a snapshot
+          description: give the cluster a retention period, or a shorter one; on an archive node, turn pruning on or start again from a snapshot
       - alert: MusigKeyLogEntries
         expr: musig_limit_used{limit="key-log-entries"} >= musig_limit_warning_threshold{limit="key-log-entries"}
         for: 5m
@@ -74,7 +74,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the key logs hold {{ $value | humanize }} entries"
-          description: garbage-collect the history on pruning signers without sinks (musig cluster renew, or a shorter retention); start any other node again from a snapshot
+          description: give the cluster a retention period, or a shorter one; on an archive node, turn pruning on or start again from a snapshot
       - alert: MusigKeys
         expr: musig_limit_used{limit="keys"} >= musig_limit_warning_threshold{limit="keys"}
         for: 5m
@@ -90,7 +90,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the state machine holds {{ $value | humanize }} accounts, documents or logs"
-          description: this count never decreases, so plan to move the application to a new cluster
+          description: the node exits at the limit; split the application across several clusters
       - alert: MusigTotalBatches
         expr: musig_limit_used{limit="total-batches"} >= musig_limit_warning_threshold{limit="total-batches"}
         for: 5m
@@ -99,22 +99,30 @@ groups:
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the cluster has executed {{ $value | humanize }} batches"
           description: this count never decreases, so plan to move the application to a new cluster
-      - alert: MusigStoreRecords
-        expr: musig_limit_used{limit="store-records"} >= musig_limit_warning_threshold{limit="store-records"}
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: {{ $value | humanize }} records have been written to the store"
-          description: remove the store of one node at a time, and start the node from a snapshot (--accept-lost-history)
       - alert: MusigReconfigurations
         expr: musig_limit_used{limit="reconfigurations"} >= musig_limit_warning_threshold{limit="reconfigurations"}
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the cluster has had {{ $value | humanize }} reconfigurations"
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: a new node must verify a chain of {{ $value | humanize }} reconfigurations"
           description: beyond the limit, no node can join or recover from a snapshot; this count never decreases, so plan to move the application to a new cluster
+      - alert: MusigVersion1Keys
+        expr: musig_limit_used{limit="version-1-keys"} >= musig_limit_warning_threshold{limit="version-1-keys"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: a reconfiguration that nodes of an earlier release can follow must list {{ $value | humanize }} keys"
+          description: beyond the limit, no signer can be evicted or admitted; upgrade all signers and peers, which removes the limit
+      - alert: MusigVersion1KeylessBatches
+        expr: musig_limit_used{limit="version-1-keyless-batches"} >= musig_limit_warning_threshold{limit="version-1-keyless-batches"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: a reconfiguration that nodes of an earlier release can follow must list {{ $value | humanize }} batches without keys"
+          description: beyond the limit, no signer can be evicted or admitted; upgrade all signers and peers, which removes the limit
       - alert: MusigDiskFillsSoon
         expr: musig_limit_max{limit="disk-space"} - musig_limit_used{limit="disk-space"} and predict_linear(musig_limit_used{limit="disk-space"}[6h], 2 * 86400) > musig_limit_max{limit="disk-space"} and musig_limit_used{limit="disk-space"} offset 1h
         for: 1h

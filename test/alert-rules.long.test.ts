@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { alertNameOf } from '../scripts/generators/alert-rules.js'
-import { LIMIT_RULES, ruleOf } from '../src/lib/node/process/limit-warnings.js'
+import { LIMIT_RULES } from '../src/lib/node/process/limit-warnings.js'
 import { skipped } from './skip.js'
 
 const RULES = fileURLToPath(new URL('../templates/alerts.yml', import.meta.url))
@@ -48,7 +48,7 @@ else {
   test('the rules are valid', () => promtool('check', 'rules', RULES))
 
   test('the alert of each limit fires once its threshold has been reached for five minutes', () => {
-    const limits = Object.keys(LIMIT_RULES).filter((limit) => ruleOf(limit))
+    const limits = Object.keys(LIMIT_RULES)
     const values = { musig_limit_used: '79x9 80x9 10x9', musig_limit_warning_threshold: '80x29' }
     testRules({
       input_series: limits.flatMap((limit) => series({ limit }, values)),

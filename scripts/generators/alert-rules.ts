@@ -7,7 +7,7 @@
 import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { stringify } from 'yaml'
-import { LIMIT_RULES, type LimitRule, ruleOf } from '../../src/lib/node/process/limit-warnings.js'
+import { LIMIT_RULES, type LimitRule } from '../../src/lib/node/process/limit-warnings.js'
 
 const HEADER = `# Prometheus alert rules for musig. List this file under rule_files in prometheus.yml.
 # docs/operating/monitoring.md explains the alerts. scripts/generators/alert-rules.ts generates it.
@@ -54,9 +54,7 @@ export function alertNameOf(limit: string): string {
 
 /** Returns the text of templates/alerts.yml. */
 export function alertRules(): string {
-  const limitAlerts = Object.keys(LIMIT_RULES).flatMap((limit) => {
-    const rule = ruleOf(limit)
-    if (!rule) return []
+  const limitAlerts = Object.entries<LimitRule>(LIMIT_RULES).map(([limit, rule]) => {
     return {
       alert: alertNameOf(limit),
       expr: `musig_limit_used{limit="${limit}"} >= musig_limit_warning_threshold{limit="${limit}"}`,

@@ -9,7 +9,7 @@ const GIB = 2 ** 30
 
 /** Nodes that respond with these reports. An undefined report stands for an earlier release. */
 function nodes(...reports: unknown[]) {
-  return reports.map((report, index) => ({ index, state: 'ready', version: '1', limits: readLimits(report) }))
+  return reports.map((report, index) => ({ index, state: 'ready', limits: readLimits(report) }))
 }
 
 function linesOf(...reports: unknown[]): string[] {
@@ -39,17 +39,10 @@ test('a blocker is named, with the time since which it has blocked', () => {
   )
 })
 
-test('the limits of version 1 reconfigurations matter only while an older node responds', () => {
-  const report = [usageOf('version-1-keys', 40_000, 32_768)]
-  const count = (signers: ReturnType<typeof nodes>, peers: ReturnType<typeof nodes> = []) =>
-    findLimitWarnings(signers, peers, NOW).length
-  assert.is(count(nodes(report, [])), 0)
-  assert.is(count(nodes(report, undefined)), 1)
-  assert.is(count(nodes(report), nodes(undefined)), 1)
-  assert.is(count(nodes([usageOf('version-1-keys', 10, 32_768)], undefined)), 0)
-  const down = { index: 1, state: 'down', version: null, limits: null }
-  assert.is(findLimitWarnings([...nodes(report), down], [], NOW).length, 0)
-  assert.is(findLimitWarnings([...nodes(report), { ...down, state: 'evicted', version: '0' }], [], NOW).length, 0)
+test('older nodes and evicted signers cause no warning', () => {
+  assert.equal(linesOf(undefined, [disk(1)]), [])
+  const evicted = nodes([disk(20)]).map((node) => ({ ...node, state: 'evicted' }))
+  assert.equal(findLimitWarnings(evicted, [], NOW), [])
 })
 
 test('names that are not limits cause no warning', () => {

@@ -21,7 +21,7 @@ function monitorOf(...measures: LimitMeasure[]) {
 
 test('a warning is logged when it begins, once an hour, and when it ends', () => {
   let used = 79
-  const { checkAfter } = monitorOf(() => [usageOf('heap', used, 100), usageOf('version-1-keys', 2, 1)])
+  const { checkAfter } = monitorOf(() => [usageOf('heap', used, 100), usageOf('keys', 1, 100)])
   assert.equal(checkAfter(0), [])
   used = 80
   const [warning, ...others] = checkAfter(10_000)

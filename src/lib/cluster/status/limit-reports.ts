@@ -13,8 +13,6 @@ export interface NodeLimitWarning extends LimitWarning {
 interface Node {
   index: number
   state: string
-  /** Null if the node does not respond. */
-  version: string | null
   limits: LimitUsage[] | null
 }
 
@@ -48,9 +46,8 @@ export function findLimitWarnings(signers: readonly Node[], peers: readonly Node
     ...signers.map((node) => ({ ...node, role: 'signer' as const })),
     ...peers.map((node) => ({ ...node, role: 'peer' as const })),
   ].filter(({ state }) => state !== 'evicted')
-  const hasOlderNodes = nodes.some(({ version, limits }) => version !== null && limits === null)
   return nodes.flatMap(({ role, index, limits }) =>
-    warningsOf(limits ?? [], now, hasOlderNodes).map((warning) => ({ role, index, ...warning })),
+    warningsOf(limits ?? [], now).map((warning) => ({ role, index, ...warning })),
   )
 }
 

@@ -6,7 +6,13 @@ import { heightBytesOf } from '../model/arrival-view.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import type { Journal } from './journal.js'
 
-const MAX_KEYS = LIMITS.keysPerChange / 2
+/** The most keys that may have a history. */
+export const MAX_VERSION_1_KEYS = LIMITS.keysPerChange / 2
+
+/** Returns the most bytes that the heights of all keys may take, with `n` signers. */
+export function maxVersion1KeyBytes(n: number): number {
+  return Math.min(LIMITS.changeViewBytes / 2, Math.floor(LIMITS.keysBeforeChange / n))
+}
 
 /**
  * Returns the reason why the history is too large for a version 1 reconfiguration, or undefined if
@@ -15,9 +21,9 @@ const MAX_KEYS = LIMITS.keysPerChange / 2
 export function validateVersion1Limits(journal: Journal): string | undefined {
   const { logs, manifest } = journal
   const { size, page } = logs.captureHeights()
-  const maxBytes = Math.min(LIMITS.changeViewBytes / 2, Math.floor(LIMITS.keysBeforeChange / manifest.n))
-  const limit = `a version 1 reconfiguration of ${manifest.n} signers allows at most ${MAX_KEYS} keys of ${maxBytes} bytes`
-  if (size > MAX_KEYS) return `${size} keys have a history; ${limit}`
+  const maxBytes = maxVersion1KeyBytes(manifest.n)
+  const limit = `a version 1 reconfiguration of ${manifest.n} signers allows at most ${MAX_VERSION_1_KEYS} keys of ${maxBytes} bytes`
+  if (size > MAX_VERSION_1_KEYS) return `${size} keys have a history; ${limit}`
   const bytes = heightBytesOf(page(0, size).map(([key]) => key))
   if (bytes > maxBytes) return `${size} keys of ${bytes} bytes have a history; ${limit}`
   const keyless = journal.keyless().length

@@ -262,8 +262,8 @@ export class RunningPeer {
       journal: () => learner.journal,
       isNeeded: (hasUnknownSigners) => hasUnknownSigners && this.#activeNode.linked.size < enoughLinks,
     })
-    const measured = { folder: config.store, store, executor, journal: () => this.#activeNode.journal }
-    this.#limits = new LimitMonitor(nodeLimitMeasures(measured), log)
+    const measured = { folder: config.store, executor, checkpoints: parts.checkpoints }
+    this.#limits = new LimitMonitor(nodeLimitMeasures({ ...measured, journal: () => this.#activeNode.journal }), log)
     this.#nodeState = this.#buildNodeState(version, links)
     this.#registerMetrics()
     this.#api = new Api({

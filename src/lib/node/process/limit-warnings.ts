@@ -30,20 +30,17 @@ export interface LimitRule {
   /** Describes the usage, which is already formatted with its unit. */
   describe(used: string, subject: string): string
   advice: string
-  /**
-   * Whether the limit applies only while the cluster has nodes of an earlier release. A node cannot
-   * tell, so only `cluster status` warns about such a limit.
-   */
-  needsOlderNodes?: true
 }
 
 const GIB = 2 ** 30
 const fraction = (part: number) => (max: number) => Math.ceil(part * max)
 
+const SET_RETENTION = 'musig manifest propose --retention 1d, or in a local cluster musig cluster renew --retention 1d'
 const SHORTEN_HISTORY =
-  'garbage-collect the history on pruning signers without sinks (musig cluster renew, or a shorter retention); start any other node again from a snapshot'
+  'give the cluster a retention period, or a shorter one; on an archive node, turn pruning on or start again from a snapshot'
 const NEW_CLUSTER = 'this count never decreases, so plan to move the application to a new cluster'
-const UPGRADE = 'upgrade all signers and peers, which removes the limit'
+const UPGRADE =
+  'beyond the limit, no signer can be evicted or admitted; upgrade all signers and peers, which removes the limit'
 
 /** The rule for each limit, by the name under which nodes report it. Names are public. */
 export const LIMIT_RULES = {
@@ -58,7 +55,7 @@ export const LIMIT_RULES = {
     unit: 'bytes',
     warnAt: (max) => Math.min(GIB, fraction(0.5)(max)),
     describe: (used) => `the cluster has no retention, so the store grows without bound and has reached ${used}`,
-    advice: 'give the cluster a retention period, or prune (--snapshot-every) and run musig cluster renew regularly',
+    advice: `give the cluster a retention period: ${SET_RETENTION}`,
   },
   'snapshot-size': {
     unit: 'bytes',
@@ -66,19 +63,21 @@ export const LIMIT_RULES = {
     warnAt: fraction(0.7),
     describe: (used) => `a snapshot for state sync would have about ${used}`,
     advice:
-      'beyond the limit, no node can join or recover from a snapshot; garbage-collect the history (musig cluster renew, or a shorter retention), or keep an archive signer (--snapshot-every 0)',
+      'beyond the limit, no node can join or recover from a snapshot; give the cluster a retention period or a shorter one, and keep an archive signer if the state itself is that large',
   },
   'pruning-blocked': {
     unit: 'seconds',
     warnAt: fraction(1),
     describe: (used, subject) => `${subject} has blocked pruning for ${used}`,
-    advice: 'the store grows meanwhile; repair or remove a sink, and start or replace a signer',
+    advice:
+      'the store grows meanwhile; if the cause is a sink, repair or remove it, and if it is a signer, start or replace it',
   },
   'garbage-collection-overdue': {
     unit: 'seconds',
     warnAt: fraction(1),
     describe: (used) => `the next garbage-collection epoch is overdue by ${used}`,
-    advice: 'the stores grow meanwhile; check that a quorum of signers is ready and that their clocks agree',
+    advice:
+      'the stores grow meanwhile, and new transactions will have to wait; check that a quorum of signers is ready and that their clocks agree',
   },
   heap: {
     unit: 'bytes',
@@ -114,7 +113,7 @@ export const LIMIT_RULES = {
     unit: 'count',
     warnAt: fraction(0.8),
     describe: (used) => `the state machine holds ${used} accounts, documents or logs`,
-    advice: NEW_CLUSTER,
+    advice: 'the node exits at the limit; split the application across several clusters',
   },
   'total-batches': {
     unit: 'count',
@@ -122,16 +121,10 @@ export const LIMIT_RULES = {
     describe: (used) => `the cluster has executed ${used} batches`,
     advice: NEW_CLUSTER,
   },
-  'store-records': {
-    unit: 'count',
-    warnAt: fraction(0.8),
-    describe: (used) => `${used} records have been written to the store`,
-    advice: 'remove the store of one node at a time, and start the node from a snapshot (--accept-lost-history)',
-  },
   reconfigurations: {
     unit: 'count',
     warnAt: fraction(0.8),
-    describe: (used) => `the cluster has had ${used} reconfigurations`,
+    describe: (used) => `a new node must verify a chain of ${used} reconfigurations`,
     advice: `beyond the limit, no node can join or recover from a snapshot; ${NEW_CLUSTER}`,
   },
   'version-1-keys': {
@@ -139,7 +132,6 @@ export const LIMIT_RULES = {
     warnAt: fraction(0.8),
     describe: (used) => `a reconfiguration that nodes of an earlier release can follow must list ${used} keys`,
     advice: UPGRADE,
-    needsOlderNodes: true,
   },
   'version-1-keyless-batches': {
     unit: 'count',
@@ -147,7 +139,6 @@ export const LIMIT_RULES = {
     describe: (used) =>
       `a reconfiguration that nodes of an earlier release can follow must list ${used} batches without keys`,
     advice: UPGRADE,
-    needsOlderNodes: true,
   },
 } satisfies Record<string, LimitRule>
 
@@ -161,17 +152,16 @@ export function usageOf(
   return { name, subject, used: Math.max(0, Math.floor(used)), max: Math.max(1, Math.floor(max)) }
 }
 
-/** Returns the rule of a limit, or undefined if the limit is unknown or does not apply. */
-export function ruleOf(name: string, hasOlderNodes = false): LimitRule | undefined {
-  const rule = Object.hasOwn(LIMIT_RULES, name) ? (LIMIT_RULES as Record<string, LimitRule>)[name] : undefined
-  return rule?.needsOlderNodes && !hasOlderNodes ? undefined : rule
+/** Returns the rule of a limit, or undefined if this release does not know the limit. */
+export function ruleOf(name: string): LimitRule | undefined {
+  return Object.hasOwn(LIMIT_RULES, name) ? LIMIT_RULES[name as keyof typeof LIMIT_RULES] : undefined
 }
 
 /** Returns the warnings for a node's report. `now` is the time in Unix milliseconds. */
-export function warningsOf(limits: readonly LimitUsage[], now: number, hasOlderNodes = false): LimitWarning[] {
+export function warningsOf(limits: readonly LimitUsage[], now: number): LimitWarning[] {
   return limits.flatMap((usage) => {
     const { name, subject, used, max } = usage
-    const rule = ruleOf(name, hasOlderNodes)
+    const rule = ruleOf(name)
     if (!rule || used < rule.warnAt(max)) return []
     const format = FORMATS[rule.unit]
     const context =

@@ -3,7 +3,10 @@ import { statfsSync } from 'node:fs'
 import { getHeapStatistics } from 'node:v8'
 import type { Journal } from '../../core/journal/journal.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
+import { compactKeyLogsOf } from '../../memory/memory-efficient-dependency-key-logs.js'
 import type { Executor } from '../execution/executor.js'
+import { MAX_BYTES } from '../store/checkpoint-files.js'
+import type { PruningBlocker } from '../store/pruning-blockers.js'
 import type { LimitMeasure } from './limit-monitor.js'
 import { usageOf } from './limit-warnings.js'
 
@@ -11,18 +14,23 @@ import { usageOf } from './limit-warnings.js'
 export interface MeasuredNode {
   /** The folder of the store. */
   folder: string
-  store: { readonly durable: number }
   journal: () => Journal
   executor: Executor
+  /** Undefined if the node writes no checkpoints. */
+  checkpoints: { readonly blockers: readonly PruningBlocker[] } | undefined
 }
 
 /** The most entries that a JavaScript `Map` can hold. */
 const MAP_ENTRIES = 2 ** 24
 /** A `PagedNumbers` array holds this many numbers, each of which is less than this. */
 const UINT32_RANGE = 2 ** 32
+/** The checkpoint of an archive signer has 2 GiB for heights and heads, at 36 bytes per key. */
+const MAX_KEYS = MAX_BYTES / 36
+/** Pruning normally waits a few seconds for sinks and signers, and a restart takes longer. */
+const MAX_BLOCKED_SECONDS = 60
 
 /** Returns the measures that apply to every node. */
-export function nodeLimitMeasures({ folder, store, journal, executor }: MeasuredNode): LimitMeasure[] {
+export function nodeLimitMeasures({ folder, journal, executor, checkpoints }: MeasuredNode): LimitMeasure[] {
   return [
     () => {
       const { total, free } = diskSpaceOf(folder)
@@ -34,19 +42,35 @@ export function nodeLimitMeasures({ folder, store, journal, executor }: Measured
     },
     () => {
       const { logs, epochs } = journal()
+      const { hashed, unhashed } = compactKeyLogsOf(logs)
       return [
         usageOf('retained-batches', logs.executed.length, MAP_ENTRIES),
         // The id table takes eight numbers per transaction.
         usageOf('retained-transactions', executor.ids.size, UINT32_RANGE / 8),
-        usageOf('keys', logs.store.size, MAP_ENTRIES),
-        // The index of archived batches takes four numbers per batch. No key's height exceeds the
-        // number of batches, so this also covers the limit of 2^32 on heights.
-        usageOf('total-batches', logs.count, UINT32_RANGE / 4),
-        usageOf('store-records', store.durable, UINT32_RANGE),
-        usageOf('reconfigurations', epochs.reconfigurations.length, LIMITS.changesTold),
+        // An entry of a key log takes four numbers.
+        usageOf('key-log-entries', hashed + unhashed, UINT32_RANGE / 4),
+        usageOf('keys', logs.store.size, MAX_KEYS),
+        // Positions of batches are stored in 32 bits. So are heights, which never exceed them.
+        usageOf('total-batches', logs.count, UINT32_RANGE),
+        usageOf('reconfigurations', epochs.chain.length, LIMITS.changesTold),
       ]
     },
+    () =>
+      (checkpoints?.blockers ?? []).map((blocker) =>
+        usageOf(
+          'pruning-blocked',
+          (Date.now() - blocker.sinceMs) / 1000,
+          MAX_BLOCKED_SECONDS,
+          describeBlocker(blocker, journal()),
+        ),
+      ),
   ]
+}
+
+/** Signers appear with their names, because a reconfiguration changes their indexes. */
+function describeBlocker({ kind, name }: PruningBlocker, { manifest }: Journal): string {
+  if (kind === 'self') return 'the node’s own recovery'
+  return `${kind} “${kind === 'signer' ? (manifest.signers[Number(name)]?.name ?? name) : name}”`
 }
 
 /** Returns the size of a folder's file system, and the space that a user can still fill. */

@@ -1,44 +1,78 @@
 /** Measures the limits of a signer. */
 import type { Journal } from '../../core/journal/journal.js'
+import { nextRenewalAt } from '../../core/journal/next-renewal.js'
+import { MAX_VERSION_1_KEYS, maxVersion1KeyBytes } from '../../core/journal/version-1-limits.js'
 import { heightBytesOf } from '../../core/model/arrival-view.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
+import type { LinkTransport } from '../links/transport.js'
 import type { LimitMeasure } from '../process/limit-monitor.js'
 import { type LimitUsage, usageOf } from '../process/limit-warnings.js'
 import { diskSpaceOf, type MeasuredNode, nodeLimitMeasures } from '../process/measure-node-limits.js'
 import type { CheckpointManager } from '../store/restart-replay-and-pruning.js'
 import { diskUsageOf } from '../store/store-folder.js'
 
+/** The parts of a running signer whose limits are measured. */
+export interface MeasuredSigner extends MeasuredNode {
+  checkpoints: CheckpointManager
+  transport: () => Pick<LinkTransport, 'connected' | 'capabilitiesOf' | 'listPeers'>
+}
+
 /** The number of keys from which the mean size of a key is estimated. */
 const SAMPLED_KEYS = 64
+/** A garbage-collection epoch is overdue after this part of the retention period, or this time. */
+const OVERDUE_FRACTION = 0.25
+const MIN_OVERDUE_SECONDS = 10
 
 /** Returns the measures that apply to a signer. */
-export function signerLimitMeasures(node: MeasuredNode, checkpoints: CheckpointManager): LimitMeasure[] {
-  const { folder, journal } = node
-  const hasRetention = () => journal().manifest.retentionSeconds !== undefined
+export function signerLimitMeasures(signer: MeasuredSigner): LimitMeasure[] {
+  const { folder, journal, checkpoints, transport } = signer
   return [
-    ...nodeLimitMeasures(node),
+    ...nodeLimitMeasures(signer),
     () => [usageOf('snapshot-size', checkpoints.estimateSnapshotBytes(), LIMITS.snapshotBytes)],
     () => {
-      if (hasRetention()) return []
+      if (journal().manifest.retentionSeconds !== undefined) return []
       const bytes = diskUsageOf(folder)
       return [usageOf('unbounded-store', bytes, bytes + diskSpaceOf(folder).free)]
     },
-    // Nodes of earlier releases cannot read a manifest with retention.
-    () => (hasRetention() ? [] : version1Limits(journal())),
+    overdueEpochMeasure(journal),
+    () => (isLinkedToOlderNode(transport()) ? version1Limits(journal()) : []),
   ]
 }
 
-/** Measures the limits of version 1 reconfigurations (protocol/epochs.md). */
-function version1Limits({ logs, manifest, epochStartPosition }: Journal): LimitUsage[] {
-  const { size } = logs.store
-  const samples = Math.min(SAMPLED_KEYS, size)
-  const keys = Array.from({ length: samples }, (_, i) => Math.floor((i * size) / samples)).flatMap((at) =>
-    logs.store.keys(at, at + 1),
-  )
-  const maxBytes = Math.min(LIMITS.changeViewBytes / 2, LIMITS.keysBeforeChange / manifest.n)
-  const fitting = size === 0 ? maxBytes : (maxBytes * samples) / heightBytesOf(keys)
+/**
+ * Measures for how long a garbage-collection epoch has been due. The time counts from the first
+ * measurement that finds it due, because an idle cluster rightly lets the due time pass.
+ */
+function overdueEpochMeasure(journal: () => Journal): LimitMeasure {
+  let seen: { dueAt: number | undefined; at: number } | undefined
+  return () => {
+    const { retentionSeconds } = journal().manifest
+    if (retentionSeconds === undefined) return []
+    const [dueAt, now] = [nextRenewalAt(journal()), Date.now() / 1000]
+    if (!seen || seen.dueAt !== dueAt) seen = { dueAt, at: now }
+    const seconds = dueAt === undefined ? 0 : now - Math.max(dueAt, seen.at)
+    const max = Math.max(MIN_OVERDUE_SECONDS, OVERDUE_FRACTION * retentionSeconds)
+    return [usageOf('garbage-collection-overdue', seconds, max)]
+  }
+}
+
+/** Whether a linked signer or peer cannot follow a version 2 reconfiguration. */
+function isLinkedToOlderNode(transport: ReturnType<MeasuredSigner['transport']>): boolean {
   return [
-    usageOf('version-1-keys', size, Math.min(LIMITS.keysPerChange / 2, fitting)),
-    usageOf('version-1-keyless-batches', logs.keylessFrom(epochStartPosition).length, LIMITS.keylessBeforeChange),
+    ...transport.connected().map((signer) => transport.capabilitiesOf(signer)),
+    ...transport.listPeers().map(({ capabilities }) => capabilities),
+  ].some((capabilities) => capabilities?.includes('reconfiguration-v2') === false)
+}
+
+/** Measures the limits of version 1 reconfigurations (protocol/epochs.md). */
+function version1Limits(journal: Journal): LimitUsage[] {
+  const { store } = journal.logs
+  const samples = Math.min(SAMPLED_KEYS, store.size)
+  const positions = Array.from({ length: samples }, (_, i) => Math.floor((i * store.size) / samples))
+  const meanBytes = samples === 0 ? 1 : heightBytesOf(positions.flatMap((at) => store.keys(at, at + 1))) / samples
+  const maxKeys = Math.min(MAX_VERSION_1_KEYS, maxVersion1KeyBytes(journal.manifest.n) / meanBytes)
+  return [
+    usageOf('version-1-keys', store.size, maxKeys),
+    usageOf('version-1-keyless-batches', journal.keyless().length, LIMITS.keylessBeforeChange),
   ]
 }

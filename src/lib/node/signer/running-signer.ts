@@ -257,8 +257,8 @@ export class RunningSigner {
         isNeeded: (hasUnknownSigners) => this.#mayNeedLaterSigners(hasUnknownSigners),
       })
     const checkpoints = options.tables.keys.load(() => this.#restore(start))
-    const measured = { folder: config.store, store, executor, journal: () => current.journal }
-    this.#limits = new LimitMonitor(signerLimitMeasures(measured, checkpoints), log)
+    const measured = { folder: config.store, executor, checkpoints, journal: () => current.journal }
+    this.#limits = new LimitMonitor(signerLimitMeasures({ ...measured, transport: () => current.transport }), log)
     this.#linkServer = linkUrl && createLinkServer(current)
     current.open(this.#linkServer ?? server, addresses)
     if (config.faults.length > 0) current.transport.setFaults(config.faults)

@@ -85,8 +85,8 @@ export class SummaryList extends ListFile {
 }
 
 export class CheckpointFiles {
-  /** The size of the state machine in the checkpoint that was last read or written, in bytes. */
-  machineBytes = 0
+  /** The size of the state machine in the checkpoint that was last written, in bytes. */
+  machineBytes: number | undefined
 
   constructor(
     private readonly folder: string,
@@ -173,7 +173,6 @@ export class CheckpointFiles {
       const index = kept && new ListFile(open('index'), kept.index.count)
       if (index) await checkExtent('index', index, kept.index)
       opened.length = 1
-      this.machineBytes = parts.reduce((sum, { length }) => sum + length, 0)
       const found = { ...state, summaries, summaryCount: summaries.length, machine: { ...machine, parts } }
       return { ...found, kept: kept && index && { ...kept, index } }
     } finally {

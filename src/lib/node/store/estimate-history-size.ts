@@ -2,32 +2,58 @@
  * Estimates how many bytes the execution history takes in a state sync snapshot, from the size of
  * the stored batch summaries and a fixed number of samples.
  */
-import { decodeEntry, KEYLESS, receiptsIn } from '../../core/journal/execution-history-entries.js'
+import { decodeEntry, type HistoryEntry, KEYLESS, receiptsIn } from '../../core/journal/execution-history-entries.js'
 import type { ListFile } from './length-prefixed-list.js'
 
 const SAMPLES = 16
+/** The bytes of a transaction apart from its receipt, and of an entry apart from its content. */
+const TRANSACTION_BYTES = 41
+const ENTRY_BYTES = 100
 /** The extra bytes of a transaction without keys, which a snapshot sends as a separate entry. */
-const KEYLESS_ENTRY_BYTES = 42
+const KEYLESS_BYTES = 42
 
-/** Estimates the size of the history that consists of the summaries from number `first` on. */
-export function estimateHistoryBytes(summaries: ListFile, first = 0): number {
-  const count = summaries.length - first
-  const samples = Math.min(SAMPLES, count)
-  let [stored, sent] = [0, 0]
-  for (let i = 0; i < samples; i++) {
-    const summary = summaries.get(first + Math.floor(((i + 0.5) * count) / samples))
-    stored += summary.length
-    sent += summary.length + extraBytesOf(summary)
-  }
-  return stored === 0 ? 0 : Math.round((summaries.bytesFrom(first) * sent) / stored)
+/**
+ * Estimates the size of the history. The summaries before number `horizon` are sent in their
+ * garbage-collected form, with only the transactions that had not expired at the time `cutOff`.
+ */
+export function estimateHistoryBytes(summaries: ListFile, horizon = 0, cutOff = 0): number {
+  const collected = estimateRange(summaries, 0, horizon, (entry, bytes) => {
+    if (!('transactions' in entry)) return bytes
+    const kept = transactionBytesOf(entry.transactions, cutOff)
+    return kept === 0 ? 0 : ENTRY_BYTES + kept
+  })
+  const recent = estimateRange(summaries, horizon, summaries.length, (entry, bytes) => {
+    if (!('transactions' in entry)) return bytes
+    const { indexes, receipts } = entry.transactions
+    const stored = (TRANSACTION_BYTES - 1) * indexes.length + receipts.length
+    return bytes - stored + transactionBytesOf(entry.transactions, 0)
+  })
+  return Math.round(collected + recent)
 }
 
-/** How much a summary grows in a snapshot, which repeats the receipts that a store holds once. */
-function extraBytesOf(summary: Uint8Array): number {
-  const entry = decodeEntry(summary)
-  if (!('transactions' in entry)) return 0
-  const { transactions } = entry
-  const receipts = receiptsIn(transactions).reduce((sum, { length }) => sum + length + 1, -1)
-  const keyless = transactions.indexes.filter((index) => index >= KEYLESS).length
-  return receipts - transactions.receipts.length + KEYLESS_ENTRY_BYTES * keyless
+/** Scales the stored size of some summaries by the ratio of sent to stored bytes in a sample. */
+function estimateRange(
+  summaries: ListFile,
+  from: number,
+  to: number,
+  sentBytesOf: (entry: HistoryEntry, storedBytes: number) => number,
+): number {
+  const samples = Math.min(SAMPLES, to - from)
+  let [stored, sent] = [0, 0]
+  for (let i = 0; i < samples; i++) {
+    const summary = summaries.get(from + Math.floor(((i + 0.5) * (to - from)) / samples))
+    stored += summary.length
+    sent += sentBytesOf(decodeEntry(summary), summary.length)
+  }
+  return stored === 0 ? 0 : ((summaries.bytesFrom(from) - summaries.bytesFrom(to)) * sent) / stored
+}
+
+/** The size of unexpired transactions in a snapshot, which repeats receipts that a store omits. */
+function transactionBytesOf(transactions: (HistoryEntry & { type: 'batch' })['transactions'], cutOff: number): number {
+  const receipts = receiptsIn(transactions)
+  return transactions.indexes.reduce((sum, index, row) => {
+    const expiry = transactions.expiries[row] ?? 0
+    if (expiry !== 0 && expiry < cutOff) return sum
+    return sum + TRANSACTION_BYTES + (receipts[row]?.length ?? 0) + (index >= KEYLESS ? KEYLESS_BYTES : 0)
+  }, 0)
 }

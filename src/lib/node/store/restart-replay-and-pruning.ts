@@ -143,6 +143,8 @@ export class CheckpointManager {
   #replaced = 0
   #writing: Promise<void> | undefined
   #isCollecting = false
+  /** The size of the state machine in the checkpoint from which this node started, in bytes. */
+  #restoredMachineBytes = 0
   /** The number of records that the signer has produced, including pruned and in-flight records. */
   #records: number
 
@@ -154,6 +156,7 @@ export class CheckpointManager {
     const { signer, executor, store, every, idsBehind, restored } = options
     this.#summaries = summaries
     this.#index = index
+    for (const { length } of checkpoint?.machine.parts ?? []) this.#restoredMachineBytes += length
     this.#records = checkpoint?.records.count ?? 0
     this.#fastRestart =
       index &&
@@ -326,9 +329,10 @@ export class CheckpointManager {
   estimateSnapshotBytes(): number {
     const { signer, store } = this.options
     const { logs, epochs, epochStartPosition } = signer.journal
-    // A snapshot omits garbage-collected history, even if this signer keeps that history.
-    const first = epochs.renewedAt > 0 && logs.first === 0 ? epochStartPosition : 0
-    return estimateHistoryBytes(this.#summaries, first) + store.files.machineBytes
+    // A snapshot has earlier epochs in their garbage-collected form, even if this node keeps them.
+    const horizon = epochs.renewedAt > 0 ? Math.max(0, this.#summaries.length - (logs.count - epochStartPosition)) : 0
+    const machineBytes = store.files.machineBytes ?? this.#restoredMachineBytes
+    return estimateHistoryBytes(this.#summaries, horizon, epochs.renewedAt) + machineBytes
   }
 
   /**
