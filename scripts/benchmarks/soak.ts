@@ -20,10 +20,10 @@ import { BenchWorkload } from '../../src/lib/bench/benchmark-workload.js'
 import { LoadGenerator } from '../../src/lib/bench/load-generator.js'
 import { killNodes, restartNodes } from '../../src/lib/cluster/local/kill-pause-restart.js'
 import { startGcEpoch } from '../../src/lib/cluster/reconfiguration/reconfigure-local-cluster.js'
-import { clusterStatus } from '../../src/lib/cluster/status/collect-status.js'
 import { Client } from '../../src/lib/node/client/client.js'
 import { MACHINE_NAMES } from '../../src/lib/state-machines/built-in-machines.js'
 import { TemporaryCluster } from '../fault-tests/chaos/temporary-cluster.js'
+import { awaitAgreement } from './soak/await-agreement.js'
 import { processorSeconds, residentMemory, startsSince, storeBytes } from './soak/samples.js'
 
 /** The length of one load slice. After each slice, the clients wait for all requests in flight. */
@@ -34,8 +34,6 @@ const SLICE_MS = 5_000
  * within a second, which costs as much as a conflict and would keep a slow cluster slow.
  */
 const MAX_KEYS = 20_000
-/** The time in which signers must agree after the last transaction. */
-const SETTLE_MS = 300_000
 /**
  * The pause between the load and the restarts, in which idle signers prune what they executed last.
  */
@@ -169,24 +167,6 @@ async function renewing(cluster: TemporaryCluster, over: AbortSignal, signal: Ab
   return failed
 }
 
-/** Whether all signers have executed the same batches and have the same state. */
-async function agreement(cluster: TemporaryCluster): Promise<boolean> {
-  const deadline = performance.now() + SETTLE_MS
-  for (;;) {
-    const { signers } = await clusterStatus(cluster.folder)
-    const digests = new Set(signers.map(({ orderDigest, machineDigest }) => `${orderDigest} ${machineDigest}`))
-    if (digests.size === 1 && signers.every(({ state }) => state === 'ready')) return true
-    if (performance.now() > deadline) {
-      for (const { index, state, executed, orderDigest, machineDigest } of signers)
-        log(
-          `signer ${index}: ${state}, ${executed} executed, order ${orderDigest?.slice(0, 8)}, state ${machineDigest?.slice(0, 8)}`,
-        )
-      return false
-    }
-    await sleep(250)
-  }
-}
-
 async function restarts(cluster: TemporaryCluster) {
   const { home, cluster: name, folder } = cluster
   await killNodes(home, name, [0])
@@ -239,7 +219,7 @@ async function run(cluster: TemporaryCluster, signal: AbortSignal) {
   const { rows, errors } = await soak(cluster, settings, targetTransactions, untilMs, signal)
   over.abort()
   const notRenewed = await renewed
-  const areAlike = await agreement(cluster)
+  const areAlike = await awaitAgreement(cluster, log)
   await sleep(IDLE_MS)
   const restart = await restarts(cluster)
   return {
@@ -254,7 +234,7 @@ async function run(cluster: TemporaryCluster, signal: AbortSignal) {
     notRenewed,
     areAlike,
     restart,
-    stillAlike: await agreement(cluster),
+    stillAlike: await awaitAgreement(cluster, log),
   }
 }
 

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { toHex, utf8 } from '../../src/lib/base/bytes.js'
 import { digestOf } from '../../src/lib/base/hash.js'
-import { type Manifest, manifestToJson, signerEntry } from '../../src/lib/core/model/manifest.js'
+import { type Manifest, type ManifestContent, manifestToJson, signerEntry } from '../../src/lib/core/model/manifest.js'
 import { signTransaction, type Transaction } from '../../src/lib/core/model/transaction.js'
 import { insecureKey, keyFileText, openSecret } from '../../src/lib/node/keys/keystore.js'
 import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
@@ -49,7 +49,13 @@ export async function freePorts(count: number): Promise<number[]> {
  * Writes the files of a cluster of `n` signers that run `documents`. If `tlsHost` is given, the
  * links listen there over TLS. `deltaMs` is the bound of the synchrony guard.
  */
-export async function clusterFiles(n: number, seed = 'test', tlsHost?: string, deltaMs = 0): Promise<ClusterFiles> {
+export async function clusterFiles(
+  n: number,
+  seed = 'test',
+  tlsHost?: string,
+  deltaMs = 0,
+  settings: Partial<ManifestContent> = {},
+): Promise<ClusterFiles> {
   const crypto = loadCrypto()
   const folder = mkdtempSync(join(tmpdir(), 'musig-test-'))
   const keys = Array.from({ length: n }, (_, i) => {
@@ -61,7 +67,7 @@ export async function clusterFiles(n: number, seed = 'test', tlsHost?: string, d
   })
   const manifest = testManifest(
     keys.map((key, i) => signerEntry(crypto, key.secretKey, key.linkSecretKey, `s${i}`)),
-    { name: seed, deltaMs },
+    { name: seed, deltaMs, ...settings },
   )
   const ports = await freePorts(2 * n)
   const addresses = ports.slice(0, n).map((port) => `http://127.0.0.1:${port}`)

@@ -8,13 +8,23 @@ import { processesOf } from '../../../src/lib/cluster/local/process-control.js'
 export async function residentMemory(folder: ClusterFolder): Promise<number[]> {
   return (await processesOf(folder)).flatMap(({ pid, name }) => {
     const [first = 0, last = first] = name.split('-').map(Number)
-    try {
-      const kibibytes = /^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1]
-      return kibibytes === undefined ? [] : [(1024 * Number(kibibytes)) / (last - first + 1)]
-    } catch {
-      return []
-    }
+    const bytes = residentBytes(pid)
+    return bytes === 0 ? [] : [bytes / (last - first + 1)]
   })
+}
+
+/** The resident memory of each signer's own process in bytes, or 0 if it has none. */
+export async function memoryOfSigners(folder: ClusterFolder): Promise<number[]> {
+  const pids = new Map((await processesOf(folder)).map(({ name, pid }) => [name, pid]))
+  return folder.read().signers.map(({ index }) => residentBytes(pids.get(String(index))))
+}
+
+function residentBytes(pid: number | undefined): number {
+  try {
+    return 1024 * Number(/^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1] ?? 0)
+  } catch {
+    return 0
+  }
 }
 
 /** The processor time of a signer's own process, in seconds. */

@@ -88,8 +88,11 @@ export class RetentionPruning<Machine> {
   get due(): number | undefined {
     const [oldest] = this.#snapshots
     const { node, clock } = this.options
-    const { retentionSeconds = Number.POSITIVE_INFINITY } = node.journal.manifest
-    return oldest && oldest.startedAt + retentionSeconds <= clock() ? oldest.executed : undefined
+    const { manifest, logs } = node.journal
+    // Only a later batch shows that a quorum has entered the epoch. Until then, other signers may
+    // need this one to finish the old epoch, and too few could confirm a snapshot.
+    if (!oldest || logs.count <= oldest.executed) return undefined
+    return oldest.startedAt + (manifest.retentionSeconds ?? 0) <= clock() ? oldest.executed : undefined
   }
 
   /**

@@ -1,0 +1,62 @@
+/** A signer votes straight after state sync only in an epoch in which it cannot have signed. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { encodeSnapshot, snapshotAfterStateSync, summarizeBatch } from '../../../src/lib/core/journal/snapshot.js'
+import { Signer } from '../../../src/lib/core/signer.js'
+import { judgeReturn, ownUnexecutedBatches } from '../../../src/lib/core/state-loss/return-by-state-sync.js'
+import { journalWhen, renewedCluster } from '../renewed-records.js'
+import { FAKE } from '../small-cluster.js'
+
+const inEpochOne = () => journalWhen(({ manifest, undecided }) => manifest.epoch === 1 && undecided.size > 0)
+
+test('records that end before the epoch of the snapshot let the signer vote', () => {
+  assert.is(judgeReturn(inEpochOne(), { epoch: 2, hasOwnBatch: false }), 'vote')
+})
+
+test('a snapshot never replaces records of its own epoch or a later one, even after a rollback', () => {
+  const journal = inEpochOne()
+  for (const epoch of [0, 1]) assert.is(judgeReturn(journal, { epoch, hasOwnBatch: false }), 'discard')
+  journal.apply({ type: 'forget', stands: 1 })
+  assert.is(journal.manifest.epoch, 0)
+  assert.is(judgeReturn(journal, { epoch: 1, hasOwnBatch: false }), 'discard')
+})
+
+test('an empty store, or an own batch that the store does not know, requires a recovery', () => {
+  const empty = journalWhen(() => true)
+  assert.is(judgeReturn(empty, { epoch: 2, hasOwnBatch: false }), 'recover')
+  assert.is(judgeReturn(inEpochOne(), { epoch: 2, hasOwnBatch: true }), 'recover')
+})
+
+test('a signer that starts from a snapshot has lost its records, unless the snapshot says otherwise', () => {
+  const { manifest, keys, executed, signers } = renewedCluster
+  const history = (executed[1] ?? []).slice(0, 3).map((one) => ({ ...summarizeBatch(one), isFast: null }))
+  const changes = signers[1]?.journal.epochs.reconfigurations.slice(0, 1) ?? []
+  const begun = snapshotAfterStateSync({ records: 0, executed: history.length, changes })
+  const { bls = new Uint8Array(), link = new Uint8Array() } = keys[0] ?? {}
+  const restored = (snapshot: typeof begun) => {
+    const signer = new Signer({
+      self: 0,
+      manifest,
+      crypto: FAKE,
+      blsSecretKey: bls,
+      linkSecretKey: link,
+      check: () => undefined,
+    })
+    signer.restoreSnapshot(history, encodeSnapshot(manifest.clusterId, snapshot))
+    return signer
+  }
+  assert.is(restored(begun).hasLostRecords, true)
+  assert.is(restored({ ...begun, isIntact: true }).hasLostRecords, false)
+})
+
+test('the signer keeps its own unexecuted batches, without its statements about them', () => {
+  const journal = inEpochOne()
+  const kept = ownUnexecutedBatches(journal, () => 0)
+  assert.equal(
+    kept.map(({ batch, vote }) => [batch.id, vote]),
+    [...journal.undecided].map((batchId) => [batchId, undefined]),
+  )
+  assert.is(ownUnexecutedBatches(journal, () => 2).length, 0)
+})
+
+test.run()

@@ -1,0 +1,110 @@
+/** A cluster with a retention period inside the test's own process, under a light load. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { pino } from 'pino'
+import { utf8 } from '../../src/lib/base/bytes.js'
+import { newTransaction } from '../../src/lib/library/transactions.js'
+import { Client } from '../../src/lib/node/client/client.js'
+import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
+import { ManifestCache } from '../../src/lib/node/process/manifest-cache.js'
+import { NodeSupervisor } from '../../src/lib/node/process/node-supervisor.js'
+import { RunningSigner } from '../../src/lib/node/signer/running-signer.js'
+import { loadConfig, type SignerConfig } from '../../src/lib/node/signer/signer-config.js'
+import { SharedTables } from '../../src/lib/node/store/transaction-ids-shared-by-signers.js'
+import { until } from '../until.js'
+import { type ClusterFiles, clusterFiles, TOKEN } from './cluster-fixture.js'
+
+const crypto = loadCrypto()
+const LOAD_PAUSE_MS = 150
+const KEYS = 7
+const LIMIT_MS = 120_000
+
+export class RetentionCluster {
+  readonly client: Client
+  /** The log lines of all signers. */
+  readonly log: string[] = []
+  readonly #signers = new Map<number, NodeSupervisor>()
+  #load: Promise<void> | undefined
+  #isLoading = false
+
+  private constructor(readonly files: ClusterFiles) {
+    this.client = new Client({ addresses: files.addresses, token: TOKEN })
+  }
+
+  /** Creates the files of five signers. The caller starts them. */
+  static async create(retentionSeconds: number, deltaMs = 0): Promise<RetentionCluster> {
+    return new RetentionCluster(
+      await clusterFiles(5, 'retention', undefined, deltaMs, { retentionSeconds, machine: 'append' }),
+    )
+  }
+
+  async start(index: number, settings: Partial<SignerConfig> = {}): Promise<void> {
+    const config = await loadConfig(
+      { ...(this.files.configs[index] as SignerConfig), ...settings },
+      crypto,
+      new ManifestCache(crypto),
+    )
+    const log = pino({ level: 'info', base: { index } }, { write: (line: string) => this.log.push(line) })
+    const [tables, discovered] = [new SharedTables(config.store), {}]
+    const failed = (error: unknown) => {
+      throw error
+    }
+    const supervisor = new NodeSupervisor({
+      start: async ({ isFirst, startsOver }) =>
+        RunningSigner.start({
+          ...{ crypto, log, discovered, failed, version: '0.0.0-test', restart: startsOver },
+          config: { ...config, acceptLostHistory: isFirst && config.acceptLostHistory },
+          tables: await tables.of(config),
+          includesProcessMetrics: () => false,
+        }),
+      failed,
+    })
+    this.#signers.set(index, supervisor)
+    await supervisor.started
+  }
+
+  async stop(index: number): Promise<void> {
+    await this.#signers.get(index)?.end()
+  }
+
+  status(index: number) {
+    return this.client.status({ from: index })
+  }
+
+  /** Waits until a signer's status meets a condition. */
+  async until(
+    index: number,
+    what: string,
+    holds: (status: Awaited<ReturnType<Client['status']>>) => boolean,
+  ): Promise<void> {
+    const lastLines = () => this.log.filter((line) => line.includes(`"index":${index}`)).slice(-15)
+    const describe = () => `signer ${index} ${what}\n${lastLines().join('')}`
+    await until(describe, async () => holds(await this.status(index)), LIMIT_MS, 200)
+  }
+
+  /** Executes one transaction through a signer. */
+  submit(to: number, key = 'key') {
+    return this.client.submit(newTransaction(this.files.manifest, { deps: [key], payload: utf8('x') }), { to })
+  }
+
+  /** Submits transactions to signer 0 until `stopLoad` is called. */
+  startLoad(): void {
+    this.#isLoading = true
+    this.#load = (async () => {
+      for (let i = 0; this.#isLoading; await sleep(LOAD_PAUSE_MS))
+        await this.submit(0, `k${i++ % KEYS}`).catch(() => {})
+    })()
+  }
+
+  async stopLoad(): Promise<void> {
+    this.#isLoading = false
+    await this.#load
+  }
+
+  async end(): Promise<void> {
+    this.#isLoading = false
+    this.client.close()
+    await this.#load
+    for (const index of this.#signers.keys()) await this.stop(index)
+    this.files.remove()
+  }
+}
