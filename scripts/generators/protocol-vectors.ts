@@ -12,6 +12,7 @@ import { bitmapOf } from '../../src/lib/base/bitmap.js'
 import { compareBytes, concat, fromHex, type Id, toHex, utf8 } from '../../src/lib/base/bytes.js'
 import { type Codec, fromCbor, toCbor, toJson } from '../../src/lib/base/codec.js'
 import { sha256 } from '../../src/lib/base/hash.js'
+import { finishSteps } from '../../src/lib/base/work-in-steps.js'
 import type { Crypto } from '../../src/lib/bls/backend.js'
 import { type MultiSignature, mergeMultiSignatures, singleSignature } from '../../src/lib/bls/multi-signature.js'
 import { noble, nobleEd25519 } from '../../src/lib/bls/noble-backend.js'
@@ -604,7 +605,10 @@ export function protocolVectors(crypto: Crypto) {
     heads: [{ type: 'heads', heads: logs.headsAt(new Map(logs.keys().map((key) => [key, 2]))) }],
     'logs-request': [{ type: 'logs-request', reached: new ExecutedWatermark(0, [[1]]) }],
     logs: [
-      { type: 'logs', whole: { reached: new ExecutedWatermark(0, [[1], [1]]), digest: logs.without([]).digest } },
+      {
+        type: 'logs',
+        whole: { reached: new ExecutedWatermark(0, [[1], [1]]), digest: finishSteps(logs.without([]))?.digest ?? '' },
+      },
       { type: 'logs', whole: null },
     ],
     executed: closing.reports,

@@ -7,6 +7,7 @@ import fc from 'fast-check'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { sha256 } from '../../src/lib/base/hash.js'
+import { finishSteps } from '../../src/lib/base/work-in-steps.js'
 import { Journal } from '../../src/lib/core/journal/journal.js'
 import { snapshotAfterStateSync } from '../../src/lib/core/journal/snapshot.js'
 import { findKeyAhead, freezeView, isViewTooOld } from '../../src/lib/core/model/arrival-view.js'
@@ -84,7 +85,10 @@ test('heads that were saved before a restart equal the recomputed heads, and so 
       first.headOf('a')
       append(0, told + more, whole)
       append(0, told, second, third)
-      const { heads, marks } = compactKeyLogsOf(first).keptHeads(0)
+      const [heads, marks] = [
+        finishSteps(compactKeyLogsOf(first).exportHeads()),
+        compactKeyLogsOf(first).exportMarks(0),
+      ]
       compactKeyLogsOf(second).restoreHeads(heads, [marks])
       third.restoreLatestHeads(first.latestHeads() as LatestHeads)
       append(told, told + more, second, third)

@@ -66,9 +66,14 @@ export function statementId(tag: string, clusterId: Id, ...content: Uint8Array[]
   return sha256Id(framed(tag, clusterId, content))
 }
 
+/** Starts a SHA-256 digest whose input is too large to hash in one call. */
+export function newHasher(): Hasher {
+  return nodeCrypto ? nodeCrypto.createHash('sha256') : portableSha256.create()
+}
+
 /** Starts the digest of a statement whose content is too large to hash in one call. */
 export function statementHasher(tag: string, clusterId: Id): Hasher {
-  const hasher = nodeCrypto ? nodeCrypto.createHash('sha256') : portableSha256.create()
+  const hasher = newHasher()
   hasher.update(framed(tag, clusterId, []))
   return hasher
 }

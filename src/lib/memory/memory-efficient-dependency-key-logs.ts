@@ -38,6 +38,11 @@ export class CompactKeyLogs implements LogStore {
   readonly #chain: Chain
   readonly #entries: LogEntries
   readonly #heads: KeyChains
+  /**
+   * The numbers of the page of keys that `keys` returned last. A scan of all keys then neither reads
+   * the table's index in random order nor replaces the recently used keys in its cache.
+   */
+  readonly #listed = new Map<string, number>()
   readonly #orderBytes = new OrderDigestInput()
   /**
    * The work spent on the heads of single keys since all heads were last computed, in hash chain
@@ -61,7 +66,12 @@ export class CompactKeyLogs implements LogStore {
 
   keys(from = 0, to = this.size): string[] {
     const keys: string[] = []
-    for (let i = from; i < Math.min(to, this.size); i++) keys.push(this.table.keyOf(this.#entries.keys.at(i)))
+    this.#listed.clear()
+    for (let i = from; i < Math.min(to, this.size); i++) {
+      const number = this.#entries.keys.at(i)
+      const key = this.table.keyOf(number)
+      if (keys.push(key) <= KEYS_PER_STEP) this.#listed.set(key, number)
+    }
     return keys
   }
 
@@ -129,7 +139,7 @@ export class CompactKeyLogs implements LogStore {
 
   /** Returns the number of a key in the key table, or −1 if the key is unknown. */
   #numberOf(key: string): number {
-    return this.table.get(key) ?? -1
+    return this.#listed.get(key) ?? this.table.get(key) ?? -1
   }
 
   headOf(key: string, height: number): Uint8Array {
@@ -197,10 +207,9 @@ export class CompactKeyLogs implements LogStore {
   /**
    * Exports the computed chain heads for the checkpoint: the number of hashed entries, then the
    * heights and heads of the keys in the order in which their logs started. The export describes
-   * the time of the first step, and the logs may grow between its steps.
+   * the time of the call, and the logs may grow between its steps.
    */
-  *exportHeads(): Steps<Uint32Array> {
-    const entries = this.hashed
+  *exportHeads(entries = this.hashed): Steps<Uint32Array> {
     const count = this.#sizeBefore(entries)
     const all = new Uint32Array(1 + count * (1 + HEAD_BYTES / 4))
     const heads = new Uint8Array(all.buffer, 4 * (1 + count))
@@ -255,11 +264,6 @@ export class CompactKeyLogs implements LogStore {
       heights: [...all.subarray(1, 1 + count)],
       heads: new Uint8Array(all.buffer, 4 * (1 + count)),
     }
-  }
-
-  /** Returns the results of `exportHeads` and `exportMarks` at once. */
-  keptHeads(since: number): { heads: Uint32Array; marks: Uint32Array } {
-    return { heads: finishSteps(this.exportHeads()), marks: this.exportMarks(since) }
   }
 
   restoreLatestHeads({ executed, keys, heights, heads }: LatestHeads): void {

@@ -18,10 +18,10 @@ function isComparing(cluster: SmallCluster, signer: number): boolean {
   return cluster.signers[signer]?.isVerifyingLog === true
 }
 
-/** A cluster with five pages of keys. */
-function withManyKeys(): SmallCluster {
+/** A cluster with several pages of keys. */
+function withManyKeys(pages = 5): SmallCluster {
   const cluster = new SmallCluster({ n: 4, deltaMs: DELTA_MS })
-  for (let i = 0; i * KEYS_OF_A_BATCH < 5 * LIMITS.keysPerBatch; i++) {
+  for (let i = 0; i * KEYS_OF_A_BATCH < pages * LIMITS.keysPerBatch; i++) {
     const keys = Array.from({ length: KEYS_OF_A_BATCH }, (_, k) => `key ${i}/${k}`)
     assert.ok(cluster.settle(cluster.propose(i % 4, keys).id))
   }
@@ -45,6 +45,27 @@ test('log verification requests heads only for the keys of batches that other si
   cluster.restart(3)
   assert.ok(cluster.runUntil(() => !isComparing(cluster, 3), 20 * DELTA_MS))
   assert.equal([...new Set(askedOf(cluster, 3))].sort(), ['key 0/0', 'new'])
+})
+
+test('the digest of many keys is computed in slices, and matches although the logs grow meanwhile', () => {
+  const cluster = withManyKeys(8)
+  // The restarted signer executes this batch only after it has requested the digests.
+  cluster.delay = ({ to, message }) => (to === 3 && message.type === 'certificate' ? undefined : HOP_MS)
+  const { id } = cluster.propose(0, ['key 0/0', 'key 100/0', 'new'])
+  assert.ok(cluster.runUntil(() => [0, 1, 2].every((signer) => cluster.signers[signer]?.journal.isExecuted(id))))
+  assert.not.ok(cluster.signers[3]?.journal.isExecuted(id))
+  cluster.crash(3)
+  cluster.forget()
+  cluster.delay = ({ message }) => (message.type === 'logs' ? 10 * DELTA_MS : HOP_MS)
+  cluster.restart(3)
+  assert.ok(cluster.runUntil(() => cluster.sentOf('logs-request').length > 0))
+  const requestedAt = cluster.now
+  assert.ok(cluster.runUntil(() => cluster.sentOf('logs').length > 0))
+  assert.ok(cluster.now > requestedAt + HOP_MS + 10, 'the response takes several slices')
+  assert.ok(cluster.runUntil(() => cluster.signers[3]?.journal.isExecuted(id) === true))
+  assert.ok(isComparing(cluster, 3))
+  assert.ok(cluster.runUntil(() => !isComparing(cluster, 3), 40 * DELTA_MS))
+  assert.equal(askedOf(cluster, 3), [])
 })
 
 test('log verification compares any number of keys with signers of an older version', () => {

@@ -7,6 +7,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { encodeCbor } from '../../../src/lib/base/cbor.js'
 import { sha256 } from '../../../src/lib/base/hash.js'
+import { finishSteps } from '../../../src/lib/base/work-in-steps.js'
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
 import { compactMemory } from '../../../src/lib/memory/create-memory-efficient-journal-tables.js'
 import { SpillInMemory } from '../../../src/lib/memory/spill-file.js'
@@ -101,7 +102,7 @@ both('without the latest batches the digest is that of the heads that are left, 
       const left = fresh()
       for (const [i, keys] of batches.slice(0, stay).entries()) left.append(id(i), keys)
       const heads = left.keys().map((key) => hex(left.headOf(key)))
-      assert.is(logs.without(logs.executed.slice(stay)).digest, hex(sha256(unhex(heads.sort().join('')))))
+      assert.is(finishSteps(logs.without(logs.executed.slice(stay)))?.digest, hex(sha256(unhex(heads.sort().join('')))))
     }),
     { seed },
   )

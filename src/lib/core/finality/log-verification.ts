@@ -10,14 +10,15 @@
  */
 import { type Id, toHex } from '../../base/bytes.js'
 import { getOrAdd, inChunks } from '../../base/collections.js'
+import type { Steps } from '../../base/work-in-steps.js'
 import { computeWatermark } from '../journal/compute-executed-watermark.js'
 import { rankOf } from '../model/certificate.js'
 import type { ExecutedWatermark } from '../model/executed-batches-watermark.js'
 import type { MessageOf } from '../model/message.js'
 import { LIMITS } from '../model/protocol-limits.js'
-import type { EarlierLogState } from '../ordering/dependency-key-logs.js'
 import type { PagedHeights } from '../ordering/key-logs-across-restarts.js'
 import type { SignerContext } from '../shared-signer-state.js'
+import { ComputationQueue } from './queue-of-long-computations.js'
 import type { SynchronyGuard } from './synchrony-guard.js'
 
 /**
@@ -30,6 +31,8 @@ const MAX_MISSING_BATCHES = 64 * 1024
  * Two logs can be compared with a single digest only if they differ by at most this many batches.
  */
 const MAX_LOG_DIFFERENCE = 4096
+/** How much longer a signer may take to send the digest of its logs, per dependency key. */
+const DIGEST_MS_PER_KEY = 0.02
 
 /** The progress of the log comparison with one other signer. */
 interface ComparisonState {
@@ -65,8 +68,12 @@ export class LogVerification {
    * the local log is verified.
    */
   readonly #signersWithLostState = new Set<number>()
-  /** The signers that have not yet responded to a request for the digest of their logs. */
-  readonly #pendingDigestRequests = new Set<number>()
+  /**
+   * The signers that have not yet responded to a request for the digest of their logs, each with
+   * the number of batches that this signer had executed when it sent the request.
+   */
+  readonly #pendingDigestRequests = new Map<number, number>()
+  readonly #digests: ComputationQueue
   /** When each signer was last sent a digest of the local logs, which is expensive to compute. */
   readonly #digestSentAt = new Map<number, number>()
 
@@ -80,7 +87,9 @@ export class LogVerification {
     private readonly guard: SynchronyGuard,
     private readonly onLogVerified: () => void,
     private readonly onLogDiverged: (reason: string, validBatches: number) => void,
-  ) {}
+  ) {
+    this.#digests = new ComputationQueue(ctx)
+  }
 
   /** Starts verification if the synchrony guard is on and this signer has executed any batch. */
   begin(): void {
@@ -97,6 +106,7 @@ export class LogVerification {
 
   onDisconnected(signer: number): void {
     this.#discardResponse(signer)
+    this.#digests.cancel(`respond ${signer}`)
     this.#signersWithLostState.delete(signer)
   }
 
@@ -113,6 +123,7 @@ export class LogVerification {
   #discardResponse(signer: number): void {
     this.#requestTimes.delete(signer)
     this.#pendingDigestRequests.delete(signer)
+    this.#digests.cancel(`compare ${signer}`)
     this.#divergentSigners.delete(signer)
     this.#comparisons.delete(signer)
   }
@@ -134,9 +145,13 @@ export class LogVerification {
     if (hasLostRecords) return
     const own = computeWatermark(journal)
     const isDue = now >= (this.#digestSentAt.get(from) ?? Number.NEGATIVE_INFINITY) + manifest.timing.recoveryTimeoutMs
-    const digest = own && isDue ? this.#logsWithin(reached)?.digest : undefined
-    if (digest !== undefined) this.#digestSentAt.set(from, now)
-    this.ctx.send(from, { type: 'logs', whole: own && digest !== undefined ? { reached: own, digest } : null })
+    const later = own && isDue ? this.#executedOutside(reached, journal.logs.count) : undefined
+    if (!own || !later) return this.ctx.send(from, { type: 'logs', whole: null })
+    this.#digestSentAt.set(from, now)
+    const steps = andThen(journal.logs.without(later), (both) =>
+      this.ctx.send(from, { type: 'logs', whole: both ? { reached: own, digest: both.digest } : null }),
+    )
+    this.#digests.start(`respond ${from}`, steps)
   }
 
   /**
@@ -146,27 +161,40 @@ export class LogVerification {
    * are compared.
    */
   onLogs(from: number, { whole }: MessageOf<'logs'>): void {
-    if (!this.ctx.isVerifyingLog || !this.#pendingDigestRequests.delete(from)) return
+    const count = this.#pendingDigestRequests.get(from)
+    if (!this.ctx.isVerifyingLog || count === undefined) return
+    this.#pendingDigestRequests.delete(from)
     this.#requestTimes.delete(from)
+    // The other signer's digest leaves out the batches that were executed here after the request.
+    const later = whole && this.#executedOutside(whole.reached, count)
+    if (!later) return this.#compareKeys(from, this.#heights)
     const { logs } = this.ctx.journal
-    const both = whole && this.#logsWithin(whole.reached)
-    const comparison: ComparisonState = { keys: this.#heights, next: 0, missing: new Set() }
-    if (both && both.digest === whole.digest)
-      comparison.keys = pagedHeightsOf([...both.heights.keys()].map((key) => [key, logs.acrossRestarts.heightOf(key)]))
-    this.#comparisons.set(from, comparison)
-    this.#continueComparison(from, comparison)
+    const steps = andThen(logs.without(later, count), (both) => {
+      this.#digests.cancel(`compare ${from}`)
+      if (!this.ctx.isVerifyingLog) return
+      if (both?.digest !== whole.digest) return this.#compareKeys(from, this.#heights)
+      const keys = [...both.heights.keys()]
+      this.#compareKeys(from, pagedHeightsOf(keys.map((key) => [key, logs.acrossRestarts.heightOf(key)])))
+    })
+    this.#digests.start(`compare ${from}`, steps)
+  }
+
+  #compareKeys(signer: number, keys: PagedHeights): void {
+    const comparison: ComparisonState = { keys, next: 0, missing: new Set() }
+    this.#comparisons.set(signer, comparison)
+    this.#continueComparison(signer, comparison)
   }
 
   /**
-   * Computes the state that the local logs would have if only the batches covered by `reached`
-   * (another signer's executed watermark) had been executed. Returns undefined if more than
-   * `MAX_LOG_DIFFERENCE` local batches would have to be left out.
+   * Returns those of the first `count` local batches that `reached` (another signer's executed
+   * watermark) does not cover. Returns undefined if there are more than `MAX_LOG_DIFFERENCE`.
    */
-  #logsWithin(reached: ExecutedWatermark): EarlierLogState | undefined {
+  #executedOutside(reached: ExecutedWatermark, count: number): Id[] | undefined {
+    const { journal } = this.ctx
     const later: Id[] = []
-    for (const batchId of this.ctx.journal.executedOutside(reached))
-      if (later.push(batchId) > MAX_LOG_DIFFERENCE) return undefined
-    return this.ctx.journal.logs.without(later)
+    for (const batchId of journal.executedOutside(reached))
+      if ((journal.logs.positionOf(batchId) ?? 0) < count && later.push(batchId) > MAX_LOG_DIFFERENCE) return undefined
+    return later
   }
 
   /**
@@ -265,12 +293,21 @@ export class LogVerification {
   #sendRequest(signer: number): void {
     const comparison = this.#comparisonWith(signer)
     const isExcluded = signer === this.guard.evictedSigner || this.#signersWithLostState.has(signer)
-    if (comparison.completedAt !== undefined || this.#requestTimes.has(signer) || isExcluded) return
+    const isBusy = this.#requestTimes.has(signer) || this.#digests.has(`compare ${signer}`)
+    if (comparison.completedAt !== undefined || isBusy || isExcluded) return
     this.#requestTimes.set(signer, this.ctx.now)
     const reached = comparison.keys ? undefined : computeWatermark(this.ctx.journal)
     if (reached) {
-      this.#pendingDigestRequests.add(signer)
-      return this.ctx.send(signer, { type: 'logs-request', reached })
+      const { logs } = this.ctx.journal
+      this.#pendingDigestRequests.set(signer, logs.count)
+      this.ctx.send(signer, { type: 'logs-request', reached })
+      // The other signer usually has all local batches, so prepare that digest while it works.
+      if (!this.#digests.has('prepare'))
+        this.#digests.start(
+          'prepare',
+          andThen(logs.without([]), () => {}),
+        )
+      return
     }
     comparison.keys ??= this.#heights
     this.ctx.send(signer, { type: 'heads-request', heights: new Map(this.#page(comparison)) })
@@ -305,7 +342,10 @@ export class LogVerification {
       // signer.
       const timeoutMs = Math.max(4 * manifest.deltaMs, manifest.timing.hopTimeoutMs)
       for (const [signer, at] of this.#requestTimes) {
-        if (at > this.ctx.now - timeoutMs) continue
+        const digestMs = this.#pendingDigestRequests.has(signer)
+          ? Math.floor(DIGEST_MS_PER_KEY * this.#heights.size)
+          : 0
+        if (at > this.ctx.now - timeoutMs - digestMs) continue
         this.#requestTimes.delete(signer)
         // Fall back to comparing the logs key by key, because the signer may run an older version
         // that does not support LOGS-REQUEST.
@@ -368,6 +408,10 @@ export class LogVerification {
     this.ctx.timers.clear('compare')
     this.onLogVerified()
   }
+}
+
+function* andThen<T>(steps: Steps<T>, use: (result: T) => void): Steps<void> {
+  use(yield* steps)
 }
 
 function pagedHeightsOf(heights: [key: string, height: number][]): PagedHeights {

@@ -9,21 +9,15 @@
  * The methods of `History`, and `above` and `keys`, serve consensus: they see only the logs of the
  * current epoch. All other heights are those that users see (`key-logs-across-restarts.ts`).
  */
-import { compareText, concat, fromHex, type Id, toHex } from '../../base/bytes.js'
-import { getOrAdd } from '../../base/collections.js'
-import { sha256Id } from '../../base/hash.js'
+import { compareText, fromHex, type Id, toHex } from '../../base/bytes.js'
+import type { Steps } from '../../base/work-in-steps.js'
 import type { Heights } from '../model/arrival-view.js'
 import type { History } from '../model/dependency-key-log-interface.js'
 import { isReconfiguration, isVersion1Reconfiguration } from '../model/dependency-keys.js'
+import { computeEarlierState, type EarlierLogState } from './digest-of-sorted-heads.js'
 import { type CapturedHeights, LogsAcrossRestarts } from './key-logs-across-restarts.js'
 import { LogSegment } from './key-logs-between-restarts.js'
-import {
-  HEAD_BYTES,
-  type LatestHeads,
-  type LogStore,
-  LogsInMaps,
-  type MakeLogStore,
-} from './storage-for-dependency-key-logs.js'
+import { type LatestHeads, type LogStore, LogsInMaps, type MakeLogStore } from './storage-for-dependency-key-logs.js'
 
 /**
  * Tells whether the logs restart after a reconfiguration. Without an id, or for a reconfiguration
@@ -43,19 +37,8 @@ const DISCARDED_LOGS: History = {
   isBeforeEpoch: () => false,
 }
 
-/** The state of the key logs before a given set of recent batches was executed. */
-export interface EarlierLogState {
-  /**
-   * For each dependency key of the recent batches, the length of the key's log without those
-   * batches.
-   */
-  heights: Heights
-  /**
-   * The SHA-256 of the sorted hash-chain heads of all key logs. Two such digests are equal if and
-   * only if all logs are equal. This digest is much faster to compute than `orderDigest`.
-   */
-  digest: Id
-}
+/** How many results of `without` are cached. */
+const MAX_EARLIER_STATES = 8
 
 /**
  * The maximum total number of (dependency key, log position) pairs in `#heightsCache`. This is
@@ -91,10 +74,7 @@ export class KeyLogs implements History {
   readonly executed: Id[] = []
   readonly #digest = new Uint8Array(32)
   #orderDigest: Id | undefined
-  /**
-   * Caches the results of the method `without`, keyed by the ids of the batches that were left out.
-   * The cache is cleared whenever a batch is appended.
-   */
+  /** The latest results of the method `without`, by its arguments. */
   readonly #earlier = new Map<string, EarlierLogState>()
 
   constructor(
@@ -189,7 +169,6 @@ export class KeyLogs implements History {
     this.store.append(keys)
     xorInto(this.#digest, batchId)
     this.#orderDigest = undefined
-    this.#earlier.clear()
     if (!isReconfiguration(keys) || !this.rule.restartsLogsAfter(batchId)) return
     this.#last.isClosed = true
     this.#segments.push(new LogSegment(this.clusterId, this.make, this.#last))
@@ -410,42 +389,19 @@ export class KeyLogs implements History {
   }
 
   /**
-   * Returns the log lengths and digest as they were before the given batches were executed. The
-   * batches must be the last entries in the logs of their dependency keys. Returns undefined if the
-   * logs have restarted since one of them.
+   * Computes the log lengths and digest after the first `count` executed batches, without the
+   * batches in `later`. These must be the last of those batches on each of their dependency keys.
+   * The result is undefined if the logs have restarted since one of them.
    */
-  without(later: readonly Id[]): EarlierLogState | undefined {
-    if (later.some((batchId) => (this.positionOf(batchId) ?? 0) < this.#last.offset)) return undefined
-    return getOrAdd(this.#earlier, [...later].sort().join(), () => {
-      const heights = new Map<string, number>()
-      for (const batchId of later)
-        for (const key of this.keysOf(batchId)) heights.set(key, (heights.get(key) ?? this.store.heightOf(key)) - 1)
-      return { heights, digest: this.#headsDigest(heights) }
-    })
-  }
-
-  /**
-   * Returns one digest over the sorted hashes of all per-key logs. For a key in `heights`, only the
-   * first `heights[key]` entries of its log are hashed.
-   */
-  #headsDigest(heights: Heights): Id {
-    this.hash(() => false)
-    const latest = this.store.latestHeads?.()
-    const keys = latest?.keys ?? this.store.keys()
-    const heads = latest?.heads ?? new Uint8Array(HEAD_BYTES * keys.length)
-    const positions: number[] = []
-    for (const [i, key] of keys.entries()) {
-      const height = heights.get(key)
-      if (height === 0) continue
-      if (!latest || height !== undefined)
-        heads.set(this.store.headOf(key, height ?? this.store.heightOf(key)), HEAD_BYTES * i)
-      positions.push(HEAD_BYTES * i)
-    }
-    const sorted = new Uint8Array(HEAD_BYTES * positions.length)
-    for (const [i, position] of positions.sort((a, b) => compareHeads(heads, a, b)).entries())
-      sorted.set(heads.subarray(position, position + HEAD_BYTES), HEAD_BYTES * i)
-    const { digestBefore } = this.#last
-    return sha256Id(digestBefore === undefined ? sorted : concat(fromHex(digestBefore), sorted))
+  *without(later: readonly Id[], count = this.count): Steps<EarlierLogState | undefined> {
+    const segment = this.#last
+    const numbers = later.map((batchId) => (this.positionOf(batchId) ?? 0) - segment.first).sort((a, b) => a - b)
+    if (count < segment.first || numbers.some((number) => number < 0)) return undefined
+    const name = `${count}:${numbers.join()}`
+    const state = this.#earlier.get(name) ?? (yield* computeEarlierState(segment, count - segment.first, numbers))
+    if (this.#earlier.size >= MAX_EARLIER_STATES) this.#earlier.clear()
+    this.#earlier.set(name, state)
+    return state
   }
 
   /**
@@ -465,15 +421,6 @@ export class KeyLogs implements History {
     for (const batchId of this.from(count)) xorInto(digest, batchId)
     return toHex(digest)
   }
-}
-
-/** Compares the two hash-chain heads at byte offsets `a` and `b` of the buffer. */
-function compareHeads(heads: Uint8Array, a: number, b: number): number {
-  for (let i = 0; i < HEAD_BYTES; i++) {
-    const difference = (heads[a + i] ?? 0) - (heads[b + i] ?? 0)
-    if (difference !== 0) return difference
-  }
-  return 0
 }
 
 function xorInto(digest: Uint8Array, id: Id): void {

@@ -11,6 +11,7 @@ import { setTimeout as sleep, setImmediate as yieldToEventLoop } from 'node:time
 import { bytesOfIds, toHex } from '../../base/bytes.js'
 import { bytes, fromCbor, list, nullable, object, text, toCbor, uint } from '../../base/codec.js'
 import { invariant } from '../../base/errors.js'
+import type { Steps } from '../../base/work-in-steps.js'
 import { encodeSnapshot } from '../../core/journal/snapshot.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { Batch } from '../../core/model/transaction.js'
@@ -41,8 +42,9 @@ const WORK_PER_BATCH = 20
 const HEADS_PER_TRANSACTION = 20
 /** Writing this many checkpoint bytes costs about as much as replaying one transaction. */
 const BYTES_PER_TRANSACTION = 30
-/** The number of batches in one chunk of the record index. */
+/** A chunk of the record index ends after this many batches or dependency keys. */
 const BATCHES_PER_CHUNK = 256
+const KEYS_PER_CHUNK = 8192
 const DIGEST_BYTES = 32
 
 const numbers = list(uint(), 2 ** 24)
@@ -87,7 +89,8 @@ interface PendingCheckpoint {
   executed: number
   journal: Uint8Array
   later: number[]
-  heads: Uint32Array
+  /** The heads, or the steps that read them if they are many. */
+  heads: Uint32Array | Steps<Uint32Array>
   marks: Uint32Array
 }
 
@@ -221,7 +224,9 @@ export class FastRestartCheckpoints {
     const executed = journal.logs.count
     const snapshot = encodeSnapshot(journal.manifest.clusterId, journal.snapshot())
     const later = archivedBatchesIn(journal).takeLater(executed)
-    const heads = isRestarted ? finalDigestsOf(journal.logs) : logs.keptHeads(this.#heads.marked)
+    const heads = isRestarted
+      ? finalDigestsOf(journal.logs)
+      : { heads: logs.exportHeads(), marks: logs.exportMarks(this.#heads.marked) }
     this.#pending = { records, executed, journal: snapshot, later, ...heads }
     this.#heads = { hashed: logs.hashed, marked: logs.marked }
     this.#writeWhenApplied()
@@ -243,7 +248,7 @@ export class FastRestartCheckpoints {
     this.#work = 0
   }
 
-  async #write({ records, journal, later, heads, marks }: PendingCheckpoint): Promise<void> {
+  async #write({ records, journal, later, marks, ...pending }: PendingCheckpoint): Promise<void> {
     const { executor, store, summaries, index, version } = this.options
     // Do not compute a digest of the state machine's state. For a large state it would dominate the
     // cost, and the state can always be rebuilt from the records, which an archive node keeps.
@@ -254,8 +259,9 @@ export class FastRestartCheckpoints {
       machine: captureMachineState(executor.machine, null),
     }
     for (const recentBatches = this.#recentBatches.splice(0); recentBatches.length > 0; await yieldToEventLoop())
-      index.put(this.#encodeChunk(recentBatches.splice(0, BATCHES_PER_CHUNK), records))
+      index.put(this.#encodeChunk(takeChunk(recentBatches), records))
     index.put(toCbor(chunkCodec, { names: [], batches: [], later, marks: bytesOf(marks) }))
+    const heads = pending.heads instanceof Uint32Array ? pending.heads : await runSteps(pending.heads)
     while (store.durable < records && !this.#hasEnded) await sleep(PRUNING_POLL_MS)
     const point = await store.pointAt(records)
     if (!point) return
@@ -299,6 +305,22 @@ function finalDigestsOf({ segments }: KeyLogs): Pick<PendingCheckpoint, 'heads' 
 function restoreFinalDigests({ segments }: KeyLogs, digests: Uint8Array): void {
   for (let i = 0; DIGEST_BYTES * i < digests.length; i++)
     segments[i]?.restoreFinalDigest(toHex(digests.subarray(DIGEST_BYTES * i, DIGEST_BYTES * (i + 1))))
+}
+
+/** Removes the batches of the next chunk from the start of a list, and returns them. */
+function takeChunk(batches: RecentBatch[]): RecentBatch[] {
+  let count = 0
+  for (let keys = 0; count < Math.min(batches.length, BATCHES_PER_CHUNK) && keys < KEYS_PER_CHUNK; count++)
+    keys += batches[count]?.keys.length ?? 0
+  return batches.splice(0, count)
+}
+
+/** Runs steps, and lets the event loop run between them. */
+async function runSteps<T>(steps: Steps<T>): Promise<T> {
+  for (; ; await yieldToEventLoop()) {
+    const step = steps.next()
+    if (step.done) return step.value
+  }
 }
 
 function bytesOf(numbers: Uint32Array): Uint8Array {
