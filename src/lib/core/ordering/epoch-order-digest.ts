@@ -7,13 +7,13 @@
  * It starts anew in every epoch, because nodes discard earlier epochs at different times.
  */
 import { concat, fromHex, type Id } from '../../base/bytes.js'
-import { CborWriter } from '../../base/cbor-writer.js'
-import { sha256Id, statementId } from '../../base/hash.js'
+import { statementId } from '../../base/hash.js'
 import { SetDigest } from '../../base/set-digest.js'
 import type { DeferredHashing } from '../../base/work-in-steps.js'
 import type { Heights } from '../model/arrival-view.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
 import type { KeyLogs } from './dependency-key-logs.js'
+import { batchDigest } from './key-logs-between-restarts.js'
 
 /** Where a node stands in its execution order. */
 export interface OrderPosition {
@@ -48,7 +48,7 @@ export class EpochOrderDigest implements DeferredHashing {
       const [batchId = ''] = logs.from(this.#next, ++this.#next)
       const heights: Heights = logs.heightsOf(batchId) ?? new Map()
       if (isReconfiguration([...heights.keys()])) this.#startAt(this.#next)
-      else if (heights.size > 0) this.#set.add(digestOfBatchAt(batchId, heights))
+      else if (heights.size > 0) this.#set.add(batchDigest(batchId, heights))
       this.#isSetHashed = false
       if (isTime()) return false
     }
@@ -81,13 +81,4 @@ export class EpochOrderDigest implements DeferredHashing {
     this.#next = position
     this.#set = new SetDigest()
   }
-}
-
-/** Hashes a batch's id and heights. The id determines the batch's keys and their order. */
-function digestOfBatchAt(batchId: Id, heights: Heights): Id {
-  const writer = new CborWriter()
-  writer.list(1 + heights.size)
-  writer.bytes(fromHex(batchId))
-  for (const height of heights.values()) writer.uint(height)
-  return sha256Id(writer.endTransient())
 }

@@ -169,7 +169,7 @@ export class LogSegment {
 }
 
 /** The SHA-256 of a batch's id, followed by its height on each of its keys in four bytes. */
-function batchDigest(batchId: Id, heights: ReadonlyMap<string, number>): Id {
+export function batchDigest(batchId: Id, heights: ReadonlyMap<string, number>): Id {
   const bytes = new Uint8Array(32 + 4 * heights.size)
   const view = new DataView(bytes.buffer)
   bytes.set(fromHex(batchId))
