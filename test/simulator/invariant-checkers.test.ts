@@ -191,7 +191,48 @@ function withC(history: History, keys: string[]): void {
  * Each case: its title, the violated invariant, the expected message, and other invariants that
  * necessarily fail too.
  */
+/** Adds the fence C. It is decided by votes alone, which O1 reports too. */
+function fence(history: History): Execution {
+  const keys = ['musig:epoch', 'musig:fence']
+  history.batches.set(C, { epoch: 0, keys, initiator: 0, transactions: [] })
+  const heights = new Map(keys.map((key) => [key, 1]))
+  return { ...execution(C, fast(C, [view(), all]), value([]), 30), heights, applied: [] }
+}
+
+/** Makes signer 0 end the epoch after A alone, although the other signers have executed B too. */
+function closeWithoutB(history: History): void {
+  executions(history, 0).splice(1, 1, fence(history))
+}
+
 const BROKEN: [title: string, id: string, says: RegExp, mutate: Mutation, also?: string[]][] = [
+  ['a fence that votes alone decided', 'O1', /is a fence and/, (h) => executions(h, 0).push(fence(h))],
+  [
+    'a batch that is executed although it lists a fence',
+    'O1',
+    /ordered after the fence cccccccc/,
+    (h) => {
+      fence(h)
+      decideAnew(h, B, { value: value([A, C]), certificate: fast(B, [view([A, C]), all]) })
+    },
+  ],
+  [
+    'an epoch that ends without a batch of a signer that never reaches the fence',
+    'E1',
+    /signer 3 executed bbbbbbbb, and signer 0 ended epoch 0 without it/,
+    closeWithoutB,
+    ['O1'],
+  ],
+  [
+    'an epoch that ends without a batch that a signer executed before it lost its records',
+    'E1',
+    /signer 3 executed bbbbbbbb/,
+    (h) => {
+      closeWithoutB(h)
+      for (const signer of all.slice(1)) executions(h, signer).pop()
+      h.signers[3]?.executedBeforeLoss.push(A, B)
+    },
+    ['O1'],
+  ],
   ['two signers with two orders of a key', 'A1', /height 1 of key k/, (h) => executions(h, 3).reverse(), ['O2']],
   [
     'heights that are not places',

@@ -54,6 +54,8 @@ export const MEASURED_STRATEGIES: Readonly<Record<string, StrategyTraits>> = {
   replay: { provable: 'no, because the messages are authentic' },
   'mislead-peers': { provable: 'no' },
   'replay-any': { provable: 'no' },
+  flood: { provable: 'if a signer receives two of its batches with one sequence number' },
+  'obstruct-closing': { provable: 'if it copies a reconfiguration under a sequence number that it uses again' },
   twin: { provable: 'if the two instances sign different statements' },
   collude: { provable: 'if the additional strategy is provable' },
   split: {

@@ -8,8 +8,15 @@ import type { SeededRandom } from '../base/prng.js'
 import type { Message } from '../core/model/message.js'
 import { Signer, type SignerOptions } from '../core/signer.js'
 import { STRATEGIES, type Strategy } from './attack-strategies.js'
-import { type Attack, type AttackContext, ByzantineSigner } from './byzantine-signer.js'
+import {
+  type Attack,
+  type AttackContext,
+  ByzantineSigner,
+  type FloodSize,
+  withoutAccusations,
+} from './byzantine-signer.js'
 import type { Collusion } from './collusion.js'
+import { SMALL_FLOOD } from './flood-attack.js'
 import { Split } from './split-order-attack.js'
 import { TWIN, Twins } from './twins-attack.js'
 
@@ -54,15 +61,20 @@ export const ATTACK_DESCRIPTIONS: Readonly<Record<AttackName, string>> = {
   replay: 'sends its own earlier messages again',
   'mislead-peers': 'sends false batches, certificates and logs to peers',
   'replay-any': 'replays any message that it sent or received, sometimes altered',
+  flood: 'proposes many new keys, batches without keys and conflicting batches, also during its eviction',
+  'obstruct-closing': 'sends false reports and certificates when an epoch ends, and copies the reconfiguration',
   twin: 'runs as two signers with the same key',
   collude: 'colludes to hand out certificates selectively, misleads peers, and follows one more strategy',
   split: 'withholds its batches; if enough signers do so, honest signers disagree on the order',
 }
 
-/** The attack strategies from which the name `any` draws at random. */
-export const RANDOM_ATTACKS = (Object.keys(STRATEGIES) as Strategy[]).filter(
-  (name) => name !== 'mislead-peers' && name !== 'replay-any',
-)
+const NOT_DRAWN: readonly Strategy[] = ['mislead-peers', 'replay-any', 'flood', 'obstruct-closing']
+
+/**
+ * The attack strategies from which the name `any` draws at random. A change of this list would
+ * change the run of every stored seed.
+ */
+export const RANDOM_ATTACKS = (Object.keys(STRATEGIES) as Strategy[]).filter((name) => !NOT_DRAWN.includes(name))
 
 /** Validates the name of an attack strategy. Throws `BAD_INPUT` with the list of valid names. */
 export function parseAttackName(name: string): AttackName {
@@ -91,6 +103,8 @@ export interface AttackOptions {
    * that twin concludes that it has lost records, as an honest signer would.
    */
   twinsKeepSigning?: boolean
+  /** The size of the flood attack. Default: a small flood. */
+  floodSize?: FloodSize | undefined
 }
 
 /**
@@ -113,10 +127,19 @@ export function makeByzantine(signer: Signer, options: SignerOptions, attackOpti
 }
 
 function buildAttacks(
-  { journal, self }: Signer,
+  signer: Signer,
   options: SignerOptions,
-  { strategy, random, misleadsPeers, conspiracy, sentMessages, listens = false }: AttackOptions,
+  {
+    strategy,
+    random,
+    misleadsPeers,
+    conspiracy,
+    sentMessages,
+    listens = false,
+    floodSize = SMALL_FLOOD,
+  }: AttackOptions,
 ): Attack[] {
+  const { journal, self, components } = signer
   // An evicted signer takes no part in the protocol, so it cannot attack.
   if (self < 0) return []
   const { crypto, blsSecretKey, linkSecretKey } = options
@@ -129,6 +152,14 @@ function buildAttacks(
     random,
     journal,
     sentMessages: sentMessages ?? [],
+    floodSize,
+    check: options.check,
+    propose(batch, now) {
+      components.admission.recordArrival(batch)
+      components.rounds.propose(batch)
+      components.voter.tryVote(batch.id)
+      return withoutAccusations(signer.step({ type: 'tick', now }))
+    },
   }
   const attacks =
     strategy === TWIN ? [] : [strategy instanceof Split ? strategy.join(tools) : STRATEGIES[strategy](tools)]

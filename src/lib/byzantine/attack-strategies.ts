@@ -24,6 +24,8 @@ import {
   signedVote,
 } from './byzantine-signer.js'
 import { misleadPeers } from './false-response-attack.js'
+import { flood } from './flood-attack.js'
+import { obstructClosing } from './obstruct-closing-attack.js'
 import { replayAny } from './replay-attack.js'
 
 /** Attack strategy: sends no messages. */
@@ -355,6 +357,8 @@ export const STRATEGIES = {
   replay,
   'mislead-peers': misleadPeers,
   'replay-any': replayAny,
+  flood,
+  'obstruct-closing': obstructClosing,
 } as const satisfies Record<string, (tools: AttackContext) => Attack>
 
 /** The name of an attack strategy in `STRATEGIES`. */

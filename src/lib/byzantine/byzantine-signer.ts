@@ -13,6 +13,7 @@ import type { ArrivalView } from '../core/model/arrival-view.js'
 import type { Manifest } from '../core/model/manifest.js'
 import type { Message, MessageOf } from '../core/model/message.js'
 import { promiseDigest, voteDigest } from '../core/model/signed-statement-digests.js'
+import type { Batch, Transaction } from '../core/model/transaction.js'
 import type { DurableRecord } from '../core/model/write-ahead-log-records.js'
 
 /**
@@ -40,6 +41,22 @@ export interface AttackContext {
   sentMessages: Message[]
   /** The journal of the wrapped honest signer. */
   journal: Journal
+  floodSize: FloodSize
+  /** The state machine's validity check. Returns the reason if the transaction is invalid. */
+  check(transaction: Transaction): string | undefined
+  /** Makes the wrapped signer act as the root signer of a batch, and returns the effects. */
+  propose(batch: Batch, now: number): Effect[]
+}
+
+/** The number of batches of each kind that the flood attack proposes in an epoch. */
+export interface FloodSize {
+  newKeys: number
+  keyless: number
+  conflicting: number
+  /** The number of keys in each batch with new keys. */
+  keysPerBatch: number
+  /** The number of further batches, of random kinds, once a reconfiguration is in sight. */
+  whileClosing: number
 }
 
 /**
@@ -74,15 +91,15 @@ export class ByzantineSigner implements CorruptibleSigner {
   }
 
   step(event: Event): Effect[] {
-    // A Byzantine signer does not report the faults of other signers.
-    return this.#attack(
-      event,
-      this.#signer
-        .step(event)
-        .filter(({ type }) => type !== 'accuse' && type !== 'suspect')
-        .filter((effect) => effect.type !== 'send' || !isEvidenceMessage(effect.message)),
-    )
+    return this.#attack(event, withoutAccusations(this.#signer.step(event)))
   }
+}
+
+/** Removes the effects that report faults, because a Byzantine signer reports none. */
+export function withoutAccusations(effects: readonly Effect[]): Effect[] {
+  return effects
+    .filter(({ type }) => type !== 'accuse' && type !== 'suspect')
+    .filter((effect) => effect.type !== 'send' || !isEvidenceMessage(effect.message))
 }
 
 /** Signs a vote for an arbitrary arrival view with the Byzantine signer's key. */

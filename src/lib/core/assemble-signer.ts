@@ -43,6 +43,7 @@ interface RecoveryCallbacks {
 
 /** The components to which a signer routes its events and messages. */
 export interface Components {
+  admission: BatchAdmission
   voter: Voter
   guard: SynchronyGuard
   attestations: CertificateAttestations
@@ -133,6 +134,7 @@ export function createComponents(
     },
   }
   return {
+    admission,
     voter,
     guard,
     attestations,

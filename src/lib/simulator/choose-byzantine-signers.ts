@@ -4,6 +4,7 @@
  */
 import { SeededRandom } from '../base/prng.js'
 import { COLLUDE, makeByzantine, RANDOM_ATTACKS, type SoloAttackName, SPLIT } from '../byzantine/attack-catalog.js'
+import type { FloodSize } from '../byzantine/byzantine-signer.js'
 import { Collusion } from '../byzantine/collusion.js'
 import { Split } from '../byzantine/split-order-attack.js'
 import { TWIN } from '../byzantine/twins-attack.js'
@@ -39,7 +40,10 @@ const CONFINED_ATTACKS: ReadonlySet<SoloAttackName> = new Set([
 ])
 
 /** Chooses the Byzantine signers of a run and an attack strategy for each. */
-export function chooseByzantineSigners({ seed, n, liars: count, lie: strategy, peers }: Scenario): ByzantineGroup {
+export function chooseByzantineSigners(
+  { seed, n, liars: count, lie: strategy, peers }: Scenario,
+  floodSize?: FloodSize,
+): ByzantineGroup {
   const random = new SeededRandom(`liars/${seed}`)
   const byzantineSigners = new Set<number>()
   while (byzantineSigners.size < count) byzantineSigners.add(random.upTo(n - 1))
@@ -73,6 +77,7 @@ export function chooseByzantineSigners({ seed, n, liars: count, lie: strategy, p
         random: new SeededRandom(`lie/${seed}/${options.self}`),
         misleadsPeers: peers > 0,
         conspiracy,
+        floodSize,
         sentMessages: sentMessages.get(options.self) ?? [],
       }),
     spy: conspiracy && {

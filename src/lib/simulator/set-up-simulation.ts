@@ -6,6 +6,7 @@
 import { SeededRandom } from '../base/prng.js'
 import type { Crypto } from '../bls/backend.js'
 import { fake, fakeEd25519 } from '../bls/fake-signatures.js'
+import type { FloodSize } from '../byzantine/byzantine-signer.js'
 import { type JournalMemory, PLAIN_MEMORY } from '../core/journal/storage-interfaces.js'
 import { type Evidence, verifyEvidence } from '../core/model/evidence.js'
 import { boundsOf, type Manifest, parseTolerance, type Timing } from '../core/model/manifest.js'
@@ -52,6 +53,8 @@ export interface RunOptions {
   wrap?: (signer: SimulatedSigner, index: number) => SimulatedSigner
   /** The signers that `wrap` or `make` turns into Byzantine signers. */
   byzantineSigners?: ReadonlySet<number>
+  /** The size of the attack `flood`. Default: a small flood. */
+  floodSize?: FloodSize
   /** Faults to inject in addition to those planned from the seed. */
   faults?: readonly Fault[]
   /** How long the simulation continues after all work is complete. Default: 100 ms. */
@@ -99,7 +102,7 @@ export function startRun(scenario: Scenario, options: RunOptions = {}): Run {
     ...planPeers(scenario, new SeededRandom(`peers/${scenario.seed}`)),
     ...given,
   ]
-  const group = chooseByzantineSigners(scenario)
+  const group = chooseByzantineSigners(scenario, options.floodSize)
   const byzantineSigners = options.byzantineSigners ?? group.byzantineSigners
   const world = new World({
     scenario,

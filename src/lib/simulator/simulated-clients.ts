@@ -68,8 +68,8 @@ export class Clients {
     return this.#plan.filter(({ txId }) => !this.#isSettled(txId))
   }
 
-  /** Records an operator's reconfiguration transaction for the checkers. No client waits for it. */
-  trackOperatorTransaction(txId: Id, keys: string[]): void {
+  /** Records a transaction of an operator or a signer for the checkers. No client waits for it. */
+  track(txId: Id, keys: string[]): void {
     this.transactions.set(txId, { txId, keys, submittedAt: this.#ports.timeline.now })
   }
 

@@ -14,7 +14,7 @@ import { isFence } from '../core/model/dependency-keys.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { batchIdOf, decodeMessage, encodeMessage, type Message, messageCodec } from '../core/model/message.js'
 import { defaultExpiry } from '../core/model/retention.js'
-import { type Transaction, transactionId } from '../core/model/transaction.js'
+import { type Batch, type Transaction, transactionId } from '../core/model/transaction.js'
 import { type DurableRecord, decodeRecord, encodeRecord, recordCodec } from '../core/model/write-ahead-log-records.js'
 import type { RecordReader } from '../memory/archived-batch-index.js'
 import { drawMs, parseDelay } from './delay-distributions.js'
@@ -349,7 +349,7 @@ export class World {
       up: () => this.hosts.filter((host) => host.isUp && this.#isSigner(host.index)).map((host) => host.index),
       join: (host: number) => this.faultInjector.join(host),
       submit: (host: number, transaction: Transaction) => {
-        this.clients.trackOperatorTransaction(transactionId(manifest.clusterId, transaction), transaction.deps)
+        this.clients.track(transactionId(manifest.clusterId, transaction), transaction.deps)
         this.#submit(host, 0, transaction)
       },
     }
@@ -374,12 +374,15 @@ export class World {
     return { ...planned, transaction, txId: transactionId(manifest.clusterId, transaction) }
   }
 
-  /** Tells the checkers of a reconfiguration that a signer has submitted by itself. */
-  #trackAutomaticRenewal(record: DurableRecord): void {
-    if (this.#options.scenario.retentionSeconds === 0 || record.type !== 'batch' || !isFence(record.batch.keys)) return
-    const { txIds, keys } = record.batch
-    for (const txId of txIds)
-      if (!this.clients.transactions.has(txId)) this.clients.trackOperatorTransaction(txId, keys)
+  /**
+   * Tells the checkers of the transactions that a signer has submitted by itself: an automatic
+   * garbage-collection epoch, or anything that a Byzantine signer proposes.
+   */
+  #trackOwnTransactions(signer: number, { txIds, keys, initiator }: Batch): void {
+    const { scenario, byzantineSigners } = this.#options
+    const isRenewal = scenario.retentionSeconds > 0 && isFence(keys)
+    if (!isRenewal && !(byzantineSigners.has(signer) && initiator === this.#signerIndexOf(signer))) return
+    for (const txId of txIds) if (!this.clients.transactions.has(txId)) this.clients.track(txId, keys)
   }
 
   #makeClients(plan: readonly PlannedTransaction[]): Clients {
@@ -419,7 +422,7 @@ export class World {
    */
   #releasedAt(signer: number, effect: Effect): boolean {
     if (effect.type === 'persist') {
-      this.#trackAutomaticRenewal(effect.record)
+      if (effect.record.type === 'batch') this.#trackOwnTransactions(signer, effect.record.batch)
       this.recorder.durable(signer, effect.record)
       const signerIndex = this.#signerIndexOf(signer)
       if (signerIndex >= 0) this.#options.spy?.recorded(signerIndex, effect.record)

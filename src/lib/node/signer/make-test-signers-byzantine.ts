@@ -8,6 +8,7 @@ import { SeededRandom } from '../../base/prng.js'
 import { COLLUDE, makeByzantine, parseAttackName, RANDOM_ATTACKS, SPLIT } from '../../byzantine/attack-catalog.js'
 import type { ByzantineSigner } from '../../byzantine/byzantine-signer.js'
 import { Collusion } from '../../byzantine/collusion.js'
+import { FULL_FLOOD } from '../../byzantine/flood-attack.js'
 import { Split } from '../../byzantine/split-order-attack.js'
 import type { Message } from '../../core/model/message.js'
 import type { Signer, SignerOptions } from '../../core/signer.js'
@@ -46,6 +47,7 @@ export class ByzantineSigners {
         sentMessages,
         misleadsPeers: false,
         twinsKeepSigning: true,
+        floodSize: FULL_FLOOD,
       })
     const own = new SeededRandom(`liars/${seed}/${self}`).pick(RANDOM_ATTACKS)
     const conspiracy = this.#collusion(manifest.clusterId, seed)

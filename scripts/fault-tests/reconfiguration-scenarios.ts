@@ -1,0 +1,65 @@
+/**
+ * Derives a simulated run with reconfigurations from a seed. The faults and the Byzantine signers
+ * stay within the bounds of every signer set that the run can reach.
+ */
+import { SeededRandom } from '../../src/lib/base/prng.js'
+import { boundsOf, parseTolerance } from '../../src/lib/core/model/manifest.js'
+import type { Rules } from '../../src/lib/core/rules-that-tests-can-disable.js'
+import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
+import { scenarioForSeed } from '../../src/lib/simulator/seed-sweep.js'
+
+/** The cost of a run grows with n², so small clusters are drawn more often. */
+const SIZES = [4, 4, 5, 5, 5, 5, 5, 5, 6, 6, 6, 6, 6, 7, 7, 7, 7, 7, 7, 8, 8, 9, 10, 11, 12, 13]
+const ATTACKS = ['flood', 'flood', 'obstruct-closing', 'obstruct-closing', 'obstruct-closing', 'any', 'any', 'collude']
+
+/** Returns the scenario of a seed, and whether the signers pause before a reconfiguration. */
+export function reconfigurationRun(seed: number): { scenario: Scenario; rules: Pick<Rules, 'pauses'> } {
+  const random = new SeededRandom(`reconfiguration sweep/${seed}`)
+  const one = (share: number) => random.fraction() < share
+  const n = random.pick(SIZES)
+  const steps = { evicts: 0, admits: 0, replaces: 0, renews: 0 }
+  for (let left = random.pick([1, 1, 2, 2, 3]); left > 0; left--)
+    steps[random.pick(['evicts', 'admits', 'replaces', 'renews'] as const)]++
+  const deltaMs = one(0.4) ? 50 : 0
+  const bounds = lowestBounds(n - steps.evicts, n + steps.admits)
+  // With more than n − q Byzantine signers, a run must be safe but need not make progress.
+  const safeBound = deltaMs > 0 ? bounds.sync : bounds.async
+  const mayHalt = one(0.12) && safeBound > lowestBounds(n, n).crashes
+  const liars = mayHalt ? safeBound : one(0.55) ? Math.min(safeBound, bounds.crashes) : 0
+  const base: Scenario = {
+    ...DEFAULT_SCENARIO,
+    ...steps,
+    n,
+    deltaMs,
+    liars,
+    lie: liars > 0 ? random.pick(ATTACKS) : 'any',
+    evictByzantine: liars > 0 && one(0.5),
+    reconfigurationVersion: one(0.15) ? 'mixed' : '2',
+    txs: 5 + random.upTo(n > 8 ? 2 : 6),
+    signing: one(0.15) ? '0-3' : '0',
+  }
+  const faults = scenarioForSeed({ base, crashes: bounds.crashes }, seed)
+  const scenario = { ...faults, windowMs: random.pick([20, 60, 150, 400]), contention: random.pick([0.3, 0.7, 1]) }
+  if (mayHalt) Object.assign(scenario, { liars, crashes: 0, restarts: 0, limitMs: 3000 })
+  const extra = random.fraction()
+  // A signer that joins a pruning cluster needs a response from every other signer (LOSS-8).
+  const mayPrune = steps.admits + steps.replaces === 0 || scenario.crashes + scenario.liars === 0
+  if (extra < 0.15) {
+    scenario.peers = 1
+    scenario.confirm = deltaMs > 0 ? bounds.sync + 1 : random.upTo(2)
+  } else if (extra < 0.27 && mayPrune && !mayHalt)
+    Object.assign(scenario, { snapshotEvery: 1 + random.upTo(1), windowMs: 6000 })
+  else if (extra > 0.95 && mayPrune && !mayHalt) Object.assign(scenario, { retentionSeconds: 3, windowMs: 5000 })
+  return { scenario, rules: { pauses: one(0.5) } }
+}
+
+/** Returns the fault bounds that hold for every size from `smallest` to `largest`. */
+function lowestBounds(smallest: number, largest: number) {
+  const tolerance = parseTolerance(DEFAULT_SCENARIO.tolerance)
+  const all = Array.from({ length: largest - smallest + 1 }, (_, i) => boundsOf(smallest + i, tolerance))
+  return {
+    crashes: Math.min(...all.map(({ crashBound }) => crashBound)),
+    async: Math.min(...all.map(({ asyncByzantineBound }) => asyncByzantineBound)),
+    sync: Math.min(...all.map(({ syncByzantineBound }) => syncByzantineBound)),
+  }
+}
