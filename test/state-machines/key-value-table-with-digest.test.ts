@@ -53,18 +53,25 @@ for (const [kind, isIncremental, expected] of [
       if (value) value.count = count
       else table.set(key, { count })
     }
+    const deleteSome = (upTo: number) => {
+      table.deleteWhere(({ count }) => count <= upTo)
+      for (const [key, count] of model) if (count <= upTo) model.delete(key)
+    }
     for (let round = 0; round < 12; round++) {
+      if (round % 2 === 0) for (let i = 0; i < 300; i++) change()
       const atCapture = expected([...model])
       const steps = table.slicedDigest.capture()
       for (let i = 0; i < 10 * round; i++) {
         change()
         if (i < 1 || !isIncremental) steps.next()
+        if (i % 40 === 30) deleteSome(round % 3 === 0 ? 9 : 1)
         if (i % 7 === 0) table.slicedDigest.hash(() => random.fraction() < 0.25)
         if (i === 50) assert.is(toHex(table.digest()), expected([...model]))
       }
       assert.is(toHex(finishSteps(steps)), atCapture, `round ${round}`)
       for (let i = 0; i < 9; i++) change()
     }
+    assert.is(table.slicedDigest.hash(() => false) && table.slicedDigest.unhashed, 0)
     const restored = newTable(isIncremental)
     restored.set('replaced', { count: 1 })
     restored.restore(table.snapshot())

@@ -10,15 +10,9 @@ import { isJson } from '../base/detect-ambiguous-json.js'
 import { MusigError } from '../base/errors.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import type { Transaction } from '../core/model/transaction.js'
-import {
-  applyChange,
-  type DocumentChange,
-  type Entry,
-  entryAt,
-  entryCodecV1,
-  expiringEntryCodec,
-} from './apply-document-change.js'
+import { type DocumentChange, type Entry, entryAt, entryCodecV1, expiringEntryCodec } from './apply-document-change.js'
 import type { Json } from './deterministic-json.js'
+import { applyChangeIn, discardDeleted, storedIdCodec } from './discard-deleted-documents.js'
 import { queryDocuments } from './document-queries.js'
 import { EMPTY_RECEIPT, hasEmptyTransactions, isEmptyTransaction } from './empty-transaction.js'
 import { declareWholeState, Table } from './key-value-table-with-digest.js'
@@ -246,7 +240,7 @@ export class Documents implements StateMachine {
       ? (['documents', entryCodecV1] as const)
       : (['documents/2', expiringEntryCodec] as const)
     const isIncremental = hasIncrementalDigests({ machine: 'documents', version })
-    this.#documents = new Table(table, name, entry, { isSorted: true, isIncremental })
+    this.#documents = new Table(table, storedIdCodec, entry, { isSorted: true, isIncremental })
     declareWholeState(this, this.#documents)
   }
 
@@ -264,10 +258,18 @@ export class Documents implements StateMachine {
     const time = position?.time ?? 0
     if (operation.op === 'all') return this.#changeAll(operation.changes, time)
     const { id } = operation
-    const entry = applyChange(operation, entryAt(this.#documents.get(id), time), time)
+    const entry = applyChangeIn(this.#documents, operation, entryAt(this.#documents.get(id), time), time)
     if (typeof entry === 'string') return { ok: false, reason: entry }
     this.#documents.set(id, entry)
     return { ok: true, result: receiptEntry(id, entry) }
+  }
+
+  /**
+   * Discards the documents that are deleted, or expired at a Unix time in seconds. Under retention,
+   * every node calls this at each garbage-collection epoch, with the epoch's cut-off time.
+   */
+  collectGarbage(time: number): void {
+    discardDeleted(this.#documents, time)
   }
 
   query(path: string): unknown {
@@ -314,7 +316,7 @@ export class Documents implements StateMachine {
     for (const change of changes) {
       const { id } = change
       const before = after.get(id) ?? entryAt(this.#documents.get(id), time)
-      const entry = applyChange(change, before, time)
+      const entry = applyChangeIn(this.#documents, change, before, time)
       if (typeof entry === 'string') return { ok: false, reason: entry }
       if (entry !== before) after.set(id, entry)
     }

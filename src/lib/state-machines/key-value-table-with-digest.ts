@@ -70,6 +70,17 @@ export class Table<V extends object> {
     this.#sorted?.add(key)
   }
 
+  /** Deletes the entries whose values satisfy a predicate. */
+  deleteWhere(predicate: (value: V) => boolean): void {
+    const deleted = new Set<Entry<V>>()
+    for (const entry of this.#table.values()) if (predicate(entry.value)) deleted.add(entry)
+    if (deleted.size > 0) this.#digest.remove(deleted)
+    for (const { key } of deleted) {
+      this.#table.delete(key)
+      this.#sorted?.delete(key)
+    }
+  }
+
   /**
    * Yields the keys of a sorted table that start with a prefix, in order, starting after the key
    * `after`.

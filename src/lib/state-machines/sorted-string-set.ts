@@ -21,6 +21,14 @@ export class SortedKeys {
     if (block.length === 2 * BLOCK) this.#blocks.splice(number + 1, 0, block.splice(BLOCK))
   }
 
+  /** Removes a key that is in the set. */
+  delete(key: string): void {
+    const number = this.#blockOf(key)
+    const block = this.#blocks[number] ?? []
+    block.splice(lowerBound(block, key), 1)
+    if (block.length === 0 && this.#blocks.length > 1) this.#blocks.splice(number, 1)
+  }
+
   clear(): void {
     this.#blocks = [[]]
   }

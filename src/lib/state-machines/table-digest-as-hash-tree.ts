@@ -40,7 +40,7 @@ export class HashTreeDigest<V> implements TableDigest<V> {
   #staleNodes = 0
   readonly #root = this.#newLeaf(undefined)
   /** New entries that are not in the tree yet. */
-  readonly #unplaced: Entry<V>[] = []
+  #unplaced: Entry<V>[] = []
 
   /** `name` separates the digests of different kinds of tables. `codec` encodes a value. */
   constructor(
@@ -54,6 +54,29 @@ export class HashTreeDigest<V> implements TableDigest<V> {
 
   beforeChange(entry: Entry<V>): void {
     this.#invalidate(entry.group as TreeNode<V> | undefined)
+  }
+
+  remove(entries: ReadonlySet<Entry<V>>): void {
+    this.#unplaced = this.#unplaced.filter((entry) => !entries.has(entry))
+    for (const entry of entries) {
+      const leaf = entry.group as TreeNode<V> | undefined
+      if (!leaf) continue
+      leaf.entries.splice(indexFor(entry.key, leaf.entries), 1)
+      this.#invalidate(leaf)
+      for (let node = leaf.parent; node && this.#mergeChildren(node); ) node = node.parent
+    }
+  }
+
+  /** Turns an inner node into a leaf if few enough entries are below it. Returns if it did. */
+  #mergeChildren(node: TreeNode<V>): boolean {
+    const { children = [] } = node
+    const entries = children.flatMap((child) => child.entries)
+    if (entries.length > MAX_LEAF_ENTRIES || children.some((child) => child.children)) return false
+    this.#staleNodes -= children.filter(({ digest }) => digest === undefined).length
+    node.children = undefined
+    node.entries = entries.sort((a, b) => compareKeys(a.key, b.key))
+    for (const entry of entries) entry.group = node
+    return true
   }
 
   get unhashed(): number {

@@ -19,7 +19,7 @@ const BUCKETS = 256
 const ENTRIES_PER_STEP = 1024
 
 interface Bucket<V> {
-  readonly entries: Entry<V>[]
+  entries: Entry<V>[]
   digest: Uint8Array | undefined
 }
 
@@ -32,7 +32,7 @@ type EarlierValues<V> = Map<Entry<V>, V | undefined>
 export class FixedBucketsDigest<V extends object> implements TableDigest<V> {
   readonly #buckets: Bucket<V>[] = Array.from({ length: BUCKETS }, () => ({ entries: [], digest: undefined }))
   /** New entries that have no bucket yet. */
-  readonly #unplaced: Entry<V>[] = []
+  #unplaced: Entry<V>[] = []
   readonly #captures: EarlierValues<V>[] = []
   /** Nothing is hashed ahead, because the next batch would make most of that work useless. */
   readonly unhashed = 0
@@ -53,6 +53,16 @@ export class FixedBucketsDigest<V extends object> implements TableDigest<V> {
     if (bucket) bucket.digest = undefined
     // A shallow copy is enough: callers replace a value's fields, but do not mutate them.
     for (const earlier of this.#captures) if (!earlier.has(entry)) earlier.set(entry, { ...entry.value })
+  }
+
+  remove(entries: ReadonlySet<Entry<V>>): void {
+    this.#unplaced = this.#unplaced.filter((entry) => !entries.has(entry))
+    for (const entry of entries) {
+      // A capture that is in progress still needs the entry, and finds it by its bucket.
+      entry.group ??= this.#bucketOf(entry)
+      this.beforeChange(entry)
+    }
+    for (const bucket of this.#buckets) bucket.entries = bucket.entries.filter((entry) => !entries.has(entry))
   }
 
   hash(): boolean {
@@ -86,8 +96,12 @@ export class FixedBucketsDigest<V extends object> implements TableDigest<V> {
     return sha256(writer.endTransient())
   }
 
+  #bucketOf({ key }: Entry<V>): Bucket<V> {
+    return this.#buckets[sha256(utf8(key))[0] ?? 0] as Bucket<V>
+  }
+
   #place(entry: Entry<V>): void {
-    const bucket = this.#buckets[sha256(utf8(entry.key))[0] ?? 0] as Bucket<V>
+    const bucket = this.#bucketOf(entry)
     bucket.entries.push(entry)
     bucket.digest = undefined
     entry.group = bucket
@@ -95,17 +109,15 @@ export class FixedBucketsDigest<V extends object> implements TableDigest<V> {
 
   /** Returns the digest that a bucket had when the capture began. */
   #bucketDigest(bucket: Bucket<V>, earlier: EarlierValues<V>): Uint8Array {
-    const changed = earlier.size === 0 ? [] : bucket.entries.filter((entry) => earlier.has(entry))
+    const changed = [...earlier].filter(([{ group }]) => group === bucket)
     if (changed.length === 0) {
       bucket.digest ??= sha256(toCbor(this.codec, valuesOf(bucket.entries)))
       return bucket.digest
     }
     const values = valuesOf(bucket.entries)
-    for (const entry of changed) {
-      const value = earlier.get(entry)
-      if (value) values.set(entry.key, value)
-      else values.delete(entry.key)
-    }
+    // Delete first, because a key may have been removed and then added again as a new entry.
+    for (const [{ key }] of changed) values.delete(key)
+    for (const [{ key }, value] of changed) if (value) values.set(key, value)
     return sha256(toCbor(this.codec, values))
   }
 }

@@ -26,6 +26,8 @@ export interface TableDigest<V> extends SlicedDigest {
   add(entry: Entry<V>): void
   /** Must be called before an entry's value is replaced or mutated. */
   beforeChange(entry: Entry<V>): void
+  /** Removes entries. The digest is then the same as if they had never been added. */
+  remove(entries: ReadonlySet<Entry<V>>): void
 }
 
 /** Returns the values of entries by their keys. */

@@ -43,6 +43,11 @@ export interface LoadedMachine extends StateMachine {
    * one; such a failure must not stop this process. Absent on machines whose snapshots never fail.
    */
   offer?(): Uint8Array | undefined
+  /**
+   * Called at each garbage-collection epoch under retention, with its cut-off time in Unix seconds.
+   * Only the built-in document store has something to discard.
+   */
+  collectGarbage?(time: number): void
   /** Stops the state machine's process or thread. */
   close(): void
 }
