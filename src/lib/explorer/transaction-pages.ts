@@ -115,7 +115,7 @@ export function keyPage(
           ? []
           : [
               paragraph(
-                `${height === undefined ? '' : `${height} ${height === 1 ? 'batch' : 'batches'} so far. `}Transactions on this key, newest first. The number is the position in the key’s log.`,
+                `${height === undefined ? '' : `The log is at height ${height}. `}Transactions on this key, newest first. The number is the position in the key’s log.`,
                 'faint',
               ),
             ]),

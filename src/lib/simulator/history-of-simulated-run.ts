@@ -62,6 +62,8 @@ export interface TransactionHistory {
 
 /** A batch that any signer recorded or executed. */
 export interface BatchHistory {
+  /** Whether its epoch began with empty key logs, because the one before had a retention period. */
+  isAfterRestart?: boolean
   epoch: number
   keys: readonly string[]
   /** The host number of the batch's root signer. */

@@ -194,7 +194,8 @@ export class Recorder {
     const transactions = batch.transactions.map((transaction) => transactionId(this.#clusterId, transaction))
     const manifest = this.manifests.get(batch.epoch)
     const initiator = manifest ? this.#signerIndexes.hostOf(manifest, batch.initiator) : -1
-    this.batches.set(batch.id, { epoch: batch.epoch, keys: batch.keys, initiator, transactions })
+    const isAfterRestart = this.manifests.get(batch.epoch - 1)?.retentionSeconds !== undefined
+    this.batches.set(batch.id, { epoch: batch.epoch, keys: batch.keys, initiator, transactions, isAfterRestart })
   }
 
   #order(order: Order): void {

@@ -13,8 +13,10 @@ import { orderViolations } from './order-checker.js'
 import { limitViolations } from './performance-bounds-checker.js'
 import {
   hostName,
+  isAfterRestart,
   isSameSet,
   keyLogsOf,
+  logsSeenBy,
   longestLogs,
   predecessorsInValue,
   shortId,
@@ -67,14 +69,17 @@ function fork(name: string, key: string, at: number, here: Id, other: Id): Viola
 
 /**
  * Invariant A1: the height that a signer reports for a batch on a key equals the batch's position
- * in that key's log.
+ * in that key's log. A log that has restarted counts on from the number of earlier batches.
  */
-function heightViolations({ n, signers, batches }: History): Violation[] {
+function heightViolations(history: History): Violation[] {
+  const { n, signers, batches } = history
   return signers.flatMap(({ signer, executed }) => {
     const tops = new Map<string, number>()
-    return executed.flatMap(({ batchId, heights }) => {
-      const keys = batches.get(batchId)?.keys ?? []
-      for (const key of keys) tops.set(key, (tops.get(key) ?? 0) + 1)
+    const epochStarts = new Map<number, number>()
+    return executed.flatMap(({ batchId, heights }, position) => {
+      const { keys = [], epoch = 0 } = batches.get(batchId) ?? {}
+      const start = isAfterRestart(history, batchId) ? getOrAdd(epochStarts, epoch, () => position) : 0
+      for (const key of keys) tops.set(key, Math.max(start, tops.get(key) ?? 0) + 1)
       if (heights.size === keys.length && keys.every((key) => heights.get(key) === tops.get(key))) return []
       return [
         {
@@ -95,7 +100,7 @@ function valueViolations(history: History, logs: Logs): Violation[] {
       const digest = valueDigest(history.clusterId, value)
       const known = seen.get(batchId)
       if (known?.digest === digest) continue
-      const before = predecessorsInValue(logs, value)
+      const before = predecessorsInValue(logsSeenBy(history, logs, batchId), value)
       if (!known) seen.set(batchId, { digest, before, signer })
       else if (!isSameSet(known.before, before))
         violations.push({

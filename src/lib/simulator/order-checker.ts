@@ -11,7 +11,14 @@ import type { VoteSet } from '../core/model/vote-set.js'
 import type { Value } from '../core/model/vote-tally.js'
 import { fairnessViolations } from './fairness-checker.js'
 import type { Execution, History, Violation } from './history-of-simulated-run.js'
-import { isSameSet, predecessorsInValue, predecessorsInView, shortId } from './queries-on-simulation-history.js'
+import {
+  isAfterRestart,
+  isSameSet,
+  logsSeenBy,
+  predecessorsInValue,
+  predecessorsInView,
+  shortId,
+} from './queries-on-simulation-history.js'
 import {
   componentsInOrder,
   countListedBatches,
@@ -27,17 +34,20 @@ type Logs = ReadonlyMap<string, Id[]>
 /** Returns the violations of invariant O1 in a run. `logs` holds the longest log of each key. */
 export function orderViolations(history: History, logs: Logs): Violation[] {
   const executions = firstExecutions(history)
-  const quorumsAt = (batchId: Id): Quorums => {
-    const epoch = history.batches.get(batchId)?.epoch ?? 0
-    return quorumsOf(history.sizes.get(epoch) ?? history.n, history.tolerance)
-  }
+  const epochOf = (batchId: Id): number => history.batches.get(batchId)?.epoch ?? 0
+  const quorumsAt = (batchId: Id): Quorums =>
+    quorumsOf(history.sizes.get(epochOf(batchId)) ?? history.n, history.tolerance)
   const values = [...executions.values()].flatMap((execution) =>
-    checkValue(history, logs, quorumsAt(execution.batchId), execution),
+    checkValue(history, logsSeenBy(history, logs, execution.batchId), quorumsAt(execution.batchId), execution),
   )
   const decided = new Map<Id, DecidedBatch>()
   for (const [batchId, { value }] of executions) {
     const keys = history.batches.get(batchId)?.keys ?? []
-    decided.set(batchId, { keys, before: predecessorsInValue(logs, value), tallies: value.tallies })
+    const before = predecessorsInValue(logsSeenBy(history, logs, batchId), value)
+    // After a restart of the logs, a value does not name the batches of earlier epochs.
+    if (isAfterRestart(history, batchId))
+      for (const id of keys.flatMap((key) => logs.get(key) ?? [])) if (epochOf(id) < epochOf(batchId)) before.add(id)
+    decided.set(batchId, { keys, before, tallies: value.tallies })
   }
   const components = componentsInOrder(decided)
   const positions = new Map<Id, number>()

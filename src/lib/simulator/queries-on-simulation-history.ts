@@ -27,6 +27,18 @@ export function longestLogs(all: readonly ReadonlyMap<string, Id[]>[]): Map<stri
   return longest
 }
 
+/** Whether a batch belongs to an epoch that began with empty key logs. */
+export function isAfterRestart({ batches }: History, batchId: Id): boolean {
+  return batches.get(batchId)?.isAfterRestart === true
+}
+
+/** Returns the part of the logs to which the heights in the votes on a batch refer. */
+export function logsSeenBy(history: History, logs: ReadonlyMap<string, Id[]>, batchId: Id): ReadonlyMap<string, Id[]> {
+  if (!isAfterRestart(history, batchId)) return logs
+  const epochOf = (id: Id) => history.batches.get(id)?.epoch
+  return new Map([...logs].map(([key, log]) => [key, log.filter((id) => epochOf(id) === epochOf(batchId))]))
+}
+
 /** Returns `ids` together with all batches in the key logs up to the given heights. */
 function expandPredecessors(
   logs: ReadonlyMap<string, Id[]>,

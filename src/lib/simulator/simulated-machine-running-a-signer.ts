@@ -293,7 +293,7 @@ export class Host {
     const before = retainedBeforeHorizon(journal, this.#executed, renewal)
     this.#disk.garbageCollect(journal.epochStartPosition, before)
     this.discardedCount++
-    const renewed = new CompactedJournal(journal.manifest.clusterId, this.#ports.memory())
+    const renewed = new CompactedJournal(journal.manifest.clusterId, this.#ports.memory(), journal.epochs)
     for (const entry of [...before, ...(this.#disk.base?.history ?? [])]) renewed.addEntry(entry)
     while (renewed.logs.count < journal.logs.count) renewed.append(journal)
     journal.garbageCollect(renewed)

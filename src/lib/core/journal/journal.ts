@@ -111,7 +111,7 @@ export class Journal {
     const { rules = ALL_RULES, memory = PLAIN_MEMORY } = options
     this.epochs = new Epochs(manifest)
     this.#rules = rules
-    this.logs = new KeyLogs(manifest.clusterId, memory.logs)
+    this.logs = new KeyLogs(manifest.clusterId, memory.logs, this.epochs)
     this.#pending = new PendingBatches(rules.changesConflict)
     this.#executedIds = memory.executedIds()
     this.batches = memory.batches({
@@ -416,7 +416,6 @@ export class Journal {
   ): void {
     // The epochs come first, because they tell the key logs where to restart.
     for (const reconfiguration of reconfigurations) this.epochs.begin(reconfiguration)
-    this.epochs.dropCollected((batchId) => !this.isExecuted(batchId))
     for (const entry of history) {
       const position = this.logs.count
       applyHistoryEntry(entry, { logs: this.logs, executedIds: this.#executedIds })
@@ -433,6 +432,7 @@ export class Journal {
       } else this.#prunedBatches.set(id, { initiator, isFast })
     }
     invariant(this.logs.count === executed, 'the length of the restored history matches the snapshot')
+    this.epochs.dropCollected((batchId) => !this.isExecuted(batchId))
     this.#recordCount = records
     this.hasRejoined = hasRejoined
     this.#beginLogs(this.logs)
@@ -519,7 +519,7 @@ export class Journal {
     const journal = new Journal(this.epochs.first, this.options)
     journal.#recordCount = this.#recordCount
     journal.stateSyncedCount = this.stateSyncedCount
-    journal.logs = this.logs.emptyCopy()
+    journal.logs = this.logs.emptyCopy(journal.epochs)
     journal.#execution = journal.#newExecution()
     for (const reconfiguration of this.epochs.reconfigurations)
       if ((this.logs.positionOf(reconfiguration.batchId) ?? 0) < this.pruned) journal.epochs.begin(reconfiguration)
@@ -684,6 +684,8 @@ export class Journal {
     const skipped = recordExecution(this.#executedIds, batch, position, this.epochs.renewedAt)
     const heights = this.logs.heightsOf(batchId) ?? new Map<string, number>()
     this.batches.onBatchExecuted(batch)
-    return { batch, heights, ...committed, skipped }
+    const executed = { batch, heights, ...committed, skipped }
+    const restarts = isReconfiguration(batch.keys) && this.epochs.restartsLogsAfter(batchId)
+    return restarts ? { ...executed, restartHeight: position + 1 } : executed
   }
 }

@@ -12,7 +12,7 @@ import type { EntrySummary, HistoryEntry } from '../../core/journal/execution-hi
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
 import { decodeReconfiguration } from '../../core/model/reconfiguration.js'
-import type { Transaction } from '../../core/model/transaction.js'
+import type { Batch, Transaction } from '../../core/model/transaction.js'
 import type { KeyLogs } from '../../core/ordering/dependency-key-logs.js'
 import { KeyTable } from '../../memory/assign-numbers-to-dependency-keys.js'
 import { PagedNumbers } from '../../memory/paged-uint32-array.js'
@@ -182,6 +182,7 @@ export class Executor {
     this.#batches.push(batch.id)
     this.#starts.push(start)
     this.#heights.update(heights)
+    if (executed.restartHeight !== undefined) this.#restartKeyLogs(batch, executed.restartHeight)
     if (now !== undefined) history?.looked(this.machineDigest)
     this.log?.notifyGrowth()
     for (const tracked of ended) notifyWaiters(tracked)
@@ -191,6 +192,21 @@ export class Executor {
       for (const listener of this.#subscribers) listener(txIds)
     }
     return outcomes
+  }
+
+  /**
+   * Drops the state of keys that are no longer needed, after a reconfiguration at which the key
+   * logs restart (protocol/retention.md).
+   */
+  #restartKeyLogs({ transactions }: Batch, height: number): void {
+    this.#heights.restartAt(height)
+    for (const { step } of transactions.map(decodeReconfiguration))
+      if (step.type === 'renew') this.machine.collectGarbage?.(step.time)
+  }
+
+  /** Called when garbage collection has moved the key logs to a new table of keys. */
+  useKeyTable(keyTable: KeyTable): void {
+    this.#heights.moveTo(keyTable)
   }
 
   #apply(transaction: Transaction, position: Position): Receipt {

@@ -12,7 +12,9 @@ import {
   encodeEntry,
   toRestorableSummaries,
 } from '../../core/journal/execution-history-entries.js'
+import type { KeyLogs } from '../../core/ordering/dependency-key-logs.js'
 import type { Signer } from '../../core/signer.js'
+import type { KeyTable } from '../../memory/assign-numbers-to-dependency-keys.js'
 import { compactMemory } from '../../memory/create-memory-efficient-journal-tables.js'
 import { CompactedJournal, type GcHorizon } from '../../memory/garbage-collection.js'
 import { compactKeyLogsOf } from '../../memory/memory-efficient-dependency-key-logs.js'
@@ -28,6 +30,21 @@ import type { SignerStore } from './leveldb-record-store.js'
 
 /** How long the collector computes log hashes before it yields to other work, in milliseconds. */
 const HASHING_MS = 5
+
+/** The signers of a process that share a table of ids after a horizon share its keys as well. */
+const keyTables = new WeakMap<IdTable, KeyTable>()
+
+/**
+ * Returns the table of keys for the logs after a horizon. A table never removes a key, so logs that
+ * restarted at the horizon get a new one.
+ */
+function keyTableAfter(logs: KeyLogs, reconfigurationId: Id, ids: IdTable): KeyTable {
+  const { table } = compactKeyLogsOf(logs)
+  if (!logs.segmentAt(logs.countThrough(reconfigurationId)).isRestarted) return table
+  const shared = keyTables.get(ids) ?? table.emptyCopy()
+  keyTables.set(ids, shared)
+  return shared
+}
 
 export interface GarbageCollectorOptions {
   signer: Pick<Signer, 'journal'>
@@ -114,8 +131,9 @@ export class GarbageCollector {
     const { signer, executor, store } = this.options
     const spill = store.newSpill()
     this.#previousFiles.push(spill)
-    const memory = compactMemory({ ids, keys: compactKeyLogsOf(signer.journal.logs).table, spill })
-    const compacted = new CompactedJournal(signer.journal.manifest.clusterId, memory)
+    const keys = keyTableAfter(signer.journal.logs, reconfigurationId, ids)
+    const memory = compactMemory({ ids, keys, spill })
+    const compacted = new CompactedJournal(signer.journal.manifest.clusterId, memory, signer.journal.epochs)
     const history = new RestoredHistory(spill, ids, entriesIn(retained))
     let [next, isBefore] = [0, true]
     function* unread() {
@@ -142,6 +160,7 @@ export class GarbageCollector {
     }
     while (compacted.logs.count < signer.journal.logs.count) compacted.append(signer.journal)
     signer.journal.garbageCollect(compacted)
+    executor.useKeyTable(keys)
     if (this.#hasRetention) executor.replaceHistory(history)
     else executor.garbageCollect(history)
     replace(retained)
