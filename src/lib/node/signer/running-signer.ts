@@ -10,6 +10,7 @@ import { MusigError } from '../../base/errors.js'
 import { countedCrypto, zeroCryptoCounts } from '../../bls/signature-operation-counters.js'
 import type { Effect, Event, ExecutedBatch } from '../../core/events-and-effects.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
+import { operatorBaseOf } from '../../core/model/reconfiguration.js'
 import { decidingVotes } from '../../diagnostics/batch-description.js'
 import { BatchTimeline } from '../../diagnostics/batch-timeline.js'
 import { isCheckpointable } from '../../state-machines/state-machine.js'
@@ -208,8 +209,7 @@ export class RunningSigner {
       ],
       onEpochEntered: () => this.#checkpoints?.onEpochStarted(),
       onEpochStarted: () => {
-        // The injected link faults refer to signer indexes of the previous epoch, so clear them.
-        this.#nodeState.faults = []
+        this.#carryOverLinkFaults()
         this.#reportAbandonedBatches()
         this.#faults.onEpochStarted()
         this.#updateHealth()
@@ -406,6 +406,16 @@ export class RunningSigner {
     }
     this.#reportAbandonedBatches()
     return checkpoints
+  }
+
+  /**
+   * Keeps the injected link faults across an automatic epoch. After a step of the operators, they
+   * are cleared, because they refer to the signer indexes of the previous epoch.
+   */
+  #carryOverLinkFaults(): void {
+    const [before, now] = this.#epoch.manifests.slice(-2).map(operatorBaseOf)
+    if (before !== now) this.#nodeState.faults = []
+    if (this.#nodeState.faults.length > 0) this.#epoch.transport.setFaults(this.#nodeState.faults)
   }
 
   /**
