@@ -41,7 +41,7 @@ function transactions(evil: string): TransactionResult[] {
 }
 
 function overview(evil: string): Overview {
-  const digests = { orderDigest: ID, executedDigest: ID, machineDigest: ID }
+  const digests = { orderDigest: ID, epochOrderDigest: ID, executedDigest: ID, machineDigest: ID }
   const signer = {
     ...{ index: 0, name: evil, publicKey: ID, url: evil, pid: 1, epoch: 0, seat: 0, evictedIn: null, returning: null },
     ...{ state: 'ready' as const, lie: evil, knowsToken: true, executed: 3, machine: null },

@@ -12,7 +12,6 @@ import {
   type LogStore,
 } from '../core/ordering/storage-for-dependency-key-logs.js'
 import type { KeyTable } from './assign-numbers-to-dependency-keys.js'
-import { OrderDigestInput } from './cached-input-for-order-digest.js'
 import { LogEntries } from './dependency-key-log-entries.js'
 import { KeyChains } from './hash-chain-per-dependency-key.js'
 import type { SpillFile } from './spill-file.js'
@@ -43,7 +42,6 @@ export class CompactKeyLogs implements LogStore {
    * the table's index in random order nor replaces the recently used keys in its cache.
    */
   readonly #listed = new Map<string, number>()
-  readonly #orderBytes = new OrderDigestInput()
   /**
    * The work spent on the heads of single keys since all heads were last computed, in hash chain
    * links.
@@ -163,11 +161,6 @@ export class CompactKeyLogs implements LogStore {
     const found = below()
     invariant(found, 'a head is known below every height once all are worked out')
     return found
-  }
-
-  encodedHeads(heightOf: (key: string) => number): Uint8Array[] {
-    this.#orderBytes.add(this.keys(this.#orderBytes.size))
-    return this.#orderBytes.at(heightOf, (key, height) => this.headOf(key, height))
   }
 
   get unhashed(): number {

@@ -4,19 +4,11 @@
  * needs less memory.
  */
 import { concat, fromHex, type Id, putHex, utf8 } from '../../base/bytes.js'
-import type { CborWriter } from '../../base/cbor-writer.js'
 import { sha256 } from '../../base/hash.js'
 
 export const HEAD_BYTES = 32
 /** The hash-chain head of an empty log. */
 export const NO_HEAD = new Uint8Array(HEAD_BYTES)
-
-/** Writes a key and its hash-chain head in the encoding that the orderDigest covers. */
-export function writeHead(to: CborWriter, key: string, head: Uint8Array): void {
-  to.list(2)
-  to.text(key)
-  to.bytes(head)
-}
 
 /** Stores the logs of all keys. Batches are identified by their append order, counted from 0. */
 export interface LogStore {
@@ -55,12 +47,6 @@ export interface LogStore {
   heightsOf(batch: number): ReadonlyMap<string, number>
   /** Returns the head of a key's hash chain at a height. */
   headOf(key: string, height: number): Uint8Array
-  /**
-   * Encodes all dependency keys in sorted order as deterministic CBOR, each with the hash of the
-   * first `heightOf(key)` entries of its log. Keys for which that number is 0 are omitted. This
-   * method is optional, and exists only where it is faster than calling `headOf` for each key.
-   */
-  encodedHeads?(heightOf: (key: string) => number): Uint8Array[]
   /** The number of log entries whose hash-chain head has not been computed yet. */
   readonly unhashed: number
   /**
