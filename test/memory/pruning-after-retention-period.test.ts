@@ -7,7 +7,7 @@ import { BATCHES_PER_EPOCH, JournalWithRetention, PERIOD, renewedRecords, START 
 const startOf = (epoch: number) => START + epoch * PERIOD
 
 /** A node that applies the records step by step. Its state is the number of applied batches. */
-function newNode() {
+function newNode(isReplay = false) {
   const journal = new JournalWithRetention()
   const node = { journal, hasLostRecords: false, isVerifyingLog: false, time: START, consumed: 1000 }
   const released: number[] = []
@@ -32,7 +32,7 @@ function newNode() {
         }
         if (record.type !== 'epoch') continue
         node.time = Math.max(node.time, startOf(journal.manifest.epoch))
-        pruning.onEpochStarted(records)
+        pruning.onEpochStarted(records, isReplay)
       }
     },
     poll(time = node.time) {
@@ -86,7 +86,7 @@ test('a sink holds pruning back, but later epochs neither postpone it nor pile u
 })
 
 test('a node that replays its records later prunes at the same time as without a restart', () => {
-  const node = newNode()
+  const node = newNode(true)
   node.time = startOf(2) - 1
   node.runTo(1)
   assert.is(node.poll(), undefined)

@@ -14,8 +14,9 @@ import { until } from '../until.js'
 import { type ClusterFiles, clusterFiles, TOKEN } from './cluster-fixture.js'
 
 const crypto = loadCrypto()
-const LOAD_PAUSE_MS = 150
+const LOAD_PAUSE_MS = 400
 const KEYS = 7
+const MAX_ATTEMPTS = 10
 const LIMIT_MS = 120_000
 
 export class RetentionCluster {
@@ -81,9 +82,17 @@ export class RetentionCluster {
     await until(describe, async () => holds(await this.status(index)), LIMIT_MS, 200)
   }
 
-  /** Executes one transaction through a signer. */
-  submit(to: number, key = 'key') {
-    return this.client.submit(newTransaction(this.files.manifest, { deps: [key], payload: utf8('x') }), { to })
+  /** Executes one transaction through a signer. It retries, because links close at each epoch. */
+  async submit(to: number, key = 'key') {
+    const transaction = newTransaction(this.files.manifest, { deps: [key], payload: utf8('x'), expiresIn: 60 })
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.client.submit(transaction, { to })
+      } catch (error) {
+        if (attempt === MAX_ATTEMPTS) throw error
+        await sleep(500)
+      }
+    }
   }
 
   /** Submits transactions to signer 0 until `stopLoad` is called. */

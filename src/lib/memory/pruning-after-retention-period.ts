@@ -49,9 +49,9 @@ export class RetentionPruning<Machine> {
 
   /**
    * Takes a snapshot. Call it directly after the journal has applied an `epoch` record. `records`
-   * counts all records up to and including that one.
+   * counts all records up to and including that one. `isReplay` means that the epoch began earlier.
    */
-  onEpochStarted(records: number): void {
+  onEpochStarted(records: number, isReplay: boolean): void {
     const { node, releaseMachine, clock } = this.options
     const { journal } = node
     const executed = journal.logs.count
@@ -59,7 +59,8 @@ export class RetentionPruning<Machine> {
     if (node.hasLostRecords || this.#applied > executed) return
     const reconfiguration = journal.get(journal.epochs.reconfigurations.at(-1)?.batchId ?? '')
     // A Byzantine root signer can date its batch freely, but not the approved cut-off time.
-    const startedAt = Math.min(clock(), Math.max(journal.epochs.renewedAt, reconfiguration?.batch.time ?? 0))
+    const recordedAt = Math.max(journal.epochs.renewedAt, reconfiguration?.batch.time ?? 0)
+    const startedAt = isReplay ? Math.min(clock(), recordedAt) : clock()
     // Batches that earlier epochs left unexecuted are useless once those epochs are pruned.
     const snapshot = encodeSnapshot(journal.manifest.clusterId, { ...journal.snapshot(), open: [], isIntact: true })
     for (const { machine } of this.#snapshots.splice(1)) if (machine) releaseMachine(machine)

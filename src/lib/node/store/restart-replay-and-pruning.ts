@@ -224,7 +224,7 @@ export class CheckpointManager {
         restored()
       }
       // A snapshot is useless if a later record rolls the log back.
-      if (record.type === 'epoch' && rollbackCounts.length === 0) this.onEpochStarted()
+      if (record.type === 'epoch' && rollbackCounts.length === 0) this.onEpochStarted(true)
       if (rollbackCounts.length === 0 || !isRollbackRecord(encoded)) continue
       position = rollbackCounts.shift() ?? 0
       validCount = Math.min(...rollbackCounts)
@@ -233,8 +233,8 @@ export class CheckpointManager {
   }
 
   /** Called after the journal has entered an epoch, before it applies any further record. */
-  onEpochStarted(): void {
-    if (this.followsRetention) this.#retention.onEpochStarted(this.#records)
+  onEpochStarted(isReplay = false): void {
+    if (this.followsRetention) this.#retention.onEpochStarted(this.#records, isReplay)
   }
 
   /** Called after the state machine has applied a batch. `outcomes` excludes duplicates. */
