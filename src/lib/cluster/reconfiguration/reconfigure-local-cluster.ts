@@ -150,7 +150,7 @@ async function startSigner(
   const started: StartedProcess[] = []
   // If the signers prune, the new signer starts from a snapshot. A snapshot cannot prove that its
   // key never signed before, so the signer is started as after a state loss.
-  const accepting = record.snapshotEvery > 0 && !existsSync(folder.resolve(store)) ? index : undefined
+  const accepting = prunes(record, manifest) && !existsSync(folder.resolve(store)) ? index : undefined
   try {
     await launch(folder, record, [processName(index, record)], started, accepting)
     await awaitReady(folder, record, { started, quorum: manifest.quorum, signal, onProgress: () => {} })
@@ -161,6 +161,10 @@ async function startSigner(
     )
     throw error
   }
+}
+
+function prunes({ snapshotEvery }: ClusterRecord, { retentionSeconds }: LocalReconfiguration['manifest']): boolean {
+  return snapshotEvery > 0 || retentionSeconds !== undefined
 }
 
 /** The result of starting a garbage-collection epoch. */
@@ -175,16 +179,16 @@ export function startGcEpoch(
   home: string,
   cluster: string,
   signal: AbortSignal,
-  time = safePastTime(),
+  time?: number,
   options: Omit<LocalOptions, 'signal'> = {},
 ): Promise<GcEpochResult> {
   return withReconfiguration(home, cluster, { ...options, signal }, (reconfiguration) => {
-    if (reconfiguration.record.snapshotEvery === 0)
+    if (!prunes(reconfiguration.record, reconfiguration.manifest))
       throw new MusigError(
         'BAD_INPUT',
         `the signers of the cluster “${cluster}” keep their whole history, so there is nothing to garbage-collect; enable pruning first: musig cluster down${clusterFlagSuffix(cluster)}, then musig cluster up --snapshot-every 10000${clusterFlagSuffix(cluster)}`,
       )
-    return reconfiguration.apply([{ type: 'renew', time }])
+    return reconfiguration.apply([{ type: 'renew', time: time ?? safePastTime(reconfiguration.manifest) }])
   })
 }
 
