@@ -48,6 +48,27 @@ test('a manifest for distant signers has longer timeouts, and an address for eac
   for (const { name } of manifest.signers) assert.match(shown.stdout, new RegExp(` ${name} `))
 })
 
+test('a manifest has a retention period of one day by default, which deploy checks', async () => {
+  const deploy = (name: string, out: string, ...more: string[]) => [
+    ...['deploy', 'systemd', '--keys', keys, '--out', join(bench.home, out), ...more],
+    ...['--manifest', join(bench.home, name, 'manifest.json'), '--addresses', join(bench.home, name, 'addresses.json')],
+  ]
+  assert.match((await create(...far, '--out', join(bench.home, 'day'))).stdout, /^Retention 1d: /m)
+  await bench.refused(deploy('day', 'no', '--retention', '7d'), 2, 'BAD_INPUT', /has retention 1d, not 7d/)
+  await bench.refused(deploy('day', 'no', '--archive', 'eve'), 2, 'BAD_INPUT', /eve is not the key of a deployed/)
+  const deployed = await bench.musig(deploy('day', 'archived', '--retention', '24h', '--archive', 'bank-1', '--json'))
+  const { signers } = jsonOf(deployed) as { signers: { name: string; key: string }[] }
+  const isArchive = ({ name }: { name: string }) =>
+    readFileSync(join(bench.home, 'archived', name, 'environment'), 'utf8').includes('--archive')
+  assert.equal(
+    signers.filter(isArchive).map(({ key }) => key),
+    ['bank-1'],
+  )
+  assert.match((await create(...far, '--retention', 'off', '--out', join(bench.home, 'off'))).stdout, /^Retention off/m)
+  assert.match((await bench.musig(deploy('off', 'warned'))).stderr, /no retention period/)
+  assert.not.match((await bench.musig(deploy('off', 'silent', '--retention', 'off'))).stderr, /no retention period/)
+})
+
 test('errors name the invalid input from the operators', async () => {
   const near = `${half('bank-1')}=http://127.0.0.1:7001`
   for (const [args, reason] of [

@@ -109,7 +109,9 @@ test.before(async () => {
     await good('keys', 'gen', '--name', name, '--insecure', '--out', of(name, 'keys'))
   }
   const founders = FOUNDERS.map(half)
-  await good('manifest', 'create', 'bank', ...founders, '--machine', 'documents', '--out', of('alice'))
+  // Without retention, only the operators start epochs.
+  const settings = ['--machine', 'documents', '--retention', 'off']
+  await good('manifest', 'create', 'bank', ...founders, ...settings, '--out', of('alice'))
   for (const name of ALL.slice(1))
     for (const file of ['manifest.json', 'addresses.json']) copyFileSync(of('alice', file), of(name, file))
 })
