@@ -99,4 +99,16 @@ test('only the newest version of each built-in state machine uses the hash tree'
   assert.equal(['ledger/2', 'documents/3', 'append/2'].map(empty), ['ledger', 'documents/2', 'append'].map(empty))
 })
 
+test('a snapshot that is encoded in steps equals the snapshot at its start, although the table changes', () => {
+  for (const size of [0, 1, 3000]) {
+    const table = newTable(true)
+    for (let i = 0; i < size; i++) table.set(`${['', 'é', '😀'][i % 3]}${(i * 7919) % size}`, { count: i })
+    const [expected, steps] = [table.snapshot(), table.captureSnapshot()]
+    const changed = table.change('0')
+    if (changed) changed.count++
+    table.set('new', { count: 1 })
+    assert.equal(finishSteps(steps), expected)
+  }
+})
+
 test.run()

@@ -4,7 +4,7 @@
  */
 
 /** A computation that yields after each step of at most a few milliseconds. */
-export type Steps<T> = Generator<void, T, void>
+export type Steps<T> = Generator<undefined, T, void>
 
 /** Hashing that is deferred until a digest is needed, and that can be done ahead in slices. */
 export interface DeferredHashing {

@@ -3,7 +3,7 @@
  * rebuilt from the retained history while the journal keeps running. The rebuilt structures give
  * the same answers about retained batches, and use no memory for the discarded ones.
  */
-import { compareText, concat, type Id } from '../base/bytes.js'
+import { concat, type Id } from '../base/bytes.js'
 import { inChunks } from '../base/collections.js'
 import type { KnownBatch } from '../core/journal/batch-state.js'
 import type { Epochs } from '../core/journal/epochs.js'
@@ -14,6 +14,8 @@ import { type JournalMemory, PLAIN_MEMORY } from '../core/journal/storage-interf
 import { LIMITS } from '../core/model/protocol-limits.js'
 import { decodeReconfiguration } from '../core/model/reconfiguration.js'
 import { KeyLogs, type RestartRule } from '../core/ordering/dependency-key-logs.js'
+import { readSortedHeads } from '../core/ordering/order-digest.js'
+import { HEAD_BYTES } from '../core/ordering/storage-for-dependency-key-logs.js'
 
 /**
  * The garbage-collection horizon: the start of an epoch before which all history may be discarded.
@@ -40,28 +42,33 @@ export function findGcHorizon(
   return isRenewed ? { change: reconfigurationId, time: epochs.renewedAt } : undefined
 }
 
+type KeyEntry = HistoryEntry & { type: 'keys' | 'restart' }
+
 /**
- * Yields history entries that list all keys in order, with the height and head of each log at the
+ * Returns history entries that list all keys in order, with the height and head of each log at the
  * horizon. If the logs restarted there, one entry with their final digest replaces all keys.
  */
-export function* keyEntriesAtHorizon(
-  logs: KeyLogs,
-  { change }: GcHorizon,
-): Iterable<HistoryEntry & { type: 'keys' | 'restart' }> {
+export function keyEntriesAtHorizon(logs: KeyLogs, horizon: GcHorizon): KeyEntry[] {
+  return [...keyEntriesInSteps(logs, horizon)].filter((entry) => entry !== undefined)
+}
+
+/**
+ * Like `keyEntriesAtHorizon`, but also yields undefined after each short step of other work. The
+ * logs may grow between the steps.
+ */
+export function* keyEntriesInSteps(logs: KeyLogs, { change }: GcHorizon): Iterable<KeyEntry | undefined> {
   const count = logs.countThrough(change)
-  const { store, digestBefore } = logs.segmentAt(count)
+  const { store, digestBefore, first } = logs.segmentAt(count)
   if (digestBefore !== undefined) return yield { type: 'restart', digest: digestBefore }
-  const all = store
-    .keys()
-    .sort(compareText)
-    .map((key) => [key, logs.heightAfter(key, count)] as const)
-    .filter(([, height]) => height > 0)
-  for (const some of inChunks(all, LIMITS.keysPerBatch)) {
+  const { keys, heights, heads, sorted } = yield* readSortedHeads(store, (key) =>
+    store.heightAfter(key, count - first),
+  )
+  for (const some of inChunks(sorted, LIMITS.keysPerBatch)) {
     yield {
       type: 'keys',
-      keys: some.map(([key]) => key),
-      heights: some.map(([, height]) => height),
-      heads: concat(...some.map(([key, height]) => store.headOf(key, height))),
+      keys: some.map((i) => keys[i] ?? ''),
+      heights: some.map((i) => heights[i] ?? 0),
+      heads: concat(...some.map((i) => heads.subarray(HEAD_BYTES * i, HEAD_BYTES * (i + 1)))),
     }
   }
 }

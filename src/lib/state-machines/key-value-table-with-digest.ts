@@ -4,7 +4,8 @@
  */
 import { type Codec, fromCbor, mapOf, object, oneOf, toCbor } from '../base/codec.js'
 import { inChunks } from '../base/collections.js'
-import { finishSteps } from '../base/work-in-steps.js'
+import { finishSteps, type Steps } from '../base/work-in-steps.js'
+import { encodeTableInSteps } from './encode-table-in-steps.js'
 import { SortedKeys } from './sorted-string-set.js'
 import type { StateMachine } from './state-machine.js'
 import { HashTreeDigest } from './table-digest-as-hash-tree.js'
@@ -23,6 +24,7 @@ const PART = 4096
  */
 export class Table<V extends object> {
   readonly #name: string
+  readonly #value: Codec<V>
   readonly #snapshot: Codec<{ table: string; entries: Map<string, V> }>
   readonly #table = new Map<string, Entry<V>>()
   readonly #sorted: SortedKeys | undefined
@@ -37,6 +39,7 @@ export class Table<V extends object> {
   constructor(name: string, key: Codec<string>, value: Codec<V>, { isSorted = false, isIncremental = false } = {}) {
     this.#sorted = isSorted ? new SortedKeys() : undefined
     this.#name = name
+    this.#value = value
     const entries = mapOf(key, value, MAX_ENTRIES)
     this.#snapshot = object({ table: oneOf([name]), entries })
     this.#newDigest = () => (isIncremental ? new HashTreeDigest(name, value) : new FixedBucketsDigest(name, entries))
@@ -114,11 +117,20 @@ export class Table<V extends object> {
    * lazily, and are not affected by later changes to the table.
    */
   parts(): Iterable<Uint8Array> {
+    return this.#encoded(this.#copyEntries())
+  }
+
+  /** Returns steps that encode the current `snapshot`, unaffected by later changes to the table. */
+  captureSnapshot(): Steps<Uint8Array> {
+    return encodeTableInSteps(this.#name, this.#copyEntries(), this.#value)
+  }
+
+  #copyEntries(): [string, V][] {
     const entries: [string, V][] = []
     // A shallow copy is enough: callers may replace a value's fields in place, but do not mutate
     // them.
     for (const { key, value } of this.#table.values()) entries.push([key, { ...value }])
-    return this.#encoded(entries)
+    return entries
   }
 
   *#encoded(entries: readonly [string, V][]): Iterable<Uint8Array> {
@@ -152,7 +164,7 @@ export class Table<V extends object> {
 }
 
 /** The table of each built-in state machine. It is not part of the machines' public interface. */
-const tables = new WeakMap<StateMachine, { readonly slicedDigest: SlicedDigest }>()
+const tables = new WeakMap<StateMachine, Pick<Table<object>, 'captureSnapshot'> & { readonly slicedDigest: SlicedDigest }>()
 
 /** Declares that the digest of a state machine is the digest of this table. */
 export function declareWholeState<V extends object>(machine: StateMachine, table: Table<V>): void {
@@ -162,4 +174,9 @@ export function declareWholeState<V extends object>(machine: StateMachine, table
 /** Returns the sliced form of a built-in state machine's digest, or undefined for a custom one. */
 export function slicedDigestOf(machine: StateMachine): SlicedDigest | undefined {
   return tables.get(machine)?.slicedDigest
+}
+
+/** Captures a built-in state machine's snapshot in steps. Returns undefined for a custom one. */
+export function captureSnapshotOf(machine: StateMachine): Steps<Uint8Array> | undefined {
+  return tables.get(machine)?.captureSnapshot()
 }

@@ -70,7 +70,7 @@ function answers({ signer: { journal }, executor, checkpoints }: Life, txIds: re
     counts: [journal.logs.count, executor.executedBatches, executor.executedTransactions],
     outcomes: txIds.map((txId) => [journal.hasExecuted(txId), executor.outcome(txId)]),
     told: outlinesIn(checkpoints.followSummaries()).flatMap((outline) =>
-      tell(decodeEntry(outline)).map(encodeEntry).map(toHex),
+      [...tell(decodeEntry(outline))].flatMap((entry) => (entry ? [encodeEntry(entry)] : [])).map(toHex),
     ),
   }
 }

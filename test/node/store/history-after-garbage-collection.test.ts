@@ -29,7 +29,9 @@ import { freshSeed } from '../../fresh-seed.js'
 function toldOf(logs: KeyLogs, outlines: readonly Uint8Array[], { change, time }: { change: Id; time: number }) {
   const epochs = { reconfigurations: [{ batchId: change }], isRenewed: true, renewedAt: time }
   const tell = stateSyncEntryFilter({ logs, epochs } as unknown as Journal)
-  const entries = outlines.flatMap((outline) => tell(decodeEntry(outline)).map(encodeEntry))
+  const entries = outlines.flatMap((outline) =>
+    [...tell(decodeEntry(outline))].flatMap((entry) => (entry ? [encodeEntry(entry)] : [])),
+  )
   return { entries, text: entries.map(toHex).sort().join() }
 }
 
@@ -87,7 +89,9 @@ test('each garbage-collection epoch retains what could be submitted again, and r
     const renewal = { change, time }
     for (let i = random.upTo(20); i > 0; i--, time++) execute()
     const leave = retainedEntryFilter({ logs }, renewal)
-    stored = stored.flatMap((outline) => leave(decodeEntry(outline)).map(encodeEntry))
+    stored = stored.flatMap((outline) =>
+      [...leave(decodeEntry(outline))].flatMap((entry) => (entry ? [encodeEntry(entry)] : [])),
+    )
 
     const all = toldOf(logs, whole, renewal)
     assert.is(toldOf(logs, stored, renewal).text, all.text, `seed ${seed}`)

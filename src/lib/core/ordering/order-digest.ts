@@ -12,13 +12,19 @@ import { HEAD_BYTES, type LogStore } from './storage-for-dependency-key-logs.js'
 
 const KEYS_PER_STEP = 512
 
-/**
- * Returns the digest of the logs in a store, each cut to the height that `heightOf` returns. Keys
- * of height 0 are left out. The logs may grow between the steps if `heightOf` stays the same.
- */
-export function* computeOrderDigest(clusterId: Id, store: LogStore, heightOf: (key: string) => number): Steps<Id> {
+/** Keys with the heights and heads of their logs, and their indexes in the order of the keys. */
+interface SortedHeads {
+  keys: string[]
+  heights: number[]
+  heads: Uint8Array
+  sorted: number[]
+}
+
+/** Reads the head of each log at the height that `heightOf` returns, unless that is 0. */
+export function* readSortedHeads(store: LogStore, heightOf: (key: string) => number): Steps<SortedHeads> {
   const { size } = store
   const keys: string[] = []
+  const heights: number[] = []
   const indexes: number[] = []
   const heads = new Uint8Array(HEAD_BYTES * size)
   // Read the heads before sorting, because a store on disk is fastest in its own order.
@@ -27,11 +33,21 @@ export function* computeOrderDigest(clusterId: Id, store: LogStore, heightOf: (k
       const height = heightOf(key)
       if (height === 0) continue
       heads.set(store.headOf(key, height), HEAD_BYTES * keys.length)
+      heights.push(height)
       indexes.push(keys.push(key) - 1)
     }
     yield
   }
   const sorted = yield* sortInSteps(indexes, (a, b) => compareText(keys[a] ?? '', keys[b] ?? ''))
+  return { keys, heights, heads, sorted }
+}
+
+/**
+ * Returns the digest of the logs in a store, each cut to the height that `heightOf` returns. Keys
+ * of height 0 are left out. The logs may grow between the steps if `heightOf` stays the same.
+ */
+export function* computeOrderDigest(clusterId: Id, store: LogStore, heightOf: (key: string) => number): Steps<Id> {
+  const { keys, heads, sorted } = yield* readSortedHeads(store, heightOf)
   const hasher = statementHasher('musig/v1/order-digest', clusterId)
   let writer = new CborWriter()
   writer.list(sorted.length)

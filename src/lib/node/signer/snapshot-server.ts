@@ -18,7 +18,7 @@ import { LIMITS } from '../../core/model/protocol-limits.js'
 import { type StateStatement, stateDigest } from '../../core/model/signed-statement-digests.js'
 import type { KeyLogs } from '../../core/ordering/dependency-key-logs.js'
 import type { Signer } from '../../core/signer.js'
-import { slicedDigestOf } from '../../state-machines/key-value-table-with-digest.js'
+import { captureSnapshotOf, slicedDigestOf } from '../../state-machines/key-value-table-with-digest.js'
 import type { Executor } from '../execution/executor.js'
 import type { AppendOnlyFile } from '../store/append-only-file.js'
 import { StateSyncHistory } from '../store/encode-history-for-state-sync.js'
@@ -289,11 +289,12 @@ export class SnapshotServer {
   *#responseSteps(requests: HistoryRequests, history: StateSyncHistory): Steps<void> {
     const [states, snapshots] = [[...requests.states], [...requests.snapshots]]
     let offer = snapshots.length > 0 ? this.#reusableOffer(history) : undefined
-    const state = snapshots.length > 0 && !offer ? this.#takeSnapshot(history) : undefined
-    if (states.length > 0 || state) {
+    const captured = snapshots.length > 0 && !offer ? this.#captureSnapshot() : undefined
+    if (states.length > 0 || captured) {
       const statement = yield* this.#statement(requests, history)
       for (const [peer, from] of states) this.#sendState(peer, from, statement)
-      if (state) offer = this.#cacheSnapshot(statement, history, state)
+      const state = captured instanceof Uint8Array ? captured : captured && (yield* captured)
+      if (state && this.#fitsLimit(history, state)) offer = this.#cacheSnapshot(statement, history, state)
     }
     if (offer) for (const peer of snapshots) this.#options.send(peer, offer)
     for (const [peer] of states) requests.states.delete(peer)
@@ -335,19 +336,20 @@ export class SnapshotServer {
     return newest.offer
   }
 
-  /** Returns the state machine's snapshot, or undefined if there is none that can be sent. */
-  #takeSnapshot(history: StateSyncHistory): Uint8Array | undefined {
+  /** Returns the state machine's snapshot or the steps that encode it, if it has a snapshot. */
+  #captureSnapshot(): Uint8Array | Steps<Uint8Array> | undefined {
     const { executor, warn } = this.#options
     const { machine } = executor
-    const state = machine.offer ? machine.offer() : machine.snapshot()
-    if (!state) {
-      warn('a peer requested a snapshot, but the state machine does not create snapshots')
-      return undefined
-    }
+    const captured = captureSnapshotOf(machine) ?? (machine.offer ? machine.offer() : machine.snapshot())
+    if (!captured) warn('a peer requested a snapshot, but the state machine does not create snapshots')
+    return captured
+  }
+
+  #fitsLimit(history: StateSyncHistory, state: Uint8Array): boolean {
     const bytes = history.file.length + state.length
-    if (bytes <= LIMITS.snapshotBytes) return state
-    warn(`a peer requested a snapshot, but it would have ${bytes} bytes and the limit is ${LIMITS.snapshotBytes}`)
-    return undefined
+    if (bytes <= LIMITS.snapshotBytes) return true
+    this.#options.warn(`a peer requested a snapshot, but it would have ${bytes} bytes and the limit is ${LIMITS.snapshotBytes}`)
+    return false
   }
 
   /** Keeps a snapshot for peers to fetch, and returns its offer. */

@@ -12,11 +12,14 @@ import {
 import { framed } from '../../learner/snapshot-parser.js'
 import type { Executor } from '../execution/executor.js'
 import type { AppendOnlyFile } from './append-only-file.js'
+import type { HistoryFilter } from './history-after-garbage-collection.js'
 
 export class StateSyncHistory {
   readonly digest: HistoryDigest
   /** The number of executed batches that this history covered when `advance` last caught up. */
   batches = 0
+  /** The rest of the entries of the summary that was read last. */
+  #entries: Iterator<HistoryEntry | undefined> = [].values()
 
   /**
    * `next` returns the store's next batch summary, if there is one. `convert` converts a history
@@ -26,7 +29,7 @@ export class StateSyncHistory {
     clusterId: Id,
     readonly file: AppendOnlyFile,
     private readonly next: () => Uint8Array | undefined,
-    private readonly convert: (entry: HistoryEntry) => HistoryEntry[],
+    private readonly convert: HistoryFilter,
   ) {
     this.digest = new HistoryDigest(clusterId)
   }
@@ -36,14 +39,22 @@ export class StateSyncHistory {
    * now up to date.
    */
   advance({ executedBatches }: Executor, shouldYield: () => boolean): boolean {
-    for (let summary = this.next(); summary; summary = this.next()) {
-      for (const entry of this.convert(decodeEntry(summary)).map(encodeEntry)) {
-        this.digest.add(entry)
-        this.file.append(framed(entry))
+    for (;;) {
+      for (let step = this.#entries.next(); !step.done; step = this.#entries.next()) {
+        if (step.value) this.#append(encodeEntry(step.value))
+        if (shouldYield()) return false
       }
+      const summary = this.next()
+      if (!summary) break
+      this.#entries = this.convert(decodeEntry(summary))[Symbol.iterator]()
       if (shouldYield()) return false
     }
     this.batches = executedBatches
     return true
+  }
+
+  #append(entry: Uint8Array): void {
+    this.digest.add(entry)
+    this.file.append(framed(entry))
   }
 }

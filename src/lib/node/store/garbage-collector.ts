@@ -101,7 +101,11 @@ export class GarbageCollector {
       while (!this.#isStopped && !hashUntil(performance.now() + HASHING_MS)) await yieldPoint()
       const retain = retainedEntryFilter(signer.journal, horizon)
       for (let number = 0; number < summaryCount && !this.#isStopped; await yieldPoint())
-        for (const entry of retain(decodeEntry(summaries.get(number++)))) retained.put(encodeEntry(entry))
+        for (const entry of retain(decodeEntry(summaries.get(number++)))) {
+          if (entry) retained.put(encodeEntry(entry))
+          if (this.#isStopped) break
+          await yieldPoint()
+        }
       // Under retention, the next start repeats the whole step, so that no collection is skipped.
       if (this.#isStopped) return this.#hasRetention ? undefined : prune(summaries, summaryCount)
       await prune(retained, retained.length)

@@ -8,21 +8,24 @@ import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { type HistoryEntry, retainedHistoryEntries, rowsOf } from '../../core/journal/execution-history-entries.js'
 import type { Journal } from '../../core/journal/journal.js'
-import { type GcHorizon, horizonEntryOf, keyEntriesAtHorizon } from '../../memory/garbage-collection.js'
+import { type GcHorizon, horizonEntryOf, keyEntriesInSteps } from '../../memory/garbage-collection.js'
+
+/**
+ * Converts a history entry to any number of entries. The result may be long to compute, so it also
+ * yields undefined wherever the caller may pause.
+ */
+export type HistoryFilter = (entry: HistoryEntry) => Iterable<HistoryEntry | undefined>
 
 /**
  * Returns a function that maps each history entry to the entries that remain of it after garbage
  * collection. Call that function with the entries in order.
  */
-export function retainedEntryFilter(
-  journal: Pick<Journal, 'logs' | 'epochs'>,
-  horizon: GcHorizon,
-): (entry: HistoryEntry) => HistoryEntry[] {
+export function retainedEntryFilter(journal: Pick<Journal, 'logs' | 'epochs'>, horizon: GcHorizon): HistoryFilter {
   /**
    * The entries with the length and hash of each dependency key's log are output first. `keys` is
    * an iterator that the first call below exhausts, so they are output only once.
    */
-  const keys = keyEntriesAtHorizon(journal.logs, horizon)
+  const keys = keyEntriesInSteps(journal.logs, horizon)
   let [discardedCount, isBefore] = [0, true]
   const listed = reconfigurationsToKeep(journal.epochs, horizon)
   /** An expiry of 0 stands for none. */
@@ -44,7 +47,11 @@ export function retainedEntryFilter(
     const transactions = kept.length < indexes.length ? rowsOf(entry.transactions, kept) : entry.transactions
     return [{ type: 'before', id: entry.id, transactions }]
   }
-  return (entry) => (isBefore ? [...keys, ...retain(entry)] : [entry])
+  return function* (entry) {
+    if (!isBefore) return yield entry
+    yield* keys
+    yield* retain(entry)
+  }
 }
 
 /**
@@ -64,17 +71,17 @@ function reconfigurationsToKeep(epochs: Journal['epochs'], { change, time }: GcH
  * entries. The function throws `NOT_FOUND` if this signer started from an older snapshot that lacks
  * the expiry times of transactions.
  */
-export function stateSyncEntryFilter(journal: Journal): (entry: HistoryEntry) => HistoryEntry[] {
+export function stateSyncEntryFilter(journal: Journal): HistoryFilter {
   const { epochs } = journal
   const reconfigurationId = epochs.isRenewed ? epochs.reconfigurations.at(-1)?.batchId : undefined
   const retain =
     reconfigurationId && retainedEntryFilter(journal, { change: reconfigurationId, time: epochs.renewedAt })
-  return (entry) => {
+  return function* (entry) {
     if ('transactions' in entry && entry.transactions.expiries.length < entry.transactions.indexes.length)
       throw new MusigError(
         'NOT_FOUND',
         `this signer does not know when the transactions of batch ${entry.id} expire, because it started from a snapshot of an older version`,
       )
-    return (retain ? retain(entry) : [entry]).flatMap(retainedHistoryEntries)
+    for (const one of retain ? retain(entry) : [entry]) yield* one ? retainedHistoryEntries(one) : [undefined]
   }
 }
