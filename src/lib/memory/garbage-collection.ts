@@ -60,9 +60,7 @@ export function* keyEntriesInSteps(logs: KeyLogs, { change }: GcHorizon): Iterab
   const count = logs.countThrough(change)
   const { store, digestBefore, first } = logs.segmentAt(count)
   if (digestBefore !== undefined) return yield { type: 'restart', digest: digestBefore }
-  const { keys, heights, heads, sorted } = yield* readSortedHeads(store, (key) =>
-    store.heightAfter(key, count - first),
-  )
+  const { keys, heights, heads, sorted } = yield* readSortedHeads(store, (key) => store.heightAfter(key, count - first))
   for (const some of inChunks(sorted, LIMITS.keysPerBatch)) {
     yield {
       type: 'keys',

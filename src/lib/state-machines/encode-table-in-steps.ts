@@ -8,7 +8,11 @@ import type { Steps } from '../base/work-in-steps.js'
 const ENTRIES_PER_STEP = 256
 
 /** Returns the same bytes as `Table.snapshot`. The entries must not change between the steps. */
-export function* encodeTableInSteps<V>(name: string, entries: readonly [string, V][], value: Codec<V>): Steps<Uint8Array> {
+export function* encodeTableInSteps<V>(
+  name: string,
+  entries: readonly [string, V][],
+  value: Codec<V>,
+): Steps<Uint8Array> {
   const sorted = yield* sortInSteps(entries, (a, b) => compareKeys(a[0], b[0]))
   const start = new CborWriter()
   start.map(2)

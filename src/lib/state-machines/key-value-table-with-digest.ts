@@ -164,7 +164,10 @@ export class Table<V extends object> {
 }
 
 /** The table of each built-in state machine. It is not part of the machines' public interface. */
-const tables = new WeakMap<StateMachine, Pick<Table<object>, 'captureSnapshot'> & { readonly slicedDigest: SlicedDigest }>()
+const tables = new WeakMap<
+  StateMachine,
+  Pick<Table<object>, 'captureSnapshot'> & { readonly slicedDigest: SlicedDigest }
+>()
 
 /** Declares that the digest of a state machine is the digest of this table. */
 export function declareWholeState<V extends object>(machine: StateMachine, table: Table<V>): void {

@@ -27,7 +27,7 @@ import { freshSeed } from '../../fresh-seed.js'
  * of their order.
  */
 function toldOf(logs: KeyLogs, outlines: readonly Uint8Array[], { change, time }: { change: Id; time: number }) {
-  const epochs = { reconfigurations: [{ batchId: change }], isRenewed: true, renewedAt: time }
+  const epochs = { manifests: [], reconfigurations: [{ batchId: change }], isRenewed: true, renewedAt: time }
   const tell = stateSyncEntryFilter({ logs, epochs } as unknown as Journal)
   const entries = outlines.flatMap((outline) =>
     [...tell(decodeEntry(outline))].flatMap((entry) => (entry ? [encodeEntry(entry)] : [])),
@@ -88,7 +88,10 @@ test('each garbage-collection epoch retains what could be submitted again, and r
     logs.beginEpoch(change)
     const renewal = { change, time }
     for (let i = random.upTo(20); i > 0; i--, time++) execute()
-    const leave = retainedEntryFilter({ logs }, renewal)
+    const leave = retainedEntryFilter(
+      { logs, epochs: { manifests: [], reconfigurations: [] } } as unknown as Journal,
+      renewal,
+    )
     stored = stored.flatMap((outline) =>
       [...leave(decodeEntry(outline))].flatMap((entry) => (entry ? [encodeEntry(entry)] : [])),
     )

@@ -348,7 +348,9 @@ export class SnapshotServer {
   #fitsLimit(history: StateSyncHistory, state: Uint8Array): boolean {
     const bytes = history.file.length + state.length
     if (bytes <= LIMITS.snapshotBytes) return true
-    this.#options.warn(`a peer requested a snapshot, but it would have ${bytes} bytes and the limit is ${LIMITS.snapshotBytes}`)
+    this.#options.warn(
+      `a peer requested a snapshot, but it would have ${bytes} bytes and the limit is ${LIMITS.snapshotBytes}`,
+    )
     return false
   }
 
