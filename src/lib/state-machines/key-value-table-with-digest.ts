@@ -46,6 +46,10 @@ export class Table<V extends object> {
     this.#digest = this.#newDigest()
   }
 
+  get size(): number {
+    return this.#table.size
+  }
+
   get(key: string): V | undefined {
     return this.#table.get(key)?.value
   }
@@ -166,7 +170,7 @@ export class Table<V extends object> {
 /** The table of each built-in state machine. It is not part of the machines' public interface. */
 const tables = new WeakMap<
   StateMachine,
-  Pick<Table<object>, 'captureSnapshot'> & { readonly slicedDigest: SlicedDigest }
+  Pick<Table<object>, 'captureSnapshot' | 'size'> & { readonly slicedDigest: SlicedDigest }
 >()
 
 /** Declares that the digest of a state machine is the digest of this table. */
@@ -177,6 +181,11 @@ export function declareWholeState<V extends object>(machine: StateMachine, table
 /** Returns the sliced form of a built-in state machine's digest, or undefined for a custom one. */
 export function slicedDigestOf(machine: StateMachine): SlicedDigest | undefined {
   return tables.get(machine)?.slicedDigest
+}
+
+/** Returns the number of entries in a built-in state machine, or undefined for a custom one. */
+export function entryCountOf(machine: StateMachine): number | undefined {
+  return tables.get(machine)?.size
 }
 
 /** Captures a built-in state machine's snapshot in steps. Returns undefined for a custom one. */

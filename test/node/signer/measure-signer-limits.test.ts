@@ -26,7 +26,14 @@ test('a small signer reports its usage, also after a restart, and has no warning
     signer = await startSigner(files, 0)
     assert.ok(await coversState())
     assert.ok((await used('snapshot-size')) < 1.1 * DOCUMENTS * DOCUMENT_BYTES)
-    const counts = ['keys', 'key-log-entries', 'retained-batches', 'retained-transactions', 'total-batches']
+    const counts = [
+      'keys',
+      'key-log-entries',
+      'state-entries',
+      'retained-batches',
+      'retained-transactions',
+      'total-batches',
+    ]
     for (const limit of counts) assert.is(await used(limit), DOCUMENTS, limit)
     assert.ok((await used('unbounded-store')) > DOCUMENTS * DOCUMENT_BYTES)
     assert.is(await used('version-1-keys'), -1, 'no node of an earlier release is linked')

@@ -4,6 +4,7 @@ import { getHeapStatistics } from 'node:v8'
 import type { Journal } from '../../core/journal/journal.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { compactKeyLogsOf } from '../../memory/memory-efficient-dependency-key-logs.js'
+import { entryCountOf } from '../../state-machines/key-value-table-with-digest.js'
 import type { Executor } from '../execution/executor.js'
 import { MAX_BYTES } from '../store/checkpoint-files.js'
 import type { PruningBlocker } from '../store/pruning-blockers.js'
@@ -33,8 +34,8 @@ const MAX_BLOCKED_SECONDS = 60
 export function nodeLimitMeasures({ folder, journal, executor, checkpoints }: MeasuredNode): LimitMeasure[] {
   return [
     () => {
-      const { total, free } = diskSpaceOf(folder)
-      return [usageOf('disk-space', total - free, total)]
+      const { used, free } = diskSpaceOf(folder)
+      return [usageOf('disk-space', used, used + free)]
     },
     () => {
       const heap = getHeapStatistics()
@@ -55,6 +56,10 @@ export function nodeLimitMeasures({ folder, journal, executor, checkpoints }: Me
         usageOf('reconfigurations', epochs.chain.length, LIMITS.changesTold),
       ]
     },
+    () => {
+      const entries = entryCountOf(executor.machine)
+      return entries === undefined ? [] : [usageOf('state-entries', entries, MAP_ENTRIES)]
+    },
     () =>
       (checkpoints?.blockers ?? []).map((blocker) =>
         usageOf(
@@ -73,8 +78,8 @@ function describeBlocker({ kind, name }: PruningBlocker, { manifest }: Journal):
   return `${kind} “${kind === 'signer' ? (manifest.signers[Number(name)]?.name ?? name) : name}”`
 }
 
-/** Returns the size of a folder's file system, and the space that a user can still fill. */
-export function diskSpaceOf(folder: string): { total: number; free: number } {
-  const { bsize, blocks, bavail } = statfsSync(folder)
-  return { total: bsize * blocks, free: bsize * bavail }
+/** Returns the bytes in use on a folder's file system, and the bytes that a user can still fill. */
+export function diskSpaceOf(folder: string): { used: number; free: number } {
+  const { bsize, blocks, bfree, bavail } = statfsSync(folder)
+  return { used: bsize * (blocks - bfree), free: bsize * bavail }
 }
