@@ -177,7 +177,7 @@ function wellFormed({ signers, outdatedPeers, version1Problem: problem }: Signer
 }
 
 /** Returns the public keys in hex of the signers that are known to lack version 2. */
-export function outdatedSignersOf({ signers }: Manifest, reports: readonly Report[]): Set<string> {
+function outdatedSignersOf({ signers }: Manifest, reports: readonly Report[]): Set<string> {
   function isKnownOutdated(key: string): boolean {
     const own = reports.find(({ publicKey }) => publicKey === key)?.isOutdated
     if (own !== undefined) return own
