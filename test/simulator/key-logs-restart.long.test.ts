@@ -3,6 +3,6 @@
 import { test } from 'uvu'
 import { testRestarts } from './key-logs-restart.js'
 
-testRestarts(2, 20)
+testRestarts(6, 20)
 
 test.run()

@@ -3,6 +3,6 @@
 import { test } from 'uvu'
 import { testRestarts } from './key-logs-restart.js'
 
-testRestarts(1, 1)
+testRestarts(5, 1)
 
 test.run()

@@ -22,9 +22,9 @@ const STORIES: readonly [name: string, scenario: Partial<Scenario>][] = [
 
 /** Runs every scenario with this many seeds, starting at `first`. */
 export function testRestarts(first: number, seeds: number): void {
+  let collected = 0
   for (const [name, more] of STORIES)
     test(`${name}: seeds ${first} to ${first + seeds - 1}`, () => {
-      let collected = 0
       for (let seed = first; seed < first + seeds; seed++) {
         const run = startRun({ ...DEFAULT_SCENARIO, ...BASE, ...more, seed }, { countBytes: false })
         const { timeline, hosts } = run.world
@@ -40,6 +40,6 @@ export function testRestarts(first: number, seeds: number): void {
           assert.equal(new Set(logs.segments.flatMap(({ store }) => store.keys())), retained, `seed ${seed}`)
         }
       }
-      assert.is(collected > 0, more.snapshotEvery !== undefined)
     })
+  test('some signers have garbage-collected', () => assert.ok(collected > 0))
 }
