@@ -27,7 +27,11 @@ test('old keys go, their heights still increase, and all digests agree after a r
   await cluster('up', '-n', '4', '--pack', '4', '--snapshot-every', '2', '--machine', 'append/2', '--cluster', NAME)
   const client = clientOf(NAME)
   const heightOf = async (key: string) => {
-    const transaction = newTransaction(await client.manifest(), { deps: [key], payload: Uint8Array.of(1), expiresIn: 50 })
+    const transaction = newTransaction(await client.manifest(), {
+      deps: [key],
+      payload: Uint8Array.of(1),
+      expiresIn: 50,
+    })
     return (await client.submit(transaction, { timeoutMs: LIMIT_MS })).position[key] ?? 0
   }
   const isListed = async () => (await heightOf('steady')) > 0 && summaries().includes('early-key')
