@@ -23,7 +23,7 @@ test('under load, one signer starts an epoch per period, and an idle cluster sto
 test('epochs continue while n − q signers are down and the others restart in turn', () => {
   const { until, run } = watch({})
   const { faultInjector, hosts } = run.world
-  faultInjector.plan([{ type: 'crash', signer: 0, atMs: 1, backAfterMs: null }])
+  faultInjector.plan([{ type: 'crash', signer: 0, atMs: 1, atRelease: null, backAfterMs: null }])
   for (let second = 2; second < 60; second += 2) {
     until(second)
     const host = hosts[1 + ((second / 2) % 4)]

@@ -24,7 +24,7 @@ test('without a quorum of correct clocks, a transaction waits until a clock is c
     { txs: 0 },
     tampered(() => wrong),
   )
-  run.world.faultInjector.plan([{ type: 'crash', signer: 1, atMs: 1, backAfterMs: null }])
+  run.world.faultInjector.plan([{ type: 'crash', signer: 1, atMs: 1, atRelease: null, backAfterMs: null }])
   const txId = submit(2, transactionWith(START + 50))
   assert.equal([until(15).length, journal(2).hasExecuted(txId)], [0, false])
   offset = 0

@@ -56,7 +56,17 @@ const record = await createCluster(
   folder,
   {
     ...{ n: 5, tolerance: '1/2', machine: 'documents', machineFile: undefined, tree: 'random', fanout: 2 },
-    ...{ deltaMs: 0, regions: [], distanceMs: 0, pack: 1, liars: [], batchSize: 8, snapshotEvery: 0, seed: 'a' },
+    ...{
+      deltaMs: 0,
+      regions: [],
+      distanceMs: 0,
+      pack: 1,
+      liars: [],
+      batchSize: 8,
+      snapshotEvery: 0,
+      retentionSeconds: 0,
+      seed: 'a',
+    },
   },
   servers.map((server) => (server.address() as AddressInfo).port),
   crypto,
