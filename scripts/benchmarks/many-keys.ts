@@ -27,7 +27,7 @@ const { values } = parseArgs({
     /** A built-in state machine, optionally with a version, as in `documents/3`. */
     machine: { type: 'string', default: 'append' },
     keys: { type: 'string', default: '1000,100000,1000000' },
-    pause: { type: 'string', default: '1' },
+    pause: { type: 'string', default: '2' },
     /** More flags for `cluster up`, separated by spaces, as in `--up="--snapshot-every 100"`. */
     up: { type: 'string', default: '' },
     json: { type: 'boolean', default: false },

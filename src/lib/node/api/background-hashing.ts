@@ -12,8 +12,12 @@ import type { DeferredHashing } from '../../base/work-in-steps.js'
 const POLL_INTERVAL_MS = 250
 /** The process counts as busy from this event loop utilization on. */
 const MAX_UTILIZATION = 0.5
-/** How long hashing runs before it yields, in milliseconds. */
+/**
+ * How long hashing runs before it yields, in milliseconds, and (below) how long if short slices do
+ * not keep up with the batches.
+ */
 const SLICE_MS = 5
+const CATCH_UP_SLICE_MS = 20
 
 /** Deferred hashing of one node. */
 export interface HashingTask {
@@ -29,6 +33,7 @@ export interface HashingTask {
 const tasks = new Set<HashingTask>()
 let timer: NodeJS.Timeout | undefined
 let lastUtilization = performance.eventLoopUtilization()
+let isBusy = false
 let isWorking = false
 
 /** Works on the given tasks in the background. Returns a function that stops it. */
@@ -47,23 +52,28 @@ export function hashInBackground(own: readonly HashingTask[]): () => void {
 async function poll(): Promise<void> {
   const { utilization } = performance.eventLoopUtilization(lastUtilization)
   lastUtilization = performance.eventLoopUtilization()
+  isBusy = utilization >= MAX_UTILIZATION
   if (isWorking) return
   isWorking = true
-  // A task leaves the round once it has caught up, so that the round ends although batches arrive.
-  const due = new Set(tasks)
-  while (due.size > 0)
-    for (const task of due) {
-      if (!tasks.has(task) || hashSlice(task, utilization >= MAX_UTILIZATION)) due.delete(task)
+  for (let isBehind = true; isBehind; ) {
+    isBehind = false
+    for (const task of tasks) {
+      if (!isDue(task)) continue
+      if (!hashSlice(task)) isBehind = true
       await yieldToEventLoop()
     }
+  }
   isWorking = false
 }
 
-/** Hashes for one time slice. Returns true once the task is no longer behind. */
-function hashSlice({ work, maxUnhashed }: HashingTask, isBusy: boolean): boolean {
+function isDue({ work, maxUnhashed }: HashingTask): boolean {
+  return (work()?.unhashed ?? 0) > (isBusy ? maxUnhashed : 0)
+}
+
+/** Hashes for one time slice, and returns whether nothing is left. */
+function hashSlice({ work, maxUnhashed }: HashingTask): boolean {
   const hashing = work()
-  const allowed = isBusy ? maxUnhashed : 0
-  if (!hashing || hashing.unhashed <= allowed) return true
-  const end = performance.now() + SLICE_MS
+  if (!hashing) return true
+  const end = performance.now() + (hashing.unhashed > 2 * maxUnhashed ? CATCH_UP_SLICE_MS : SLICE_MS)
   return hashing.hash(() => performance.now() >= end)
 }
