@@ -31,10 +31,10 @@ export class RetentionCluster {
     this.client = new Client({ addresses: files.addresses, token: TOKEN })
   }
 
-  /** Creates the files of five signers. The caller starts them. */
-  static async create(retentionSeconds: number, deltaMs = 0): Promise<RetentionCluster> {
+  /** Creates the files of `n` signers. The caller starts them. */
+  static async create(n: number, retentionSeconds: number, deltaMs = 0): Promise<RetentionCluster> {
     return new RetentionCluster(
-      await clusterFiles(5, 'retention', undefined, deltaMs, { retentionSeconds, machine: 'append' }),
+      await clusterFiles(n, 'retention', undefined, deltaMs, { retentionSeconds, machine: 'append' }),
     )
   }
 
@@ -78,8 +78,13 @@ export class RetentionCluster {
     holds: (status: Awaited<ReturnType<Client['status']>>) => boolean,
   ): Promise<void> {
     const lastLines = () => this.log.filter((line) => line.includes(`"index":${index}`)).slice(-15)
-    const describe = () => `signer ${index} ${what}\n${lastLines().join('')}`
-    await until(describe, async () => holds(await this.status(index)), LIMIT_MS, 200)
+    let seen = ''
+    const check = async () => {
+      const status = await this.status(index)
+      seen = JSON.stringify([status.health, status.executed, status.pruned, status.sinks])
+      return holds(status)
+    }
+    await until(() => `signer ${index} ${what}: ${seen}\n${lastLines().join('')}`, check, LIMIT_MS, 500)
   }
 
   /** Executes one transaction through a signer. It retries, because links close at each epoch. */

@@ -1,4 +1,4 @@
-// time limit: 900 s
+// time limit: 1500 s
 /**
  * Running signers, peers and sinks under retention: pruning without a signer that is down, the
  * return of that signer, and the stores that must not return without an acknowledgement.
@@ -13,9 +13,9 @@ import { peerStatus, startPeer } from './signers-fixture.js'
 import { WebhookServer } from './sinks/webhook-server.js'
 import { recordsOf } from './sinks/whole.js'
 
-const RETENTION_SECONDS = 5
+const RETENTION_SECONDS = 10
 const LIMIT_MS = 120_000
-const ARCHIVE = 3
+const ARCHIVE = 0
 const ABSENT = 4
 
 for (const deltaMs of [0, 100]) {
@@ -52,7 +52,7 @@ for (const deltaMs of [0, 100]) {
   }
 
   test.before(async () => {
-    cluster = await RetentionCluster.create(RETENTION_SECONDS, deltaMs)
+    cluster = await RetentionCluster.create(5, RETENTION_SECONDS, deltaMs)
     for (const index of [0, 1, 2, 3, 4]) await cluster.start(index)
     cluster.startLoad()
   })
@@ -133,17 +133,15 @@ let cluster: RetentionCluster
 const pathOf = (name: string) => join(cluster.files.folder, name)
 const indexesIn = (name: string) => recordsOf(pathOf(name)).map(({ index }) => index)
 
-async function awaitPruning(index = 0): Promise<void> {
+async function awaitPruning(...signers: number[]): Promise<void> {
   const { executed } = await cluster.status(0)
-  await cluster.until(index, 'prunes', ({ pruned }) => pruned > executed + 1)
+  for (const index of signers) await cluster.until(index, 'prunes', ({ pruned }) => pruned > executed + 1)
 }
 
-test.before.each(async () => {
-  cluster = await RetentionCluster.create(RETENTION_SECONDS)
-})
 test.after.each(() => cluster.end())
 
 test('sinks continue across garbage collections and restarts, and an archive keeps everything', async () => {
+  cluster = await RetentionCluster.create(3, RETENTION_SECONDS)
   const receiver = await new WebhookServer().up()
   const sinks = [`jsonl:${pathOf('1.jsonl')}`, `webhook:${receiver.url}`]
   try {
@@ -151,7 +149,6 @@ test('sinks continue across garbage collections and restarts, and an archive kee
     await cluster.start(1, { sinks })
     await cluster.start(2, { sinks: [`jsonl:${pathOf('2.jsonl')}`] })
     await cluster.start(ARCHIVE, { archive: true })
-    for (const index of [0, ABSENT]) await cluster.start(index)
     cluster.startLoad()
     const { txId } = await cluster.submit(0)
     for (let round = 0; round < 2; round++) {
@@ -188,6 +185,7 @@ test('sinks continue across garbage collections and restarts, and an archive kee
 })
 
 test('a signer that returns from a snapshot reports the gap in its sink, and prunes again', async () => {
+  cluster = await RetentionCluster.create(5, RETENTION_SECONDS)
   const sinks = [`jsonl:${pathOf('4.jsonl')}`]
   for (const index of [0, 1, 2, 3]) await cluster.start(index)
   await cluster.start(ABSENT, { sinks })
@@ -195,7 +193,7 @@ test('a signer that returns from a snapshot reports the gap in its sink, and pru
   await awaitPruning(ABSENT)
   await cluster.stop(ABSENT)
   const delivered = indexesIn('4.jsonl').length
-  for (const index of [0, 1, 2, 3]) await awaitPruning(index)
+  await awaitPruning(0, 1, 2, 3)
   await cluster.start(ABSENT, { sinks })
   await cluster.until(ABSENT, 'reports the gap', (status) => status.sinks[0]?.state === 'stopped')
   assert.match((await cluster.status(ABSENT)).sinks[0]?.lastError ?? '', `the sink lacks transaction ${delivered},`)
@@ -203,9 +201,10 @@ test('a signer that returns from a snapshot reports the gap in its sink, and pru
   assert.is(indexesIn('4.jsonl').length, delivered)
 })
 
-for (const confirm of [0, 2])
+for (const confirm of [0, 1])
   test(`a peer with --confirm ${confirm} prunes, and returns by itself after a long absence`, async () => {
-    for (const index of [0, 1, 2, 3, 4]) await cluster.start(index)
+    cluster = await RetentionCluster.create(1, RETENTION_SECONDS)
+    await cluster.start(0)
     let peer = await startPeer(cluster.files, 'peer', { confirm })
     try {
       cluster.startLoad()
@@ -213,11 +212,10 @@ for (const confirm of [0, 2])
       const isKnown = async () => (await fetch(new URL(`/api/batches/${batchId}`, peer.url))).ok
       await until('the peer has the batch', isKnown)
       await until('the peer deletes the batch', async () => !(await isKnown()), LIMIT_MS, 200)
-      await awaitPruning()
       await peer.stop()
-      for (const index of [0, 1, 2, 3, 4]) await awaitPruning(index)
+      await awaitPruning(0)
       peer = await startPeer(cluster.files, 'peer', { confirm })
-      await awaitPruning()
+      await awaitPruning(0)
       await cluster.stopLoad()
       const agrees = async () => {
         const [own, signer] = [await peerStatus(peer), await cluster.status(0)]

@@ -32,7 +32,7 @@ export interface StateSyncOptions extends LearnerOptions {
   /** The manifest that assigns signer indexes to links. Defaults to the genesis manifest. */
   links?: Manifest
   /**
-   * Called when a signer proves a current manifest that differs from the one that the links use.
+   * Called when a signer proves a current manifest for which the links must be opened again.
    */
   onNewManifest?: (manifest: Manifest, signer: number) => void
 }
@@ -217,7 +217,7 @@ export class StateSync implements Steppable {
     const { manifest, links = manifest, onNewManifest } = this.#options
     this.#rejectIfMalformed(signer, () => {
       chain.verify(this.#ctx.crypto, message)
-      if (chain.manifest.manifestId !== links.manifestId) onNewManifest?.(chain.manifest, signer)
+      if (!servesLinks(links, chain.manifest)) onNewManifest?.(chain.manifest, signer)
     })
   }
 
@@ -374,6 +374,17 @@ export class StateSync implements Steppable {
   #stopWaiting(): void {
     for (const name of ['choose', 'offer', 'part', 'fetch']) this.#ctx.timers.clear(name)
   }
+}
+
+/**
+ * Whether links that were opened under one manifest can be used under the current one. Under
+ * retention most epochs keep the signers, and opening the links again would only lose time.
+ */
+function servesLinks(links: Manifest, current: Manifest): boolean {
+  if (links.retentionSeconds === undefined) return links.manifestId === current.manifestId
+  const keysOf = ({ signers }: Manifest) =>
+    signers.map(({ publicKey, linkKey }) => toHex(publicKey) + toHex(linkKey)).join()
+  return keysOf(links) === keysOf(current)
 }
 
 /**

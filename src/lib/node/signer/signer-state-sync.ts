@@ -138,8 +138,8 @@ export class SignerStateSync {
         this.#restartAttempt()
       },
       persistSnapshot: async (makeBase, { epoch, rootSigners }) => {
-        // The signer's index is known only in the epoch of the links, so assume the worst in another.
-        const hasOwnBatch = epoch !== links.epoch || rootSigners.has(signerIndexOf(links, config.key.publicKey))
+        // The snapshot's epoch has the signers of `links`, or this attempt would have been restarted.
+        const hasOwnBatch = rootSigners.has(signerIndexOf(links, config.key.publicKey))
         confirmed({ makeBase, epoch, hasOwnBatch })
       },
       done: () => {},
