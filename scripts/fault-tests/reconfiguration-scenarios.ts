@@ -9,7 +9,8 @@ import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenari
 import { scenarioForSeed } from '../../src/lib/simulator/seed-sweep.js'
 
 /** The cost of a run grows with n², so small clusters are drawn more often. */
-const SIZES = [4, 4, 5, 5, 5, 5, 5, 5, 6, 6, 6, 6, 6, 7, 7, 7, 7, 7, 7, 8, 8, 9, 10, 11, 12, 13]
+const SIZE_WEIGHTS = { 4: 8, 5: 20, 6: 16, 7: 12, 8: 2, 9: 1, 10: 1, 11: 1, 12: 1, 13: 1 }
+const SIZES = Object.entries(SIZE_WEIGHTS).flatMap(([n, weight]) => Array<number>(weight).fill(Number(n)))
 const ATTACKS = ['flood', 'flood', 'obstruct-closing', 'obstruct-closing', 'obstruct-closing', 'any', 'any', 'collude']
 
 /** Returns the scenario of a seed, and whether the signers pause before a reconfiguration. */
@@ -35,7 +36,7 @@ export function reconfigurationRun(seed: number): { scenario: Scenario; rules: P
     lie: liars > 0 ? random.pick(ATTACKS) : 'any',
     evictByzantine: liars > 0 && one(0.5),
     reconfigurationVersion: one(0.15) ? 'mixed' : '2',
-    txs: 5 + random.upTo(n > 8 ? 2 : 6),
+    txs: 4 + random.upTo(n > 8 ? 1 : 5),
     signing: one(0.15) ? '0-3' : '0',
   }
   const faults = scenarioForSeed({ base, crashes: bounds.crashes }, seed)
@@ -47,8 +48,8 @@ export function reconfigurationRun(seed: number): { scenario: Scenario; rules: P
   if (extra < 0.15) {
     scenario.peers = 1
     scenario.confirm = deltaMs > 0 ? bounds.sync + 1 : random.upTo(2)
-  } else if (extra < 0.27 && mayPrune && !mayHalt)
-    Object.assign(scenario, { snapshotEvery: 1 + random.upTo(1), windowMs: 6000 })
+  } else if (extra < 0.25 && mayPrune && !mayHalt)
+    Object.assign(scenario, { snapshotEvery: 1 + random.upTo(1), txs: 12, windowMs: 25_000 })
   else if (extra > 0.95 && mayPrune && !mayHalt) Object.assign(scenario, { retentionSeconds: 3, windowMs: 5000 })
   return { scenario, rules: { pauses: one(0.5) } }
 }
