@@ -98,7 +98,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the cluster has executed {{ $value | humanize }} batches"
-          description: this count never decreases, so plan to move the application to a new cluster
+          description: the height of a busy key can overflow; give the cluster a retention period, which removes the limit
       - alert: MusigReconfigurations
         expr: musig_limit_used{limit="reconfigurations"} >= musig_limit_warning_threshold{limit="reconfigurations"}
         for: 5m

@@ -94,4 +94,17 @@ test('a transaction that other signers added to the shared id table does not cou
   assert.is(other.upTo(2).has(first.txIds[0] ?? ''), false)
 })
 
+both('a rollback keeps the right transactions after more than 2^32 batches', (executed) => {
+  const first = 2 ** 32 - 4
+  const txIds = Array.from({ length: 6 }, (_, i) => `0${i}`.repeat(32))
+  for (const [i, txId] of txIds.entries()) executed.add([txId], first + i)
+  for (let count = 0; count <= txIds.length; count++) {
+    const kept = executed.upTo(first + txIds.length).upTo(first + count)
+    assert.equal(
+      txIds.filter((txId) => kept.has(txId)),
+      txIds.slice(0, count),
+    )
+  }
+})
+
 test.run()

@@ -119,7 +119,7 @@ export const LIMIT_RULES = {
     unit: 'count',
     warnAt: fraction(0.8),
     describe: (used) => `the cluster has executed ${used} batches`,
-    advice: NEW_CLUSTER,
+    advice: 'the height of a busy key can overflow; give the cluster a retention period, which removes the limit',
   },
   reconfigurations: {
     unit: 'count',

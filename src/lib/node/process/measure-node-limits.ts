@@ -42,7 +42,7 @@ export function nodeLimitMeasures({ folder, journal, executor, checkpoints }: Me
       return [usageOf('heap', heap.used_heap_size, heap.heap_size_limit)]
     },
     () => {
-      const { logs, epochs } = journal()
+      const { logs, epochs, manifest } = journal()
       const { hashed, unhashed } = compactKeyLogsOf(logs)
       return [
         usageOf('retained-batches', logs.executed.length, MAP_ENTRIES),
@@ -51,8 +51,8 @@ export function nodeLimitMeasures({ folder, journal, executor, checkpoints }: Me
         // An entry of a key log takes four numbers.
         usageOf('key-log-entries', hashed + unhashed, UINT32_RANGE / 4),
         usageOf('keys', logs.store.size, MAX_KEYS),
-        // Positions of batches are stored in 32 bits. So are heights, which never exceed them.
-        usageOf('total-batches', logs.count, UINT32_RANGE),
+        // A key's height has 32 bits and never exceeds this count. Under retention it restarts.
+        ...(manifest.retentionSeconds === undefined ? [usageOf('total-batches', logs.count, UINT32_RANGE)] : []),
         usageOf('reconfigurations', epochs.chain.length, LIMITS.changesTold),
       ]
     },
