@@ -16,8 +16,11 @@ export interface SinkProgress {
   prefixLength: number
   /** The number of transactions after that prefix that are also in the sink. */
   later: number
-  /** A bitmap, by log position, of the transactions in the sink; absent if `later` is 0. */
-  bits?: Uint8Array
+  /**
+   * A bitmap of the transactions in the sink, whose first bit stands for the log position `first`.
+   * Absent if `later` is 0.
+   */
+  held?: { first: number; bits: Uint8Array }
 }
 
 /** How many transactions the sink holds. */
@@ -26,14 +29,14 @@ export function countOf({ prefixLength: reached, later }: SinkProgress): number 
 }
 
 /** Whether the sink already holds the next transaction of the log. */
-export function isNextHeld({ prefixLength: reached, bits }: SinkProgress): boolean {
-  return bits !== undefined && hasBit(bits, reached)
+export function isNextHeld({ prefixLength: reached, held }: SinkProgress): boolean {
+  return held !== undefined && hasBit(held.bits, reached - held.first)
 }
 
 /** Returns the sink's progress once it also holds the next transaction of the log. */
 export function advanceProgress(progress: SinkProgress): SinkProgress {
   const later = progress.later - Number(isNextHeld(progress))
-  return { prefixLength: progress.prefixLength + 1, later, ...(later > 0 && progress.bits && { bits: progress.bits }) }
+  return { prefixLength: progress.prefixLength + 1, later, ...(later > 0 && progress.held && { held: progress.held }) }
 }
 
 export interface Comparison {
@@ -115,12 +118,17 @@ async function findProgressByScan({
   return progressFrom(found, collected, log.size)
 }
 
-function progressFrom(found: readonly number[], collected: number, size: number): SinkProgress {
-  const bits = bitmapOf(size, found)
+/** Returns the progress of a sink with the first `collected` transactions and those at `found`. */
+export function progressFrom(found: readonly number[], collected: number, size: number): SinkProgress {
+  // The bitmap leaves out garbage-collected transactions, whose number grows without limit.
+  const bits = bitmapOf(
+    size - collected,
+    found.map((position) => position - collected),
+  )
   let reached = collected
-  while (reached < size && hasBit(bits, reached)) reached++
+  while (reached < size && hasBit(bits, reached - collected)) reached++
   const later = collected + found.length - reached
-  return { prefixLength: reached, later, ...(later > 0 && { bits }) }
+  return { prefixLength: reached, later, ...(later > 0 && { held: { first: collected, bits } }) }
 }
 
 /**
