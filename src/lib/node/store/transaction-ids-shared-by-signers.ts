@@ -21,7 +21,6 @@ export function newIdTable(spill: SpillFile | undefined): IdTable {
 interface Table {
   ids: IdTable
   spill: AppendOnlyFile | undefined
-  users: Set<object>
 }
 
 /** The lookup tables of dependency keys and transaction ids that a signer uses at startup. */
@@ -47,6 +46,8 @@ export class SharedTables {
    * is keyed by the id of the reconfiguration up to which the history was collected.
    */
   readonly #tables = new Map<Id, Promise<Table>>()
+  /** For each signer, the keys of the tables that it uses, oldest first. */
+  readonly #used = new Map<object, Id[]>()
 
   /** `folder` is the store folder in which older ids and rarely used keys are written. */
   constructor(private readonly folder: string) {
@@ -64,17 +65,16 @@ export class SharedTables {
 
   /**
    * Returns the transaction id table that is used after the given reconfiguration, or by default
-   * the latest table, and registers the signer (`user`) with it. The signer needs only the two
-   * newest tables, so it is unregistered from all older tables.
+   * the latest table, and registers the signer (`user`) with it. The signer needs only the last
+   * two tables that it asked for. Other signers may be several garbage collections ahead of it.
    */
   async #tableAfter(user: object, reconfigurationId: Id = [...this.#tables.keys()].at(-1) ?? ''): Promise<IdTable> {
     const table = this.#tables.get(reconfigurationId) ?? this.#open()
     this.#tables.set(reconfigurationId, table)
-    const { ids, users } = await table
-    users.add(user)
-    const before = [...this.#tables.keys()].slice(0, -2)
-    for (const other of before) await this.#release(user, other)
-    return ids
+    const used = [...(this.#used.get(user) ?? []).filter((other) => other !== reconfigurationId), reconfigurationId]
+    this.#used.set(user, used.slice(-2))
+    for (const older of used.slice(0, -2)) await this.#deleteIfUnused(older)
+    return (await table).ids
   }
 
   async #open(): Promise<Table> {
@@ -83,13 +83,13 @@ export class SharedTables {
     const spill = await makeFolder(this.folder)
       .then(() => AppendOnlyFile.anonymous(this.folder))
       .catch(() => undefined)
-    return { ids: newIdTable(spill && new ListFile(spill)), spill, users: new Set() }
+    return { ids: newIdTable(spill && new ListFile(spill)), spill }
   }
 
-  async #release(user: object, reconfigurationId: Id): Promise<void> {
-    const table = await this.#tables.get(reconfigurationId)
-    if (!table?.users.delete(user) || table.users.size > 0) return
+  async #deleteIfUnused(reconfigurationId: Id): Promise<void> {
+    if ([...this.#used.values()].some((used) => used.includes(reconfigurationId))) return
+    const table = this.#tables.get(reconfigurationId)
     this.#tables.delete(reconfigurationId)
-    await table.spill?.close()
+    await (await table)?.spill?.close()
   }
 }
