@@ -93,4 +93,14 @@ test('a node that replays its records later prunes at the same time as without a
   assert.ok(node.poll(startOf(2)))
 })
 
+test('an epoch that began while the clock was far ahead is pruned a period after the next one began', () => {
+  const node = newNode()
+  node.time = startOf(1000)
+  node.runTo(1)
+  node.time = startOf(1)
+  node.runTo(2)
+  assert.is(node.poll(startOf(3) - 1), undefined)
+  assert.is(node.poll(startOf(3))?.batches, BATCHES_PER_EPOCH)
+})
+
 test.run()

@@ -61,6 +61,8 @@ export class RetentionPruning<Machine> {
     // A Byzantine root signer can date its batch freely, but not the approved cut-off time.
     const recordedAt = Math.max(journal.epochs.renewedAt, reconfiguration?.batch.time ?? 0)
     const startedAt = isReplay ? Math.min(clock(), recordedAt) : clock()
+    // A wrong clock or a postdated reconfiguration must not postpone pruning for ever.
+    for (const earlier of this.#snapshots) earlier.startedAt = Math.min(earlier.startedAt, startedAt)
     // Batches that earlier epochs left unexecuted are useless once those epochs are pruned.
     const snapshot = encodeSnapshot(journal.manifest.clusterId, { ...journal.snapshot(), open: [], isIntact: true })
     for (const { machine } of this.#snapshots.splice(1)) if (machine) releaseMachine(machine)
