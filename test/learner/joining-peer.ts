@@ -14,6 +14,7 @@ import {
   peerRequestCodec,
 } from '../../src/lib/core/model/message.js'
 import { Learner } from '../../src/lib/learner/learner.js'
+import type { StateSyncOptions } from '../../src/lib/learner/state-sync.js'
 import { Executor } from '../../src/lib/node/execution/executor.js'
 import { StateSyncRunner } from '../../src/lib/node/peer/state-sync-runner.js'
 import { SnapshotServer } from '../../src/lib/node/signer/snapshot-server.js'
@@ -27,7 +28,7 @@ import { ListedOutlines, newFile } from '../node/store/listed-summaries.js'
 
 const STEP_MS = 5
 
-export interface BesideOptions {
+export interface BesideOptions extends Pick<StateSyncOptions, 'links' | 'onNewManifest'> {
   /** Modifies a signer's message to the peer. Returning undefined drops the message. */
   bend?: (from: number, message: Message) => Message | undefined
   /** Returns the state machine of a signer, if it differs from the default. */
@@ -72,6 +73,7 @@ export class BeginningBeside {
     this.#codec = messageCodec(cluster.manifest.clusterId)
     this.#served = cluster.signers.map((_, signer) => this.#serve(signer))
     this.#beginning = new StateSyncRunner({
+      ...options,
       manifest: cluster.manifest,
       crypto: FAKE,
       machine: loaded(new MixingMachine()),

@@ -166,4 +166,31 @@ test('state sync gives a peer the correct state, whatever a signer claims about 
   }
 })
 
+test('a history that ends before its reconfiguration is rejected, and does not stop the node', () => {
+  const made = renewed()
+  const executed = made.cluster.executed[0]?.length ?? 0
+  const bendHistory = withPast(made.cluster, made.cluster.manifest, (entries) =>
+    entries.filter(isOf('renewal')).map((entry) => ({ ...entry, executed: executed + 1 })),
+  )
+  const beside = begins(made.cluster, (from, message) =>
+    from === LIAR && message.type === 'changes' ? { ...message, changes: [] } : bendHistory(from, message),
+  )
+  assert.match(beside.suspected[0]?.reason ?? '', /a renewal without its change/)
+  isTrue(beside, made)
+})
+
+test('a signer that reports an earlier epoch cannot make the node open its links again', () => {
+  const made = renewed()
+  const reported: number[] = []
+  const beside = new BeginningBeside(made.cluster, {
+    first: LIAR,
+    links: made.next,
+    onNewManifest: ({ epoch }) => reported.push(epoch),
+    bend: (from, message) => (from === LIAR && message.type === 'changes' ? { ...message, changes: [] } : message),
+  })
+  beside.run(LIMIT_MS)
+  assert.equal(reported, [])
+  isTrue(beside, made)
+})
+
 test.run()

@@ -104,6 +104,7 @@ export class SnapshotParser {
     if (historyBytes < part.length) this.#machine.push(part.slice(historyBytes))
     if (this.#at < this.#announced.pastBytes) return
     if (this.#partialEntry.length > 0) rejectValue(ERROR_PATH, 'a history that ends within an entry')
+    if (this.#isRenewed && this.#batches.size === 0) rejectValue(ERROR_PATH, 'a renewal without its change')
     if (this.#executed !== this.#announced.executed)
       rejectValue(ERROR_PATH, `${this.#executed} batches, not ${this.#announced.executed}`)
   }

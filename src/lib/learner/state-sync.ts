@@ -32,7 +32,7 @@ export interface StateSyncOptions extends LearnerOptions {
   /** The manifest that assigns signer indexes to links. Defaults to the genesis manifest. */
   links?: Manifest
   /**
-   * Called when a signer proves a current manifest for which the links must be opened again.
+   * Called when a signer proves a later manifest for which the links must be opened again.
    */
   onNewManifest?: (manifest: Manifest, signer: number) => void
 }
@@ -217,7 +217,10 @@ export class StateSync implements Steppable {
     const { manifest, links = manifest, onNewManifest } = this.#options
     this.#rejectIfMalformed(signer, () => {
       chain.verify(this.#ctx.crypto, message)
-      if (!servesLinks(links, chain.manifest)) onNewManifest?.(chain.manifest, signer)
+      if (servesLinks(links, chain.manifest)) return
+      // A signer could otherwise keep this node from ever finishing, by reporting two epochs in turn.
+      if (chain.manifest.epoch <= links.epoch) return this.#giveUp(signer)
+      onNewManifest?.(chain.manifest, signer)
     })
   }
 

@@ -224,7 +224,6 @@ export class RunningPeer {
       new StateSyncRunner({
         ...{ manifest, links: links.manifest, crypto, confirm, first, machine: trialMachine, log, failed },
         onNewManifest: (present) => {
-          if (present.epoch <= links.manifest.epoch) return
           latestKnown.manifest = present
           restart()
         },
