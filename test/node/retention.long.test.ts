@@ -55,6 +55,7 @@ for (const deltaMs of [0, 100]) {
     cluster = await RetentionCluster.create(5, RETENTION_SECONDS, deltaMs)
     for (const index of [0, 1, 2, 3, 4]) await cluster.start(index)
     cluster.startLoad()
+    await cluster.until(ABSENT, 'executes', ({ epoch }) => epoch > 0)
   })
   test.after(() => cluster.end())
 
@@ -208,8 +209,10 @@ for (const confirm of [0, 1])
     let peer = await startPeer(cluster.files, 'peer', { confirm })
     try {
       cluster.startLoad()
+      await until('the peer has entered an epoch', async () => (await peerStatus(peer)).executed > 1, LIMIT_MS, 500)
       const { batchId } = await cluster.submit(0)
-      const isKnown = async () => (await fetch(new URL(`/api/batches/${batchId}`, peer.url))).ok
+      const url = new URL(`/api/batches/${batchId}`, peer.url)
+      const isKnown = async () => (await fetch(url, { signal: AbortSignal.timeout(5000) })).ok
       await until('the peer has the batch', isKnown)
       await until('the peer deletes the batch', async () => !(await isKnown()), LIMIT_MS, 200)
       await peer.stop()

@@ -474,11 +474,13 @@ export class RunningSigner {
   /** Whether the signers of this signer's epoch may be too few to let it catch up. */
   #mayNeedLaterSigners(hasUnknownSigners: boolean): boolean {
     const { self, hasLostRecords, connected, manifest, isFollowingLaterEpoch } = this.#epoch
+    const { suggestLaterEpoch, areCredible } = this.#pruningReports
+    // State sync finds the current signers by itself, and a restart would interrupt it.
+    if (areCredible && this.#followsRetention) return false
     if (isFollowingLaterEpoch) return true
     if (this.#options.config.lie || this.#health === 'evicted' || this.#health === 'begins') return false
     // Too few signers may have kept this epoch to finalize it, but an archive node can supply it.
-    const { suggestLaterEpoch, areCredible } = this.#pruningReports
-    if (suggestLaterEpoch && !(areCredible && this.#followsRetention)) return true
+    if (suggestLaterEpoch) return true
     return self < 0 || hasLostRecords || (hasUnknownSigners && connected.size + 1 < manifest.quorum)
   }
 
