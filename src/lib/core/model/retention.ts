@@ -79,8 +79,12 @@ export function validateRetentionOnSubmission(
   time: number,
 ): string | undefined {
   if (retentionSeconds === undefined) return undefined
-  const latest = time + maxLifetimeSeconds(retentionSeconds) + clockMarginSeconds(retentionSeconds)
-  return validate(retentionSeconds, renewedAt, transaction, latest)
+  const latestClock = time + clockMarginSeconds(retentionSeconds)
+  const step = isReconfiguration(transaction.deps) ? decodeReconfiguration(transaction).step : undefined
+  // No transaction could be executed until the clocks reach that time, and it cannot be undone.
+  if (step?.type === 'renew' && step.time > latestClock)
+    return `the cut-off time ${step.time} is ${step.time - time} s ahead of this signer’s clock; correct the clock that is wrong, and make a new proposal`
+  return validate(retentionSeconds, renewedAt, transaction, latestClock + maxLifetimeSeconds(retentionSeconds))
 }
 
 function validate(
