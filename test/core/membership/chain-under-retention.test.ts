@@ -121,9 +121,11 @@ test('garbage collection under retention keeps no id without an expiry, except t
     for (const { id, keys } of batches) logs.append(id, keys)
     const retain = retainedEntryFilter({ logs, epochs }, { change: batchIdOf(horizon), time: epochs.renewedAt })
     const entries = batches.flatMap(({ id, keys, txId }): HistoryEntry[] =>
-      retain(
-        entryOf({ id, initiator: 0, keys }, true, [{ txId, index: 0, isKeyless: false, expiry: null, receipt: '' }]),
-      ),
+      [
+        ...retain(
+          entryOf({ id, initiator: 0, keys }, true, [{ txId, index: 0, isKeyless: false, expiry: null, receipt: '' }]),
+        ),
+      ].filter((entry) => entry !== undefined),
     )
     const txIds = entries.flatMap((entry) => ('transactions' in entry ? toHex(entry.transactions.txIds) : []))
     return txIds.map((txId) => batches.findIndex((batch) => batch.txId === txId))
