@@ -9,6 +9,7 @@ import type { CheckResult } from '../../lib/bench/run-load-with-faults.js'
 import { ATTACK_NAMES, GROUP_ATTACKS } from '../../lib/byzantine/attack-catalog.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import type { Plan, PlannedEvent } from '../../lib/cli/cluster-scenario-file.js'
+import { signersFlag } from '../../lib/cli/parse-node-names.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { retentionFlag } from '../../lib/cli/retention-flag.js'
 import { machineOf } from '../../lib/cli/state-machine-flag.js'
@@ -132,6 +133,10 @@ export default class ClusterUp extends MusigCommand {
       description:
         'How long signers keep history before they discard it by themselves, such as 30s, 12h or 7d. Every transaction then needs an expiry, which this package’s clients add (default: off).',
     }),
+    archive: signersFlag({
+      description: 'The signers that keep their whole history although the others prune, as in 0,3 (default: none).',
+      helpValue: 'I,J',
+    }),
     seed: Flags.string({
       description: 'Derive all keys, and therefore all aggregation trees, from this seed.',
       helpValue: 'SEED',
@@ -168,6 +173,7 @@ export default class ClusterUp extends MusigCommand {
       batchSize: flags['batch-size'],
       snapshotEvery: flags['snapshot-every'],
       retentionSeconds: flags.retention,
+      archive: flags.archive,
       seed,
       basePort: flags['base-port'],
       peers: flags.peers,

@@ -52,6 +52,8 @@ const recordCodec = object({
    * snapshot; with 0 they keep all records.
    */
   snapshotEvery: uint(MAX_SNAPSHOT_EVERY),
+  /** The signers that keep their whole history, whatever the others prune. */
+  archive: list(uint(LIMITS.signers), LIMITS.signers),
   signers: list(
     object({
       index: uint(LIMITS.signers),
@@ -231,7 +233,16 @@ export class ClusterFolder {
       : rest.signers
     return fromJson(
       recordCodec,
-      { apart: [], liars: [], batchSize: LIMITS.transactionsPerBatch, snapshotEvery: 0, epochs: [], ...rest, signers },
+      {
+        apart: [],
+        archive: [],
+        liars: [],
+        batchSize: LIMITS.transactionsPerBatch,
+        snapshotEvery: 0,
+        epochs: [],
+        ...rest,
+        signers,
+      },
       this.file,
     )
   }

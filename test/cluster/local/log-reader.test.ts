@@ -34,6 +34,7 @@ test.before(async () => {
       apart: [],
       batchSize: 1,
       snapshotEvery: 0,
+      archive: [],
     },
     ...{ signers, peers: [], liars: [], createdAt: 'now' },
   }

@@ -64,6 +64,7 @@ const record = await createCluster(
       liars: [],
       batchSize: 8,
       snapshotEvery: 0,
+      archive: [],
       retentionSeconds: 0,
       seed: 'a',
     },

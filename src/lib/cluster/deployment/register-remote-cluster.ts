@@ -99,6 +99,7 @@ function newRecord(name: string, { clusterId, n }: Manifest): ClusterRecord {
     apart: [],
     batchSize: LIMITS.transactionsPerBatch,
     snapshotEvery: 0,
+    archive: [],
     signers: [],
     peers: [],
     liars: [],

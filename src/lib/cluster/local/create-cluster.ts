@@ -55,6 +55,8 @@ export interface ClusterSettings {
   batchSize: number
   /** The number of executed batches between two snapshots, after which signers prune; 0: never. */
   snapshotEvery: number
+  /** The signers that keep their whole history. */
+  archive: readonly number[]
   /** The retention period in seconds; 0: none. */
   retentionSeconds: number
   /** The seed of all keys; undefined: random keys. */
@@ -227,6 +229,7 @@ function recordOf(
     apart: [],
     batchSize,
     snapshotEvery,
+    archive: [...settings.archive],
     signers,
     peers: [],
     liars: byzantineGroups,

@@ -224,6 +224,8 @@ function configOf(
     // Byzantine signers never prune.
     ...(strategy
       ? { lie: { strategy: strategy.strategy, seed: strategy.seed } }
-      : { snapshotEvery: record.snapshotEvery }),
+      : record.archive.includes(index)
+        ? { archive: true }
+        : { snapshotEvery: record.snapshotEvery }),
   }
 }

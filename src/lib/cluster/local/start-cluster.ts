@@ -93,6 +93,7 @@ export const DEFAULTS: Omit<ClusterSettings, 'seed' | 'machineFile' | 'pack'> = 
   liars: [],
   batchSize: LIMITS.transactionsPerBatch,
   snapshotEvery: 0,
+  archive: [],
   retentionSeconds: 0,
 }
 
@@ -187,6 +188,7 @@ class ClusterStarter {
     // anything is created.
     if (choices.machineFile !== undefined) choices.machine = await checkMachineFile(choices.machineFile)
     checkByzantineSigners(choices.liars, choices.n)
+    checkArchive(choices.archive, choices.n)
     checkPeers(wanted.peers ?? 0, wanted, boundsOf(choices.n, parseTolerance(choices.tolerance)).quorum)
     const ports =
       wanted.basePort === undefined ? await this.#findPorts(choices.n) : await portsFrom(wanted.basePort, choices.n)
@@ -248,6 +250,10 @@ class ClusterStarter {
     const { batchSize = record.batchSize } = wanted
     if (batchSize !== record.batchSize) this.#requireStopped(record, `--batch-size ${record.batchSize}`)
     record.batchSize = batchSize
+    const { archive = record.archive } = wanted
+    checkArchive(archive, record.signers.length)
+    if (`${archive}` !== `${record.archive}`) this.#requireStopped(record, 'other archive signers')
+    record.archive = [...archive]
     if (wanted.snapshotEvery !== undefined && wanted.snapshotEvery !== record.snapshotEvery)
       this.#setSnapshotInterval(record, wanted.snapshotEvery)
     const missing = this.#stoppedProcesses(record)
@@ -457,4 +463,11 @@ class ClusterStarter {
     if (!this.#record) throw new MusigError('INTERNAL', 'the cluster was not prepared')
     return this.#record
   }
+}
+
+/** Throws `BAD_INPUT` if `--archive` names a signer that does not exist. */
+function checkArchive(archive: readonly number[], signers: number): void {
+  const unknown = archive.find((signer) => signer >= signers)
+  if (unknown !== undefined)
+    throw new MusigError('BAD_INPUT', `--archive ${unknown} is not a signer; they are numbered 0 to ${signers - 1}`)
 }
