@@ -6,6 +6,9 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Message } from '../../../src/lib/core/model/message.js'
+import type { ReconfigurationStep } from '../../../src/lib/core/model/reconfiguration.js'
+import { CompactedJournal, horizonEntryOf, keyEntriesAtHorizon } from '../../../src/lib/memory/garbage-collection.js'
+import { change } from '../membership/eviction.js'
 import { HOP_MS, type Sent, SmallCluster } from '../small-cluster.js'
 
 const NOWHERE = 'ff'.repeat(32)
@@ -109,5 +112,39 @@ test('a signer that is far behind catches up first', () => {
   cluster.delay = () => HOP_MS
   assert.ok(cluster.runUntil(isLevel, 1000), 'asked again')
 })
+
+const RENEW: ReconfigurationStep = { type: 'renew', time: 1 }
+
+for (const [name, steps] of [
+  ['without retention', [RENEW]],
+  ['under retention', [{ type: 'retention', seconds: 60 }, RENEW]],
+] satisfies [string, ReconfigurationStep[]][])
+  test(`a signer does not pass the read barrier if the others have garbage-collected what it missed: ${name}`, () => {
+    const cluster = new SmallCluster({ n: 5 })
+    const running = [0, 1, 2, 3]
+    cluster.crash(4)
+    assert.ok(cluster.settle(cluster.propose(0, ['k']).id))
+    for (const [i, step] of steps.entries()) {
+      cluster.submit(0, change(cluster, step, cluster.signers[0]?.journal.manifest, 2).transaction)
+      assert.ok(cluster.runUntil(() => running.every((signer) => cluster.recordsOf(signer, 'epoch').length > i)))
+      for (const signer of running) cluster.crash(signer)
+      for (const signer of running) cluster.restart(signer)
+    }
+    for (const { journal } of cluster.signers.filter((signer) => signer !== undefined)) {
+      const horizon = { change: journal.logs.executed.at(-1) ?? '', time: 1 }
+      const collected = new CompactedJournal(cluster.manifest.clusterId, undefined, journal.epochs)
+      for (const entry of [...keyEntriesAtHorizon(journal.logs, horizon), horizonEntryOf(journal.logs, horizon, 0)])
+        collected.addEntry(entry)
+      journal.garbageCollect(collected)
+    }
+    cluster.restart(4)
+    const reads = [4, 1].flatMap((signer) => [cluster.read(signer, ['k']), cluster.read(signer, null)])
+    cluster.run(1000)
+    assert.equal(cluster.orderAt(4), [])
+    assert.equal(
+      reads.map((isLevel) => isLevel()),
+      [false, false, true, true],
+    )
+  })
 
 test.run()

@@ -76,6 +76,12 @@ export class LogsAcrossRestarts {
     return this.#segmentFrom(height) === undefined
   }
 
+  /** Whether a reconfiguration above this height of their log was garbage-collected. */
+  hasDiscardedEpochAfter(height: number): boolean {
+    const segment = this.#segmentFrom(height)
+    return !segment || height < segment.offset + segment.store.beginOf(EPOCH_KEY)
+  }
+
   /** Returns the head of a key's hash chain at a height. */
   headOf(key: string, height: number): Uint8Array {
     const segment = this.#segmentFrom(height)

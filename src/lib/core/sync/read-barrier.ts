@@ -72,9 +72,12 @@ export function buildReadBarrierResponse(
   journal: Journal,
   { number, heights, reached }: MessageOf<'news-request'>,
 ): MessageOf<'news'> {
+  const incomplete: MessageOf<'news'> = { type: 'news', number, ids: [], isAll: false }
+  // Garbage-collected batches cannot be listed, so the requester would seem to be up to date.
+  if (journal.logs.acrossRestarts.hasDiscardedEpochAfter(heights.get(EPOCH_KEY) ?? 0)) return incomplete
   const ids = new Set<Id>()
   for (const batchId of batchesUnknownToRequester(journal, heights, reached)) {
-    if (ids.size === LIMITS.idsPerPage) return { type: 'news', number, ids: [], isAll: false }
+    if (ids.size === LIMITS.idsPerPage) return incomplete
     ids.add(batchId)
   }
   return { type: 'news', number, ids: [...ids], isAll: true }
