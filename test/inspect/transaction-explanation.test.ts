@@ -85,4 +85,11 @@ test('the text says what a committed transaction waits for, where an executed on
   assert.match(explainPosition(facts({ batchId: null, initiator: null })).sentence, /next batch/)
 })
 
+test('a committed fence, and a batch that is ordered after one, do not wait for an undecided predecessor', () => {
+  const sentenceFor = (batchId: string) =>
+    explainPosition(facts({ status: 'committed', waitingFor: { batchId }, waitsForFence: true })).sentence
+  assert.match(sentenceFor(BATCH), /^The reconfiguration is committed and waits until a quorum has signed/)
+  assert.match(sentenceFor('cd'.repeat(32)), /after the reconfiguration in batch cdcdcdcd.*proposed again/)
+})
+
 test.run()

@@ -4,6 +4,7 @@
  */
 import { fromJson } from '../base/codec.js'
 import { certificateCodec } from '../core/model/certificate.js'
+import { isFence } from '../core/model/dependency-keys.js'
 import type { Manifest } from '../core/model/manifest.js'
 import type { BatchDescription } from '../diagnostics/batch-description.js'
 import { phase3MsOf } from '../diagnostics/batch-timeline.js'
@@ -38,6 +39,7 @@ interface From {
 interface BatchResponse {
   readonly epoch: number
   readonly initiator: number
+  readonly keys: readonly string[]
   readonly ownVote: { readonly signature: string } | null
   readonly promised: number
   readonly accepted: unknown
@@ -183,7 +185,7 @@ export async function fetchDiagrams(
  */
 export type BatchFacts = Pick<
   ExplanationFacts,
-  'manifest' | 'numbers' | 'initiator' | 'waitingFor' | 'neighbours' | 'signers'
+  'manifest' | 'numbers' | 'initiator' | 'waitingFor' | 'waitsForFence' | 'neighbours' | 'signers'
 >
 
 /** Fetches the facts about a transaction's batch. Pass `order` if it is already known. */
@@ -204,8 +206,13 @@ export async function fetchBatchFacts(
       ? []
       : sentencesAbout(order ?? (await fetchOrder(source, batchId, from)), batchId)
   const { initiator = null, waitingFor = null } = batch ?? {}
+  // The node may not have received the awaited batch yet.
+  const awaited =
+    waitingFor && 'batchId' in waitingFor
+      ? await client.batch(waitingFor.batchId, { from }).catch(() => undefined)
+      : undefined
   const numbers = manifest.signers.map((_, index) => source.numberOf(manifest, index))
-  return { manifest, numbers, initiator, waitingFor, neighbours, signers }
+  return { manifest, numbers, initiator, waitingFor, waitsForFence: isFence(awaited?.keys ?? []), neighbours, signers }
 }
 
 /** Explains a transaction's position in the order, or why it has not been executed yet. */

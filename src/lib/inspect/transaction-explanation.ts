@@ -29,6 +29,8 @@ export interface ExplanationFacts {
   votes: number | null
   position: Readonly<Record<string, number>>
   waitingFor: { batchId: string } | { key: string; height: number } | null
+  /** Whether `waitingFor` names a fence, which may be the transaction's own batch. */
+  waitsForFence?: boolean
   /** For an executed transaction, one sentence on each of the nearest conflicting batches. */
   neighbours: readonly string[]
   /**
@@ -100,8 +102,14 @@ function sentenceOf(
       return `${where}. Its batch was decided in ballot ${ballot}, coordinated by signer ${coordinator}, because root signer ${root} did not finish in time.`
     return `${where}. Its batch needed one more round (phase 3), because the votes disagree about which batches arrived earlier.`
   }
-  if (waitingFor && 'batchId' in waitingFor)
-    return `The transaction is committed and waits for batch ${waitingFor.batchId.slice(0, SHORT_ID_DIGITS)}, a predecessor that is not committed yet.`
+  if (waitingFor && 'batchId' in waitingFor) {
+    const awaited = waitingFor.batchId.slice(0, SHORT_ID_DIGITS)
+    if (waitingFor.batchId === facts.batchId)
+      return 'The reconfiguration is committed and waits until a quorum has signed the set of batches that the epoch ends with.'
+    return facts.waitsForFence
+      ? `The transaction is committed, but its batch is ordered after the reconfiguration in batch ${awaited}; it will be proposed again in the next epoch.`
+      : `The transaction is committed and waits for batch ${awaited}, a predecessor that is not committed yet.`
+  }
   if (waitingFor)
     return `The transaction is committed and waits until key ${waitingFor.key} is executed up to height ${waitingFor.height}.`
   if (status === 'committed') return 'The transaction is committed and about to be executed.'
