@@ -622,6 +622,8 @@ export class Journal {
     this.#rebuildPending((known) => {
       delete known.committed
       delete known.lock
+      // A snapshot may now be taken, and it cannot hold a closing certificate.
+      delete known.closing
     })
   }
 
