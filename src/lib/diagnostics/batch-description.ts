@@ -10,6 +10,7 @@ import type { Journal } from '../core/journal/journal.js'
 import { treeOf } from '../core/model/aggregation-tree.js'
 import { type ArrivalView, baseOf, findKeyAhead, type Heights, idsAbove } from '../core/model/arrival-view.js'
 import type { History } from '../core/model/dependency-key-log-interface.js'
+import { isFence } from '../core/model/dependency-keys.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import { voteDigest } from '../core/model/signed-statement-digests.js'
@@ -196,11 +197,11 @@ export function neighboursOf(journal: Journal, known: KnownBatch, reach = 6): Id
     }
   }
   for (const id of journal.pendingOn(batch.keys)) ids.add(id)
+  // A batch in a cycle with an executed fence is never executed, even if more votes put it first.
+  const isShown = (id: Id) => (heights && isFence(batch.keys) ? journal.isExecuted(id) : journal.hasArrived(id))
   // Skips batches that would have to be read from records, because a batch with many keys has
   // thousands of neighbours.
-  const present = [...ids]
-    .filter((id) => journal.hasArrived(id) && !journal.prunedBatchOf(id))
-    .slice(0, LIMITS.batchesPerPicture)
+  const present = [...ids].filter((id) => isShown(id) && !journal.prunedBatchOf(id)).slice(0, LIMITS.batchesPerPicture)
   const positionOf = (id: Id) => journal.logs.positionOf(id) ?? Number.POSITIVE_INFINITY
   return present.sort((a, b) => positionOf(a) - positionOf(b) || (a < b ? -1 : 1))
 }

@@ -6,11 +6,15 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { bitmapOf } from '../../../src/lib/base/bitmap.js'
+import { Journal } from '../../../src/lib/core/journal/journal.js'
+import { decodeSnapshot, encodeSnapshot } from '../../../src/lib/core/journal/snapshot.js'
 import { closingDigest } from '../../../src/lib/core/model/closing-certificate.js'
 import { encodeMessage, messageCodec } from '../../../src/lib/core/model/message.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import { ALL_RULES, type Rules } from '../../../src/lib/core/rules-that-tests-can-disable.js'
+import { describeBatch, neighboursOf } from '../../../src/lib/diagnostics/batch-description.js'
+import { orderDataOf } from '../../../src/lib/inspect/build-diagram-data.js'
 import { Attack, type AttackOptions } from '../attack.js'
 import { FAKE, HOP_MS, SmallCluster } from '../small-cluster.js'
 import { change } from './eviction.js'
@@ -269,6 +273,46 @@ test('a signer that restarts at any point of the closing still ends the epoch', 
     const hasEnded = () => small.signers.every((signer) => signer?.journal.logs.count === 2)
     assert.ok(small.runUntil(hasEnded), `restart after ${afterMs} ms`)
   }
+})
+
+test('a snapshot that is taken after a fence was rolled back replays like the records', () => {
+  const small = new SmallCluster({ n: 4 })
+  small.submit(0, renewal(small))
+  assert.ok(small.runUntil(() => small.orderAt(0).length === 1))
+  const { manifest } = small
+  const [live, restored] = [new Journal(manifest), new Journal(manifest)]
+  for (const record of small.records[0] ?? []) if (record.type !== 'epoch') live.apply(record)
+  live.apply({ type: 'forget', stands: 0 })
+  restored.restore([], decodeSnapshot(manifest.clusterId, encodeSnapshot(manifest.clusterId, live.snapshot())))
+  for (const record of [...small.recordsOf(0, 'certificate'), ...small.recordsOf(0, 'closing')])
+    assert.is(restored.apply(record).length, live.apply(record).length)
+  assert.is(restored.logs.count, 1)
+})
+
+test('the order that is shown for a fence omits a batch that was never executed', () => {
+  const story = new FenceAttack({ n: 5, liars: [3, 4], deltaMs: DELTA_MS })
+  const [b, fence] = [story.batch(3), story.fence()]
+  story.arrive(b, [0, 1])
+  story.arrive(fence, story.honest)
+  story.arrive(b, [2])
+  story.echo(story.honest)
+  // The two batches list each other, and more votes put B first.
+  for (const [batch, other, voter] of [
+    [b, fence, 2],
+    [fence, b, 1],
+  ] as const) {
+    const order = story.orderOfVotes(batch, story.votes(batch, [0, voter, 3, 4], [other]))
+    story.order(order, story.honest, ROUND_MS)
+    story.give(story.certified(order), story.honest)
+  }
+  story.echo(story.honest, true)
+  const journal = story.cluster.signers[0]?.journal
+  const known = journal?.get(fence.id)
+  assert.ok(journal && known)
+  assert.equal(journal.logs.executed, [fence.id])
+  const group = neighboursOf(journal, known)
+  const described = group.map((id) => describeBatch(journal.manifest, journal, journal.get(id) ?? known, undefined))
+  assert.equal(orderDataOf(described, journal.manifest).order, [fence.id])
 })
 
 test.run()
