@@ -10,6 +10,7 @@ import { fake } from '../../src/lib/bls/fake-signatures.js'
 import { nobleEd25519 } from '../../src/lib/bls/noble-backend.js'
 import type { ArrivalView } from '../../src/lib/core/model/arrival-view.js'
 import type { Certificate } from '../../src/lib/core/model/certificate.js'
+import { FENCE_KEYS } from '../../src/lib/core/model/dependency-keys.js'
 import { signerEntry } from '../../src/lib/core/model/manifest.js'
 import { voteDigest } from '../../src/lib/core/model/signed-statement-digests.js'
 import { makeBatch } from '../../src/lib/core/model/transaction.js'
@@ -131,6 +132,16 @@ test('too few signatures, and signatures over another batch, are invalid', () =>
     batchBy(1),
   )
   assert.match(verdictOf({ ...certificate, batchId: batch.id }).reason ?? '', /does not verify/)
+})
+
+test('equal votes of all signers are not a certificate for a fence', () => {
+  const body = { epoch: 0, initiator: 0, sequence: 0, time: 0 }
+  const transactions = [{ ...transaction, deps: [...FENCE_KEYS] }]
+  const fence = makeBatch(nobleEd25519, manifest.clusterId, ordered[0] ?? new Uint8Array(), { ...body, transactions })
+  const certificate = fastOf(Array(5).fill(view(0)), fence)
+  const verdict = verifyCertificate(crypto, manifest, { certificate, claims: {}, batch: fence.bytes, value: undefined })
+  assert.is(verdict.valid, false)
+  assert.match(verdict.reason ?? '', /version 2 reconfiguration/)
 })
 
 test.run()

@@ -13,6 +13,7 @@ import { MusigError } from '../base/errors.js'
 import type { Crypto } from '../bls/backend.js'
 import { type Certificate, certificateCodec, certificateId, validateCertificate } from '../core/model/certificate.js'
 import type { History } from '../core/model/dependency-key-log-interface.js'
+import { isFence } from '../core/model/dependency-keys.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { isFast, scoreOf } from '../core/model/ordering-score.js'
 import { isSameValue } from '../core/model/signed-statement-digests.js'
@@ -218,6 +219,8 @@ function fastVerdict(
       valid: true,
       note: 'not checked whether a quorum agrees on every pair: that needs the batch, for its keys',
     }
+  if (isFence(batch.keys))
+    return { ...verdict, reason: 'the batch is a version 2 reconfiguration, which votes alone never decide' }
   const [first] = votes.entries
   const behind = batch.keys.find((key) =>
     votes.entries.some(({ view }) => (view.heights.get(key) ?? 0) !== (first?.view.heights.get(key) ?? 0)),
