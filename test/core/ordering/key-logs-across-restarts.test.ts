@@ -3,6 +3,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { type Id, toHex, utf8 } from '../../../src/lib/base/bytes.js'
 import { sha256Id } from '../../../src/lib/base/hash.js'
+import { finishSteps } from '../../../src/lib/base/work-in-steps.js'
 import { type JournalMemory, PLAIN_MEMORY } from '../../../src/lib/core/journal/storage-interfaces.js'
 import { FENCE_KEYS } from '../../../src/lib/core/model/dependency-keys.js'
 import { KeyLogs, type RestartRule } from '../../../src/lib/core/ordering/dependency-key-logs.js'
@@ -88,7 +89,7 @@ for (const [form, memory] of [
   test(`${form}: digests and heads cover the order of every earlier epoch, and only per key`, () => {
     const seenAfter = (start: string) => {
       const logs = logsOf(`${start} #1 c3 #2`)
-      return [logs.orderDigest, toHex(logs.headOf('unused')), logs.without([])?.digest]
+      return [logs.orderDigest, toHex(logs.headOf('unused')), finishSteps(logs.without([]))?.digest]
     }
     for (const more of ['', ' #adopt']) {
       assert.equal(seenAfter(`a1 b2${more}`), seenAfter(`b2 a1${more}`))
