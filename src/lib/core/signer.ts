@@ -246,6 +246,7 @@ export class Signer implements Steppable {
   #start(): void {
     const { guard, ballots, logVerification, epochTransition, certificates, logSync, stateRecovery } = this.components
     guard.suspendFinality()
+    this.components.rounds.start()
     this.#executedAtStart = this.journal.logs.count
     for (const batchId of this.journal.undecided) ballots.restartProgressTimer(batchId)
     if (this.isInSignerSet && (this.#ctx.options.isToCompare ?? true)) logVerification.begin()

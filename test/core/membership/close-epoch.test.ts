@@ -9,6 +9,7 @@ import { bitmapOf } from '../../../src/lib/base/bitmap.js'
 import { Journal } from '../../../src/lib/core/journal/journal.js'
 import { decodeSnapshot, encodeSnapshot } from '../../../src/lib/core/journal/snapshot.js'
 import { closingDigest } from '../../../src/lib/core/model/closing-certificate.js'
+import { signerEntry } from '../../../src/lib/core/model/manifest.js'
 import { encodeMessage, messageCodec } from '../../../src/lib/core/model/message.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
@@ -313,6 +314,28 @@ test('the order that is shown for a fence omits a batch that was never executed'
   const group = neighboursOf(journal, known)
   const described = group.map((id) => describeBatch(journal.manifest, journal, journal.get(id) ?? known, undefined))
   assert.equal(orderDataOf(described, journal.manifest).order, [fence.id])
+})
+
+test('no batch waits for an added signer that is connected but still catching up', () => {
+  const small = new SmallCluster({ n: 5 })
+  const signer = signerEntry(FAKE, new Uint8Array(32).fill(7), new Uint8Array(32).fill(8), 'newcomer')
+  const { transaction, next } = change(small, { type: 'admit', signer }, small.manifest, 2)
+  small.submit(0, transaction)
+  assert.ok(small.runUntil(() => small.done.filter(({ effect }) => effect.type === 'next-epoch').length === 5))
+  small.crash(0)
+  small.restart(0)
+  const root = small.signers[0]
+  assert.ok(root)
+  for (let other = 0; other < next.n; other++)
+    if (other !== root.self) root.step({ type: 'connected', now: small.now, signer: other })
+  // Nobody responds, so the root signer reports each signer for which it has waited.
+  const requests = [{ requestId: 1, transaction: small.transaction(['k']) }]
+  const effects = root.step({ type: 'submit', now: small.now, requests, time: 1 })
+  for (let second = 1; second <= 8; second++)
+    effects.push(...root.step({ type: 'tick', now: small.now + 1000 * second }))
+  const late = effects.flatMap((effect) => (effect.type === 'suspect' && effect.kind === 'late' ? [effect.signer] : []))
+  const expected = [...next.signers.keys()].filter((i) => i !== root.self && next.signers[i]?.name !== 'newcomer')
+  assert.equal(late.sort(), expected)
 })
 
 test.run()

@@ -17,7 +17,9 @@ import {
 import type { Certificates } from '../finality/handle-incoming-certificates.js'
 import { type ArrivalView, emptyView, validateView } from '../model/arrival-view.js'
 import { type Certificate, type Order, rankOf } from '../model/certificate.js'
+import { isFence } from '../model/dependency-keys.js'
 import type { AcceptSet, Message, MessageOf } from '../model/message.js'
+import { addedSignerOf, decodeReconfiguration, signerIndexOf } from '../model/reconfiguration.js'
 import { acceptDigest, valueDigest, voteDigest } from '../model/signed-statement-digests.js'
 import type { Batch } from '../model/transaction.js'
 import { multiSignatureOf, type VoteSet, voteSetOf } from '../model/vote-set.js'
@@ -42,6 +44,17 @@ export class Rounds implements RoundUpcalls {
     private readonly certificates: Certificates,
   ) {
     this.#root = new RootSigner(ctx, certificates, (round, order) => this.#handleOrder(round, order))
+  }
+
+  /**
+   * Treats the signer that the latest fence added as unresponsive until it responds. That signer is
+   * connected while it catches up, and each of its parents would otherwise wait for it once.
+   */
+  start(): void {
+    const { journal, manifest } = this.ctx
+    const latest = journal.epochs.reconfigurations.at(-1)?.transaction
+    const added = latest && isFence(latest.deps) ? addedSignerOf(decodeReconfiguration(latest).step) : undefined
+    if (added) this.#unresponsive.add(signerIndexOf(manifest, added.publicKey))
   }
 
   get(batchId: Id): Round | undefined {
