@@ -72,7 +72,7 @@ export type { MachineCall, MachineReport } from './lib/node/execution/state-mach
 export { type LoadedCrypto, loadCrypto } from './lib/node/keys/select-crypto-backend.js'
 export type { LinkProblem } from './lib/node/links/link-failure-reasons.js'
 export type { LinkFault } from './lib/node/links/link-fault-injection.js'
-export type { LimitUsage } from './lib/node/process/limit-warnings.js'
+export type { LimitUsage } from './lib/node/process/capacity-limit-warnings.js'
 export type { Suspicion } from './lib/node/process/suspected-signers.js'
 export type { SinkState, SinkStatus } from './lib/node/sinks/deliver-transactions-to-sink.js'
 export * from './pure.js'

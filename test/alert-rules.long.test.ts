@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { alertNameOf } from '../scripts/generators/alert-rules.js'
-import { LIMIT_RULES } from '../src/lib/node/process/limit-warnings.js'
+import { LIMIT_RULES } from '../src/lib/node/process/capacity-limit-warnings.js'
 import { skipped } from './skip.js'
 
 const RULES = fileURLToPath(new URL('../templates/alerts.yml', import.meta.url))

@@ -348,8 +348,8 @@ test('src/ and scripts/ have no import cycle, including type imports', () => {
 
 const PLANTED: [file: string, source: string][] = [
   ['lib/core/planted.ts', "import { readFileSync } from 'node:fs'"],
-  ['lib/core/planted.ts', "import { Driver } from '../node/driver.js'"],
-  ['lib/core/planted.ts', "import type { Driver } from '../node/driver.js'"],
+  ['lib/core/planted.ts', "import { Driver } from '../node/real-time-protocol-driver.js'"],
+  ['lib/core/planted.ts', "import type { Driver } from '../node/real-time-protocol-driver.js'"],
   ['lib/core/planted.ts', "export * from '../state-machines/state-machine.js'"],
   ['lib/core/planted.ts', "import {\n  a,\n  b,\n} from '../simulator/network.js'"],
   ['lib/core/planted.ts', "import { sha256 } from '@noble/hashes/sha2.js'"],

@@ -11,13 +11,13 @@ import { inputsDigest, main, root, run, stampFile } from './ready.mjs'
 
 /** Maps each entry point to the file name of its bundle. */
 const PROCESSES = {
-  'src/lib/node/signer/signer-process.ts': 'signer.js',
-  'src/lib/node/peer/peer-process.ts': 'peer.js',
+  'src/lib/node/signer/signer-process-entry-point.ts': 'signer.js',
+  'src/lib/node/peer/peer-process-entry-point.ts': 'peer.js',
   // Worker threads of the signer and peer, whose bundles must be in the same folder.
-  'src/lib/node/execution/program-worker.ts': 'program-worker.js',
+  'src/lib/node/execution/subprocess-state-machine-worker.ts': 'subprocess-state-machine-worker.js',
   'src/lib/node/keys/signing-worker.ts': 'signing-worker.js',
   // A worker thread that the CLI commands start.
-  'src/lib/node/execution/machine-trial.ts': 'machine-trial.js',
+  'src/lib/node/execution/test-load-state-machine-worker.ts': 'test-load-state-machine-worker.js',
 }
 
 /** @param {string} name */
@@ -32,7 +32,7 @@ await main(async () => {
     if (run(process.execPath, [bin('typescript/bin/tsc'), '-p', 'tsconfig.json', '--outDir', fresh]) !== 0)
       throw new Error('the sources do not compile')
     for (const [entry, name] of Object.entries(PROCESSES)) await bundle(entry, join(fresh, name))
-    await bundleForBrowser('src/lib/explorer/certificate-worker.ts', join(fresh, 'certificate-worker.js'))
+    await bundleForBrowser('src/lib/explorer/verify-certificate-in-web-worker.ts', join(fresh, 'certificate-worker.js'))
     await bundleCommands(fresh)
     await makePlayPage(fresh)
     if (existsSync(dist)) renameSync(dist, old)

@@ -88,7 +88,7 @@ export async function makePlayPage(/** @type {string} */ built) {
     const { outputFiles } = await build({ ...FOR_BROWSER, entryPoints, define, write: false })
     return outputFiles[0]?.text ?? ''
   }
-  const worker = await bundled('worker.ts', {})
+  const worker = await bundled('simulation-web-worker.ts', {})
   // A closing script tag inside the code would end the inline script element early.
   const script = (await bundled('main.tsx', { WORKER_SOURCE: JSON.stringify(worker) })).replaceAll(
     '</script',

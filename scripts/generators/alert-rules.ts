@@ -7,7 +7,7 @@
 import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { stringify } from 'yaml'
-import { LIMIT_RULES, type LimitRule } from '../../src/lib/node/process/limit-warnings.js'
+import { LIMIT_RULES, type LimitRule } from '../../src/lib/node/process/capacity-limit-warnings.js'
 
 const HEADER = `# Prometheus alert rules for musig. List this file under rule_files in prometheus.yml.
 # docs/operating/monitoring.md explains the alerts. scripts/generators/alert-rules.ts generates it.

@@ -9,7 +9,7 @@ import { statementDigest } from '../../src/lib/base/hash.js'
 import { SetDigest } from '../../src/lib/base/set-digest.js'
 import type { Crypto } from '../../src/lib/bls/backend.js'
 import { jointSignature } from '../../src/lib/bls/multi-signature.js'
-import { closingCertificateCodec, closingDigest } from '../../src/lib/core/model/closing-certificate.js'
+import { closingCertificateCodec, closingDigest } from '../../src/lib/core/model/epoch-closing-certificate.js'
 import { evidenceCodec } from '../../src/lib/core/model/evidence.js'
 import { manifestToJson, signerEntry } from '../../src/lib/core/model/manifest.js'
 import {

@@ -21,7 +21,7 @@ import { decodeReconfiguration } from '../../src/lib/core/model/reconfiguration.
 import { type Batch, transactionId } from '../../src/lib/core/model/transaction.js'
 import { type DurableRecord, decodeRecord, recordCodec } from '../../src/lib/core/model/write-ahead-log-records.js'
 import { createTransport } from '../../src/lib/node/links/transport.js'
-import { runSigners } from '../../src/lib/node/signer/run-signers.js'
+import { runSigners } from '../../src/lib/node/signer/run-signers-until-shutdown.js'
 import type { IoFactories } from '../../src/lib/node/signer/running-signer-options.js'
 import { readConfigs } from '../../src/lib/node/signer/signer-config.js'
 import { openStore } from '../../src/lib/node/store/leveldb-record-store.js'

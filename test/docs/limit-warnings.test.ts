@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { alertRules } from '../../scripts/generators/alert-rules.js'
-import { LIMIT_RULES } from '../../src/lib/node/process/limit-warnings.js'
+import { LIMIT_RULES } from '../../src/lib/node/process/capacity-limit-warnings.js'
 import { pageOf, rowsOf } from './rows.js'
 
 test('templates/alerts.yml is up to date (if not, run scripts/generators/alert-rules.ts)', () => {

@@ -35,7 +35,7 @@ export class SignerProcesses {
   /** Bundles the signer and starts `n` of them, linked to one another. */
   static async start(n: number, seed: string): Promise<SignerProcesses> {
     const folder = join(root, 'node_modules', '.cache', `musig-${seed}-test-${process.pid}`)
-    await bundleSigner('src/lib/node/signer/signer-process.ts', folder)
+    await bundleSigner('src/lib/node/signer/signer-process-entry-point.ts', folder)
     const started = new SignerProcesses(await clusterFiles(n, seed), folder)
     await until('all are linked', () => started.linked(), START_MS)
     return started

@@ -1,5 +1,5 @@
 /** Scratch space in memory whose caches are so small that almost every use of a key needs a file. */
-import { type ScratchFile, ScratchSpace } from '../../src/lib/memory/scratch-space.js'
+import { type ScratchFile, ScratchSpace } from '../../src/lib/memory/temporary-file-interface.js'
 
 export class TinyScratch {
   reads = 0

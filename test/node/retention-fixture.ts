@@ -9,7 +9,7 @@ import { ManifestCache } from '../../src/lib/node/process/manifest-cache.js'
 import { NodeSupervisor } from '../../src/lib/node/process/node-supervisor.js'
 import { RunningSigner } from '../../src/lib/node/signer/running-signer.js'
 import { loadConfig, type SignerConfig } from '../../src/lib/node/signer/signer-config.js'
-import { SharedTables } from '../../src/lib/node/store/transaction-ids-shared-by-signers.js'
+import { SharedTables } from '../../src/lib/node/store/id-tables-shared-within-process.js'
 import { until } from '../until.js'
 import { type ClusterFiles, clusterFiles, TOKEN } from './cluster-fixture.js'
 

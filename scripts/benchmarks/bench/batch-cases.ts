@@ -35,7 +35,7 @@ import {
 } from '../../../src/lib/node/api/response-builders.js'
 import { Executor } from '../../../src/lib/node/execution/executor.js'
 import { MachineMonitor } from '../../../src/lib/node/execution/state-machine-monitor.js'
-import { applyBatch } from '../../../src/lib/node/process/apply-batch.js'
+import { applyBatch } from '../../../src/lib/node/process/apply-batch-to-state-machine.js'
 import { Metrics } from '../../../src/lib/node/process/metrics.js'
 import { extend } from '../../../src/lib/node/store/hash-chain-of-records.js'
 import { getSigners } from '../../../src/lib/simulator/signer-keys.js'

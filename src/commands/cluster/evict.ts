@@ -1,6 +1,6 @@
 /** `musig cluster evict`: removes a signer from a local cluster through a reconfiguration. */
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { forceFlag } from '../../lib/cli/force-flag.js'
+import { forceFlag } from '../../lib/cli/flag-to-skip-quorum-check.js'
 import { signerArg } from '../../lib/cli/parse-node-names.js'
 import { reconfigurationVersionFlag } from '../../lib/cli/reconfiguration-version-flag.js'
 import { evictSigner, type SignerSetChange } from '../../lib/cluster/reconfiguration/reconfigure-local-cluster.js'

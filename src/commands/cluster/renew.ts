@@ -4,7 +4,7 @@
  */
 import { retentionText } from '../../lib/base/retention-period.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { forceFlag } from '../../lib/cli/force-flag.js'
+import { forceFlag } from '../../lib/cli/flag-to-skip-quorum-check.js'
 import { reconfigurationVersionFlag } from '../../lib/cli/reconfiguration-version-flag.js'
 import { retentionFlag } from '../../lib/cli/retention-flag.js'
 import { type GcEpochResult, startGcEpoch } from '../../lib/cluster/reconfiguration/reconfigure-local-cluster.js'

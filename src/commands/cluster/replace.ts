@@ -1,7 +1,7 @@
 /** `musig cluster replace`: exchanges a signer of a local cluster for a new one, in one step. */
 import { Flags } from '@oclif/core'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { forceFlag } from '../../lib/cli/force-flag.js'
+import { forceFlag } from '../../lib/cli/flag-to-skip-quorum-check.js'
 import { signerArg } from '../../lib/cli/parse-node-names.js'
 import { reconfigurationVersionFlag } from '../../lib/cli/reconfiguration-version-flag.js'
 import { admitSigner, type SignerSetChange } from '../../lib/cluster/reconfiguration/reconfigure-local-cluster.js'

@@ -1,10 +1,10 @@
 /** `musig manifest change`: submits a reconfiguration that a quorum of signers has approved. */
 import { Args } from '@oclif/core'
 import { MusigCommand } from '../../lib/cli/base-command.js'
-import { forceFlag } from '../../lib/cli/force-flag.js'
+import { forceFlag } from '../../lib/cli/flag-to-skip-quorum-check.js'
+import { operatorTargetFlags } from '../../lib/cli/flags-for-submitting-reconfiguration.js'
 import { fileArg, fileFlag, pathOf } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
-import { operatorTargetFlags } from '../../lib/cli/where-to-submit-reconfiguration.js'
 import { approvalSubjectOf, readProposal } from '../../lib/cluster/reconfiguration/proposal-file.js'
 import { applyProposal } from '../../lib/cluster/reconfiguration/reconfiguration-client.js'
 import { manifestToJson } from '../../lib/core/model/manifest.js'

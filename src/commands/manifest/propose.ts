@@ -5,10 +5,10 @@ import { Flags } from '@oclif/core'
 import { MusigError } from '../../lib/base/errors.js'
 import { listOf } from '../../lib/base/normalize-user-input.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
+import { operatorTargetFlags } from '../../lib/cli/flags-for-submitting-reconfiguration.js'
 import { fileFlag, pathOf } from '../../lib/cli/path-flags.js'
 import { reconfigurationVersionFlag } from '../../lib/cli/reconfiguration-version-flag.js'
 import { retentionFlag } from '../../lib/cli/retention-flag.js'
-import { operatorTargetFlags } from '../../lib/cli/where-to-submit-reconfiguration.js'
 import { buildProposal, fileNameOf } from '../../lib/cluster/reconfiguration/build-proposal.js'
 import {
   manifestAtEnd,

@@ -5,7 +5,7 @@ import { signersFlag } from '../../lib/cli/parse-node-names.js'
 import { fileFlag, folderFlag } from '../../lib/cli/path-flags.js'
 import { sinkFlag } from '../../lib/cli/transaction-sink-flag.js'
 import { LIMITS } from '../../lib/core/model/protocol-limits.js'
-import { runPeer } from '../../lib/node/peer/run-peer.js'
+import { runPeer } from '../../lib/node/peer/run-peer-until-shutdown.js'
 import { LOG_LEVELS } from '../../lib/node/process/process-lifecycle.js'
 import { checkSinks } from '../../lib/node/sinks/sink-flag-parser.js'
 

@@ -8,7 +8,7 @@ import { sinkFlag } from '../../lib/cli/transaction-sink-flag.js'
 import { LIMITS } from '../../lib/core/model/protocol-limits.js'
 import { MAX_SNAPSHOT_EVERY } from '../../lib/node/process/common-signer-and-cluster-settings.js'
 import { LOG_LEVELS } from '../../lib/node/process/process-lifecycle.js'
-import { runSigners } from '../../lib/node/signer/run-signers.js'
+import { runSigners } from '../../lib/node/signer/run-signers-until-shutdown.js'
 import { readConfigs, type SignerConfig } from '../../lib/node/signer/signer-config.js'
 import { checkSinks } from '../../lib/node/sinks/sink-flag-parser.js'
 

@@ -13,7 +13,7 @@ import { isAccepted, type SubmitSettings, submitOne } from '../../lib/cluster/su
 import { exampleSubmitCommand } from '../../lib/cluster/submission/suggest-command-for-first-transaction.js'
 import { RetryFile } from '../../lib/cluster/submission/unfinished-transactions-file.js'
 import { NARROW, TRANSACTION_COLUMNS, transactionRow, transactionText } from '../../lib/inspect/format-transaction.js'
-import { hasEmptyTransactions, isEmptyTransaction } from '../../lib/state-machines/empty-transaction.js'
+import { hasEmptyTransactions, isEmptyTransaction } from '../../lib/state-machines/no-op-transaction.js'
 import { parseMachineName } from '../../lib/state-machines/state-machine-versions.js'
 import { plainDraft, readTransactionLines, trimmedLines } from '../../lib/state-machines/transaction-file-parser.js'
 

@@ -25,7 +25,7 @@ import {
 } from './byzantine-signer.js'
 import { misleadPeers } from './false-response-attack.js'
 import { flood } from './flood-attack.js'
-import { obstructClosing } from './obstruct-closing-attack.js'
+import { obstructClosing } from './obstruct-epoch-change-attack.js'
 import { replayAny } from './replay-attack.js'
 
 /** Attack strategy: sends no messages. */

@@ -9,7 +9,14 @@ import type { Effect } from '../core/events-and-effects.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import type { Transaction } from '../core/model/transaction.js'
 import type { Attack, AttackContext, FloodSize } from './byzantine-signer.js'
-import { emptyTransaction, isEpochEndNear, mayPropose, ownBatch, proposeToOne, recentKeys } from './own-batches.js'
+import {
+  emptyTransaction,
+  isEpochEndNear,
+  mayPropose,
+  ownBatch,
+  proposeToOne,
+  recentKeys,
+} from './fabricate-batches.js'
 
 const KINDS = ['newKeys', 'keyless', 'conflicting'] as const
 type Kind = (typeof KINDS)[number]

@@ -10,10 +10,10 @@ import { Certificates } from './finality/handle-incoming-certificates.js'
 import { LogVerification } from './finality/log-verification.js'
 import { SynchronyGuard } from './finality/synchrony-guard.js'
 import { GuardMessages } from './finality/synchrony-guard-messages.js'
-import { AutomaticRenewal } from './membership/automatic-renewal.js'
 import { EpochCloser } from './membership/close-epoch.js'
 import { CrossEpochMessages } from './membership/cross-epoch-messages.js'
 import { EpochTransition } from './membership/epoch-transition.js'
+import { AutomaticRenewal } from './membership/start-garbage-collection-epochs.js'
 import { Ballots } from './recovery/ballots.js'
 import { Coordinator } from './recovery/coordinator.js'
 import { Acceptor } from './round/acceptor.js'
@@ -28,8 +28,8 @@ import { CertificateAttestations } from './sync/confirm-certificates-with-other-
 import { LogSync } from './sync/log-sync.js'
 import { ReadBarrier } from './sync/read-barrier.js'
 import { BatchAdmission } from './voting/batch-admission.js'
-import { FenceConditions } from './voting/fence-conditions.js'
 import { Voter } from './voting/voter.js'
+import { FenceConditions } from './voting/when-to-vote-on-reconfiguration.js'
 
 /** Callbacks through which components report recovery results to the signer. */
 interface RecoveryCallbacks {

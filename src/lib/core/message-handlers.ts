@@ -7,7 +7,7 @@ import type { Components } from './assemble-signer.js'
 import type { Message, MessageOf } from './model/message.js'
 import type { SignerContext } from './shared-signer-state.js'
 import { detectLossFromPruning } from './state-loss/loss-detection.js'
-import { closedMessageAt } from './sync/closing-certificates.js'
+import { closedMessageAt } from './sync/exchange-epoch-closing-certificates.js'
 import { buildReadBarrierResponse } from './sync/read-barrier.js'
 
 export type Handlers = { readonly [T in Message['type']]: (from: number, message: MessageOf<T>) => void }

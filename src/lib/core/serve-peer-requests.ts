@@ -10,7 +10,7 @@ import type { Certificates } from './finality/handle-incoming-certificates.js'
 import type { Message, MessageOf } from './model/message.js'
 import { LIMITS } from './model/protocol-limits.js'
 import type { SignerContext } from './shared-signer-state.js'
-import { closedMessageAt } from './sync/closing-certificates.js'
+import { closedMessageAt } from './sync/exchange-epoch-closing-certificates.js'
 import { buildReadBarrierResponse } from './sync/read-barrier.js'
 import { pageOf } from './sync/serve-log-pages.js'
 

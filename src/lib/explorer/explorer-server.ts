@@ -47,7 +47,7 @@ const OPENER = 'explorer.html'
 const DEFAULT_PORT = 4470
 /** The response headers of downloadable documents. */
 const FILE = { 'content-type': 'application/json', 'content-disposition': 'attachment' }
-/** The file name of the bundled `certificate-worker.ts`. */
+/** The file name of the bundled `verify-certificate-in-web-worker.ts`. */
 const WORKER = 'certificate-worker.js'
 const ID = /^(0x)?[0-9a-f]{6,64}$/i
 

@@ -14,14 +14,14 @@ import type { Journal } from '../core/journal/journal.js'
 import { decodeSnapshot } from '../core/journal/snapshot.js'
 import type { RequiredHeight } from '../core/model/arrival-view.js'
 import { type Certificate, certificateId, certifiedValue, validateCertificate } from '../core/model/certificate.js'
-import { isSameSet } from '../core/model/closing-certificate.js'
+import { isSameSet } from '../core/model/epoch-closing-certificate.js'
 import type { Message, MessageOf } from '../core/model/message.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import { type Batch, isSignedBatch } from '../core/model/transaction.js'
 import type { DurableRecord } from '../core/model/write-ahead-log-records.js'
 import { NodeContext, type NodeContextOptions } from '../core/node-context.js'
 import { BatchFetcher } from '../core/sync/batch-fetcher.js'
-import { ClosingCertificates } from '../core/sync/closing-certificates.js'
+import { ClosingCertificates } from '../core/sync/exchange-epoch-closing-certificates.js'
 import { LogSync } from '../core/sync/log-sync.js'
 import { ReadBarrier } from '../core/sync/read-barrier.js'
 import { Confirmations } from './confirm-log-with-signers.js'
@@ -302,7 +302,8 @@ export class Learner implements Steppable {
     const { held } = this.#closings
     if (held?.epoch !== journal.manifest.epoch) return
     this.#missingBatches.request([held.batchId], [from])
-    // A peer that has more batches than the epoch ends with has used a certificate that was replaced.
+    // A peer that has more batches than the epoch ends with has used a certificate that was
+    // replaced.
     const isContradicted = journal.logs.count >= held.executed && !isSameSet(held, journal.executedSet)
     if (isContradicted && this.#confirm > 0) this.#resynchronize([...this.#linked])
   }

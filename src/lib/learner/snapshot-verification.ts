@@ -13,7 +13,7 @@ import type { HistoryDigest } from '../core/journal/execution-history-entries.js
 import type { MessageOf } from '../core/model/message.js'
 import { type StateStatement, stateDigest } from '../core/model/signed-statement-digests.js'
 import type { NodeContext } from '../core/node-context.js'
-import type { CapturedHeights } from '../core/ordering/key-logs-across-restarts.js'
+import type { CapturedHeights } from '../core/ordering/read-key-logs-across-epochs.js'
 import type { Learner } from './learner.js'
 import type { VerificationMachine } from './state-machine-for-verifying-snapshots.js'
 

@@ -218,7 +218,8 @@ export class StateSync implements Steppable {
     this.#rejectIfMalformed(signer, () => {
       chain.verify(this.#ctx.crypto, message)
       if (servesLinks(links, chain.manifest)) return
-      // A signer could otherwise keep this node from ever finishing, by reporting two epochs in turn.
+      // A signer could otherwise keep this node from ever finishing, by reporting two epochs in
+      // turn.
       if (chain.manifest.epoch <= links.epoch) return this.#giveUp(signer)
       onNewManifest?.(chain.manifest, signer)
     })

@@ -5,7 +5,7 @@
  * keys are in memory.
  */
 import { KeyNames } from './file-backed-key-names.js'
-import type { ScratchSpace } from './scratch-space.js'
+import type { ScratchSpace } from './temporary-file-interface.js'
 
 export class KeyTable {
   /** All keys, if there is scratch space. Without it, the cache below holds all keys. */

@@ -4,8 +4,8 @@
  * the index never pauses to grow. Its directory, a few bytes per bucket, stays in memory.
  */
 import { FileBackedRows, PAGE_WORDS } from './file-backed-rows.js'
-import { fingerprintOf } from './keyed-fingerprint-of-text.js'
-import type { ScratchSpace } from './scratch-space.js'
+import { fingerprintOf } from './keyed-string-hash.js'
+import type { ScratchSpace } from './temporary-file-interface.js'
 
 /**
  * A bucket holds its number of keys, the number of trailing fingerprint bits that they share, and

@@ -8,8 +8,8 @@ import type { Id } from '../base/bytes.js'
 import { type ChainLinks, HEAD_BYTES } from '../core/ordering/storage-for-dependency-key-logs.js'
 import { FileBackedRows } from './file-backed-rows.js'
 import { PagedNumbers } from './paged-uint32-array.js'
-import type { ScratchSpace } from './scratch-space.js'
 import type { SpillFile } from './spill-file.js'
+import type { ScratchSpace } from './temporary-file-interface.js'
 
 const WORDS = HEAD_BYTES / 4
 const HEAD_EVERY = 16

@@ -3,7 +3,7 @@
  * signers. Old entries and rarely used keys move to files. This class behaves like `LogsInMaps`.
  */
 import { invariant } from '../base/errors.js'
-import { finishSteps, type Steps } from '../base/work-in-steps.js'
+import { finishSteps, type Steps } from '../base/interruptible-computation.js'
 import type { KeyLogs } from '../core/ordering/dependency-key-logs.js'
 import {
   type Chain,
@@ -38,8 +38,8 @@ export class CompactKeyLogs implements LogStore {
   readonly #entries: LogEntries
   readonly #heads: KeyChains
   /**
-   * The numbers of the page of keys that `keys` returned last. A scan of all keys then neither reads
-   * the table's index in random order nor replaces the recently used keys in its cache.
+   * The numbers of the page of keys that `keys` returned last. A scan of all keys then neither
+   * reads the table's index in random order nor replaces the recently used keys in its cache.
    */
   readonly #listed = new Map<string, number>()
   /**

@@ -37,7 +37,8 @@ export class WriteAheadChecker {
 
   /**
    * Describes the sender's own statements in a message that are not durable yet. `signerIndex` is
-   * the sender's index in the signer set, and `executed` the number of its durably executed batches.
+   * the sender's index in the signer set, and `executed` the number of its durably executed
+   * batches.
    */
   findUndurableStatements(message: Message, signerIndex: number, executed: number): string[] {
     if (message.type === 'executed' && message.executed > executed)

@@ -14,8 +14,8 @@ import { type DocumentChange, type Entry, entryAt, entryCodecV1, expiringEntryCo
 import type { Json } from './deterministic-json.js'
 import { applyChangeIn, discardDeleted, storedIdCodec } from './discard-deleted-documents.js'
 import { queryDocuments } from './document-queries.js'
-import { EMPTY_RECEIPT, hasEmptyTransactions, isEmptyTransaction } from './empty-transaction.js'
 import { declareWholeState, Table } from './key-value-table-with-digest.js'
+import { EMPTY_RECEIPT, hasEmptyTransactions, isEmptyTransaction } from './no-op-transaction.js'
 import {
   checkExactNumbers,
   type Draft,

@@ -4,8 +4,8 @@
  */
 import { type Codec, fromCbor, mapOf, object, oneOf, toCbor } from '../base/codec.js'
 import { inChunks } from '../base/collections.js'
-import { finishSteps, type Steps } from '../base/work-in-steps.js'
-import { encodeTableInSteps } from './encode-table-in-steps.js'
+import { finishSteps, type Steps } from '../base/interruptible-computation.js'
+import { encodeTableInSteps } from './encode-snapshot-incrementally.js'
 import { SortedKeys } from './sorted-string-set.js'
 import type { StateMachine } from './state-machine.js'
 import { HashTreeDigest } from './table-digest-as-hash-tree.js'

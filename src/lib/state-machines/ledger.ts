@@ -7,8 +7,8 @@
 import { equalBytes, toHex } from '../base/bytes.js'
 import { bytes, checked, type Decoded, object, oneOf, rejectValue, uint } from '../base/codec.js'
 import type { Transaction } from '../core/model/transaction.js'
-import { EMPTY_RECEIPT, hasEmptyTransactions, isEmptyTransaction } from './empty-transaction.js'
 import { declareWholeState, Table } from './key-value-table-with-digest.js'
+import { EMPTY_RECEIPT, hasEmptyTransactions, isEmptyTransaction } from './no-op-transaction.js'
 import {
   checkExactNumbers,
   type Draft,

@@ -10,7 +10,7 @@ import { concat, fromHex, type Id, putHex, utf8 } from '../base/bytes.js'
 import { CborWriter, compareKeys } from '../base/cbor-writer.js'
 import type { Codec } from '../base/codec.js'
 import { sha256, sha256Id } from '../base/hash.js'
-import type { Steps } from '../base/work-in-steps.js'
+import type { Steps } from '../base/interruptible-computation.js'
 import type { Entry, TableDigest } from './table-digest-interface.js'
 
 const MAX_LEAF_ENTRIES = 16

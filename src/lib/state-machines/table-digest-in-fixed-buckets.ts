@@ -11,7 +11,7 @@ import { utf8 } from '../base/bytes.js'
 import { CborWriter } from '../base/cbor-writer.js'
 import { type Codec, toCbor } from '../base/codec.js'
 import { sha256 } from '../base/hash.js'
-import type { Steps } from '../base/work-in-steps.js'
+import type { Steps } from '../base/interruptible-computation.js'
 import { type Entry, type TableDigest, valuesOf } from './table-digest-interface.js'
 
 const BUCKETS = 256

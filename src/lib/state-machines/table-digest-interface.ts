@@ -1,5 +1,5 @@
 /** Defines what a key-value table needs from the structure that maintains its digest. */
-import type { DeferredHashing, Steps } from '../base/work-in-steps.js'
+import type { DeferredHashing, Steps } from '../base/interruptible-computation.js'
 
 /** An entry of a table. */
 export interface Entry<V> {

@@ -19,7 +19,7 @@ import { withLockedCluster } from '../cluster-lock.js'
 import { requireLocalCluster } from '../remote-cluster.js'
 import { recordEpoch } from '../save-new-epoch.js'
 import { type ManifestPoll, pollManifest } from '../status/find-current-manifest.js'
-import { chooseVersion } from './choose-version.js'
+import { chooseVersion } from './choose-compatible-version.js'
 import { currentSigners, endpointsOf, surveyCluster } from './probe-signers.js'
 import {
   approvalSubjectOf,

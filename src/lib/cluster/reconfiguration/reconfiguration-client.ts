@@ -19,10 +19,10 @@ import type { ClusterLocation } from '../open-cluster-client.js'
 import { recordEpoch } from '../save-new-epoch.js'
 import { type ManifestPoll, pollManifest } from '../status/find-current-manifest.js'
 import { readSignerStatus } from '../status/validate-status-responses.js'
-import { renewedTo } from './apply-step.js'
-import { chooseVersion, outdatedNodesWarning } from './choose-version.js'
+import { chooseVersion, outdatedNodesWarning } from './choose-compatible-version.js'
 import { type ClusterAccess, currentSigners, endpointsOf, type Report, surveyCluster } from './probe-signers.js'
 import { leavingKeysOf, type Proposal, stagesOf } from './proposal-file.js'
+import { renewedTo } from './submit-and-await-one-step.js'
 import {
   type AppliedReconfiguration,
   type ReconfigurationOptions,

@@ -1,7 +1,7 @@
 /**
  * Submits an approved reconfiguration to the signers: finds the steps that remain, checks that they
- * will not stop the cluster, and applies them one after the other (`apply-step.ts`). This module
- * does not depend on how the approvals were collected.
+ * will not stop the cluster, and applies them one after the other (`submit-and-await-one-step.ts`).
+ * This module does not depend on how the approvals were collected.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Id } from '../../base/bytes.js'
@@ -9,8 +9,7 @@ import { MusigError } from '../../base/errors.js'
 import { listOf } from '../../base/normalize-user-input.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { Approvals } from '../../node/keys/manifest-approvals.js'
-import { applyStage, rebaseStage, renewedTo, type StepContext } from './apply-step.js'
-import { outdatedNodesWarning, upgradeAdvice, version1ProblemOf } from './choose-version.js'
+import { outdatedNodesWarning, upgradeAdvice, version1ProblemOf } from './choose-compatible-version.js'
 import { type Obstacle, type Report, type Survey, surveyCluster } from './probe-signers.js'
 import {
   leavingKeysOf,
@@ -21,6 +20,7 @@ import {
   stagesOf,
 } from './proposal-file.js'
 import { checkQuorum, checkSnapshotConfirmation, mayPassSoon } from './quorum-check.js'
+import { applyStage, rebaseStage, renewedTo, type StepContext } from './submit-and-await-one-step.js'
 
 /**
  * How long the quorum check is repeated before it fails: briefly in any case, because links are

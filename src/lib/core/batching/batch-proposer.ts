@@ -9,7 +9,7 @@
  */
 import type { Id } from '../../base/bytes.js'
 import type { ExecutedBatch, TransactionRequest } from '../events-and-effects.js'
-import { validateVersion1Limits } from '../journal/version-1-limits.js'
+import { validateVersion1Limits } from '../journal/legacy-reconfiguration-limits.js'
 import { isReconfiguration, isVersion1Reconfiguration } from '../model/dependency-keys.js'
 import { isFutureReconfiguration } from '../model/reconfiguration.js'
 import { validateRetentionInBatch, validateRetentionOnSubmission } from '../model/retention.js'
@@ -82,8 +82,9 @@ export class BatchProposer {
    */
   #clock = { time: 0, at: 0 }
   /**
-   * Whether a transaction was queued whose expiry only a later epoch allows (protocol/retention.md).
-   * This happens when the cluster has been idle, so that its cut-off time is old.
+   * Whether a transaction was queued whose expiry only a later epoch allows
+   * (protocol/retention.md). This happens when the cluster has been idle, so that its cut-off time
+   * is old.
    */
   awaitsRenewal = false
 

@@ -10,16 +10,16 @@
  */
 import { type Id, toHex } from '../../base/bytes.js'
 import { getOrAdd, inChunks } from '../../base/collections.js'
-import type { Steps } from '../../base/work-in-steps.js'
+import type { Steps } from '../../base/interruptible-computation.js'
 import { computeWatermark } from '../journal/compute-executed-watermark.js'
 import { rankOf } from '../model/certificate.js'
 import type { ExecutedWatermark } from '../model/executed-batches-watermark.js'
 import type { MessageOf } from '../model/message.js'
 import { LIMITS } from '../model/protocol-limits.js'
-import type { PagedHeights } from '../ordering/key-logs-across-restarts.js'
+import type { PagedHeights } from '../ordering/read-key-logs-across-epochs.js'
 import type { SignerContext } from '../shared-signer-state.js'
-import { ComputationQueue } from './queue-of-long-computations.js'
 import type { SynchronyGuard } from './synchrony-guard.js'
+import { ComputationQueue } from './time-sliced-task-queue.js'
 
 /**
  * When a restarted signer verifies its log, another signer can help confirm the log even if it has

@@ -7,13 +7,13 @@
 import type { Id } from '../../base/bytes.js'
 import { jointSignature } from '../../bls/multi-signature.js'
 import type { Certificates } from '../finality/handle-incoming-certificates.js'
-import { type ClosingStatement, closingDigest, isSameSet } from '../model/closing-certificate.js'
+import { type ClosingStatement, closingDigest, isSameSet } from '../model/epoch-closing-certificate.js'
 import type { MessageOf } from '../model/message.js'
-import { findFirstFence } from '../ordering/first-fence.js'
+import { findFirstFence } from '../ordering/choose-among-concurrent-reconfigurations.js'
 import type { SignerContext } from '../shared-signer-state.js'
-import { ClosingCertificates } from '../sync/closing-certificates.js'
-import type { FenceConditions } from '../voting/fence-conditions.js'
+import { ClosingCertificates } from '../sync/exchange-epoch-closing-certificates.js'
 import type { Voter } from '../voting/voter.js'
+import type { FenceConditions } from '../voting/when-to-vote-on-reconfiguration.js'
 
 type Report = MessageOf<'executed'>
 

@@ -23,7 +23,7 @@ import {
 } from '../../base/codec.js'
 import { allHeightsCodec, viewCodec } from './arrival-view.js'
 import { certificateCodec, justificationCodec, type Order, orderCodec, orderDigestsCodec } from './certificate.js'
-import { closingCertificateCodec, executedSetFields } from './closing-certificate.js'
+import { closingCertificateCodec, executedSetFields } from './epoch-closing-certificate.js'
 import { evidenceCodec } from './evidence.js'
 import { signedStatementCodec, statementDigestsCodec } from './evidence-gossip-messages.js'
 import { watermarkCodec } from './executed-batches-watermark.js'

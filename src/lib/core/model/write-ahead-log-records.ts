@@ -20,7 +20,7 @@ import {
 import { invariant } from '../../base/errors.js'
 import { viewCodec } from './arrival-view.js'
 import { certificateCodec, orderCodec } from './certificate.js'
-import { closingCertificateCodec } from './closing-certificate.js'
+import { closingCertificateCodec } from './epoch-closing-certificate.js'
 import { LIMITS } from './protocol-limits.js'
 import { ballotCodec, blsSignatureCodec } from './signed-statement-digests.js'
 import { encodedBatchCodec } from './transaction.js'

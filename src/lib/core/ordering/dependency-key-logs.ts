@@ -5,18 +5,18 @@
  * `storage-for-dependency-key-logs.ts` stores the logs, and `execution-scheduler.ts` decides which
  * batch is executed next.
  *
- * Under retention the logs restart after every reconfiguration (`key-logs-between-restarts.ts`).
+ * Under retention the logs restart after every reconfiguration (`key-log-segment.ts`).
  * The methods of `History`, and `above` and `keys`, serve consensus: they see only the logs of the
- * current epoch. All other heights are those that users see (`key-logs-across-restarts.ts`).
+ * current epoch. All other heights are those that users see (`read-key-logs-across-epochs.ts`).
  */
 import { compareText, fromHex, type Id, toHex } from '../../base/bytes.js'
-import type { Steps } from '../../base/work-in-steps.js'
+import type { Steps } from '../../base/interruptible-computation.js'
 import type { Heights } from '../model/arrival-view.js'
 import type { History } from '../model/dependency-key-log-interface.js'
 import { isReconfiguration, isVersion1Reconfiguration } from '../model/dependency-keys.js'
-import { computeEarlierState, type EarlierLogState } from './digest-of-sorted-heads.js'
-import { type CapturedHeights, LogsAcrossRestarts } from './key-logs-across-restarts.js'
-import { LogSegment } from './key-logs-between-restarts.js'
+import { computeEarlierState, type EarlierLogState } from './digest-for-log-verification.js'
+import { LogSegment } from './key-log-segment.js'
+import { type CapturedHeights, LogsAcrossRestarts } from './read-key-logs-across-epochs.js'
 import { type LatestHeads, type LogStore, LogsInMaps, type MakeLogStore } from './storage-for-dependency-key-logs.js'
 
 /**

@@ -8,12 +8,12 @@
  */
 import { concat, fromHex, type Id } from '../../base/bytes.js'
 import { statementId } from '../../base/hash.js'
+import type { DeferredHashing } from '../../base/interruptible-computation.js'
 import { SetDigest } from '../../base/set-digest.js'
-import type { DeferredHashing } from '../../base/work-in-steps.js'
 import type { Heights } from '../model/arrival-view.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
 import type { KeyLogs } from './dependency-key-logs.js'
-import { batchDigest } from './key-logs-between-restarts.js'
+import { batchDigest } from './key-log-segment.js'
 
 /** Where a node stands in its execution order. */
 export interface OrderPosition {

@@ -6,8 +6,8 @@
 import { compareText, type Id, toHex } from '../../base/bytes.js'
 import { CborWriter } from '../../base/cbor-writer.js'
 import { statementHasher } from '../../base/hash.js'
-import { sortInSteps } from '../../base/sort-in-steps.js'
-import type { Steps } from '../../base/work-in-steps.js'
+import type { Steps } from '../../base/interruptible-computation.js'
+import { sortInSteps } from '../../base/interruptible-merge-sort.js'
 import { HEAD_BYTES, type LogStore } from './storage-for-dependency-key-logs.js'
 
 const KEYS_PER_STEP = 512

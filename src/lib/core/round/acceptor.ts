@@ -37,8 +37,8 @@ import { countedViews } from '../model/vote-set.js'
 import { omitsBatch, surelyIncludeBatch, type Value } from '../model/vote-tally.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import { type Evaluation, valueFromPromises, valueFromVotes } from '../voting/derive-value-from-votes.js'
-import type { FenceConditions } from '../voting/fence-conditions.js'
 import type { Voter } from '../voting/voter.js'
+import type { FenceConditions } from '../voting/when-to-vote-on-reconfiguration.js'
 
 /**
  * Called once with this signer's signature on its accept, or with undefined if this signer rejects

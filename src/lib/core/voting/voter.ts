@@ -24,7 +24,7 @@ import { LIMITS } from '../model/protocol-limits.js'
 import { voteDigest } from '../model/signed-statement-digests.js'
 import type { Batch } from '../model/transaction.js'
 import type { SignerContext } from '../shared-signer-state.js'
-import type { FenceConditions } from './fence-conditions.js'
+import type { FenceConditions } from './when-to-vote-on-reconfiguration.js'
 
 export class Voter {
   /**

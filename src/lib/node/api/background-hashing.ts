@@ -6,7 +6,7 @@
  */
 import { performance } from 'node:perf_hooks'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
-import type { DeferredHashing } from '../../base/work-in-steps.js'
+import type { DeferredHashing } from '../../base/interruptible-computation.js'
 
 /** How often the process checks for missing hashes, in milliseconds. */
 const POLL_INTERVAL_MS = 250

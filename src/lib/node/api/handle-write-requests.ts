@@ -14,8 +14,8 @@ import {
   transactionId,
   transactionsCodec,
 } from '../../core/model/transaction.js'
-import type { Reply } from '../driver.js'
 import { checkFaults, type LinkFault, linkFaultsCodec, requireTestCluster } from '../links/link-fault-injection.js'
+import type { Reply } from '../real-time-protocol-driver.js'
 import type { Authenticator } from './authentication.js'
 import { type AwaitExecution, type Results, unknownOutcomeAdvice } from './await-transaction-execution.js'
 import { packResults, type StreamedResults } from './encode-transaction-results-compactly.js'

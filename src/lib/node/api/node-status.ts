@@ -5,7 +5,7 @@
 import type { Id } from '../../base/bytes.js'
 import type { MachineReport } from '../execution/state-machine-monitor.js'
 import type { LinkProblem } from '../links/link-failure-reasons.js'
-import type { LimitUsage } from '../process/limit-warnings.js'
+import type { LimitUsage } from '../process/capacity-limit-warnings.js'
 import type { Suspicion } from '../process/suspected-signers.js'
 import type { SinkStatus } from '../sinks/deliver-transactions-to-sink.js'
 import { OWN_CAPABILITIES } from '../supported-api-features.js'

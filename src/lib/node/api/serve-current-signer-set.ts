@@ -4,7 +4,7 @@
  */
 import { toHex } from '../../base/bytes.js'
 import type { Journal } from '../../core/journal/journal.js'
-import { validateVersion1Limits } from '../../core/journal/version-1-limits.js'
+import { validateVersion1Limits } from '../../core/journal/legacy-reconfiguration-limits.js'
 import type { LinkTransport } from '../links/transport.js'
 import type { AddressBook } from '../process/config-files.js'
 import { OWN_CAPABILITIES } from '../supported-api-features.js'

@@ -5,7 +5,7 @@
  */
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { type Id, toHex } from '../../base/bytes.js'
-import type { DeferredHashing, Steps } from '../../base/work-in-steps.js'
+import type { DeferredHashing, Steps } from '../../base/interruptible-computation.js'
 import type { KeyLogs } from '../../core/ordering/dependency-key-logs.js'
 import { EpochOrderDigest } from '../../core/ordering/epoch-order-digest.js'
 import { slicedDigestOf } from '../../state-machines/key-value-table-with-digest.js'

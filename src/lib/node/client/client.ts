@@ -334,9 +334,9 @@ export class Client {
   }
 
   /**
-   * Returns the status of a signer, or of the peer named by `from`, without the `orderDigest`, which
-   * can be expensive when there are many keys. A node of an earlier release returns its full status
-   * instead, which has no `epochOrderDigest`.
+   * Returns the status of a signer, or of the peer named by `from`, without the `orderDigest`,
+   * which can be expensive when there are many keys. A node of an earlier release returns its full
+   * status instead, which has no `epochOrderDigest`.
    */
   async incrementalStatus<P extends NodeStatus = SignerStatusResponse>(options: ReadOptions = {}): Promise<Brief<P>> {
     return (await this.#status('/api/status?incremental', options)) as Brief<P>

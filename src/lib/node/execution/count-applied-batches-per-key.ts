@@ -3,7 +3,7 @@
  * of these heights while records are being written.
  */
 
-import type { CapturedHeights } from '../../core/ordering/key-logs-across-restarts.js'
+import type { CapturedHeights } from '../../core/ordering/read-key-logs-across-epochs.js'
 import type { KeyTable } from '../../memory/assign-numbers-to-dependency-keys.js'
 import { PagedNumbers } from '../../memory/paged-uint32-array.js'
 

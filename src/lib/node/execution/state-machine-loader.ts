@@ -115,7 +115,7 @@ export async function checkMachineFile(file: string): Promise<string> {
  */
 async function tryModule(name: string, file: string): Promise<void> {
   const workerData: TrialData = { name, file }
-  const thread = startThread('machine-trial', { workerData, stdout: true })
+  const thread = startThread('test-load-state-machine-worker', { workerData, stdout: true })
   thread.stdout.pipe(process.stderr, { end: false })
   try {
     const result = await new Promise<TrialResult>((resolve, reject) => {

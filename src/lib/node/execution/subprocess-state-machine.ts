@@ -2,7 +2,7 @@
  * Runs a state machine, written in any language, as a subprocess that reads one JSON request per
  * line and writes one JSON response per line. This file defines the content and limits of those
  * lines. State machines are synchronous, so this thread blocks until the worker thread
- * (`program-worker.ts`) has the response.
+ * (`subprocess-state-machine-worker.ts`) has the response.
  *
  * After an unanswered call, the state of the subprocess is unknown. A subprocess that exits, times
  * out or sends an invalid response is therefore stopped permanently: all further calls fail, and
@@ -17,8 +17,13 @@ import { type Transaction, transactionCodec } from '../../core/model/transaction
 import { isTooDeep, MAX_RECEIPT_BYTES, readReceipt } from '../../state-machines/receipt-validation.js'
 import type { Position, Receipt, StateMachine } from '../../state-machines/state-machine.js'
 import { startThread } from '../system/worker-threads.js'
-import type { CallMessage, NotificationMessage, ResponseMessage, WorkerData } from './program-worker.js'
 import type { MachineCall, MachineLog } from './state-machine-monitor.js'
+import type {
+  CallMessage,
+  NotificationMessage,
+  ResponseMessage,
+  WorkerData,
+} from './subprocess-state-machine-worker.js'
 
 export interface SubprocessOptions {
   log?: MachineLog | undefined
@@ -91,7 +96,10 @@ export class SubprocessMachine implements StateMachine {
     this.#calls = calls.port1
     this.#notifications = notifications.port1
     const workerData: WorkerData = { file, calls: calls.port2, notifications: notifications.port2, flag: this.#flag }
-    this.#worker = startThread('program-worker', { workerData, transferList: [calls.port2, notifications.port2] })
+    this.#worker = startThread('subprocess-state-machine-worker', {
+      workerData,
+      transferList: [calls.port2, notifications.port2],
+    })
     this.#worker.on('error', (error) => this.#onExit(`cannot be run: ${error.message}`))
     this.#notifications.on('message', (message: NotificationMessage) => this.#onNotification(message))
   }

@@ -8,13 +8,13 @@ import type { CryptoCounts } from '../../bls/signature-operation-counters.js'
 import type { Effect, Event, ExecutedBatch } from '../../core/events-and-effects.js'
 import type { Journal } from '../../core/journal/journal.js'
 import type { VoteSet } from '../../core/model/vote-set.js'
-import type { DriverObserver } from '../driver.js'
 import type { Executor } from '../execution/executor.js'
 import type { Outcome } from '../execution/transaction-outcomes.js'
 import type { TransportMetrics } from '../links/websocket-link.js'
+import type { DriverObserver } from '../real-time-protocol-driver.js'
 import type { SinkStatus } from '../sinks/deliver-transactions-to-sink.js'
+import { type LimitUsage, ruleOf } from './capacity-limit-warnings.js'
 import { DurationHistogram } from './duration-histogram.js'
-import { type LimitUsage, ruleOf } from './limit-warnings.js'
 
 /** The sources of the values that are read at each scrape. */
 export interface MetricsSources {

@@ -1,7 +1,7 @@
 /**
  * The lifecycle that signer and peer processes share. It creates the logger, starts the nodes,
- * stops them on a signal or when one of them fails, and determines the exit code. `run-signers.ts`
- * and `run-peer.ts` decide which nodes are started.
+ * stops them on a signal or when one of them fails, and determines the exit code.
+ * `run-signers-until-shutdown.ts` and `run-peer-until-shutdown.ts` decide which nodes are started.
  */
 import { type Logger, pino } from 'pino'
 import { MusigError } from '../../base/errors.js'

@@ -1,7 +1,7 @@
 /**
  * A running signer. Wires together the protocol core, driver, store, transport, API, state machine
- * and metrics, and starts and stops them in the right order. `run-signers.ts` runs one or more of
- * these in a process.
+ * and metrics, and starts and stops them in the right order. `run-signers-until-shutdown.ts` runs
+ * one or more of these in a process.
  */
 import { rmSync } from 'node:fs'
 import type { Server } from 'node:http'
@@ -33,13 +33,13 @@ import { createLinkServer } from '../links/link-tls.js'
 import { createTransport } from '../links/transport.js'
 import type { LinkServer } from '../links/transport-options.js'
 import { SignerDiscovery } from '../peer/signer-discovery.js'
-import { applyBatch } from '../process/apply-batch.js'
+import { applyBatch } from '../process/apply-batch-to-state-machine.js'
 import { writePidFile } from '../process/bind-server.js'
+import { LimitMonitor } from '../process/capacity-limit-monitor.js'
 import type { AddressBook } from '../process/config-files.js'
+import { PruningReports } from '../process/detect-falling-behind-pruned-history.js'
 import { droppedMessageLog } from '../process/dropped-message-log.js'
-import { LimitMonitor } from '../process/limit-monitor.js'
 import { Metrics } from '../process/metrics.js'
-import { PruningReports } from '../process/reports-of-pruned-history.js'
 import { Sinks } from '../sinks/sink-manager.js'
 import { AppendOnlyFile } from '../store/append-only-file.js'
 import { openStore, type SignerStore } from '../store/leveldb-record-store.js'
@@ -50,7 +50,7 @@ import { hostOf } from '../system/address-validation.js'
 import { listenAsSigner } from './bind-signer-servers.js'
 import { CurrentEpoch } from './components-of-current-epoch.js'
 import { FaultTracker } from './fault-tracker.js'
-import { signerLimitMeasures } from './measure-signer-limits.js'
+import { signerLimitMeasures } from './measure-signer-capacity-limits.js'
 import type { IoFactories, RunningSignerOptions } from './running-signer-options.js'
 import { openApi } from './signer-api.js'
 import { PID_FILE } from './signer-config.js'

@@ -24,8 +24,8 @@ import { socketOf } from '../process/validate-advertised-addresses.js'
 import { readSinks, type SinkSpec, sinksCodec } from '../sinks/sink-flag-parser.js'
 import { apiUrl, linkUrl } from '../system/address-validation.js'
 import { checkPrivateFile, readPrivateBytes, readPrivateFile } from '../system/files-with-owner-only-permissions.js'
+import { namesSigner } from './match-signer-named-in-flag.js'
 import { checkSignerAddresses } from './signer-address-checks.js'
-import { namesSigner } from './whether-flag-applies-to-signer.js'
 
 /**
  * The signal that makes a process of a local cluster reread its configuration. Signers that are no

@@ -8,10 +8,10 @@ import type { Manifest } from '../../core/model/manifest.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
 import type { SnapshotFacts } from '../../core/state-loss/return-by-state-sync.js'
 import type { StateSyncProgress } from '../../learner/state-sync.js'
-import { Driver } from '../driver.js'
 import { loadMachine } from '../execution/state-machine-loader.js'
 import type { PeerTransport } from '../links/connections-from-peer-to-signers.js'
 import { type SnapshotBaseFactory, StateSyncRunner } from '../peer/state-sync-runner.js'
+import { Driver } from '../real-time-protocol-driver.js'
 import { peerLinksTo } from './catch-up-on-past-epochs.js'
 import type { RunningSignerOptions } from './running-signer-options.js'
 
@@ -138,7 +138,8 @@ export class SignerStateSync {
         this.#restartAttempt()
       },
       persistSnapshot: async (makeBase, { epoch, rootSigners }) => {
-        // The snapshot's epoch has the signers of `links`, or this attempt would have been restarted.
+        // The snapshot's epoch has the signers of `links`, or this attempt would have been
+        // restarted.
         const hasOwnBatch = rootSigners.has(signerIndexOf(links, config.key.publicKey))
         confirmed({ makeBase, epoch, hasOwnBatch })
       },

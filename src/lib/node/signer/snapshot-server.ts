@@ -9,7 +9,7 @@
  */
 import { type Id, toHex } from '../../base/bytes.js'
 import { MusigError, unreachable } from '../../base/errors.js'
-import type { Steps } from '../../base/work-in-steps.js'
+import type { Steps } from '../../base/interruptible-computation.js'
 import type { Ed25519 } from '../../bls/backend.js'
 import { fullHistoryEntries } from '../../core/journal/execution-history-entries.js'
 import type { Manifest } from '../../core/model/manifest.js'

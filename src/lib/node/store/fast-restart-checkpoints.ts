@@ -11,7 +11,7 @@ import { setTimeout as sleep, setImmediate as yieldToEventLoop } from 'node:time
 import { bytesOfIds, toHex } from '../../base/bytes.js'
 import { bytes, fromCbor, list, nullable, object, text, toCbor, uint } from '../../base/codec.js'
 import { invariant } from '../../base/errors.js'
-import type { Steps } from '../../base/work-in-steps.js'
+import type { Steps } from '../../base/interruptible-computation.js'
 import { encodeSnapshot } from '../../core/journal/snapshot.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { Batch } from '../../core/model/transaction.js'

@@ -5,7 +5,11 @@ import { Worker, type WorkerOptions } from 'node:worker_threads'
 import { isFromSources, packageFolder } from './package-folder.js'
 
 /** The worker modules, with the source folder of each. */
-const THREADS = { 'program-worker': 'execution', 'machine-trial': 'execution', 'signing-worker': 'keys' }
+const THREADS = {
+  'subprocess-state-machine-worker': 'execution',
+  'test-load-state-machine-worker': 'execution',
+  'signing-worker': 'keys',
+}
 
 /** Starts a worker thread from the build or, when running from sources, through the tsx loader. */
 export function startThread(module: keyof typeof THREADS, options: WorkerOptions): Worker {

@@ -10,8 +10,8 @@ import { LessonPanel, Lessons } from './lesson-panel.js'
 import { Playback } from './playback.js'
 import { Controls, listenToKeys } from './playback-controls.js'
 import { SignerPanel } from './signer-panel.js'
+import type { Show } from './simulation-web-worker.js'
 import { Batches, Checks, EventLog, Legend, Logs, OrderDiagram } from './status-panels.js'
-import type { Show } from './worker.js'
 
 /** The worker's source code. The build inlines it, because the page must work as a single file. */
 declare const WORKER_SOURCE: string

@@ -6,7 +6,7 @@
 import type { PlayerResponse, Request } from '../simulation-player.js'
 import type { UserAction } from '../user-actions.js'
 import type { UserSelection, ViewModel } from '../view-model.js'
-import type { Reply } from './worker.js'
+import type { Reply } from './simulation-web-worker.js'
 
 /** The playback speeds, in virtual milliseconds per real second. */
 const SPEEDS = [2, 5, 10, 20, 50, 100, 200, 500] as const

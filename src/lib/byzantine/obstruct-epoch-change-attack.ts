@@ -5,10 +5,17 @@
 import { bitmapOf } from '../base/bitmap.js'
 import { toHex } from '../base/bytes.js'
 import type { Effect } from '../core/events-and-effects.js'
-import { closingDigest, type ExecutedSet } from '../core/model/closing-certificate.js'
+import { closingDigest, type ExecutedSet } from '../core/model/epoch-closing-certificate.js'
 import type { Message, MessageOf } from '../core/model/message.js'
 import { type Attack, type AttackContext, corruptSignature, rewriteMessages } from './byzantine-signer.js'
-import { emptyTransaction, isEpochEndNear, mayPropose, ownBatch, proposeToOne, recentKeys } from './own-batches.js'
+import {
+  emptyTransaction,
+  isEpochEndNear,
+  mayPropose,
+  ownBatch,
+  proposeToOne,
+  recentKeys,
+} from './fabricate-batches.js'
 
 type Report = MessageOf<'executed'>
 

@@ -7,7 +7,7 @@
 import { type Id, toHex } from '../../base/bytes.js'
 import type { Heights } from '../model/arrival-view.js'
 import { EPOCH_KEY } from '../model/dependency-keys.js'
-import type { LogSegment } from './key-logs-between-restarts.js'
+import type { LogSegment } from './key-log-segment.js'
 import { NO_HEAD } from './storage-for-dependency-key-logs.js'
 
 /** The number of executed batches on each dependency key, readable in pages. */

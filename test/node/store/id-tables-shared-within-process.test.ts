@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
-import { SharedTables } from '../../../src/lib/node/store/transaction-ids-shared-by-signers.js'
+import { SharedTables } from '../../../src/lib/node/store/id-tables-shared-within-process.js'
 
 /** More ids than a table keeps in memory. */
 const IDS = 150_000

@@ -1,6 +1,6 @@
 /** A merge sort for lists that are too long to sort without a pause. */
 import { inChunks } from './collections.js'
-import type { Steps } from './work-in-steps.js'
+import type { Steps } from './interruptible-computation.js'
 
 const ITEMS_PER_STEP = 2048
 

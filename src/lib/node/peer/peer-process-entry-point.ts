@@ -4,6 +4,6 @@
  */
 import { runEntry } from '../process/process-entry-point.js'
 import { readPeerConfig } from './peer-config.js'
-import { runPeer } from './run-peer.js'
+import { runPeer } from './run-peer-until-shutdown.js'
 
 await runEntry('peer', async (file, options) => runPeer(await readPeerConfig(file), options))

@@ -5,9 +5,9 @@
  */
 import { fromHex, type Id, toHex } from '../../base/bytes.js'
 import { newHasher } from '../../base/hash.js'
-import type { Steps } from '../../base/work-in-steps.js'
+import type { Steps } from '../../base/interruptible-computation.js'
 import type { Heights } from '../model/arrival-view.js'
-import type { LogSegment } from './key-logs-between-restarts.js'
+import type { LogSegment } from './key-log-segment.js'
 import { HEAD_BYTES } from './storage-for-dependency-key-logs.js'
 
 const KEYS_PER_STEP = 1024

@@ -2,7 +2,7 @@
  * Runs long computations one after another in slices, so that the signer handles other events in
  * between. A computation that fits into one slice finishes at once if no other is waiting.
  */
-import type { Steps } from '../../base/work-in-steps.js'
+import type { Steps } from '../../base/interruptible-computation.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
 const STEPS_PER_SLICE = 12

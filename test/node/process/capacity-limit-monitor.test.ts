@@ -2,8 +2,8 @@
 import { pino } from 'pino'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { type LimitMeasure, LimitMonitor } from '../../../src/lib/node/process/limit-monitor.js'
-import { usageOf } from '../../../src/lib/node/process/limit-warnings.js'
+import { type LimitMeasure, LimitMonitor } from '../../../src/lib/node/process/capacity-limit-monitor.js'
+import { usageOf } from '../../../src/lib/node/process/capacity-limit-warnings.js'
 
 let now = 0
 

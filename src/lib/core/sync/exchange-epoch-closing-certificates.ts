@@ -5,7 +5,7 @@
  */
 import type { ExecutedBatch } from '../events-and-effects.js'
 import type { Journal } from '../journal/journal.js'
-import { type ClosingCertificate, validateClosingCertificate } from '../model/closing-certificate.js'
+import { type ClosingCertificate, validateClosingCertificate } from '../model/epoch-closing-certificate.js'
 import type { MessageOf } from '../model/message.js'
 import type { NodeContext } from '../node-context.js'
 

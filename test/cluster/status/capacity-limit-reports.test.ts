@@ -1,8 +1,8 @@
 /** How `cluster status` reads the limits that nodes report, and words its warnings. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { findLimitWarnings, limitLines, readLimits } from '../../../src/lib/cluster/status/limit-reports.js'
-import { LIMIT_RULES, usageOf } from '../../../src/lib/node/process/limit-warnings.js'
+import { findLimitWarnings, limitLines, readLimits } from '../../../src/lib/cluster/status/capacity-limit-reports.js'
+import { LIMIT_RULES, usageOf } from '../../../src/lib/node/process/capacity-limit-warnings.js'
 
 const NOW = Date.parse('2030-01-01T12:00:00Z')
 const GIB = 2 ** 30

@@ -2,8 +2,8 @@
 import { CborWriter, compareKeys } from '../base/cbor-writer.js'
 import type { Codec } from '../base/codec.js'
 import { inChunks } from '../base/collections.js'
-import { sortInSteps } from '../base/sort-in-steps.js'
-import type { Steps } from '../base/work-in-steps.js'
+import type { Steps } from '../base/interruptible-computation.js'
+import { sortInSteps } from '../base/interruptible-merge-sort.js'
 
 const ENTRIES_PER_STEP = 256
 

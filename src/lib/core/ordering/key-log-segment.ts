@@ -4,13 +4,13 @@
  * epoch. Without retention, one segment holds the whole history.
  *
  * Votes and certificates count heights from the start of their segment. Everything else adds the
- * segment's `offset`, so that heights never decrease; see `key-logs-across-restarts.ts`.
+ * segment's `offset`, so that heights never decrease; see `read-key-logs-across-epochs.ts`.
  */
 import { concat, fromHex, type Id, toHex } from '../../base/bytes.js'
 import { invariant } from '../../base/errors.js'
 import { sha256, statementId } from '../../base/hash.js'
+import { finishSteps, type Steps } from '../../base/interruptible-computation.js'
 import { SetDigest } from '../../base/set-digest.js'
-import { finishSteps, type Steps } from '../../base/work-in-steps.js'
 import { EPOCH_KEY } from '../model/dependency-keys.js'
 import { computeOrderDigest } from './order-digest.js'
 import { ChainLinks, type LogStore, type MakeLogStore, NO_HEAD } from './storage-for-dependency-key-logs.js'

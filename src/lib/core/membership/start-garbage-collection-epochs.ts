@@ -6,7 +6,7 @@
  */
 import { bitmapOf } from '../../base/bitmap.js'
 import type { BatchProposer } from '../batching/batch-proposer.js'
-import { nextRenewalAt } from '../journal/next-renewal.js'
+import { nextRenewalAt } from '../journal/next-garbage-collection-time.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
 import { validateSignatures } from '../model/manifest.js'
 import type { MessageOf } from '../model/message.js'

@@ -81,7 +81,7 @@ async function connected(count: number): Promise<boolean> {
 }
 
 test.before(async () => {
-  await bundleSigner('src/lib/node/signer/signer-process.ts', folder)
+  await bundleSigner('src/lib/node/signer/signer-process-entry-point.ts', folder)
   files = await clusterFiles(N, 'process')
   signers = files.configs.map((config) => start(flagsOf(config)))
   client = new Client({ addresses: files.addresses, token: TOKEN })

@@ -10,8 +10,8 @@ import type { SpillFile } from '../../memory/spill-file.js'
 import { IdTable } from '../../memory/transaction-id-table.js'
 import { AppendOnlyFile } from './append-only-file.js'
 import { ListFile } from './length-prefixed-list.js'
-import { newKeyTable } from './scratch-files.js'
 import { makeFolder } from './store-folder.js'
+import { newKeyTable } from './temporary-files-for-cold-keys.js'
 
 /** Creates an id table. `spill` is the file for older ids; without it they stay in memory. */
 export function newIdTable(spill: SpillFile | undefined): IdTable {

@@ -4,7 +4,10 @@ import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
 import { fake, fakeEd25519 } from '../../../src/lib/bls/fake-signatures.js'
-import { chooseVersion, outdatedNodesWarning } from '../../../src/lib/cluster/reconfiguration/choose-version.js'
+import {
+  chooseVersion,
+  outdatedNodesWarning,
+} from '../../../src/lib/cluster/reconfiguration/choose-compatible-version.js'
 import { surveyCluster } from '../../../src/lib/cluster/reconfiguration/probe-signers.js'
 import { leavingKeysOf } from '../../../src/lib/cluster/reconfiguration/proposal-file.js'
 import { type SignerEntry, signerEntry } from '../../../src/lib/core/model/manifest.js'

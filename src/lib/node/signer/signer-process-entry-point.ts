@@ -3,7 +3,7 @@
  * CLI.
  */
 import { runEntry } from '../process/process-entry-point.js'
-import { runSigners } from './run-signers.js'
+import { runSigners } from './run-signers-until-shutdown.js'
 import { readConfigs } from './signer-config.js'
 
 await runEntry('pack', async (file, options) =>

@@ -1,13 +1,13 @@
 /** Measures the limits of a signer. */
 import type { Journal } from '../../core/journal/journal.js'
-import { nextRenewalAt } from '../../core/journal/next-renewal.js'
-import { MAX_VERSION_1_KEYS, maxVersion1KeyBytes } from '../../core/journal/version-1-limits.js'
+import { MAX_VERSION_1_KEYS, maxVersion1KeyBytes } from '../../core/journal/legacy-reconfiguration-limits.js'
+import { nextRenewalAt } from '../../core/journal/next-garbage-collection-time.js'
 import { heightBytesOf } from '../../core/model/arrival-view.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { LinkTransport } from '../links/transport.js'
-import type { LimitMeasure } from '../process/limit-monitor.js'
-import { type LimitUsage, usageOf } from '../process/limit-warnings.js'
-import { diskSpaceOf, type MeasuredNode, nodeLimitMeasures } from '../process/measure-node-limits.js'
+import type { LimitMeasure } from '../process/capacity-limit-monitor.js'
+import { type LimitUsage, usageOf } from '../process/capacity-limit-warnings.js'
+import { diskSpaceOf, type MeasuredNode, nodeLimitMeasures } from '../process/measure-node-capacity-limits.js'
 import type { CheckpointManager } from '../store/restart-replay-and-pruning.js'
 import { diskUsageOf } from '../store/store-folder.js'
 

@@ -1,6 +1,6 @@
 /**
  * Builds the batches that a Byzantine signer proposes although no client has submitted their
- * transactions. `flood-attack.ts` and `obstruct-closing-attack.ts` use them.
+ * transactions. `flood-attack.ts` and `obstruct-epoch-change-attack.ts` use them.
  */
 import { compareText } from '../base/bytes.js'
 import type { Effect, Event } from '../core/events-and-effects.js'

@@ -4,8 +4,8 @@
  * because the signer waits until they are *stable*: a quorum has reported executing them too.
  */
 import type { Id } from '../../base/bytes.js'
-import { type ExecutedSet, isSameSet } from '../model/closing-certificate.js'
 import { isFence } from '../model/dependency-keys.js'
+import { type ExecutedSet, isSameSet } from '../model/epoch-closing-certificate.js'
 import { omitsBatch, type Value } from '../model/vote-tally.js'
 import type { SignerContext } from '../shared-signer-state.js'
 

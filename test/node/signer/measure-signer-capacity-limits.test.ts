@@ -2,7 +2,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { Client } from '../../../src/lib/node/client/client.js'
-import { warningsOf } from '../../../src/lib/node/process/limit-warnings.js'
+import { warningsOf } from '../../../src/lib/node/process/capacity-limit-warnings.js'
 import { until } from '../../until.js'
 import { clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
 import { startSigner } from '../signers-fixture.js'

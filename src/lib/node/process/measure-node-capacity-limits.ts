@@ -8,8 +8,8 @@ import { entryCountOf } from '../../state-machines/key-value-table-with-digest.j
 import type { Executor } from '../execution/executor.js'
 import { MAX_BYTES } from '../store/checkpoint-files.js'
 import type { PruningBlocker } from '../store/pruning-blockers.js'
-import type { LimitMeasure } from './limit-monitor.js'
-import { usageOf } from './limit-warnings.js'
+import type { LimitMeasure } from './capacity-limit-monitor.js'
+import { usageOf } from './capacity-limit-warnings.js'
 
 /** The parts of a running node whose limits are measured. */
 export interface MeasuredNode {
