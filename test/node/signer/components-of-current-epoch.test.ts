@@ -105,6 +105,7 @@ async function evicting(at: { epoch: number; doing: string }, happens: (epoch: C
     hasLostRecords: false,
     executed: ({ batch }: ExecutedBatch) => executed.push(...batch.transactions.map(nameOf)),
     observers: [observer],
+    onEpochEntered: () => {},
     onEpochStarted: () => {},
   } as unknown as CurrentEpochOptions)
   epoch.open(undefined as never, new Map())
