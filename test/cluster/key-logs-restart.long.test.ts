@@ -78,7 +78,7 @@ test('rounds of failing transactions on new keys leave the checkpoint level', as
     await Promise.all(ids.slice(0, 100).map((id) => submit(deletePayload(id))))
     await until(
       'the checkpoint lists the new keys',
-      async () => (await tick()) && checkpointOf(0)?.includes('junk'),
+      async () => (await tick()) && checkpointOf(0)?.includes('junk') === true,
       LIMIT_MS,
       100,
     )
@@ -97,7 +97,7 @@ test('rounds of failing transactions on new keys leave the checkpoint level', as
       await tick()
       const checkpoint = checkpointOf(0)
       if (!checkpoint || checkpoint.includes('junk') || checkpoint.includes(lastId.toString('latin1'))) return false
-      return sizes.push(checkpoint.length)
+      return sizes.push(checkpoint.length) > 0
     }
     await until(`the keys of round ${round} are collected`, isCollected, LIMIT_MS, 500)
   }

@@ -45,7 +45,7 @@ function overview(evil: string): Overview {
   const signer = {
     ...{ index: 0, name: evil, publicKey: ID, url: evil, pid: 1, epoch: 0, seat: 0, evictedIn: null, returning: null },
     ...{ state: 'ready' as const, lie: evil, knowsToken: true, executed: 3, machine: null },
-    ...{ unreachable: null, linkProblems: [], version: evil, capabilities: [] },
+    ...{ unreachable: null, linkProblems: [], version: evil, capabilities: [], limits: null },
     ...digests,
   }
   return {
@@ -54,6 +54,7 @@ function overview(evil: string): Overview {
       ...boundsOf(4, { a: 1, b: 2 }),
       signers: [signer, { ...signer, index: 1, state: 'down' }],
       orders: [[0], [1]],
+      limitWarnings: [],
       machine: { name: evil, compared: [], majority: [], differing: [] },
       network: { partition: [[0], [1]], links: [] },
     },

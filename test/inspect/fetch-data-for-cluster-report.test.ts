@@ -20,7 +20,16 @@ test('fifty transactions of a batch need as many requests for the batch as one t
     let asked = 0
     const batch = async () => {
       asked++
-      return { epoch: 0, initiator: 0, ownVote: null, promised: 0, accepted: null, waitingFor: null, transactions: [] }
+      return {
+        epoch: 0,
+        initiator: 0,
+        keys: [],
+        ownVote: null,
+        promised: 0,
+        accepted: null,
+        waitingFor: null,
+        transactions: [],
+      }
     }
     const unknown = () => Promise.reject(new MusigError('NOT_FOUND', 'it is not known here'))
     const asking: ReportSource = {

@@ -33,7 +33,7 @@ function append(random: SeededRandom, ...all: KeyLogs[]): string {
 function without(logs: KeyLogs, change: string): KeyLogs {
   const renewal = { change, time: 0 }
   const { logs: renewed } = new CompactedJournal(CLUSTER, compactMemory())
-  for (const entry of keyEntriesAtHorizon(logs, renewal))
+  for (const entry of keyEntriesAtHorizon(logs, renewal).filter((one) => one.type === 'keys'))
     for (let [i, key] = [0, entry.keys[0]]; key !== undefined; key = entry.keys[++i])
       renewed.beginAt(key, entry.heights[i] ?? 0, entry.heads.subarray(32 * i, 32 * i + 32))
   const { executed, digest } = horizonEntryOf(logs, renewal, 0)

@@ -11,7 +11,7 @@ import { RetentionCluster } from './retention-fixture.js'
 const ARCHIVE = 3
 
 test('it lists a key across epochs, and agrees with signers that have dropped those epochs', async () => {
-  const cluster = await RetentionCluster.create(5)
+  const cluster = await RetentionCluster.create(5, 5)
   /** Submits a transaction again if a busy machine or a new epoch delays it. */
   const submit = async (key: string) => {
     const content = { deps: [key], payload: Uint8Array.of(1), expiresIn: 55 }

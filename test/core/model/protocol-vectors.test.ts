@@ -397,7 +397,7 @@ test('the approvals of version 2 reconfigurations and the closing certificate ma
   for (const { approvals, json: transaction, next, step } of vectors.fences as unknown as Json[]) {
     assert.equal(transaction?.deps, ['musig:epoch', 'musig:fence'])
     assert.is(itemsOf(next?.manifest?.signers).length, { evict: 6, admit: 8, renew: 7, replace: 7 }[step as string])
-    const change = decodeCbor(unhex(transaction?.payload as string)) as Map<string, Plain>
+    const change = decodeCbor(unhex(transaction?.payload as string), 4096) as Map<string, Plain>
     const content = encodeCbor(
       new Map([
         ['base', unhex(clusterId)],
