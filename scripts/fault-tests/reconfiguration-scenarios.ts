@@ -9,7 +9,7 @@ import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenari
 import { scenarioForSeed } from '../../src/lib/simulator/seed-sweep.js'
 
 /** The cost of a run grows with n², so small clusters are drawn more often. */
-const SIZE_WEIGHTS = { 4: 8, 5: 20, 6: 16, 7: 12, 8: 2, 9: 1, 10: 1, 11: 1, 12: 1, 13: 1 }
+const SIZE_WEIGHTS = { 4: 40, 5: 150, 6: 60, 7: 20, 8: 3, 9: 2, 10: 1, 11: 1, 12: 1, 13: 1 }
 const SIZES = Object.entries(SIZE_WEIGHTS).flatMap(([n, weight]) => Array<number>(weight).fill(Number(n)))
 const ATTACKS = ['flood', 'flood', 'obstruct-closing', 'obstruct-closing', 'obstruct-closing', 'any', 'any', 'collude']
 
@@ -19,7 +19,7 @@ export function reconfigurationRun(seed: number): { scenario: Scenario; rules: P
   const one = (share: number) => random.fraction() < share
   const n = random.pick(SIZES)
   const steps = { evicts: 0, admits: 0, replaces: 0, renews: 0 }
-  for (let left = random.pick([1, 1, 2, 2, 3]); left > 0; left--)
+  for (let left = random.pick([1, 1, 1, 1, 1, 2, 2, 3]); left > 0; left--)
     steps[random.pick(['evicts', 'admits', 'replaces', 'renews'] as const)]++
   const deltaMs = one(0.4) ? 50 : 0
   const bounds = lowestBounds(n - steps.evicts, n + steps.admits)
