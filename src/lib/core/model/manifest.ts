@@ -154,11 +154,12 @@ const optionalFields = {
   succeeds: object({ clusterId: id, manifest: id }),
 }
 
-const signerFields = { signers: list(signerCodec, LIMITS.signers) }
+const requiredFields = { ...sharedSettingFields, signers: list(signerCodec, LIMITS.signers) }
+const requiredFieldsCodec = object(requiredFields)
 
 /** Returns the codec of a manifest with the same optional fields as `source`. */
 function manifestCodec(source: object) {
-  return objectWith({ ...sharedSettingFields, ...signerFields }, optionalFields, withoutUndefined(source))
+  return objectWith(requiredFields, optionalFields, withoutUndefined(source))
 }
 
 function withoutUndefined(source: object): object {
@@ -184,7 +185,10 @@ export type SignerEntry = Decoded<typeof signerCodec>
  * The content of a manifest file. `machine` is the name of a built-in state machine or the digest
  * of a file. `window` is the number of undecided batches that one root signer may have.
  */
-export type ManifestContent = Decoded<ReturnType<typeof manifestCodec>>
+export type ManifestContent = Decoded<typeof requiredFieldsCodec> & {
+  retentionSeconds?: number | undefined
+  succeeds?: { clusterId: Id; manifest: Id } | undefined
+}
 
 /**
  * The quorum size and fault bounds, as numbers of signers. `inclusion` is the threshold for
