@@ -159,7 +159,7 @@ const NODE_LAYERS: readonly string[] = [
   'store-and-transport-interfaces',
   'supported-api-features',
   'system',
-  'driver',
+  'real-time-protocol-driver',
   'execution',
   'store',
   'keys',

@@ -33,7 +33,9 @@ export const FULL_FLOOD: FloodSize = {
 /** A flood that keeps a simulated run short. */
 export const SMALL_FLOOD: FloodSize = { newKeys: 2, keyless: 2, conflicting: 2, keysPerBatch: 8, whileClosing: 5 }
 
-/** The number of undecided batches at which the flood waits, until a reconfiguration is in sight. */
+/**
+ * The number of undecided batches at which the flood waits, until a reconfiguration is in sight.
+ */
 const WINDOW = 16
 
 /** Attack strategy: floods the cluster before and during a reconfiguration. */

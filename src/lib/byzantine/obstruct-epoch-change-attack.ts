@@ -31,7 +31,9 @@ export function obstructClosing(tools: AttackContext): Attack {
   return (event, effects) => attacks.reduce((rewritten, attack) => attack(event, rewritten), effects)
 }
 
-/** Proposes batches as soon as a reconfiguration is in sight, so that they are in flight with it. */
+/**
+ * Proposes batches as soon as a reconfiguration is in sight, so that they are in flight with it.
+ */
 function raceWithFence(tools: AttackContext): Attack {
   const { journal, random, self } = tools
   let left = RACING_BATCHES

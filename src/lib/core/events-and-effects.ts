@@ -150,7 +150,9 @@ export interface ExecutedBatch {
   value: Value
   /** The transactions that are not applied because they are duplicates or expired, by index. */
   skipped: ReadonlyMap<number, 'duplicate' | 'expired'>
-  /** Set if the key logs restart after this batch, a reconfiguration: the new height of all keys. */
+  /**
+   * Set if the key logs restart after this batch, a reconfiguration: the new height of all keys.
+   */
   restartHeight?: number
 }
 

@@ -33,7 +33,9 @@ export class KeyChains {
   /** The saved heads: the log entry of each in ascending order, and the heads in the same order. */
   #markedEntries: PagedNumbers
   #marks: PagedNumbers
-  /** For a key whose older history was garbage-collected, the head at which its known log starts. */
+  /**
+   * For a key whose older history was garbage-collected, the head at which its known log starts.
+   */
   readonly #first: FileBackedRows
   /**
    * For a key that was restored without saved heads, its head at the restore. No lower head is
@@ -167,7 +169,9 @@ export class KeyChains {
     this.#restored.write(number, this.#row)
   }
 
-  /** Restores a key's latest head from `heads`. `restoreMarks` restores the saved heads below it. */
+  /**
+   * Restores a key's latest head from `heads`. `restoreMarks` restores the saved heads below it.
+   */
   restore(number: number, height: number, heads: Uint32Array, index: number): void {
     for (let word = 0; word < WORDS; word++) this.#row[word] = heads[WORDS * index + word] ?? 0
     this.#row[HEIGHT] = height

@@ -570,7 +570,9 @@ export class Journal {
     return this.fences.length > 0 ? [...executed, ...this.#executeFenceIfDue()] : executed
   }
 
-  /** Executes the fence once exactly the batches that its closing certificate states are executed. */
+  /**
+   * Executes the fence once exactly the batches that its closing certificate states are executed.
+   */
   #executeFenceIfDue(): ExecutedBatch[] {
     const { closing } = this
     if (!closing || this.closingReconfiguration !== undefined || !this.isDecided(closing.batchId)) return []

@@ -79,7 +79,9 @@ export class EpochCloser {
     timers.set('repeat report', now + manifest.timing.hopTimeoutMs, () => this.#broadcast(report))
   }
 
-  /** Returns the fence that ends this epoch, once it and all batches that it lists are committed. */
+  /**
+   * Returns the fence that ends this epoch, once it and all batches that it lists are committed.
+   */
   #firstFence(): Id | undefined {
     const { journal, rules } = this.ctx
     const committed = journal.fences.flatMap((id) => {

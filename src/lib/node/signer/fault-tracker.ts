@@ -62,7 +62,9 @@ export class FaultTracker {
     this.suspicions.renumber((signer) => numbers.get(toHex(before.signers[signer]?.publicKey ?? new Uint8Array())))
   }
 
-  /** Verifies evidence in the given epoch, or else in each listed epoch, and returns what it proves. */
+  /**
+   * Verifies evidence in the given epoch, or else in each listed epoch, and returns what it proves.
+   */
   #verify(evidence: Evidence, epoch?: number): { verdict: EvidenceVerdict; manifest?: Manifest } {
     const { crypto, manifests } = this.#options
     const named = epoch === undefined ? undefined : manifestOfEpoch(manifests(), epoch)

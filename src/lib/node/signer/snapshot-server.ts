@@ -325,7 +325,9 @@ export class SnapshotServer {
     this.#options.send(peer, { type: 'state', ...statement, from: first, ids })
   }
 
-  /** Returns the offer of the newest snapshot if that is recent or current, or the cache is full. */
+  /**
+   * Returns the offer of the newest snapshot if that is recent or current, or the cache is full.
+   */
   #reusableOffer(history: StateSyncHistory): MessageOf<'snapshot'> | undefined {
     const newest = [...this.#snapshots.values()].findLast((cached) => cached.history === history)
     const now = this.#now()
