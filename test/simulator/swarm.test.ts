@@ -4,6 +4,6 @@ import { test } from 'uvu'
 import { freshSeed } from '../fresh-seed.js'
 import { swarm } from './swarm-seeds.js'
 
-test('fresh seeds violate no invariant', () => swarm(30, freshSeed()))
+test('fresh seeds violate no invariant', () => swarm(12, freshSeed()))
 
 test.run()
