@@ -29,9 +29,8 @@ import { processorSeconds, residentMemory, startsSince, storeBytes } from './soa
 /** The length of one load slice. After each slice, the clients wait for all requests in flight. */
 const SLICE_MS = 5_000
 /**
- * The number of distinct keys in the load. A garbage-collection epoch cannot begin with more than
- * 32,768 keys, including those of transactions in flight. With fewer keys, some would be reused
- * within a second, which costs as much as a conflict and would keep a slow cluster slow.
+ * The number of distinct keys in the load. With fewer keys, some would be reused within a second,
+ * which costs as much as a conflict and would keep a slow cluster slow.
  */
 const MAX_KEYS = 20_000
 /**

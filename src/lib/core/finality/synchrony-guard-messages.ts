@@ -243,7 +243,10 @@ export class GuardMessages implements NoticeUpcalls {
    * signers that are verifying their logs after a restart do not report outcomes.
    */
   inquireAboutBatch({ batch, lock }: KnownBatch): void {
-    if (this.ctx.isGuarded) this.#queueInquiry(batch.id, lock ? rankOf(lock.certificate) + 1 : 0)
+    if (this.ctx.isGuarded) return this.#queueInquiry(batch.id, lock ? rankOf(lock.certificate) + 1 : 0)
+    // A batch that an epoch left unexecuted is in no log, but a reconfiguration may wait for it.
+    const isAwaited = [...this.ctx.journal.waiting.values()].some((on) => 'batchId' in on && on.batchId === batch.id)
+    if (isAwaited) for (const signer of this.ctx.connected) this.ctx.send(signer, { type: 'fetch', ids: [batch.id] })
   }
 
   #queueInquiry(about: Id, rankHeld: number): void {

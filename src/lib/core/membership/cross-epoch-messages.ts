@@ -7,6 +7,7 @@
 import type { Id } from '../../base/bytes.js'
 import type { Certificates } from '../finality/handle-incoming-certificates.js'
 import type { GuardMessages } from '../finality/synchrony-guard-messages.js'
+import { isFence } from '../model/dependency-keys.js'
 import { batchIdOf, type Message } from '../model/message.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import type { LogSync } from '../sync/log-sync.js'
@@ -70,20 +71,20 @@ export class CrossEpochMessages {
    * Helps a signer that is still in an earlier epoch. When that signer reports the epoch's
    * reconfiguration as final, this signer responds with the same kind of report. The other signer
    * needs such reports from a quorum before it can move to the next epoch.
+   *
+   * A signer that is verifying its log responds only about a fence, whose closing certificate shows
+   * that it is final. Its own verification may be waiting for the other signer.
    */
   #respondToFinals(from: number, items: readonly { batchId: Id; valueDigest: Id }[]): void {
     const { journal, manifest, isVerifyingLog } = this.ctx
     const executedItems = items.filter(({ batchId }) =>
-      journal.epochs.reconfigurations.some((reconfiguration) => reconfiguration.batchId === batchId),
+      journal.epochs.reconfigurations.some(
+        (ended) => ended.batchId === batchId && (!isVerifyingLog || isFence(ended.transaction.deps)),
+      ),
     )
     // Rate-limit the response, because the response is itself a FINALS message. Two signers that
     // have both left the epoch would otherwise answer each other indefinitely.
-    if (
-      executedItems.length === 0 ||
-      isVerifyingLog ||
-      !this.ctx.passesRateLimit('finals', from, manifest.timing.hopTimeoutMs)
-    )
-      return
+    if (executedItems.length === 0 || !this.ctx.passesRateLimit('finals', from, manifest.timing.hopTimeoutMs)) return
     const finals = executedItems.flatMap(({ batchId }) => this.ctx.finalOf(batchId) ?? [])
     if (finals.length > 0) this.ctx.send(from, { type: 'finals', items: finals })
   }

@@ -1,0 +1,36 @@
+/** Runs with reconfigurations that were once stuck, each with its cause. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
+import { simulate } from '../../src/lib/simulator/simulate.js'
+
+const LOST_RECORDS: Partial<Scenario> = { n: 5, txs: 7, hotKeys: 1, delay: 'exp:8', losses: 1 }
+
+const REGRESSIONS: [cause: string, scenario: Partial<Scenario>][] = [
+  [
+    'signers that verified their logs did not report the fence as final to the signer that they waited for',
+    { seed: 518, windowMs: 20, contention: 0.7, duplicate: 0.1, deltaMs: 50, evicts: 2 },
+  ],
+  [
+    'a signer that could not sign never asked for the certificate of a batch that the epoch left unexecuted',
+    {
+      seed: 1089,
+      windowMs: 150,
+      contention: 0.3,
+      disk: '0',
+      cuts: 3,
+      pauses: 1,
+      renews: 1,
+      reconfigurationVersion: 'mixed',
+    },
+  ],
+]
+
+for (const [cause, scenario] of REGRESSIONS)
+  test(cause, () => {
+    const options = { countBytes: false, rules: { pauses: false } }
+    const { verdict, violations } = simulate({ ...DEFAULT_SCENARIO, ...LOST_RECORDS, ...scenario }, options)
+    assert.equal([verdict, violations], ['ok', []])
+  })
+
+test.run()
