@@ -55,6 +55,7 @@ function overview(evil: string): Overview {
       signers: [signer, { ...signer, index: 1, state: 'down' }],
       orders: [[0], [1]],
       limitWarnings: [],
+      retentionSeconds: null,
       machine: { name: evil, compared: [], majority: [], differing: [] },
       network: { partition: [[0], [1]], links: [] },
     },
