@@ -49,7 +49,7 @@ function openState(journal: Journal): object {
 }
 
 /** The seed of the runs that are known to cover every part of a snapshot. */
-const FIXED_SEED = 6
+const FIXED_SEED = 7
 const seen = { vote: 0, accepted: 0, promised: 0, orders: 0, lock: 0, committed: 0, forgotten: 0, executed: 0 }
 
 function look({ vote, accepted, promised, orders, lock, committed, isForgotten }: KnownBatch): void {
