@@ -1,0 +1,60 @@
+/**
+ * The interface of keyed state machines (state-machines.md). The node owns the state, which is one
+ * JSON value for each dependency key, and the application consists of pure functions.
+ */
+import type { Json } from '../base/canonical-json.js'
+import type { Transaction } from '../core/model/transaction.js'
+import type { Position, Receipt } from './state-machine.js'
+
+/**
+ * The values of the keys that a transaction declares. Using any other key fails the transaction.
+ * Changes take effect only if the transaction returns a receipt with `ok: true`.
+ */
+export interface KeyedState {
+  /** Returns a copy of the key's value, or undefined if the key has none. */
+  get(key: string): Json | undefined
+  /** Stores a copy of a value. The value null deletes the key. */
+  set(key: string, value: Json): void
+  delete(key: string): void
+}
+
+/** At most `limit` keys that start with `prefix` and follow `after`, in UTF-8 byte order. */
+export interface KeyRange {
+  prefix: string
+  after?: string
+  limit?: number
+}
+
+/** A deterministic application whose state the node keeps. Only `apply` is required. */
+export interface KeyedStateMachine {
+  /** Executes a transaction. If this function throws, the transaction fails. */
+  apply(transaction: Transaction, state: KeyedState, position: Position): Receipt
+  /**
+   * Returns why a transaction is invalid, or undefined. It runs when a client submits the
+   * transaction, and again before `apply`.
+   */
+  check?(transaction: Transaction): string | undefined
+  /**
+   * Returns the keys that a query path reads, or undefined for the default: the path `KEY` reads
+   * that key, and `PREFIX*` reads a range.
+   */
+  keysOf?(path: string): readonly string[] | KeyRange | undefined
+  /** Shapes the answer to a query from the values that exist among the keys of its path. */
+  query?(path: string, values: ReadonlyMap<string, Json>): unknown
+  /** At an upgrade to this version, returns the entries that replace one entry of the old state. */
+  migrate?(key: string, value: Json): Iterable<readonly [string, Json]>
+  /** At an upgrade from a whole-state machine, converts its snapshot to entries. */
+  migrateSnapshot?(snapshot: Uint8Array): Iterable<readonly [string, Json]>
+}
+
+/** A value as it is stored and hashed: canonical JSON text, or undefined for no value. */
+export type StoredValue = string | undefined
+
+/** A key and its canonical JSON text. */
+export type StoredEntry = readonly [key: string, value: string]
+
+/** What a transaction did. `writes` is empty if the receipt reports a failure. */
+export interface KeyedResult {
+  receipt: Receipt
+  writes: ReadonlyMap<string, StoredValue>
+}
