@@ -17,7 +17,7 @@ interface Hasher {
  * synchronous equivalent.
  */
 interface NodeCrypto {
-  hash(algorithm: 'sha256', data: Uint8Array, encoding: 'hex' | 'latin1'): string
+  hash(algorithm: 'sha256', data: Uint8Array | string, encoding: 'hex' | 'latin1'): string
   createHash(algorithm: 'sha256'): Hasher
 }
 const { process } = globalThis as { process?: { getBuiltinModule?: (name: string) => NodeCrypto | undefined } }
@@ -37,6 +37,11 @@ export function sha256(data: Uint8Array): Uint8Array<ArrayBuffer> {
 /** Returns the SHA-256 digest as lower-case hex. */
 export function sha256Id(data: Uint8Array): Id {
   return nodeCrypto ? nodeCrypto.hash('sha256', data, 'hex') : toHex(portableSha256(data))
+}
+
+/** Returns the SHA-256 digest of a text's UTF-8 bytes as lower-case hex. */
+export function sha256OfText(text: string): Id {
+  return nodeCrypto ? nodeCrypto.hash('sha256', text, 'hex') : sha256Id(utf8(text))
 }
 
 const pair = new Uint8Array(64)

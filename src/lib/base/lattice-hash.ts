@@ -1,0 +1,180 @@
+/**
+ * LtHash16, a collision-resistant hash of a set that is updated in constant time (Lewi, Kim, Maykov
+ * and Weis, "Securing Update Propagation with Homomorphic Hashing", 2019). Each element is expanded
+ * to 1,024 numbers of 16 bits, and the hash is the sum of these vectors, modulo 2^16 in each lane.
+ */
+import { type Id, putHex } from './bytes.js'
+import { invariant } from './errors.js'
+
+const LANES = 1024
+
+/** The size of the encoded sum. */
+export const LATTICE_HASH_BYTES = 2 * LANES
+
+/**
+ * The rounds of ChaCha that expand an element. The element is a SHA-256 digest, which nobody can
+ * choose, and the expansion is most of the cost of an update.
+ */
+const ROUNDS = 8
+
+/** The hash of a set of SHA-256 digests. */
+export class LatticeHash {
+  readonly #lanes = new Uint16Array(LANES)
+
+  /** Starts from the result of `encode`, or from the empty set. */
+  constructor(encoded?: Uint8Array) {
+    if (!encoded) return
+    invariant(encoded.length === LATTICE_HASH_BYTES, `a lattice hash has ${encoded.length} bytes`)
+    for (let i = 0; i < LANES; i++) this.#lanes[i] = (encoded[2 * i] ?? 0) | ((encoded[2 * i + 1] ?? 0) << 8)
+  }
+
+  /** Adds an element that is not in the set. */
+  add(element: Id): void {
+    this.#update(element, 1)
+  }
+
+  /** Removes an element that is in the set. */
+  remove(element: Id): void {
+    this.#update(element, -1)
+  }
+
+  /** Returns the lanes in little-endian byte order. */
+  encode(): Uint8Array {
+    const bytes = new Uint8Array(LATTICE_HASH_BYTES)
+    const view = new DataView(bytes.buffer)
+    for (let i = 0; i < LANES; i++) view.setUint16(2 * i, this.#lanes[i] ?? 0, true)
+    return bytes
+  }
+
+  #update(element: Id, sign: number): void {
+    chachaStream(element, ROUNDS, stream)
+    const lanes = this.#lanes
+    for (let i = 0; i < LANES / 2; i++) {
+      const word = stream[i] ?? 0
+      lanes[2 * i] = (lanes[2 * i] ?? 0) + Math.imul(sign, word)
+      lanes[2 * i + 1] = (lanes[2 * i + 1] ?? 0) + Math.imul(sign, word >>> 16)
+    }
+  }
+}
+
+const stream = new Int32Array(LANES / 2)
+const keyBytes = new Uint8Array(32)
+const keyWords = new DataView(keyBytes.buffer)
+/** The input of a block: four constants, the key, the block counter and a nonce of zeros. */
+const input = Int32Array.of(0x61707865, 0x3320646e, 0x79622d32, 0x6b206574, ...new Int32Array(12))
+
+/**
+ * Fills `to` with the words of the ChaCha key stream (RFC 8439) for a key and a nonce of zeros. The
+ * state is held in variables, which is several times as fast as an array or a native cipher object.
+ */
+export function chachaStream(key: Id, rounds: number, to: Int32Array): void {
+  putHex(key, 0, keyBytes, 0)
+  for (let i = 0; i < 8; i++) input[4 + i] = keyWords.getInt32(4 * i, true)
+  for (let at = 0; at < to.length; at += 16) {
+    input[12] = at / 16
+    let x0 = input[0] ?? 0
+    let x1 = input[1] ?? 0
+    let x2 = input[2] ?? 0
+    let x3 = input[3] ?? 0
+    let x4 = input[4] ?? 0
+    let x5 = input[5] ?? 0
+    let x6 = input[6] ?? 0
+    let x7 = input[7] ?? 0
+    let x8 = input[8] ?? 0
+    let x9 = input[9] ?? 0
+    let x10 = input[10] ?? 0
+    let x11 = input[11] ?? 0
+    let x12 = input[12] ?? 0
+    let x13 = input[13] ?? 0
+    let x14 = input[14] ?? 0
+    let x15 = input[15] ?? 0
+    for (let round = 0; round < rounds; round += 2) {
+      // The four columns.
+      x0 = (x0 + x4) | 0
+      x12 = rotate(x12 ^ x0, 16)
+      x8 = (x8 + x12) | 0
+      x4 = rotate(x4 ^ x8, 12)
+      x0 = (x0 + x4) | 0
+      x12 = rotate(x12 ^ x0, 8)
+      x8 = (x8 + x12) | 0
+      x4 = rotate(x4 ^ x8, 7)
+      x1 = (x1 + x5) | 0
+      x13 = rotate(x13 ^ x1, 16)
+      x9 = (x9 + x13) | 0
+      x5 = rotate(x5 ^ x9, 12)
+      x1 = (x1 + x5) | 0
+      x13 = rotate(x13 ^ x1, 8)
+      x9 = (x9 + x13) | 0
+      x5 = rotate(x5 ^ x9, 7)
+      x2 = (x2 + x6) | 0
+      x14 = rotate(x14 ^ x2, 16)
+      x10 = (x10 + x14) | 0
+      x6 = rotate(x6 ^ x10, 12)
+      x2 = (x2 + x6) | 0
+      x14 = rotate(x14 ^ x2, 8)
+      x10 = (x10 + x14) | 0
+      x6 = rotate(x6 ^ x10, 7)
+      x3 = (x3 + x7) | 0
+      x15 = rotate(x15 ^ x3, 16)
+      x11 = (x11 + x15) | 0
+      x7 = rotate(x7 ^ x11, 12)
+      x3 = (x3 + x7) | 0
+      x15 = rotate(x15 ^ x3, 8)
+      x11 = (x11 + x15) | 0
+      x7 = rotate(x7 ^ x11, 7)
+      // The four diagonals.
+      x0 = (x0 + x5) | 0
+      x15 = rotate(x15 ^ x0, 16)
+      x10 = (x10 + x15) | 0
+      x5 = rotate(x5 ^ x10, 12)
+      x0 = (x0 + x5) | 0
+      x15 = rotate(x15 ^ x0, 8)
+      x10 = (x10 + x15) | 0
+      x5 = rotate(x5 ^ x10, 7)
+      x1 = (x1 + x6) | 0
+      x12 = rotate(x12 ^ x1, 16)
+      x11 = (x11 + x12) | 0
+      x6 = rotate(x6 ^ x11, 12)
+      x1 = (x1 + x6) | 0
+      x12 = rotate(x12 ^ x1, 8)
+      x11 = (x11 + x12) | 0
+      x6 = rotate(x6 ^ x11, 7)
+      x2 = (x2 + x7) | 0
+      x13 = rotate(x13 ^ x2, 16)
+      x8 = (x8 + x13) | 0
+      x7 = rotate(x7 ^ x8, 12)
+      x2 = (x2 + x7) | 0
+      x13 = rotate(x13 ^ x2, 8)
+      x8 = (x8 + x13) | 0
+      x7 = rotate(x7 ^ x8, 7)
+      x3 = (x3 + x4) | 0
+      x14 = rotate(x14 ^ x3, 16)
+      x9 = (x9 + x14) | 0
+      x4 = rotate(x4 ^ x9, 12)
+      x3 = (x3 + x4) | 0
+      x14 = rotate(x14 ^ x3, 8)
+      x9 = (x9 + x14) | 0
+      x4 = rotate(x4 ^ x9, 7)
+    }
+    to[at] = x0 + (input[0] ?? 0)
+    to[at + 1] = x1 + (input[1] ?? 0)
+    to[at + 2] = x2 + (input[2] ?? 0)
+    to[at + 3] = x3 + (input[3] ?? 0)
+    to[at + 4] = x4 + (input[4] ?? 0)
+    to[at + 5] = x5 + (input[5] ?? 0)
+    to[at + 6] = x6 + (input[6] ?? 0)
+    to[at + 7] = x7 + (input[7] ?? 0)
+    to[at + 8] = x8 + (input[8] ?? 0)
+    to[at + 9] = x9 + (input[9] ?? 0)
+    to[at + 10] = x10 + (input[10] ?? 0)
+    to[at + 11] = x11 + (input[11] ?? 0)
+    to[at + 12] = x12 + (input[12] ?? 0)
+    to[at + 13] = x13 + (input[13] ?? 0)
+    to[at + 14] = x14 + (input[14] ?? 0)
+    to[at + 15] = x15 + (input[15] ?? 0)
+  }
+}
+
+function rotate(word: number, bits: number): number {
+  return (word << bits) | (word >>> (32 - bits))
+}
