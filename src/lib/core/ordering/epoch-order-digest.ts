@@ -4,7 +4,7 @@
  * same entries to their key logs exactly if they have executed the same batches at the same
  * heights, so the digest covers a set with one element for each batch.
  *
- * It starts anew in every epoch, because nodes discard earlier epochs at different times.
+ * It starts again in every epoch, because nodes discard earlier epochs at different times.
  */
 import { concat, fromHex, type Id } from '../../base/bytes.js'
 import { statementId } from '../../base/hash.js'

@@ -25,8 +25,8 @@ export type ReturnVerdict = 'discard' | 'vote' | 'recover'
 /** Judges a snapshot for a signer that is not aware of having lost records. */
 export function judgeReturn(journal: Journal, { epoch, hasOwnBatch }: SnapshotFacts): ReturnVerdict {
   if (epoch <= latestEpochIn(journal)) return 'discard'
-  // A store without executed batches may have replaced a lost one. An own batch in the later epoch
-  // shows that the store was rolled back together with its rollback-protection file.
+  // A store without executed batches may have replaced a lost one. If this signer proposed a batch
+  // in the later epoch, the store was rolled back together with its rollback-protection file.
   return journal.logs.count === 0 || hasOwnBatch ? 'recover' : 'vote'
 }
 
