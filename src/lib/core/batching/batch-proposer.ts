@@ -344,7 +344,7 @@ export class BatchProposer {
     const fitting = this.awaitsRenewal ? present.filter(({ transaction }) => this.#fitsEpoch(transaction)) : present
     const { taken, held, isSplit } = selectNextBatch(fitting, batchSize, {
       isHeld: (key, since) => slow.has(key) && now < since + recoveryTimeoutMs,
-      isContested: (key) => journal.isPendingOn(key, (initiator) => initiator !== self),
+      isContested: (key) => journal.isContested(key, self),
     })
     this.#queue.remove(taken)
     this.#isHolding = held !== undefined

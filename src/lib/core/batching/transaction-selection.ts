@@ -1,9 +1,9 @@
 /**
  * Selects the queued transactions for the next batch (protocol/batches.md, *Transactions and
  * batches*). Transactions linked by shared keys form a group. A key is contested if another
- * signer's undecided batch also has it. Groups with a contested key get a separate batch, so that
- * conflicts do not delay unrelated transactions. `batch-proposer.ts` decides when a batch is
- * proposed.
+ * signer's unexecuted batch has it, or a committed batch that waits for its predecessors. Groups
+ * with a contested key get a separate batch, so that conflicts do not delay unrelated transactions.
+ * `batch-proposer.ts` decides when a batch is proposed.
  */
 import { utf8Length } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
@@ -24,7 +24,7 @@ export interface KeyStatus {
    * the slow path uses this dependency key.
    */
   isHeld(key: string, since: number): boolean
-  /** Whether an undecided batch proposed by another signer uses this dependency key. */
+  /** Whether a batch with this dependency key may have to wait for another batch. */
   isContested(key: string): boolean
 }
 
@@ -37,8 +37,8 @@ export interface Selection {
    */
   held: QueuedTransaction | undefined
   /**
-   * Whether some transactions were left for a separate batch. Transactions that conflict with other
-   * signers' undecided batches are never batched together with conflict-free transactions.
+   * Whether some transactions were left for a separate batch. Transactions with contested keys are
+   * never batched together with other transactions.
    */
   isSplit: boolean
 }
@@ -53,8 +53,8 @@ const MAX_CANDIDATES = 4 * LIMITS.transactionsPerBatch
 /**
  * Selects the transactions for the next batch: the oldest ones that fit, up to the given count.
  *
- * Transactions that conflict with other signers' undecided batches are not mixed with transactions
- * that do not. The oldest transaction decides which kind is selected.
+ * Transactions with contested keys are not mixed with other transactions. The oldest transaction
+ * decides which kind is selected.
  *
  * A held-back transaction stays queued, and so does every later transaction that shares a key with
  * it. This pause lets the batches that already conflict on the key be decided and executed.
@@ -78,14 +78,12 @@ export function selectNextBatch(waiting: readonly QueuedTransaction[], maxCount:
 }
 
 /**
- * Returns the transactions that use a contested key, which is a key of another signer's undecided
- * batch. The result also includes every transaction that is linked to them by a chain of shared
- * keys.
+ * Returns the transactions that use a contested key, and every transaction that is linked to them
+ * by a chain of shared keys.
  */
 function contestedAmong(waiting: readonly QueuedTransaction[], { isContested }: KeyStatus): Set<QueuedTransaction> {
   const found = new Set(waiting.filter(({ transaction }) => transaction.deps.some(isContested)))
-  // In the usual case no transaction conflicts with another signer's batch, so there is no need to
-  // search for transactions linked by shared keys.
+  // Usually no key is contested, so there is no need to search for linked transactions.
   if (found.size === 0) return found
   const byKey = new Map<string, QueuedTransaction[]>()
   for (const queued of waiting) for (const key of queued.transaction.deps) getOrAdd(byKey, key, () => []).push(queued)

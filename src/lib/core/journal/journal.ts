@@ -281,11 +281,11 @@ export class Journal {
   }
 
   /**
-   * Whether some unexecuted batch conflicts on this dependency key and was proposed by a signer
-   * that satisfies `predicate`.
+   * Whether a new batch of the root signer `root` may have to wait for an unexecuted batch on this
+   * key: a batch of another signer, or a committed batch that waits for its own predecessors.
    */
-  isPendingOn(key: string, predicate: (initiator: number | undefined) => boolean): boolean {
-    return this.#pending.someOn(key, (batchId) => predicate(this.batches.get(batchId)?.batch.initiator))
+  isContested(key: string, root: number): boolean {
+    return this.#pending.someOn(key, (id) => this.waiting.has(id) || this.batches.get(id)?.batch.initiator !== root)
   }
 
   /** The fences (version 2 reconfigurations) that have arrived in this epoch, in arrival order. */
