@@ -54,3 +54,22 @@ export interface MachineRuntime {
   digest(): Uint8Array
   close(): Promise<void>
 }
+
+/**
+ * A runtime of a user's file, whose code a repair can replace (protocol/upgrades.md). `Code` is a
+ * loaded file with the same interface as the running one.
+ */
+export interface RepairableRuntime<Code> extends MachineRuntime {
+  /** Holds the tasks with these ids that start later, without running them or calling `onFatal`. */
+  hold(txIds: Iterable<Id>): void
+  /** Resolves when every started task has a receipt or is held. */
+  idle(): Promise<void>
+  /** Returns the fatal tasks and the tasks that `hold` has stopped, but not their dependents. */
+  held(): Id[]
+  /**
+   * Replaces the code of an idle runtime and keeps its state. The tasks with these ids are no longer
+   * held, and run on the new code together with their dependents. Other held tasks stay held. If
+   * the code does not load or cannot restore the state, this rejects and changes nothing.
+   */
+  resume(code: Code, txIds: Iterable<Id>): Promise<void>
+}
