@@ -1,0 +1,169 @@
+/**
+ * Makes a user's keyed state machine safe to call (state-machines.md). A function that throws or
+ * returns an invalid value is reported, and gets a result that is identical at every node.
+ */
+import { type Id, shorten, utf8Length } from '../base/bytes.js'
+import type { Json } from '../base/canonical-json.js'
+import { MusigError } from '../base/errors.js'
+import type { Transaction } from '../core/model/transaction.js'
+import { defaultKeysOf, startDefaultQuery } from './default-keyed-queries.js'
+import { IsolatedState } from './isolated-keyed-state.js'
+import { type EntryReader, failedResult, type KeyedApplication, type QueryReads } from './keyed-application.js'
+import type { KeyedResult, KeyedStateMachine, KeyRange, StoredEntry, StoredValue } from './keyed-state-machine.js'
+import { jsonCopy, MAX_REASON, readReceipt } from './receipt-validation.js'
+import type { Position } from './state-machine.js'
+import { exceedsBytes, isStorableKey, MAX_VALUE_BYTES, toStoredText, validateStoredEntry } from './stored-values.js'
+import { copyTransaction, requireSynchronous } from './untrusted-calls.js'
+
+/** The maximum number of keys that a user's query reads. It is also a range's default limit. */
+export const MAX_QUERY_KEYS = 10_000
+/** The maximum total size of the values that a user's query reads, in bytes. */
+export const MAX_QUERY_READ_BYTES = 16 * MAX_VALUE_BYTES
+/** The maximum size of the answer to a user's query as JSON, in bytes. */
+export const MAX_ANSWER_BYTES = 4 * MAX_VALUE_BYTES
+
+/** Receives each error that is a fault of the state machine and not of a transaction. */
+export type FailureListener = (call: 'check' | 'apply' | 'query', error: unknown, txId: Id | null) => void
+
+/**
+ * Converts a user's state machine to the form in which a node calls it. Only the migrations throw,
+ * apart from a `MACHINE_FAILED` error, which means that the state machine's process has ended.
+ */
+export function guardKeyedMachine(machine: KeyedStateMachine, onFailure: FailureListener): KeyedApplication {
+  const { migrate, migrateSnapshot } = machine
+  const report: FailureListener = (call, error, txId) => {
+    if (error instanceof MusigError && error.code === 'MACHINE_FAILED') throw error
+    onFailure(call, error, txId)
+  }
+  return {
+    check: (transaction) => check(machine, transaction, report),
+    apply(transaction, position, read) {
+      const reason = check(machine, transaction, report)
+      return reason === undefined ? apply(machine, transaction, position, read, report) : failedResult(reason)
+    },
+    keysOf(path) {
+      try {
+        return ownKeysOf(machine, path) ?? defaultKeysOf(path)
+      } catch {
+        // `startQuery` reports the failure.
+        return []
+      }
+    },
+    startQuery: (path) => startQuery(machine, path, report),
+    ...(migrate && { migrate: (key, value) => [...toEntries(migrate.call(machine, key, JSON.parse(value)))] }),
+    ...(migrateSnapshot && { migrateSnapshot: (snapshot) => toEntries(migrateSnapshot.call(machine, snapshot)) }),
+  }
+}
+
+function check(machine: KeyedStateMachine, transaction: Transaction, report: FailureListener): string | undefined {
+  if (!machine.check) return undefined
+  try {
+    const reason: unknown = requireSynchronous(machine.check(copyTransaction(transaction)))
+    if (reason === undefined || reason === null) return undefined
+    if (typeof reason === 'string' && reason !== '') return shorten(reason, MAX_REASON)
+    throw new TypeError('the method returned neither a reason nor undefined')
+  } catch (error) {
+    report('check', error, null)
+    return 'the state machine fails on it'
+  }
+}
+
+function apply(
+  machine: KeyedStateMachine,
+  transaction: Transaction,
+  { batchId, index, heights, txId }: Position,
+  read: (key: string) => StoredValue,
+  report: FailureListener,
+): KeyedResult {
+  const state = new IsolatedState(transaction.deps, read)
+  const position = { batchId, index, heights: heightsOf(transaction.deps, heights), txId }
+  try {
+    const given = machine.apply(copyTransaction(transaction), state.access, position)
+    const receipt = readReceipt(requireSynchronous(given))
+    const reason = state.violation() ?? (receipt.ok ? undefined : receipt.reason)
+    // The writes are copied, because the application may keep the state and use it later.
+    return reason === undefined ? { receipt, writes: new Map(state.writes) } : failedResult(reason)
+  } catch (error) {
+    const reason = state.violation()
+    if (reason === undefined) report('apply', error, txId)
+    return failedResult(reason ?? 'the state machine failed')
+  }
+}
+
+/** Returns the heights of a transaction's own keys, without the other keys of its batch. */
+function heightsOf(keys: readonly string[], heights: ReadonlyMap<string, number>): Map<string, number> {
+  const own = new Map<string, number>()
+  for (const key of keys) {
+    const height = heights.get(key)
+    if (height !== undefined) own.set(key, height)
+  }
+  return own
+}
+
+/** Returns what the state machine says that a path reads. Throws if the result is invalid. */
+function ownKeysOf(machine: KeyedStateMachine, path: string): QueryReads | undefined {
+  const given: unknown = requireSynchronous(machine.keysOf?.(path))
+  if (given === undefined || given === null) return undefined
+  if (Array.isArray(given)) {
+    if (given.length > MAX_QUERY_KEYS || !given.every((key) => typeof key === 'string'))
+      throw new TypeError(`keysOf must return at most ${MAX_QUERY_KEYS} keys, which are strings`)
+    // A client chooses the path, so an invalid key is not a fault. It just has no value.
+    return [...new Set(given.filter(isStorableKey))]
+  }
+  const { prefix, after, limit } = given as Partial<Record<keyof KeyRange, unknown>>
+  const count = limit ?? MAX_QUERY_KEYS
+  if (typeof prefix !== 'string' || typeof (after ?? '') !== 'string')
+    throw new TypeError('keysOf must return a list of keys, or a range whose prefix and after are strings')
+  if (typeof count !== 'number' || !Number.isInteger(count) || count < 1 || count > MAX_QUERY_KEYS)
+    throw new TypeError(`the limit of a range must be a whole number from 1 to ${MAX_QUERY_KEYS}`)
+  return { prefix, ...(typeof after === 'string' && { after }), limit: count }
+}
+
+/**
+ * The state machine answers the paths for which its `keysOf` returns keys, or all paths if it has
+ * `query` without `keysOf`. Without `query`, the answer is an object of the values by key.
+ */
+function startQuery(machine: KeyedStateMachine, path: string, report: FailureListener): EntryReader<unknown> {
+  try {
+    const isOwn = machine.keysOf ? ownKeysOf(machine, path) !== undefined : machine.query !== undefined
+    if (!isOwn) return startDefaultQuery(path)
+  } catch (error) {
+    report('query', error, null)
+    return { add: () => false, finish: () => undefined }
+  }
+  const values = new Map<string, Json>()
+  let bytes = 0
+  return {
+    add(key, value) {
+      values.set(key, JSON.parse(value))
+      bytes += utf8Length(value)
+      return bytes <= MAX_QUERY_READ_BYTES
+    },
+    finish() {
+      try {
+        if (bytes > MAX_QUERY_READ_BYTES)
+          throw new RangeError(`the query reads more than ${MAX_QUERY_READ_BYTES} bytes`)
+        const answer = machine.query ? machine.query(path, values) : Object.fromEntries(values)
+        return jsonCopy(requireSynchronous(answer), 'value', MAX_ANSWER_BYTES)
+      } catch (error) {
+        report('query', error, null)
+        return undefined
+      }
+    },
+  }
+}
+
+/** Validates the entries that a migration returns. An entry whose value is null is left out. */
+function* toEntries(given: Iterable<readonly [string, Json]>): Generator<StoredEntry> {
+  if (typeof requireSynchronous(given)?.[Symbol.iterator] !== 'function')
+    throw new TypeError('a migration must return a list of [key, value] entries')
+  for (const entry of given) {
+    if (!Array.isArray(entry) || entry.length !== 2 || typeof entry[0] !== 'string')
+      throw new TypeError('each entry that a migration returns must have the form [key, value]')
+    const [key, value] = entry
+    if (value === null) continue
+    const text = toStoredText(value)
+    if (!isStorableKey(key) || exceedsBytes(text, MAX_VALUE_BYTES)) throw new TypeError(validateStoredEntry(key, text))
+    yield [key, text]
+  }
+}

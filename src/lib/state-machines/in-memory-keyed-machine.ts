@@ -1,0 +1,118 @@
+/**
+ * Runs a keyed state machine serially, with its values in memory, behind the interface of
+ * whole-state machines. It gives the same receipts, answers, digests and snapshots as a node, so
+ * offline tools and tests use it.
+ */
+import { compareText } from '../base/bytes.js'
+import { MusigError } from '../base/errors.js'
+import type { Transaction } from '../core/model/transaction.js'
+import { guardKeyedMachine } from './guard-keyed-machine.js'
+import { isKeyRange, type KeyedApplication, type QueryReads, readEntries } from './keyed-application.js'
+import { KeyedStateDigest, valueHash } from './keyed-state-digest.js'
+import type { KeyedStateMachine, StoredEntry, StoredValue } from './keyed-state-machine.js'
+import { decodeEntries, encodeEntries } from './keyed-state-snapshot.js'
+import type { Position, Receipt, StateMachine } from './state-machine.js'
+import { validateStoredEntry } from './stored-values.js'
+
+/** The position of a transaction for which the caller gives none. */
+const NO_POSITION: Position = { batchId: '0'.repeat(64), index: 0, heights: new Map(), txId: '0'.repeat(64) }
+
+/**
+ * Runs a keyed state machine in memory, for tests and for replaying a history. `onFailure` receives
+ * the errors that a node would log, such as an exception in `apply`.
+ */
+export function inMemory(
+  machine: KeyedStateMachine,
+  onFailure: (call: 'check' | 'apply' | 'query', error: unknown) => void = () => {},
+): StateMachine {
+  return new InMemoryKeyedMachine(guardKeyedMachine(machine, onFailure))
+}
+
+export class InMemoryKeyedMachine implements StateMachine {
+  #values = new Map<string, string>()
+  /** Created at the first call of `digest`, because many uses never need one. */
+  #digest: KeyedStateDigest | undefined
+
+  constructor(readonly application: KeyedApplication) {}
+
+  check(transaction: Transaction): string | undefined {
+    return this.application.check(transaction)
+  }
+
+  /** The admission check of a built-in state machine. */
+  objection(transaction: Transaction): string | undefined {
+    return this.application.objection?.(transaction)
+  }
+
+  apply(transaction: Transaction, position: Position = NO_POSITION): Receipt {
+    const { receipt, writes } = this.application.apply(transaction, position, (key) => this.#values.get(key))
+    this.#write(writes)
+    return receipt
+  }
+
+  /** Runs the garbage collection of a built-in state machine, with a cut-off in Unix seconds. */
+  collectGarbage(time: number): void {
+    const reader = this.application.startGarbageCollection?.(time)
+    if (reader) this.#write(readEntries(reader, this.entries()))
+  }
+
+  query(path: string): unknown {
+    const entries = this.entries(this.application.keysOf(path))
+    return readEntries(this.application.startQuery(path), entries)
+  }
+
+  keysOf(path: string): readonly string[] | undefined {
+    const reads = this.application.keysOf(path)
+    return isKeyRange(reads) ? undefined : reads
+  }
+
+  /** Returns the entries that exist among some keys, or all entries in the order of their keys. */
+  entries(reads: QueryReads = { prefix: '' }): StoredEntry[] {
+    if (!isKeyRange(reads)) {
+      return reads.flatMap((key) => {
+        const value = this.#values.get(key)
+        return value === undefined ? [] : [[key, value] as const]
+      })
+    }
+    const { prefix, after = '', limit } = reads
+    const found = [...this.#values].filter(([key]) => key.startsWith(prefix) && compareText(key, after) > 0)
+    return found.sort(([a], [b]) => compareText(a, b)).slice(0, limit)
+  }
+
+  digest(): Uint8Array {
+    if (!this.#digest) {
+      this.#digest = new KeyedStateDigest()
+      for (const [key, value] of this.#values) this.#digest.add(valueHash(key, value))
+    }
+    return this.#digest.digest()
+  }
+
+  snapshot(): Uint8Array {
+    return encodeEntries(this.entries())
+  }
+
+  /** Throws `BAD_ENCODING`, and leaves the state unchanged, if the snapshot is invalid. */
+  restore(snapshot: Uint8Array): void {
+    this.replaceEntries(decodeEntries([snapshot]))
+  }
+
+  /** Replaces all entries. Throws `BAD_ENCODING`, and changes nothing, if one is invalid. */
+  replaceEntries(entries: Iterable<StoredEntry>): void {
+    const values = new Map<string, string>()
+    for (const [key, value] of entries) {
+      const problem = values.has(key) ? `the key “${key}” occurs twice` : validateStoredEntry(key, value)
+      if (problem !== undefined) throw new MusigError('BAD_ENCODING', `the state is invalid: ${problem}`)
+      values.set(key, value)
+    }
+    this.#values = values
+    this.#digest = undefined
+  }
+
+  #write(writes: ReadonlyMap<string, StoredValue>): void {
+    for (const [key, value] of writes) {
+      this.#digest?.change(key, valueHash(key, this.#values.get(key)), valueHash(key, value))
+      if (value === undefined) this.#values.delete(key)
+      else this.#values.set(key, value)
+    }
+  }
+}

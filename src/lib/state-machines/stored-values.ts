@@ -1,0 +1,71 @@
+/**
+ * Converts the values of keyed state machines to the canonical JSON text (RFC 8785) that is stored
+ * and hashed. A value that JSON would silently change, such as `NaN` or a `Map`, is an error.
+ */
+import { shorten, utf8Length } from '../base/bytes.js'
+import { LIMITS } from '../core/model/protocol-limits.js'
+
+/** The maximum size of one value as canonical JSON, in bytes. */
+export const MAX_VALUE_BYTES = 1024 * 1024
+/** The maximum total size of the values that one transaction writes, in bytes. */
+export const MAX_WRITTEN_BYTES = 4 * MAX_VALUE_BYTES
+/** The maximum nesting depth of a value. The engine's own limit differs between nodes. */
+export const MAX_VALUE_DEPTH = 100
+
+const LONE_SURROGATE = /\p{Surrogate}/u
+
+/**
+ * Returns the canonical text of a value, without fields that are undefined. Throws a `TypeError` if
+ * the value is not JSON or is nested too deeply. The caller checks the size.
+ */
+export function toStoredText(value: unknown, depth = 0): string {
+  if (typeof value === 'string') return quote(value)
+  if (value === null || typeof value === 'boolean' || Number.isFinite(value)) return String(value)
+  if (typeof value !== 'object')
+    return rejectPart(typeof value === 'number' ? String(value) : `a ${typeof value} value`)
+  if (depth === MAX_VALUE_DEPTH) return rejectPart(`more than ${MAX_VALUE_DEPTH} levels of nesting`)
+  if (Array.isArray(value)) return `[${Array.from(value, (item) => toStoredText(item, depth + 1)).join(',')}]`
+  const tag = Object.prototype.toString.call(value)
+  if (tag !== '[object Object]') return rejectPart(`an object of the class ${tag.slice('[object '.length, -1)}`)
+  let fields = ''
+  for (const name of Object.keys(value).sort()) {
+    const item: unknown = Reflect.get(value, name)
+    if (item !== undefined) fields += `${fields && ','}${quote(name)}:${toStoredText(item, depth + 1)}`
+  }
+  return `{${fields}}`
+}
+
+function quote(text: string): string {
+  return LONE_SURROGATE.test(text) ? rejectPart('text with half a surrogate pair') : JSON.stringify(text)
+}
+
+function rejectPart(part: string): never {
+  throw new TypeError(`a stored value must be JSON, and cannot contain ${part}`)
+}
+
+/** Whether a text has more than `maxBytes` bytes in UTF-8. Short texts are not measured. */
+export function exceedsBytes(text: string, maxBytes: number): boolean {
+  return text.length > maxBytes || (text.length * 3 > maxBytes && utf8Length(text) > maxBytes)
+}
+
+/** Whether a transaction could declare this key. */
+export function isStorableKey(key: unknown): key is string {
+  if (typeof key !== 'string' || key === '' || LONE_SURROGATE.test(key)) return false
+  return !exceedsBytes(key, LIMITS.keyBytes) && key.normalize('NFC') === key
+}
+
+/** Returns why an entry from outside, such as an imported one, cannot be stored, or undefined. */
+export function validateStoredEntry(key: string, text: string): string | undefined {
+  if (!isStorableKey(key)) return `“${shorten(key)}” is not a key of 1 to ${LIMITS.keyBytes} bytes in NFC`
+  if (exceedsBytes(text, MAX_VALUE_BYTES)) return `the value of “${key}” has more than ${MAX_VALUE_BYTES} bytes`
+  if (text === 'null') return `the value of “${key}” is null, which stands for no value`
+  return isCanonical(text) ? undefined : `the value of “${key}” is not canonical JSON`
+}
+
+function isCanonical(text: string): boolean {
+  try {
+    return toStoredText(JSON.parse(text)) === text
+  } catch {
+    return false
+  }
+}

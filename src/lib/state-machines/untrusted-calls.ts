@@ -1,0 +1,25 @@
+/** Protects the arguments and results of calls into a user's state machine. */
+import type { Transaction } from '../core/model/transaction.js'
+
+/** Copies a transaction, because a state machine may modify its argument. */
+export function copyTransaction({ deps, payload, client, nonce, expiry, signature }: Transaction): Transaction {
+  return {
+    deps: [...deps],
+    payload: new Uint8Array(payload),
+    client: client && new Uint8Array(client),
+    nonce: new Uint8Array(nonce),
+    expiry,
+    signature: signature && new Uint8Array(signature),
+  }
+}
+
+/**
+ * Returns the result of a state machine call. Throws if the result is a promise, because state
+ * machines must be synchronous. The promise gets a handler, so that a later rejection does not
+ * terminate the process or thread.
+ */
+export function requireSynchronous<T>(given: T): T {
+  if (typeof (given as PromiseLike<unknown> | undefined)?.then !== 'function') return given
+  Promise.resolve(given).catch(() => {})
+  throw new TypeError('the method returned a promise, but state machines must be synchronous')
+}
