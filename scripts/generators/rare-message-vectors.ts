@@ -87,7 +87,13 @@ export function changeVectors(
     { type: 'admit', signer },
     { type: 'renew', time: 1_800_000_000 },
   ]
-  if (version === 2) steps.push({ type: 'replace', publicKey, signer })
+  const machine = `sha256:${'5a'.repeat(32)}/3`
+  if (version === 2)
+    steps.push(
+      { type: 'replace', publicKey, signer },
+      { type: 'upgrade', machine },
+      { type: 'repair', machine, transactions: ['01'.repeat(32), '02'.repeat(32)] },
+    )
   return steps.map((step) => {
     const approvals = new Map(
       keys.slice(0, manifest.quorum).map((key, i) => [i, approve(crypto.bls, manifest, step, key.bls, version)]),

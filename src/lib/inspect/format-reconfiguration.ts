@@ -5,6 +5,7 @@ import { listOf } from '../base/normalize-user-input.js'
 import { durationText, timeText } from '../base/time.js'
 import type { Manifest, SignerEntry } from '../core/model/manifest.js'
 import { addedSignerOf, type ReconfigurationStep, removedKeyOf, signerIndexOf } from '../core/model/reconfiguration.js'
+import type { MachineStep } from '../core/model/state-machine-steps.js'
 import { boundsText } from './format-fault-bounds.js'
 
 /** A reconfiguration from one manifest to the next, in one or two steps. */
@@ -56,9 +57,24 @@ function stepLines({ manifest, addresses }: Reconfiguration, step: Reconfigurati
       return [
         `The signer set stays the same; signers keep history for ${durationText(step.seconds)}, and every transaction needs an expiry`,
       ]
+    case 'upgrade':
+      return [
+        'The signer set stays the same; the state machine is upgraded, and its migration runs on the state',
+        ...machineLines(manifest, step),
+      ]
+    case 'repair':
+      return [
+        'The signer set stays the same; the state machine is repaired, and execution resumes at the fatal transactions',
+        ...machineLines(manifest, step),
+        ...step.transactions.map((txId) => `Fatal transaction: ${txId}`),
+      ]
     default:
       return unreachable(step)
   }
+}
+
+function machineLines(manifest: Manifest, { machine }: MachineStep): string[] {
+  return [`Current state machine: ${manifest.machine}`, `New state machine:     ${machine}`]
 }
 
 function signerName(manifest: Manifest, publicKey: Uint8Array): string | undefined {

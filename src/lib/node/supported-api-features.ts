@@ -18,6 +18,7 @@ export const CAPABILITIES = {
   'subscribe-history': 'checking that a cursor belongs to the cluster’s history',
   'reconfiguration-v2': 'version 2 reconfigurations',
   'status-incremental': 'a status with only the incremental digests',
+  'machine-upgrade': 'upgrades and repairs of the state machine',
 } as const
 
 /** The name of a capability. */

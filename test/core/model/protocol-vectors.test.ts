@@ -395,9 +395,12 @@ test('the statement that a quorum approves, and the manifest after a reconfigura
 
 test('the approvals of version 2 reconfigurations and the closing certificate match the vectors', () => {
   for (const { approvals, json: transaction, next, step } of vectors.fences as unknown as Json[]) {
-    assert.equal(transaction?.deps, ['musig:epoch', 'musig:fence'])
-    assert.is(itemsOf(next?.manifest?.signers).length, { evict: 6, admit: 8, renew: 7, replace: 7 }[step as string])
     const change = decodeCbor(unhex(transaction?.payload as string), 4096) as Map<string, Plain>
+    const machine = (change.get('step') as Map<string, Plain>).get('machine')
+    assert.is(machine !== undefined, step === 'upgrade' || step === 'repair')
+    assert.equal(transaction?.deps, ['musig:epoch', 'musig:fence', ...(machine ? ['musig:machine'] : [])])
+    assert.is(next?.manifest?.machine, machine ?? json.manifest?.machine)
+    assert.is(itemsOf(next?.manifest?.signers).length, { evict: 6, admit: 8 }[step as string] ?? 7)
     const content = encodeCbor(
       new Map([
         ['base', unhex(clusterId)],

@@ -18,9 +18,15 @@ export const EPOCH_KEY = 'musig:epoch'
  */
 export const FENCE_KEYS: readonly string[] = [EPOCH_KEY, 'musig:fence']
 
+/**
+ * The dependency keys of a fence that changes the state machine (protocol/upgrades.md). Releases
+ * that know fences but not these steps cannot decode the third key, and so stop before the step.
+ */
+export const MACHINE_FENCE_KEYS: readonly string[] = [...FENCE_KEYS, 'musig:machine']
+
 /** Whether these dependency keys are those of a version 2 reconfiguration. */
 export function isFence(keys: readonly string[]): boolean {
-  return keys.length === 2 && keys[0] === EPOCH_KEY && keys[1] === FENCE_KEYS[1]
+  return keys.length >= FENCE_KEYS.length && keys.every((key, i) => key === MACHINE_FENCE_KEYS[i])
 }
 
 /** Whether these dependency keys are those of a version 1 reconfiguration. */

@@ -42,6 +42,8 @@ export const LIMITS = {
    */
   keysBeforeChange: 5 * 1024 * 1024,
   keylessBeforeChange: 4096,
+  /** Maximum number of fatal transactions that one repair lists. */
+  transactionsPerRepair: 256,
   /**
    * Maximum number of recently executed batches per dependency key that the proposer of a batch
    * lists by id in its own vote. The vote refers to older batches only by the length of the key's

@@ -1,7 +1,7 @@
 /**
- * Defines reconfigurations of the signer set (protocol/epochs.md): their steps, approvals and
- * validation, and the resulting manifest. A reconfiguration is the payload of a transaction with
- * reserved keys, which conflict with every batch and give its version (`dependency-keys.ts`).
+ * Defines reconfigurations (protocol/epochs.md): their steps, approvals and validation, and the
+ * resulting manifest. A reconfiguration is the payload of a transaction with reserved keys, which
+ * conflict with every batch and give its version (`dependency-keys.ts`).
  */
 import { countBits, isBitmap } from '../../base/bitmap.js'
 import { equalBytes, type Id } from '../../base/bytes.js'
@@ -11,7 +11,7 @@ import { statementDigest, statementId } from '../../base/hash.js'
 import { MAX_RETENTION_SECONDS } from '../../base/retention-period.js'
 import type { Bls, Crypto } from '../../bls/backend.js'
 import { jointSignature } from '../../bls/multi-signature.js'
-import { EPOCH_KEY, FENCE_KEYS, isFence, isReconfiguration } from './dependency-keys.js'
+import { EPOCH_KEY, FENCE_KEYS, isFence, isReconfiguration, MACHINE_FENCE_KEYS } from './dependency-keys.js'
 import {
   keyProofsOf,
   type Manifest,
@@ -23,6 +23,7 @@ import {
 } from './manifest.js'
 import { LIMITS } from './protocol-limits.js'
 import { bitmapCodec, blsSignatureCodec } from './signed-statement-digests.js'
+import { isMachineStep, repairCodec, upgradeCodec, validateMachineStep } from './state-machine-steps.js'
 import type { Transaction } from './transaction.js'
 
 /** The encoding of a reconfiguration step, as used in transactions and in proposal files. */
@@ -41,12 +42,16 @@ export const stepCodec = tagged({
   renew: object({ time: uint(2 ** 40) }),
   /** Adopts a retention period or changes it (protocol/retention.md). No step removes it. */
   retention: object({ seconds: uint(MAX_RETENTION_SECONDS) }),
+  /** Replaces the state machine, and migrates the state (protocol/upgrades.md). */
+  upgrade: upgradeCodec,
+  /** Resumes execution at fatal transactions with a fixed state machine (protocol/upgrades.md). */
+  repair: repairCodec,
 })
 
 /** The maximum number of steps in one proposal. Under version 1, a replacement takes two steps. */
 export const MAX_STEPS = 2
 
-/** One step of a reconfiguration, which leads from one epoch's signer set to the next. */
+/** One step of a reconfiguration, which leads from one epoch's manifest to the next. */
 export type ReconfigurationStep = Decoded<typeof stepCodec>
 
 /**
@@ -65,6 +70,12 @@ export function validateStepVersion(
   return version === 1 && !STEPS_OF_VERSION_1.includes(type)
     ? `the step “${type}” needs a version 2 reconfiguration`
     : undefined
+}
+
+/** Returns the dependency keys of the transaction that carries a step. */
+function keysOfStep(step: ReconfigurationStep, version: ReconfigurationVersion): readonly string[] {
+  if (version === 1) return [EPOCH_KEY]
+  return isMachineStep(step) ? MACHINE_FENCE_KEYS : FENCE_KEYS
 }
 
 /** Returns the public key of the signer that a step removes, if it removes one. */
@@ -169,12 +180,13 @@ export function manifestAfter(manifest: Manifest, step: ReconfigurationStep): Ma
   const staying = manifest.signers.filter(({ publicKey }) => !removed || !equalBytes(publicKey, removed))
   const signers = added ? [...staying, added] : staying
   const retentionSeconds = step.type === 'retention' ? step.seconds : manifest.retentionSeconds
-  if (retentionSeconds === undefined) return nextEpochManifest(manifest, signers)
+  const machine = isMachineStep(step) ? step.machine : manifest.machine
+  if (retentionSeconds === undefined) return nextEpochManifest({ ...manifest, machine }, signers)
   const { clusterId, epoch } = manifest
   if (step.type === 'renew') return renewedManifest(manifest, epoch + 1)
   const approved = toCbor(version2Approval, { base: operatorBaseOf(manifest), step })
   const succeeds = { clusterId, manifest: statementId('musig/v2/base', clusterId, approved) }
-  return makeManifest({ ...manifest, epoch: epoch + 1, retentionSeconds, succeeds, signers })
+  return makeManifest({ ...manifest, epoch: epoch + 1, machine, retentionSeconds, succeeds, signers })
 }
 
 /** Signs an approval of a step that starts from this manifest. */
@@ -205,7 +217,7 @@ export function makeReconfigurationTransaction(
   if (!joint) return undefined
   const reconfiguration: Reconfiguration = { epoch: next.epoch, manifest: next.manifestId, step, approvals: joint }
   return {
-    deps: version === 2 ? [...FENCE_KEYS] : [EPOCH_KEY],
+    deps: [...keysOfStep(step, version)],
     payload: toCbor(reconfigurationCodec, reconfiguration),
     client: null,
     nonce,
@@ -240,6 +252,9 @@ export function validateReconfiguration(
     const version = isFence(transaction.deps) ? 2 : 1
     const stepError = validateStepVersion(step, version) ?? validateStep(crypto, manifest, step)
     if (stepError !== undefined) return stepError
+    // The approvals do not cover the keys, which decide whether earlier releases stop.
+    if (transaction.deps.length !== keysOfStep(step, version).length)
+      return `the step “${step.type}” needs the dependency keys ${keysOfStep(step, version).join(', ')}`
     const next = manifestAfter(manifest, step)
     if (reconfiguration.manifest !== next.manifestId)
       return 'the reconfiguration names a manifest that does not result from its step'
@@ -275,6 +290,9 @@ export function validateStep({ bls }: Crypto, manifest: Manifest, step: Reconfig
     case 'retention':
       if (step.seconds === manifest.retentionSeconds) return `the retention period is ${step.seconds} s already`
       return step.seconds === 0 ? 'the retention period must be at least 1 s' : undefined
+    case 'upgrade':
+    case 'repair':
+      return validateMachineStep(manifest.machine, step)
     case 'evict':
       return validateRemovedKey(manifest, step.publicKey)
     case 'admit':
