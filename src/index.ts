@@ -68,6 +68,7 @@ export type {
   HistoryResponse,
   HistoryResponse as HistoryAnswer,
 } from './lib/node/execution/state-digest-history.js'
+export type { ExportedState, ExportHeader, StateContent } from './lib/node/execution/state-export-format.js'
 export type { MachineCall, MachineReport } from './lib/node/execution/state-machine-monitor.js'
 export { type LoadedCrypto, loadCrypto } from './lib/node/keys/select-crypto-backend.js'
 export type { LinkProblem } from './lib/node/links/link-failure-reasons.js'

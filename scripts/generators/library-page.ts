@@ -214,6 +214,9 @@ const SECTIONS: readonly Section[] = [
       'MachineCall',
       'HistoryResponse',
       'HistoryEntry',
+      'ExportedState',
+      'ExportHeader',
+      'StateContent',
     ],
   },
 ]

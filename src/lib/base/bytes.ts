@@ -58,7 +58,7 @@ export function retainSlice(bytes: Uint8Array, start: number, end: number): Uint
 
 /** `TextDecoder` exists on all platforms, but TypeScript's standard library does not declare it. */
 export const { TextDecoder } = globalThis as unknown as {
-  TextDecoder: new (label: string, options?: object) => { decode(bytes: ArrayBufferView): string }
+  TextDecoder: new (label: string, options?: object) => { decode(bytes: ArrayBufferView, options?: object): string }
 }
 /**
  * Node's native `Buffer` functions, or undefined in a browser. For short ranges they are several

@@ -3,7 +3,7 @@
  * save the same text in different ways, and all of these give the same result. Ambiguous input is
  * rejected with its line number. Payloads that are signed byte for byte are not decoded here.
  */
-import { fromUtf8, shorten, TextDecoder } from './bytes.js'
+import { concat, fromUtf8, shorten, TextDecoder } from './bytes.js'
 import { type Ambiguity, findAmbiguity, isJson, MAX_JSON_DEPTH } from './detect-ambiguous-json.js'
 import { MusigError } from './errors.js'
 import { findJsonSyntaxError } from './json-syntax-errors.js'
@@ -23,6 +23,65 @@ const SAVE_AGAIN = 'save it again with the encoding UTF-8 (in Notepad: File, Sav
 export function readText(bytes: Uint8Array, what: string, remedy = SAVE_AGAIN): string {
   const text = decoded(bytes, what, remedy)
   return text.includes('\r') ? text.replace(/\r\n?/g, '\n') : text
+}
+
+/** A line of text without its line break, and its 1-based number. */
+export interface Line {
+  text: string
+  number: number
+}
+
+/**
+ * Decodes a stream of any size like `readText`, and yields its lines in groups, except for blank
+ * lines. Throws `BAD_INPUT` if the text cannot be decoded or a line is longer than `maxLength`.
+ */
+export async function* readLines(
+  chunks: AsyncIterable<Uint8Array>,
+  what: string,
+  maxLength: number,
+): AsyncGenerator<Line[]> {
+  let number = 0
+  let unfinished = ''
+  let followsCarriageReturn = false
+  for await (const text of decodedChunks(chunks, what, () => number + 1)) {
+    // A chunk may end between the two characters of a Windows line break.
+    const texts = text.slice(followsCarriageReturn && text.startsWith('\n') ? 1 : 0).split(/\r\n?|\n/)
+    if (text !== '') followsCarriageReturn = text.endsWith('\r')
+    texts[0] = unfinished + texts[0]
+    const long = texts.findIndex(({ length }) => length > maxLength)
+    if (long >= 0)
+      throw new MusigError('BAD_INPUT', `${what}, line ${number + long + 1}, is longer than ${maxLength} characters`)
+    unfinished = texts.pop() ?? ''
+    const lines = texts.map((text) => ({ text, number: ++number })).filter(({ text }) => /\S/.test(text))
+    if (lines.length > 0) yield lines
+  }
+  if (/\S/.test(unfinished)) yield [{ text: unfinished, number: number + 1 }]
+}
+
+async function* decodedChunks(
+  chunks: AsyncIterable<Uint8Array>,
+  what: string,
+  lineNumber: () => number,
+): AsyncGenerator<string> {
+  let decoder: InstanceType<typeof TextDecoder> | undefined
+  /** The first bytes, until there are enough to recognise the encoding. */
+  let start: Uint8Array = new Uint8Array()
+  const decode = (bytes: Uint8Array, stream: boolean) => {
+    decoder ??= new TextDecoder(utf16Of(bytes) ?? 'utf-8', { fatal: true })
+    try {
+      return decoder.decode(bytes, { stream })
+    } catch {
+      throw new MusigError(
+        'BAD_INPUT',
+        `${what}, from line ${lineNumber()} on, is not UTF-8 text; it may be compressed, cut off or saved in another encoding`,
+      )
+    }
+  }
+  for await (const chunk of chunks) {
+    if (!decoder) start = concat(start, chunk)
+    if (decoder || start.length >= 2) yield decode(decoder ? chunk : start, true)
+  }
+  yield decode(decoder ? new Uint8Array() : start, false)
 }
 
 /** Returns the first line of a text, without the line break. */

@@ -7,13 +7,16 @@ import { boundsText } from './format-fault-bounds.js'
 
 /** Summarizes a manifest: its identity, signer count, fault bounds, state machine and timing. */
 export function manifestLines(manifest: Manifest): string[] {
-  const { name, clusterId, epoch, n, quorum, machine, tree, timing, test } = manifest
+  const { name, clusterId, epoch, n, quorum, machine, tree, timing, test, genesisState } = manifest
   const trees = tree.strategy === 'regional' ? 'trees that follow the regions' : 'random trees'
   return [
     `“${name}”${epoch > 0 ? `, epoch ${epoch}` : ''}, cluster id ${clusterId}`,
     `${n} ${n === 1 ? 'signer' : 'signers'}, ${quorum} are a quorum`,
     boundsText(manifest),
     `They run the state machine ${machine}, in ${trees} with up to ${tree.fanout} children`,
+    ...(genesisState
+      ? [`They start from the exported state with digest ${genesisState.digest} and checksum ${genesisState.checksum}`]
+      : []),
     `If a batch makes no progress for ${timing.recoveryTimeoutMs} ms, another signer takes it over`,
     retentionLine(manifest.retentionSeconds),
     ...(test ? ['This is a test cluster: it allows Byzantine signers and injected link faults'] : []),

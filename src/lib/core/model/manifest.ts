@@ -147,6 +147,11 @@ const optionalFields = {
    */
   retentionSeconds: uint(MAX_RETENTION_SECONDS),
   /**
+   * The state from which the cluster starts (protocol/execution.md, *Genesis state*): its digest,
+   * and the checksum of its export. Without this field, the cluster starts from the empty state.
+   */
+  genesisState: object({ digest: id, checksum: id }),
+  /**
    * Links the manifest of a later epoch to its cluster and to the previous epoch's manifest. Under
    * retention, `manifest` is instead a digest of the steps that operators have approved so far,
    * which garbage-collection epochs leave unchanged (`approvalBaseOf`).
@@ -187,6 +192,7 @@ export type SignerEntry = Decoded<typeof signerCodec>
  */
 export type ManifestContent = Decoded<typeof requiredFieldsCodec> & {
   retentionSeconds?: number | undefined
+  genesisState?: { digest: Id; checksum: Id } | undefined
   succeeds?: { clusterId: Id; manifest: Id } | undefined
 }
 

@@ -17,6 +17,8 @@ export interface Authenticator {
   check(request: IncomingMessage): void
   /** Authorizes a write request to a resource: `transactions` or `faults`. */
   checkWrite(request: IncomingMessage, resource: string): void
+  /** Authorizes an export of the whole state. Absent if every reader may export. */
+  checkExport?(request: IncomingMessage): void
   /**
    * Repeats the checks for a request that is still open, without counting it against the rate
    * limit. Absent if tokens cannot be revoked.
@@ -133,21 +135,27 @@ export function remoteAuthenticator(token: string, access: TokenRegistry | undef
     if (!WRITABLE_RESOURCES[role].includes(resource))
       throw new HttpError(403, `this token has the role “${role}”, which does not allow writing to /api/${resource}`)
   }
-  /** The resource of each write request, so that `recheck` can authorize the request again. */
-  const writes = new WeakMap<IncomingMessage, string>()
+  const checkOperator = (request: IncomingMessage) => {
+    const { role } = callerOf(request)
+    if (role !== 'operate')
+      throw new HttpError(403, `this token has the role “${role}”, but exporting the state needs the role “operate”`)
+  }
+  /** The authorization that each request has passed, so that `recheck` can repeat it. */
+  const authorizations = new WeakMap<IncomingMessage, () => void>()
+  const authorize = (request: IncomingMessage, check: () => void) => {
+    check()
+    authorizations.set(request, check)
+  }
   return {
     check(request) {
       const caller = admit(request)
       if (caller) rateLimiter.admit(caller)
     },
-    checkWrite(request, resource) {
-      checkRole(request, resource)
-      writes.set(request, resource)
-    },
+    checkWrite: (request, resource) => authorize(request, () => checkRole(request, resource)),
+    checkExport: (request) => authorize(request, () => checkOperator(request)),
     recheck(request) {
       admit(request)
-      const resource = writes.get(request)
-      if (resource !== undefined) checkRole(request, resource)
+      authorizations.get(request)?.()
     },
     // The request itself was already counted as one transaction.
     count: (request, transactions) => rateLimiter.add(callerOf(request), transactions - 1),

@@ -19,6 +19,7 @@ import { type AwaitCaughtUp, ReadConsistency } from './read-consistency.js'
 import { API_LIMITS, errorResponse, HttpError, REACHED_HEADER, sendJson, sendParts } from './request-validation.js'
 import type { HandlerResponse, ServedNode } from './route-handlers.js'
 import { findRoute, type Route } from './routes.js'
+import { StateExports } from './serve-state-exports.js'
 import { StatusDigests } from './status-digests.js'
 import { SubscriptionServer } from './subscription-server.js'
 import { Revocations } from './token-revocation.js'
@@ -30,7 +31,7 @@ export interface ApiOptions extends ServedNode, WaitOptions {
   /** Whether the transport accepts links from other nodes on the same server. */
   sharedWithLinks: boolean
   /** Authenticates and authorizes requests. */
-  authenticator: Pick<Authenticator, 'check' | 'recheck' | 'headersFor'>
+  authenticator: Pick<Authenticator, 'check' | 'checkExport' | 'recheck' | 'headersFor'>
   /** The read barrier, which waits until this node has caught up. */
   awaitCaughtUp: AwaitCaughtUp
   /** Called with internal errors, which the client did not cause. */
@@ -40,6 +41,7 @@ export interface ApiOptions extends ServedNode, WaitOptions {
 export class Api {
   readonly #reads: ReadConsistency
   readonly #digests: StatusDigests
+  readonly #exports: StateExports
   readonly #waits: ExecutionWaits
   readonly #subscribers: SubscriptionServer
   readonly #revocations: Revocations
@@ -52,6 +54,7 @@ export class Api {
   constructor(private readonly options: ApiOptions) {
     this.#reads = new ReadConsistency(options.state.executor, options.awaitCaughtUp)
     this.#digests = new StatusDigests(options.state)
+    this.#exports = new StateExports(options.state, (request) => options.authenticator.checkExport?.(request))
     this.#waits = new ExecutionWaits(options)
     this.#revocations = new Revocations((request) => options.authenticator.recheck?.(request))
     this.#subscribers = new SubscriptionServer({
@@ -85,6 +88,7 @@ export class Api {
     this.options.server.off('request', this.#onRequest)
     this.options.server.off('upgrade', this.#onUpgrade)
     this.#digests.stop()
+    this.#exports.close()
     this.#waits.close()
     this.#subscribers.close()
     this.#revocations.close()
@@ -121,12 +125,15 @@ export class Api {
       const result = await this.#unlessRevoked(request, response, this.#route(request, response))
       if ('text' in result) response.writeHead(200, result.headers).end(result.text)
       else if ('parts' in result) await sendParts(response, result.parts, () => this.#watermark)
+      else if ('send' in result) await this.#unlessRevoked(request, response, result.send(response))
       else this.#send(response, result.status, result.document)
     } catch (error) {
       // The client disconnected while sending. It expects no response, and this is not a node
       // error.
       if (systemCode(error) === 'ECONNRESET') return
       if (!(error instanceof MusigError) || error.code === 'INTERNAL') this.options.log?.(error, path)
+      // A response that has begun cannot report an error any more.
+      if (response.headersSent && !response.writableEnded) return void response.destroy()
       const { status, document } = errorResponse(error)
       // Close the connection, because the rest of the rejected body is not read.
       if (status === 413 || status === 401) response.setHeader('connection', 'close')
@@ -177,8 +184,8 @@ export class Api {
     if (route && route.handler !== 'websocket') {
       this.#checkAvailable(route)
       const waiter = () => this.#waits.waiterFor(response)
-      const call = { node: this.options, reads: this.#reads, digests: this.#digests, request, url, parameter, waiter }
-      const result = await route.handler(call)
+      const services = { node: this.options, reads: this.#reads, digests: this.#digests, exports: this.#exports }
+      const result = await route.handler({ ...services, request, url, parameter, waiter })
       if (result) return result
     }
     throw new MusigError('NOT_FOUND', `there is nothing at ${excerpt(url.pathname)}`)

@@ -37,6 +37,10 @@ export const API_LIMITS = {
   subscriberPingMs: 15_000,
   /** How long a node that has not reached a subscriber's cursor tries to catch up. */
   resumeMs: 3_000,
+  /** The number of state exports that a node serves at once. */
+  exports: 2,
+  /** How long a node waits for the reader of an export to accept more of it. */
+  exportStallMs: 60_000,
 } as const
 
 /** The HTTP status of each error code. */

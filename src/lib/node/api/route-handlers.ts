@@ -18,6 +18,7 @@ import {
   type TransactionResult,
   transactionResponse,
 } from './response-builders.js'
+import type { ExportResponse, StateExports } from './serve-state-exports.js'
 import type { StatusDigests } from './status-digests.js'
 import { unescaped, wholeNumber } from './url-parameters.js'
 
@@ -79,13 +80,14 @@ interface TextResponse {
 }
 
 /** Any response of a handler. */
-export type HandlerResponse = JsonResponse | StreamedResponse | TextResponse
+export type HandlerResponse = JsonResponse | StreamedResponse | TextResponse | ExportResponse
 
 /** An authenticated request, with everything that its handler may use. */
 interface RequestContext {
   node: ServedNode
   reads: ReadConsistency
   digests: StatusDigests
+  exports: StateExports
   request: IncomingMessage
   url: URL
   /** The value of the parameter in the route's path, still escaped. */

@@ -66,6 +66,13 @@ export const ROUTES: readonly Route[] = [
   },
   {
     method: 'GET',
+    path: '/api/state',
+    summary: 'Export the whole state of the state machine.',
+    handler: ({ exports, request }) => exports.respondTo(request),
+    needsCurrentState: true,
+  },
+  {
+    method: 'GET',
     path: '/api/subscribe',
     summary: 'Receive executed transactions over a WebSocket.',
     handler: 'websocket',

@@ -16,7 +16,9 @@ import type { SignerSetResponse } from '../api/serve-current-signer-set.js'
 import type { DescriptionResponse, GroupResponse, TimelineResponse } from '../api/serve-data-for-batch-diagrams.js'
 import type { Health, SignerStatusResponse } from '../api/signer-status.js'
 import type { HistoryResponse } from '../execution/state-digest-history.js'
+import type { ExportedState } from '../execution/state-export-format.js'
 import type { LinkFault } from '../links/link-fault-injection.js'
+import { downloadState } from './download-state.js'
 import { FailureDetector } from './failure-detector.js'
 import { NodeConnections, type NodeRef } from './node-connections.js'
 import type { SubmittedTransaction } from './pending-transaction.js'
@@ -313,6 +315,18 @@ export class Client {
     const { from, timeoutMs = DEFAULT_TIMEOUT_MS } = options
     const query = { path, from, timeoutMs }
     return fresh ? linearizableRead(this.#nodes, query) : plainRead(this.#nodes, this.#failover, query)
+  }
+
+  /**
+   * Streams the whole state of one node, as of one point of its execution. This needs no quorum,
+   * and nothing shows that the node is honest or up to date. A remote signer requires a token with
+   * the role `operate`. `timeoutMs`, two minutes by default, limits the wait for the first byte.
+   *
+   * The entries of a keyed state machine arrive as you iterate over them, and the iteration throws
+   * at its end if their checksum or digest is wrong. Throws `UNSUPPORTED` if the nodes are too old.
+   */
+  exportState(options: ReadOptions & { signal?: AbortSignal | undefined } = {}): Promise<ExportedState> {
+    return downloadState(this.#nodes, options)
   }
 
   /** Returns the status of a signer. */

@@ -32,6 +32,11 @@ export interface CallOptions {
   signal?: AbortSignal | undefined
   /** Called with each part of a streamed response. */
   onPart?: (part: object) => void
+  /**
+   * Whether the call returns a successful response unread, as an `IncomingMessage`. The timeout
+   * then ends with the headers.
+   */
+  isDownload?: boolean | undefined
 }
 
 /** The reason that is reported when a node does not respond in time. */
@@ -93,6 +98,7 @@ function callOnce({
   token,
   onHeaders,
   onPart,
+  isDownload,
   signal,
 }: CallOptions): Promise<unknown> {
   const isCbor = body instanceof Uint8Array
@@ -106,6 +112,10 @@ function callOnce({
     const send = url.protocol === 'https:' ? secureRequest : request
     const sent = send(url, { method, agent, headers, ...(signal && { signal }) }, (response) => {
       onHeaders?.(response.headers)
+      if (isDownload && response.statusCode === 200) {
+        clearTimeout(timer)
+        return resolve(response)
+      }
       read(response, url.host, onPart).then(resolve, (error) => reject(asFailure(error, url, mayHaveArrived)))
     })
     const end = () =>

@@ -53,6 +53,8 @@ export interface NodeRequest {
   needs?: Capability | undefined
   /** Called with the capabilities of the node whose response is returned. */
   reported?: (capabilities: readonly string[]) => void
+  /** Whether the result is the unread response instead of its document. */
+  isDownload?: boolean
   /** Abandons the request. */
   signal?: AbortSignal
 }
@@ -168,6 +170,7 @@ export class NodeConnections {
     tryOthersIfNotFound = false,
     needs,
     reported,
+    isDownload,
     signal,
   }: NodeRequest): Promise<unknown> {
     const deadline = performance.now() + timeoutMs + GRACE_MS
@@ -191,6 +194,7 @@ export class NodeConnections {
           method,
           timeoutMs: left,
           body,
+          isDownload,
           token: method === 'POST' ? this.#token : endpoint.readToken,
           onHeaders: (received) => {
             headers = received

@@ -5,7 +5,19 @@
  */
 import { randomBytes } from 'node:crypto'
 import type { Stats } from 'node:fs'
-import { chown, type FileHandle, link, mkdir, open, readdir, realpath, rename, stat, unlink } from 'node:fs/promises'
+import {
+  chown,
+  type FileHandle,
+  link,
+  mkdir,
+  open,
+  readdir,
+  realpath,
+  rename,
+  stat,
+  unlink,
+  writeFile,
+} from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { MusigError, reasonOf, shellWord } from '../../base/errors.js'
 import { readText } from '../../base/text-decoding.js'
@@ -124,7 +136,11 @@ async function readBounded(file: FileHandle, path: string): Promise<Uint8Array> 
  * Writes a file (mode 0600) atomically, even across a crash, and removes stale temporary files from
  * its folder. Throws `ALREADY_EXISTS` unless `replace` is set, or `BAD_INPUT`.
  */
-export async function writePrivateFile(path: string, text: string, { replace = false } = {}): Promise<void> {
+export async function writePrivateFile(
+  path: string,
+  text: string | AsyncIterable<string>,
+  { replace = false } = {},
+): Promise<void> {
   // Replace the target of a symbolic link, not the link itself.
   const target = replace ? await realpath(path).catch(() => path) : path
   const folder = dirname(resolve(target))
@@ -169,10 +185,10 @@ async function removeAbandoned(folder: string): Promise<void> {
   }
 }
 
-async function writeDurably(path: string, text: string): Promise<void> {
+async function writeDurably(path: string, text: string | AsyncIterable<string>): Promise<void> {
   const file = await open(path, 'wx', 0o600)
   try {
-    await file.writeFile(text)
+    await writeFile(file, text)
     await file.sync()
   } finally {
     await file.close()

@@ -1,0 +1,74 @@
+/** Verifies that the content of a state export has the digest that its header states. */
+import type { Id } from '../../base/bytes.js'
+import { invariant, MusigError } from '../../base/errors.js'
+import { restoreExportedSnapshot } from '../../node/execution/genesis-state.js'
+import { withExportFile } from '../../node/execution/state-export-file.js'
+import type { ExportedState, ExportHeader, ExportTrailer } from '../../node/execution/state-export-format.js'
+import { loadMachine, machineFileName } from '../../node/execution/state-machine-loader.js'
+import { isMachineFile, parseMachineName } from '../../state-machines/state-machine-versions.js'
+
+/** What a complete export contains. */
+export interface ExportSummary extends ExportHeader {
+  checksum: Id
+  /** The number of entries of a keyed state machine; null for a snapshot. */
+  entries: number | null
+  /** False for the snapshot of a custom state machine whose file was not available. */
+  isDigestVerified: boolean
+}
+
+/** Combines what is known about an export once it has been read to its end. */
+export function summarizeExport(
+  { header, type }: ExportedState,
+  { checksum, lines }: ExportTrailer,
+  isDigestVerified: boolean,
+): ExportSummary {
+  return { ...header, checksum, entries: type === 'entries' ? lines : null, isDigestVerified }
+}
+
+/**
+ * Reads a whole export and verifies it. Throws `CHECK_FAILED` if its digest is wrong, and
+ * `NOT_FOUND`, `BAD_INPUT` or `BAD_ENCODING` if the file is unusable or `machineFile` is not the
+ * export's state machine.
+ */
+export async function verifyExportFile(file: string, machineFile: string | undefined): Promise<ExportSummary> {
+  let trailer: ExportTrailer | undefined
+  const verify = async (state: ExportedState) => {
+    if (machineFile !== undefined) await requireMachineFile(machineFile, state.header, file)
+    if (state.type === 'entries') for await (const _ of state.entries);
+    invariant(trailer, 'an export that was read to its end has a trailer')
+    return summarizeExport(state, trailer, await verifyDigest(state, machineFile, file))
+  }
+  return withExportFile(file, verify, (found) => {
+    trailer = found
+  })
+}
+
+async function requireMachineFile(machineFile: string, { machine }: ExportHeader, file: string): Promise<void> {
+  const given = await machineFileName(machineFile)
+  if (given !== parseMachineName(machine).machine)
+    throw new MusigError(
+      'BAD_INPUT',
+      `${file} holds a state of the state machine ${machine}, but ${machineFile} is ${given}; use the state machine that was exported, and upgrade the new cluster afterwards`,
+    )
+}
+
+/**
+ * Restores a snapshot and compares its digest. Returns false if that needs a `machineFile` and
+ * there is none. The reader itself verifies the digest of entries. Throws `CHECK_FAILED`.
+ */
+export async function verifyDigest(
+  state: ExportedState,
+  machineFile: string | undefined,
+  what: string,
+): Promise<boolean> {
+  const { machine: name, digest } = state.header
+  if (state.type === 'entries') return true
+  if (isMachineFile(name) && machineFile === undefined) return false
+  const machine = await loadMachine(name, machineFile)
+  try {
+    restoreExportedSnapshot(machine, state.snapshot.slice(), digest, what)
+    return true
+  } finally {
+    machine.close()
+  }
+}

@@ -1,0 +1,49 @@
+/** Reads and writes state exports as files. */
+import { createReadStream } from 'node:fs'
+import { stat } from 'node:fs/promises'
+import { invariant, MusigError, reasonOf } from '../../base/errors.js'
+import { systemCode, writePrivateFile } from '../system/files-with-owner-only-permissions.js'
+import { type ExportedState, type ExportTrailer, encodeExport } from './state-export-format.js'
+import { readExport } from './state-export-reader.js'
+
+/**
+ * Reads an export like `readExport`, passes it to `use`, and closes the file. Throws `NOT_FOUND`,
+ * `BAD_INPUT`, `BAD_ENCODING` or `CHECK_FAILED`.
+ */
+export async function withExportFile<T>(
+  file: string,
+  use: (state: ExportedState) => Promise<T>,
+  onEnd?: (trailer: ExportTrailer) => void,
+): Promise<T> {
+  const chunks = chunksOf(file)
+  try {
+    return await use(await readExport(chunks, file, onEnd))
+  } finally {
+    await chunks.return(undefined)
+  }
+}
+
+async function* chunksOf(file: string): AsyncGenerator<Uint8Array> {
+  try {
+    // An import reads its file more than once, which a pipe does not allow.
+    if (!(await stat(file)).isFile()) throw new Error('it is not a regular file')
+    yield* createReadStream(file)
+  } catch (error) {
+    if (systemCode(error) === 'ENOENT') throw new MusigError('NOT_FOUND', `${file} does not exist`)
+    throw new MusigError('BAD_INPUT', `cannot read ${file}: ${reasonOf(error)}`, { cause: error })
+  }
+}
+
+/**
+ * Writes an export with mode 0600. The file appears only once it is complete and durable. Throws
+ * `ALREADY_EXISTS` unless `replace` is set, `BAD_INPUT`, or the error of the state's entries.
+ */
+export async function writeExportFile(file: string, state: ExportedState, replace = false): Promise<ExportTrailer> {
+  let written: ExportTrailer | undefined
+  const text = encodeExport(state, (trailer) => {
+    written = trailer
+  })
+  await writePrivateFile(file, text, { replace })
+  invariant(written, 'a complete export has a trailer')
+  return written
+}

@@ -1,0 +1,114 @@
+/**
+ * The format of a state export (reference/files.md, *State exports*), and its encoder. An export
+ * consists of JSON lines: a header, the content, and a trailer with the content's checksum.
+ * `state-export-reader.ts` reads it.
+ */
+import { createHash } from 'node:crypto'
+import type { Id } from '../../base/bytes.js'
+import { id, object, oneOf, text, toJson, uint } from '../../base/codec.js'
+import type { StoredEntry } from '../../state-machines/keyed-state-machine.js'
+
+/** The name and the version of the format, with which every header begins. */
+export const EXPORT_FORMAT = { format: 'musig-state', version: 1 } as const
+
+/** The limits of an export. The number of entries has none. */
+export const EXPORT_LIMITS = {
+  /** The longest line, in UTF-16 code units. */
+  lineLength: 4 * 1024 * 1024,
+  /** The largest snapshot of a whole-state machine. */
+  snapshotBytes: 2 ** 31,
+} as const
+
+/** The bytes of a snapshot in each line but the last, which are 64 KiB in base64. */
+export const BYTES_PER_LINE = 48 * 1024
+/** The encoder yields its text as soon as it has this length. */
+const CHUNK_LENGTH = 64 * 1024
+
+/** What an export says about its state. */
+export interface ExportHeader {
+  /** The state machine, as a manifest names it. */
+  machine: string
+  /** The state's digest, which a node's status reports as `machineDigest`. */
+  digest: Id
+  /** Where the state comes from, and how much the node had executed. Nothing verifies this. */
+  source: { cluster: string; clusterId: Id; epoch: number; batches: number; transactions: number }
+}
+
+/**
+ * A state: the snapshot of a whole-state machine, or the entries of a keyed state machine. The
+ * entries come in groups, in UTF-8 byte order of their keys, and can be read only once.
+ */
+export type StateContent =
+  | { type: 'snapshot'; snapshot: Uint8Array }
+  | { type: 'entries'; entries: AsyncIterable<readonly StoredEntry[]> }
+
+/** The state of a node at one point of its execution. */
+export type ExportedState = StateContent & { header: ExportHeader }
+
+/** The last line of an export: the number of content lines, and their SHA-256. */
+export interface ExportTrailer {
+  lines: number
+  checksum: Id
+}
+
+/** The codec of a header without the fields of `EXPORT_FORMAT`. */
+export const headerCodec = object({
+  machine: text(128, 1),
+  content: oneOf(['entries', 'snapshot']),
+  digest: id,
+  source: object({ cluster: text(64, 1), clusterId: id, epoch: uint(), batches: uint(), transactions: uint() }),
+})
+
+/** The codec of a trailer. */
+export const trailerCodec = object({ lines: uint(), checksum: id })
+
+/** Computes the trailer from the lines of the content. */
+export class ContentChecksum {
+  readonly #hash = createHash('sha256')
+  #lines = 0
+
+  /** Adds an entry, and returns its line. */
+  addEntry([key, value]: StoredEntry): string {
+    return this.#add(`{"key":${JSON.stringify(key)},"value":${value}}\n`)
+  }
+
+  /** Adds a part of a snapshot, and returns its line. */
+  addBytes({ buffer, byteOffset, length }: Uint8Array): string {
+    return this.#add(`{"bytes":"${Buffer.from(buffer, byteOffset, length).toString('base64')}"}\n`)
+  }
+
+  #add(line: string): string {
+    this.#hash.update(line)
+    this.#lines++
+    return line
+  }
+
+  end(): ExportTrailer {
+    return { lines: this.#lines, checksum: this.#hash.digest('hex') }
+  }
+}
+
+/** Yields the text of an export in chunks. `onEnd` is called with the trailer. */
+export async function* encodeExport(
+  state: ExportedState,
+  onEnd?: (trailer: ExportTrailer) => void,
+): AsyncGenerator<string> {
+  const header = toJson(headerCodec, { ...state.header, content: state.type }) as object
+  yield `${JSON.stringify({ ...EXPORT_FORMAT, ...header })}\n`
+  const checksum = new ContentChecksum()
+  let chunk = ''
+  if (state.type === 'snapshot')
+    for (let start = 0; start < state.snapshot.length; start += BYTES_PER_LINE)
+      yield checksum.addBytes(state.snapshot.subarray(start, start + BYTES_PER_LINE))
+  else
+    for await (const group of state.entries)
+      for (const entry of group) {
+        chunk += checksum.addEntry(entry)
+        if (chunk.length < CHUNK_LENGTH) continue
+        yield chunk
+        chunk = ''
+      }
+  const trailer = checksum.end()
+  onEnd?.(trailer)
+  yield `${chunk}${JSON.stringify(trailer)}\n`
+}

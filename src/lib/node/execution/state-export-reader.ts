@@ -1,0 +1,167 @@
+/**
+ * Reads a state export from a file or a response, and checks its format and checksum. The input may
+ * come from a Byzantine node. The checksum covers each line as the encoder writes it, so it does
+ * not depend on line endings, spaces or the text encoding.
+ */
+import { compareText, type Id, shorten, toHex } from '../../base/bytes.js'
+import { canonicalJson, type Json } from '../../base/canonical-json.js'
+import { fromJson, object, quoted, rejectValue, text } from '../../base/codec.js'
+import { MusigError } from '../../base/errors.js'
+import { type Line, readLines } from '../../base/text-decoding.js'
+import { LIMITS } from '../../core/model/protocol-limits.js'
+import { KeyedStateDigest, valueHash } from '../../state-machines/keyed-state-digest.js'
+import type { StoredEntry } from '../../state-machines/keyed-state-machine.js'
+import { isTooDeep } from '../../state-machines/receipt-validation.js'
+import {
+  BYTES_PER_LINE,
+  ContentChecksum,
+  EXPORT_FORMAT,
+  EXPORT_LIMITS,
+  type ExportedState,
+  type ExportTrailer,
+  headerCodec,
+  trailerCodec,
+} from './state-export-format.js'
+
+const keyCodec = text(LIMITS.keyBytes, 1)
+const bytesLineCodec = object({ bytes: text(EXPORT_LIMITS.lineLength, 1) })
+const ADVICE = 'copy the file again, or make a new export'
+
+type Fields = Record<string, unknown>
+
+/**
+ * Reads the header of an export, and a snapshot if it has one. Entries are read as the caller
+ * iterates over them, and are verified only once that iteration has ended without an error. `what`
+ * names the input in errors. `onEnd` is called with the verified trailer, and may throw. Throws
+ * `BAD_INPUT` or `BAD_ENCODING`, and `CHECK_FAILED` if entries have another digest than the header.
+ */
+export async function readExport(
+  chunks: AsyncIterable<Uint8Array>,
+  what: string,
+  onEnd?: (trailer: ExportTrailer) => void,
+): Promise<ExportedState> {
+  const groups = readLines(chunks, what, EXPORT_LIMITS.lineLength)
+  const first = await groups.next()
+  const [line, ...others] = first.done ? [] : first.value
+  const { content: type, ...header } = parseHeader(line, what)
+  async function* remaining() {
+    yield others
+    yield* groups
+  }
+  const checksum = new ContentChecksum()
+  const digest = new KeyedStateDigest()
+  const content = <T>(parse: (fields: Fields, path: string) => T) =>
+    readContent(remaining(), what, parse, (trailer) => {
+      checkTrailer(trailer, checksum.end(), what)
+      if (type === 'entries') checkDigest(header.digest, toHex(digest.digest()), what)
+      onEnd?.(trailer)
+    })
+  if (type === 'entries') return { header, type, entries: content(entryParser(checksum, digest)) }
+  const parts: Uint8Array[] = []
+  for await (const group of content(bytesParser(checksum))) parts.push(...group)
+  const { buffer, byteOffset, length } = Buffer.concat(parts)
+  return { header, type, snapshot: new Uint8Array(buffer, byteOffset, length) }
+}
+
+function parseHeader(line: Line | undefined, what: string) {
+  const { format, version, ...fields } = (line && objectIn(line)) ?? {}
+  if (!line || format !== EXPORT_FORMAT.format)
+    throw new MusigError(
+      'BAD_INPUT',
+      `${what} is not a state export: ${line ? `line ${line.number} is not the header of one` : 'it is empty'}; give a file as “musig state export” wrote it`,
+    )
+  if (version !== EXPORT_FORMAT.version)
+    throw new MusigError(
+      'BAD_INPUT',
+      `${what} has version ${quoted(version)} of the export format, but this release reads only version ${EXPORT_FORMAT.version}; upgrade musig`,
+    )
+  return fromJson(headerCodec, fields, `${what}, line ${line.number}: header`)
+}
+
+/** Returns the JSON object on a line, or undefined if the line holds anything else. */
+function objectIn(line: Line): Fields | undefined {
+  try {
+    const value: unknown = JSON.parse(line.text)
+    return typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Fields) : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** Yields the parsed content lines in groups. Calls `end` if the trailer is the last line. */
+async function* readContent<T>(
+  groups: AsyncIterable<readonly Line[]>,
+  what: string,
+  parse: (fields: Fields, path: string) => T,
+  end: (trailer: ExportTrailer) => void,
+): AsyncGenerator<T[]> {
+  let trailer: ExportTrailer | undefined
+  for await (const lines of groups) {
+    const items: T[] = []
+    for (const line of lines) {
+      const path = `${what}, line ${line.number}`
+      if (trailer) rejectValue(path, `text follows the trailer; ${ADVICE}`)
+      const fields =
+        objectIn(line) ?? rejectValue(path, `not a JSON object, so the export is cut off or damaged; ${ADVICE}`)
+      if ('checksum' in fields) trailer = fromJson(trailerCodec, fields, `${path}: trailer`)
+      else items.push(parse(fields, path))
+    }
+    if (items.length > 0) yield items
+  }
+  end(trailer ?? rejectValue(what, `the export is cut off, because it has no trailer; ${ADVICE}`))
+}
+
+function checkTrailer(stated: ExportTrailer, found: ExportTrailer, what: string): void {
+  if (stated.lines !== found.lines)
+    rejectValue(
+      what,
+      `the export has ${found.lines} lines of content, but its trailer counts ${stated.lines}; ${ADVICE}`,
+    )
+  if (stated.checksum !== found.checksum)
+    rejectValue(what, `the export was changed or damaged, because its checksum does not match; ${ADVICE}`)
+}
+
+function checkDigest(stated: Id, found: Id, what: string): void {
+  if (stated !== found)
+    throw new MusigError(
+      'CHECK_FAILED',
+      `${what} states the digest ${stated}, but its entries have the digest ${found}; export from another node`,
+    )
+}
+
+function entryParser(
+  checksum: ContentChecksum,
+  digest: KeyedStateDigest,
+): (fields: Fields, path: string) => StoredEntry {
+  let previous: string | undefined
+  return (fields, path) => {
+    const { value } = fields
+    if (value === undefined || value === null || Object.keys(fields).length !== 2)
+      rejectValue(path, 'an entry must have a “key”, a “value” that is not null, and no other field')
+    const key = fromJson(keyCodec, fields['key'], `${path}: key`)
+    if (previous !== undefined && compareText(previous, key) >= 0)
+      rejectValue(path, `the key “${shorten(key)}” does not follow “${shorten(previous)}” in UTF-8 byte order`)
+    if (isTooDeep(value)) rejectValue(path, 'the value is nested too deeply')
+    previous = key
+    const entry: StoredEntry = [key, canonicalJson(value as Json)]
+    checksum.addEntry(entry)
+    digest.add(valueHash(...entry))
+    return entry
+  }
+}
+
+function bytesParser(checksum: ContentChecksum): (fields: Fields, path: string) => Uint8Array {
+  let total = 0
+  return (fields, path) => {
+    const base64 = fromJson(bytesLineCodec, fields, path).bytes
+    const bytes = Buffer.from(base64, 'base64')
+    if (bytes.toString('base64') !== base64) rejectValue(path, `“bytes” is not base64; ${ADVICE}`)
+    if (bytes.length > BYTES_PER_LINE || total % BYTES_PER_LINE !== 0)
+      rejectValue(path, `every line of a snapshot must hold ${BYTES_PER_LINE} bytes, and only the last may hold fewer`)
+    total += bytes.length
+    if (total > EXPORT_LIMITS.snapshotBytes)
+      rejectValue(path, `the snapshot is larger than ${EXPORT_LIMITS.snapshotBytes} bytes`)
+    checksum.addBytes(bytes)
+    return bytes
+  }
+}
