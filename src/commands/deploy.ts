@@ -8,7 +8,12 @@ import { keysFlag, passphraseFlag } from '../lib/cli/keyring-flag.js'
 import { promptForPassphrase } from '../lib/cli/passphrase-prompt.js'
 import { fileFlag, folderFlag } from '../lib/cli/path-flags.js'
 import { retentionFlag } from '../lib/cli/retention-flag.js'
-import { DEPLOYMENT_TARGETS, type Deployment, deploy } from '../lib/cluster/deployment/write-deployment.js'
+import {
+  DEPLOYMENT_TARGETS,
+  type Deployment,
+  deploy,
+  GENESIS_IN_POD,
+} from '../lib/cluster/deployment/write-deployment.js'
 import type { PassphraseFile } from '../lib/cluster/deployment/write-manifest-and-secrets.js'
 import { retentionLine } from '../lib/inspect/format-manifest.js'
 import { Keyring } from '../lib/node/keys/keyring.js'
@@ -52,6 +57,9 @@ export default class Deploy extends MusigCommand {
       required: true,
     }),
     out: folderFlag({ description: 'The folder to create.', required: true }),
+    genesis: fileFlag({
+      description: 'The genesis state, if the manifest has one (default: genesis.jsonl beside the manifest).',
+    }),
     approvals: folderFlag({
       description:
         'The folder with the approvals of the manifest. Nothing is written unless all signers have approved.',
@@ -90,6 +98,7 @@ export default class Deploy extends MusigCommand {
       crypto: loadCrypto(),
       passphrase: (key) => passphraseFor(key, flags['passphrase-file']),
       approvals: flags.approvals,
+      genesis: flags.genesis,
       retentionSeconds: flags.retention,
       namespace: flags.namespace,
       archive: flags.archive,
@@ -123,13 +132,19 @@ export default class Deploy extends MusigCommand {
     engine: (typeof DEPLOYMENT_TARGETS)[number],
     image: string,
     namespace: string | undefined,
-    { folder, name, signers, n }: Deployment,
+    { folder, name, signers, n, hasGenesisState }: Deployment,
   ): string[] {
     const [out, root, tag] = [folder, this.config.root, image].map(shellWord)
     const build = `docker build --tag ${tag} --file ${shellWord(join(this.config.root, 'templates/Dockerfile'))} ${root}`
     const [first] = signers
     const config = engine === 'systemd' ? first?.name : 'config'
     const connect = `musig cluster connect ${name} --manifest ${out}/${config}/manifest.json --addresses ${out}/api.json --token-file `
+    const inNamespace = namespace === undefined ? '' : ` --namespace ${namespace}`
+    const receive = `cat > ${GENESIS_IN_POD}.part && mv ${GENESIS_IN_POD}.part ${GENESIS_IN_POD}`
+    const copyGenesis = (hasGenesisState ? signers : []).map(
+      (signer) =>
+        `kubectl exec -i ${signer.name}${inNamespace} -c genesis -- sh -c '${receive}' < ${out}/config/genesis.jsonl`,
+    )
     switch (engine) {
       case 'compose':
         return [build, `docker compose --file ${out}/compose.yaml up --detach`, `${connect}${out}/secrets/token`]
@@ -138,7 +153,8 @@ export default class Deploy extends MusigCommand {
           build,
           ...(image.includes('/') ? [`docker push ${tag}`] : []),
           `kubectl apply -k ${out}`,
-          `kubectl rollout status statefulset/${name}${namespace === undefined ? '' : ` --namespace ${namespace}`}`,
+          ...copyGenesis,
+          `kubectl rollout status statefulset/${name}${inNamespace}`,
         ]
       case 'systemd':
         return [

@@ -43,6 +43,7 @@ export default class ClusterUp extends MusigCommand {
     '<%= config.bin %> cluster up -n 127 --pack 32 --cluster large',
     '<%= config.bin %> cluster up -n 9 --tree regional --regions eu,us,asia',
     '<%= config.bin %> cluster up --cluster counters --machine dist/machine.js',
+    '<%= config.bin %> cluster up --cluster fork --genesis state.jsonl',
     '<%= config.bin %> cluster up -n 7 --seed 1 --json',
     '<%= config.bin %> cluster up -n 5 --peers 2 --confirm 2',
     '<%= config.bin %> cluster up -n 7 --byzantine 3:equivocate,5:withhold --cluster attacked',
@@ -72,6 +73,10 @@ export default class ClusterUp extends MusigCommand {
     machine: Flags.string({
       description: `The state machine: a built-in NAME, NAME/VERSION for a specific version of it (ledger/1), or the file of your own JavaScript module or program, which is copied into the cluster (default: ${DEFAULTS.machine}).`,
       helpValue: `${MACHINE_NAMES.join('|')}|FILE`,
+    }),
+    genesis: fileFlag({
+      description:
+        'Start a new cluster from the state in this file, which “musig state export” wrote. The cluster runs the state machine of the export; if that is your own, give its file with --machine.',
     }),
     tree: Flags.option({
       description: `How signers are arranged in the aggregation trees (default: ${DEFAULTS.tree}).`,
@@ -165,6 +170,7 @@ export default class ClusterUp extends MusigCommand {
       n: flags.count,
       tolerance,
       ...machineOf(flags.machine),
+      genesisFile: flags.genesis,
       tree,
       fanout,
       deltaMs: flags.delta ?? (longestMs > 0 ? deltaFor(longestMs) : undefined),

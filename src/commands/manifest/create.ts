@@ -4,7 +4,7 @@ import { Args, Flags } from '@oclif/core'
 import { MusigError } from '../../lib/base/errors.js'
 import { retentionText } from '../../lib/base/retention-period.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
-import { folderFlag, pathOf } from '../../lib/cli/path-flags.js'
+import { fileFlag, folderFlag, pathOf } from '../../lib/cli/path-flags.js'
 import { retentionFlag } from '../../lib/cli/retention-flag.js'
 import { machineOf } from '../../lib/cli/state-machine-flag.js'
 import {
@@ -59,10 +59,12 @@ export default class ManifestCreate extends MusigCommand {
       helpValue: 'T',
     }),
     machine: Flags.string({
-      description:
-        'The state machine: a built-in NAME, NAME/VERSION for a specific version of it (ledger/1), or your own file, which every signer then needs.',
-      default: DEFAULTS.machine,
+      description: `The state machine: a built-in NAME, NAME/VERSION for a specific version of it (ledger/1), or your own file, which every signer then needs (default: ${DEFAULTS.machine}, or that of --genesis).`,
       helpValue: `${MACHINE_NAMES.join('|')}|FILE`,
+    }),
+    genesis: fileFlag({
+      description:
+        'Start the cluster from the state in this file, which “musig state export” wrote. The manifest gets its digest and checksum, and the file is copied beside the manifest as genesis.jsonl. If the exported state machine is your own, give its file with --machine.',
     }),
     tree: Flags.option({
       description: 'How signers are arranged in the aggregation trees.',
@@ -87,23 +89,24 @@ export default class ManifestCreate extends MusigCommand {
     const [name = '', ...signers] = argv.map(String)
     if (signers.length > LIMITS.signers)
       throw new MusigError('BAD_INPUT', `${signers.length} signers are too many; a cluster has up to ${LIMITS.signers}`)
-    const { distance: distanceMs, delta: deltaMs, tolerance, machine, tree, fanout } = flags
+    const { distance: distanceMs, delta: deltaMs, tolerance, genesis: genesisFile, tree, fanout } = flags
+    const { machine = genesisFile === undefined ? DEFAULTS.machine : undefined } = flags
     const { retention: retentionSeconds = DEFAULT_RETENTION_SECONDS } = flags
     const founders = await readSignerArguments(
       signers.map((word) => pathOf(word)),
       loadCrypto(),
     )
     const manifest = await makeGenesisManifest(
-      { name, tolerance, ...machineOf(machine), tree, fanout, distanceMs, deltaMs, retentionSeconds },
+      { name, tolerance, ...machineOf(machine), genesisFile, tree, fanout, distanceMs, deltaMs, retentionSeconds },
       founders,
     )
-    const files = await writeGenesisFiles(resolve(flags.out), manifest, founders)
+    const files = await writeGenesisFiles(resolve(flags.out), manifest, founders, genesisFile)
     for (const line of manifestLines(manifest)) this.log(line)
     this.table(['signer', 'name', 'region', 'public key'], signerRows(manifest))
     if (!this.jsonEnabled()) {
-      this.log(`Written: ${files.manifest}, ${files.addresses}`)
+      this.log(`Written: ${Object.values(files).join(', ')}`)
       this.log(
-        `Next: send both files to every operator, who reviews the manifest and approves it: musig manifest show manifest.json, musig manifest approve manifest.json`,
+        `Next: send ${files.genesis ? 'the three' : 'both'} files to every operator, who reviews the manifest and approves it: musig manifest show manifest.json, musig manifest approve manifest.json`,
       )
     }
     const { clusterId, n, quorum, crashBound, timing } = manifest

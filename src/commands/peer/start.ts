@@ -64,6 +64,10 @@ export default class PeerStart extends MusigCommand {
       description:
         'The state machine’s JavaScript module or executable. Required if the manifest identifies the state machine by its digest.',
     }),
+    genesis: fileFlag({
+      description:
+        'The genesis state, if the manifest has one (default: genesis.jsonl beside the manifest). It is read only at the first start with an empty store. With --from-snapshot, the peer does not need it.',
+    }),
     'log-level': Flags.option({
       options: LOG_LEVELS,
       description: 'The lowest severity that is logged.',
@@ -80,9 +84,9 @@ export default class PeerStart extends MusigCommand {
     // Files and folders of the store must be readable by their owner only.
     process.umask(0o077)
     const { manifest, addresses, store, api, confirm, follow = null, sink: sinks = [] } = flags
-    const { 'machine-file': machineFile = null, 'from-snapshot': fromSnapshot, archive } = flags
+    const { 'machine-file': machineFile = null, 'from-snapshot': fromSnapshot, archive, genesis = null } = flags
     await checkSinks(sinks)
     const peer = { manifest, addresses, store, api, confirm, follow, fromSnapshot, machineFile, name: null, sinks }
-    process.exit(await runPeer({ ...peer, archive }, { logLevel: flags['log-level'], bls: flags.bls }))
+    process.exit(await runPeer({ ...peer, archive, genesis }, { logLevel: flags['log-level'], bls: flags.bls }))
   }
 }

@@ -20,6 +20,7 @@ const OPTIONAL_FLAGS = [
   'access',
   'web-certificate',
   'machine-file',
+  'genesis',
   'approvals',
   'history',
 ] as const
@@ -76,6 +77,10 @@ export default class SignerStart extends MusigCommand {
     'machine-file': fileFlag({
       description:
         'The state machine’s JavaScript module or executable. Required if the manifest identifies the state machine by its digest.',
+    }),
+    genesis: fileFlag({
+      description:
+        'The genesis state, if the manifest has one (default: genesis.jsonl beside the manifest). It is read only at the first start with an empty store. Without the file, a signer with --accept-lost-history starts from a snapshot of the other signers.',
     }),
     approvals: folderFlag({
       description:
@@ -179,6 +184,7 @@ function configFromFlags(flags: SingleSignerFlags): SignerConfig {
     webCertificate: flags['web-certificate'],
     passphraseFile: flags['passphrase-file'],
     machineFile: flags['machine-file'],
+    genesis: flags.genesis,
     approvals: flags.approvals,
     joins: flags.joins,
     history: flags.history,

@@ -4,20 +4,24 @@
  */
 import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { toHex } from '../../base/bytes.js'
 import { MusigError, reasonOf } from '../../base/errors.js'
 import { normalized } from '../../base/normalize-user-input.js'
 import type { Crypto } from '../../bls/backend.js'
 import { type Manifest, makeManifest, manifestToJson, parseTolerance } from '../../core/model/manifest.js'
+import { GENESIS_FILE } from '../../node/execution/genesis-state.js'
 import { checkMachineFile } from '../../node/execution/state-machine-loader.js'
 import { checkPublicKey, type PublicSigner, readPublicKey } from '../../node/keys/keyring.js'
 import { readJsonFile } from '../../node/process/config-files.js'
 import { checkAddresses, isLoopbackAddress } from '../../node/process/validate-advertised-addresses.js'
 import { linkUrl } from '../../node/system/address-validation.js'
+import { fileIdentity } from '../../node/system/detect-same-file.js'
+import { copyPrivateFile } from '../../node/system/files-with-owner-only-permissions.js'
 import { newestName } from '../../state-machines/state-machine-versions.js'
 import { writeJson } from '../cluster-folder.js'
 import { deltaFor, timingFor, WINDOW } from '../default-timeouts.js'
+import { genesisFields, prepareGenesis } from '../state-export/import-state.js'
 
 /** The settings of the genesis manifest, on which the operators agree. */
 export interface GenesisSettings {
@@ -28,6 +32,8 @@ export interface GenesisSettings {
   machine?: string | undefined
   /** The path of the state machine's file. */
   machineFile?: string | undefined
+  /** The path of the state export from which the cluster starts. */
+  genesisFile?: string | undefined
   tree: 'random' | 'regional'
   fanout: number
   /** The largest one-way latency between two signers. */
@@ -106,7 +112,7 @@ export async function makeGenesisManifest(
   settings: GenesisSettings,
   signers: readonly SignerWithAddress[],
 ): Promise<Manifest> {
-  const { machine = '', machineFile, tree, fanout, distanceMs } = settings
+  const { machine = '', machineFile, genesisFile, tree, fanout, distanceMs } = settings
   const name = normalized(settings.name)
   if (name === '') throw new MusigError('BAD_INPUT', 'the cluster has no name; give one, such as bank')
   return makeManifest({
@@ -115,6 +121,7 @@ export async function makeGenesisManifest(
     tolerance: parseTolerance(settings.tolerance),
     deltaMs: settings.deltaMs ?? deltaFor(distanceMs),
     machine: machineFile === undefined ? newestName(machine) : await checkMachineFile(machineFile),
+    ...(genesisFile !== undefined && genesisFields(await prepareGenesis(genesisFile, settings))),
     test: false,
     tree: { strategy: tree, fanout },
     window: WINDOW,
@@ -128,24 +135,31 @@ export async function makeGenesisManifest(
 export interface GenesisFiles {
   manifest: string
   addresses: string
+  /** The copy of the genesis state, if the manifest has one. */
+  genesis?: string
 }
 
 /**
- * Writes `manifest.json` and `addresses.json` into a folder. Throws `BAD_INPUT` if either file
- * exists.
+ * Writes `manifest.json` and `addresses.json` into a folder, with a copy of `genesisFile` if it is
+ * given. Throws `BAD_INPUT` if one of the files exists.
  */
 export async function writeGenesisFiles(
   folder: string,
   manifest: Manifest,
   signers: readonly SignerWithAddress[],
+  genesisFile?: string,
 ): Promise<GenesisFiles> {
   const files = { manifest: join(folder, 'manifest.json'), addresses: join(folder, 'addresses.json') }
-  const existing = Object.values(files).find((file) => existsSync(file))
+  const genesis = join(folder, GENESIS_FILE)
+  const needsCopy =
+    genesisFile !== undefined && (await fileIdentity(resolve(genesisFile))) !== (await fileIdentity(genesis))
+  const existing = [...Object.values(files), ...(needsCopy ? [genesis] : [])].find((file) => existsSync(file))
   if (existing !== undefined)
     throw new MusigError('BAD_INPUT', `${existing} already exists; remove it, or give another folder with --out`)
   await mkdir(folder, { recursive: true }).catch((error: unknown) => {
     throw new MusigError('BAD_INPUT', `cannot make the folder ${folder}: ${reasonOf(error)}`, { cause: error })
   })
+  if (needsCopy) await copyPrivateFile(genesisFile, genesis)
   const addressOf = new Map(signers.map(({ signer, address }) => [toHex(signer.publicKey), address]))
   await writeJson(files.manifest, manifestToJson(manifest))
   await writeJson(
@@ -156,5 +170,5 @@ export async function writeGenesisFiles(
       publicKey: toHex(publicKey),
     })),
   )
-  return files
+  return genesisFile === undefined ? files : { ...files, genesis }
 }

@@ -8,11 +8,13 @@ import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { mkdir, readFile, rename, rm } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
+import type { Document } from 'yaml'
 import { fromHex, toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import { retentionText } from '../../base/retention-period.js'
 import { loadManifest, type Manifest } from '../../core/model/manifest.js'
+import { GENESIS_FILE, genesisFileOf, requireGenesisState } from '../../node/execution/genesis-state.js'
 import { keyFileText } from '../../node/keys/keystore.js'
 import { checkGenesisApproved } from '../../node/keys/manifest-approvals.js'
 import { checkAddressFile, readAddressBook, readAddresses, readJsonFile } from '../../node/process/config-files.js'
@@ -20,6 +22,7 @@ import { requireGenesisManifest } from '../../node/signer/signer-config.js'
 import { linkUrl } from '../../node/system/address-validation.js'
 import { makePrivateFolder, writePrivateFile } from '../../node/system/files-with-owner-only-permissions.js'
 import { isMachineFile } from '../../state-machines/state-machine-versions.js'
+import { verifyExportFile } from '../state-export/verify-export.js'
 import {
   API_PORT,
   apiUrls,
@@ -48,6 +51,8 @@ export interface DeployOptions
   approvals: string | undefined
   /** The retention period that the manifest must have, in seconds; 0: none; undefined: any. */
   retentionSeconds?: number | undefined
+  /** The path of the genesis state, if it is not beside the manifest. */
+  genesis?: string | undefined
   /** The output folder to create. */
   out: string
 }
@@ -67,10 +72,14 @@ export interface Deployment {
   mayBeAway: number
   /** The manifest's retention period in seconds; null if it has none. */
   retentionSeconds: number | null
+  /** Whether the folder holds a genesis state. */
+  hasGenesisState: boolean
 }
 
 /** The file name of the Prometheus alert rules, among the templates and in a deployment. */
 const ALERT_RULES = 'alerts.yml'
+/** The path of the genesis state in a pod. A ConfigMap would limit its size to 1 MiB. */
+export const GENESIS_IN_POD = `/var/lib/musig/${GENESIS_FILE}`
 /** The port on which a signer in a container accepts links. */
 const LINKS_PORT = 7000
 /**
@@ -124,10 +133,12 @@ export async function deploy({ engine, out, ...options }: DeployOptions): Promis
     )
   // Kubernetes numbers the pods of a StatefulSet consecutively from 0.
   const deployed = keys.map((one, i) => ({ ...one, name: `${name}-${engine === 'kubernetes' ? i : one.index}` }))
+  const onlyJoin = keys.every(({ index }) => index >= manifest.n)
+  const genesisFile = await findGenesisState(manifest, options, onlyJoin)
   const draft = join(dirname(folder), `.${randomBytes(6).toString('hex')}.new`)
   await makePrivateFolder(draft)
   try {
-    const work = { ...options, manifest, allSigners, name, deployed, draft }
+    const work = { ...options, manifest, genesisFile, allSigners, name, deployed, draft }
     await WRITERS[engine](work)
     await writeTemplate(work, ALERT_RULES)
     await rename(draft, folder)
@@ -143,7 +154,30 @@ export async function deploy({ engine, out, ...options }: DeployOptions): Promis
     n: manifest.n,
     mayBeAway: manifest.n - manifest.quorum,
     retentionSeconds: manifest.retentionSeconds ?? null,
+    hasGenesisState: genesisFile !== undefined,
   }
+}
+
+/**
+ * Returns the path of the manifest's genesis state, after verifying it. The file is optional for
+ * signers that join later, because they can start from a snapshot.
+ */
+async function findGenesisState(
+  manifest: Manifest,
+  options: Pick<DeployOptions, 'manifest' | 'genesis'>,
+  isOptional: boolean,
+): Promise<string | undefined> {
+  const file = genesisFileOf(manifest, options.manifest, options.genesis)
+  if (!manifest.genesisState) return undefined
+  if (options.genesis === undefined && !existsSync(file)) {
+    if (isOptional) return undefined
+    throw new MusigError(
+      'NOT_FOUND',
+      `“${manifest.name}” starts from a genesis state, but ${file} does not exist; give the export with --genesis FILE`,
+    )
+  }
+  requireGenesisState(manifest, await verifyExportFile(file, undefined), file)
+  return file
 }
 
 /** Throws `BAD_INPUT` if the manifest has another retention period than the requested one. */
@@ -252,9 +286,17 @@ async function writeKubernetes(work: DeploymentContext): Promise<void> {
     mayBeAway: Math.min(deployed.length, manifest.n - manifest.quorum),
     linked: hasAllSigners ? [{ podSelector: {} }] : [],
   }
+  const awaitGenesis = work.genesisFile && (await readFile(join(templates, 'deploy/await-genesis.yaml'), 'utf8'))
+  const withGenesis = (document: Document) => {
+    if (!awaitGenesis || document.get('kind') !== 'StatefulSet') return document
+    const pod = ['spec', 'template', 'spec']
+    document.setIn([...pod, 'initContainers'], fillTemplate(awaitGenesis, { image })[0]?.contents)
+    document.addIn([...pod, 'containers', 0, 'args'], `--genesis=${GENESIS_IN_POD}`)
+    return document
+  }
   await writeTemplate(work, 'deploy/signers.yaml', (template) =>
     yamlText([
-      ...fillTemplate(template, signers),
+      ...fillTemplate(template, signers).map(withGenesis),
       ...(hasAllSigners ? [] : deployed).flatMap((signer) =>
         fillTemplate(outside, { member: signer.name, port: Number(allSigners[signer.index]?.url.port || 443) }),
       ),

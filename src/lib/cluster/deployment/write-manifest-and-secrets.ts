@@ -10,9 +10,14 @@ import { MusigError } from '../../base/errors.js'
 import { type LockedKey, readFilePassphrase } from '../../base/passphrase.js'
 import type { Crypto } from '../../bls/backend.js'
 import { type Manifest, manifestToJson } from '../../core/model/manifest.js'
+import { GENESIS_FILE } from '../../node/execution/genesis-state.js'
 import type { Keyring, StoredKey } from '../../node/keys/keyring.js'
 import { isSameAddress, socketOf } from '../../node/process/validate-advertised-addresses.js'
-import { makePrivateFolder, writePrivateFile } from '../../node/system/files-with-owner-only-permissions.js'
+import {
+  copyPrivateFile,
+  makePrivateFolder,
+  writePrivateFile,
+} from '../../node/system/files-with-owner-only-permissions.js'
 import { writeJson } from '../cluster-folder.js'
 
 /** A signer of the cluster, with the link address that its operator announced. */
@@ -41,6 +46,8 @@ export interface PassphraseFile {
 
 export interface DeploymentContext {
   manifest: Manifest
+  /** The path of the verified genesis state, if the deployment has one. */
+  genesisFile: string | undefined
   /** The signers of the manifest, then those that joined later. */
   allSigners: readonly SignerAddress[]
   /** The cluster's name on the deployment target. */
@@ -119,14 +126,15 @@ export async function writeAddressList(
   )
 }
 
-/** Writes the manifest, the signers' addresses, and an access file without any tokens. */
+/** Writes the manifest, its genesis state, the addresses, and an access file without tokens. */
 export async function writeConfig(
   folder: string,
-  { manifest, allSigners }: Pick<DeploymentContext, 'manifest' | 'allSigners'>,
+  { manifest, genesisFile, allSigners }: Pick<DeploymentContext, 'manifest' | 'genesisFile' | 'allSigners'>,
   addresses: readonly URL[],
 ): Promise<void> {
   await makePrivateFolder(folder)
   await writeJson(join(folder, 'manifest.json'), manifestToJson(manifest))
+  if (genesisFile !== undefined) await copyPrivateFile(genesisFile, join(folder, GENESIS_FILE))
   const urls = addresses.map(({ origin }) => origin)
   await writeAddressList(join(folder, 'addresses.json'), allSigners, urls)
   await writeJson(join(folder, 'access.json'), { schema: 1, tokens: [] })

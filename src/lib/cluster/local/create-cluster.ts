@@ -19,15 +19,21 @@ import {
   signerEntry,
   type Tolerance,
 } from '../../core/model/manifest.js'
-import { newMachineName } from '../../node/execution/state-machine-loader.js'
+import { GENESIS_FILE } from '../../node/execution/genesis-state.js'
+import { machineFileName } from '../../node/execution/state-machine-loader.js'
 import { deriveMaster, randomSecretKey } from '../../node/keys/key-derivation.js'
 import { insecureKey, type OpenKey, openSecret, writeKeyFile } from '../../node/keys/keystore.js'
 import { readJsonFile } from '../../node/process/config-files.js'
-import { makePrivateFolder, writePrivateFile } from '../../node/system/files-with-owner-only-permissions.js'
-import { isMachineFile, newestName } from '../../state-machines/state-machine-versions.js'
+import {
+  copyPrivateFile,
+  makePrivateFolder,
+  writePrivateFile,
+} from '../../node/system/files-with-owner-only-permissions.js'
+import { isMachineFile, newestName, parseMachineName } from '../../state-machines/state-machine-versions.js'
 import type { ClusterFolder, ClusterRecord, SignerRecord } from '../cluster-folder.js'
 import { clusterFlagSuffix, writeJson } from '../cluster-folder.js'
 import { timingFor, WINDOW } from '../default-timeouts.js'
+import { type Genesis, genesisFields } from '../state-export/import-state.js'
 import { type ByzantineGroup, logOf, type RequestedByzantineGroup } from './configure-byzantine-signers.js'
 
 /** The settings of a new cluster. */
@@ -39,6 +45,8 @@ export interface ClusterSettings {
   machine: string
   /** The absolute path of the state machine's file; undefined for a built-in one. */
   machineFile: string | undefined
+  /** The state from which the cluster starts. It determines the state machine. */
+  genesis?: Genesis
   tree: 'random' | 'regional'
   fanout: number
   /** Δ of the synchrony guard in milliseconds; 0: off. */
@@ -67,7 +75,11 @@ export interface ClusterSettings {
  * The settings that the user requests. For an omitted setting, an existing cluster keeps its value
  * and a new cluster uses `DEFAULTS`.
  */
-export type RequestedSettings = { [K in keyof ClusterSettings]?: ClusterSettings[K] | undefined } & {
+export type RequestedSettings = {
+  [K in Exclude<keyof ClusterSettings, 'genesis'>]?: ClusterSettings[K] | undefined
+} & {
+  /** The path of the state export from which a new cluster starts. */
+  genesisFile?: string | undefined
   /**
    * The first of the consecutive ports, signers before peers. If omitted, free ports are chosen.
    */
@@ -120,6 +132,7 @@ export async function createCluster(
     await writeAll(draft, folder, manifest, record, keys, signal)
     if (settings.machineFile !== undefined)
       await copyMachine(settings.machineFile, join(draft, basename(folder.machineFolder)), settings.machine)
+    if (settings.genesis) await copyPrivateFile(settings.genesis.file, join(draft, GENESIS_FILE))
     signal.throwIfAborted()
     await rename(draft, folder.path)
     await folder.write(record)
@@ -182,6 +195,7 @@ function manifestOf(
     tolerance,
     deltaMs,
     machine: isMachineFile(machine) ? machine : newestName(machine),
+    ...(settings.genesis && genesisFields(settings.genesis)),
     // Unencrypted keys on one machine protect nothing, so the cluster is marked as a test cluster.
     test: true,
     tree: { strategy: tree, fanout },
@@ -288,7 +302,7 @@ async function copyMachine(file: string, machineFolder: string, name: string): P
   await copyFile(file, copy)
   const { mode } = await stat(copy)
   await chmod(copy, mode & 0o700)
-  if ((await newMachineName(copy)) !== name)
+  if ((await machineFileName(copy)) !== parseMachineName(name).machine)
     throw new MusigError('BAD_INPUT', `${file} changed while the cluster was being created; try again`)
 }
 

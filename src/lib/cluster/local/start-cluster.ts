@@ -24,6 +24,7 @@ import {
 import { withLock } from '../cluster-lock.js'
 import { LOCAL_DELTA_MS } from '../default-timeouts.js'
 import { requireLocalCluster } from '../remote-cluster.js'
+import { checkSameGenesis, inheritClientKey, prepareGenesis } from '../state-export/import-state.js'
 import { awaitReady } from './await-ready.js'
 import { checkImmutableSettings, checkSameMachine, portOf } from './check-immutable-settings.js'
 import {
@@ -187,6 +188,7 @@ class ClusterStarter {
     // The state machine is checked here first, so that an error is reported once and before
     // anything is created.
     if (choices.machineFile !== undefined) choices.machine = await checkMachineFile(choices.machineFile)
+    if (wanted.genesisFile !== undefined) choices.genesis = await prepareGenesis(wanted.genesisFile, wanted)
     checkByzantineSigners(choices.liars, choices.n)
     checkArchive(choices.archive, choices.n)
     checkPeers(wanted.peers ?? 0, wanted, boundsOf(choices.n, parseTolerance(choices.tolerance)).quorum)
@@ -194,6 +196,7 @@ class ClusterStarter {
       wanted.basePort === undefined ? await this.#findPorts(choices.n) : await portsFrom(wanted.basePort, choices.n)
     this.#record = await createCluster(folder, choices, ports, loadCrypto(), signal)
     this.#created = true
+    if (choices.genesis) await inheritClientKey(this.#options.home, choices.genesis.source.clusterId, folder)
     await this.#addPeers(this.#record)
   }
 
@@ -246,6 +249,7 @@ class ClusterStarter {
     const manifest = this.#folder.manifest(record)
     checkImmutableSettings(wanted, record, manifest)
     if (wanted.machineFile !== undefined) await checkSameMachine(wanted.machineFile, manifest)
+    if (wanted.genesisFile !== undefined) await checkSameGenesis(wanted.genesisFile, manifest)
     this.#regroup(record)
     const { batchSize = record.batchSize } = wanted
     if (batchSize !== record.batchSize) this.#requireStopped(record, `--batch-size ${record.batchSize}`)

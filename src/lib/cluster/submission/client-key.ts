@@ -16,6 +16,9 @@ import type { ClusterFolder } from '../cluster-folder.js'
 
 type ClientKey = OpenKey & { kind: 'client' }
 
+/** The file of a cluster's default client key, in the cluster's folder. */
+export const CLIENT_KEY_FILE = 'client.json'
+
 /** Client keys are ed25519 keys, so the choice of BLS implementation does not matter. */
 const CRYPTO: Crypto = { bls: blst, ed25519: nodeEd25519 }
 
@@ -45,7 +48,7 @@ export async function namedClientKey(
  * unencrypted file (0600) in the cluster's folder.
  */
 export async function clusterClientKey(folder: ClusterFolder): Promise<ClientKey> {
-  const path = folder.resolve('client.json')
+  const path = folder.resolve(CLIENT_KEY_FILE)
   try {
     return requireClientKey(await openKeyFile(path, CRYPTO), path)
   } catch (error) {
@@ -66,7 +69,7 @@ export async function clusterClientKey(folder: ClusterFolder): Promise<ClientKey
  * the cluster has no such key.
  */
 export async function saveClientKeyToKeyring(home: string, folder: ClusterFolder): Promise<string | undefined> {
-  const path = folder.resolve('client.json')
+  const path = folder.resolve(CLIENT_KEY_FILE)
   if (!existsSync(path)) return undefined
   const [{ Keyring, publicKeyFile }, key] = await Promise.all([
     import('../../node/keys/keyring.js'),

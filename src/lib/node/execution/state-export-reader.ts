@@ -4,14 +4,13 @@
  * not depend on line endings, spaces or the text encoding.
  */
 import { compareText, type Id, shorten, toHex } from '../../base/bytes.js'
-import { canonicalJson, type Json } from '../../base/canonical-json.js'
 import { fromJson, object, quoted, rejectValue, text } from '../../base/codec.js'
-import { MusigError } from '../../base/errors.js'
+import { MusigError, reasonOf } from '../../base/errors.js'
 import { type Line, readLines } from '../../base/text-decoding.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { KeyedStateDigest, valueHash } from '../../state-machines/keyed-state-digest.js'
 import type { StoredEntry } from '../../state-machines/keyed-state-machine.js'
-import { isTooDeep } from '../../state-machines/receipt-validation.js'
+import { exceedsBytes, isStorableKey, MAX_VALUE_BYTES, toStoredText } from '../../state-machines/stored-values.js'
 import {
   BYTES_PER_LINE,
   ContentChecksum,
@@ -23,7 +22,6 @@ import {
   trailerCodec,
 } from './state-export-format.js'
 
-const keyCodec = text(LIMITS.keyBytes, 1)
 const bytesLineCodec = object({ bytes: text(EXPORT_LIMITS.lineLength, 1) })
 const ADVICE = 'copy the file again, or make a new export'
 
@@ -135,19 +133,29 @@ function entryParser(
 ): (fields: Fields, path: string) => StoredEntry {
   let previous: string | undefined
   return (fields, path) => {
-    const { value } = fields
+    const { key, value } = fields
     if (value === undefined || value === null || Object.keys(fields).length !== 2)
       rejectValue(path, 'an entry must have a “key”, a “value” that is not null, and no other field')
-    const key = fromJson(keyCodec, fields['key'], `${path}: key`)
+    if (!isStorableKey(key)) rejectValue(path, `${quoted(key)} is not a key of 1 to ${LIMITS.keyBytes} bytes in NFC`)
     if (previous !== undefined && compareText(previous, key) >= 0)
       rejectValue(path, `the key “${shorten(key)}” does not follow “${shorten(previous)}” in UTF-8 byte order`)
-    if (isTooDeep(value)) rejectValue(path, 'the value is nested too deeply')
     previous = key
-    const entry: StoredEntry = [key, canonicalJson(value as Json)]
+    const entry: StoredEntry = [key, storedText(value, path)]
     checksum.addEntry(entry)
     digest.add(valueHash(...entry))
     return entry
   }
+}
+
+function storedText(value: unknown, path: string): string {
+  let stored: string
+  try {
+    stored = toStoredText(value)
+  } catch (error) {
+    return rejectValue(path, reasonOf(error))
+  }
+  if (exceedsBytes(stored, MAX_VALUE_BYTES)) rejectValue(path, `the value has more than ${MAX_VALUE_BYTES} bytes`)
+  return stored
 }
 
 function bytesParser(checksum: ContentChecksum): (fields: Fields, path: string) => Uint8Array {

@@ -8,6 +8,7 @@ import { MusigError } from '../../base/errors.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
+import { genesisFileOf } from '../execution/genesis-state.js'
 import { loadOrCreatePeerKey, type PeerKey } from '../keys/peer-key.js'
 import type { LoadedCrypto } from '../keys/select-crypto-backend.js'
 import { type AddressBook, readAddressBook, readAddresses, readJsonFile } from '../process/config-files.js'
@@ -28,6 +29,8 @@ const configCodec = object({
   api: text(200, 1),
   /** The state machine's file, if the manifest identifies the state machine by its digest. */
   machineFile: nullable(path),
+  /** The genesis state, if the manifest has one. If null, it is beside the manifest. */
+  genesis: nullable(path),
   /**
    * How many signers must report the same log before the peer executes a batch. With 0, the batch's
    * certificate is enough.
@@ -48,7 +51,10 @@ const configCodec = object({
 })
 
 /** The configuration of a peer, with the paths of its files and of its store folder. */
-export type PeerConfig = Omit<Decoded<typeof configCodec>, 'archive'> & { archive?: boolean }
+export type PeerConfig = Omit<Decoded<typeof configCodec>, 'archive' | 'genesis'> & {
+  archive?: boolean
+  genesis?: string | null
+}
 
 /** The number of hex digits of the key that a peer's default name contains. */
 const NAME_DIGITS = 8
@@ -63,6 +69,8 @@ export interface LoadedPeer {
   url: URL
   store: string
   machineFile: string | undefined
+  /** The path at which the peer looks for the genesis state, if it needs it. */
+  genesisFile: string
   confirm: number
   /** The indexes of the signers to follow, in ascending order and without duplicates. */
   follow: number[]
@@ -80,7 +88,9 @@ export async function readPeerConfig(file: string): Promise<PeerConfig> {
   const json = await readJsonFile(file)
   return fromJson(
     configCodec,
-    typeof json === 'object' && json !== null && !Array.isArray(json) ? { sinks: [], archive: false, ...json } : json,
+    typeof json === 'object' && json !== null && !Array.isArray(json)
+      ? { sinks: [], archive: false, genesis: null, ...json }
+      : json,
     file,
   )
 }
@@ -132,6 +142,7 @@ export async function loadPeer(config: PeerConfig, crypto: LoadedCrypto): Promis
     url,
     store: config.store,
     machineFile,
+    genesisFile: genesisFileOf(manifest, config.manifest, config.genesis ?? undefined),
     confirm,
     follow,
     fromSnapshot,

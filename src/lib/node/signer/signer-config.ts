@@ -12,6 +12,7 @@ import { parseAttackName } from '../../byzantine/attack-catalog.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { tokenIn } from '../client/read-cluster-addresses.js'
+import { genesisFileOf } from '../execution/genesis-state.js'
 import { type OpenKey, openKeyFile } from '../keys/keystore.js'
 import { checkGenesisApproved } from '../keys/manifest-approvals.js'
 import type { LoadedCrypto } from '../keys/select-crypto-backend.js'
@@ -68,6 +69,8 @@ const optional = {
   passphraseFile: path,
   /** The state machine's file, if the manifest identifies the state machine by its digest. */
   machineFile: path,
+  /** The genesis state, if the manifest has one. By default it is beside the manifest. */
+  genesis: path,
   /**
    * The rollback-protection file, which records how many records the store held. By default it is
    * next to the key file.
@@ -131,6 +134,8 @@ export interface LoadedConfig {
   webCertificate: string | undefined
   store: string
   machineFile: string | undefined
+  /** The path at which the signer looks for the genesis state, if it needs it. */
+  genesisFile: string
   history: string
   acceptLostHistory: boolean
   batchSize: number
@@ -241,6 +246,7 @@ export async function loadConfig(
     webCertificate,
     store,
     machineFile,
+    genesisFile: genesisFileOf(manifest, config.manifest, config.genesis),
     history,
     acceptLostHistory: acceptsLoss(config, manifest, key.publicKey, warn),
     batchSize,

@@ -4,7 +4,7 @@
  * link or rename).
  */
 import { randomBytes } from 'node:crypto'
-import type { Stats } from 'node:fs'
+import { createReadStream, type Stats } from 'node:fs'
 import {
   chown,
   type FileHandle,
@@ -31,6 +31,8 @@ const MAX_BYTES = 64 * 1024
 const TEMPORARY_SUFFIX = '.musig-tmp'
 /** A temporary file older than this many milliseconds was left behind by a crashed process. */
 const ABANDONED_MS = 600_000
+
+type FileContent = string | AsyncIterable<string | Uint8Array>
 
 /** The code of a system error (`ENOENT`), or undefined. */
 export function systemCode(error: unknown): string | undefined {
@@ -136,11 +138,7 @@ async function readBounded(file: FileHandle, path: string): Promise<Uint8Array> 
  * Writes a file (mode 0600) atomically, even across a crash, and removes stale temporary files from
  * its folder. Throws `ALREADY_EXISTS` unless `replace` is set, or `BAD_INPUT`.
  */
-export async function writePrivateFile(
-  path: string,
-  text: string | AsyncIterable<string>,
-  { replace = false } = {},
-): Promise<void> {
+export async function writePrivateFile(path: string, text: FileContent, { replace = false } = {}): Promise<void> {
   // Replace the target of a symbolic link, not the link itself.
   const target = replace ? await realpath(path).catch(() => path) : path
   const folder = dirname(resolve(target))
@@ -159,6 +157,11 @@ export async function writePrivateFile(
   } finally {
     await unlink(temporary).catch(() => undefined)
   }
+}
+
+/** Copies a file of any size like `writePrivateFile`, with the same errors. */
+export function copyPrivateFile(from: string, to: string): Promise<void> {
+  return writePrivateFile(to, { [Symbol.asyncIterator]: () => createReadStream(from)[Symbol.asyncIterator]() })
 }
 
 /**
@@ -185,7 +188,7 @@ async function removeAbandoned(folder: string): Promise<void> {
   }
 }
 
-async function writeDurably(path: string, text: string | AsyncIterable<string>): Promise<void> {
+async function writeDurably(path: string, text: FileContent): Promise<void> {
   const file = await open(path, 'wx', 0o600)
   try {
     await writeFile(file, text)

@@ -1,0 +1,78 @@
+/** Prepares a state export as the genesis state of a new cluster (`--genesis`). */
+import { existsSync } from 'node:fs'
+import type { Id } from '../../base/bytes.js'
+import { MusigError } from '../../base/errors.js'
+import type { Manifest } from '../../core/model/manifest.js'
+import { withExportFile } from '../../node/execution/state-export-file.js'
+import { copyPrivateFile } from '../../node/system/files-with-owner-only-permissions.js'
+import { isBuiltInVersion, isMachineFile, parseMachineName } from '../../state-machines/state-machine-versions.js'
+import { type ClusterFolder, clusterFlagSuffix, clustersOf } from '../cluster-folder.js'
+import { CLIENT_KEY_FILE } from '../submission/client-key.js'
+import { type ExportSummary, verifyExportFile } from './verify-export.js'
+
+/** The state machine that the user chose: a built-in one by name, a file, or neither. */
+interface ChosenMachine {
+  machine?: string | undefined
+  machineFile?: string | undefined
+}
+
+/** A verified export from which a new cluster starts. */
+export interface Genesis extends ExportSummary {
+  file: string
+}
+
+/**
+ * Verifies an export, and that the chosen state machine is the export's. Throws `BAD_INPUT` if it
+ * is not, and the errors of `verifyExportFile`.
+ */
+export async function prepareGenesis(file: string, { machine, machineFile }: ChosenMachine): Promise<Genesis> {
+  const exported = await withExportFile(file, async ({ header }) => header.machine)
+  const { machine: base, version } = parseMachineName(exported)
+  if (machine !== undefined && machine !== (isBuiltInVersion(machine) ? `${base}/${version}` : base))
+    throw new MusigError(
+      'BAD_INPUT',
+      `${file} holds a state of the state machine ${isMachineFile(base) ? base : `${base}/${version}`}, not of ${machine}; ${isMachineFile(base) ? 'give its file with --machine FILE' : 'leave --machine out'}, and upgrade the new cluster afterwards`,
+    )
+  if (isMachineFile(exported) && machineFile === undefined)
+    throw new MusigError(
+      'BAD_INPUT',
+      `${file} holds a state of the custom state machine ${base}, but not its code; give that file with --machine FILE`,
+    )
+  return { ...(await verifyExportFile(file, machineFile)), file }
+}
+
+/** Returns the fields of the manifest that a genesis state determines. */
+export function genesisFields({ machine, digest, checksum }: Genesis): Pick<Manifest, 'machine' | 'genesisState'> {
+  return { machine, genesisState: { digest, checksum } }
+}
+
+/** Throws `BAD_INPUT` unless an existing cluster was created from this export. */
+export async function checkSameGenesis(file: string, { name, genesisState }: Manifest): Promise<void> {
+  const { checksum } = await verifyExportFile(file, undefined)
+  if (checksum !== genesisState?.checksum)
+    throw new MusigError(
+      'BAD_INPUT',
+      `the cluster “${name}” already exists, and was not created from ${file}; give another --cluster, or remove this one with: musig cluster rm${clusterFlagSuffix(name)}`,
+    )
+}
+
+/**
+ * Gives a new local cluster the default client key of the exported cluster, if that cluster is in
+ * the same home folder, because this key may own accounts in the state.
+ */
+export async function inheritClientKey(home: string, source: Id, folder: ClusterFolder): Promise<void> {
+  const key = clustersOf(home)
+    .filter((other) => idOf(other) === source)
+    .map((other) => other.resolve(CLIENT_KEY_FILE))
+    .find((file) => existsSync(file))
+  if (key !== undefined) await copyPrivateFile(key, folder.resolve(CLIENT_KEY_FILE))
+}
+
+function idOf(folder: ClusterFolder): Id | undefined {
+  try {
+    return folder.read().id
+  } catch {
+    // The damaged file of another cluster must not prevent this start.
+    return undefined
+  }
+}
