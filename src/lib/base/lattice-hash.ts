@@ -65,7 +65,7 @@ const input = Int32Array.of(0x61707865, 0x3320646e, 0x79622d32, 0x6b206574, ...n
 
 /**
  * Fills `to` with the words of the ChaCha key stream (RFC 8439) for a key and a nonce of zeros. The
- * state is held in variables, which is several times as fast as an array or a native cipher object.
+ * rounds are written out, which is twice as fast as helper functions or a native cipher object.
  */
 export function chachaStream(key: Id, rounds: number, to: Int32Array): void {
   putHex(key, 0, keyBytes, 0)
@@ -91,70 +91,70 @@ export function chachaStream(key: Id, rounds: number, to: Int32Array): void {
     for (let round = 0; round < rounds; round += 2) {
       // The four columns.
       x0 = (x0 + x4) | 0
-      x12 = rotate(x12 ^ x0, 16)
+      x12 = ((x12 ^ x0) << 16) | ((x12 ^ x0) >>> 16)
       x8 = (x8 + x12) | 0
-      x4 = rotate(x4 ^ x8, 12)
+      x4 = ((x4 ^ x8) << 12) | ((x4 ^ x8) >>> 20)
       x0 = (x0 + x4) | 0
-      x12 = rotate(x12 ^ x0, 8)
+      x12 = ((x12 ^ x0) << 8) | ((x12 ^ x0) >>> 24)
       x8 = (x8 + x12) | 0
-      x4 = rotate(x4 ^ x8, 7)
+      x4 = ((x4 ^ x8) << 7) | ((x4 ^ x8) >>> 25)
       x1 = (x1 + x5) | 0
-      x13 = rotate(x13 ^ x1, 16)
+      x13 = ((x13 ^ x1) << 16) | ((x13 ^ x1) >>> 16)
       x9 = (x9 + x13) | 0
-      x5 = rotate(x5 ^ x9, 12)
+      x5 = ((x5 ^ x9) << 12) | ((x5 ^ x9) >>> 20)
       x1 = (x1 + x5) | 0
-      x13 = rotate(x13 ^ x1, 8)
+      x13 = ((x13 ^ x1) << 8) | ((x13 ^ x1) >>> 24)
       x9 = (x9 + x13) | 0
-      x5 = rotate(x5 ^ x9, 7)
+      x5 = ((x5 ^ x9) << 7) | ((x5 ^ x9) >>> 25)
       x2 = (x2 + x6) | 0
-      x14 = rotate(x14 ^ x2, 16)
+      x14 = ((x14 ^ x2) << 16) | ((x14 ^ x2) >>> 16)
       x10 = (x10 + x14) | 0
-      x6 = rotate(x6 ^ x10, 12)
+      x6 = ((x6 ^ x10) << 12) | ((x6 ^ x10) >>> 20)
       x2 = (x2 + x6) | 0
-      x14 = rotate(x14 ^ x2, 8)
+      x14 = ((x14 ^ x2) << 8) | ((x14 ^ x2) >>> 24)
       x10 = (x10 + x14) | 0
-      x6 = rotate(x6 ^ x10, 7)
+      x6 = ((x6 ^ x10) << 7) | ((x6 ^ x10) >>> 25)
       x3 = (x3 + x7) | 0
-      x15 = rotate(x15 ^ x3, 16)
+      x15 = ((x15 ^ x3) << 16) | ((x15 ^ x3) >>> 16)
       x11 = (x11 + x15) | 0
-      x7 = rotate(x7 ^ x11, 12)
+      x7 = ((x7 ^ x11) << 12) | ((x7 ^ x11) >>> 20)
       x3 = (x3 + x7) | 0
-      x15 = rotate(x15 ^ x3, 8)
+      x15 = ((x15 ^ x3) << 8) | ((x15 ^ x3) >>> 24)
       x11 = (x11 + x15) | 0
-      x7 = rotate(x7 ^ x11, 7)
+      x7 = ((x7 ^ x11) << 7) | ((x7 ^ x11) >>> 25)
       // The four diagonals.
       x0 = (x0 + x5) | 0
-      x15 = rotate(x15 ^ x0, 16)
+      x15 = ((x15 ^ x0) << 16) | ((x15 ^ x0) >>> 16)
       x10 = (x10 + x15) | 0
-      x5 = rotate(x5 ^ x10, 12)
+      x5 = ((x5 ^ x10) << 12) | ((x5 ^ x10) >>> 20)
       x0 = (x0 + x5) | 0
-      x15 = rotate(x15 ^ x0, 8)
+      x15 = ((x15 ^ x0) << 8) | ((x15 ^ x0) >>> 24)
       x10 = (x10 + x15) | 0
-      x5 = rotate(x5 ^ x10, 7)
+      x5 = ((x5 ^ x10) << 7) | ((x5 ^ x10) >>> 25)
       x1 = (x1 + x6) | 0
-      x12 = rotate(x12 ^ x1, 16)
+      x12 = ((x12 ^ x1) << 16) | ((x12 ^ x1) >>> 16)
       x11 = (x11 + x12) | 0
-      x6 = rotate(x6 ^ x11, 12)
+      x6 = ((x6 ^ x11) << 12) | ((x6 ^ x11) >>> 20)
       x1 = (x1 + x6) | 0
-      x12 = rotate(x12 ^ x1, 8)
+      x12 = ((x12 ^ x1) << 8) | ((x12 ^ x1) >>> 24)
       x11 = (x11 + x12) | 0
-      x6 = rotate(x6 ^ x11, 7)
+      x6 = ((x6 ^ x11) << 7) | ((x6 ^ x11) >>> 25)
       x2 = (x2 + x7) | 0
-      x13 = rotate(x13 ^ x2, 16)
+      x13 = ((x13 ^ x2) << 16) | ((x13 ^ x2) >>> 16)
       x8 = (x8 + x13) | 0
-      x7 = rotate(x7 ^ x8, 12)
+      x7 = ((x7 ^ x8) << 12) | ((x7 ^ x8) >>> 20)
       x2 = (x2 + x7) | 0
-      x13 = rotate(x13 ^ x2, 8)
+      x13 = ((x13 ^ x2) << 8) | ((x13 ^ x2) >>> 24)
       x8 = (x8 + x13) | 0
-      x7 = rotate(x7 ^ x8, 7)
+      x7 = ((x7 ^ x8) << 7) | ((x7 ^ x8) >>> 25)
       x3 = (x3 + x4) | 0
-      x14 = rotate(x14 ^ x3, 16)
+      x14 = ((x14 ^ x3) << 16) | ((x14 ^ x3) >>> 16)
       x9 = (x9 + x14) | 0
-      x4 = rotate(x4 ^ x9, 12)
+      x4 = ((x4 ^ x9) << 12) | ((x4 ^ x9) >>> 20)
       x3 = (x3 + x4) | 0
-      x14 = rotate(x14 ^ x3, 8)
+      x14 = ((x14 ^ x3) << 8) | ((x14 ^ x3) >>> 24)
       x9 = (x9 + x14) | 0
-      x4 = rotate(x4 ^ x9, 7)
+      x4 = ((x4 ^ x9) << 7) | ((x4 ^ x9) >>> 25)
     }
     to[at] = x0 + (input[0] ?? 0)
     to[at + 1] = x1 + (input[1] ?? 0)
@@ -173,8 +173,4 @@ export function chachaStream(key: Id, rounds: number, to: Int32Array): void {
     to[at + 14] = x14 + (input[14] ?? 0)
     to[at + 15] = x15 + (input[15] ?? 0)
   }
-}
-
-function rotate(word: number, bits: number): number {
-  return (word << bits) | (word >>> (32 - bits))
 }

@@ -5,9 +5,10 @@
  */
 import { type Id, utf8 } from '../base/bytes.js'
 import { digestOf, sha256OfText } from '../base/hash.js'
-import type { DeferredHashing } from '../base/interruptible-computation.js'
+import type { Steps } from '../base/interruptible-computation.js'
 import { LatticeHash } from '../base/lattice-hash.js'
 import type { StoredEntry, StoredValue } from './keyed-state-machine.js'
+import type { SlicedDigest } from './table-digest-interface.js'
 
 /** The hash of a key's value, or undefined if the key has no value. */
 export type ValueHash = Id | undefined
@@ -17,6 +18,8 @@ const DIGEST_TAG = utf8('musig/v1/values\0')
 
 /** Above this number of changed keys, the oldest changes are folded. */
 const MAX_UNFOLDED_KEYS = 65_536
+/** The number of keys that one step folds. */
+const KEYS_PER_STEP = 256
 
 /** Returns the SHA-256 of a tag and the canonical JSON of `[key, value]`. */
 export function valueHash(key: string, value: string): Id
@@ -32,14 +35,24 @@ export function digestOfEntries(entries: Iterable<StoredEntry>): Uint8Array {
   return digest.digest()
 }
 
+/** The changes between two captures of the digest. */
+interface Changes {
+  /** For each changed key, the hash of its value before and after these changes. */
+  keys: Map<string, { before: ValueHash; after: ValueHash }>
+  /** The encoded sum after these changes, once they are folded. */
+  sum?: Uint8Array
+}
+
 /**
  * Maintains the digest. Changes are folded into it only when it is needed, so a key that is written
  * many times in between costs as much as one write.
  */
-export class KeyedStateDigest implements DeferredHashing {
+export class KeyedStateDigest implements SlicedDigest {
   readonly #sum: LatticeHash
-  /** For each changed key, the hash that the sum contains and the current hash. */
-  readonly #unfolded = new Map<string, { folded: ValueHash; current: ValueHash }>()
+  /** The changes up to each unfinished capture, oldest first. */
+  readonly #captured: Changes[] = []
+  #latest: Changes = { keys: new Map() }
+  #unhashed = 0
 
   /** Starts from the result of `encode`, or from the empty state. */
   constructor(encoded?: Uint8Array) {
@@ -48,30 +61,49 @@ export class KeyedStateDigest implements DeferredHashing {
 
   /** Adds the value of a key that had none, and folds it at once. */
   add(hash: Id): void {
+    if (this.#captured.length > 0) this.hash(() => false)
     this.#sum.add(hash)
   }
 
   /** Records that the hash of a key's value changed. */
   change(key: string, before: ValueHash, after: ValueHash): void {
-    const known = this.#unfolded.get(key)
-    if (known) known.current = after
-    else this.#unfolded.set(key, { folded: before, current: after })
-    if (this.#unfolded.size > MAX_UNFOLDED_KEYS) this.hash(() => this.#unfolded.size <= MAX_UNFOLDED_KEYS - 256)
+    const known = this.#latest.keys.get(key)
+    if (known) {
+      known.after = after
+      return
+    }
+    this.#latest.keys.set(key, { before, after })
+    if (++this.#unhashed > MAX_UNFOLDED_KEYS) this.#foldStep()
   }
 
   get unhashed(): number {
-    return this.#unfolded.size
+    return this.#unhashed
   }
 
   hash(isTime: () => boolean): boolean {
-    for (const [key, { folded, current }] of this.#unfolded) {
+    for (const changes of [...this.#captured]) {
+      if (!this.#fold(changes, isTime)) return false
+      changes.sum = this.#sum.encode()
+      this.#captured.shift()
+    }
+    return this.#fold(this.#latest, isTime)
+  }
+
+  #fold({ keys }: Changes, isTime: () => boolean): boolean {
+    for (const [key, { before, after }] of keys) {
       if (isTime()) return false
-      this.#unfolded.delete(key)
-      if (folded === current) continue
-      if (folded !== undefined) this.#sum.remove(folded)
-      if (current !== undefined) this.#sum.add(current)
+      keys.delete(key)
+      this.#unhashed--
+      if (before === after) continue
+      if (before !== undefined) this.#sum.remove(before)
+      if (after !== undefined) this.#sum.add(after)
     }
     return true
+  }
+
+  #foldStep(): void {
+    const rest = this.#unhashed - KEYS_PER_STEP
+    this.hash(() => this.#unhashed <= rest)
   }
 
   /** Returns the 2,048 bytes from which the digest can be continued. */
@@ -84,4 +116,25 @@ export class KeyedStateDigest implements DeferredHashing {
   digest(): Uint8Array {
     return digestOf(DIGEST_TAG, this.encode())
   }
+
+  /** Returns steps that compute what `encode` returns at this call, whatever changes later. */
+  captureEncoded(): Steps<Uint8Array> {
+    const changes = this.#latest
+    this.#captured.push(changes)
+    this.#latest = { keys: new Map() }
+    return this.#foldThrough(changes)
+  }
+
+  capture(): Steps<Uint8Array> {
+    return digestAfter(this.captureEncoded())
+  }
+
+  *#foldThrough(changes: Changes): Steps<Uint8Array> {
+    for (this.#foldStep(); !changes.sum; this.#foldStep()) yield
+    return changes.sum
+  }
+}
+
+function* digestAfter(encoding: Steps<Uint8Array>): Steps<Uint8Array> {
+  return digestOf(DIGEST_TAG, yield* encoding)
 }

@@ -2,6 +2,7 @@
 import type { Id } from '../../base/bytes.js'
 import type { KeyRange, StoredEntry, StoredValue } from '../../state-machines/keyed-state-machine.js'
 import type { Receipt } from '../../state-machines/state-machine.js'
+import type { SlicedDigest } from '../../state-machines/table-digest-interface.js'
 
 /** The effect of one batch. */
 export interface BatchEffect {
@@ -16,14 +17,13 @@ export interface BatchEffect {
 
 /** The values after a fixed number of batches. Later commits do not change them. */
 export interface ValueView {
-  readonly digest: Uint8Array
   /** Yields the entries of a range, or all entries, in groups and in UTF-8 byte order of keys. */
   entries(range?: KeyRange): AsyncIterable<readonly StoredEntry[]>
   close(): Promise<void>
 }
 
 export interface ValueStore {
-  /** Returns the committed value of a key. */
+  /** Returns the committed value of a key. Throws `STORE_FAILED`, which is never a receipt. */
   get(key: string): StoredValue
   /**
    * Commits the next batch. It is visible at once and written in the background; after a crash,
@@ -32,11 +32,37 @@ export interface ValueStore {
   commit(effect: BatchEffect): void
   /**
    * After a restart, returns the receipts of the next batch if the store already contains it. The
-   * batch then counts as committed and must not be executed again.
+   * batch then counts as committed and must not be executed again. The replay ends at the first
+   * batch that differs, or when values are read or written; the store then discards the rest.
    */
   replay(number: number, batchId: Id): readonly Receipt[] | undefined
   /** The digest of the committed values. */
   digest(): Uint8Array
   view(): ValueView
   close(): Promise<void>
+}
+
+/** Entries in groups of a few megabytes at most, in any order. */
+export type EntryGroups = AsyncIterable<readonly StoredEntry[]> | Iterable<readonly StoredEntry[]>
+
+/** The value store of a node. */
+export interface DurableValueStore extends ValueStore {
+  /** The digest of the committed values, for computing it without a long pause. */
+  readonly slicedDigest: SlicedDigest
+  /** The size of a snapshot of the committed values, in bytes. */
+  readonly snapshotBytes: number
+  /** Whether so much is unwritten that no batch should start until `flush` has resolved. */
+  readonly isFull: boolean
+  /** Resolves when everything that was committed before this call is durable. */
+  flush(): Promise<void>
+  /** Whether a batch is among those that are stored and not replayed yet. */
+  contains(number: number, batchId: Id): boolean
+  /** Ends the replay: undoes the stored batches that have not been replayed. */
+  rewind(): void
+  /**
+   * Commits the next batch, which replaces all entries and has no receipts. Nothing changes if the
+   * process crashes first, if `groups` throws, or if a key occurs twice (`BAD_INPUT`). The first
+   * batch of a store may have any number.
+   */
+  replace(groups: EntryGroups, batch: Pick<BatchEffect, 'number' | 'batchId'>): Promise<void>
 }

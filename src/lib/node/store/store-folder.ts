@@ -2,7 +2,7 @@
  * Creates and locks a store's folder, and binds it to one signer of one cluster.
  * `leveldb-record-store.ts` manages the records in the folder's database.
  */
-import { mkdirSync, readdirSync, statSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { concat, equalBytes, fromHex } from '../../base/bytes.js'
@@ -20,7 +20,7 @@ const IDENTITY_KEY = Uint8Array.of(0xff)
  * The lowest limit on open files that LevelDB accepts: 64 table files (of 2 MiB each) plus 10
  * internal files.
  */
-const OPEN_FILES = 74
+export const OPEN_FILES = 74
 
 /** Creates the folder of a store if it is missing. Throws `STORE_FAILED`. */
 export async function makeFolder(folder: string): Promise<void> {
@@ -100,7 +100,8 @@ export async function verifyIdentity(
 
 /** Returns the total size of a store's files, in bytes. */
 export function diskUsageOf(folder: string): number {
-  const paths = [folder, databasePath(folder)].flatMap((path) => readdirSync(path).map((name) => join(path, name)))
+  const folders = [folder, databasePath(folder), valuesPath(folder)].filter((path) => existsSync(path))
+  const paths = folders.flatMap((path) => readdirSync(path).map((name) => join(path, name)))
   // LevelDB may delete a file after the folder was listed, so tolerate a missing file.
   const files = paths.map((path) => statSync(path, { throwIfNoEntry: false }))
   return files.reduce((sum, file) => sum + (file?.isFile() ? file.size : 0), 0)
@@ -109,6 +110,11 @@ export function diskUsageOf(folder: string): number {
 /** The path of the folder with the files of LevelDB. */
 export function databasePath(folder: string): string {
   return join(folder, 'records')
+}
+
+/** The path of the folder with the value store, which only keyed state machines have. */
+export function valuesPath(folder: string): string {
+  return join(folder, 'values')
 }
 
 /** The path of the head file. */

@@ -1,0 +1,330 @@
+/**
+ * The durable state of a keyed state machine (docs/adr/0046-value-store.md): the current values,
+ * and a log of the batches since the node's latest checkpoint. The log has each batch's receipts,
+ * so that a restart does not execute it again, and the values that it overwrote, so that it can be
+ * undone. The store's *position* is behind the end of its log only while a restart replays it.
+ */
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
+import { fromHex, type Id, shorten, toHex } from '../../base/bytes.js'
+import { invariant, MusigError } from '../../base/errors.js'
+import { nextChainHead } from '../../base/hash.js'
+import type { Steps } from '../../base/interruptible-computation.js'
+import { KeyedStateDigest, valueHash } from '../../state-machines/keyed-state-digest.js'
+import type { StoredValue } from '../../state-machines/keyed-state-machine.js'
+import { ENTRY_OVERHEAD_BYTES } from '../../state-machines/keyed-state-snapshot.js'
+import type { Receipt } from '../../state-machines/state-machine.js'
+import type { BatchEffect, DurableValueStore, EntryGroups, ValueView } from '../execution/value-store.js'
+import { createSerialQueue } from '../system/serial-queue.js'
+import { BufferedDatabase, type DatabaseOptions } from './buffered-database.js'
+import { makeFolder, valuesPath } from './store-folder.js'
+import {
+  generationPrefix,
+  type Head,
+  hashIn,
+  type LoggedBatch,
+  logKey,
+  recordOf,
+  textIn,
+  type ValuePoint,
+  valuePrefix,
+} from './value-store-format.js'
+
+/** The origin of a store that starts without values. */
+export const EMPTY_ORIGIN: Id = '0'.repeat(64)
+
+/** An undo record ends once it has this many characters. */
+const UNDO_RECORD_LENGTH = 1024 * 1024
+
+const NEW_HEAD: Head = {
+  ...{ next: null, chain: EMPTY_ORIGIN, first: null, values: 0, log: 1, generations: 2, replaced: [] },
+  origin: { next: null, chain: EMPTY_ORIGIN, bytes: 0, sum: toHex(new KeyedStateDigest().encode()) },
+}
+
+export class LevelValueStore implements DurableValueStore {
+  #head: Head
+  #prefix: string
+  #position: Omit<ValuePoint, 'sum'> | undefined
+  #digest = new KeyedStateDigest()
+  /** The generations that are being built. */
+  readonly #unfinished = new Set<number>()
+  readonly #deletions = createSerialQueue()
+
+  private constructor(private readonly database: BufferedDatabase) {
+    this.#head = database.head === undefined ? NEW_HEAD : (JSON.parse(database.head) as Head)
+    this.#prefix = valuePrefix(this.#head.values)
+  }
+
+  /**
+   * Opens or creates the value store in a node's store folder. Call `resume` or `startFrom` next.
+   * Throws `STORE_FAILED`.
+   */
+  static async open(folder: string, options: DatabaseOptions): Promise<LevelValueStore> {
+    await makeFolder(valuesPath(folder))
+    const store = new LevelValueStore(await BufferedDatabase.open(valuesPath(folder), options))
+    store.#deleteUnused()
+    return store
+  }
+
+  /** Moves the position to a checkpoint. Returns false if the log does not pass through it. */
+  resume({ sum, ...point }: ValuePoint): boolean {
+    const { next, chain, first, origin } = this.#head
+    const atOrigin = point.next === null ? origin?.chain : undefined
+    const found = point.next === next ? chain : (atOrigin ?? this.#logged(point.next)?.chain)
+    if (found !== point.chain) return false
+    this.#position = { ...point, next: point.next ?? first }
+    this.#digest = new KeyedStateDigest(fromHex(sum))
+    return true
+  }
+
+  /**
+   * Moves the position to the state before the first batch, which `origin` identifies. Unless the
+   * log still starts there, the whole content is replaced by `groups`, atomically.
+   */
+  async startFrom(origin: Id = EMPTY_ORIGIN, groups: () => EntryGroups = () => []): Promise<void> {
+    if (this.#head.origin?.chain === origin && this.resume(this.#head.origin)) return
+    await this.#build(groups(), (values, built) => {
+      const [point, log] = [{ next: null, chain: origin }, this.#head.generations]
+      const start = { ...point, ...built }
+      this.#setHead({ ...point, values, log, generations: log + 1, first: null, origin: start, replaced: [] })
+      this.resume(start)
+    })
+  }
+
+  get #at(): Omit<ValuePoint, 'sum'> {
+    invariant(this.#position, 'a value store is used after resume or startFrom')
+    return this.#position
+  }
+
+  get(key: string): StoredValue {
+    this.rewind()
+    const record = this.database.getCached(this.#prefix + key)
+    return record && textIn(record)
+  }
+
+  commit({ number, batchId, receipts, writes }: BatchEffect): void {
+    this.rewind()
+    const changes: LoggedBatch['changes'] = []
+    const overwritten: string[] = []
+    let { bytes } = this.#at
+    for (const [key, value] of writes) {
+      const databaseKey = this.#prefix + key
+      const record = this.database.getCached(databaseKey)
+      const earlier = record && textIn(record)
+      if (earlier === value) continue
+      const hash = valueHash(key, value)
+      changes.push([key, record ? hashIn(record) : null, hash ?? null])
+      if (earlier !== undefined) overwritten.push(earlier)
+      bytes += entryBytes(key, value) - entryBytes(key, earlier)
+      this.database.put(databaseKey, hash && hash + value)
+    }
+    const undo = undoTexts(overwritten)
+    for (const [i, text] of undo.entries()) this.#putText(logKey(this.#head.log, number, i + 1), text)
+    this.#append(number, { batchId, chain: this.#at.chain, receipts, changes, undoRecords: undo.length, bytes })
+  }
+
+  async replace(groups: EntryGroups, { number, batchId }: Pick<BatchEffect, 'number' | 'batchId'>): Promise<void> {
+    this.rewind()
+    await this.#build(groups, (values, built) => {
+      const replaced = [...this.#head.replaced, { values: this.#head.values, by: number }]
+      const batch = { batchId, chain: this.#at.chain, receipts: [], changes: [], undoRecords: 0, ...built }
+      this.#append(number, batch, { values, replaced })
+    })
+  }
+
+  #append(number: number, batch: LoggedBatch, changed?: Partial<Head>): void {
+    invariant(number === (this.#head.next ?? number), `batch ${number} is committed instead of ${this.#head.next}`)
+    this.#putText(logKey(this.#head.log, number), JSON.stringify(batch))
+    this.#advance(number, batch)
+    const { next, chain } = this.#at
+    this.#setHead({ ...this.#head, ...changed, next, chain, first: this.#head.first ?? number })
+  }
+
+  /** Moves the position past a batch. */
+  #advance(number: number, { batchId, chain, changes, bytes, sum }: LoggedBatch): void {
+    if (sum !== undefined) this.#digest = new KeyedStateDigest(fromHex(sum))
+    for (const [key, before, after] of changes) this.#digest.change(key, before ?? undefined, after ?? undefined)
+    this.#position = { next: number + 1, chain: nextChainHead(chain, batchId), bytes }
+  }
+
+  /** Writes entries to a new generation, and passes it to `adopt` when it is complete. */
+  async #build(groups: EntryGroups, adopt: (values: number, built: Pick<ValuePoint, 'bytes' | 'sum'>) => void) {
+    const values = this.#head.generations
+    const [prefix, digest] = [valuePrefix(values), new KeyedStateDigest()]
+    let bytes = 0
+    this.#unfinished.add(values)
+    this.#setHead({ ...this.#head, generations: values + 1 })
+    try {
+      for await (const group of groups) {
+        for (const [key, value] of group) {
+          if (this.database.get(prefix + key) !== undefined)
+            throw new MusigError('BAD_INPUT', `the new state has the key “${shorten(key, 128)}” twice`)
+          const hash = valueHash(key, value)
+          digest.add(hash)
+          bytes += entryBytes(key, value)
+          this.database.put(prefix + key, hash + value)
+        }
+        await (this.isFull ? this.flush() : yieldToEventLoop())
+      }
+      adopt(values, { bytes, sum: toHex(digest.encode()) })
+    } finally {
+      this.#unfinished.delete(values)
+      this.#deleteUnused()
+    }
+  }
+
+  contains(number: number, batchId: Id): boolean {
+    return number >= (this.#at.next ?? 0) && this.#logged(number)?.batchId === batchId
+  }
+
+  replay(number: number, batchId: Id): readonly Receipt[] | undefined {
+    const batch = number === this.#at.next ? this.#logged(number) : undefined
+    if (batch?.batchId !== batchId) return void this.rewind()
+    this.#advance(number, batch)
+    return batch.receipts
+  }
+
+  rewind(): void {
+    const { next, chain } = this.#at
+    if (next === this.#head.next) return
+    const { log, first, origin } = this.#head
+    let { values, replaced } = this.#head
+    for (let number = (this.#head.next ?? 0) - 1; number >= (next ?? 0); number--) {
+      this.#undo(valuePrefix(values), log, number)
+      const last = replaced.at(-1)
+      if (last?.by !== number) continue
+      values = last.values
+      replaced = replaced.slice(0, -1)
+    }
+    const isAtOrigin = origin !== null && next === first
+    this.#position = { ...this.#at, next: isAtOrigin ? null : next }
+    this.#setHead({ ...this.#head, next: this.#at.next, chain, values, replaced, first: isAtOrigin ? null : first })
+    this.#deleteUnused()
+  }
+
+  /** Restores the values that a batch overwrote, and removes the batch from the log. */
+  #undo(prefix: string, log: number, number: number): void {
+    const take = (undoRecord: number) => {
+      const text = this.#getText(logKey(log, number, undoRecord))
+      this.database.put(logKey(log, number, undoRecord), undefined)
+      return text
+    }
+    const { changes, undoRecords } = JSON.parse(take(0)) as LoggedBatch
+    const overwritten = Array.from({ length: undoRecords }, (_, i) => take(i + 1).split('\n')).flat()
+    let next = 0
+    for (const [key, before] of changes)
+      this.database.put(prefix + key, before ? before + overwritten[next++] : undefined)
+  }
+
+  #logged(number: number | null): LoggedBatch | undefined {
+    const { log, first, next } = this.#head
+    if (number === null || number < (first ?? 0) || number >= (next ?? 0)) return undefined
+    return JSON.parse(this.#getText(logKey(log, number))) as LoggedBatch
+  }
+
+  #getText(key: string): string {
+    const record = this.database.get(key)
+    if (record === undefined) throw this.database.damaged(`the record ${JSON.stringify(key)} is missing`)
+    return textIn(record)
+  }
+
+  #putText(key: string, text: string): void {
+    this.database.put(key, recordOf(key, text))
+  }
+
+  #setHead(head: Head): void {
+    if (head.values !== this.#head.values) this.#prefix = valuePrefix(head.values)
+    this.#head = head
+    this.database.setHead(JSON.stringify(head))
+  }
+
+  /** Returns steps that describe the present position, whatever is committed later. */
+  capturePoint(): Steps<ValuePoint> {
+    const { next, chain, bytes } = this.#at
+    const isAtOrigin = this.#head.origin?.chain === chain
+    return pointAfter({ next: isAtOrigin ? null : next, chain, bytes }, this.#digest.captureEncoded())
+  }
+
+  /** Deletes the log before a point. Call this once no restart can start from an earlier one. */
+  trim({ next }: ValuePoint): void {
+    if (next === null || next <= (this.#head.first ?? next)) return
+    const replaced = this.#head.replaced.filter(({ by }) => by >= next)
+    this.#setHead({ ...this.#head, first: next, origin: null, replaced })
+    this.#deleteUnused()
+  }
+
+  /**
+   * Deletes, in the background, the generations and batches to which the head does not refer. What
+   * an error or a crash leaves behind is deleted by the next call.
+   */
+  #deleteUnused(): void {
+    this.#deletions(async () => {
+      const { values, log, first, origin, replaced, generations } = this.#head
+      const used = [values, log, generations, ...replaced.map((old) => old.values), ...this.#unfinished]
+      await this.flush()
+      if (!origin && first !== null) await this.database.clear(logKey(log, 0), logKey(log, first))
+      let from = 0
+      for (const generation of used.sort((a, b) => a - b)) {
+        if (from < generation) await this.database.clear(generationPrefix(from), generationPrefix(generation))
+        from = generation + 1
+      }
+    }).catch(() => {})
+  }
+
+  view(): ValueView {
+    this.rewind()
+    const [start, view] = [this.#prefix, this.database.view()]
+    return {
+      async *entries({ prefix, after = '', limit = Number.POSITIVE_INFINITY } = { prefix: '' }) {
+        for await (const group of view.records(start + prefix, start + after, limit))
+          yield group.map(([key, record]) => [key.slice(start.length), textIn(record)] as const)
+      },
+      close: view.close,
+    }
+  }
+
+  digest(): Uint8Array {
+    return this.#digest.digest()
+  }
+
+  get slicedDigest(): KeyedStateDigest {
+    return this.#digest
+  }
+
+  get snapshotBytes(): number {
+    return this.#at.bytes
+  }
+
+  get isFull(): boolean {
+    return this.database.isFull
+  }
+
+  flush(): Promise<void> {
+    return this.database.flush()
+  }
+
+  close(): Promise<void> {
+    return this.database.close()
+  }
+}
+
+function* pointAfter(position: Omit<ValuePoint, 'sum'>, encoding: Steps<Uint8Array>): Steps<ValuePoint> {
+  return { ...position, sum: toHex(yield* encoding) }
+}
+
+function entryBytes(key: string, value: StoredValue): number {
+  return value === undefined ? 0 : ENTRY_OVERHEAD_BYTES + Buffer.byteLength(key) + Buffer.byteLength(value)
+}
+
+/** Joins values, one a line, into texts of limited length. Canonical JSON has no line breaks. */
+function undoTexts(values: readonly string[]): string[] {
+  const texts: string[] = []
+  let [start, length] = [0, 0]
+  for (const [i, value] of values.entries()) {
+    length += value.length
+    if (length < UNDO_RECORD_LENGTH && i + 1 < values.length) continue
+    texts.push(values.slice(start, i + 1).join('\n'))
+    start = i + 1
+    length = 0
+  }
+  return texts
+}

@@ -1,0 +1,109 @@
+/**
+ * The keys and records of the value store's database (reference/files.md, *The value store*).
+ *
+ * Every key except the head's starts with the number of a *generation*. A generation holds either
+ * one complete set of values or one log of batches. Its number is never used again, so a set of
+ * values can be built, adopted and deleted without touching another.
+ */
+import type { Id } from '../../base/bytes.js'
+import { valueHash } from '../../state-machines/keyed-state-digest.js'
+import type { Receipt } from '../../state-machines/state-machine.js'
+
+/** The state of a value store between two batches. A checkpoint holds it instead of the values. */
+export interface ValuePoint {
+  /** The number of the next batch. It is null if no batch has followed the store's origin. */
+  next: number | null
+  /** A hash chain over the origin and the ids of all batches since. */
+  chain: Id
+  /** The size of a snapshot of the values. */
+  bytes: number
+  /** The encoded lattice hash of the values, in hex. */
+  sum: string
+}
+
+/** Describes what the database contains. */
+export interface Head extends Pick<ValuePoint, 'next' | 'chain'> {
+  /** The generation of the current values. */
+  values: number
+  /** The generation of the log. */
+  log: number
+  /** The number of the first batch in the log, or null if there has been none. */
+  first: number | null
+  /** The state from which the log starts, until the log is trimmed. */
+  origin: ValuePoint | null
+  /** The generations of values that batches in the log have replaced, oldest first. */
+  replaced: { values: number; by: number }[]
+  /** The number of generations that were ever started. */
+  generations: number
+}
+
+/** What the log holds about one batch, apart from the values that it overwrote. */
+export interface LoggedBatch {
+  batchId: Id
+  /** The chain before this batch. */
+  chain: Id
+  receipts: readonly Receipt[]
+  /** Each key that the batch changed, with the hash of its value before and after. */
+  changes: [key: string, before: Id | null, after: Id | null][]
+  /** The number of undo records, whose lines are the earlier values of the keys that had one. */
+  undoRecords: number
+  /** The size of a snapshot after this batch. */
+  bytes: number
+  /** The lattice hash of the new values, if the batch replaced all values. */
+  sum?: string
+}
+
+/** The start of the head's key, which sorts after all generations. */
+export const HEAD_PREFIX = 'h'
+
+const HASH_DIGITS = 64
+const NUMBER_DIGITS = 12
+const hex = (number: number) => number.toString(16).padStart(NUMBER_DIGITS, '0')
+
+/** The key of the head that a group of writes leaves. */
+export function headKey(group: number): string {
+  return `${HEAD_PREFIX}${hex(group)}`
+}
+
+/** The start of all keys of a generation. */
+export function generationPrefix(generation: number): string {
+  return hex(generation)
+}
+
+/** The start of the keys of values. The dependency key follows it. */
+export function valuePrefix(generation: number): string {
+  return `${hex(generation)}v`
+}
+
+/** The key of a batch in a log, or of one of its undo records, which are numbered from 1. */
+export function logKey(generation: number, batch: number, undoRecord = 0): string {
+  return `${hex(generation)}b${hex(batch)}${undoRecord || ''}`
+}
+
+/**
+ * Builds a record: a hash followed by the text. The record of a value has the value's own hash, and
+ * any other record is hashed in the same way under its database key.
+ */
+export function recordOf(key: string, text: string): string {
+  return valueHash(nameOf(key), text) + text
+}
+
+/** Whether a record is the one that was written under this database key. */
+export function isIntact(key: string, record: string): boolean {
+  return valueHash(nameOf(key), textIn(record)) === hashIn(record)
+}
+
+function nameOf(key: string): string {
+  return key[NUMBER_DIGITS] === 'v' ? key.slice(NUMBER_DIGITS + 1) : key
+}
+
+/** The hash in a record. It is a copy, because a slice would keep the whole record in memory. */
+export function hashIn(record: string): Id {
+  const hash = record.slice(0, HASH_DIGITS)
+  return record.length < 4 * HASH_DIGITS ? hash : Buffer.from(hash, 'latin1').toString('latin1')
+}
+
+/** The text in a record. */
+export function textIn(record: string): string {
+  return record.slice(HASH_DIGITS)
+}
