@@ -14,10 +14,8 @@ const PROCESSES = {
   'src/lib/node/signer/signer-process-entry-point.ts': 'signer.js',
   'src/lib/node/peer/peer-process-entry-point.ts': 'peer.js',
   // Worker threads of the signer and peer, whose bundles must be in the same folder.
-  'src/lib/node/execution/subprocess-state-machine-worker.ts': 'subprocess-state-machine-worker.js',
+  'src/lib/node/execution/threads/machine-worker.ts': 'machine-worker.js',
   'src/lib/node/keys/signing-worker.ts': 'signing-worker.js',
-  // A worker thread that the CLI commands start.
-  'src/lib/node/execution/test-load-state-machine-worker.ts': 'test-load-state-machine-worker.js',
 }
 
 /** @param {string} name */

@@ -1,7 +1,14 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { machineByName } from '../../src/lib/state-machines/built-in-machines.js'
-import { isBuiltInVersion, newestName, parseMachineName } from '../../src/lib/state-machines/state-machine-versions.js'
+import {
+  hasCheckInConsensus,
+  isBuiltInVersion,
+  isKeyedMachine,
+  newestName,
+  parseMachineName,
+  upgradeName,
+} from '../../src/lib/state-machines/state-machine-versions.js'
 
 const DIGEST = `sha256:${'0a'.repeat(32)}`
 
@@ -24,7 +31,7 @@ test('a signer rejects an unknown state machine version', () => {
     'documents/1',
     'ledger/4',
     'append/4',
-    `${DIGEST}/3`,
+    `${DIGEST}/4`,
     `${DIGEST}/99999999999999999999`,
   ])
     assert.throws(
@@ -43,6 +50,14 @@ test('a new cluster can be given an earlier version, under the name that earlier
     'ledger/2',
   ])
   assert.equal(['ledger', 'ledger/0', 'ledger/4', 'ledger/01', 'dist/1'].filter(isBuiltInVersion), [])
+})
+
+test('keyed files and upgraded files have names of their own, and their check is outside consensus', () => {
+  const names = [DIGEST, `${DIGEST}/2`, `${DIGEST}/3`, `${DIGEST}/keyed`, 'ledger/3']
+  assert.equal(names.map(isKeyedMachine), [false, false, false, true, false])
+  assert.equal(names.map(hasCheckInConsensus), [true, true, false, false, true])
+  assert.equal(names.map(upgradeName), [`${DIGEST}/3`, `${DIGEST}/3`, `${DIGEST}/3`, `${DIGEST}/keyed`, 'ledger/3'])
+  assert.is(parseMachineName(`${DIGEST}/keyed`).machine, DIGEST)
 })
 
 test.run()

@@ -4,6 +4,10 @@
  * therefore a new version, which only new clusters get. The manifest names the version, as in
  * `documents/2`; a name without a number is version 1. A signer that does not know the version does
  * not start.
+ *
+ * A user's file is named by its digest. `sha256:HEX` and `sha256:HEX/2` are whole-state machines of
+ * a genesis manifest, `sha256:HEX/3` is one that came in by an upgrade or a repair, and
+ * `sha256:HEX/keyed` is a keyed state machine.
  */
 import { MusigError } from '../base/errors.js'
 
@@ -21,6 +25,8 @@ const FIRST_INCREMENTAL: ReadonlyMap<string, number> = new Map([
 ])
 /** The version of the rules for subprocess state machines that new clusters get. */
 const NEWEST_FOR_FILES = 2
+/** The version of the rules for keyed files and upgrades, under which the core calls no `check`. */
+const CHECKED_AT_EXECUTION = 3
 
 /** A state machine as a manifest names it. */
 export interface MachineName {
@@ -29,6 +35,8 @@ export interface MachineName {
    */
   machine: string
   version: number
+  /** Set for a keyed state machine. */
+  isKeyed?: true
 }
 
 /** Whether a manifest's state machine is a user's file rather than a built-in one. */
@@ -41,10 +49,13 @@ export function isMachineFile(name: string): boolean {
  * unknown version.
  */
 export function parseMachineName(name: string): MachineName {
+  const [, keyed] = /^(sha256:[0-9a-f]+)\/keyed$/.exec(name) ?? []
+  if (keyed !== undefined) return { machine: keyed, version: CHECKED_AT_EXECUTION, isKeyed: true }
   const [, machine, digits] = /^(sha256:[0-9a-f]+|[a-z]+)\/(\d+)$/.exec(name) ?? []
   if (machine === undefined) return { machine: name, version: 1 }
   const version = Number(digits)
-  if (version > 1 && version <= newestVersion(machine)) return { machine, version }
+  const known = isMachineFile(machine) ? CHECKED_AT_EXECUTION : newestVersion(machine)
+  if (version > 1 && version <= known) return { machine, version }
   throw new MusigError(
     'BAD_INPUT',
     `the manifest requires version ${digits} of the state machine ${machine}, which this release of musig does not have; upgrade musig`,
@@ -59,6 +70,30 @@ export function newestName(machine: string): string {
   if (isBuiltInVersion(machine)) return machine.replace(/\/1$/, '')
   const version = newestVersion(machine)
   return version > 1 ? `${machine}/${version}` : machine
+}
+
+/** The name of the keyed state machine in the file with this digest. */
+export function keyedName(digest: string): string {
+  return `${digest}/keyed`
+}
+
+/** Converts a state machine's name for a new cluster to its name for an upgrade or a repair. */
+export function upgradeName(name: string): string {
+  const { machine, isKeyed } = parseMachineName(name)
+  return isMachineFile(name) && !isKeyed ? `${machine}/${CHECKED_AT_EXECUTION}` : name
+}
+
+/** Whether a manifest's state machine is a keyed one. */
+export function isKeyedMachine(name: string): boolean {
+  return parseMachineName(name).isKeyed === true
+}
+
+/**
+ * Whether signers call the state machine's `check` before they vote. Otherwise `check` runs when a
+ * client submits a transaction and again before `apply`, where a reason becomes a failed receipt.
+ */
+export function hasCheckInConsensus(name: string): boolean {
+  return !isMachineFile(name) || parseMachineName(name).version < CHECKED_AT_EXECUTION
 }
 
 /** Whether a name is a built-in state machine with a known version, as in `ledger/1`. */

@@ -3,14 +3,14 @@
  * FILE TEXT` applies one transaction with this text and prints the receipt.
  */
 
-import type * as Program from '../../../src/lib/node/execution/subprocess-state-machine.js'
+import type * as Loader from '../../../src/lib/node/execution/state-machine-loader.js'
 import { positionOf, transactionOf } from '../../../src/lib/state-machines/compliance-test-harness.js'
 
-const { SubprocessMachine } = (await import(
-  new URL('../../../dist/lib/node/execution/subprocess-state-machine.js', import.meta.url).href
-)) as typeof Program
+const { loadMachine, machineFileName } = (await import(
+  new URL('../../../dist/lib/node/execution/state-machine-loader.js', import.meta.url).href
+)) as typeof Loader
 const [file = '', text = ''] = process.argv.slice(2)
-const machine = await SubprocessMachine.start(file, {
+const machine = await loadMachine(await machineFileName(file), file, {
   failed: (error) => console.log(error.message),
   limits: { callMs: text === 'late' ? 1000 : 60_000 },
 })

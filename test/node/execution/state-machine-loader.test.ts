@@ -9,12 +9,15 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { canonicalJson, type Json } from '../../../src/lib/base/canonical-json.js'
-import { MusigError } from '../../../src/lib/base/errors.js'
+import type { MusigError } from '../../../src/lib/base/errors.js'
 import type { Transaction } from '../../../src/lib/core/model/transaction.js'
-import { checkMachineFile, loadMachine, machineFileName } from '../../../src/lib/node/execution/state-machine-loader.js'
-import { Documents } from '../../../src/lib/state-machines/json-document-store.js'
+import type * as Loader from '../../../src/lib/node/execution/state-machine-loader.js'
 import { MAX_RECEIPT_BYTES } from '../../../src/lib/state-machines/receipt-validation.js'
+import { until } from '../../until.js'
 
+/** Use the built loader, because each thread would transpile the sources again. */
+const LOADER = new URL('../../../dist/lib/node/execution/state-machine-loader.js', import.meta.url).href
+const { checkMachineFile, loadMachine, machineFileName, upgradeMachineName } = (await import(LOADER)) as typeof Loader
 const folder = mkdtempSync(join(tmpdir(), 'musig-machine-'))
 const transaction: Transaction = {
   deps: [],
@@ -43,14 +46,14 @@ async function load(path: string, options: Parameters<typeof loadMachine>[2] = {
 async function messageOf(work: Promise<unknown>): Promise<string> {
   return work.then(
     () => 'no error',
-    (error: unknown) => (error instanceof MusigError ? error.message : `not an operating error: ${error}`),
+    (error: Error) => (error.name === 'MusigError' ? error.message : `not an operating error: ${error}`),
   )
 }
 
 test.after(() => rmSync(folder, { recursive: true, force: true }))
 
 test('built-in state machines need no file, and a file is required if the manifest names one', async () => {
-  assert.instance(await loadMachine('documents'), Documents)
+  assert.is((await loadMachine('documents')).constructor.name, 'Documents')
   assert.match(await messageOf(loadMachine('ducoments')), /unknown state machine/)
   assert.match(await messageOf(loadMachine('sha256:00')), /pass that file with --machine-file/)
   assert.match(await messageOf(loadMachine('documents', file('x.mjs', ''))), /built-in/)
@@ -92,6 +95,57 @@ test('output from the trial load of a module stays out of stdout, and work that 
   assert.is(status, 0, stderr)
   assert.match(stdout, /^sha256:[0-9a-f]{64}\n$/)
   assert.match(stderr, /printed/)
+})
+
+test('the name of a file says whether it is keyed, and whether it comes in by an upgrade', async () => {
+  const program = (name: string, describe: string, digest: string) => {
+    const path = file(
+      name,
+      `#!/bin/sh\nread -r line\ncase "$line" in *describe*) ${describe};; *) ${digest};; esac\nread -r line\n`,
+    )
+    chmodSync(path, 0o755)
+    return path
+  }
+  const [keyed, error] = [`echo '{"id":1,"value":{"interface":"keyed"}}'`, `echo '{"id":1,"error":"no"}'`]
+  for (const [path, suffix, upgraded] of [
+    [withMethods('whole.mjs', 'apply() {}'), '', '/3'],
+    [file('keyed.mjs', 'export function apply() {}'), '/keyed', '/keyed'],
+    [program('whole', 'exit 1', `echo '{"id":1,"value":"${'00'.repeat(32)}"}'`), '/2', '/3'],
+    [program('no-digest', 'exit 1', error), '/2', '/3'],
+    [program('keyed', keyed, error), '/keyed', '/keyed'],
+    [program('strict-keyed', keyed, 'exit 1'), '/keyed', '/keyed'],
+  ] as const) {
+    const digest = await machineFileName(path)
+    assert.equal([await checkMachineFile(path), await upgradeMachineName(path)], [digest + suffix, digest + upgraded])
+  }
+})
+
+for (const [body, message, limits] of [
+  ['for (;;);', /did not answer within 200 ms/, { callMs: 200 }],
+  ['process.exit(3)', /exited with code 3/, {}],
+] as const)
+  test(`a module is stopped and reported as a program is: ${body}`, async () => {
+    const failures: MusigError[] = []
+    const path = withMethods('ends.mjs', `apply() { ${body} }`)
+    const machine = await load(path, { limits, failed: (error) => failures.push(error) })
+    assert.throws(() => machine.apply(transaction, position), message)
+    assert.throws(() => machine.digest(), `(during apply of transaction ${position.txId})`)
+    assert.equal(
+      failures.map(({ code }) => code),
+      ['MACHINE_FAILED'],
+    )
+  })
+
+test('an error that a module does not handle ends only its thread, and its output goes to the log', async () => {
+  const lines: unknown[] = []
+  const log = { error() {}, warn() {}, info: (fields: object) => lines.push(fields) }
+  const path = withMethods('stray.mjs', 'apply() { console.log("a", 1); Promise.reject(new Error("stray")) }')
+  const failures: MusigError[] = []
+  const machine = await load(path, { log, failed: (error) => failures.push(error) })
+  machine.apply(transaction, position)
+  await until('the failure', () => failures.length > 0)
+  assert.match(failures[0]?.message ?? '', /did not handle an error: stray$/)
+  assert.equal(lines[0], { machine: 'a 1' })
 })
 
 test('state machines from one file share no variables, so one process can run several signers, also in sequence', async () => {

@@ -12,7 +12,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { MusigError } from '../../../src/lib/base/errors.js'
 import type * as MachineFile from '../../../src/lib/node/execution/state-machine-loader.js'
-import type * as Program from '../../../src/lib/node/execution/subprocess-state-machine.js'
+import { MACHINE_LIMITS, type MachineLimits } from '../../../src/lib/node/execution/threads/thread-protocol.js'
 import { positionOf, transactionOf } from '../../../src/lib/state-machines/compliance-test-harness.js'
 import type { Receipt } from '../../../src/lib/state-machines/state-machine.js'
 import { bundled } from '../../bundled-scripts.js'
@@ -22,9 +22,6 @@ import { until } from '../../until.js'
 const built = (module: string): Promise<unknown> =>
   import(new URL(`../../../dist/lib/node/execution/${module}.js`, import.meta.url).href)
 const { loadMachine, machineFileName } = (await built('state-machine-loader')) as typeof MachineFile
-const { SUBPROCESS_LIMITS: PROGRAM_LIMITS, SubprocessMachine } = (await built(
-  'subprocess-state-machine',
-)) as typeof Program
 
 const FILE = fileURLToPath(new URL('../../fixtures/machine/obeys', import.meta.url))
 const PARENT = await bundled(new URL('./program-parent.ts', import.meta.url))
@@ -33,7 +30,7 @@ const folder = mkdtempSync(join(tmpdir(), 'musig-program-'))
 test.after(() => rmSync(folder, { recursive: true, force: true }))
 
 const give = (text: string) => transactionOf({ deps: ['a'], payload: text })
-const apply = (machine: { apply: Program.SubprocessMachine['apply'] }, text: string): Receipt =>
+const apply = (machine: MachineFile.LoadedMachine, text: string): Receipt =>
   machine.apply(give(text), positionOf(give(text)))
 
 /** The processes whose command line holds this text. */
@@ -52,7 +49,7 @@ function copy(content?: string): string {
   return file
 }
 
-async function started(file = copy(), limits: Partial<typeof Program.SUBPROCESS_LIMITS> = {}, edition = 2) {
+async function started(file = copy(), limits: Partial<MachineLimits> = {}, edition = 2) {
   const failures: MusigError[] = []
   const said: string[] = []
   const warnings: string[] = []
@@ -61,11 +58,10 @@ async function started(file = copy(), limits: Partial<typeof Program.SUBPROCESS_
     warn: (_: object, message: string) => warnings.push(message),
     info: (fields: object) => said.push((fields as { machine: string }).machine),
   }
-  const machine = await SubprocessMachine.start(file, {
+  const machine = await loadMachine(`${await machineFileName(file)}${edition > 1 ? `/${edition}` : ''}`, file, {
     failed: (error) => failures.push(error),
     log,
     limits,
-    version: edition,
   })
   return { machine, failures, said, warnings, file }
 }
@@ -77,6 +73,15 @@ function failureOf(work: () => unknown): MusigError {
     return error as MusigError
   }
   throw new Error('it did not fail')
+}
+
+/** Returns the error of a call that failed without ending the state machine. */
+function errorOf(machine: MachineFile.LoadedMachine, call: () => unknown): string {
+  const count = () => Object.values(machine.watch.report().failures).reduce((sum, failures) => sum + failures, 0)
+  const before = count()
+  call()
+  assert.is(count(), before + 1)
+  return machine.watch.report().lastFailure?.error ?? ''
 }
 
 test('every call arrives with its arguments, and its response is returned', async () => {
@@ -190,7 +195,7 @@ test('an error response fails only that call', async () => {
 test('a number that would be rounded fails the call; version 1 clusters still round it and log that once', async () => {
   const { machine, failures } = await started()
   assert.is(
-    failureOf(() => apply(machine, 'long number')).message,
+    errorOf(machine, () => apply(machine, 'long number')),
     'its response contains the number 9007199254740993, which cannot be represented exactly; return it as a string',
   )
   assert.ok(apply(machine, 'fine').ok)
@@ -207,10 +212,16 @@ test('a number that would be rounded fails the call; version 1 clusters still ro
 
 test('a receipt that is too long or too deep fails only that call, as for a module, because clients can cause it', async () => {
   const { machine, failures } = await started()
-  assert.match(failureOf(() => apply(machine, 'deep')).message, /^its response is nested too deeply$/)
-  assert.match(failureOf(() => apply(machine, 'too long')).message, /^its response has more than 1049600 bytes$/)
   assert.match(
-    failureOf(() => apply(machine, 'a little too long')).message,
+    errorOf(machine, () => apply(machine, 'deep')),
+    /^its response is nested too deeply$/,
+  )
+  assert.match(
+    errorOf(machine, () => apply(machine, 'too long')),
+    /^its response has more than 1049600 bytes$/,
+  )
+  assert.match(
+    errorOf(machine, () => apply(machine, 'a little too long')),
     /^its receipt has more than 1048576 bytes$/,
   )
   assert.ok(apply(machine, 'goes on').ok)
@@ -222,8 +233,14 @@ test('an oversized read response fails only that call, so reads and state sync c
   const { machine, failures } = await started(copy(), { lineBytes: 100_000, stateBytes: 1000 })
   const large = 'x'.repeat(40_000)
   for (let i = 0; i < 6; i++) assert.ok(apply(machine, large).ok)
-  assert.match(failureOf(() => machine.query('texts')).message, /^its response has more than 100000 bytes$/)
-  assert.match(failureOf(() => machine.snapshot()).message, /^its response has more than 102000 bytes$/)
+  assert.match(
+    errorOf(machine, () => machine.query('texts')),
+    /^its response has more than 100000 bytes$/,
+  )
+  assert.match(
+    errorOf(machine, () => machine.offer?.()),
+    /^its response has more than 102000 bytes$/,
+  )
   assert.ok(apply(machine, 'goes on').ok)
   assert.is(machine.query('nothing'), undefined)
   machine.close()
@@ -298,7 +315,7 @@ test('a parent that was suspended for longer than the response timeout continues
 })
 
 test('the largest receipt fits into a line', () => {
-  assert.ok(PROGRAM_LIMITS.lineBytes > 1024 * 1024)
+  assert.ok(MACHINE_LIMITS.lineBytes > 1024 * 1024)
 })
 
 test.run()

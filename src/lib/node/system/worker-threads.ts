@@ -6,8 +6,7 @@ import { isFromSources, packageFolder } from './package-folder.js'
 
 /** The worker modules, with the source folder of each. */
 const THREADS = {
-  'subprocess-state-machine-worker': 'execution',
-  'test-load-state-machine-worker': 'execution',
+  'machine-worker': 'execution/threads',
   'signing-worker': 'keys',
 }
 

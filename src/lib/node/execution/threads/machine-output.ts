@@ -1,0 +1,49 @@
+/** Splits a state machine's diagnostic output into lines, and forwards them at a limited rate. */
+
+/** The maximum number of lines forwarded per WINDOW_MS, and their maximum length. */
+const MAX_LINES = 100
+const WINDOW_MS = 5_000
+const MAX_CHARACTERS = 500
+/** How many of the last lines are searched for an error. */
+const LAST_LINES = 10
+
+export class MachineOutput {
+  #line = ''
+  #recent: string[] = []
+  #window = { since: 0, lines: 0, dropped: 0 }
+
+  constructor(private readonly forward: (line: string) => void) {}
+
+  write(text: string): void {
+    const lines = (this.#line + text).split('\n')
+    this.#line = (lines.pop() ?? '').slice(0, MAX_CHARACTERS)
+    for (const line of lines) {
+      const words = line.trimEnd().slice(0, MAX_CHARACTERS)
+      if (words === '') continue
+      this.#recent = [...this.#recent.slice(1 - LAST_LINES), words.trim()]
+      this.#forwardWithinLimit(words)
+    }
+  }
+
+  /** Ends an unfinished line. */
+  flush(): void {
+    this.write('\n')
+  }
+
+  /** The recent line that most likely explains a crash. */
+  get lastWords(): string | undefined {
+    // Some languages print further lines after the line that contains the error.
+    return this.#recent.findLast((line) => /error|exception|panic/i.test(line)) ?? this.#recent.at(-1)
+  }
+
+  #forwardWithinLimit(line: string): void {
+    const now = performance.now()
+    const { dropped } = this.#window
+    if (now - this.#window.since > WINDOW_MS) {
+      this.#window = { since: now, lines: 0, dropped: 0 }
+      if (dropped > 0) this.forward(`(${dropped} more lines were omitted)`)
+    }
+    if (this.#window.lines++ < MAX_LINES) this.forward(line)
+    else this.#window.dropped++
+  }
+}
