@@ -35,8 +35,8 @@ import {
 } from '../../../src/lib/node/api/response-builders.js'
 import { Executor } from '../../../src/lib/node/execution/executor.js'
 import { MachineMonitor } from '../../../src/lib/node/execution/state-machine-monitor.js'
-import { applyBatch } from '../../../src/lib/node/process/apply-batch-to-state-machine.js'
 import { Metrics } from '../../../src/lib/node/process/metrics.js'
+import { reportCommits } from '../../../src/lib/node/process/supervise-execution.js'
 import { extend } from '../../../src/lib/node/store/hash-chain-of-records.js'
 import { getSigners } from '../../../src/lib/simulator/signer-keys.js'
 import { machineByName } from '../../../src/lib/state-machines/built-in-machines.js'
@@ -124,7 +124,7 @@ export function batchCases(): MicroCase[] {
       return (run) => {
         if (run % given.length === 0) node = newNode()
         node.executor.waiting.onBatchArrived((given[run % given.length] as ExecutedBatch).batch)
-        applyBatch(node, given[run % given.length] as ExecutedBatch)
+        node.executor.queue.add(given[run % given.length] as ExecutedBatch)
         return node.executor.executedTransactions
       }
     }),
@@ -177,7 +177,8 @@ function executed(journal: Journal, batch: Batch): ExecutedBatch {
 function newNode() {
   const machine = Object.assign(machineByName('append'), { watch: new MachineMonitor('append'), close: () => {} })
   const executor = new Executor(machine)
-  return { executor, metrics: new Metrics('0', () => false), log: pino({ level: 'silent' }) }
+  reportCommits(executor, new Metrics('0', () => false), pino({ level: 'silent' }))
+  return { executor }
 }
 
 /** Returns a function that builds a signer's response to a fully executed request. */
@@ -186,7 +187,7 @@ function responseBuilder(): () => string {
   const [batch] = batches(1) as [Batch]
   const txIds = batch.transactions.map((transaction) => transactionId(CLUSTER_ID, transaction))
   for (const txId of txIds) node.executor.waiting.submit(txId, 0)
-  applyBatch(node, executed(journal, batch))
+  node.executor.queue.add(executed(journal, batch))
   const subject: NodeState = {
     manifest,
     journal,

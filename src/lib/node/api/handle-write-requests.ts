@@ -16,6 +16,7 @@ import {
 } from '../../core/model/transaction.js'
 import { checkFaults, type LinkFault, linkFaultsCodec, requireTestCluster } from '../links/link-fault-injection.js'
 import type { Reply } from '../real-time-protocol-driver.js'
+import { refusalsOf } from './admit-transactions.js'
 import type { Authenticator } from './authentication.js'
 import { type AwaitExecution, type Results, unknownOutcomeAdvice } from './await-transaction-execution.js'
 import { packResults, type StreamedResults } from './encode-transaction-results-compactly.js'
@@ -243,10 +244,16 @@ export class SignerWriteHandler implements WriteHandler {
     const { executor, manifest } = this.#state
     const now = performance.now()
     const txIds = transactions.map((transaction) => transactionId(manifest.clusterId, transaction))
-    for (const txId of txIds) executor.waiting.submit(txId, now, !limitMs)
     try {
-      const replies = await this.#options.submit(transactions, limitMs)
-      return replies.map((reply) => this.recordReply(reply))
+      const refusals = await refusalsOf(this.#state, transactions, txIds)
+      for (const [index, txId] of txIds.entries())
+        if (!refusals.has(index)) executor.waiting.submit(txId, now, !limitMs)
+      const admitted = refusals.size === 0 ? transactions : transactions.filter((_, index) => !refusals.has(index))
+      const replies = (await this.#options.submit(admitted, limitMs)).values()
+      return txIds.map((txId, index) => {
+        const error = refusals.get(index)
+        return error ? { txId, error } : this.recordReply(replies.next().value as Reply)
+      })
     } catch (thrown) {
       const error = thrown instanceof Error ? thrown : new Error(String(thrown))
       if (!(error instanceof MusigError) || error.code === 'INTERNAL') this.#options.log?.(error, '/api/transactions')

@@ -12,9 +12,9 @@ import type { Executor } from '../execution/executor.js'
 import { parseWatermark } from '../execution/session-token-format.js'
 
 /**
- * A read barrier. Resolves with true once this node has executed everything that was committed
- * before the call, on the given keys or on all keys if `keys` is null. Resolves with false if that
- * takes longer than `limitMs`.
+ * A read barrier. Resolves with true once this node has every batch that was decided before the
+ * call, on the given keys or on all keys if `keys` is null. Resolves with false if that takes
+ * longer than `limitMs`.
  */
 export type AwaitCaughtUp = (keys: readonly string[] | null, limitMs: number) => Promise<boolean>
 
@@ -26,19 +26,22 @@ const MAX_KNOWN_AGE_MS = 1_000
  */
 const REFRESH_TIMEOUT_MS = 2_000
 const REFRESH_WAIT_MS = 50
+/** The time that a query gets even if its deadline has passed, in milliseconds. */
+const MIN_QUERY_MS = 1_000
 /** If a path depends on more keys than this, its read barrier covers all keys. */
 const MAX_KEYS = LIMITS.keysPerTransaction
 
 export class ReadConsistency {
-  readonly #executor: Pick<Executor, 'machine' | 'reached' | 'subscribe'>
-  readonly #awaitCaughtUp: AwaitCaughtUp
+  readonly #executor: Pick<Executor, 'runtime' | 'queue'>
+  /** The read barrier of the protocol, which ends when the batches are in the execution queue. */
+  readonly #awaitOrdered: AwaitCaughtUp
   /** When the latest successful read barrier started, by the clock of `performance.now()`. */
   #caughtUpAt: number | undefined
   #ageRefresh: Promise<void> | undefined
 
-  constructor(executor: Pick<Executor, 'machine' | 'reached' | 'subscribe'>, catchUp: AwaitCaughtUp) {
+  constructor(executor: Pick<Executor, 'runtime' | 'queue'>, awaitOrdered: AwaitCaughtUp) {
     this.#executor = executor
-    this.#awaitCaughtUp = catchUp
+    this.#awaitOrdered = awaitOrdered
   }
 
   /**
@@ -50,11 +53,11 @@ export class ReadConsistency {
   }
 
   /**
-   * Resolves when this node has executed everything that affects the path and was committed before
+   * Resolves when this node has started everything that affects the path and was decided before
    * the call. Throws `TIMED_OUT` if that takes longer than `limitMs`.
    */
   async awaitLinearizable(path: string, limitMs: number): Promise<void> {
-    if (await this.#awaitCaughtUp(this.#keysOf(path), limitMs)) return
+    if (await this.#awaitStarted(await this.#keysOf(path), limitMs)) return
     throw new MusigError(
       'TIMED_OUT',
       `cannot confirm within ${limitMs} ms that the value is current: too few signers respond to this node, or their batches in flight take longer; read without “fresh” to get this node’s local state`,
@@ -62,19 +65,20 @@ export class ReadConsistency {
   }
 
   /**
-   * Resolves when this node has executed everything that affects the path and that the client's
+   * Resolves when this node has started everything that affects the path and that the client's
    * session token covers. Throws `BUSY` if the node does not catch up in time, and `BAD_INPUT` if
    * the token is malformed.
    */
   async awaitSessionToken(sessionToken: string, path: string, limitMs: number): Promise<void> {
     const watermark = parseWatermark(sessionToken)
-    if (this.#hasExecuted(watermark)) return
+    const keys = this.#hasStarted(watermark) ? null : await this.#keysOf(path)
+    if (this.#hasStarted(watermark)) return
     let unsubscribe = () => {}
-    const executed = new Promise<boolean>((resolve) => {
-      unsubscribe = this.#executor.subscribe(() => this.#hasExecuted(watermark) && resolve(true))
+    const started = new Promise<boolean>((resolve) => {
+      unsubscribe = this.#executor.queue.onProgress(() => this.#hasStarted(watermark) && resolve(true))
     })
     try {
-      if (await Promise.race([executed, this.#awaitCaughtUp(this.#keysOf(path), limitMs)])) return
+      if (await Promise.race([started, this.#awaitStarted(keys, limitMs)])) return
     } finally {
       unsubscribe()
     }
@@ -91,7 +95,7 @@ export class ReadConsistency {
   async refreshAge(): Promise<void> {
     if (this.#ageRefresh || (this.ageMs ?? Number.POSITIVE_INFINITY) < MAX_KNOWN_AGE_MS) return
     const startedAt = performance.now()
-    this.#ageRefresh = this.#awaitCaughtUp(null, REFRESH_TIMEOUT_MS).then((catchUp) => {
+    this.#ageRefresh = this.#awaitStarted(null, REFRESH_TIMEOUT_MS).then((catchUp) => {
       this.#ageRefresh = undefined
       if (catchUp) this.#caughtUpAt = startedAt
     })
@@ -103,13 +107,50 @@ export class ReadConsistency {
     clearTimeout(timer)
   }
 
-  #hasExecuted(watermark: ExecutedWatermark): boolean {
-    return this.#executor.reached?.includes(watermark) === true
+  /**
+   * Answers a query once the started transactions that affect it have run. Throws `TIMED_OUT` if
+   * they still run at `deadline`, a time of `performance.now()`.
+   */
+  async query(path: string, deadline: number): Promise<unknown> {
+    let timer: NodeJS.Timeout | undefined
+    const timeout = new Promise<never>((_, reject) => {
+      const message = 'the state machine is still executing transactions that affect this query; try again later'
+      const delayMs = Math.max(MIN_QUERY_MS, deadline - performance.now())
+      timer = setTimeout(() => reject(new MusigError('TIMED_OUT', message)), delayMs)
+    })
+    try {
+      return await Promise.race([this.#executor.runtime.query(path), timeout])
+    } finally {
+      clearTimeout(timer)
+    }
   }
 
-  #keysOf(path: string): readonly string[] | null {
-    const keys = this.#executor.machine.keysOf?.(path)
-    return keys && keys.length <= MAX_KEYS && keys.every(isKey) ? keys : null
+  /** A read barrier that ends when the batches are committed, which subscriptions need. */
+  awaitCommitted(keys: readonly string[] | null, limitMs: number): Promise<boolean> {
+    const { queue } = this.#executor
+    return this.#awaitProgress(keys, limitMs, () => queue.orderedBatches - queue.lag)
+  }
+
+  #awaitStarted(keys: readonly string[] | null, limitMs: number): Promise<boolean> {
+    return this.#awaitProgress(keys, limitMs, () => this.#executor.queue.startedBatches)
+  }
+
+  /** Runs a read barrier, and then waits until `progress` counts all batches ordered by then. */
+  async #awaitProgress(keys: readonly string[] | null, limitMs: number, progress: () => number): Promise<boolean> {
+    const { queue } = this.#executor
+    const deadline = performance.now() + limitMs
+    if (!(await this.#awaitOrdered(keys, limitMs))) return false
+    const { orderedBatches } = queue
+    return queue.until(() => progress() >= orderedBatches, deadline - performance.now())
+  }
+
+  #hasStarted(watermark: ExecutedWatermark): boolean {
+    return this.#executor.queue.startedWatermark?.includes(watermark) === true
+  }
+
+  async #keysOf(path: string): Promise<readonly string[] | null> {
+    const keys = await this.#executor.runtime.keysOf(path)
+    return Array.isArray(keys) && keys.length <= MAX_KEYS && keys.every(isKey) ? keys : null
   }
 }
 

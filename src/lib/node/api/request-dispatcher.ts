@@ -59,7 +59,7 @@ export class Api {
     this.#revocations = new Revocations((request) => options.authenticator.recheck?.(request))
     this.#subscribers = new SubscriptionServer({
       state: options.state,
-      awaitCaughtUp: options.awaitCaughtUp,
+      awaitCaughtUp: (keys, limitMs) => this.#reads.awaitCommitted(keys, limitMs),
       revocations: this.#revocations,
       headers: capabilityHeaders(options.state.version),
       check: (request) => {
@@ -171,9 +171,9 @@ export class Api {
     sendJson(response, status, document)
   }
 
-  /** This node's executed watermark as text, or undefined if the text is too long for a header. */
+  /** The watermark of the started batches as text, or undefined if it is too long for a header. */
   get #watermark(): string | undefined {
-    const { reached } = this.options.state.executor
+    const reached = this.options.state.executor.queue.startedWatermark
     const text = reached && formatWatermark(reached)
     return text !== undefined && text.length <= API_LIMITS.reachedBytes ? text : undefined
   }

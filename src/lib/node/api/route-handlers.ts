@@ -184,18 +184,16 @@ export async function queryState({ node, reads, url }: RequestContext): Promise<
   if (!path) throw new MusigError('BAD_INPUT', 'a query needs a path, as in ?path=acct:alice')
   const { executor } = node.state
   const limitMs = wholeNumber(url, 'timeoutMs', API_LIMITS.readMs, API_LIMITS.waitMs)
+  const deadline = performance.now() + limitMs
   const after = url.searchParams.get('after')
   if (url.searchParams.has('fresh')) await reads.awaitLinearizable(path, limitMs)
   else if (after) await reads.awaitSessionToken(after, path, limitMs)
   else await reads.refreshAge()
-  const value = executor.machine.query(path)
+  const executed = executor.queue.startedBatches
+  const ageMs = url.searchParams.has('fresh') ? 0 : reads.ageMs
+  const value = await reads.query(path, deadline)
   if (value === undefined) throw new MusigError('NOT_FOUND', `the state machine has nothing at “${excerpt(path)}”`)
-  return {
-    path,
-    value,
-    executed: executor.executedBatches,
-    ageMs: url.searchParams.has('fresh') ? 0 : reads.ageMs,
-  }
+  return { path, value, executed, ageMs }
 }
 
 /** Returns the node's status. `brief` omits all digests, and `incremental` the `orderDigest`. */

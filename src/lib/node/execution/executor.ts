@@ -1,30 +1,30 @@
 /**
- * The executor applies ordered batches to the state machine, retains the outcome of each
- * transaction, and notifies subscribers. `pending-transactions.ts` tracks unexecuted transactions,
- * and `transaction-outcomes.ts` stores the outcomes. After a restart, the outcomes are rebuilt from
- * the records or restored together with the snapshot.
+ * The executor is a node's history of committed batches: it retains the outcome of each
+ * transaction, and notifies subscribers. `execution-queue.ts` feeds it in the order of the journal,
+ * `pending-transactions.ts` tracks unexecuted transactions, and `transaction-outcomes.ts` stores
+ * the outcomes. After a restart, they are rebuilt from the records or restored with the snapshot.
  */
-import { performance } from 'node:perf_hooks'
 import { type Id, toHex } from '../../base/bytes.js'
+import { invariant } from '../../base/errors.js'
 import { ID_DIGITS } from '../../base/normalize-user-input.js'
 import type { ExecutedBatch } from '../../core/events-and-effects.js'
 import type { EntrySummary, HistoryEntry } from '../../core/journal/execution-history-entries.js'
-import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
-import { decodeReconfiguration } from '../../core/model/reconfiguration.js'
-import type { Batch, Transaction } from '../../core/model/transaction.js'
 import type { KeyLogs } from '../../core/ordering/dependency-key-logs.js'
 import { KeyTable } from '../../memory/assign-numbers-to-dependency-keys.js'
 import { PagedNumbers } from '../../memory/paged-uint32-array.js'
 import { type SpillFile, SpillInMemory } from '../../memory/spill-file.js'
 import { IdTable } from '../../memory/transaction-id-table.js'
-import type { Position, Receipt } from '../../state-machines/state-machine.js'
 import { notifyWaiters, type TrackedTransaction } from './clients-waiting-for-transactions.js'
 import { AppliedHeights } from './count-applied-batches-per-key.js'
 import { type ExecutedBatches, ExecutedLog } from './executed-transaction-log.js'
+import { ExecutionQueue, type QUEUE_LIMITS, watermarkAfter } from './execution-queue.js'
+import type { MachineRuntime } from './machine-runtime.js'
 import { PendingTransactions } from './pending-transactions.js'
 import { RestoredHistory } from './restored-execution-history.js'
+import { StartedBatch } from './started-batch.js'
 import type { LoadedMachine } from './state-machine-loader.js'
+import { SynchronousRuntime } from './synchronous-runtime.js'
 import { type Outcome, Outcomes } from './transaction-outcomes.js'
 
 /**
@@ -36,21 +36,17 @@ interface HistoryRestorer {
   end(logs: Pick<KeyLogs, 'captureHeights'>, reached: ExecutedWatermark | undefined): void
 }
 
-/**
- * The time per batch that may be spent on computing a state digest after each transaction, in
- * milliseconds. Once it is used up, the digest is computed only at the end of the batch.
- */
-const DIGEST_BUDGET_MS = 20
-
 export interface ExecutorOptions {
   spill?: SpillFile
   ids?: IdTable | undefined
   keyTable?: KeyTable | undefined
   batches?: ExecutedBatches | undefined
+  queueLimits?: typeof QUEUE_LIMITS
 }
 
 export class Executor {
-  readonly machine: LoadedMachine
+  readonly runtime: MachineRuntime
+  readonly queue: ExecutionQueue
   /** The ordered log of executed transactions, from which sinks read. */
   readonly log: ExecutedLog | undefined
   #outcomes: Outcomes
@@ -61,7 +57,10 @@ export class Executor {
   #spill: SpillFile
   ids: IdTable
   /** Transactions that this node knows but has not executed. */
-  readonly waiting = new PendingTransactions((txId) => this.isExecuted(txId))
+  readonly waiting = new PendingTransactions(
+    (txId) => this.isExecuted(txId),
+    (txId) => this.queue.isOrdered(txId),
+  )
   readonly #subscribers = new Set<(txIds: readonly Id[]) => void>()
   readonly #heights: AppliedHeights
   /**
@@ -86,17 +85,24 @@ export class Executor {
   restored: ExecutedWatermark | undefined
 
   /**
-   * `spill` is the file that holds old outcomes. `ids` and `keyTable` number transactions and keys,
-   * and may be shared with other components. `batches` is needed only if the node has sinks.
+   * A state machine that is given instead of a runtime runs synchronously. `spill` is the file that
+   * holds old outcomes. `ids` and `keyTable` number transactions and keys, and may be shared with
+   * other components. `batches` is needed only if the node has sinks.
    */
-  constructor(machine: LoadedMachine, options: ExecutorOptions = {}) {
+  constructor(application: MachineRuntime | LoadedMachine, options: ExecutorOptions = {}) {
     const { spill = new SpillInMemory(), ids = new IdTable(), keyTable = new KeyTable(), batches } = options
-    this.machine = machine
+    this.runtime = 'commit' in application ? application : new SynchronousRuntime(application)
+    this.queue = new ExecutionQueue(this, options.queueLimits)
     this.#heights = new AppliedHeights(keyTable)
     this.#spill = spill
     this.ids = ids
     this.#outcomes = new Outcomes(this.#batches, spill, ids)
     this.log = batches && new ExecutedLog(this, batches)
+  }
+
+  /** The state machine with the committed state. */
+  get machine(): LoadedMachine {
+    return this.runtime.machine
   }
 
   /**
@@ -138,52 +144,60 @@ export class Executor {
   }
 
   /**
-   * Applies a batch and returns the outcomes of its transactions, excluding duplicates. `now` is
-   * undefined for batches that are replayed from stored records.
+   * Executes and commits a batch at once, without the queue, and returns the outcomes of its
+   * transactions, excluding duplicates. The runtime must be synchronous. `now` is undefined for
+   * batches that are replayed from stored records.
    */
   execute(executed: ExecutedBatch, now?: number): Outcome[] {
-    const { batch, heights, skipped } = executed
+    const started = new StartedBatch(executed, this.executedBatches, now === undefined)
+    this.prepare(started)
+    this.runtime.start(started)
+    invariant(started.isComplete, 'a synchronous runtime gives all receipts of a batch at once')
+    this.runtime.commit(started)
+    return this.commit(started, now ?? 0)
+  }
+
+  /** Called before a batch starts. */
+  prepare({ isReplay }: StartedBatch): void {
+    const { history } = this.machine.watch
+    // No state digest is recorded during replay. Record one now, so that a state that differs from
+    // other signers' states can be detected.
+    if (!isReplay && history?.isUnseen) history.looked(this.machineDigest)
+  }
+
+  /**
+   * Adds a batch that the runtime has committed to the history, and returns the outcomes of its
+   * transactions, excluding duplicates.
+   */
+  commit(started: StartedBatch, now: number): Outcome[] {
+    const { batch, heights, skipped, restartHeight } = started.executed
     const { history } = this.machine.watch
     const numbers = this.ids.of(batch.txIds)
     const outcomes: Outcome[] = []
     const ended: TrackedTransaction[] = []
     const start = this.#outcomes.size
-    let digestMs = 0
-    // No state digest is recorded during replay. Record one now, so that a state that differs from
-    // other signers' states can be detected.
-    if (now !== undefined && history?.isUnseen) history.looked(this.machineDigest)
-    batch.transactions.forEach((transaction, index) => {
+    started.outcomes.forEach((outcome, index) => {
+      if (!outcome) return
       const txId = batch.txIds[index] ?? ''
-      const skip = skipped.get(index)
-      if (skip === 'duplicate') return
-      const receipt: Receipt =
-        skip === 'expired'
-          ? { ok: false, reason: 'expired before its place in the order' }
-          : this.#apply(transaction, { batchId: batch.id, index, heights, txId, time: batch.time })
-      history?.executed({ batchId: batch.id, index, heights, txId }, receipt)
-      if (history && now !== undefined && digestMs <= DIGEST_BUDGET_MS && index + 1 < batch.transactions.length) {
-        const startedAt = performance.now()
-        history.looked(toHex(this.machine.digest()))
-        digestMs += performance.now() - startedAt
-      }
-      const outcome: Outcome = { batchId: batch.id, index, receipt }
-      if (transaction.deps.length === 0) outcome.isKeyless = true
+      history?.executed({ batchId: batch.id, index, heights, txId }, outcome.receipt)
+      const digest = history && started.digests[index]
+      if (digest) history.looked(digest)
       const tracked = this.waiting.markExecuted(txId)
       if (tracked) {
-        if (now !== undefined && tracked.submittedAt !== undefined) outcome.latencyMs = now - tracked.submittedAt
+        if (!started.isReplay && tracked.submittedAt !== undefined) outcome.latencyMs ??= now - tracked.submittedAt
         ended.push(tracked)
       }
       this.#outcomes.add(numbers[index] ?? 0, outcome, this.#batches.length)
       outcomes.push(outcome)
     })
     this.waiting.onBatchRemoved(batch)
-    // A reconfiguration ends its epoch, so the watermark then covers all batches of that epoch.
-    this.reached = isReconfiguration(batch.keys) ? new ExecutedWatermark(batch.epoch + 1) : this.reached?.with(batch)
+    this.reached = watermarkAfter(this.reached, batch)
     this.#batches.push(batch.id)
     this.#starts.push(start)
     this.#heights.update(heights)
-    if (executed.restartHeight !== undefined) this.#restartKeyLogs(batch, executed.restartHeight)
-    if (now !== undefined) history?.looked(this.machineDigest)
+    // The key logs restart after some reconfigurations (protocol/retention.md).
+    if (restartHeight !== undefined) this.#heights.restartAt(restartHeight)
+    if (!started.isReplay) history?.looked(this.machineDigest)
     this.log?.notifyGrowth()
     for (const tracked of ended) notifyWaiters(tracked)
     if (outcomes.length > 0 && this.#subscribers.size > 0) {
@@ -194,37 +208,18 @@ export class Executor {
     return outcomes
   }
 
-  /**
-   * Drops the state of keys that are no longer needed, after a reconfiguration at which the key
-   * logs restart (protocol/retention.md).
-   */
-  #restartKeyLogs({ transactions }: Batch, height: number): void {
-    this.#heights.restartAt(height)
-    for (const { step } of transactions.map(decodeReconfiguration))
-      if (step.type === 'renew') this.machine.collectGarbage?.(step.time)
-  }
-
   /** Called when garbage collection has moved the key logs to a new table of keys. */
   useKeyTable(keyTable: KeyTable): void {
     this.#heights.moveTo(keyTable)
   }
 
-  #apply(transaction: Transaction, position: Position): Receipt {
-    // Reconfiguration transactions are not passed to the state machine.
-    if (isReconfiguration(transaction.deps))
-      return { ok: true, result: { epoch: decodeReconfiguration(transaction).epoch } }
-    const startedAt = performance.now()
-    const receipt = this.machine.apply(transaction, position)
-    this.machine.watch.applied(position.txId, performance.now() - startedAt)
-    return receipt
-  }
-
+  /** Whether a transaction has its receipt. Its batch may not be committed yet. */
   isExecuted(txId: Id): boolean {
-    return this.#outcomes.has(txId) || this.#previousOutcomes?.has(txId) === true
+    return this.#outcomes.has(txId) || this.#previousOutcomes?.has(txId) === true || this.queue.earlyOutcomes.has(txId)
   }
 
   outcome(txId: Id): Outcome | undefined {
-    return this.#outcomes.get(txId) ?? this.#previousOutcomes?.get(txId)
+    return this.#outcomes.get(txId) ?? this.#previousOutcomes?.get(txId) ?? this.queue.earlyOutcomes.get(txId)
   }
 
   /**
@@ -238,6 +233,8 @@ export class Executor {
     }
     for (const outcomes of [this.#previousOutcomes, this.#outcomes]) if (outcomes) yield* outcomes.idsWithPrefix(prefix)
     yield* this.waiting.idsWithPrefix(prefix)
+    if (this.queue.lag === 0) return
+    for (const txId of this.ids.beginningWith(prefix)) if (this.queue.isOrdered(txId)) yield txId
   }
 
   /**
@@ -245,7 +242,9 @@ export class Executor {
    * With `before`, returns only transactions executed before that position.
    */
   latest(limit: number, before?: number): Id[] {
-    const newest = before === undefined && limit > 0 ? [...this.waiting.all()].slice(-limit).reverse() : []
+    const uncommitted =
+      before === undefined && limit > 0 ? [...this.queue.earlyOutcomes.keys(), ...this.waiting.all()] : []
+    const newest = uncommitted.slice(-limit).reverse()
     const end = Math.min(before ?? Number.POSITIVE_INFINITY, this.#firstPositionSinceGc + this.#outcomes.size)
     const latest: Id[] = []
     // Unexpired transactions from before a garbage-collection epoch appear twice.
@@ -344,7 +343,7 @@ export class Executor {
   /** The digest of the state machine, computed at most once for each state. */
   get machineDigest(): Id {
     if (this.#digest?.at !== this.executedBatches)
-      this.#digest = { at: this.executedBatches, digest: toHex(this.machine.digest()) }
+      this.#digest = { at: this.executedBatches, digest: toHex(this.runtime.digest()) }
     return this.#digest.digest
   }
 

@@ -7,6 +7,7 @@ import type { Id } from '../../base/bytes.js'
 import type { Transaction } from '../../core/model/transaction.js'
 import type { KeyRange } from '../../state-machines/keyed-state-machine.js'
 import type { Position, Receipt } from '../../state-machines/state-machine.js'
+import type { LoadedMachine } from './state-machine-loader.js'
 
 /** A transaction to execute. */
 export interface Task {
@@ -21,15 +22,43 @@ export interface BatchTasks {
   number: number
   /** The transactions, without duplicates, expired transactions and reconfigurations. */
   tasks: readonly Task[]
+  /** Whether the batch comes from the stored records, after a restart. */
+  isReplay: boolean
+  /** The batch's transaction, if it is a reconfiguration. The node gives its receipt. */
+  reconfiguration?: Task
   /** The cut-off time in Unix seconds, if the batch starts an epoch under retention. */
   collectsGarbageBefore?: number
-  /** Called once for each task, possibly before `start` returns. A receipt never changes. */
-  onReceipt(task: Task, receipt: Receipt): void
-  /** Called instead if a task made the application exit, time out or break its protocol. */
+  /**
+   * Called once for each task, possibly before `start` returns. A receipt never changes. A
+   * whole-state machine may add the digest of its state after the task.
+   */
+  onReceipt(task: Task, receipt: Receipt, digest?: Id): void
+  /**
+   * Called if a task made the application exit, time out or break its protocol, or if the migration
+   * of a reconfiguration failed. The node is halted until the receipt or the end of the deferral.
+   */
   onFatal(task: Task, reason: string): void
+  /** Halts the node because it lacks something that an operator must supply; undefined resumes. */
+  onBlocked(reason: string | undefined): void
+  /** Within `start`, keeps the batch from committing until the returned function is called. */
+  defer(): () => void
 }
 
 export interface MachineRuntime {
+  /**
+   * The synchronous view of the committed state. The node captures it only while no batch is
+   * started, or in the same tick as a call of `commit`.
+   */
+  readonly machine: LoadedMachine
+  /** False if no checkpoint or snapshot may be taken of the committed state. */
+  readonly canCapture?: boolean
+  /** True while nothing can commit until later batches start. The queue then lifts its limits. */
+  readonly needsLaterBatches?: boolean
+  /**
+   * Called when a reconfiguration is ordered, which may be long before its batch starts. `number`
+   * is the number of batches before it.
+   */
+  onReconfigurationOrdered?(task: Task, number: number): void
   /**
    * Starts the next batch. Every batch of the node's order is passed here, even one without tasks.
    * A task runs after the earlier tasks that share a key with it. A fatal task, and every task that
@@ -50,7 +79,7 @@ export interface MachineRuntime {
    * with `MACHINE_FAILED` if such a task is held.
    */
   query(path: string): Promise<unknown>
-  /** The digest of the committed state. */
+  /** The digest of the committed state. It may be called while tasks are running. */
   digest(): Uint8Array
   close(): Promise<void>
 }

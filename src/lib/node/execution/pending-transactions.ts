@@ -11,6 +11,7 @@ const MAX_REJECTIONS = 1000
 
 export class PendingTransactions {
   readonly #isExecuted: (txId: Id) => boolean
+  readonly #isOrdered: (txId: Id) => boolean
   /**
    * The received but unexecuted batches, with their transactions. A transaction may be in several
    * batches. `lookup` is built on first use.
@@ -19,7 +20,9 @@ export class PendingTransactions {
   readonly #waiters = new TransactionWaiters()
   readonly #rejected = new Map<Id, string>()
 
-  constructor(isExecuted: (txId: Id) => boolean) {
+  /** `isOrdered` covers the transactions of batches that wait in the execution backlog. */
+  constructor(isExecuted: (txId: Id) => boolean, isOrdered: (txId: Id) => boolean = () => false) {
+    this.#isOrdered = isOrdered
     this.#isExecuted = isExecuted
   }
 
@@ -88,10 +91,11 @@ export class PendingTransactions {
 
   /**
    * Returns the batch that contains a pending transaction, null if the transaction is not yet in a
-   * batch, or undefined if it is not pending.
+   * batch or its batch waits in the execution backlog, or undefined if it is not pending.
    */
   batchOf(txId: Id): Id | null | undefined {
-    return this.#batchWith(txId) ?? (this.#waiters.isSubmitted(txId) ? null : undefined)
+    const isPending = () => this.#waiters.isSubmitted(txId) || (this.#isOrdered(txId) && !this.#isExecuted(txId))
+    return this.#batchWith(txId) ?? (isPending() ? null : undefined)
   }
 
   #batchWith(txId: Id): Id | undefined {

@@ -28,16 +28,18 @@ import { Api } from '../api/request-dispatcher.js'
 import { checkOrigin, HttpError, READ_METHODS } from '../api/request-validation.js'
 import { executedBatchesIn } from '../execution/executed-transaction-log.js'
 import { Executor } from '../execution/executor.js'
+import type { MachineRuntime } from '../execution/machine-runtime.js'
+import { openRuntime } from '../execution/open-runtime.js'
 import { type LoadedMachine, loadMachine } from '../execution/state-machine-loader.js'
 import type { LoadedCrypto } from '../keys/select-crypto-backend.js'
 import { PeerTransport } from '../links/connections-from-peer-to-signers.js'
-import { applyBatch } from '../process/apply-batch-to-state-machine.js'
 import { listen, writePidFile } from '../process/bind-server.js'
 import { LimitMonitor } from '../process/capacity-limit-monitor.js'
 import { PruningReports } from '../process/detect-falling-behind-pruned-history.js'
 import { droppedMessageLog } from '../process/dropped-message-log.js'
 import { nodeLimitMeasures } from '../process/measure-node-capacity-limits.js'
 import { Metrics } from '../process/metrics.js'
+import { finishExecution, finishReplay, reportCommits } from '../process/supervise-execution.js'
 import { Suspicions } from '../process/suspected-signers.js'
 import { Driver } from '../real-time-protocol-driver.js'
 import { Sinks } from '../sinks/sink-manager.js'
@@ -112,9 +114,9 @@ export class RunningPeer {
   static async start(options: RunningPeerOptions): Promise<RunningPeer> {
     const { config, log } = options
     const { clusterId } = config.manifest
-    const machine = await loadMachine(config.manifest.machine, config.machineFile, { log, failed: options.failed })
     const server = createApiServer(config.url)
     let store: SignerStore | undefined
+    let runtime: MachineRuntime | undefined
     let checkpoints: CheckpointManager | undefined
     let running: RunningPeer | undefined
     try {
@@ -127,13 +129,20 @@ export class RunningPeer {
           onDamage: options.failed,
         },
       )
+      runtime = await openRuntime({
+        name: config.manifest.machine,
+        file: config.machineFile,
+        folder: config.store,
+        log,
+        failed: options.failed,
+      })
       const records = await store.read()
       const base = store.takeBase()
       const begins = options.latestKnown.isLeftBehind || (config.fromSnapshot && !base && records.length === 0)
       const batches =
         config.sinks.length > 0 ? executedBatchesIn(() => (running as RunningPeer).#activeNode.journal) : undefined
       const keys = newKeyTable(config.store)
-      const executor = new Executor(machine, {
+      const executor = new Executor(runtime, {
         batches,
         spill: store.spill,
         ids: newIdTable(store.spill),
@@ -164,6 +173,7 @@ export class RunningPeer {
         begins ? await loadVerificationMachine(options) : undefined,
       )
       restoreHeads(running.#activeNode.journal.logs, log)
+      await finishReplay(executor, log)
       await listen(server, config.url)
       writePidFile(join(config.store, PID_FILE), config.url)
       await running.#driver.start()
@@ -184,7 +194,7 @@ export class RunningPeer {
       return running
     } catch (error) {
       await running?.cleanUpFailedStart()
-      machine.close()
+      await runtime?.close()
       await checkpoints?.close()
       await store?.close()
       throw error
@@ -239,11 +249,7 @@ export class RunningPeer {
       clusterId: manifest.clusterId,
       store,
       transport: this.#transport,
-      executed: (batch) => {
-        const outcomes = applyBatch({ executor, metrics: this.#metrics, log }, batch)
-        this.#checkpoints?.onBatchApplied(batch, outcomes)
-        this.#updateHealth()
-      },
+      executed: (batch) => executor.queue.add(batch),
       hasWaitingClients: () => executor.waiting.hasWaiters,
       // The peer enters the next epoch by restarting from its records.
       onEpochEnd: restart,
@@ -266,6 +272,8 @@ export class RunningPeer {
     this.#limits = new LimitMonitor(nodeLimitMeasures({ ...measured, journal: () => this.#activeNode.journal }), log)
     this.#nodeState = this.#buildNodeState(version, links)
     this.#registerMetrics()
+    reportCommits(executor, this.#metrics, log)
+    executor.queue.onProgress(() => this.#health && this.#updateHealth())
     this.#api = new Api({
       server,
       sharedWithLinks: false,
@@ -292,7 +300,7 @@ export class RunningPeer {
         !epochAhead(options.latestKnown, this.#activeNode.journal.manifest) &&
         this.#driver.readBarrier(
           keys,
-          executor.reached ?? new ExecutedWatermark(this.#activeNode.journal.manifest.epoch),
+          executor.queue.orderedWatermark ?? new ExecutedWatermark(this.#activeNode.journal.manifest.epoch),
           limitMs,
         ),
       metrics: () => this.#metrics.text(),
@@ -314,11 +322,12 @@ export class RunningPeer {
     this.#discovery.stop()
     await this.#driver.stop()
     await this.#transport.stop()
+    await finishExecution(this.#executor)
     await this.#checkpoints?.end()
     this.#server.close()
     this.#server.closeAllConnections()
     await this.#sinks.stop()
-    this.#executor.machine.close()
+    await this.#executor.runtime.close()
     this.#stateSync?.close()
     await this.#checkpoints?.close()
     await this.#store.close()
@@ -329,6 +338,7 @@ export class RunningPeer {
   /** Releases the resources of a start that failed half-way. */
   private async cleanUpFailedStart(): Promise<void> {
     this.#api.close()
+    this.#executor.queue.stop()
     this.#stateSync?.close()
     await this.#transport.stop()
     this.#server.close()

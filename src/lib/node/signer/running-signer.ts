@@ -28,18 +28,19 @@ import {
 } from '../api/signer-status.js'
 import { executedBatchesIn } from '../execution/executed-transaction-log.js'
 import { Executor } from '../execution/executor.js'
-import { loadMachine } from '../execution/state-machine-loader.js'
+import type { MachineRuntime } from '../execution/machine-runtime.js'
+import { openRuntime } from '../execution/open-runtime.js'
 import { createLinkServer } from '../links/link-tls.js'
 import { createTransport } from '../links/transport.js'
 import type { LinkServer } from '../links/transport-options.js'
 import { SignerDiscovery } from '../peer/signer-discovery.js'
-import { applyBatch } from '../process/apply-batch-to-state-machine.js'
 import { writePidFile } from '../process/bind-server.js'
 import { LimitMonitor } from '../process/capacity-limit-monitor.js'
 import type { AddressBook } from '../process/config-files.js'
 import { PruningReports } from '../process/detect-falling-behind-pruned-history.js'
 import { droppedMessageLog } from '../process/dropped-message-log.js'
 import { Metrics } from '../process/metrics.js'
+import { finishExecution, finishReplay, reportCommits } from '../process/supervise-execution.js'
 import { Sinks } from '../sinks/sink-manager.js'
 import { AppendOnlyFile } from '../store/append-only-file.js'
 import { openStore, type SignerStore } from '../store/leveldb-record-store.js'
@@ -107,13 +108,13 @@ export class RunningSigner {
         'BAD_INPUT',
         'a signer process cannot use the simulator’s fake signatures, because they protect nothing',
       )
-    const machine = await loadMachine(config.manifest.machine, config.machineFile, { log, failed: options.failed })
     const { clusterId } = config.manifest
     const byHost =
       config.webCertificate === undefined ? undefined : webCertificate(config.webCertificate, (why) => log.warn(why))
     const hosts = [config.url, config.linkUrl ?? config.url].map(hostOf)
     const server = createApiServer(config.url, config.key.linkSecretKey, byHost, hosts)
     let store: SignerStore | undefined
+    let runtime: MachineRuntime | undefined
     let start: StartupState | undefined
     let running: RunningSigner | undefined
     try {
@@ -126,12 +127,19 @@ export class RunningSigner {
           onDamage: options.failed,
         },
       )
+      runtime = await openRuntime({
+        name: config.manifest.machine,
+        file: config.machineFile,
+        folder: config.store,
+        log,
+        failed: options.failed,
+      })
       // A Byzantine signer uses no checkpoints, because its records may differ from its state.
-      const usesCheckpoints = config.snapshotEvery === 0 && !config.lie && isCheckpointable(machine)
+      const usesCheckpoints = config.snapshotEvery === 0 && !config.lie && isCheckpointable(runtime.machine)
       start = await readStartupState(store, usesCheckpoints, options.version, log)
       const batches =
         config.sinks.length > 0 ? executedBatchesIn(() => (running as RunningSigner).#epoch.journal) : undefined
-      const executor = new Executor(machine, {
+      const executor = new Executor(runtime, {
         batches,
         spill: store.spill,
         ids: options.tables.ids,
@@ -139,6 +147,7 @@ export class RunningSigner {
       })
       running = new RunningSigner(options, { store, start, server, executor, addresses: await config.addresses() })
       await running.#checkForStateLoss()
+      await finishReplay(executor, log)
       await listenAsSigner(options, server, running.#linkServer)
       writePidFile(join(config.store, PID_FILE), config.url)
       await running.#epoch.driver.start()
@@ -160,7 +169,7 @@ export class RunningSigner {
       return running
     } catch (error) {
       await running?.cleanUpFailedStart()
-      machine.close()
+      await runtime?.close()
       for (const list of [start?.summaries, start?.index]) await list?.file.close()
       await store?.close()
       throw error
@@ -187,7 +196,7 @@ export class RunningSigner {
       store,
       signing: options.signingThread?.signingWith(key.secretKey, cryptoCounts),
       check: (transaction) => executor.machine.check(transaction),
-      objection: executor.machine.objection,
+      objection: (transaction) => executor.machine.objection?.(transaction),
       hasLostRecords: store.lost !== undefined && !config.acceptLostHistory,
       secondSession: (signer) => {
         this.#metrics.suspected(signer)
@@ -199,7 +208,7 @@ export class RunningSigner {
         })
       },
       onSnapshotRequest: (peer, request) => this.#snapshotServer.onRequest(peer, request),
-      executed: (batch) => this.#onBatchExecuted(batch),
+      executed: (batch) => executor.queue.add(batch),
       hasWaitingClients: () => this.#executor.waiting.hasWaiters,
       observers: [
         { recordStep: (event, effects) => this.#onStep(event, effects) },
@@ -257,6 +266,8 @@ export class RunningSigner {
         isNeeded: (hasUnknownSigners) => this.#mayNeedLaterSigners(hasUnknownSigners),
       })
     const checkpoints = options.tables.keys.load(() => this.#restore(start))
+    reportCommits(executor, this.#metrics, log)
+    executor.queue.onCommit((executed, _, isReplay) => isReplay || this.#recordDecidingVotes(executed))
     const measured = { folder: config.store, executor, checkpoints, journal: () => current.journal }
     this.#limits = new LimitMonitor(signerLimitMeasures({ ...measured, transport: () => current.transport }), log)
     this.#linkServer = linkUrl && createLinkServer(current)
@@ -326,6 +337,7 @@ export class RunningSigner {
     this.#snapshotServer.stop()
     await this.#stateSync.stop()
     await this.#epoch.stop()
+    await finishExecution(this.#executor)
     await this.#checkpoints?.end()
     if (this.#confirmedSnapshot) await this.#stateLoss.replaceRecords(this.#confirmedSnapshot)
     for (const server of [this.#server, this.#linkServer]) {
@@ -334,7 +346,7 @@ export class RunningSigner {
     }
     await this.#faults.evidence.flushed()
     await this.#sinks.stop()
-    this.#executor.machine.close()
+    await this.#executor.runtime.close()
     await this.#checkpoints?.close()
     await this.#store.close()
     this.removePidFile()
@@ -344,6 +356,7 @@ export class RunningSigner {
   /** Releases the resources of a start that failed half-way. */
   private async cleanUpFailedStart(): Promise<void> {
     this.#api.close()
+    this.#executor.queue.stop()
     await this.#stateSync.stop()
     await this.#epoch.transport.stop()
     this.#server.close()
@@ -436,6 +449,8 @@ export class RunningSigner {
       if (effect.type === 'persist') records++
       if (effect.type === 'persist' && effect.record.type === 'batch')
         this.#executor.waiting.onBatchArrived(effect.record.batch)
+      // The queue may hold batches that are no longer valid. The signer restarts without them.
+      if (effect.type === 'start-over') this.#executor.queue.stop()
       if (effect.type === 'accuse') this.#faults.recordEvidence(effect.evidence)
       if (effect.type === 'suspect') this.#faults.suspect(effect)
     }
@@ -484,12 +499,9 @@ export class RunningSigner {
     return self < 0 || hasLostRecords || (hasUnknownSigners && connected.size + 1 < manifest.quorum)
   }
 
-  #onBatchExecuted(executed: ExecutedBatch): void {
-    const { log } = this.#options
-    const outcomes = applyBatch({ executor: this.#executor, metrics: this.#metrics, log }, executed)
+  #recordDecidingVotes(executed: ExecutedBatch): void {
     const known = this.#epoch.journal.get(executed.batch.id)
     this.#metrics.decided(known && decidingVotes(known))
-    this.#checkpoints?.onBatchApplied(executed, outcomes)
   }
 
   #updateHealth(): void {

@@ -90,7 +90,11 @@ export function openApi(
     timeoutError: (txId, timeoutMs, isDropped) => writes.timeoutError(txId, timeoutMs, isDropped),
     drop: (txIds) => writes.drop(txIds),
     awaitCaughtUp: (keys, limitMs) =>
-      epoch.readBarrier(keys, () => state.executor.reached ?? new ExecutedWatermark(epoch.manifest.epoch), limitMs),
+      epoch.readBarrier(
+        keys,
+        () => state.executor.queue.orderedWatermark ?? new ExecutedWatermark(epoch.manifest.epoch),
+        limitMs,
+      ),
     staleReason: () => staleReason(healthOf(state)),
     evidence: (name) => faults.evidence.read(name),
     metrics: () => metrics.text(),

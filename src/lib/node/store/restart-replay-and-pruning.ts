@@ -176,6 +176,8 @@ export class CheckpointManager {
       areConsumed: options.areTaken,
       clock: () => Date.now() / 1000,
     })
+    executor.queue.attach({ journal: () => signer.journal, failed: options.failed })
+    executor.queue.onCommit((executed, outcomes) => this.#onBatchCommitted(executed, outcomes))
   }
 
   /** Whether the node prunes after the retention period. A cluster may adopt one while it runs. */
@@ -203,6 +205,7 @@ export class CheckpointManager {
    * because decoding all at once would multiply the peak memory use. `stepped` receives the
    * records: it is the signer itself or, in a test cluster, a wrapper that makes the signer
    * Byzantine. `retracts` is false for a peer, whose rollbacks undo no batch that it has applied.
+   * The batches go to the execution queue, which may commit them after this call.
    */
   replay(records: StoredRecords, stepped: Pick<Signer, 'restore'>, retracts = true): void {
     const { signer, executor, restored } = this.options
@@ -220,7 +223,7 @@ export class CheckpointManager {
       this.#records++
       for (const executed of stepped.restore([record])) {
         // Batches that a later record rolls back must not reach the state machine.
-        if (position++ < validCount || !retracts) this.onBatchApplied(executed, executor.execute(executed))
+        if (position++ < validCount || !retracts) executor.queue.add(executed, true)
         restored()
       }
       // A snapshot is useless if a later record rolls the log back.
@@ -237,8 +240,7 @@ export class CheckpointManager {
     if (this.followsRetention) this.#retention.onEpochStarted(this.#records, isReplay)
   }
 
-  /** Called after the state machine has applied a batch. `outcomes` excludes duplicates. */
-  onBatchApplied(executed: ExecutedBatch, outcomes: readonly Outcome[]): void {
+  #onBatchCommitted(executed: ExecutedBatch, outcomes: readonly Outcome[]): void {
     this.#summaries.put(encodeEntry(summarizeBatch(executed, outcomes)))
     if (!this.followsRetention) this.#fastRestart?.onBatchApplied(executed.batch)
     this.#pruning.applied()
