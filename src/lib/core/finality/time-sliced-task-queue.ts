@@ -1,13 +1,18 @@
 /**
  * Runs long computations one after another in slices, so that the signer handles other events in
  * between. A computation that fits into one slice finishes at once if no other is waiting.
+ *
+ * Each slice is followed by a pause in proportion to its duration. With a fixed interval, a slow
+ * signer would run a slice before every message and stop responding.
  */
 import type { Steps } from '../../base/interruptible-computation.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
 const STEPS_PER_SLICE = 12
-/** The time from the start of one slice to the start of the next, in milliseconds. */
-const SLICE_INTERVAL_MS = 15
+/** The pause after a slice, as a multiple of the slice's duration. */
+const PAUSE_FACTOR = 2
+/** The longest pause, in milliseconds. A suspended process can take any time for a slice. */
+const MAX_PAUSE_MS = 2_000
 const TIMER = 'long-computation'
 
 export class ComputationQueue {
@@ -34,7 +39,7 @@ export class ComputationQueue {
   #runSlice(): void {
     const { timers, now } = this.ctx
     // Set the timer first, so that a step that starts another computation only queues it.
-    timers.set(TIMER, now + SLICE_INTERVAL_MS, () => this.#runSlice())
+    timers.set(TIMER, now + 1, () => this.#pauseAfterSlice(now))
     for (let step = 0; step < STEPS_PER_SLICE; step++) {
       const [oldest] = this.#waiting
       if (!oldest) break
@@ -42,5 +47,11 @@ export class ComputationQueue {
       if (steps.next().done && this.#waiting.get(name) === steps) this.#waiting.delete(name)
     }
     if (this.#waiting.size === 0) timers.clear(TIMER)
+  }
+
+  /** The core has no clock, so only the time of the next event shows how long the slice took. */
+  #pauseAfterSlice(startedAt: number): void {
+    const { timers, now } = this.ctx
+    timers.set(TIMER, now + Math.min(PAUSE_FACTOR * (now - startedAt), MAX_PAUSE_MS), () => this.#runSlice())
   }
 }
