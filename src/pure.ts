@@ -90,6 +90,8 @@ export type { Violation } from './lib/simulator/history-of-simulated-run.js'
 export type { Scenario, Topology } from './lib/simulator/scenario.js'
 export { Append } from './lib/state-machines/append-only-log-state-machine.js'
 export type { DocumentChange } from './lib/state-machines/apply-document-change.js'
+export { machineByName } from './lib/state-machines/built-in-machines.js'
+export { inMemory } from './lib/state-machines/in-memory-keyed-machine.js'
 export {
   allPayload,
   createPayload,
@@ -100,6 +102,7 @@ export {
   putPayload,
   updatePayload,
 } from './lib/state-machines/json-document-store.js'
+export type { KeyedState, KeyedStateMachine, KeyRange } from './lib/state-machines/keyed-state-machine.js'
 export { accountKey, Ledger, openPayload, transferPayload } from './lib/state-machines/ledger.js'
 export type { Draft } from './lib/state-machines/parse-operation-payloads.js'
 export type { Position, Receipt, StateMachine } from './lib/state-machines/state-machine.js'

@@ -2,12 +2,21 @@
 import { shorten } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
 import { Append } from './append-only-log-state-machine.js'
+import { InMemoryKeyedMachine } from './in-memory-keyed-machine.js'
 import { Documents } from './json-document-store.js'
+import type { KeyedApplication } from './keyed-application.js'
+import { keyedDocuments } from './keyed-documents.js'
+import { keyedLedger } from './keyed-ledger.js'
 import { Ledger } from './ledger.js'
 import type { StateMachine } from './state-machine.js'
 import { parseMachineName } from './state-machine-versions.js'
 
-const MACHINES: ReadonlyMap<string, () => StateMachine> = new Map<string, () => StateMachine>([
+const KEYED_MACHINES: ReadonlyMap<string, KeyedApplication> = new Map([
+  ['ledger/4', keyedLedger],
+  ['documents/5', keyedDocuments],
+])
+
+const WHOLE_STATE_MACHINES: ReadonlyMap<string, () => StateMachine> = new Map<string, () => StateMachine>([
   ['ledger', () => new Ledger()],
   ['ledger/2', () => new Ledger(2)],
   ['ledger/3', () => new Ledger(3)],
@@ -23,13 +32,20 @@ const MACHINES: ReadonlyMap<string, () => StateMachine> = new Map<string, () => 
 /** The names of the built-in state machines, without version numbers. */
 export const MACHINE_NAMES: readonly string[] = ['ledger', 'documents', 'append']
 
+/** Returns the built-in keyed state machine with this name in a manifest, if there is one. */
+export function keyedBuiltIn(name: string): KeyedApplication | undefined {
+  return KEYED_MACHINES.get(name)
+}
+
 /**
- * Creates an empty built-in state machine from its name in a manifest. Throws `BAD_INPUT` if the
- * name is unknown.
+ * Creates an empty built-in state machine, with its state in memory, from its name in a manifest,
+ * such as `ledger/4`. Throws `BAD_INPUT` if the name is unknown.
  */
 export function machineByName(name: string): StateMachine {
+  const keyed = keyedBuiltIn(name)
+  if (keyed) return new InMemoryKeyedMachine(keyed)
   parseMachineName(name)
-  const make = MACHINES.get(name)
+  const make = WHOLE_STATE_MACHINES.get(name)
   if (!make)
     throw new MusigError(
       'BAD_INPUT',

@@ -4,7 +4,7 @@
  * highest discarded version, does the same for all of them: new documents start above it.
  */
 import { type Codec, checked, fromJson, text } from '../base/codec.js'
-import { applyChange, type DocumentChange, type Entry, entryAt } from './apply-document-change.js'
+import { type Entry, entryAt } from './apply-document-change.js'
 import type { Table } from './key-value-table-with-digest.js'
 import { name } from './parse-operation-payloads.js'
 
@@ -12,7 +12,7 @@ import { name } from './parse-operation-payloads.js'
  * The highest discarded version is stored as a deleted document with this id, which no client can
  * use. The entry is absent until a document has been discarded.
  */
-const DISCARDED = ''
+export const DISCARDED = ''
 
 /** The codec of the ids in a table of documents. */
 export const storedIdCodec: Codec<string> = checked(
@@ -20,25 +20,29 @@ export const storedIdCodec: Codec<string> = checked(
   (id, path) => id === DISCARDED || fromJson(name, id, path),
 )
 
-/** Discards all documents that are deleted, or expired at a Unix time in seconds. */
-export function discardDeleted(documents: Table<Entry>, time: number): void {
-  let highest = 0
-  documents.deleteWhere((stored) => {
-    const { version, text } = entryAt(stored, time)
-    if (text === null) highest = Math.max(highest, version)
+/** Selects the documents that are deleted, or expired at a Unix time in seconds. */
+export class Discarding {
+  #highest = 0
+
+  constructor(private readonly time: number) {}
+
+  /** Whether an entry is discarded. Call this for every entry, including that of `DISCARDED`. */
+  discards(stored: Entry): boolean {
+    const { version, text } = entryAt(stored, this.time)
+    if (text === null) this.#highest = Math.max(this.#highest, version)
     return text === null
-  })
-  if (highest > 0) documents.set(DISCARDED, { version: highest, text: null, expires: null })
+  }
+
+  /** The new entry of `DISCARDED`, or undefined if no document has ever been discarded. */
+  get summary(): Entry | undefined {
+    return this.#highest > 0 ? { version: this.#highest, text: null, expires: null } : undefined
+  }
 }
 
-/** Like `applyChange`, but a document without an entry starts above all discarded versions. */
-export function applyChangeIn(
-  documents: Table<Entry>,
-  change: DocumentChange,
-  before: Entry,
-  time: number,
-): Entry | string {
-  const after = applyChange(change, before, time)
-  if (typeof after === 'string' || after === before || before.version > 0) return after
-  return { ...after, version: after.version + (documents.get(DISCARDED)?.version ?? 0) }
+/** Discards all documents of a table that are deleted, or expired at a Unix time in seconds. */
+export function discardDeleted(documents: Table<Entry>, time: number): void {
+  const discarding = new Discarding(time)
+  documents.deleteWhere((stored) => discarding.discards(stored))
+  const { summary } = discarding
+  if (summary) documents.set(DISCARDED, summary)
 }

@@ -6,6 +6,7 @@
 import type { Entry } from './apply-document-change.js'
 import type { Json } from './deterministic-json.js'
 import type { Table } from './key-value-table-with-digest.js'
+import { type EntryReader, isKeyRange, type QueryReads } from './keyed-application.js'
 
 /** A document in a query result. */
 interface DocumentResult {
@@ -31,37 +32,82 @@ interface Page {
  */
 const PAGE = { documents: 1000, characters: 1024 * 1024, ids: 10_000 }
 
-/** Returns the result of a query, or undefined if the path has no value. */
+/** A query in progress. `reads` holds document ids, not dependency keys. */
+export interface DocumentQuery extends EntryReader<unknown, Entry> {
+  reads: QueryReads
+}
+
+/** The entries that a query has found, by id. */
+type Found = ReadonlyMap<string, Entry>
+
+/** Returns the result of a query on a table, or undefined if the path has no value. */
 export function queryDocuments(documents: Table<Entry>, path: string): unknown {
-  if (path === 'documents') return { count: [...documents.values()].filter(({ text }) => text !== null).length }
+  const { reads, add, finish } = startDocumentQuery(path)
+  for (const id of isKeyRange(reads) ? documents.keysBeginningWith(reads.prefix, reads.after) : reads) {
+    const entry = documents.get(id)
+    if (entry && !add(id, entry)) break
+  }
+  return finish()
+}
+
+export function startDocumentQuery(path: string): DocumentQuery {
+  if (path === 'documents') return startCount()
   const at = path.indexOf(':')
   const [kind, rest] = [path.slice(0, at), path.slice(at + 1)]
   switch (at < 0 ? undefined : kind) {
     case 'doc': {
       // Ids cannot contain commas, so a comma separates several ids.
-      if (rest.includes(','))
-        return listByIds(
-          documents,
-          rest.split(',').filter((id) => id !== ''),
-        )
-      const shown = documentResult(documents, rest)
-      return 'document' in shown ? shown : undefined
+      if (rest.includes(',')) {
+        const ids = rest.split(',').filter((id) => id !== '')
+        return startLookup(ids, (found) => listByIds(found, ids))
+      }
+      return startLookup([rest], (found) => {
+        const shown = documentResult(rest, found.get(rest))
+        return 'document' in shown ? shown : undefined
+      })
     }
     case 'docs': {
-      const [prefix = '', after] = rest.split(',')
-      return listByPrefix(documents, prefix, after)
+      const [prefix = '', after = ''] = rest.split(',')
+      return startListing(prefix, after)
     }
-    case 'version': {
-      const { version, text = null } = documents.get(rest) ?? { version: 0 }
-      return { id: rest, version, exists: text !== null }
-    }
+    case 'version':
+      return startLookup([rest], (found) => {
+        const { version, text = null } = found.get(rest) ?? { version: 0 }
+        return { id: rest, version, exists: text !== null }
+      })
     default:
-      return undefined
+      return startLookup([], () => undefined)
   }
 }
 
-function documentResult(documents: Table<Entry>, id: string): DocumentResult {
-  const { version, text, expires } = documents.get(id) ?? { version: 0, text: null }
+function startCount(): DocumentQuery {
+  let count = 0
+  return {
+    reads: { prefix: '' },
+    add(_id, { text }) {
+      if (text !== null) count++
+      return true
+    },
+    finish: () => ({ count }),
+  }
+}
+
+/** Collects the entries with these ids, as far as one page can show them. */
+function startLookup(ids: readonly string[], answer: (found: Found) => unknown): DocumentQuery {
+  const found = new Map<string, Entry>()
+  let characters = 0
+  return {
+    reads: [...new Set(ids.slice(0, PAGE.documents))],
+    add(id, entry) {
+      found.set(id, entry)
+      characters += entry.text?.length ?? 0
+      return characters <= PAGE.characters
+    },
+    finish: () => answer(found),
+  }
+}
+
+function documentResult(id: string, { version, text, expires }: Entry = { version: 0, text: null }): DocumentResult {
   return {
     id,
     version,
@@ -71,33 +117,36 @@ function documentResult(documents: Table<Entry>, id: string): DocumentResult {
 }
 
 /** Returns the documents with these ids, including entries for missing ones. */
-function listByIds(documents: Table<Entry>, ids: readonly string[]): Page {
+function listByIds(found: Found, ids: readonly string[]): Page {
   const shown: DocumentResult[] = []
   let characters = 0
   for (const id of ids) {
     if (shown.length === PAGE.documents || characters > PAGE.characters)
       return { documents: shown, next: `doc:${ids.slice(shown.length).join()},` }
-    shown.push(documentResult(documents, id))
-    characters += documents.get(id)?.text?.length ?? 0
+    shown.push(documentResult(id, found.get(id)))
+    characters += found.get(id)?.text?.length ?? 0
   }
   return { documents: shown, next: null }
 }
 
-/**
- * Returns the existing documents whose ids start with a prefix, in id order, starting after the id
- * `after`.
- */
-function listByPrefix(documents: Table<Entry>, prefix: string, after?: string): Page {
-  const shown: DocumentResult[] = []
+/** Lists the existing documents whose ids start with a prefix and follow `after`, in id order. */
+function startListing(prefix: string, after: string): DocumentQuery {
+  const page: Page = { documents: [], next: null }
   let [characters, examined, last] = [0, 0, '']
-  for (const id of documents.keysBeginningWith(prefix, after)) {
-    if (shown.length === PAGE.documents || characters > PAGE.characters || examined === PAGE.ids)
-      return { documents: shown, next: `docs:${prefix},${last}` }
-    const text = documents.get(id)?.text ?? null
-    if (text !== null) shown.push(documentResult(documents, id))
-    characters += text?.length ?? 0
-    examined++
-    last = id
+  return {
+    // One more id shows whether there is a next page.
+    reads: { prefix, after, limit: PAGE.ids + 1 },
+    add(id, entry) {
+      if (page.documents.length === PAGE.documents || characters > PAGE.characters || examined === PAGE.ids) {
+        page.next = `docs:${prefix},${last}`
+        return false
+      }
+      if (entry.text !== null) page.documents.push(documentResult(id, entry))
+      characters += entry.text?.length ?? 0
+      examined++
+      last = id
+      return true
+    },
+    finish: () => page,
   }
-  return { documents: shown, next: null }
 }

@@ -100,7 +100,9 @@ export class InMemoryKeyedMachine implements StateMachine {
   replaceEntries(entries: Iterable<StoredEntry>): void {
     const values = new Map<string, string>()
     for (const [key, value] of entries) {
-      const problem = values.has(key) ? `the key “${key}” occurs twice` : validateStoredEntry(key, value)
+      const problem = values.has(key)
+        ? `the key “${key}” occurs twice`
+        : (validateStoredEntry(key, value) ?? this.application.validateEntry?.(key, value))
       if (problem !== undefined) throw new MusigError('BAD_ENCODING', `the state is invalid: ${problem}`)
       values.set(key, value)
     }

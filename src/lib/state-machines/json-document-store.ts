@@ -2,7 +2,7 @@
  * The built-in document store: JSON documents that clients create, update, patch and delete. Each
  * change increments a document's version, and a change may require a specific version. A deleted
  * document keeps its version, so that no version has two contents. Documents have no owner, so any
- * client may change them. `apply-document-change.ts` applies the changes.
+ * client may change them. `apply-document-operation.ts` applies the operations.
  */
 import { fromUtf8 } from '../base/bytes.js'
 import { type Codec, list, nullable, type ObjectCodec, object, oneOf, rejectValue, uint } from '../base/codec.js'
@@ -10,9 +10,10 @@ import { isJson } from '../base/detect-ambiguous-json.js'
 import { MusigError } from '../base/errors.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import type { Transaction } from '../core/model/transaction.js'
-import { type DocumentChange, type Entry, entryAt, entryCodecV1, expiringEntryCodec } from './apply-document-change.js'
+import { type DocumentChange, type Entry, entryCodecV1, expiringEntryCodec } from './apply-document-change.js'
+import { applyDocumentOperation, type DocumentOperation } from './apply-document-operation.js'
 import type { Json } from './deterministic-json.js'
-import { applyChangeIn, discardDeleted, storedIdCodec } from './discard-deleted-documents.js'
+import { discardDeleted, storedIdCodec } from './discard-deleted-documents.js'
 import { queryDocuments } from './document-queries.js'
 import { declareWholeState, Table } from './key-value-table-with-digest.js'
 import { EMPTY_RECEIPT, hasEmptyTransactions, isEmptyTransaction } from './no-op-transaction.js'
@@ -131,7 +132,7 @@ function checkGuards(fields: object): object {
 }
 
 /** The admission check: rejects inexact numbers, and guards that execution would ignore. */
-function checkAdmission(transaction: Transaction): string | undefined {
+export function checkAdmission(transaction: Transaction): string | undefined {
   const text = fromUtf8(transaction.payload) ?? ''
   // Most payloads contain no null and need not be parsed again.
   const ignored = text.includes('null') && isJson(text) ? findIgnoredGuard(JSON.parse(text)) : undefined
@@ -211,7 +212,7 @@ export function documentsDraft(fields: object, version?: number): Draft {
 }
 
 /**
- * The `documents` state machine. Its queries are:
+ * The `documents` state machine up to version 4; `machineByName` creates any version. Its queries:
  * - `doc:ID`: `{id, version, document}`, with `expires` if the document expires;
  * - `doc:ID,ID,…` and `docs:PREFIX`: `{documents, next}` from one consistent state, where `next` is
  *   the path of the next page or null;
@@ -254,14 +255,7 @@ export class Documents implements StateMachine {
     if (this.#hasEmptyTransactions && isEmptyTransaction(transaction)) return EMPTY_RECEIPT
     const read = this.#read(transaction)
     if (typeof read === 'string') return { ok: false, reason: read }
-    const { operation } = read
-    const time = position?.time ?? 0
-    if (operation.op === 'all') return this.#changeAll(operation.changes, time)
-    const { id } = operation
-    const entry = applyChangeIn(this.#documents, operation, entryAt(this.#documents.get(id), time), time)
-    if (typeof entry === 'string') return { ok: false, reason: entry }
-    this.#documents.set(id, entry)
-    return { ok: true, result: receiptEntry(id, entry) }
+    return applyDocumentOperation(this.#documents, read.operation, position?.time ?? 0)
   }
 
   /**
@@ -304,28 +298,12 @@ export class Documents implements StateMachine {
     this.#documents.restoreParts(parts)
   }
 
-  #read(transaction: Transaction): { operation: Operation } | string {
-    return this.#isVersion1
-      ? operationOf(operations, keysOf, transaction)
-      : operationOf(newOperations, keysOf, transaction)
-  }
-
-  /** Applies the changes in order, or none of them if one fails. */
-  #changeAll(changes: readonly DocumentChange[], time: number): Receipt {
-    const after = new Map<string, Entry>()
-    for (const change of changes) {
-      const { id } = change
-      const before = after.get(id) ?? entryAt(this.#documents.get(id), time)
-      const entry = applyChangeIn(this.#documents, change, before, time)
-      if (typeof entry === 'string') return { ok: false, reason: entry }
-      if (entry !== before) after.set(id, entry)
-    }
-    for (const [id, entry] of after) this.#documents.set(id, entry)
-    return { ok: true, result: { documents: [...after].map(([id, entry]) => receiptEntry(id, entry)) } }
+  #read(transaction: Transaction): { operation: DocumentOperation } | string {
+    return this.#isVersion1 ? operationOf(operations, keysOf, transaction) : readDocumentOperation(transaction)
   }
 }
 
-/** Describes a changed document for a receipt. */
-function receiptEntry(id: string, { version, expires }: Entry): object {
-  return typeof expires === 'number' ? { id, version, expires } : { id, version }
+/** Parses a transaction's operation, from version 2 on. Returns the reason if it is invalid. */
+export function readDocumentOperation(transaction: Transaction): { operation: DocumentOperation } | string {
+  return operationOf(newOperations, keysOf, transaction)
 }

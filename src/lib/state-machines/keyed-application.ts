@@ -11,9 +11,9 @@ import type { Position } from './state-machine.js'
 export type QueryReads = readonly string[] | KeyRange
 
 /** Computes a result from entries that it receives one by one, so they need not fit in memory. */
-export interface EntryReader<Result> {
+export interface EntryReader<Result, Value = string> {
   /** Receives the next entry. Returns false if the result needs no further entries. */
-  add(key: string, value: string): boolean
+  add(key: string, value: Value): boolean
   finish(): Result
 }
 
@@ -41,6 +41,8 @@ export interface KeyedApplication {
    * otherwise valid transaction from a client, or undefined.
    */
   objection?(transaction: Transaction): string | undefined
+  /** Returns why a built-in state machine cannot use an imported entry, or undefined. */
+  validateEntry?(key: string, value: string): string | undefined
   /**
    * Starts the garbage collection of a built-in state machine, with a cut-off time in Unix seconds.
    * The reader receives all entries, while no transaction runs, and returns the writes to make.

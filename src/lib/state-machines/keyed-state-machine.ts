@@ -39,7 +39,10 @@ export interface KeyedStateMachine {
    * that key, and `PREFIX*` reads a range.
    */
   keysOf?(path: string): readonly string[] | KeyRange | undefined
-  /** Shapes the answer to a query from the values that exist among the keys of its path. */
+  /**
+   * Shapes the answer to a query from the values that exist among the keys of its path. It is
+   * called for the paths for which `keysOf` returns keys, or for all paths without `keysOf`.
+   */
   query?(path: string, values: ReadonlyMap<string, Json>): unknown
   /** At an upgrade to this version, returns the entries that replace one entry of the old state. */
   migrate?(key: string, value: Json): Iterable<readonly [string, Json]>

@@ -37,6 +37,11 @@ type Operation = OperationOf<typeof operations>
 
 const account = object({ owner: bytes(32), balance: uint() })
 
+export type Account = Decoded<typeof account>
+
+/** The accounts by name. An account from `change` may be modified in place. */
+export type Accounts = Pick<Table<Account>, 'get' | 'change' | 'set'>
+
 /** Returns the dependency key of an account, which is also its query path. */
 export function accountKey(accountName: string): string {
   return `acct:${accountName}`
@@ -73,8 +78,8 @@ export function ledgerDraft(fields: object): Draft {
 }
 
 /**
- * The `ledger` state machine. The query `acct:NAME` returns `{account, owner, balance}`, and
- * `accounts` returns `{count, sum}`.
+ * The `ledger` state machine up to version 3. The query `acct:NAME` returns `{account, owner,
+ * balance}`, and `accounts` returns `{count, sum}`. `machineByName` creates any version.
  */
 export class Ledger implements StateMachine {
   /**
@@ -82,7 +87,7 @@ export class Ledger implements StateMachine {
    * a client, or undefined.
    */
   readonly objection: (transaction: Transaction) => string | undefined = checkExactNumbers
-  readonly #accounts: Table<Decoded<typeof account>>
+  readonly #accounts: Table<Account>
   readonly #hasEmptyTransactions: boolean
 
   /**
@@ -98,16 +103,12 @@ export class Ledger implements StateMachine {
 
   check(transaction: Transaction): string | undefined {
     if (this.#hasEmptyTransactions && isEmptyTransaction(transaction)) return undefined
-    const read = this.#read(transaction)
-    return typeof read === 'string' ? read : undefined
+    return checkLedgerOperation(transaction)
   }
 
   apply(transaction: Transaction): Receipt {
     if (this.#hasEmptyTransactions && isEmptyTransaction(transaction)) return EMPTY_RECEIPT
-    const read = this.#read(transaction)
-    if (typeof read === 'string') return { ok: false, reason: read }
-    const { operation, client } = read
-    return operation.op === 'open' ? this.#open(operation, client) : this.#transfer(operation, client)
+    return applyLedgerOperation(this.#accounts, transaction)
   }
 
   query(path: string): unknown {
@@ -118,7 +119,7 @@ export class Ledger implements StateMachine {
     if (!path.startsWith('acct:')) return undefined
     const accountName = path.slice('acct:'.length)
     const found = this.#accounts.get(accountName)
-    return found && { account: accountName, owner: toHex(found.owner), balance: found.balance }
+    return found && describeAccount(accountName, found)
   }
 
   keysOf(path: string): string[] | undefined {
@@ -144,36 +145,63 @@ export class Ledger implements StateMachine {
   restoreParts(parts: Iterable<Uint8Array>): void {
     this.#accounts.restoreParts(parts)
   }
+}
 
-  #read(transaction: Transaction): { operation: Operation; client: Uint8Array } | string {
-    const read = operationOf(operations, keysOf, transaction)
-    if (typeof read === 'string') return read
-    const { operation } = read
-    const { client } = transaction
-    if (client === null) return `${operation.op} needs a client key and its signature`
-    if (operation.op === 'transfer' && operation.from === operation.to) return 'a transfer from an account to itself'
-    return { operation, client }
-  }
+/** Returns why a transaction is not a valid ledger operation, or undefined. */
+export function checkLedgerOperation(transaction: Transaction): string | undefined {
+  const read = readOperation(transaction)
+  return typeof read === 'string' ? read : undefined
+}
 
-  #open({ account: accountName, amount }: Operation & { op: 'open' }, client: Uint8Array): Receipt {
-    if (this.#accounts.get(accountName)) return { ok: false, reason: `account ${accountName} exists already` }
-    // The owner's key is copied, because other code may hold the original bytes.
-    this.#accounts.set(accountName, { owner: client.slice(), balance: amount })
-    return { ok: true, result: { account: accountName, balance: amount } }
-  }
+/** Executes a ledger operation. All versions of the ledger share these rules and receipts. */
+export function applyLedgerOperation(accounts: Accounts, transaction: Transaction): Receipt {
+  const read = readOperation(transaction)
+  if (typeof read === 'string') return { ok: false, reason: read }
+  const { operation, client } = read
+  return operation.op === 'open' ? open(accounts, operation, client) : transfer(accounts, operation, client)
+}
 
-  #transfer({ from, to, amount }: Operation & { op: 'transfer' }, client: Uint8Array): Receipt {
-    const source = this.#accounts.change(from)
-    const target = this.#accounts.change(to)
-    if (!source) return { ok: false, reason: `there is no account ${from}` }
-    if (!equalBytes(source.owner, client)) return { ok: false, reason: `account ${from} belongs to another client` }
-    if (!target) return { ok: false, reason: `there is no account ${to}` }
-    if (source.balance < amount)
-      return { ok: false, reason: `account ${from} holds ${source.balance}, less than ${amount}` }
-    if (!Number.isSafeInteger(target.balance + amount))
-      return { ok: false, reason: `account ${to} cannot hold that much` }
-    source.balance -= amount
-    target.balance += amount
-    return { ok: true, result: { balances: { [from]: source.balance, [to]: target.balance } } }
-  }
+/** Returns the answer to the query `acct:NAME`. */
+export function describeAccount(accountName: string, { owner, balance }: Account): object {
+  return { account: accountName, owner: toHex(owner), balance }
+}
+
+function readOperation(transaction: Transaction): { operation: Operation; client: Uint8Array } | string {
+  const read = operationOf(operations, keysOf, transaction)
+  if (typeof read === 'string') return read
+  const { operation } = read
+  const { client } = transaction
+  if (client === null) return `${operation.op} needs a client key and its signature`
+  if (operation.op === 'transfer' && operation.from === operation.to) return 'a transfer from an account to itself'
+  return { operation, client }
+}
+
+function open(
+  accounts: Accounts,
+  { account: accountName, amount }: Operation & { op: 'open' },
+  client: Uint8Array,
+): Receipt {
+  if (accounts.get(accountName)) return { ok: false, reason: `account ${accountName} exists already` }
+  // The owner's key is copied, because other code may hold the original bytes.
+  accounts.set(accountName, { owner: client.slice(), balance: amount })
+  return { ok: true, result: { account: accountName, balance: amount } }
+}
+
+function transfer(
+  accounts: Accounts,
+  { from, to, amount }: Operation & { op: 'transfer' },
+  client: Uint8Array,
+): Receipt {
+  const source = accounts.change(from)
+  const target = accounts.change(to)
+  if (!source) return { ok: false, reason: `there is no account ${from}` }
+  if (!equalBytes(source.owner, client)) return { ok: false, reason: `account ${from} belongs to another client` }
+  if (!target) return { ok: false, reason: `there is no account ${to}` }
+  if (source.balance < amount)
+    return { ok: false, reason: `account ${from} holds ${source.balance}, less than ${amount}` }
+  if (!Number.isSafeInteger(target.balance + amount))
+    return { ok: false, reason: `account ${to} cannot hold that much` }
+  source.balance -= amount
+  target.balance += amount
+  return { ok: true, result: { balances: { [from]: source.balance, [to]: target.balance } } }
 }

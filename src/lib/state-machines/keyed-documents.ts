@@ -1,0 +1,90 @@
+/**
+ * The document store as a keyed state machine, from version 5 on. The key `doc:ID` has the value
+ * `{"document":JSON,"expires":TIME,"version":N}`, where `expires` may be null and a deleted
+ * document lacks `document`. `json-document-store.ts` has the operations.
+ */
+import { fromJson } from '../base/codec.js'
+import { type Entry, expiringEntryCodec } from './apply-document-change.js'
+import { applyDocumentOperation, type DocumentEntries } from './apply-document-operation.js'
+import { DISCARDED, Discarding } from './discard-deleted-documents.js'
+import { startDocumentQuery } from './document-queries.js'
+import { checkAdmission, documentKey, readDocumentOperation } from './json-document-store.js'
+import { failedResult, isKeyRange, type KeyedApplication, NO_WRITES } from './keyed-application.js'
+import type { StoredValue } from './keyed-state-machine.js'
+import { EMPTY_RECEIPT, isEmptyTransaction } from './no-op-transaction.js'
+
+const PREFIX = documentKey('')
+const DOCUMENT_FIELD = '{"document":'
+
+export const keyedDocuments: KeyedApplication = {
+  check(transaction) {
+    const parsed = isEmptyTransaction(transaction) ? undefined : readDocumentOperation(transaction)
+    return typeof parsed === 'string' ? parsed : undefined
+  },
+  objection: checkAdmission,
+
+  apply(transaction, { time = 0 }, read) {
+    if (isEmptyTransaction(transaction)) return { receipt: EMPTY_RECEIPT, writes: NO_WRITES }
+    const parsed = readDocumentOperation(transaction)
+    if (typeof parsed === 'string') return failedResult(parsed)
+    const writes = new Map<string, string>()
+    const documents: DocumentEntries = {
+      get(id) {
+        const stored = read(documentKey(id))
+        return stored === undefined ? undefined : decodeEntry(stored)
+      },
+      set: (id, entry) => writes.set(documentKey(id), encodeEntry(entry)),
+    }
+    return { receipt: applyDocumentOperation(documents, parsed.operation, time), writes }
+  },
+
+  keysOf(path) {
+    const { reads } = startDocumentQuery(path)
+    if (!isKeyRange(reads)) return reads.map(documentKey)
+    return { ...reads, prefix: documentKey(reads.prefix), after: documentKey(reads.after ?? '') }
+  },
+
+  startQuery(path) {
+    const { add, finish } = startDocumentQuery(path)
+    return { add: (key, value) => add(key.slice(PREFIX.length), decodeEntry(value)), finish }
+  },
+
+  startGarbageCollection(time) {
+    const discarding = new Discarding(time)
+    const writes = new Map<string, StoredValue>()
+    return {
+      add(key, value) {
+        if (discarding.discards(decodeEntry(value))) writes.set(key, undefined)
+        return true
+      },
+      finish() {
+        const { summary } = discarding
+        return summary ? writes.set(documentKey(DISCARDED), encodeEntry(summary)) : writes
+      },
+    }
+  },
+
+  validateEntry: (key, value) =>
+    key.startsWith(PREFIX) && isEntry(value)
+      ? undefined
+      : `the value of “${key}” is not an entry of the document store`,
+}
+
+function encodeEntry({ text, expires = null, version }: Entry): string {
+  return `${text === null ? '{' : `${DOCUMENT_FIELD}${text},`}"expires":${expires},"version":${version}}`
+}
+
+/** Decodes an entry without parsing its document, which most changes only replace. */
+function decodeEntry(stored: string): Entry {
+  const at = stored.lastIndexOf('"expires":')
+  const { expires, version } = JSON.parse(`{${stored.slice(at)}`)
+  return { version, text: at === 1 ? null : stored.slice(DOCUMENT_FIELD.length, at - 1), expires }
+}
+
+function isEntry(stored: string): boolean {
+  try {
+    return encodeEntry(fromJson(expiringEntryCodec, decodeEntry(stored), 'entry')) === stored
+  } catch {
+    return false
+  }
+}
