@@ -39,6 +39,8 @@ export default class StateExport extends MusigCommand {
         digest === null ? 'no response' : digest === result.digest ? 'the same' : 'another',
       ]),
     )
+    if (!result.source.isCurrent)
+      this.warn('the export may lack recent transactions: the node is halted, behind, or reaches too few signers')
     if (!result.isDigestVerified)
       this.warn(
         `only the state machine can verify the digest of its snapshot; run: musig verify state ${shellWord(result.file)} --machine FILE`,

@@ -8,6 +8,7 @@ import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
+import { captureCommittedState } from '../execution/capture-committed-state.js'
 import { formatWatermark } from '../execution/session-token-format.js'
 import { isLinkTarget } from '../links/accept-incoming-connections.js'
 import { capabilityHeaders } from '../supported-api-features.js'
@@ -54,7 +55,14 @@ export class Api {
   constructor(private readonly options: ApiOptions) {
     this.#reads = new ReadConsistency(options.state.executor, options.awaitCaughtUp)
     this.#digests = new StatusDigests(options.state)
-    this.#exports = new StateExports(options.state, (request) => options.authenticator.checkExport?.(request))
+    this.#exports = new StateExports({
+      authorize: (request) => options.authenticator.checkExport?.(request),
+      capture: async () => {
+        const isCurrent = await this.#reads.awaitCommitted(null, API_LIMITS.exportCatchUpMs)
+        return captureCommittedState(options.state.executor, options.state.manifest, isCurrent)
+      },
+      stallMs: API_LIMITS.exportStallMs,
+    })
     this.#waits = new ExecutionWaits(options)
     this.#revocations = new Revocations((request) => options.authenticator.recheck?.(request))
     this.#subscribers = new SubscriptionServer({

@@ -39,6 +39,8 @@ export const API_LIMITS = {
   resumeMs: 3_000,
   /** The number of state exports that a node serves at once. */
   exports: 2,
+  /** How long a node tries to catch up before an export. */
+  exportCatchUpMs: 2_000,
   /** How long a node waits for the reader of an export to accept more of it. */
   exportStallMs: 60_000,
 } as const

@@ -6,14 +6,21 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
-import { captureCommittedState } from '../execution/capture-committed-state.js'
+import type { CapturedState } from '../execution/capture-committed-state.js'
 import { encodeExport } from '../execution/state-export-format.js'
 import { API_LIMITS, PARTS_TYPE } from './request-validation.js'
-import type { NodeState } from './response-builders.js'
 
 /** A response that writes itself. */
 export interface ExportResponse {
   send(response: ServerResponse): Promise<void>
+}
+
+interface StateExportsOptions {
+  /** Throws if a request may not export the state. */
+  authorize: (request: IncomingMessage) => void
+  capture: () => Promise<CapturedState>
+  /** How long a client may accept no data, in milliseconds. */
+  stallMs: number
 }
 
 const HEADERS = { 'content-type': PARTS_TYPE, 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' }
@@ -21,15 +28,10 @@ const HEADERS = { 'content-type': PARTS_TYPE, 'cache-control': 'no-store', 'x-co
 export class StateExports {
   readonly #responses = new Set<ServerResponse>()
 
-  /** `authorize` throws if a request may not export the state. */
-  constructor(
-    private readonly state: Pick<NodeState, 'manifest' | 'executor'>,
-    private readonly authorize: (request: IncomingMessage) => void,
-    private readonly stallMs: number = API_LIMITS.exportStallMs,
-  ) {}
+  constructor(private readonly options: StateExportsOptions) {}
 
   respondTo(request: IncomingMessage): ExportResponse {
-    this.authorize(request)
+    this.options.authorize(request)
     if (request.method === 'HEAD') return { send: async (response) => void response.writeHead(200, HEADERS).end() }
     return { send: (response) => this.#send(response) }
   }
@@ -47,7 +49,7 @@ export class StateExports {
       )
     this.#responses.add(response)
     try {
-      const state = await captureCommittedState(this.state.executor, this.state.manifest)
+      const state = await this.options.capture()
       try {
         await this.#stream(encodeExport(state), response)
       } finally {
@@ -74,7 +76,7 @@ export class StateExports {
   /** Resolves when the response accepts more data or is closed. */
   #drained(response: ServerResponse): Promise<void> {
     return new Promise((resolve) => {
-      const timer = setTimeout(() => response.destroy(), this.stallMs)
+      const timer = setTimeout(() => response.destroy(), this.options.stallMs)
       const done = () => {
         clearTimeout(timer)
         response.off('drain', done).off('close', done)

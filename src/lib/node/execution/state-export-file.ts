@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { invariant, MusigError, reasonOf } from '../../base/errors.js'
 import { systemCode, writePrivateFile } from '../system/files-with-owner-only-permissions.js'
-import { type ExportedState, type ExportTrailer, encodeExport } from './state-export-format.js'
+import { type ExportedState, type ExportHeader, type ExportTrailer, encodeExport } from './state-export-format.js'
 import { readExport } from './state-export-reader.js'
 
 /**
@@ -13,7 +13,7 @@ import { readExport } from './state-export-reader.js'
 export async function withExportFile<T>(
   file: string,
   use: (state: ExportedState) => Promise<T>,
-  onEnd?: (trailer: ExportTrailer) => void,
+  onEnd?: (trailer: ExportTrailer, header: ExportHeader) => void,
 ): Promise<T> {
   const chunks = chunksOf(file)
   try {

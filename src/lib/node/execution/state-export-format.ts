@@ -5,7 +5,7 @@
  */
 import { createHash } from 'node:crypto'
 import type { Id } from '../../base/bytes.js'
-import { id, object, oneOf, text, toJson, uint } from '../../base/codec.js'
+import { bool, id, object, oneOf, text, toJson, uint } from '../../base/codec.js'
 import type { StoredEntry } from '../../state-machines/keyed-state-machine.js'
 
 /** The name and the version of the format, with which every header begins. */
@@ -30,8 +30,11 @@ export interface ExportHeader {
   machine: string
   /** The state's digest, which a node's status reports as `machineDigest`. */
   digest: Id
-  /** Where the state comes from, and how much the node had executed. Nothing verifies this. */
-  source: { cluster: string; clusterId: Id; epoch: number; batches: number; transactions: number }
+  /**
+   * Where the state comes from, and how much the node had executed. `isCurrent` means that the
+   * state includes everything that was committed before the request. Nothing verifies these fields.
+   */
+  source: { cluster: string; clusterId: Id; epoch: number; batches: number; transactions: number; isCurrent: boolean }
 }
 
 /**
@@ -56,7 +59,14 @@ export const headerCodec = object({
   machine: text(128, 1),
   content: oneOf(['entries', 'snapshot']),
   digest: id,
-  source: object({ cluster: text(64, 1), clusterId: id, epoch: uint(), batches: uint(), transactions: uint() }),
+  source: object({
+    cluster: text(64, 1),
+    clusterId: id,
+    epoch: uint(),
+    batches: uint(),
+    transactions: uint(),
+    isCurrent: bool,
+  }),
 })
 
 /** The codec of a trailer. */

@@ -17,6 +17,7 @@ import {
   EXPORT_FORMAT,
   EXPORT_LIMITS,
   type ExportedState,
+  type ExportHeader,
   type ExportTrailer,
   headerCodec,
   trailerCodec,
@@ -36,7 +37,7 @@ type Fields = Record<string, unknown>
 export async function readExport(
   chunks: AsyncIterable<Uint8Array>,
   what: string,
-  onEnd?: (trailer: ExportTrailer) => void,
+  onEnd?: (trailer: ExportTrailer, header: ExportHeader) => void,
 ): Promise<ExportedState> {
   const groups = readLines(chunks, what, EXPORT_LIMITS.lineLength)
   const first = await groups.next()
@@ -52,7 +53,7 @@ export async function readExport(
     readContent(remaining(), what, parse, (trailer) => {
       checkTrailer(trailer, checksum.end(), what)
       if (type === 'entries') checkDigest(header.digest, toHex(digest.digest()), what)
-      onEnd?.(trailer)
+      onEnd?.(trailer, header)
     })
   if (type === 'entries') return { header, type, entries: content(entryParser(checksum, digest)) }
   const parts: Uint8Array[] = []

@@ -11,13 +11,15 @@ import { SigningThread } from '../keys/signing-thread.js'
 import { LocalLinks } from '../links/in-process-links.js'
 import type { Discovered } from '../peer/signer-discovery.js'
 import { ManifestCache } from '../process/manifest-cache.js'
-import { NodeSupervisor } from '../process/node-supervisor.js'
+import { type Incarnation, NodeSupervisor } from '../process/node-supervisor.js'
 import { type ProcessContext, type ProcessOptions, runNodes } from '../process/process-lifecycle.js'
 import { SharedTables } from '../store/id-tables-shared-within-process.js'
+import { lacksGenesisState } from '../store/load-genesis-state.js'
 import { ByzantineSigners } from './make-test-signers-byzantine.js'
 import { RunningSigner } from './running-signer.js'
-import type { IoFactories } from './running-signer-options.js'
+import type { IoFactories, RunningSignerOptions } from './running-signer-options.js'
 import { type LoadedConfig, loadConfig, MOVE_OUT_SIGNAL, type SignerConfig } from './signer-config.js'
+import { startWithoutGenesisState } from './start-without-genesis-state.js'
 
 export interface RunSignersOptions extends ProcessOptions {
   signers: readonly SignerConfig[]
@@ -98,7 +100,7 @@ async function startAll(
     const discovered: Discovered = {}
     const supervisor = new NodeSupervisor({
       start: async ({ isFirst, startsOver }) =>
-        RunningSigner.start({
+        startIncarnation({
           // The flag applies only to the first incarnation, because after that the loss has been
           // accepted.
           config: { ...config, acceptLostHistory: isFirst && config.acceptLostHistory },
@@ -120,6 +122,13 @@ async function startAll(
     hostedSigners.push({ config, supervisor, local })
   }
   return hostedSigners
+}
+
+function startIncarnation(options: RunningSignerOptions): Promise<Incarnation> {
+  const { config } = options
+  return config.acceptLostHistory && lacksGenesisState(config)
+    ? startWithoutGenesisState(options)
+    : RunningSigner.start(options)
 }
 
 /** Creates the registry of in-process links for each cluster. */

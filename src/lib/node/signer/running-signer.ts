@@ -44,6 +44,7 @@ import { finishExecution, finishReplay, reportCommits } from '../process/supervi
 import { Sinks } from '../sinks/sink-manager.js'
 import { AppendOnlyFile } from '../store/append-only-file.js'
 import { openStore, type SignerStore } from '../store/leveldb-record-store.js'
+import { loadGenesisState } from '../store/load-genesis-state.js'
 import { restoreHeads, restoreProgressLogger } from '../store/report-progress-during-restore.js'
 import { CheckpointManager, readStartupState, type StartupState } from '../store/restart-replay-and-pruning.js'
 import { diskUsageOf } from '../store/store-folder.js'
@@ -137,6 +138,7 @@ export class RunningSigner {
       // A Byzantine signer uses no checkpoints, because its records may differ from its state.
       const usesCheckpoints = config.snapshotEvery === 0 && !config.lie && isCheckpointable(runtime.machine)
       start = await readStartupState(store, usesCheckpoints, options.version, log)
+      await loadGenesisState(config, runtime, start.checkpoint, log)
       const batches =
         config.sinks.length > 0 ? executedBatchesIn(() => (running as RunningSigner).#epoch.journal) : undefined
       const executor = new Executor(runtime, {

@@ -1,0 +1,54 @@
+/**
+ * The first incarnation of a signer that has neither records nor its cluster's genesis state. It
+ * could execute no batch, so it only fetches a snapshot (protocol/execution.md, *Genesis state*).
+ * The next incarnation starts from that snapshot, and recovers like any signer that lost its store.
+ */
+import { decodeRecord, encodeRecord, recordCodec } from '../../core/model/write-ahead-log-records.js'
+import type { Incarnation } from '../process/node-supervisor.js'
+import { openStore } from '../store/leveldb-record-store.js'
+import { missingGenesisState } from '../store/load-genesis-state.js'
+import type { RunningSignerOptions } from './running-signer-options.js'
+import { type ConfirmedSnapshot, SignerStateSync } from './signer-state-sync.js'
+
+/**
+ * Starts the state sync. The operator must have accepted the loss of the records. Throws
+ * `NOT_FOUND` if the store has records, which a snapshot must not replace.
+ */
+export async function startWithoutGenesisState(options: RunningSignerOptions): Promise<Incarnation> {
+  const { config, log, restart, failed } = options
+  const { clusterId } = config.manifest
+  const codec = recordCodec(clusterId)
+  const loss = encodeRecord(codec, { type: 'loss' })
+  const identity = { clusterId, publicKey: config.key.publicKey }
+  const store = await openStore(config.store, identity, { rollbackFile: config.history, onDamage: failed })
+  try {
+    for (const record of await store.read())
+      if (decodeRecord(codec, record).type !== 'loss') throw missingGenesisState(config)
+    await store.append([loss])
+    store.acceptLoss()
+  } catch (error) {
+    await store.close()
+    throw error
+  }
+  log.warn({ file: config.genesisFile }, 'the genesis state is missing, so this signer first fetches a snapshot')
+  let snapshot: ConfirmedSnapshot | undefined
+  const confirmed = (found: ConfirmedSnapshot) => {
+    snapshot = found
+    restart()
+  }
+  const stateSync = new SignerStateSync({ ...options, isNeeded: () => true, confirmed })
+  stateSync.schedule()
+  return {
+    removePidFile: () => {},
+    async stop() {
+      await stateSync.stop()
+      if (snapshot) {
+        // The record of the accepted loss must follow the snapshot, which replaces all before it.
+        const records = store.written
+        await store.append([loss])
+        await store.installSnapshot(records, snapshot.makeBase(records))
+      }
+      await store.close()
+    },
+  }
+}
