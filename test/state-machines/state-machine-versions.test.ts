@@ -27,9 +27,9 @@ test('new clusters get the newest state machine version, and a name without a nu
 
 test('a signer rejects an unknown state machine version', () => {
   for (const name of [
-    'documents/5',
+    'documents/6',
     'documents/1',
-    'ledger/4',
+    'ledger/5',
     'append/4',
     `${DIGEST}/4`,
     `${DIGEST}/99999999999999999999`,
@@ -38,7 +38,7 @@ test('a signer rejects an unknown state machine version', () => {
       () => parseMachineName(name),
       /the manifest requires version \d+ of the state machine .*, which this release of musig does not have/,
     )
-  assert.throws(() => machineByName('documents/5'), /version 5/)
+  assert.throws(() => machineByName('documents/6'), /version 6/)
 })
 
 test('a new cluster can be given an earlier version, under the name that earlier releases know', () => {
@@ -49,7 +49,7 @@ test('a new cluster can be given an earlier version, under the name that earlier
     'append',
     'ledger/2',
   ])
-  assert.equal(['ledger', 'ledger/0', 'ledger/4', 'ledger/01', 'dist/1'].filter(isBuiltInVersion), [])
+  assert.equal(['ledger', 'ledger/0', 'ledger/5', 'ledger/01', 'dist/1'].filter(isBuiltInVersion), [])
 })
 
 test('keyed files and upgraded files have names of their own, and their check is outside consensus', () => {
@@ -58,6 +58,12 @@ test('keyed files and upgraded files have names of their own, and their check is
   assert.equal(names.map(hasCheckInConsensus), [true, true, false, false, true])
   assert.equal(names.map(upgradeName), [`${DIGEST}/3`, `${DIGEST}/3`, `${DIGEST}/3`, `${DIGEST}/keyed`, 'ledger/3'])
   assert.is(parseMachineName(`${DIGEST}/keyed`).machine, DIGEST)
+})
+
+test('the newest ledger and document store are keyed, and keep their check in consensus', () => {
+  const names = ['ledger/4', 'documents/5']
+  for (const holds of [isKeyedMachine, hasCheckInConsensus, isBuiltInVersion]) assert.equal(names.filter(holds), names)
+  assert.equal(['documents/4', 'append/3'].filter(isKeyedMachine), [])
 })
 
 test.run()

@@ -17,6 +17,11 @@ const NEWEST_BUILT_IN: ReadonlyMap<string, number> = new Map([
   ['documents', 4],
   ['append', 3],
 ])
+/** The first version of each built-in state machine that is keyed. */
+const FIRST_KEYED: ReadonlyMap<string, number> = new Map([
+  ['ledger', 4],
+  ['documents', 5],
+])
 /** The first version of each built-in state machine whose digest is incremental. */
 const FIRST_INCREMENTAL: ReadonlyMap<string, number> = new Map([
   ['ledger', 3],
@@ -54,6 +59,7 @@ export function parseMachineName(name: string): MachineName {
   const [, machine, digits] = /^(sha256:[0-9a-f]+|[a-z]+)\/(\d+)$/.exec(name) ?? []
   if (machine === undefined) return { machine: name, version: 1 }
   const version = Number(digits)
+  if (version === FIRST_KEYED.get(machine)) return { machine, version, isKeyed: true }
   const known = isMachineFile(machine) ? CHECKED_AT_EXECUTION : newestVersion(machine)
   if (version > 1 && version <= known) return { machine, version }
   throw new MusigError(
@@ -99,7 +105,7 @@ export function hasCheckInConsensus(name: string): boolean {
 /** Whether a name is a built-in state machine with a known version, as in `ledger/1`. */
 export function isBuiltInVersion(name: string): boolean {
   const [, machine = '', digits] = /^([a-z]+)\/([1-9]\d*)$/.exec(name) ?? []
-  return Number(digits) <= (NEWEST_BUILT_IN.get(machine) ?? 0)
+  return Number(digits) <= (FIRST_KEYED.get(machine) ?? NEWEST_BUILT_IN.get(machine) ?? 0)
 }
 
 /** Whether the cost of this version's digest depends on the changes rather than on the state. */
