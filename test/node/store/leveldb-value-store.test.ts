@@ -10,9 +10,8 @@ import { compareText, utf8 } from '../../../src/lib/base/bytes.js'
 import type { MusigError } from '../../../src/lib/base/errors.js'
 import { sha256Id } from '../../../src/lib/base/hash.js'
 import { finishSteps } from '../../../src/lib/base/interruptible-computation.js'
-import type { ValueView } from '../../../src/lib/node/execution/value-store.js'
+import type { ValuePoint, ValueView } from '../../../src/lib/node/execution/value-store.js'
 import { LevelValueStore } from '../../../src/lib/node/store/leveldb-value-store.js'
-import type { ValuePoint } from '../../../src/lib/node/store/value-store-format.js'
 import { digestOfEntries } from '../../../src/lib/state-machines/keyed-state-digest.js'
 import type { KeyRange, StoredEntry, StoredValue } from '../../../src/lib/state-machines/keyed-state-machine.js'
 import { encodeEntries } from '../../../src/lib/state-machines/keyed-state-snapshot.js'
@@ -92,7 +91,7 @@ test('commits, replacements, checkpoints, restarts and rollbacks agree with a mo
           await store.replace([step.replacement], batch)
           batches.push({ ...batch, receipts: [], values: new Map(step.replacement) })
         } else if ('checkpoint' in step) {
-          checkpoint = { point: finishSteps(store.capturePoint()), batches: batches.length }
+          checkpoint = { point: finishSteps(store.capturePoint(first + batches.length)), batches: batches.length }
           await store.flush()
           if (step.checkpoint) store.trim(checkpoint.point)
         } else if ('range' in step) {
@@ -136,7 +135,7 @@ test('a checkpoint is refused by a store that is older, trimmed further or of an
   const [store, other] = [await open(newFolder()), await open(newFolder())]
   const points = [0, 1, 2].map((number) => {
     commit(store, number, { a: `${number}` })
-    return finishSteps(store.capturePoint())
+    return finishSteps(store.capturePoint(number + 1))
   })
   other.commit({ number: 0, batchId: idOf('other'), receipts: [], writes: new Map() })
   commit(other, 1, {})
@@ -155,6 +154,21 @@ test('a checkpoint is refused by a store that is older, trimmed further or of an
   for (const each of [store, other]) await each.close()
 })
 
+test('a point is the same if later batches have been replayed before it is captured', async () => {
+  const folder = newFolder()
+  let store = await open(folder)
+  const points = [{ a: '1' }, { a: '22', b: '3' }, { a: undefined }, {}].map((writes, number) => {
+    const point = finishSteps(store.capturePoint(number))
+    commit(store, number, writes)
+    return point
+  })
+  await store.close()
+  store = await open(folder)
+  for (const number of points.keys()) store.replay(number, idOf(number))
+  for (const [number, point] of points.entries()) assert.equal(finishSteps(store.capturePoint(number)), point)
+  await store.close()
+})
+
 test('a replacement that fails changes nothing, and old values and batches leave the disk', async () => {
   const folder = newFolder()
   const store = await open(folder)
@@ -163,7 +177,7 @@ test('a replacement that fails changes nothing, and old values and batches leave
   assert.match(await errorOf(() => store.replace([[['b', '1']], [['b', '2']]], batch)), /BAD_INPUT .*“b” twice/)
   assert.equal(await read(store.view()), [['a', '1']])
   await store.replace([[['c', '3']]], batch)
-  store.trim(finishSteps(store.capturePoint()))
+  store.trim(finishSteps(store.capturePoint(2)))
   let keys: string[] = []
   await until('the deletion', async () => {
     await store.flush()

@@ -22,9 +22,13 @@ import type { WholeStateCalls } from './threads/whole-state-calls.js'
 
 export { machineFileName }
 
+import type { DurableValueStore } from './value-store.js'
+
 /** A running state machine, with its monitor. */
 export interface LoadedMachine extends StateMachine {
   readonly watch: MachineMonitor
+  /** The state of a keyed state machine in a node, which replaces `snapshot` and `restore`. */
+  readonly values?: DurableValueStore
   /**
    * Admission check: returns the reason why a client must write a valid transaction differently, or
    * undefined. Only some built-in state machines have one.

@@ -1,5 +1,6 @@
 /** The interface of the state of a keyed state machine: committed values by key, and receipts. */
 import type { Id } from '../../base/bytes.js'
+import type { Steps } from '../../base/interruptible-computation.js'
 import type { KeyRange, StoredEntry, StoredValue } from '../../state-machines/keyed-state-machine.js'
 import type { Receipt } from '../../state-machines/state-machine.js'
 import type { SlicedDigest } from '../../state-machines/table-digest-interface.js'
@@ -45,6 +46,18 @@ export interface ValueStore {
 /** Entries in groups of a few megabytes at most, in any order. */
 export type EntryGroups = AsyncIterable<readonly StoredEntry[]> | Iterable<readonly StoredEntry[]>
 
+/** The state of a value store between two batches. A checkpoint holds it instead of the values. */
+export interface ValuePoint {
+  /** The number of the next batch. It is null if no batch has followed the store's origin. */
+  next: number | null
+  /** A hash chain over the origin and the ids of all batches since. */
+  chain: Id
+  /** The size of a snapshot of the values. */
+  bytes: number
+  /** The encoded lattice hash of the values, in hex. */
+  sum: string
+}
+
 /** The value store of a node. */
 export interface DurableValueStore extends ValueStore {
   /** The digest of the committed values, for computing it without a long pause. */
@@ -55,6 +68,13 @@ export interface DurableValueStore extends ValueStore {
   readonly isFull: boolean
   /** Resolves when everything that was committed before this call is durable. */
   flush(): Promise<void>
+  /**
+   * Returns steps that describe the state after the first `batches` batches, whatever is committed
+   * later. These must be all committed batches, except for some that were just replayed.
+   */
+  capturePoint(batches: number): Steps<ValuePoint>
+  /** Deletes the log before a point. Call this once no restart can start from an earlier one. */
+  trim(point: ValuePoint): void
   /** Whether a batch is among those that are stored and not replayed yet. */
   contains(number: number, batchId: Id): boolean
   /** Ends the replay: undoes the stored batches that have not been replayed. */

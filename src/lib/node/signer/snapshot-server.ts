@@ -23,6 +23,7 @@ import type { Executor } from '../execution/executor.js'
 import type { AppendOnlyFile } from '../store/append-only-file.js'
 import { StateSyncHistory } from '../store/encode-history-for-state-sync.js'
 import { stateSyncEntryFilter } from '../store/history-after-garbage-collection.js'
+import { KeyedSnapshotWriter } from './write-keyed-snapshot.js'
 
 export interface SnapshotServerOptions {
   manifest: Pick<Manifest, 'clusterId' | 'epoch'>
@@ -62,14 +63,19 @@ interface HistoryRequests {
   history?: StateSyncHistory | undefined
   signed?: SignedStatement | undefined
   response?: PendingResponse | undefined
+  /** The snapshot of a keyed state machine that `response` waits for. */
+  writer?: KeyedSnapshotWriter | undefined
 }
+
+/** The steps of a response. A step yields `wait` while background work is unfinished. */
+type ResponseSteps<T = void> = Generator<'wait' | undefined, T, void>
 
 /** A response whose state is fixed, and whose order digest is still being computed. */
 interface PendingResponse {
   /** The key logs that the steps read. The response is void if the signer replaces them. */
   logs: KeyLogs
   executed: number
-  steps: Steps<void>
+  steps: ResponseSteps
   startedAt: number
   workMs: number
 }
@@ -165,7 +171,8 @@ export class SnapshotServer {
     this.#discardSnapshots()
     for (const requests of [this.#fullHistory, this.#retainedHistory]) {
       requests.history?.file.close().catch(() => {})
-      requests.history = requests.signed = requests.response = undefined
+      requests.history = requests.signed = undefined
+      dropResponse(requests)
     }
   }
 
@@ -254,7 +261,7 @@ export class SnapshotServer {
     const { signer, executor } = this.#options
     const { logs } = signer.journal
     if (requests.response?.logs !== logs) {
-      requests.response = undefined
+      dropResponse(requests)
       // Hash the key logs first, because the retained history contains their head hashes.
       const isHashed = logs.hash(isSliceOver) && (slicedDigestOf(executor.machine)?.hash(isSliceOver) ?? true)
       if (isHashed && history.advance(executor, isSliceOver)) {
@@ -276,9 +283,9 @@ export class SnapshotServer {
   }
 
   /** Runs one step, which may be long, and then one time slice. Returns whether the steps ended. */
-  #runSlice(steps: Steps<void>): boolean {
+  #runSlice(steps: ResponseSteps): boolean {
     let step = steps.next()
-    for (const end = this.#now() + SLICE_MS; !step.done && this.#now() < end; ) step = steps.next()
+    for (const end = this.#now() + SLICE_MS; !step.done && !step.value && this.#now() < end; ) step = steps.next()
     return step.done === true
   }
 
@@ -286,15 +293,15 @@ export class SnapshotServer {
    * Responds to the requests that wait at the first step. That step also fixes the state which the
    * response describes, so the signer may execute batches between the later ones.
    */
-  *#responseSteps(requests: HistoryRequests, history: StateSyncHistory): Steps<void> {
+  *#responseSteps(requests: HistoryRequests, history: StateSyncHistory): ResponseSteps {
     const [states, snapshots] = [[...requests.states], [...requests.snapshots]]
     let offer = snapshots.length > 0 ? this.#reusableOffer(history) : undefined
-    const captured = snapshots.length > 0 && !offer ? this.#captureSnapshot() : undefined
+    const captured = snapshots.length > 0 && !offer ? this.#captureSnapshot(requests, history) : undefined
     if (states.length > 0 || captured) {
       const statement = yield* this.#statement(requests, history)
       for (const [peer, from] of states) this.#sendState(peer, from, statement)
-      const state = captured instanceof Uint8Array ? captured : captured && (yield* captured)
-      if (state && this.#fitsLimit(history, state)) offer = this.#cacheSnapshot(statement, history, state)
+      const file = captured && (yield* captured)
+      if (file) offer = this.#cacheSnapshot(statement, history, file)
     }
     if (offer) for (const peer of snapshots) this.#options.send(peer, offer)
     for (const [peer] of states) requests.states.delete(peer)
@@ -338,17 +345,36 @@ export class SnapshotServer {
     return newest.offer
   }
 
-  /** Returns the state machine's snapshot or the steps that encode it, if it has a snapshot. */
-  #captureSnapshot(): Uint8Array | Steps<Uint8Array> | undefined {
-    const { executor, warn } = this.#options
+  /** Fixes the state machine's snapshot, and returns the steps that write it to a file. */
+  #captureSnapshot(
+    requests: HistoryRequests,
+    history: StateSyncHistory,
+  ): ResponseSteps<AppendOnlyFile | undefined> | undefined {
+    const { executor, warn, newFile } = this.#options
     const { machine } = executor
+    if (machine.values) {
+      if (!this.#fitsLimit(history, machine.values.snapshotBytes)) return undefined
+      requests.writer = new KeyedSnapshotWriter(machine.values, newFile())
+      return awaitWriter(requests)
+    }
     const captured = captureSnapshotOf(machine) ?? (machine.offer ? machine.offer() : machine.snapshot())
     if (!captured) warn('a peer requested a snapshot, but the state machine does not create snapshots')
-    return captured
+    return captured && this.#writeSnapshot(history, captured)
   }
 
-  #fitsLimit(history: StateSyncHistory, state: Uint8Array): boolean {
-    const bytes = history.file.length + state.length
+  *#writeSnapshot(
+    history: StateSyncHistory,
+    captured: Uint8Array | Steps<Uint8Array>,
+  ): Steps<AppendOnlyFile | undefined> {
+    const state = captured instanceof Uint8Array ? captured : yield* captured
+    if (!this.#fitsLimit(history, state.length)) return undefined
+    const file = this.#options.newFile()
+    file.append(state)
+    return file
+  }
+
+  #fitsLimit(history: StateSyncHistory, machineBytes: number): boolean {
+    const bytes = history.file.length + machineBytes
     if (bytes <= LIMITS.snapshotBytes) return true
     this.#options.warn(
       `a peer requested a snapshot, but it would have ${bytes} bytes and the limit is ${LIMITS.snapshotBytes}`,
@@ -357,17 +383,19 @@ export class SnapshotServer {
   }
 
   /** Keeps a snapshot for peers to fetch, and returns its offer. */
-  #cacheSnapshot(statement: SignedStatement, history: StateSyncHistory, state: Uint8Array): MessageOf<'snapshot'> {
-    const { manifest, newFile } = this.#options
+  #cacheSnapshot(
+    statement: SignedStatement,
+    history: StateSyncHistory,
+    machine: AppendOnlyFile,
+  ): MessageOf<'snapshot'> {
+    const { manifest } = this.#options
     const offer = {
       type: 'snapshot' as const,
       ...statement,
       pastBytes: history.file.length,
-      machineBytes: state.length,
+      machineBytes: machine.length,
     }
     const now = this.#now()
-    const machine = newFile()
-    machine.append(state)
     this.#snapshots.set(toHex(stateDigest(manifest, statement)), { offer, history, machine, madeAt: now, usedAt: now })
     return offer
   }
@@ -402,7 +430,21 @@ export class SnapshotServer {
 function clearRequests(requests: HistoryRequests): void {
   requests.states.clear()
   requests.snapshots.clear()
-  requests.response = undefined
+  dropResponse(requests)
+}
+
+function dropResponse(requests: HistoryRequests): void {
+  requests.writer?.cancel()
+  requests.response = requests.writer = undefined
+}
+
+function* awaitWriter(requests: HistoryRequests): ResponseSteps<AppendOnlyFile> {
+  for (; ; yield 'wait') {
+    const file = requests.writer?.take()
+    if (!file) continue
+    requests.writer = undefined
+    return file
+  }
 }
 
 function scheduleTimer(work: () => void, ms: number): () => void {

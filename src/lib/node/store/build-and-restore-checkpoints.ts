@@ -16,10 +16,18 @@ import {
   type UnprunedBatchRecords,
 } from '../../core/journal/execution-history-entries.js'
 import type { Journal } from '../../core/journal/journal.js'
+import { InMemoryKeyedMachine } from '../../state-machines/in-memory-keyed-machine.js'
 import { isCheckpointable, type Receipt, type StateMachine } from '../../state-machines/state-machine.js'
 import type { Executor } from '../execution/executor.js'
 import type { Outcome } from '../execution/transaction-outcomes.js'
 import type { Checkpoint, MachineState } from './checkpoint-files.js'
+import { captureValuePoint } from './keyed-state-in-checkpoints.js'
+
+/** Captures a node's committed state. `hasDigest` makes a restart check the restored state. */
+export function captureCheckpointState({ machine, executedBatches }: Executor, hasDigest: boolean): MachineState {
+  if (machine.values) return captureValuePoint(machine.values, executedBatches)
+  return captureMachineState(machine, hasDigest ? machine.digest() : null)
+}
 
 /**
  * Captures a state machine's current state. If the state comes in parts, each part is encoded only
@@ -27,6 +35,7 @@ import type { Checkpoint, MachineState } from './checkpoint-files.js'
  */
 export function captureMachineState(machine: StateMachine, digest: Uint8Array | null = machine.digest()): MachineState {
   return {
+    ...(machine instanceof InMemoryKeyedMachine && { kind: 'entries' }),
     digest,
     isParted: isCheckpointable(machine),
     parts: isCheckpointable(machine) ? machine.parts() : [new Uint8Array(machine.snapshot())],
@@ -82,7 +91,8 @@ export function restoreCheckpoint(
   { node, executor, restored }: { node: RestorableNode; executor: Executor; restored: () => void },
   indexEntries?: Iterator<IndexEntry>,
 ): void {
-  const [whole] = machine.isParted ? [] : machine.parts
+  // The value store of a keyed state machine has the checkpoint's state already.
+  const [whole] = machine.isParted || executor.machine.values ? [] : machine.parts
   if (!whole && isCheckpointable(executor.machine)) executor.machine.restoreParts(machine.parts)
   // Pass a copy, because the state machine may keep the buffer and modify it.
   const restoring = executor.beginRestore(whole?.slice(), entriesIn(summaries))

@@ -12,7 +12,7 @@ import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { equalBytes } from '../../base/bytes.js'
-import { bool, bytes, type Decoded, fromCbor, nullable, object, text, toCbor, uint } from '../../base/codec.js'
+import { bool, bytes, type Decoded, fromCbor, nullable, object, oneOf, text, toCbor, uint } from '../../base/codec.js'
 import { syncFolder } from '../system/fsync-folder.js'
 import { AppendOnlyFile } from './append-only-file.js'
 import { WRITE_MS, withDeadline } from './disk-timeouts.js'
@@ -24,9 +24,18 @@ import type { Head } from './marker-of-last-durable-record.js'
  * check.
  */
 export interface MachineState {
+  /**
+   * Absent for a whole-state machine. For a keyed one, the parts are either a point in the log of
+   * the value store, or the entries themselves, as received by state sync.
+   */
+  kind?: 'value-store' | 'entries'
   isParted: boolean
   parts: Iterable<Uint8Array>
   digest: Uint8Array | null
+  /** Completes the parts, and makes durable what they refer to. */
+  beforeWrite?: () => Promise<void>
+  /** Called when the checkpoint has durably replaced the previous one. */
+  afterWrite?: () => void
 }
 
 /** The state of a node after it has processed a prefix of its records. */
@@ -56,19 +65,42 @@ export type CheckpointName = 'base' | 'checkpoint'
 
 export const MAX_BYTES = 2 ** 31
 const extentCodec = object({ count: uint(), digest: bytes(32) })
+const machineFields = { isParted: bool, digest: nullable(bytes(32)) }
 /**
  * The header of a checkpoint file. It is followed by the parts of the serialized state machine, and
  * then by a digest of everything before the digest.
  */
-const headerCodec = object({
+const headerFields = {
   /** The first hash of the store's record chain, which binds the checkpoint to its store. */
   store: bytes(32),
   records: object({ count: uint(), chain: bytes(32) }),
   outlines: object({ number: uint(), extent: extentCodec }),
   journal: bytes({ max: MAX_BYTES }),
-  machine: object({ isParted: bool, digest: nullable(bytes(32)) }),
+  machine: object(machineFields),
   kept: nullable(object({ version: text(64), index: extentCodec, heads: bytes({ max: MAX_BYTES }) })),
+}
+const headerCodec = object(headerFields)
+/** The header for a keyed state machine. Releases that have no such machines cannot read it. */
+const keyedHeaderCodec = object({
+  ...headerFields,
+  machine: object({ ...machineFields, kind: oneOf(['value-store', 'entries']) }),
 })
+type Header = Decoded<typeof headerCodec> & { machine: Pick<MachineState, 'kind'> }
+
+function encodeHeader(header: Header): Uint8Array {
+  const { kind, isParted, digest } = header.machine
+  return kind
+    ? toCbor(keyedHeaderCodec, { ...header, machine: { kind, isParted, digest } })
+    : toCbor(headerCodec, header)
+}
+
+function decodeHeader(encoded: Uint8Array, name: CheckpointName): Header {
+  try {
+    return fromCbor(keyedHeaderCodec, encoded, MAX_BYTES, name)
+  } catch {
+    return fromCbor(headerCodec, encoded, MAX_BYTES, name)
+  }
+}
 
 /**
  * A file with the summaries of executed batches. The file name contains a number, so that a
@@ -124,7 +156,8 @@ export class CheckpointFiles {
    * `DiskTimeoutError`.
    */
   async write(name: CheckpointName, { summaries, summaryCount, kept, ...state }: Checkpoint): Promise<number> {
-    const header = toCbor(headerCodec, {
+    await state.machine.beforeWrite?.()
+    const header = encodeHeader({
       ...state,
       store: this.genesis,
       outlines: { number: summaries.number, extent: await this.#synced(summaries, summaryCount) },
@@ -146,6 +179,7 @@ export class CheckpointFiles {
     await this.withTimeout(rename(this.#path(`${name}.new`), this.#path(name)))
     await this.withTimeout(syncFolder(this.folder))
     this.#dropSummariesExcept(summaries)
+    state.machine.afterWrite?.()
     return list.file.length
   }
 
@@ -166,7 +200,7 @@ export class CheckpointFiles {
       const digest = parts.pop()
       if (!header || !digest) throw new Error(`the file ${name} is truncated or altered`)
       await checkExtent(name, list, { count: list.length - 1, digest })
-      const { store, outlines: named, machine, kept, ...state } = fromCbor(headerCodec, header, MAX_BYTES, name)
+      const { store, outlines: named, machine, kept, ...state } = decodeHeader(header, name)
       if (!equalBytes(store, this.genesis)) throw new Error(`the file ${name} belongs to another store`)
       const summaries = new SummaryList(named.number, open(`outlines-${named.number}`), named.extent.count)
       await checkExtent(`outlines-${named.number}`, summaries, named.extent)

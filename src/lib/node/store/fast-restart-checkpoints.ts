@@ -22,7 +22,7 @@ import { compactKeyLogsOf } from '../../memory/memory-efficient-dependency-key-l
 import { PagedNumbers } from '../../memory/paged-uint32-array.js'
 import { canSnapshot, IDLE_SNAPSHOT_FRACTION, PRUNING_POLL_MS, QUIET_MS } from '../../memory/record-pruning.js'
 import type { Executor } from '../execution/executor.js'
-import { captureMachineState, type IndexEntry } from './build-and-restore-checkpoints.js'
+import { captureCheckpointState, type IndexEntry } from './build-and-restore-checkpoints.js'
 import { MAX_BYTES, type SummaryList } from './checkpoint-files.js'
 import type { ListFile } from './length-prefixed-list.js'
 import type { SignerStore } from './leveldb-record-store.js'
@@ -256,7 +256,7 @@ export class FastRestartCheckpoints {
       summaries,
       summaryCount: summaries.length,
       journal,
-      machine: captureMachineState(executor.machine, null),
+      machine: captureCheckpointState(executor, false),
     }
     for (const recentBatches = this.#recentBatches.splice(0); recentBatches.length > 0; await yieldToEventLoop())
       index.put(this.#encodeChunk(takeChunk(recentBatches), records))

@@ -34,13 +34,22 @@ import {
   valueIn,
   type WriteBatch,
 } from './hash-chain-of-records.js'
+import { LazyValueStore } from './keyed-state-in-checkpoints.js'
 import { deleteLegacyFiles } from './legacy-store-migration.js'
 import { ListFile } from './length-prefixed-list.js'
 import { areLogsIntact, verifyDatabase } from './leveldb-verification.js'
 import { type Head, HeadFile } from './marker-of-last-durable-record.js'
 import { RollbackProtectionFile } from './rollback-protection.js'
 import { ADVICE, DISK_ADVICE, damagedStoreError, isDamage, storeError } from './store-errors.js'
-import { databasePath, headPath, makeFolder, openDatabase, ownerPath, verifyIdentity } from './store-folder.js'
+import {
+  databasePath,
+  headPath,
+  makeFolder,
+  openDatabase,
+  ownerPath,
+  valuesPath,
+  verifyIdentity,
+} from './store-folder.js'
 
 export type { StoreIdentity }
 
@@ -63,7 +72,10 @@ export interface StoreOptions {
   appendTimeoutMs?: number
   /** Called for each LevelDB table file that is verified before the store opens. */
   onProgress?: () => void
-  /** Called once if the open store finds damage. The store then rejects every append. */
+  /**
+   * Called if the open store finds damage, after which it rejects every append, or if its value
+   * store fails.
+   */
   onDamage?: (error: MusigError) => void
   /**
    * The pause between two LevelDB table files when their checksums are verified in the background.
@@ -111,7 +123,7 @@ export async function openStore(
       throw new MusigError('STORE_FAILED', `the base checkpoint of ${folder} is unusable: ${error.message}; ${advice}`)
     })
     const found = rollbackFile === undefined ? undefined : new RollbackProtectionFile(rollbackFile, folder)
-    const settings = { advice, appendTimeoutMs, onDamage, scrubPauseMs }
+    const settings = { advice, appendTimeoutMs, onDamage, onProgress, scrubPauseMs }
     return new SignerStore({ folder, database, genesis, head, rollbackFile: found, ...settings }, base)
   } catch (error) {
     await database?.close()
@@ -125,7 +137,7 @@ export function isHanging(error: MusigError): boolean {
   return error.cause instanceof DiskTimeoutError
 }
 
-interface Opened extends Required<Omit<StoreOptions, 'rollbackFile' | 'onProgress'>> {
+interface Opened extends Required<Omit<StoreOptions, 'rollbackFile'>> {
   folder: string
   database: Database
   genesis: Uint8Array
@@ -146,6 +158,8 @@ export type StateSyncBase = Pick<Checkpoint, 'journal' | 'machine'> & { history:
 /** A record store that detects missing and altered records. */
 export class SignerStore implements Store, RecordReader {
   readonly files: CheckpointFiles
+  /** The state of a keyed state machine. */
+  readonly values: LazyValueStore
   /** A temporary file for data that does not fit into memory. It exists until it is closed. */
   readonly spill: ListFile
   readonly #headFile: HeadFile
@@ -175,6 +189,7 @@ export class SignerStore implements Store, RecordReader {
     base: Checkpoint | undefined,
   ) {
     this.files = new CheckpointFiles(opened.folder, opened.genesis, opened.appendTimeoutMs)
+    this.values = new LazyValueStore(opened.folder, { failed: opened.onDamage, onProgress: opened.onProgress })
     this.spill = this.newSpill()
     this.#headFile = new HeadFile(headPath(opened.folder), false)
     this.#base = base
@@ -279,6 +294,19 @@ export class SignerStore implements Store, RecordReader {
    */
   get lost(): string | undefined {
     return this.opened.rollbackFile?.lost
+  }
+
+  /**
+   * Moves the value store to the base checkpoint, or to the genesis state if there is none. Throws
+   * `STORE_FAILED` if the values of the base are lost.
+   */
+  async restoreValues(base: Checkpoint | undefined): Promise<void> {
+    if (await this.values.restore(base?.machine)) return
+    const { folder, advice } = this.opened
+    throw new MusigError(
+      'STORE_FAILED',
+      `${valuesPath(folder)} is missing or does not match the base checkpoint, and the records from which it could be rebuilt are pruned; ${advice}`,
+    )
   }
 
   /** Acknowledges that records were lost, so that the store no longer reports them as missing. */
@@ -435,6 +463,7 @@ export class SignerStore implements Store, RecordReader {
     await waitBestEffort(this.#queues.deletions(() => {}))
     try {
       this.#syncHeads()
+      await this.values.close()
     } finally {
       this.#headFile.close()
       rollbackFile?.close()

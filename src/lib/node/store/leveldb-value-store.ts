@@ -13,7 +13,7 @@ import { KeyedStateDigest, valueHash } from '../../state-machines/keyed-state-di
 import type { StoredValue } from '../../state-machines/keyed-state-machine.js'
 import { ENTRY_OVERHEAD_BYTES } from '../../state-machines/keyed-state-snapshot.js'
 import type { Receipt } from '../../state-machines/state-machine.js'
-import type { BatchEffect, DurableValueStore, EntryGroups, ValueView } from '../execution/value-store.js'
+import type { BatchEffect, DurableValueStore, EntryGroups, ValuePoint, ValueView } from '../execution/value-store.js'
 import { createSerialQueue } from '../system/serial-queue.js'
 import { BufferedDatabase, type DatabaseOptions } from './buffered-database.js'
 import { makeFolder, valuesPath } from './store-folder.js'
@@ -25,12 +25,11 @@ import {
   logKey,
   recordOf,
   textIn,
-  type ValuePoint,
   valuePrefix,
 } from './value-store-format.js'
 
 /** The origin of a store that starts without values. */
-export const EMPTY_ORIGIN: Id = '0'.repeat(64)
+const EMPTY_ORIGIN: Id = '0'.repeat(64)
 
 /** An undo record ends once it has this many characters. */
 const UNDO_RECORD_LENGTH = 1024 * 1024
@@ -105,7 +104,7 @@ export class LevelValueStore implements DurableValueStore {
     this.rewind()
     const changes: LoggedBatch['changes'] = []
     const overwritten: string[] = []
-    let { bytes } = this.#at
+    let growth = 0
     for (const [key, value] of writes) {
       const databaseKey = this.#prefix + key
       const record = this.database.getCached(databaseKey)
@@ -114,19 +113,20 @@ export class LevelValueStore implements DurableValueStore {
       const hash = valueHash(key, value)
       changes.push([key, record ? hashIn(record) : null, hash ?? null])
       if (earlier !== undefined) overwritten.push(earlier)
-      bytes += entryBytes(key, value) - entryBytes(key, earlier)
+      growth += entryBytes(key, value) - entryBytes(key, earlier)
       this.database.put(databaseKey, hash && hash + value)
     }
     const undo = undoTexts(overwritten)
     for (const [i, text] of undo.entries()) this.#putText(logKey(this.#head.log, number, i + 1), text)
-    this.#append(number, { batchId, chain: this.#at.chain, receipts, changes, undoRecords: undo.length, bytes })
+    this.#append(number, { batchId, chain: this.#at.chain, receipts, changes, undoRecords: undo.length, growth })
   }
 
   async replace(groups: EntryGroups, { number, batchId }: Pick<BatchEffect, 'number' | 'batchId'>): Promise<void> {
     this.rewind()
-    await this.#build(groups, (values, built) => {
+    await this.#build(groups, (values, { bytes, sum }) => {
+      const growth = bytes - this.#at.bytes
       const replaced = [...this.#head.replaced, { values: this.#head.values, by: number }]
-      const batch = { batchId, chain: this.#at.chain, receipts: [], changes: [], undoRecords: 0, ...built }
+      const batch = { batchId, chain: this.#at.chain, receipts: [], changes: [], undoRecords: 0, growth, sum }
       this.#append(number, batch, { values, replaced })
     })
   }
@@ -140,10 +140,10 @@ export class LevelValueStore implements DurableValueStore {
   }
 
   /** Moves the position past a batch. */
-  #advance(number: number, { batchId, chain, changes, bytes, sum }: LoggedBatch): void {
+  #advance(number: number, { batchId, chain, changes, growth, sum }: LoggedBatch): void {
     if (sum !== undefined) this.#digest = new KeyedStateDigest(fromHex(sum))
     for (const [key, before, after] of changes) this.#digest.change(key, before ?? undefined, after ?? undefined)
-    this.#position = { next: number + 1, chain: nextChainHead(chain, batchId), bytes }
+    this.#position = { next: number + 1, chain: nextChainHead(chain, batchId), bytes: this.#at.bytes + growth }
   }
 
   /** Writes entries to a new generation, and passes it to `adopt` when it is complete. */
@@ -237,14 +237,21 @@ export class LevelValueStore implements DurableValueStore {
     this.database.setHead(JSON.stringify(head))
   }
 
-  /** Returns steps that describe the present position, whatever is committed later. */
-  capturePoint(): Steps<ValuePoint> {
-    const { next, chain, bytes } = this.#at
-    const isAtOrigin = this.#head.origin?.chain === chain
-    return pointAfter({ next: isAtOrigin ? null : next, chain, bytes }, this.#digest.captureEncoded())
+  capturePoint(batches: number): Steps<ValuePoint> {
+    let { next, chain, bytes } = this.#at
+    const later: LoggedBatch[] = []
+    while (next !== null && next > batches) {
+      const batch = this.#logged(--next)
+      invariant(batch && batch.sum === undefined, `the state before batch ${next} is captured after a migration`)
+      later.push(batch)
+      chain = batch.chain
+      bytes -= batch.growth
+    }
+    invariant((next ?? batches) === batches, `the value store has ${next} batches instead of ${batches}`)
+    const position = { next: this.#head.origin?.chain === chain ? null : next, chain, bytes }
+    return pointBefore(later, position, this.#digest.captureEncoded())
   }
 
-  /** Deletes the log before a point. Call this once no restart can start from an earlier one. */
   trim({ next }: ValuePoint): void {
     if (next === null || next <= (this.#head.first ?? next)) return
     const replaced = this.#head.replaced.filter(({ by }) => by >= next)
@@ -307,8 +314,16 @@ export class LevelValueStore implements DurableValueStore {
   }
 }
 
-function* pointAfter(position: Omit<ValuePoint, 'sum'>, encoding: Steps<Uint8Array>): Steps<ValuePoint> {
-  return { ...position, sum: toHex(yield* encoding) }
+/** Completes a point. `encoding` computes the sum after the `later` batches, newest first. */
+function* pointBefore(
+  later: readonly LoggedBatch[],
+  position: Omit<ValuePoint, 'sum'>,
+  encoding: Steps<Uint8Array>,
+): Steps<ValuePoint> {
+  const digest = new KeyedStateDigest(yield* encoding)
+  for (const { changes } of later)
+    for (const [key, before, after] of changes) digest.change(key, after ?? undefined, before ?? undefined)
+  return { ...position, sum: toHex(yield* digest.captureEncoded()) }
 }
 
 function entryBytes(key: string, value: StoredValue): number {

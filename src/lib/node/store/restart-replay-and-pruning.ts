@@ -19,7 +19,7 @@ import { RetentionPruning } from '../../memory/pruning-after-retention-period.js
 import { type Pruned, Pruning } from '../../memory/record-pruning.js'
 import type { Outcome } from '../execution/transaction-outcomes.js'
 import {
-  captureMachineState,
+  captureCheckpointState,
   type IndexEntry,
   restoreCheckpoint,
   summarizeBatch,
@@ -48,9 +48,9 @@ export interface StartupState {
 }
 
 /**
- * Reads the data from which a signer starts. `usesFastRestart` means that the signer never prunes
- * and that its state machine can take a snapshot at any time. Throws `STORE_FAILED` or system
- * errors.
+ * Reads the data from which a signer starts, and moves its value store to the same point.
+ * `usesFastRestart` means that the signer never prunes and that its state machine can take a
+ * snapshot at any time. Throws `STORE_FAILED` or system errors.
  */
 export async function readStartupState(
   store: SignerStore,
@@ -77,13 +77,16 @@ export async function readStartupState(
       found.records.chain,
     )
     const records = matchesRecords && kept.version === version ? await store.read(found.records) : undefined
-    if (records && rollbackRecords(records).length === 0)
+    const isRolledBack = records !== undefined && rollbackRecords(records).length > 0
+    if (records && !isRolledBack && (await store.values.restore(found.machine)))
       return { checkpoint: found, records, summaries, index: kept.index }
     for (const { file } of [summaries, kept.index]) await file.close()
-    if (records) await discard('some of its batches were later rolled back')
+    if (isRolledBack) await discard('some of its batches were later rolled back')
+    else if (records) await discard('the value store is missing or does not match it')
     else await discard(matchesRecords ? 'another version wrote it' : 'it does not match the stored records')
   }
   const records = await store.read()
+  await store.restoreValues(base)
   const summaries = base?.summaries ?? files.newSummaryList()
   files.dropAllExcept(summaries)
   return { checkpoint: base, records, summaries, index: usesFastRestart && !base ? files.newIndex() : undefined }
@@ -186,6 +189,7 @@ export class CheckpointManager {
   }
 
   #spool({ machine, summaryCount }: MachineCapture): MachineCapture {
+    if (machine.kind === 'value-store') return { machine, summaryCount }
     const { store, failed } = this.options
     const spooled = new SpooledParts(machine.parts, store.newSpill(), (error) =>
       failed(storeError('a snapshot of the state machine cannot be written', error)),
@@ -195,7 +199,7 @@ export class CheckpointManager {
 
   #captureMachine(): MachineCapture {
     return {
-      machine: captureMachineState(this.options.executor.machine),
+      machine: captureCheckpointState(this.options.executor, true),
       summaryCount: this.#replaced + this.#summaries.length,
     }
   }
@@ -326,14 +330,15 @@ export class CheckpointManager {
 
   /**
    * Estimates the size of a state sync snapshot, in bytes: the history as it is now, and the state
-   * machine as it was at the latest checkpoint.
+   * machine as it was at the latest checkpoint, or as it is now if it is keyed.
    */
   estimateSnapshotBytes(): number {
-    const { signer, store } = this.options
+    const { signer, store, executor } = this.options
     const { logs, epochs, epochStartPosition } = signer.journal
     // A snapshot has earlier epochs in their garbage-collected form, even if this node keeps them.
     const horizon = epochs.renewedAt > 0 ? Math.max(0, this.#summaries.length - (logs.count - epochStartPosition)) : 0
-    const machineBytes = store.files.machineBytes ?? this.#restoredMachineBytes
+    const machineBytes =
+      executor.machine.values?.snapshotBytes ?? store.files.machineBytes ?? this.#restoredMachineBytes
     return estimateHistoryBytes(this.#summaries, horizon, epochs.renewedAt) + machineBytes
   }
 

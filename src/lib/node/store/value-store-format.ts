@@ -8,18 +8,7 @@
 import type { Id } from '../../base/bytes.js'
 import { valueHash } from '../../state-machines/keyed-state-digest.js'
 import type { Receipt } from '../../state-machines/state-machine.js'
-
-/** The state of a value store between two batches. A checkpoint holds it instead of the values. */
-export interface ValuePoint {
-  /** The number of the next batch. It is null if no batch has followed the store's origin. */
-  next: number | null
-  /** A hash chain over the origin and the ids of all batches since. */
-  chain: Id
-  /** The size of a snapshot of the values. */
-  bytes: number
-  /** The encoded lattice hash of the values, in hex. */
-  sum: string
-}
+import type { ValuePoint } from '../execution/value-store.js'
 
 /** Describes what the database contains. */
 export interface Head extends Pick<ValuePoint, 'next' | 'chain'> {
@@ -47,8 +36,8 @@ export interface LoggedBatch {
   changes: [key: string, before: Id | null, after: Id | null][]
   /** The number of undo records, whose lines are the earlier values of the keys that had one. */
   undoRecords: number
-  /** The size of a snapshot after this batch. */
-  bytes: number
+  /** By how many bytes the batch changed the size of a snapshot. */
+  growth: number
   /** The lattice hash of the new values, if the batch replaced all values. */
   sum?: string
 }
