@@ -3,6 +3,7 @@ import { Flags } from '@oclif/core'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { signersFlag } from '../../lib/cli/parse-node-names.js'
 import { fileFlag, folderFlag } from '../../lib/cli/path-flags.js'
+import { machineFilesFlag } from '../../lib/cli/state-machine-flag.js'
 import { sinkFlag } from '../../lib/cli/transaction-sink-flag.js'
 import { LIMITS } from '../../lib/core/model/protocol-limits.js'
 import { runPeer } from '../../lib/node/peer/run-peer-until-shutdown.js'
@@ -60,10 +61,7 @@ export default class PeerStart extends MusigCommand {
       description: 'Keep the whole history, although the manifest has a retention period.',
     }),
     ...sinkFlag,
-    'machine-file': fileFlag({
-      description:
-        'The state machine’s JavaScript module or executable. Required if the manifest identifies the state machine by its digest.',
-    }),
+    ...machineFilesFlag,
     genesis: fileFlag({
       description:
         'The genesis state, if the manifest has one (default: genesis.jsonl beside the manifest). It is read only at the first start with an empty store. With --from-snapshot, the peer does not need it.',
@@ -84,9 +82,22 @@ export default class PeerStart extends MusigCommand {
     // Files and folders of the store must be readable by their owner only.
     process.umask(0o077)
     const { manifest, addresses, store, api, confirm, follow = null, sink: sinks = [] } = flags
-    const { 'machine-file': machineFile = null, 'from-snapshot': fromSnapshot, archive, genesis = null } = flags
+    const { 'machine-file': machineFiles = [], 'from-snapshot': fromSnapshot, archive, genesis = null } = flags
     await checkSinks(sinks)
-    const peer = { manifest, addresses, store, api, confirm, follow, fromSnapshot, machineFile, name: null, sinks }
-    process.exit(await runPeer({ ...peer, archive, genesis }, { logLevel: flags['log-level'], bls: flags.bls }))
+    const peer = {
+      manifest,
+      addresses,
+      store,
+      api,
+      confirm,
+      follow,
+      fromSnapshot,
+      machineFile: null,
+      name: null,
+      sinks,
+    }
+    process.exit(
+      await runPeer({ ...peer, machineFiles, archive, genesis }, { logLevel: flags['log-level'], bls: flags.bls }),
+    )
   }
 }

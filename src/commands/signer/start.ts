@@ -4,6 +4,7 @@ import { MusigError } from '../../lib/base/errors.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { NO_VALUE, withOptionalValue } from '../../lib/cli/flags-with-optional-values.js'
 import { fileFlag, folderFlag } from '../../lib/cli/path-flags.js'
+import { machineFilesFlag } from '../../lib/cli/state-machine-flag.js'
 import { sinkFlag } from '../../lib/cli/transaction-sink-flag.js'
 import { LIMITS } from '../../lib/core/model/protocol-limits.js'
 import { MAX_SNAPSHOT_EVERY } from '../../lib/node/process/common-signer-and-cluster-settings.js'
@@ -19,7 +20,6 @@ const OPTIONAL_FLAGS = [
   'api-listen',
   'access',
   'web-certificate',
-  'machine-file',
   'genesis',
   'approvals',
   'history',
@@ -74,10 +74,7 @@ export default class SignerStart extends MusigCommand {
       description: 'The file with the passphrase of an encrypted key (mode 0600).',
       env: 'MUSIG_PASSPHRASE_FILE',
     }),
-    'machine-file': fileFlag({
-      description:
-        'The state machine’s JavaScript module or executable. Required if the manifest identifies the state machine by its digest.',
-    }),
+    ...machineFilesFlag,
     genesis: fileFlag({
       description:
         'The genesis state, if the manifest has one (default: genesis.jsonl beside the manifest). It is read only at the first start with an empty store. Without the file, a signer with --accept-lost-history starts from a snapshot of the other signers.',
@@ -122,7 +119,7 @@ export default class SignerStart extends MusigCommand {
     pack: fileFlag({
       description:
         'Run several signers in one process. The file holds a JSON list of {manifest, key, store, addresses, tokenFile, …} and replaces the corresponding flags.',
-      exclusive: [...REQUIRED_FLAGS, ...OPTIONAL_FLAGS, 'sink'],
+      exclusive: [...REQUIRED_FLAGS, ...OPTIONAL_FLAGS, 'machine-file', 'sink'],
     }),
     'log-level': Flags.option({
       options: LOG_LEVELS,
@@ -158,6 +155,7 @@ type SingleSignerFlags = {
   'batch-size': number
   'snapshot-every': number
   archive: boolean
+  'machine-file'?: string[] | undefined
   sink?: string[] | undefined
 }
 
@@ -183,7 +181,7 @@ function configFromFlags(flags: SingleSignerFlags): SignerConfig {
     access: flags.access,
     webCertificate: flags['web-certificate'],
     passphraseFile: flags['passphrase-file'],
-    machineFile: flags['machine-file'],
+    machineFiles: flags['machine-file'],
     genesis: flags.genesis,
     approvals: flags.approvals,
     joins: flags.joins,

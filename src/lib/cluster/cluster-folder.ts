@@ -4,7 +4,7 @@
  * writes the folder of a new cluster.
  *
  *   cluster.json  manifest.json  token  addresses.json  faults.json  machine/FILE
- *   signers/I/{key.json, store/}  peers/I/  processes/NAME.json  logs/NAME.log
+ *   machines/DIGEST  signers/I/{key.json, store/}  peers/I/  processes/NAME.json  logs/NAME.log
  */
 import { existsSync, readdirSync, realpathSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -16,6 +16,7 @@ import { type Manifest, readManifest } from '../core/model/manifest.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import { manifestOfEpoch } from '../core/model/reconfiguration.js'
 import type { NodeRef } from '../node/client/client.js'
+import { listMachineFiles } from '../node/execution/machine-files.js'
 import { attackFields, MAX_SNAPSHOT_EVERY } from '../node/process/common-signer-and-cluster-settings.js'
 import { sinksCodec } from '../node/sinks/sink-flag-parser.js'
 import { makePrivateFolder, systemCode, writePrivateFile } from '../node/system/files-with-owner-only-permissions.js'
@@ -180,10 +181,15 @@ export class ClusterFolder {
     return join(this.path, 'machine')
   }
 
-  /** Returns the file of the user-defined state machine, or undefined for a built-in one. */
+  /** Returns the file of the genesis manifest's state machine, or undefined for a built-in one. */
   machineFile(): string | undefined {
     const [name] = existsSync(this.machineFolder) ? readdirSync(this.machineFolder) : []
     return name === undefined ? undefined : join(this.machineFolder, name)
+  }
+
+  /** Returns the files of the cluster's upgrades and repairs, which it keeps like a store. */
+  laterMachineFiles(): string[] {
+    return listMachineFiles(this.path).map(({ path }) => path)
   }
 
   /** The absolute path for a path in cluster.json. */

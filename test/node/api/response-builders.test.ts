@@ -63,6 +63,7 @@ function setUp() {
     beyondReach: () => undefined,
     stateSyncProgress: () => undefined,
     storeBytes: () => 0,
+    machineFiles: () => [],
     limits: () => [],
     faults: [],
     evidence: [],

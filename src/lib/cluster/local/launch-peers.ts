@@ -76,6 +76,7 @@ export async function launchPeers(
   peers: readonly PeerRecord[],
   started: StartedProcess[],
 ): Promise<void> {
+  const machineFiles = folder.laterMachineFiles()
   for (const peer of peers) {
     const config: PeerConfig = {
       manifest: folder.resolve(record.manifest),
@@ -83,6 +84,7 @@ export async function launchPeers(
       store: folder.resolve(peer.store),
       api: peer.url,
       machineFile: folder.machineFile() ?? null,
+      ...(machineFiles.length > 0 && { machineFiles }),
       confirm: peer.confirm,
       follow: null,
       // Signers cannot send pruned records to a peer.

@@ -209,7 +209,7 @@ function configOf(
   // A starting signer interprets the faults by the indexes of the genesis manifest. In later epochs
   // the faults are sent to the signer once it runs.
   const own = record.epochs.length > 0 ? [] : faultsOf(faults, index, record.n)
-  const machineFile = folder.machineFile()
+  const [machineFile, machineFiles] = [folder.machineFile(), folder.laterMachineFiles()]
   const strategy = attackOf(index, record)
   return {
     manifest: at(record.manifest),
@@ -219,6 +219,7 @@ function configOf(
     tokenFile: at(record.tokenFile),
     ...(joinedIn !== null && { joins: true }),
     ...(machineFile !== undefined && { machineFile }),
+    ...(machineFiles.length > 0 && { machineFiles }),
     ...(own.length > 0 && { faults: own }),
     batchSize: record.batchSize,
     // Byzantine signers never prune.

@@ -7,6 +7,7 @@ import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import type { NodeRef } from '../../node/client/client.js'
 import { queryAll, RESPONSE_TIMEOUT_MS } from '../../node/client/query-all-nodes.js'
+import { findMachineFile } from '../../node/execution/machine-files.js'
 import { writeExportFile } from '../../node/execution/state-export-file.js'
 import { machineFileName } from '../../node/execution/state-machine-loader.js'
 import { parseMachineName } from '../../state-machines/state-machine-versions.js'
@@ -50,7 +51,7 @@ export async function exportState({ file, replace, from, ...location }: ExportOp
         'CHECK_FAILED',
         `the node that responded belongs to another cluster, with the id ${source.clusterId}; check the addresses with: musig cluster status`,
       )
-    const machineFile = await findMachineFile(connection.folder, machine)
+    const machineFile = await clusterMachineFile(connection.folder, machine)
     const isDigestVerified = await verifyDigest(state, machineFile, 'the node’s export')
     location.signal.throwIfAborted()
     const summary = summarizeExport(state, await writeExportFile(file, state, replace), isDigestVerified)
@@ -67,9 +68,10 @@ function checkTarget(file: string, replace: boolean): void {
 }
 
 /** Returns the cluster's copy of a custom state machine, if it has one. */
-async function findMachineFile(folder: ClusterFolder, name: string): Promise<string | undefined> {
+async function clusterMachineFile(folder: ClusterFolder, name: string): Promise<string | undefined> {
   const file = folder.machineFile()
-  return file !== undefined && (await machineFileName(file)) === parseMachineName(name).machine ? file : undefined
+  const isGenesis = file !== undefined && (await machineFileName(file)) === parseMachineName(name).machine
+  return isGenesis ? file : findMachineFile(folder.path, name)
 }
 
 async function signerStates({ client, folder }: ClusterConnection): Promise<SignerState[]> {

@@ -62,6 +62,7 @@ const NODE_STATUS: Fields = {
       slow: nullable(objectOf({ count: isCount, txId: isText, ms: isNumber })),
     }),
   ),
+  machineFiles: optional(listOf(isText)),
   suspicion: optional(listOf(objectOf({ signer: isNumber, kind: optional(isText), reason: isText, count: isCount }))),
   sinks: optional(
     listOf(

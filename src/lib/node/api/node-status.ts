@@ -57,6 +57,8 @@ export interface NodeStatus {
   machineDigest: Id
   /** A report on the node's state machine. */
   machine: MachineReport
+  /** The digests of the state machine files in the node's store. Earlier releases omit them. */
+  machineFiles?: string[]
   bls: string
   /** Suspicious behaviour of signers that the node observed but cannot prove. */
   suspicion: Suspicion[]
@@ -71,6 +73,7 @@ export type Brief<P extends NodeStatus> = Omit<P, 'orderDigest' | 'executedDiges
 /** The state of a running signer or peer from which its status is built. */
 export interface NodeStatusSource extends NodeState {
   storeBytes: () => number
+  machineFiles: () => string[]
   limits: () => LimitUsage[]
   suspicion: () => Suspicion[]
   linkProblems: () => LinkProblem[]
@@ -103,6 +106,7 @@ export function nodeStatusOf(
     storeBytes: state.storeBytes(),
     limits: state.limits(),
     machine: executor.machine.watch.report(),
+    machineFiles: state.machineFiles(),
     bls: state.bls,
     suspicion: state.suspicion(),
     sinks: state.sinks(),

@@ -7,7 +7,7 @@ import type { Journal } from '../../core/journal/journal.js'
 import { validateVersion1Limits } from '../../core/journal/legacy-reconfiguration-limits.js'
 import type { LinkTransport } from '../links/transport.js'
 import type { AddressBook } from '../process/config-files.js'
-import { OWN_CAPABILITIES } from '../supported-api-features.js'
+import { type Capability, OWN_CAPABILITIES } from '../supported-api-features.js'
 
 /**
  * The signers of an epoch, in the order of its manifest, as one of them sees them. Signers of
@@ -29,6 +29,8 @@ export interface SignerSetResponse {
   }[]
   /** The connected peers that cannot follow a version 2 reconfiguration. */
   outdatedPeers?: { linkKey: string; address: string }[]
+  /** The connected peers that cannot follow an upgrade or repair of the state machine. */
+  peersWithoutUpgrades?: { linkKey: string; address: string }[]
   /** Why the history is too large for a version 1 reconfiguration; null if it is not. */
   version1Problem?: string | null
 }
@@ -52,6 +54,11 @@ export function signerSetResponse({
   responding,
   nonVoting,
 }: SignerSetSource): SignerSetResponse {
+  const peersWithout = (capability: Capability) =>
+    transport
+      .listPeers()
+      .filter(({ capabilities }) => !capabilities.includes(capability))
+      .map(({ key, address }) => ({ linkKey: key, address }))
   return {
     signers: journal.manifest.signers.map(({ publicKey }, index) => ({
       publicKey: toHex(publicKey),
@@ -60,10 +67,8 @@ export function signerSetResponse({
       votes: !nonVoting.includes(index),
       capabilities: index === self ? OWN_CAPABILITIES : (transport.capabilitiesOf(index) ?? null),
     })),
-    outdatedPeers: transport
-      .listPeers()
-      .filter(({ capabilities }) => !capabilities.includes('reconfiguration-v2'))
-      .map(({ key, address }) => ({ linkKey: key, address })),
+    outdatedPeers: peersWithout('reconfiguration-v2'),
+    peersWithoutUpgrades: peersWithout('machine-upgrade'),
     version1Problem: validateVersion1Limits(journal) ?? null,
   }
 }

@@ -9,6 +9,7 @@ import type { Manifest } from '../../core/model/manifest.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
 import { genesisFileOf } from '../execution/genesis-state.js'
+import { installStartupFiles } from '../execution/machine-files.js'
 import { loadOrCreatePeerKey, type PeerKey } from '../keys/peer-key.js'
 import type { LoadedCrypto } from '../keys/select-crypto-backend.js'
 import { type AddressBook, readAddressBook, readAddresses, readJsonFile } from '../process/config-files.js'
@@ -29,6 +30,8 @@ const configCodec = object({
   api: text(200, 1),
   /** The state machine's file, if the manifest identifies the state machine by its digest. */
   machineFile: nullable(path),
+  /** Further state machine files, for upgrades and repairs. All are installed in the store. */
+  machineFiles: list(path, LIMITS.changesTold),
   /** The genesis state, if the manifest has one. If null, it is beside the manifest. */
   genesis: nullable(path),
   /**
@@ -51,7 +54,8 @@ const configCodec = object({
 })
 
 /** The configuration of a peer, with the paths of its files and of its store folder. */
-export type PeerConfig = Omit<Decoded<typeof configCodec>, 'archive' | 'genesis'> & {
+export type PeerConfig = Omit<Decoded<typeof configCodec>, 'archive' | 'genesis' | 'machineFiles'> & {
+  machineFiles?: string[]
   archive?: boolean
   genesis?: string | null
 }
@@ -68,6 +72,7 @@ export interface LoadedPeer {
   addresses: () => Promise<AddressBook>
   url: URL
   store: string
+  /** The file of the genesis manifest's state machine, unless that is built in. */
   machineFile: string | undefined
   /** The path at which the peer looks for the genesis state, if it needs it. */
   genesisFile: string
@@ -89,15 +94,15 @@ export async function readPeerConfig(file: string): Promise<PeerConfig> {
   return fromJson(
     configCodec,
     typeof json === 'object' && json !== null && !Array.isArray(json)
-      ? { sinks: [], archive: false, genesis: null, ...json }
+      ? { sinks: [], archive: false, genesis: null, machineFiles: [], ...json }
       : json,
     file,
   )
 }
 
 /**
- * Validates a peer's configuration and loads the files that it names. Throws `NOT_FOUND`,
- * `BAD_INPUT` or `BAD_ENCODING`.
+ * Validates a peer's configuration, loads the files that it names, and installs its state machine
+ * files. Throws `NOT_FOUND`, `BAD_INPUT`, `BAD_ENCODING` or `STORE_FAILED`.
  */
 export async function loadPeer(config: PeerConfig, crypto: LoadedCrypto): Promise<LoadedPeer> {
   const manifest = await new ManifestCache(crypto).load(config.manifest)
@@ -133,7 +138,8 @@ export async function loadPeer(config: PeerConfig, crypto: LoadedCrypto): Promis
   const sinks = await readSinks(config.sinks)
   const key = await loadOrCreatePeerKey(config.store, crypto.ed25519)
   const name = config.name ?? `peer-${toHex(key.linkKey).slice(0, NAME_DIGITS)}`
-  const machineFile = config.machineFile ?? undefined
+  const machineFiles = [config.machineFile ?? [], config.machineFiles ?? []].flat()
+  const machineFile = await installStartupFiles(config.store, manifest.machine, machineFiles)
   return {
     name,
     manifest,

@@ -28,6 +28,7 @@ import { Api } from '../api/request-dispatcher.js'
 import { checkOrigin, HttpError, READ_METHODS } from '../api/request-validation.js'
 import { executedBatchesIn } from '../execution/executed-transaction-log.js'
 import { Executor } from '../execution/executor.js'
+import { listMachineFiles } from '../execution/machine-files.js'
 import type { MachineRuntime } from '../execution/machine-runtime.js'
 import { openRuntime } from '../execution/open-runtime.js'
 import { type LoadedMachine, loadMachine } from '../execution/state-machine-loader.js'
@@ -377,6 +378,7 @@ export class RunningPeer {
       beginning: () => this.#stateSync?.steppable.progress,
       caughtUpAt: () => this.#caughtUpAt,
       storeBytes: () => diskUsageOf(config.store),
+      machineFiles: () => listMachineFiles(config.store).map(({ digest }) => digest),
       limits: () => this.#limits.usage(),
       suspicion: () => this.#suspicions.list(),
       linkProblems: () => this.#transport.problems.list(),

@@ -28,6 +28,7 @@ import {
 } from '../api/signer-status.js'
 import { executedBatchesIn } from '../execution/executed-transaction-log.js'
 import { Executor } from '../execution/executor.js'
+import { listMachineFiles } from '../execution/machine-files.js'
 import type { MachineRuntime } from '../execution/machine-runtime.js'
 import { openRuntime } from '../execution/open-runtime.js'
 import { createLinkServer } from '../links/link-tls.js'
@@ -304,6 +305,7 @@ export class RunningSigner {
       beyondReach: () => this.#epoch.unobtainableBatch,
       stateSyncProgress: () => this.#stateSync.progress,
       storeBytes: () => diskUsageOf(config.store),
+      machineFiles: () => listMachineFiles(config.store).map(({ digest }) => digest),
       limits: () => this.#limits.usage(),
       evidence: this.#faults.evidence.held,
       suspicion: () => this.#faults.suspicions.list(),

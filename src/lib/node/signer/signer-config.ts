@@ -4,7 +4,7 @@
  */
 import { resolve } from 'node:path'
 import { equalBytes, toHex } from '../../base/bytes.js'
-import { bool, type Decoded, fromJson, objectWith, text, uint } from '../../base/codec.js'
+import { bool, type Decoded, fromJson, list, objectWith, text, uint } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import { type Passphrase, readFilePassphrase } from '../../base/passphrase.js'
@@ -13,6 +13,7 @@ import type { Manifest } from '../../core/model/manifest.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { tokenIn } from '../client/read-cluster-addresses.js'
 import { genesisFileOf } from '../execution/genesis-state.js'
+import { installStartupFiles } from '../execution/machine-files.js'
 import { type OpenKey, openKeyFile } from '../keys/keystore.js'
 import { checkGenesisApproved } from '../keys/manifest-approvals.js'
 import type { LoadedCrypto } from '../keys/select-crypto-backend.js'
@@ -69,6 +70,8 @@ const optional = {
   passphraseFile: path,
   /** The state machine's file, if the manifest identifies the state machine by its digest. */
   machineFile: path,
+  /** Further state machine files, for upgrades and repairs. All are installed in the store. */
+  machineFiles: list(path, LIMITS.changesTold),
   /** The genesis state, if the manifest has one. By default it is beside the manifest. */
   genesis: path,
   /**
@@ -133,6 +136,7 @@ export interface LoadedConfig {
   /** The file with the certificate for browsers. */
   webCertificate: string | undefined
   store: string
+  /** The file of the genesis manifest's state machine, unless that is built in. */
   machineFile: string | undefined
   /** The path at which the signer looks for the genesis state, if it needs it. */
   genesisFile: string
@@ -148,8 +152,8 @@ export interface LoadedConfig {
 }
 
 /**
- * Validates a signer's configuration and loads the files that it names. Throws `NOT_FOUND`,
- * `BAD_INPUT` or `BAD_ENCODING`.
+ * Validates a signer's configuration, loads the files that it names, and installs its state machine
+ * files. Throws `NOT_FOUND`, `BAD_INPUT`, `BAD_ENCODING` or `STORE_FAILED`.
  */
 export async function loadConfig(
   config: SignerConfig,
@@ -215,7 +219,6 @@ export async function loadConfig(
     store,
     access,
     webCertificate,
-    machineFile,
     batchSize = LIMITS.transactionsPerBatch,
     snapshotEvery = 0,
     archive = false,
@@ -233,6 +236,8 @@ export async function loadConfig(
   checkPruning(manifest, snapshotEvery, archive)
   if (strategy) checkAttack(strategy, manifest, snapshotEvery)
   checkFaults(faults, self, manifest.n)
+  const machineFiles = [config.machineFile ?? [], config.machineFiles ?? []].flat()
+  const machineFile = await installStartupFiles(store, manifest.machine, machineFiles)
   return {
     self,
     manifest,
