@@ -32,7 +32,7 @@ const MAX_MISSING_BATCHES = 64 * 1024
  */
 const MAX_LOG_DIFFERENCE = 4096
 /** How much longer a signer may take to send the digest of its logs, per dependency key. */
-const DIGEST_MS_PER_KEY = 0.1
+const DIGEST_MS_PER_KEY = 0.02
 
 /** The progress of the log comparison with one other signer. */
 interface ComparisonState {
