@@ -7,6 +7,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import type { BenchResult } from '../../../src/lib/bench/benchmark.js'
 import { ClusterFolder } from '../../../src/lib/cluster/cluster-folder.js'
 import {
   changeLink,
@@ -39,8 +40,13 @@ export class TemporaryCluster {
   }
 
   /** Runs `cluster status`. Rejects unless the cluster is ready and its nodes agree. */
-  status(args: readonly string[] = []): Promise<void> {
-    return this.#runSequentially(() => musig(this.home, ['cluster', 'status', ...args]))
+  async status(args: readonly string[] = []): Promise<void> {
+    await this.#runSequentially(() => musig(this.home, ['cluster', 'status', ...args]))
+  }
+
+  /** Measures the cluster with `musig bench`. */
+  async bench(args: readonly string[]): Promise<BenchResult> {
+    return JSON.parse(await this.#runSequentially(() => musig(this.home, ['bench', ...args, '--json'])))
   }
 
   /** Kills a signer's process. */
@@ -111,8 +117,8 @@ export class TemporaryCluster {
     if (!keep) rmSync(this.home, { recursive: true, force: true })
   }
 
-  #musig(args: readonly string[]): Promise<void> {
-    return this.#runSequentially(() => musig(this.home, [...args, '--json']))
+  async #musig(args: readonly string[]): Promise<void> {
+    await this.#runSequentially(() => musig(this.home, [...args, '--json']))
   }
 
   /** Runs one command at a time, because each needs the result of the one before. */
@@ -123,7 +129,8 @@ export class TemporaryCluster {
   }
 }
 
-async function musig(home: string, args: readonly string[]): Promise<void> {
+/** Runs a command, and returns its standard output. */
+async function musig(home: string, args: readonly string[]): Promise<string> {
   // The command gets its own process group, so that Ctrl-C reaches only this script, which then
   // stops the cluster.
   const child = spawn(process.execPath, [BIN, ...args], {
@@ -131,9 +138,11 @@ async function musig(home: string, args: readonly string[]): Promise<void> {
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: true,
   })
-  let output = ''
+  let [output, stdout] = ['', '']
   for (const stream of [child.stdout, child.stderr])
     stream.setEncoding('utf8').on('data', (text: string) => (output += text))
+  child.stdout.on('data', (text: string) => (stdout += text))
   const code = await new Promise<number | null>((resolve, reject) => child.once('error', reject).once('close', resolve))
   if (code !== 0) throw new Error(`musig ${args.join(' ')} exited with code ${code}: ${output.trim()}`)
+  return stdout
 }

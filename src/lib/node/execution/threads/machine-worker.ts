@@ -4,6 +4,7 @@
  */
 import { workerData } from 'node:worker_threads'
 import { MusigError } from '../../../base/errors.js'
+import { createKeyedCalls } from '../keyed/keyed-calls.js'
 import { createDescribeCalls } from './describe-calls.js'
 import { captureOutput, importModule, loadError } from './import-module.js'
 import { type MachineHost, messageOf } from './machine-host.js'
@@ -20,9 +21,10 @@ import {
 import { createWholeStateCalls } from './whole-state-calls.js'
 
 /** Creates the calls of each interface. An error means that the code does not implement it. */
-const INTERFACES: Partial<Record<ThreadInterface, (host: MachineHost) => object | Promise<object>>> = {
+const INTERFACES: Record<ThreadInterface, (host: MachineHost) => object | Promise<object>> = {
   'whole-state': createWholeStateCalls,
   describe: createDescribeCalls,
+  keyed: createKeyedCalls,
 }
 const CALLS_ON_WHOLE_STATE: ReadonlySet<StepCall> = new Set(['snapshot', 'restore', 'migrateSnapshot', 'migrate'])
 
@@ -70,7 +72,6 @@ function hostOf(hosted: MachineHost['code']): MachineHost {
 
 async function load(): Promise<object> {
   const createCalls = INTERFACES[data.interface]
-  if (!createCalls) throw new MusigError('UNSUPPORTED', `a machine thread has no interface “${data.interface}”`)
   try {
     return await createCalls(
       hostOf(program ? { kind: 'program', program } : { kind: 'module', exports: await importModule(code) }),
