@@ -47,7 +47,7 @@ function problemOf(...args: Parameters<typeof transactionOf>): string {
   return validateReconfiguration(FAKE, args[0], transactionOf(...args)) ?? 'valid'
 }
 
-test('a step is valid only for a file, and never turns keyed state into whole state', () => {
+test('a step is valid only for a file, and an upgrade never turns keyed state into whole state', () => {
   for (const [current, step, expected] of [
     ['ledger', upgrade(A), /^valid$/],
     ['ledger/3', upgrade(KEYED), /^valid$/],
@@ -62,8 +62,8 @@ test('a step is valid only for a file, and never turns keyed state into whole st
     [A, upgrade('sha256:../../x/3'), /must be a file/],
     [KEYED, upgrade(A), /cannot be replaced by a whole-state machine/],
     ['documents/5', upgrade(A), /cannot be replaced by a whole-state machine/],
-    [KEYED, repair(A, 1), /cannot be replaced by a whole-state machine/],
-    [A, repair(KEYED, 1), /cannot be repaired with a keyed one/],
+    // A repair can cancel a failed upgrade to a keyed state machine.
+    [KEYED, repair(A, 1), /^valid$/],
     [A, repair(B), /at least one transaction/],
     [A, repair(B, 2, 1), /sorted and unique/],
     [A, repair(B, 1, 1), /sorted and unique/],

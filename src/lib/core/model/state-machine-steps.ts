@@ -43,12 +43,12 @@ function isKeyed(name: string): boolean {
 export function validateMachineStep(current: string, step: MachineStep): string | undefined {
   if (!NAME_IN_STEP.test(step.machine))
     return 'the state machine must be a file, named sha256:DIGEST/keyed or sha256:DIGEST/3'
-  if (isKeyed(current) && !isKeyed(step.machine))
-    return 'a keyed state machine cannot be replaced by a whole-state machine'
-  if (step.type === 'upgrade')
-    return step.machine === current ? 'the cluster runs this state machine already' : undefined
-  if (isKeyed(step.machine) && !isKeyed(current))
-    return 'a repair keeps the state, so a whole-state machine cannot be repaired with a keyed one'
+  if (step.type === 'upgrade') {
+    if (step.machine === current) return 'the cluster runs this state machine already'
+    const losesKeys = isKeyed(current) && !isKeyed(step.machine)
+    return losesKeys ? 'a keyed state machine cannot be replaced by a whole-state machine' : undefined
+  }
+  // After a failed upgrade, `current` is not the version that runs, so a repair may differ from it.
   const { transactions } = step
   if (transactions.length === 0) return 'a repair must list at least one transaction'
   // Operators who propose the same repair independently then sign the same statement.
