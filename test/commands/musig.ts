@@ -29,7 +29,7 @@ const STOP_AFTER_MS = 500
  */
 const UNREAD_MS = 300
 /** The first words of two-word commands. */
-const TOPICS = new Set(['access', 'cluster', 'inspect', 'keys', 'machine', 'manifest', 'sim', 'tx', 'verify'])
+const TOPICS = new Set(['access', 'cluster', 'inspect', 'keys', 'machine', 'manifest', 'sim', 'state', 'tx', 'verify'])
 
 /** What a command printed, and its exit code. */
 export interface Outcome {

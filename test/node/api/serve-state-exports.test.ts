@@ -10,7 +10,7 @@ import { API_LIMITS } from '../../../src/lib/node/api/request-validation.js'
 import { StateExports } from '../../../src/lib/node/api/serve-state-exports.js'
 import { addToken } from '../../../src/lib/node/api/token-file.js'
 import { Client } from '../../../src/lib/node/client/client.js'
-import type { CapturedState } from '../../../src/lib/node/execution/capture-committed-state.js'
+import type { OpenState } from '../../../src/lib/node/execution/state-export-format.js'
 import { machineByName } from '../../../src/lib/state-machines/built-in-machines.js'
 import { until } from '../../until.js'
 import { clusterFiles } from '../cluster-fixture.js'
@@ -26,10 +26,10 @@ async function endlessExports(stallMs: number) {
     for (let i = 0; ; i++, used.bytes += MIB / 8) yield [[`key:${1e9 + i}`, `"${'x'.repeat(MIB / 8)}"`] as const]
   }
   const source = { cluster: 'test', clusterId: ID, epoch: 0, batches: 0, transactions: 0, isCurrent: true }
-  const capture = async (): Promise<CapturedState> => {
+  const capture = async (): Promise<OpenState> => {
     used.open++
     const close = async () => void used.open--
-    return { header: { machine: 'test', digest: ID, source }, type: 'entries', entries: entries(), close }
+    return { header: { machine: `sha256:${ID}/keyed`, digest: ID, source }, type: 'entries', entries: entries(), close }
   }
   const exports = new StateExports({ authorize: () => {}, capture, stallMs })
   const server = createServer((request, response) =>
@@ -93,7 +93,7 @@ test('the client reports a node that stops during an export', async () => {
 })
 
 test('a remote signer without a quorum exports to an operator, and to no other role', async () => {
-  const files = await clusterFiles(2, 'exports', '127.0.0.1')
+  const files = await clusterFiles(5, 'exports', '127.0.0.1')
   const access = join(files.folder, 'access.json')
   const addresses = files.addresses.map((address) => address.replace('http:', 'https:'))
   const tokens = new Map<string, string>()

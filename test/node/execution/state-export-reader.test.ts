@@ -22,7 +22,8 @@ const ENTRIES: StoredEntry[] = [
   ['\u{1f600}', '"é"'],
 ]
 const source = { cluster: 'bank', clusterId: '11'.repeat(32), epoch: 2, batches: 3, transactions: 4, isCurrent: true }
-const header = { machine: 'ledger/3', digest: toHex(digestOfEntries(ENTRIES)), source }
+const header = { machine: `sha256:${'22'.repeat(32)}/keyed`, digest: toHex(digestOfEntries(ENTRIES)), source }
+const headerFor = ({ type }: StateContent) => (type === 'entries' ? header : { ...header, machine: 'append/3' })
 
 async function* streamOf<T>(items: Iterable<T>): AsyncGenerator<T> {
   yield* items
@@ -30,7 +31,7 @@ async function* streamOf<T>(items: Iterable<T>): AsyncGenerator<T> {
 
 async function textOf(content: StateContent): Promise<string> {
   let text = ''
-  for await (const chunk of encodeExport({ header, ...content })) text += chunk
+  for await (const chunk of encodeExport({ header: headerFor(content), ...content })) text += chunk
   return text
 }
 
@@ -42,7 +43,7 @@ async function read(input: string | Buffer, chunkBytes = 65_536): Promise<Stored
     bytes.subarray(i * chunkBytes, (i + 1) * chunkBytes),
   )
   const state = await readExport(streamOf(chunks), 'state.jsonl')
-  assert.equal(state.header, header)
+  assert.equal(state.header, headerFor(state))
   if (state.type === 'snapshot') return state.snapshot
   const entries: StoredEntry[] = []
   for await (const group of state.entries) entries.push(...group)
@@ -108,6 +109,8 @@ test('changed, missing, repeated and additional lines are rejected', async () =>
   await refused([lines[0], lines[1], ...lines.slice(1)].join('\n'), /line 3: the key “a” does not follow “a”/)
   await refused(text + text, /line 7: text follows the trailer/)
   await refused(text.replace('"version":1', '"version":2'), /version 2 of the export format.*upgrade musig/)
+  await refused(text.replace(header.machine, 'append/3'), /“entries” does not fit the state machine append\/3/)
+  await refused(text.replace(header.machine, 'ledger/4'), /line 2: the value of “a” is not an account/)
   await refused(text.replace('"content"', '"more":1,"content"'), /header: unknown field “more”/)
 })
 

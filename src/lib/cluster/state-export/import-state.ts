@@ -3,7 +3,6 @@ import { existsSync } from 'node:fs'
 import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import type { Manifest } from '../../core/model/manifest.js'
-import { withExportFile } from '../../node/execution/state-export-file.js'
 import { copyPrivateFile } from '../../node/system/files-with-owner-only-permissions.js'
 import { isBuiltInVersion, isMachineFile, parseMachineName } from '../../state-machines/state-machine-versions.js'
 import { type ClusterFolder, clusterFlagSuffix, clustersOf } from '../cluster-folder.js'
@@ -25,8 +24,12 @@ export interface Genesis extends ExportSummary {
  * Verifies an export, and that the chosen state machine is the export's. Throws `BAD_INPUT` if it
  * is not, and the errors of `verifyExportFile`.
  */
-export async function prepareGenesis(file: string, { machine, machineFile }: ChosenMachine): Promise<Genesis> {
-  const exported = await withExportFile(file, async ({ header }) => header.machine)
+export async function prepareGenesis(file: string, chosen: ChosenMachine): Promise<Genesis> {
+  const summary = await verifyExportFile(file, chosen.machineFile, ({ machine }) => checkChoice(chosen, machine, file))
+  return { ...summary, file }
+}
+
+function checkChoice({ machine, machineFile }: ChosenMachine, exported: string, file: string): void {
   const { machine: base, version } = parseMachineName(exported)
   if (machine !== undefined && machine !== (isBuiltInVersion(machine) ? `${base}/${version}` : base))
     throw new MusigError(
@@ -38,7 +41,6 @@ export async function prepareGenesis(file: string, { machine, machineFile }: Cho
       'BAD_INPUT',
       `${file} holds a state of the custom state machine ${base}, but not its code; give that file with --machine FILE`,
     )
-  return { ...(await verifyExportFile(file, machineFile)), file }
 }
 
 /** Returns the fields of the manifest that a genesis state determines. */

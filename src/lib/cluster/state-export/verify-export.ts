@@ -2,7 +2,7 @@
 import type { Id } from '../../base/bytes.js'
 import { invariant, MusigError } from '../../base/errors.js'
 import { restoreExportedSnapshot } from '../../node/execution/genesis-state.js'
-import { withExportFile } from '../../node/execution/state-export-file.js'
+import { openExportFile } from '../../node/execution/state-export-file.js'
 import type { ExportedState, ExportHeader, ExportTrailer } from '../../node/execution/state-export-format.js'
 import { loadMachine, machineFileName } from '../../node/execution/state-machine-loader.js'
 import { isMachineFile, parseMachineName } from '../../state-machines/state-machine-versions.js'
@@ -28,28 +28,35 @@ export function summarizeExport(
 /**
  * Reads a whole export and verifies it. Throws `CHECK_FAILED` if its digest is wrong, and
  * `NOT_FOUND`, `BAD_INPUT` or `BAD_ENCODING` if the file is unusable or `machineFile` is not the
- * export's state machine.
+ * export's state machine. `onHeader` may reject the export before its content is read.
  */
-export async function verifyExportFile(file: string, machineFile: string | undefined): Promise<ExportSummary> {
+export async function verifyExportFile(
+  file: string,
+  machineFile: string | undefined,
+  onHeader?: (header: ExportHeader) => void,
+): Promise<ExportSummary> {
+  const code = machineFile === undefined ? undefined : await machineFileName(machineFile)
   let trailer: ExportTrailer | undefined
-  const verify = async (state: ExportedState) => {
-    if (machineFile !== undefined) await requireMachineFile(machineFile, state.header, file)
-    if (state.type === 'entries') for await (const _ of state.entries);
-    invariant(trailer, 'an export that was read to its end has a trailer')
-    return summarizeExport(state, trailer, await verifyDigest(state, machineFile, file))
-  }
-  return withExportFile(file, verify, (found) => {
-    trailer = found
+  const state = await openExportFile(file, {
+    onHeader(header) {
+      onHeader?.(header)
+      if (code !== undefined && code !== parseMachineName(header.machine).machine)
+        throw new MusigError(
+          'BAD_INPUT',
+          `${file} holds a state of the state machine ${header.machine}, but ${machineFile} is ${code}; use the state machine that was exported, and upgrade the new cluster afterwards`,
+        )
+    },
+    onTrailer(found) {
+      trailer = found
+    },
   })
-}
-
-async function requireMachineFile(machineFile: string, { machine }: ExportHeader, file: string): Promise<void> {
-  const given = await machineFileName(machineFile)
-  if (given !== parseMachineName(machine).machine)
-    throw new MusigError(
-      'BAD_INPUT',
-      `${file} holds a state of the state machine ${machine}, but ${machineFile} is ${given}; use the state machine that was exported, and upgrade the new cluster afterwards`,
-    )
+  try {
+    if (state.type === 'entries') for await (const _ of state.entries);
+  } finally {
+    await state.close()
+  }
+  invariant(trailer, 'an export that was read to its end has a trailer')
+  return summarizeExport(state, trailer, await verifyDigest(state, machineFile, file))
 }
 
 /**

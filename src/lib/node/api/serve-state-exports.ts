@@ -6,8 +6,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
-import type { CapturedState } from '../execution/capture-committed-state.js'
-import { encodeExport } from '../execution/state-export-format.js'
+import { encodeExport, type OpenState } from '../execution/state-export-format.js'
 import { API_LIMITS, PARTS_TYPE } from './request-validation.js'
 
 /** A response that writes itself. */
@@ -18,7 +17,7 @@ export interface ExportResponse {
 interface StateExportsOptions {
   /** Throws if a request may not export the state. */
   authorize: (request: IncomingMessage) => void
-  capture: () => Promise<CapturedState>
+  capture: () => Promise<OpenState>
   /** How long a client may accept no data, in milliseconds. */
   stallMs: number
 }

@@ -6,15 +6,12 @@ import type { Steps } from '../../base/interruptible-computation.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { captureSnapshotOf, slicedDigestOf } from '../../state-machines/key-value-table-with-digest.js'
 import type { Executor } from './executor.js'
-import type { ExportedState, ExportHeader } from './state-export-format.js'
+import type { ExportHeader, OpenState } from './state-export-format.js'
 
 /** How long the work runs before it yields, in milliseconds. */
 const SLICE_MS = 10
 /** How long a capture waits for the running batch to commit, in milliseconds. */
 const COMMIT_WAIT_MS = 60_000
-
-/** A state that later batches do not change. The caller must close it. */
-export type CapturedState = ExportedState & { close(): Promise<void> }
 
 /**
  * Captures the state at the next moment between two batches, or at which the node is halted.
@@ -24,9 +21,9 @@ export async function captureCommittedState(
   executor: Executor,
   { name: cluster, clusterId, epoch, machine }: Manifest,
   isCurrent: boolean,
-): Promise<CapturedState> {
+): Promise<OpenState> {
   const { queue, runtime } = executor
-  let captured: Promise<CapturedState> | undefined
+  let captured: Promise<OpenState> | undefined
   const tryCapture = () => {
     if (captured || runtime.canCapture === false || !(queue.isAtCommitBoundary || queue.isHalted)) return
     const { executedBatches: batches, executedTransactions: transactions } = executor
@@ -50,7 +47,17 @@ export async function captureCommittedState(
 }
 
 /** Fixes the state before its first `await`. */
-async function captureNow({ machine, queue }: Executor, header: Omit<ExportHeader, 'digest'>): Promise<CapturedState> {
+async function captureNow({ machine, queue }: Executor, header: Omit<ExportHeader, 'digest'>): Promise<OpenState> {
+  if (machine.values) {
+    const [view, digest] = [machine.values.view(), machine.values.slicedDigest.capture()]
+    const close = () => view.close()
+    return {
+      header: { ...header, digest: toHex(await runInSlices(digest)) },
+      type: 'entries',
+      entries: view.entries(),
+      close,
+    }
+  }
   const [digestSteps, snapshotSteps] = [slicedDigestOf(machine)?.capture(), captureSnapshotOf(machine)]
   if (!snapshotSteps && queue.halt.fatal.length > 0) throw haltedError()
   const [digest, snapshot] =

@@ -24,14 +24,16 @@ export function genesisFileOf({ genesisState }: Manifest, manifestFile: string, 
   return given ?? join(dirname(manifestFile), GENESIS_FILE)
 }
 
-/** Throws `BAD_INPUT` unless an export is the one that a genesis manifest names. */
+/** Throws `BAD_INPUT` unless the given fields of an export are those in a genesis manifest. */
 export function requireGenesisState(
   { name, machine, genesisState }: Manifest,
-  found: { machine: string; digest: Id; checksum: Id },
+  found: { machine?: string; digest?: Id; checksum?: Id },
   file: string,
 ): void {
   const wanted = { machine, ...genesisState }
-  const field = (['machine', 'digest', 'checksum'] as const).find((field) => found[field] !== wanted[field])
+  const field = (['machine', 'digest', 'checksum'] as const).find(
+    (field) => field in found && found[field] !== wanted[field],
+  )
   if (field !== undefined)
     throw new MusigError(
       'BAD_INPUT',

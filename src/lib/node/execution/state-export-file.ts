@@ -3,23 +3,18 @@ import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { invariant, MusigError, reasonOf } from '../../base/errors.js'
 import { systemCode, writePrivateFile } from '../system/files-with-owner-only-permissions.js'
-import { type ExportedState, type ExportHeader, type ExportTrailer, encodeExport } from './state-export-format.js'
-import { readExport } from './state-export-reader.js'
+import { type ExportedState, type ExportTrailer, encodeExport, type OpenState } from './state-export-format.js'
+import { type ExportListeners, readExport } from './state-export-reader.js'
 
-/**
- * Reads an export like `readExport`, passes it to `use`, and closes the file. Throws `NOT_FOUND`,
- * `BAD_INPUT`, `BAD_ENCODING` or `CHECK_FAILED`.
- */
-export async function withExportFile<T>(
-  file: string,
-  use: (state: ExportedState) => Promise<T>,
-  onEnd?: (trailer: ExportTrailer, header: ExportHeader) => void,
-): Promise<T> {
+/** Opens an export. Throws `NOT_FOUND`, or the errors of `readExport`. */
+export async function openExportFile(file: string, listeners?: ExportListeners): Promise<OpenState> {
   const chunks = chunksOf(file)
+  const close = async () => void (await chunks.return(undefined))
   try {
-    return await use(await readExport(chunks, file, onEnd))
-  } finally {
-    await chunks.return(undefined)
+    return { ...(await readExport(chunks, file, listeners)), close }
+  } catch (error) {
+    await close()
+    throw error
   }
 }
 

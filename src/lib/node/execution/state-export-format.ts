@@ -48,6 +48,9 @@ export type StateContent =
 /** The state of a node at one point of its execution. */
 export type ExportedState = StateContent & { header: ExportHeader }
 
+/** A state that holds resources until it is closed. */
+export type OpenState = ExportedState & { close(): Promise<void> }
+
 /** The last line of an export: the number of content lines, and their SHA-256. */
 export interface ExportTrailer {
   lines: number

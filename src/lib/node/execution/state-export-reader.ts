@@ -8,8 +8,10 @@ import { fromJson, object, quoted, rejectValue, text } from '../../base/codec.js
 import { MusigError, reasonOf } from '../../base/errors.js'
 import { type Line, readLines } from '../../base/text-decoding.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
+import { keyedBuiltIn } from '../../state-machines/built-in-machines.js'
 import { KeyedStateDigest, valueHash } from '../../state-machines/keyed-state-digest.js'
 import type { StoredEntry } from '../../state-machines/keyed-state-machine.js'
+import { isKeyedMachine } from '../../state-machines/state-machine-versions.js'
 import { exceedsBytes, isStorableKey, MAX_VALUE_BYTES, toStoredText } from '../../state-machines/stored-values.js'
 import {
   BYTES_PER_LINE,
@@ -26,23 +28,31 @@ import {
 const bytesLineCodec = object({ bytes: text(EXPORT_LIMITS.lineLength, 1) })
 const ADVICE = 'copy the file again, or make a new export'
 
+/** Functions that see parts of an export as it is read, and reject the export by throwing. */
+export interface ExportListeners {
+  onHeader?: (header: ExportHeader) => void
+  /** Called once the content has been verified. */
+  onTrailer?: (trailer: ExportTrailer) => void
+}
+
 type Fields = Record<string, unknown>
 
 /**
  * Reads the header of an export, and a snapshot if it has one. Entries are read as the caller
  * iterates over them, and are verified only once that iteration has ended without an error. `what`
- * names the input in errors. `onEnd` is called with the verified trailer, and may throw. Throws
- * `BAD_INPUT` or `BAD_ENCODING`, and `CHECK_FAILED` if entries have another digest than the header.
+ * names the input in errors. Throws `BAD_INPUT` or `BAD_ENCODING`, and `CHECK_FAILED` if entries
+ * have another digest than the header states.
  */
 export async function readExport(
   chunks: AsyncIterable<Uint8Array>,
   what: string,
-  onEnd?: (trailer: ExportTrailer, header: ExportHeader) => void,
+  { onHeader, onTrailer }: ExportListeners = {},
 ): Promise<ExportedState> {
   const groups = readLines(chunks, what, EXPORT_LIMITS.lineLength)
   const first = await groups.next()
   const [line, ...others] = first.done ? [] : first.value
   const { content: type, ...header } = parseHeader(line, what)
+  onHeader?.(header)
   async function* remaining() {
     yield others
     yield* groups
@@ -53,9 +63,9 @@ export async function readExport(
     readContent(remaining(), what, parse, (trailer) => {
       checkTrailer(trailer, checksum.end(), what)
       if (type === 'entries') checkDigest(header.digest, toHex(digest.digest()), what)
-      onEnd?.(trailer, header)
+      onTrailer?.(trailer)
     })
-  if (type === 'entries') return { header, type, entries: content(entryParser(checksum, digest)) }
+  if (type === 'entries') return { header, type, entries: content(entryParser(header.machine, checksum, digest)) }
   const parts: Uint8Array[] = []
   for await (const group of content(bytesParser(checksum))) parts.push(...group)
   const { buffer, byteOffset, length } = Buffer.concat(parts)
@@ -74,7 +84,11 @@ function parseHeader(line: Line | undefined, what: string) {
       'BAD_INPUT',
       `${what} has version ${quoted(version)} of the export format, but this release reads only version ${EXPORT_FORMAT.version}; upgrade musig`,
     )
-  return fromJson(headerCodec, fields, `${what}, line ${line.number}: header`)
+  const path = `${what}, line ${line.number}: header`
+  const header = fromJson(headerCodec, fields, path)
+  if (isKeyedMachine(header.machine) !== (header.content === 'entries'))
+    rejectValue(path, `the content “${header.content}” does not fit the state machine ${header.machine}`)
+  return header
 }
 
 /** Returns the JSON object on a line, or undefined if the line holds anything else. */
@@ -129,9 +143,11 @@ function checkDigest(stated: Id, found: Id, what: string): void {
 }
 
 function entryParser(
+  machine: string,
   checksum: ContentChecksum,
   digest: KeyedStateDigest,
 ): (fields: Fields, path: string) => StoredEntry {
+  const builtIn = keyedBuiltIn(machine)
   let previous: string | undefined
   return (fields, path) => {
     const { key, value } = fields
@@ -142,6 +158,8 @@ function entryParser(
       rejectValue(path, `the key “${shorten(key)}” does not follow “${shorten(previous)}” in UTF-8 byte order`)
     previous = key
     const entry: StoredEntry = [key, storedText(value, path)]
+    const problem = builtIn?.validateEntry?.(...entry)
+    if (problem !== undefined) rejectValue(path, problem)
     checksum.addEntry(entry)
     digest.add(valueHash(...entry))
     return entry

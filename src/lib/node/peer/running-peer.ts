@@ -46,7 +46,7 @@ import { Driver } from '../real-time-protocol-driver.js'
 import { Sinks } from '../sinks/sink-manager.js'
 import { newIdTable } from '../store/id-tables-shared-within-process.js'
 import { openStore, type SignerStore } from '../store/leveldb-record-store.js'
-import { loadGenesisState } from '../store/load-genesis-state.js'
+import { genesisEntriesOf, loadGenesisState } from '../store/load-genesis-state.js'
 import { restoreHeads, restoreProgressLogger } from '../store/report-progress-during-restore.js'
 import type { CheckpointManager } from '../store/restart-replay-and-pruning.js'
 import { ADVICE } from '../store/store-errors.js'
@@ -141,6 +141,8 @@ export class RunningPeer {
       const records = await store.read()
       const base = store.takeBase()
       const begins = options.latestKnown.isLeftBehind || (config.fromSnapshot && !base && records.length === 0)
+      if (!begins) store.values.genesis = genesisEntriesOf(config, log)
+      await store.restoreValues(base)
       if (!begins) await loadGenesisState(config, runtime, base, log)
       const batches =
         config.sinks.length > 0 ? executedBatchesIn(() => (running as RunningPeer).#activeNode.journal) : undefined

@@ -6,13 +6,17 @@ import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
-import { MusigError } from '../../base/errors.js'
+import { invariant, MusigError } from '../../base/errors.js'
 import type { Manifest } from '../../core/model/manifest.js'
+import { isKeyedMachine } from '../../state-machines/state-machine-versions.js'
 import { GENESIS_FILE, requireGenesisState, restoreExportedSnapshot } from '../execution/genesis-state.js'
 import type { MachineRuntime } from '../execution/machine-runtime.js'
-import { withExportFile } from '../execution/state-export-file.js'
+import { openExportFile } from '../execution/state-export-file.js'
+import type { ExportHeader, ExportTrailer, OpenState } from '../execution/state-export-format.js'
 import { copyPrivateFile } from '../system/files-with-owner-only-permissions.js'
 import type { Checkpoint, CheckpointName } from './checkpoint-files.js'
+import type { GenesisEntries } from './keyed-state-in-checkpoints.js'
+import { restoreProgressLogger } from './report-progress-during-restore.js'
 
 /** The part of a node's configuration that concerns the genesis state. */
 interface GenesisConfig {
@@ -38,8 +42,31 @@ export function missingGenesisState({ manifest, genesisFile }: GenesisConfig): M
 }
 
 /**
- * Loads the genesis state into a new runtime, unless the node starts from `checkpoint`. Throws
- * `NOT_FOUND`, `BAD_INPUT`, `BAD_ENCODING` or `CHECK_FAILED` if the file is not that state.
+ * Returns the genesis state of a keyed state machine, which the value store reads only if it must.
+ * The entries throw the same errors as `loadGenesisState`.
+ */
+export function genesisEntriesOf(config: GenesisConfig, log: Logger): GenesisEntries | undefined {
+  const { machine, genesisState } = config.manifest
+  if (!genesisState || !isKeyedMachine(machine)) return undefined
+  async function* groups() {
+    const logProgress = restoreProgressLogger(log, (groups) => ({ genesisGroups: groups }))
+    const state = await openGenesisState(config)
+    try {
+      for await (const group of state.type === 'entries' ? state.entries : []) {
+        yield group
+        logProgress()
+      }
+    } finally {
+      await state.close()
+    }
+  }
+  return { digest: genesisState.digest, groups }
+}
+
+/**
+ * Restores the genesis state of a whole-state machine, unless the node starts from `checkpoint`.
+ * Then makes or deletes the store's copy, for any state machine. Throws `NOT_FOUND`, `BAD_INPUT`,
+ * `BAD_ENCODING` or `CHECK_FAILED` if the file is not the genesis state.
  */
 export async function loadGenesisState(
   config: GenesisConfig,
@@ -47,25 +74,31 @@ export async function loadGenesisState(
   checkpoint: Checkpoint | undefined,
   log: Logger,
 ): Promise<void> {
-  const { manifest, store, genesisFile } = config
-  if (!manifest.genesisState) return
-  const copy = join(store, GENESIS_FILE)
+  const { machine, genesisState } = config.manifest
+  if (!genesisState) return
+  const [file, copy] = [sourceOf(config), join(config.store, GENESIS_FILE)]
   if (checkpoint?.kept === null) return rm(copy, { force: true })
-  const file = existsSync(copy) ? copy : genesisFile
-  if (!checkpoint) await restore(config, file, runtime)
+  if (!checkpoint && !isKeyedMachine(machine)) {
+    const state = await openGenesisState(config)
+    await state.close()
+    invariant(state.type === 'snapshot', 'a whole-state machine is exported as a snapshot')
+    restoreExportedSnapshot(runtime.machine, state.snapshot, genesisState.digest, file)
+  }
   if (file === copy || !existsSync(file)) return
   await copyPrivateFile(file, copy)
-  log.info({ file, digest: manifest.genesisState.digest }, 'the store now holds the genesis state')
+  log.info({ file, digest: genesisState.digest }, 'the store now holds the genesis state')
 }
 
-async function restore(config: GenesisConfig, file: string, { machine }: MachineRuntime): Promise<void> {
+/** Returns the path of the store's copy if there is one, and otherwise that of the given file. */
+function sourceOf({ store, genesisFile }: GenesisConfig): string {
+  const copy = join(store, GENESIS_FILE)
+  return existsSync(copy) ? copy : genesisFile
+}
+
+/** Opens the export, and compares its header and its trailer with the manifest. */
+async function openGenesisState(config: GenesisConfig): Promise<OpenState> {
+  const file = sourceOf(config)
   if (!existsSync(file)) throw missingGenesisState(config)
-  await withExportFile(
-    file,
-    async (state) => {
-      if (state.type !== 'snapshot') throw new MusigError('BAD_INPUT', `${file} holds entries instead of a snapshot`)
-      restoreExportedSnapshot(machine, state.snapshot, state.header.digest, file)
-    },
-    (trailer, header) => requireGenesisState(config.manifest, { ...header, ...trailer }, file),
-  )
+  const check = (found: ExportHeader | ExportTrailer) => requireGenesisState(config.manifest, found, file)
+  return openExportFile(file, { onHeader: check, onTrailer: check })
 }
