@@ -88,7 +88,8 @@ export function addedSignerOf(step: ReconfigurationStep): SignerEntry | undefine
   return step.type === 'admit' || step.type === 'replace' ? step.signer : undefined
 }
 
-const reconfigurationCodec = object({
+/** The encoding of the payload of a reconfiguration transaction. */
+export const reconfigurationCodec = object({
   /** The epoch that the reconfiguration starts, and the digest of that epoch's manifest. */
   epoch: uint(2 ** 32),
   manifest: id,
