@@ -38,8 +38,9 @@ export interface SignerOptions extends NodeContextOptions {
   linkSecretKey: Uint8Array
   /**
    * The state machine's validity check. Returns the reason why a transaction can never be valid.
+   * `batch` lists the transactions that are about to be checked, so they can be checked together.
    */
-  check: (transaction: Transaction) => string | undefined
+  check: (transaction: Transaction, batch?: readonly Transaction[]) => string | undefined
   /**
    * The state machine's admission check. Returns the reason why this signer rejects a transaction
    * that a client submits. The check is not applied to other signers' batches, because signers that
@@ -358,12 +359,12 @@ export class SignerContext extends NodeContext {
    * Returns the reason why a transaction can never be valid, or undefined. Reconfigurations are
    * checked by the protocol, and all other transactions by the state machine.
    */
-  validateTransaction(transaction: Transaction): string | undefined {
+  validateTransaction(transaction: Transaction, batch?: readonly Transaction[]): string | undefined {
     const { crypto, manifest } = this
     const problem = validateClientSignature(crypto.ed25519, manifest.clusterId, transaction)
     if (problem !== undefined) return problem
     return isReconfiguration(transaction.deps)
       ? validateReconfiguration(crypto, manifest, transaction)
-      : this.options.check(transaction)
+      : this.options.check(transaction, batch)
   }
 }

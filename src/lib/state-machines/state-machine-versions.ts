@@ -102,6 +102,11 @@ export function hasCheckInConsensus(name: string): boolean {
   return !isMachineFile(name) || parseMachineName(name).version < CHECKED_AT_EXECUTION
 }
 
+/** Whether `check` runs before each `apply` under this version of the rules for files. */
+export function isCheckedAtExecution(version: number): boolean {
+  return version >= CHECKED_AT_EXECUTION
+}
+
 /** Whether a name is a built-in state machine with a known version, as in `ledger/1`. */
 export function isBuiltInVersion(name: string): boolean {
   const [, machine = '', digits] = /^([a-z]+)\/([1-9]\d*)$/.exec(name) ?? []

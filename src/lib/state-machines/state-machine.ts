@@ -53,6 +53,8 @@ export interface StateMachine {
   digest(): Uint8Array
   snapshot(): Uint8Array
   restore(snapshot: Uint8Array): void
+  /** At an upgrade to this version, converts the previous version's snapshot for `restore`. */
+  migrate?(snapshot: Uint8Array): Uint8Array
 }
 
 /**

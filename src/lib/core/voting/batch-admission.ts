@@ -132,7 +132,7 @@ export class BatchAdmission {
     if (batch.epoch !== manifest.epoch) return `epoch ${batch.epoch}`
     for (const transaction of batch.transactions) {
       const problem =
-        this.ctx.validateTransaction(transaction) ??
+        this.ctx.validateTransaction(transaction, batch.transactions) ??
         (rules.expiriesBounded ? validateRetentionInBatch(manifest, journal.epochs.renewedAt, transaction) : undefined)
       if (problem !== undefined) return problem
     }

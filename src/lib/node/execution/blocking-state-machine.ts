@@ -7,6 +7,7 @@ import { toHex } from '../../base/bytes.js'
 import { invariant, MusigError } from '../../base/errors.js'
 import type { Transaction } from '../../core/model/transaction.js'
 import type { Position, Receipt, StateMachine } from '../../state-machines/state-machine.js'
+import { isCheckedAtExecution } from '../../state-machines/state-machine-versions.js'
 import type { MachineCode } from './machine-code.js'
 import { MachineHistory } from './state-digest-history.js'
 import { type MachineLog, MachineMonitor } from './state-machine-monitor.js'
@@ -34,50 +35,53 @@ export class BlockingMachine implements StateMachine {
     try {
       const digest = (await thread.call('initialDigest')) ?? new Uint8Array(32)
       watch = new MachineMonitor(code.digest, new MachineHistory(toHex(digest)), log)
-      return new BlockingMachine(thread, watch, failed)
+      return new BlockingMachine(() => thread, watch, failed, isCheckedAtExecution(code.version))
     } catch (error) {
       thread.close()
       throw error
     }
   }
 
-  private constructor(
-    private readonly thread: MachineThread<WholeStateCalls>,
+  protected constructor(
+    private readonly thread: () => MachineThread<WholeStateCalls>,
     readonly watch: MachineMonitor,
     private readonly failed: (error: MusigError) => void,
+    private readonly checksFirst = false,
   ) {}
 
   check(transaction: Transaction): string | undefined {
-    return this.thread.callBlocking('check', packTransactions([transaction]))[0]
+    return this.thread().callBlocking('check', packTransactions([transaction]))[0]
   }
 
   apply(transaction: Transaction, position: Position): Receipt {
-    const [applied] = this.thread.callBlocking('apply', packTransactions([transaction]), [position])
+    const transactions = packTransactions([transaction])
+    const request = { transactions, positions: [position], checksFirst: this.checksFirst, digests: 'none' } as const
+    const [applied] = this.thread().callBlocking('apply', request).applied
     invariant(applied, 'a transaction has a receipt')
     return applied.receipt
   }
 
   query(path: string): unknown {
-    return this.thread.callBlocking('query', path)
+    return this.thread().callBlocking('query', path)
   }
 
   keysOf(path: string): readonly string[] | undefined {
-    return this.thread.callBlocking('keysOf', path)
+    return this.thread().callBlocking('keysOf', path)
   }
 
   /** Returns the digest of the state, or 32 zero bytes if the state machine fails. */
   digest(): Uint8Array {
-    return this.thread.callBlocking('digest')
+    return this.thread().callBlocking('digest')
   }
 
   snapshot(): Uint8Array {
-    return this.#orStop(() => this.thread.callBlocking('snapshot'))
+    return this.#orStop(() => this.thread().callBlocking('snapshot'))
   }
 
   /** Like `snapshot`, but returns undefined if the state machine reports a failure. */
   offer(): Uint8Array | undefined {
     try {
-      return this.thread.callBlocking('snapshot')
+      return this.thread().callBlocking('snapshot')
     } catch (error) {
       if (error instanceof MachineEnded) throw error
       return undefined
@@ -86,12 +90,12 @@ export class BlockingMachine implements StateMachine {
 
   restore(snapshot: Uint8Array): void {
     // Copy a view, because a message contains the whole underlying buffer.
-    this.#orStop(() => this.thread.callBlocking('restore', new Uint8Array(snapshot)))
+    this.#orStop(() => this.thread().callBlocking('restore', new Uint8Array(snapshot)))
   }
 
   /** Stops the state machine's thread. No method may be called afterwards. */
   close(): void {
-    this.thread.close()
+    this.thread().close()
   }
 
   #orStop<T>(work: () => T): T {

@@ -340,9 +340,9 @@ export class Executor {
     }
   }
 
-  /** The digest of the state machine, computed at most once for each state. */
+  /** The digest of the state machine, computed at most once for each state. Empty if unknown. */
   get machineDigest(): Id {
-    if (this.#digest?.at !== this.executedBatches)
+    if (this.#digest?.at !== this.executedBatches || this.#digest.digest === '')
       this.#digest = { at: this.executedBatches, digest: toHex(this.runtime.digest()) }
     return this.#digest.digest
   }
@@ -354,6 +354,7 @@ export class Executor {
    */
   get reportedDigest(): Id | undefined {
     const { machine, machineDigest } = this
+    if (machineDigest === '') return undefined
     return /^0+$/.test(machineDigest) && machine.watch.report().failures.digest ? undefined : machineDigest
   }
 

@@ -9,6 +9,9 @@ import type { KeyRange } from '../../state-machines/keyed-state-machine.js'
 import type { Position, Receipt } from '../../state-machines/state-machine.js'
 import type { LoadedMachine } from './state-machine-loader.js'
 
+/** What `MachineRuntime.digest` returns while the digest of the committed state is not known. */
+export const UNKNOWN_DIGEST = new Uint8Array()
+
 /** A transaction to execute. */
 export interface Task {
   transaction: Transaction
@@ -79,7 +82,10 @@ export interface MachineRuntime {
    * with `MACHINE_FAILED` if such a task is held.
    */
   query(path: string): Promise<unknown>
-  /** The digest of the committed state. It may be called while tasks are running. */
+  /**
+   * The digest of the committed state. It may be called while tasks are running. A whole-state
+   * machine has `UNKNOWN_DIGEST` in the middle of a replay or a repair.
+   */
   digest(): Uint8Array
   close(): Promise<void>
 }

@@ -1,9 +1,10 @@
 /** Chooses and starts the runtime that executes a node's application. */
 import type { MusigError } from '../../base/errors.js'
 import type { MachineRuntime } from './machine-runtime.js'
-import { loadMachine } from './state-machine-loader.js'
+import { loadMachine, machineCodeOf } from './state-machine-loader.js'
 import type { MachineLog } from './state-machine-monitor.js'
 import { SynchronousRuntime } from './synchronous-runtime.js'
+import { WholeStateRuntime } from './whole-state/whole-state-runtime.js'
 
 export interface RuntimeOptions {
   /** The state machine's name in the manifest with which the node starts. */
@@ -12,12 +13,16 @@ export interface RuntimeOptions {
   file: string | undefined
   /** The node's store folder. The store is already open. */
   folder: string
+  /** Whether the node checks transactions, which a peer never does. */
+  isSigner?: boolean
   log: MachineLog
   /** Called with a failure after which the node cannot go on. The process must exit. */
   failed: (error: MusigError) => void
 }
 
 /** Starts a node's runtime. Throws the same errors as `loadMachine`. */
-export async function openRuntime({ name, file, log, failed }: RuntimeOptions): Promise<MachineRuntime> {
+export async function openRuntime({ name, file, isSigner, log, failed }: RuntimeOptions): Promise<MachineRuntime> {
+  const code = await machineCodeOf(name, file)
+  if (code) return WholeStateRuntime.start(code, { isSigner, log, failed })
   return new SynchronousRuntime(await loadMachine(name, file, { log, failed }))
 }

@@ -99,10 +99,10 @@ export class MachineHistory {
     return this.#entries.at(-1)?.digest === null
   }
 
-  /** Records the digest of the state after the last transaction. */
+  /** Records the digest of the state after the last transaction, unless it is unknown (empty). */
   looked(digest: Id): void {
     const last = this.#entries.at(-1)
-    if (last) last.digest = digest
+    if (last && digest !== '') last.digest = digest
   }
 
   /**

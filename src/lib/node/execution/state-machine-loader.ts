@@ -27,6 +27,8 @@ import type { DurableValueStore } from './value-store.js'
 /** A running state machine, with its monitor. */
 export interface LoadedMachine extends StateMachine {
   readonly watch: MachineMonitor
+  /** `batch` lists the transactions that are checked with this one, to save calls to a thread. */
+  check(transaction: Transaction, batch?: readonly Transaction[]): string | undefined
   /** The state of a keyed state machine in a node, which replaces `snapshot` and `restore`. */
   readonly values?: DurableValueStore
   /**

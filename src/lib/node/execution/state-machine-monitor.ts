@@ -11,10 +11,7 @@ export const MACHINE_CALLS = ['check', 'apply', 'query', 'digest', 'snapshot', '
 /** The name of a state machine method. */
 export type MachineCall = (typeof MACHINE_CALLS)[number]
 
-/**
- * A transaction that takes longer than this many milliseconds is reported as slow. The signer is
- * blocked while a transaction is applied.
- */
+/** A transaction that takes longer than this many milliseconds is reported as slow. */
 export const SLOW_APPLY_MS = 250
 /** How long a state machine is reported as slow after its last slow transaction. */
 const SLOW_FOR_MS = 600_000
@@ -84,7 +81,7 @@ export class MachineMonitor {
     const { slow } = this.report(now)
     this.#slow = { ...(slow && slow.ms >= ms ? slow : { txId, ms }), count: (slow?.count ?? 0) + 1 }
     this.#slowUntil = now + SLOW_FOR_MS
-    this.#log?.warn({ txId, ms }, 'the state machine was slow to apply a transaction and blocked the signer meanwhile')
+    this.#log?.warn({ txId, ms }, 'the state machine was slow to apply a transaction')
   }
 
   report(now = performance.now()): MachineReport {

@@ -130,6 +130,7 @@ export class RunningSigner {
         },
       )
       runtime = await openRuntime({
+        isSigner: true,
         name: config.manifest.machine,
         file: config.machineFile,
         folder: config.store,
@@ -198,7 +199,7 @@ export class RunningSigner {
       makers,
       store,
       signing: options.signingThread?.signingWith(key.secretKey, cryptoCounts),
-      check: (transaction) => executor.machine.check(transaction),
+      check: (transaction, batch) => executor.machine.check(transaction, batch),
       objection: (transaction) => executor.machine.objection?.(transaction),
       hasLostRecords: store.lost !== undefined && !config.acceptLostHistory,
       secondSession: (signer) => {

@@ -24,6 +24,8 @@ export interface WholeStateMethods {
   digest(): Eventually<Uint8Array>
   snapshot(): Eventually<Uint8Array>
   restore(snapshot: Uint8Array): Eventually<void>
+  /** Returns undefined if the state machine has no migration. */
+  migrate(snapshot: Uint8Array): Eventually<Uint8Array | undefined>
 }
 
 const DIGEST_BYTES = 32
@@ -70,6 +72,7 @@ function moduleMethods(machine: StateMachine): WholeStateMethods {
     },
     snapshot: () => copyBytes(machine.snapshot()),
     restore: (snapshot) => void requireSynchronous(machine.restore(snapshot)),
+    migrate: (snapshot) => (machine.migrate ? copyBytes(machine.migrate(snapshot)) : undefined),
   }
 }
 
@@ -81,6 +84,8 @@ function copyBytes(given: unknown): Uint8Array {
 }
 
 function programMethods(program: Program, { stateBytes, lineBytes }: MachineLimits): WholeStateMethods {
+  const snapshotLineBytes = 2 * stateBytes + lineBytes
+  const hexOf = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')
   const bytesOf = (call: StepCall, value: unknown): Uint8Array =>
     typeof value === 'string' && value.length % 2 === 0 && !/[^0-9a-f]/.test(value)
       ? new Uint8Array(Buffer.from(value, 'hex'))
@@ -111,8 +116,15 @@ function programMethods(program: Program, { stateBytes, lineBytes }: MachineLimi
       if (digest.length === DIGEST_BYTES) return digest
       return program.rejectResponse('digest', `${digest.length} bytes, not ${DIGEST_BYTES}`)
     },
-    snapshot: async () => bytesOf('snapshot', await program.call('snapshot', {}, 2 * stateBytes + lineBytes)),
-    restore: async (snapshot) =>
-      void (await program.call('restore', { snapshot: Buffer.from(snapshot).toString('hex') })),
+    snapshot: async () => bytesOf('snapshot', await program.call('snapshot', {}, snapshotLineBytes)),
+    restore: async (snapshot) => void (await program.call('restore', { snapshot: hexOf(snapshot) })),
+    async migrate(snapshot) {
+      const value = await program.call('migrate', { snapshot: hexOf(snapshot) }, snapshotLineBytes).catch((error) => {
+        throw new Error(
+          `${shorten(messageOf(error), 110)} (a program without a migration must answer “migrate” with the value null)`,
+        )
+      })
+      return value === null || value === undefined ? undefined : bytesOf('migrate', value)
+    },
   }
 }
