@@ -1,6 +1,7 @@
 /**
  * `musig cluster up`: creates or starts a local cluster and waits until it accepts transactions.
  */
+
 import { once } from 'node:events'
 import { type Config, Flags } from '@oclif/core'
 import { MusigError } from '../../lib/base/errors.js'
@@ -9,6 +10,7 @@ import type { CheckResult } from '../../lib/bench/run-load-with-faults.js'
 import { ATTACK_NAMES, GROUP_ATTACKS } from '../../lib/byzantine/attack-catalog.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import type { Plan, PlannedEvent } from '../../lib/cli/cluster-scenario-file.js'
+import { machineWorkersFlag } from '../../lib/cli/machine-workers-flag.js'
 import { signersFlag } from '../../lib/cli/parse-node-names.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { retentionFlag } from '../../lib/cli/retention-flag.js'
@@ -104,6 +106,7 @@ export default class ClusterUp extends MusigCommand {
       helpValue: 'K',
     }),
     ...sinkFlag,
+    ...machineWorkersFlag,
     'base-port': Flags.integer({
       description: 'The first of the consecutive ports to use (default: free ports are chosen).',
       min: 1024,
@@ -177,6 +180,7 @@ export default class ClusterUp extends MusigCommand {
       distanceMs: longestMs,
       pack,
       batchSize: flags['batch-size'],
+      machineWorkers: flags['machine-workers'],
       snapshotEvery: flags['snapshot-every'],
       retentionSeconds: flags.retention,
       archive: flags.archive,

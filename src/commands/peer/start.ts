@@ -1,6 +1,8 @@
 /** `musig peer start`: runs one peer in the foreground, with its log on stdout. */
+
 import { Flags } from '@oclif/core'
 import { MusigCommand } from '../../lib/cli/base-command.js'
+import { machineWorkersFlag } from '../../lib/cli/machine-workers-flag.js'
 import { signersFlag } from '../../lib/cli/parse-node-names.js'
 import { fileFlag, folderFlag } from '../../lib/cli/path-flags.js'
 import { machineFilesFlag } from '../../lib/cli/state-machine-flag.js'
@@ -61,6 +63,7 @@ export default class PeerStart extends MusigCommand {
       description: 'Keep the whole history, although the manifest has a retention period.',
     }),
     ...sinkFlag,
+    ...machineWorkersFlag,
     ...machineFilesFlag,
     genesis: fileFlag({
       description:
@@ -93,6 +96,7 @@ export default class PeerStart extends MusigCommand {
       follow,
       fromSnapshot,
       machineFile: null,
+      machineWorkers: flags['machine-workers'] ?? null,
       name: null,
       sinks,
     }

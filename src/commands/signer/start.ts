@@ -1,8 +1,10 @@
 /** `musig signer start`: runs signers in the foreground, with their log on stdout. */
+
 import { Flags } from '@oclif/core'
 import { MusigError } from '../../lib/base/errors.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { NO_VALUE, withOptionalValue } from '../../lib/cli/flags-with-optional-values.js'
+import { machineWorkersFlag } from '../../lib/cli/machine-workers-flag.js'
 import { fileFlag, folderFlag } from '../../lib/cli/path-flags.js'
 import { machineFilesFlag } from '../../lib/cli/state-machine-flag.js'
 import { sinkFlag } from '../../lib/cli/transaction-sink-flag.js'
@@ -116,10 +118,11 @@ export default class SignerStart extends MusigCommand {
       description: 'Keep the whole history, although the manifest has a retention period.',
     }),
     ...sinkFlag,
+    ...machineWorkersFlag,
     pack: fileFlag({
       description:
         'Run several signers in one process. The file holds a JSON list of {manifest, key, store, addresses, tokenFile, …} and replaces the corresponding flags.',
-      exclusive: [...REQUIRED_FLAGS, ...OPTIONAL_FLAGS, 'machine-file', 'sink'],
+      exclusive: [...REQUIRED_FLAGS, ...OPTIONAL_FLAGS, 'machine-file', 'machine-workers', 'sink'],
     }),
     'log-level': Flags.option({
       options: LOG_LEVELS,
@@ -153,6 +156,7 @@ type SingleSignerFlags = {
   joins: boolean
   'accept-lost-history'?: string | undefined
   'batch-size': number
+  'machine-workers'?: number | undefined
   'snapshot-every': number
   archive: boolean
   'machine-file'?: string[] | undefined
@@ -188,6 +192,7 @@ function configFromFlags(flags: SingleSignerFlags): SignerConfig {
     history: flags.history,
     acceptLostHistory: flags['accept-lost-history'] === NO_VALUE,
     batchSize: flags['batch-size'],
+    machineWorkers: flags['machine-workers'],
     snapshotEvery: flags['snapshot-every'],
     archive: flags.archive,
     sinks: flags.sink,

@@ -6,9 +6,22 @@
  *   cluster.json  manifest.json  token  addresses.json  faults.json  machine/FILE
  *   machines/DIGEST  signers/I/{key.json, store/}  peers/I/  processes/NAME.json  logs/NAME.log
  */
+
 import { existsSync, readdirSync, realpathSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { bytes, type Decoded, fromJson, id, list, nullable, object, text, toJson, uint } from '../base/codec.js'
+import {
+  bytes,
+  type Decoded,
+  fromJson,
+  id,
+  list,
+  nullable,
+  object,
+  objectWith,
+  text,
+  toJson,
+  uint,
+} from '../base/codec.js'
 import { MusigError, reasonOf } from '../base/errors.js'
 import { homeFlagSuffix } from '../base/home-flag-for-suggested-commands.js'
 import { readJsonText, readText } from '../base/text-decoding.js'
@@ -21,13 +34,14 @@ import { attackFields, MAX_SNAPSHOT_EVERY } from '../node/process/common-signer-
 import { sinksCodec } from '../node/sinks/sink-flag-parser.js'
 import { makePrivateFolder, systemCode, writePrivateFile } from '../node/system/files-with-owner-only-permissions.js'
 import { readLimitedSync } from '../node/system/size-limited-read.js'
+import { machineWorkersCodec } from '../state-machines/worker-counts.js'
 
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/
 const CLUSTER_FILE = 'cluster.json'
 const PATH_CHARACTERS = 200
 const MAX_EPOCHS = 1_000_000
 
-const recordCodec = object({
+const recordFields = {
   /** The clusterId. */
   id,
   name: text(64, 1),
@@ -90,10 +104,16 @@ const recordCodec = object({
   /** The Byzantine signers, with their attack strategy and the seed of its random choices. */
   liars: list(object({ signers: list(uint(LIMITS.signers), LIMITS.signers), ...attackFields }), LIMITS.signers),
   createdAt: text(40, 1),
-})
+}
+/** These fields are written only if they are set, so that older releases can read other records. */
+const optionalFields = {
+  /** The maximum number of workers in which each node runs a user's keyed state machine. */
+  machineWorkers: machineWorkersCodec,
+}
+const recordCodec = (source: unknown) => objectWith(recordFields, optionalFields, source)
 
 /** The content of cluster.json. */
-export type ClusterRecord = Decoded<typeof recordCodec>
+export type ClusterRecord = Decoded<ReturnType<typeof recordCodec>>
 /** One signer in cluster.json. */
 export type SignerRecord = ClusterRecord['signers'][number]
 /** One peer in cluster.json. */
@@ -238,7 +258,7 @@ export class ClusterFolder {
       ? rest.signers.map((signer: object) => ({ joinedIn: null, evictedIn: null, ...signer }))
       : rest.signers
     return fromJson(
-      recordCodec,
+      recordCodec(rest),
       {
         apart: [],
         archive: [],
@@ -254,7 +274,7 @@ export class ClusterFolder {
   }
 
   async write(record: ClusterRecord): Promise<void> {
-    await writeJson(this.file, { schema: 1, ...(toJson(recordCodec, record) as object) })
+    await writeJson(this.file, { schema: 1, ...(toJson(recordCodec(record), record) as object) })
   }
 
   /** Returns the path of the latest saved manifest, or of the latest one up to `epoch`. */

@@ -45,6 +45,8 @@ export interface ClusterSettings {
   machine: string
   /** The absolute path of the state machine's file; undefined for a built-in one. */
   machineFile: string | undefined
+  /** The maximum number of workers in which each node runs a user's keyed state machine. */
+  machineWorkers?: number
   /** The state from which the cluster starts. It determines the state machine. */
   genesis?: Genesis
   tree: 'random' | 'regional'
@@ -241,6 +243,7 @@ function recordOf(
     epochs: [],
     pack,
     apart: [],
+    ...(settings.machineWorkers !== undefined && { machineWorkers: settings.machineWorkers }),
     batchSize,
     snapshotEvery,
     archive: [...settings.archive],

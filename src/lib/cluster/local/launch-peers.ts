@@ -85,6 +85,7 @@ export async function launchPeers(
       api: peer.url,
       machineFile: folder.machineFile() ?? null,
       ...(machineFiles.length > 0 && { machineFiles }),
+      ...(record.machineWorkers !== undefined && { machineWorkers: record.machineWorkers }),
       confirm: peer.confirm,
       follow: null,
       // Signers cannot send pruned records to a peer.

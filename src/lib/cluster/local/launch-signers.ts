@@ -221,6 +221,7 @@ function configOf(
     ...(machineFile !== undefined && { machineFile }),
     ...(machineFiles.length > 0 && { machineFiles }),
     ...(own.length > 0 && { faults: own }),
+    ...(record.machineWorkers !== undefined && { machineWorkers: record.machineWorkers }),
     batchSize: record.batchSize,
     // Byzantine signers never prune.
     ...(strategy

@@ -254,6 +254,10 @@ class ClusterStarter {
     const { batchSize = record.batchSize } = wanted
     if (batchSize !== record.batchSize) this.#requireStopped(record, `--batch-size ${record.batchSize}`)
     record.batchSize = batchSize
+    if (wanted.machineWorkers !== undefined && wanted.machineWorkers !== record.machineWorkers) {
+      this.#requireStopped(record, 'another value of --machine-workers')
+      record.machineWorkers = wanted.machineWorkers
+    }
     const { archive = record.archive } = wanted
     checkArchive(archive, record.signers.length)
     if (`${archive}` !== `${record.archive}`) this.#requireStopped(record, 'other archive signers')

@@ -2,12 +2,14 @@
  * Defines the configuration of a peer process, and loads the files that it names: the manifest, the
  * addresses and the peer's key.
  */
+
 import { toHex } from '../../base/bytes.js'
 import { bool, type Decoded, fromJson, list, nullable, object, text, uint } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
+import { machineWorkersCodec } from '../../state-machines/worker-counts.js'
 import { genesisFileOf } from '../execution/genesis-state.js'
 import { installStartupFiles } from '../execution/machine-files.js'
 import { loadOrCreatePeerKey, type PeerKey } from '../keys/peer-key.js'
@@ -32,6 +34,8 @@ const configCodec = object({
   machineFile: nullable(path),
   /** Further state machine files, for upgrades and repairs. All are installed in the store. */
   machineFiles: list(path, LIMITS.changesTold),
+  /** The maximum number of workers for a user's keyed state machine; null for the default. */
+  machineWorkers: nullable(machineWorkersCodec),
   /** The genesis state, if the manifest has one. If null, it is beside the manifest. */
   genesis: nullable(path),
   /**
@@ -54,7 +58,11 @@ const configCodec = object({
 })
 
 /** The configuration of a peer, with the paths of its files and of its store folder. */
-export type PeerConfig = Omit<Decoded<typeof configCodec>, 'archive' | 'genesis' | 'machineFiles'> & {
+export type PeerConfig = Omit<
+  Decoded<typeof configCodec>,
+  'archive' | 'genesis' | 'machineFiles' | 'machineWorkers'
+> & {
+  machineWorkers?: number | null
   machineFiles?: string[]
   archive?: boolean
   genesis?: string | null
@@ -76,6 +84,7 @@ export interface LoadedPeer {
   machineFile: string | undefined
   /** The path at which the peer looks for the genesis state, if it needs it. */
   genesisFile: string
+  machineWorkers: number | undefined
   confirm: number
   /** The indexes of the signers to follow, in ascending order and without duplicates. */
   follow: number[]
@@ -94,7 +103,7 @@ export async function readPeerConfig(file: string): Promise<PeerConfig> {
   return fromJson(
     configCodec,
     typeof json === 'object' && json !== null && !Array.isArray(json)
-      ? { sinks: [], archive: false, genesis: null, machineFiles: [], ...json }
+      ? { sinks: [], archive: false, genesis: null, machineFiles: [], machineWorkers: null, ...json }
       : json,
     file,
   )
@@ -149,6 +158,7 @@ export async function loadPeer(config: PeerConfig, crypto: LoadedCrypto): Promis
     store: config.store,
     machineFile,
     genesisFile: genesisFileOf(manifest, config.manifest, config.genesis ?? undefined),
+    machineWorkers: config.machineWorkers ?? undefined,
     confirm,
     follow,
     fromSnapshot,

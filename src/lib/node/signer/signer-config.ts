@@ -2,6 +2,7 @@
  * Defines the configuration of a signer, and loads the files that it names: the manifest, the key,
  * the addresses and the token.
  */
+
 import { resolve } from 'node:path'
 import { equalBytes, toHex } from '../../base/bytes.js'
 import { bool, type Decoded, fromJson, list, objectWith, text, uint } from '../../base/codec.js'
@@ -11,6 +12,7 @@ import { type Passphrase, readFilePassphrase } from '../../base/passphrase.js'
 import { parseAttackName } from '../../byzantine/attack-catalog.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
+import { machineWorkersCodec } from '../../state-machines/worker-counts.js'
 import { tokenIn } from '../client/read-cluster-addresses.js'
 import { genesisFileOf } from '../execution/genesis-state.js'
 import { installStartupFiles } from '../execution/machine-files.js'
@@ -92,6 +94,8 @@ const optional = {
    * cluster without voting.
    */
   joins: bool,
+  /** The maximum number of workers for a user's keyed state machine. */
+  machineWorkers: machineWorkersCodec,
   /** The maximum number of transactions in a batch that this signer proposes. */
   batchSize: uint(LIMITS.transactionsPerBatch),
   /**
@@ -142,6 +146,7 @@ export interface LoadedConfig {
   genesisFile: string
   history: string
   acceptLostHistory: boolean
+  machineWorkers: number | undefined
   batchSize: number
   snapshotEvery: number
   /** Whether the signer keeps everything even under retention. */
@@ -254,6 +259,7 @@ export async function loadConfig(
     genesisFile: genesisFileOf(manifest, config.manifest, config.genesis),
     history,
     acceptLostHistory: acceptsLoss(config, manifest, key.publicKey, warn),
+    machineWorkers: config.machineWorkers,
     batchSize,
     snapshotEvery,
     // A Byzantine signer keeps all records, as `checkAttack` explains.

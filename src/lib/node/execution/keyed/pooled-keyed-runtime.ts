@@ -1,4 +1,5 @@
 /** Runs a user's keyed module or program in a pool of workers (decision 0046). */
+
 import { availableParallelism } from 'node:os'
 import type { Id } from '../../../base/bytes.js'
 import type { Transaction } from '../../../core/model/transaction.js'
@@ -6,6 +7,7 @@ import { defaultKeysOf, startDefaultQuery } from '../../../state-machines/defaul
 import { MAX_QUERY_READ_BYTES } from '../../../state-machines/guard-keyed-machine.js'
 import type { EntryReader, QueryReads } from '../../../state-machines/keyed-application.js'
 import type { StoredEntry } from '../../../state-machines/keyed-state-machine.js'
+import { DEFAULT_MACHINE_WORKERS } from '../../../state-machines/worker-counts.js'
 import type { MachineCode } from '../machine-code.js'
 import type { BatchTasks, RepairableRuntime } from '../machine-runtime.js'
 import type { MachineLog, MachineMonitor } from '../state-machine-monitor.js'
@@ -24,7 +26,7 @@ export interface PooledRuntimeOptions {
   values: DurableValueStore
   monitor: MachineMonitor
   log?: MachineLog | undefined
-  /** The maximum number of workers. The default is the number of cores, but from 4 to 16. */
+  /** The maximum number of workers. */
   workers?: number | undefined
   limits?: Partial<MachineLimits & { uncommittedBytes: number }> | undefined
 }
@@ -52,7 +54,8 @@ export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntim
 
   /** Throws `BAD_INPUT` or `MACHINE_FAILED` if the code does not load. */
   static async start(options: PooledRuntimeOptions): Promise<PooledKeyedRuntime> {
-    const { code, monitor, log, limits, workers = Math.min(Math.max(availableParallelism(), 4), 16) } = options
+    const { min, max } = DEFAULT_MACHINE_WORKERS
+    const { code, monitor, log, limits, workers = Math.min(Math.max(availableParallelism(), min), max) } = options
     const onFailure = monitor.failed.bind(monitor)
     return new PooledKeyedRuntime(
       await WorkerPool.start(code, { maxWorkers: workers, log, limits, onFailure }),
