@@ -75,6 +75,12 @@ export default class Deploy extends MusigCommand {
       multipleNonGreedy: true,
       helpValue: 'KEY',
     }),
+    'machine-file': fileFlag({
+      description:
+        'A state machine file to include (systemd and compose). A custom state machine needs its file. Repeat the flag for each upgrade and repair that the cluster has had.',
+      multiple: true,
+      multipleNonGreedy: true,
+    }),
     ...keysFlag,
     ...passphraseFlag,
     image: Flags.string({
@@ -102,6 +108,7 @@ export default class Deploy extends MusigCommand {
       retentionSeconds: flags.retention,
       namespace: flags.namespace,
       archive: flags.archive,
+      machineFiles: flags['machine-file'],
       templates: join(this.config.root, 'templates'),
     })
     this.table(

@@ -16,10 +16,15 @@ for key in */key.json; do
   name=${key%/key.json}
   install -d -m 755 /etc/musig
   install -d -o musig -g musig -m 700 "/etc/musig/$name"
-  for file in "$name"/*; do
+  if [ -d "$name/machines" ]; then install -d -o musig -g musig -m 700 "/etc/musig/$name/machines"; fi
+  for file in "$name"/* "$name"/machines/*; do
+    [ -f "$file" ] || continue
     installed="/etc/musig/$file"
+    # A state machine that is a program must stay executable.
+    mode=600
+    case $file in */machines/*) mode=700 ;; esac
     if [ ! -e "$installed" ]; then
-      install -o musig -g musig -m 600 "$file" "$installed"
+      install -o musig -g musig -m "$mode" "$file" "$installed"
     elif ! cmp -s "$file" "$installed"; then
       echo "Kept $installed, which differs from $PWD/$file. To replace it, remove it and run this script again."
     fi

@@ -1,11 +1,12 @@
 /** `musig manifest`: several operators create a cluster from their public keys. */
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { loadManifest } from '../../src/lib/core/model/manifest.js'
 import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
 import { readAddresses } from '../../src/lib/node/process/config-files.js'
+import { installedServices } from '../cluster/deployment-targets.js'
 import { Bench, jsonOf } from './musig.js'
 
 const bench = new Bench()
@@ -67,6 +68,36 @@ test('a manifest has a retention period of one day by default, which deploy chec
   assert.match((await create(...far, '--retention', 'off', '--out', join(bench.home, 'off'))).stdout, /^Retention off/m)
   assert.match((await bench.musig(deploy('off', 'warned'))).stderr, /no retention period/)
   assert.not.match((await bench.musig(deploy('off', 'silent', '--retention', 'off'))).stderr, /no retention period/)
+})
+
+test('deploy includes every version of a custom state machine', async () => {
+  const files = [1, 2].map((version) => join(bench.home, `version-${version}.mjs`))
+  for (const file of files) writeFileSync(file, `// ${file}\nexport const apply = () => ({ ok: true, result: null })`)
+  const [first = '', second = ''] = files
+  const own = join(bench.home, 'own')
+  assert.is((await create(...far, '--machine', first, '--out', own)).code, 0)
+  const deploy = (target: string, ...given: string[]) => [
+    ...['deploy', target, '--keys', keys, '--out', join(own, target)],
+    ...['--manifest', join(own, 'manifest.json'), '--addresses', join(own, 'addresses.json')],
+    ...given.flatMap((file) => ['--machine-file', file]),
+  ]
+  await bench.refused(deploy('systemd', second), 2, 'BAD_INPUT', /give that file with --machine-file/)
+  await bench.refused(deploy('kubernetes', first), 2, 'BAD_INPUT', /cannot include a custom state machine/)
+  for (const [target, settings, config] of [
+    ['systemd', 'bank-0/environment', 'bank-0'],
+    ['compose', 'compose.yaml', 'config'],
+  ] as const) {
+    assert.is((await bench.musig(deploy(target, first, second))).code, 0)
+    const flags = readFileSync(join(own, target, settings), 'utf8').matchAll(/--machine-file=\S+\/(machines\/\S+)/g)
+    const included = [...flags].map(([, path = '']) => readFileSync(join(own, target, config, path), 'utf8'))
+    assert.equal(new Set(included), new Set(files.map((file) => readFileSync(file, 'utf8'))))
+  }
+  const [service] = installedServices(join(own, 'systemd'), join(own, 'host')).services
+  const installed = service?.args.flatMap((arg) => /^--machine-file=(.*)/.exec(arg)?.[1] ?? [])
+  assert.equal(
+    installed?.map((path) => statSync(path).mode & 0o777),
+    [0o700, 0o700],
+  )
 })
 
 test('errors name the invalid input from the operators', async () => {

@@ -15,13 +15,14 @@ import { excerpt } from '../../base/normalize-user-input.js'
 import { retentionText } from '../../base/retention-period.js'
 import { loadManifest, type Manifest } from '../../core/model/manifest.js'
 import { GENESIS_FILE, genesisFileOf, requireGenesisState } from '../../node/execution/genesis-state.js'
+import { machineFileName } from '../../node/execution/machine-code.js'
 import { keyFileText } from '../../node/keys/keystore.js'
 import { checkGenesisApproved } from '../../node/keys/manifest-approvals.js'
 import { checkAddressFile, readAddressBook, readAddresses, readJsonFile } from '../../node/process/config-files.js'
 import { requireGenesisManifest } from '../../node/signer/signer-config.js'
 import { linkUrl } from '../../node/system/address-validation.js'
 import { makePrivateFolder, writePrivateFile } from '../../node/system/files-with-owner-only-permissions.js'
-import { isMachineFile } from '../../state-machines/state-machine-versions.js'
+import { isMachineFile, parseMachineName } from '../../state-machines/state-machine-versions.js'
 import { verifyExportFile } from '../state-export/verify-export.js'
 import {
   API_PORT,
@@ -31,6 +32,7 @@ import {
   type SignerAddress,
   writeAddressList,
   writeConfig,
+  writeMachineFiles,
   writeSecrets,
   writeTemplate,
 } from './write-manifest-and-secrets.js'
@@ -53,6 +55,8 @@ export interface DeployOptions
   retentionSeconds?: number | undefined
   /** The path of the genesis state, if it is not beside the manifest. */
   genesis?: string | undefined
+  /** The files of the manifest's state machine and of its upgrades and repairs. */
+  machineFiles?: readonly string[] | undefined
   /** The output folder to create. */
   out: string
 }
@@ -107,11 +111,8 @@ export async function deploy({ engine, out, ...options }: DeployOptions): Promis
   requireGenesisManifest(manifest, options.manifest)
   checkRetention(manifest, options.manifest, options.retentionSeconds)
   if (options.approvals !== undefined) await checkGenesisApproved(manifest, options.approvals, options.crypto.bls)
-  if (isMachineFile(manifest.machine))
-    throw new MusigError(
-      'BAD_INPUT',
-      `“${manifest.name}” has a custom state machine, which a deployment cannot include; start its signers manually: musig signer start --machine-file FILE`,
-    )
+  const { machineFiles = [] } = options
+  await checkMachineFiles(manifest, machineFiles, engine)
   const allSigners = await readSignerAddresses(manifest, options.addresses)
   const name = toResourceName(manifest.name)
   const keys = await findLocalKeys(manifest.name, allSigners, options.ring)
@@ -138,7 +139,7 @@ export async function deploy({ engine, out, ...options }: DeployOptions): Promis
   const draft = join(dirname(folder), `.${randomBytes(6).toString('hex')}.new`)
   await makePrivateFolder(draft)
   try {
-    const work = { ...options, manifest, genesisFile, allSigners, name, deployed, draft }
+    const work = { ...options, manifest, genesisFile, machineFiles, allSigners, name, deployed, draft }
     await WRITERS[engine](work)
     await writeTemplate(work, ALERT_RULES)
     await rename(draft, folder)
@@ -178,6 +179,25 @@ async function findGenesisState(
   }
   requireGenesisState(manifest, await verifyExportFile(file, undefined), file)
   return file
+}
+
+/** Throws `BAD_INPUT` unless the signers can start with these state machine files. */
+async function checkMachineFiles(
+  { name, machine }: Manifest,
+  files: readonly string[],
+  engine: DeployOptions['engine'],
+): Promise<void> {
+  if (engine === 'kubernetes' && (isMachineFile(machine) || files.length > 0))
+    throw new MusigError(
+      'BAD_INPUT',
+      'a Kubernetes deployment cannot include a custom state machine; use systemd or compose, or start the signers manually: musig signer start --machine-file FILE',
+    )
+  const digests = await Promise.all(files.map(machineFileName))
+  if (isMachineFile(machine) && !digests.includes(parseMachineName(machine).machine))
+    throw new MusigError(
+      'BAD_INPUT',
+      `“${name}” has the custom state machine ${machine}; give that file with --machine-file, and repeat the flag for each upgrade and repair`,
+    )
 }
 
 /** Throws `BAD_INPUT` if the manifest has another retention period than the requested one. */
@@ -254,10 +274,13 @@ async function writeCompose(work: DeploymentContext): Promise<void> {
   await writeContainerFiles(work, addresses, apis)
   for (const signer of deployed) await mkdir(join(draft, 'data', signer.name), { recursive: true, mode: 0o700 })
   const user = `${process.getuid?.() ?? NOBODY}:${process.getgid?.() ?? NOBODY}`
+  const machineFlags = await writeMachineFiles(join(draft, 'config'), work, '/etc/musig')
   const filled = (template: string) =>
-    deployed.map((signer, i) =>
-      fillTemplate(template, { name, image, user, member: signer.name, apiPort: new URL(apis[i] ?? '').port }),
-    )
+    deployed.map(({ name: member }, i) => {
+      const documents = fillTemplate(template, { name, image, user, member, apiPort: new URL(apis[i] ?? '').port })
+      for (const flag of machineFlags) documents[0]?.addIn(['services', member, 'command'], flag)
+      return documents
+    })
   await writeTemplate(work, 'deploy/compose.yaml', (template) =>
     yamlText([mergeDocuments(filled(template).flat(), 'services')]),
   )
@@ -349,6 +372,7 @@ async function writeSystemd(work: DeploymentContext): Promise<void> {
       ...(secrets.includes('passphrase') ? [`--passphrase-file ${installed}/passphrase`] : []),
       ...(signer.index >= manifest.n ? ['--joins'] : []),
       ...(work.archive?.includes(signer.key.name) ? ['--archive'] : []),
+      ...(await writeMachineFiles(folder, work, installed)),
     ]
     await writePrivateFile(join(folder, 'environment'), `MUSIG_SIGNER_FLAGS=${flags.join(' ')}\n`)
   }

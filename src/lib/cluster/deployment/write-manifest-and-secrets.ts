@@ -11,6 +11,7 @@ import { type LockedKey, readFilePassphrase } from '../../base/passphrase.js'
 import type { Crypto } from '../../bls/backend.js'
 import { type Manifest, manifestToJson } from '../../core/model/manifest.js'
 import { GENESIS_FILE } from '../../node/execution/genesis-state.js'
+import { installMachineFile, listMachineFiles } from '../../node/execution/machine-files.js'
 import type { Keyring, StoredKey } from '../../node/keys/keyring.js'
 import { isSameAddress, socketOf } from '../../node/process/validate-advertised-addresses.js'
 import {
@@ -48,6 +49,8 @@ export interface DeploymentContext {
   manifest: Manifest
   /** The path of the verified genesis state, if the deployment has one. */
   genesisFile: string | undefined
+  /** The state machine files with which the signers start. */
+  machineFiles: readonly string[]
   /** The signers of the manifest, then those that joined later. */
   allSigners: readonly SignerAddress[]
   /** The cluster's name on the deployment target. */
@@ -124,6 +127,19 @@ export async function writeAddressList(
     file,
     allSigners.map(({ publicKey }, index) => ({ index, url: urls[index], publicKey: toHex(publicKey) })),
   )
+}
+
+/**
+ * Copies the state machine files into a configuration folder, and returns the flags for a signer
+ * that sees this folder as `installed`.
+ */
+export async function writeMachineFiles(
+  folder: string,
+  { machineFiles }: Pick<DeploymentContext, 'machineFiles'>,
+  installed: string,
+): Promise<string[]> {
+  for (const file of machineFiles) await installMachineFile(folder, file)
+  return listMachineFiles(folder).map(({ path }) => `--machine-file=${installed}/machines/${basename(path)}`)
 }
 
 /** Writes the manifest, its genesis state, the addresses, and an access file without tokens. */

@@ -9,6 +9,7 @@ import { MusigError } from '../../base/errors.js'
 import { type Transaction, transactionId } from '../../core/model/transaction.js'
 import type { TransactionResult } from '../../node/api/response-builders.js'
 import { type ClusterConnection, withCluster } from '../open-cluster-client.js'
+import { findCurrentMachine } from './find-current-machine.js'
 import {
   createTransactionSigner,
   isAccepted,
@@ -71,7 +72,7 @@ export function submitMany(
   { contentsOf, done, rest }: SubmitManyOptions,
 ): Promise<SubmitOutcome[]> {
   return withCluster(sending, async (connection) => {
-    const items = contentsOf(connection.manifest.machine)
+    const items = contentsOf(await findCurrentMachine(connection))
     const make = await createTransactionSigner(connection, sending)
     const transactions: Transaction[] = []
     const transactionOf = (index: number): Transaction => {

@@ -15,6 +15,7 @@ import { isMachineFile, parseMachineName } from '../../state-machines/state-mach
 import { type ClusterFolder, clusterFlagSuffix } from '../cluster-folder.js'
 import { type ClusterConnection, type ClusterLocation, withCluster } from '../open-cluster-client.js'
 import { clusterClientKey, namedClientKey } from './client-key.js'
+import { findCurrentMachine } from './find-current-machine.js'
 import { exampleSubmitCommand } from './suggest-command-for-first-transaction.js'
 
 /** The user-supplied part of a transaction: dependency keys and payload. */
@@ -49,28 +50,30 @@ export function submitOne(
 ): Promise<TransactionResult> {
   return withCluster(settings, async (connection) => {
     const { manifest, folder } = connection
-    if (machine !== undefined && !isMachineFile(manifest.machine)) checkOperation(machine, manifest.machine, folder)
+    const mismatch = machine === undefined ? undefined : findMismatch(machine, manifest.machine, folder)
+    if (mismatch && !isMachineFile(await findCurrentMachine(connection))) throw mismatch
     const make = await createTransactionSigner(connection, settings)
     return submitSigned(connection, make(content), settings)
   })
 }
 
 /**
- * Throws `BAD_INPUT` if the operation belongs to another state machine than the cluster's, or to a
+ * Returns an error if the operation belongs to another state machine than the cluster's, or to a
  * later version of it.
  */
-function checkOperation(wanted: string, runs: string, folder: ClusterFolder): void {
+function findMismatch(wanted: string, runs: string, folder: ClusterFolder): MusigError | undefined {
   const [required, actual] = [parseMachineName(wanted), parseMachineName(runs)]
   if (required.machine !== actual.machine)
-    throw new MusigError(
+    return new MusigError(
       'BAD_INPUT',
       `this cluster runs the ${actual.machine} machine, and this is an operation of the ${required.machine} machine; begin with: ${exampleSubmitCommand(folder)}`,
     )
   if (required.version > actual.version)
-    throw new MusigError(
+    return new MusigError(
       'BAD_INPUT',
       `this cluster was created with an earlier version of the ${actual.machine} machine, which does not know this operation; create a new cluster to use it`,
     )
+  return undefined
 }
 
 /** Whether a transaction succeeded or may still do so. */

@@ -1,0 +1,17 @@
+/** Finds out which state machine a cluster runs now, for commands that build its transactions. */
+import { isMachineFile } from '../../state-machines/state-machine-versions.js'
+import { activeSigners } from '../cluster-folder.js'
+import type { ClusterConnection } from '../open-cluster-client.js'
+import { isRemoteCluster } from '../remote-cluster.js'
+import { pollManifest } from '../status/find-current-manifest.js'
+
+/**
+ * Returns the saved name, unless it is a built-in state machine that other operators have since
+ * upgraded. Transactions are built in the same way for all files, and no upgrade leads back.
+ */
+export async function findCurrentMachine({ folder, manifest, client }: ClusterConnection): Promise<string> {
+  const record = folder.read()
+  if (isMachineFile(manifest.machine) || !isRemoteCluster(record)) return manifest.machine
+  const signers = activeSigners(record).map(({ index }) => index)
+  return ((await pollManifest(client, signers, manifest)).manifest ?? manifest).machine
+}
