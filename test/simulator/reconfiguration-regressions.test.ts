@@ -1,6 +1,7 @@
-/** Runs with reconfigurations that were once stuck, each with its cause. */
+/** Runs with reconfigurations that once failed, each with its cause. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { reconfigurationRun } from '../../scripts/fault-tests/reconfiguration-scenarios.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { simulate } from '../../src/lib/simulator/simulate.js'
 
@@ -32,5 +33,11 @@ for (const [cause, scenario] of REGRESSIONS)
     const { verdict, violations } = simulate({ ...DEFAULT_SCENARIO, ...LOST_RECORDS, ...scenario }, options)
     assert.equal([verdict, violations], ['ok', []])
   })
+
+test('the write-ahead checker knows the epoch of a signer that began from a snapshot', () => {
+  const { scenario, rules } = reconfigurationRun(1753)
+  const { verdict, violations } = simulate(scenario, { countBytes: false, rules })
+  assert.equal([verdict, violations], ['ok', []])
+})
 
 test.run()

@@ -17,7 +17,7 @@ import type { OwnedRecord } from './find-provable-misbehaviour.js'
 import type { BatchHistory, Execution, SignerHistory } from './history-of-simulated-run.js'
 import type { SignerIndexes } from './map-machines-to-signer-indexes.js'
 import { MixingMachine } from './order-sensitive-state-machine.js'
-import { WriteAheadChecker } from './persist-before-send-checker.js'
+import { type Sender, WriteAheadChecker } from './persist-before-send-checker.js'
 
 /**
  * The execution state of one node: its state machine, and a hash chain per key that the recorder
@@ -125,10 +125,10 @@ export class Recorder {
   }
 
   /** Checks that a signer's own statements in a message are durable before the message is sent. */
-  sent(signer: number, message: Message, signerIndex: number): void {
+  sent(signer: number, message: Message, sender: Sender): void {
     const { sentBeforeDurable, executed } = this.#of(signer)
     const checker = this.#writeAheadCheckers[signer]
-    sentBeforeDurable.push(...(checker?.findUndurableStatements(message, signerIndex, executed.length) ?? []))
+    sentBeforeDurable.push(...(checker?.findUndurableStatements(message, sender, executed.length) ?? []))
   }
 
   /** Called with each batch that a signer executed. */

@@ -12,11 +12,15 @@ import type { VoteSet } from '../core/model/vote-set.js'
 import type { DurableRecord } from '../core/model/write-ahead-log-records.js'
 import { shortId } from './queries-on-simulation-history.js'
 
+/** A sender’s epoch, and its index there. In another epoch, it may be another signer’s. */
+export interface Sender {
+  epoch: number
+  signerIndex: number
+}
+
 export class WriteAheadChecker {
   readonly #clusterId: Id
   readonly #durable = new Set<string>()
-  /** The signer's current epoch. In another epoch, its index may belong to a different signer. */
-  #epoch = 0
 
   constructor(clusterId: Id) {
     this.#clusterId = clusterId
@@ -28,7 +32,6 @@ export class WriteAheadChecker {
     if (record.type === 'vote') this.#durable.add(`vote ${record.batchId}`)
     if (record.type === 'promise') this.#durable.add(`promise ${record.batchId} ${record.ballot}`)
     if (record.type === 'certificate') this.#durable.add(`certificate ${record.certificate.batchId}`)
-    if (record.type === 'epoch') this.#epoch++
     if (record.type === 'accept' || record.type === 'order') {
       const { batchId, ballot, value } = record.order
       this.#durable.add(`${record.type} ${batchId} ${ballot} ${valueDigest(this.#clusterId, value)}`)
@@ -36,20 +39,19 @@ export class WriteAheadChecker {
   }
 
   /**
-   * Describes the sender's own statements in a message that are not durable yet. `signerIndex` is
-   * the sender's index in the signer set, and `executed` the number of its durably executed
-   * batches.
+   * Describes the sender's own statements in a message that are not durable yet. `executed` is
+   * the number of its durably executed batches.
    */
-  findUndurableStatements(message: Message, signerIndex: number, executed: number): string[] {
+  findUndurableStatements(message: Message, sender: Sender, executed: number): string[] {
     if (message.type === 'executed' && message.executed > executed)
       return [`report of ${message.executed} executed batches`]
-    return this.#ownStatements(message, signerIndex).flatMap((name) => {
+    return this.#ownStatements(message, sender).flatMap((name) => {
       const [what = '', batchId = ''] = name.split(' ')
       return this.#durable.has(name) ? [] : [`${what} of batch ${shortId(batchId)}`]
     })
   }
 
-  #ownStatements(message: Message, signerIndex: number): string[] {
+  #ownStatements(message: Message, { epoch: senderEpoch, signerIndex }: Sender): string[] {
     switch (message.type) {
       case 'propose':
         return message.batch.initiator === signerIndex ? [`batch ${message.batch.id}`] : []
@@ -70,13 +72,13 @@ export class WriteAheadChecker {
         // Any signer may forward an order of ballot 0. Only the coordinator sends those of later
         // ballots.
         const { epoch, batchId, ballot, value, proof } = message.order
-        if (proof.type === 'votes') return epoch === this.#epoch ? this.#votes(signerIndex, batchId, [proof.votes]) : []
+        if (proof.type === 'votes') return epoch === senderEpoch ? this.#votes(signerIndex, batchId, [proof.votes]) : []
         return ballot > 0 ? [`order ${batchId} ${ballot} ${valueDigest(this.#clusterId, value)}`] : []
       }
       case 'certificate': {
         const { certificate } = message
         const { epoch, batchId } = certificate
-        if (epoch !== this.#epoch) return []
+        if (epoch !== senderEpoch) return []
         if (certificate.type === 'fast') return this.#votes(signerIndex, batchId, [certificate.votes])
         return this.#accepts(signerIndex, batchId, [
           { ...certificate, valueDigest: valueDigest(this.#clusterId, certificate.value) },

@@ -525,7 +525,7 @@ export class World {
     const message = hides ? { ...original, pruned: original.executed } : original
     const signerIndex = this.#signerIndexOf(from)
     if (signerIndex >= 0) this.#options.spy?.sent(signerIndex, message)
-    this.recorder.sent(from, message, signerIndex)
+    this.recorder.sent(from, message, { epoch: this.#manifestOf(from).epoch, signerIndex })
     const costs = this.costs[from] as Costs
     costs.messages++
     const isCounted = this.#options.countBytes || this.#options.scenario.bandwidth > 0
@@ -541,7 +541,11 @@ export class World {
 
   /** Returns a host's signer index in the manifest of the host's own epoch. */
   #signerIndexOf(host: number): number {
-    return this.signerIndexes.indexIn(this.hosts[host]?.manifest ?? this.#options.signers.manifest, host)
+    return this.signerIndexes.indexIn(this.#manifestOf(host), host)
+  }
+
+  #manifestOf(host: number): Manifest {
+    return this.hosts[host]?.manifest ?? this.#options.signers.manifest
   }
 
   #executed(signer: number, executed: ExecutedBatch): void {
