@@ -2,7 +2,10 @@
  * The package's exports for tests of new state machines: the compliance tests, and a function that
  * loads a machine from its file as a signer does.
  */
+import { startBlockingKeyedMachine } from './lib/node/execution/keyed/blocking-keyed-machine.js'
+import { machineFileName, readMachineCode } from './lib/node/execution/machine-code.js'
 import { type LoadedMachine, loadMachine, newMachineName } from './lib/node/execution/state-machine-loader.js'
+import { isKeyedMachine } from './lib/state-machines/state-machine-versions.js'
 
 export {
   clientKey,
@@ -14,10 +17,18 @@ export {
 export { complies } from './lib/state-machines/compliance-tests.js'
 export type { LoadedMachine }
 
+/** The names of files by their digests. Finding a name starts the file, which tests open often. */
+const names = new Map<string, string>()
+
 /**
  * Opens a state machine from a JavaScript file or an executable, as a signer of a new cluster runs
- * it. The caller must close it. Throws `BAD_INPUT`, `NOT_FOUND` or `MACHINE_FAILED`.
+ * it. The values of a keyed state machine are in memory, and its errors are thrown as by
+ * `inMemory`. The caller must close it. Throws `BAD_INPUT`, `NOT_FOUND` or `MACHINE_FAILED`.
  */
 export async function openMachine(file: string): Promise<LoadedMachine> {
-  return loadMachine(await newMachineName(file), file)
+  const digest = await machineFileName(file)
+  const name = names.get(digest) ?? (await newMachineName(file))
+  names.set(digest, name)
+  if (!isKeyedMachine(name)) return loadMachine(name, file)
+  return startBlockingKeyedMachine(await readMachineCode(name, file), { throwsErrors: true })
 }

@@ -9,6 +9,8 @@ import { sha256 } from '../../src/lib/base/hash.js'
 import type { Transaction } from '../../src/lib/core/model/transaction.js'
 import { type Suite, transactionOf } from '../../src/lib/state-machines/compliance-test-harness.js'
 import { complies } from '../../src/lib/state-machines/compliance-tests.js'
+import { inMemory } from '../../src/lib/state-machines/in-memory-keyed-machine.js'
+import type { KeyedStateMachine } from '../../src/lib/state-machines/keyed-state-machine.js'
 import type { Position, Receipt, StateMachine } from '../../src/lib/state-machines/state-machine.js'
 
 const read = ({ payload }: Transaction): { key: string; amount: number } =>
@@ -357,6 +359,30 @@ test('uninformative samples are rejected, and the invariant is checked after eac
     invariant: (machine) => assert.ok(((machine.query('a') as number | undefined) ?? 0) < 10, 'ten are too many'),
   })
   assert.match([...broken.values()][0] ?? '', /ten are too many/)
+})
+
+const keyedSums: KeyedStateMachine = {
+  check: (transaction) => new Sums().check(transaction),
+  apply(transaction, state) {
+    const { key, amount } = read(transaction)
+    const sum = Number(state.get(key) ?? 0) + amount
+    state.set(key, sum)
+    return sum < 0 ? { ok: false, reason: 'below zero' } : { ok: true, result: sum }
+  },
+}
+
+test('a keyed state machine passes, unless it throws, keeps state of its own or uses other keys', async () => {
+  const found = async (functions: Partial<KeyedStateMachine>) =>
+    [...(await breaches(() => inMemory({ ...keyedSums, ...functions }))).values()].join('\n')
+  let calls = 0
+  assert.is(await found({}), '')
+  const check = (transaction: Transaction) => keyedSums.check?.(transaction) && JSON.parse('{')
+  assert.match(await found({ check }), /^check fails on transaction \d+/m)
+  assert.match(await found({ apply: () => ({ ok: true, result: calls++ }) }), /has two receipts/)
+  assert.match(
+    await found({ apply: (_, state) => ({ ok: true, result: state.get('total') }) }),
+    /only 0 of 300 samples succeed.* the key “total”, which is not among its dependency keys/,
+  )
 })
 
 test('machines are closed at the end of each test, also of one that fails', async () => {

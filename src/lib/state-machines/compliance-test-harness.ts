@@ -31,8 +31,8 @@ export interface Suite {
   /** The prefix of each test's name. */
   name: string
   /**
-   * Creates a new, empty state machine. If it has a `close` method, the harness calls it at the end
-   * of the test.
+   * Creates a new, empty state machine, as `inMemory` and `openMachine` do. If it has a `close`
+   * method, the harness calls it at the end of the test.
    */
   make: () => StateMachine | Promise<StateMachine>
   /**

@@ -18,12 +18,15 @@ import { validateStoredEntry } from './stored-values.js'
 const NO_POSITION: Position = { batchId: '0'.repeat(64), index: 0, heights: new Map(), txId: '0'.repeat(64) }
 
 /**
- * Runs a keyed state machine in memory, for tests and for replaying a history. `onFailure` receives
- * the errors that a node would log, such as an exception in `apply`.
+ * Runs a keyed state machine in memory, for tests. An error that a node would log, such as an
+ * exception in `apply`, is thrown. To get a node's results instead, as when you replay a history,
+ * pass an `onFailure` that returns.
  */
 export function inMemory(
   machine: KeyedStateMachine,
-  onFailure: (call: 'check' | 'apply' | 'query', error: unknown) => void = () => {},
+  onFailure: (call: 'check' | 'apply' | 'query', error: unknown) => void = (_call, error) => {
+    throw error
+  },
 ): StateMachine {
   return new InMemoryKeyedMachine(guardKeyedMachine(machine, onFailure))
 }
