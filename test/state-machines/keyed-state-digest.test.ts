@@ -26,14 +26,14 @@ test('the expansion is ChaCha', () => {
 })
 
 test('the hash and the digest follow their definitions', () => {
-  const hashes = [sha256('musig/v1/value\0["a\\"é",{"x":1}]'), sha256('musig/v1/value\0["b",2]')]
+  const hashes = [sha256('musig/v1/entry\0["a\\"é",{"x":1}]'), sha256('musig/v1/entry\0["b",2]')]
   assert.equal([valueHash('a"é', '{"x":1}'), valueHash('b', '2'), valueHash('c', undefined)], [...hashes, undefined])
   const sum = Buffer.alloc(2048)
   for (const stream of hashes.map((hash) => streamOf(hash, 8))) {
     for (let at = 0; at < 2048; at += 2) sum.writeUInt16LE((sum.readUInt16LE(at) + stream.readUInt16LE(at)) % 65536, at)
   }
   const entries = Object.entries({ 'a"é': '{"x":1}', b: '2' })
-  assert.is(toHex(digestOfEntries(entries)), sha256('musig/v1/values\0', sum))
+  assert.is(toHex(digestOfEntries(entries)), sha256('musig/v1/entries\0', sum))
 })
 
 test('the digest depends only on the entries, whenever it is folded or continued', () => {

@@ -6,10 +6,8 @@
 import { type Id, putHex } from './bytes.js'
 import { invariant } from './errors.js'
 
-const LANES = 1024
-
-/** The size of the encoded sum. */
-export const LATTICE_HASH_BYTES = 2 * LANES
+/** The number of 32-bit words that hold the 1,024 lanes. */
+const WORDS = 512
 
 /**
  * The rounds of ChaCha that expand an element. The element is a SHA-256 digest, which nobody can
@@ -19,45 +17,53 @@ const ROUNDS = 8
 
 /** The hash of a set of SHA-256 digests. */
 export class LatticeHash {
-  readonly #lanes = new Uint16Array(LANES)
+  /** The sums of the added and of the removed elements, with two lanes in each word. */
+  readonly #added = new Int32Array(WORDS)
+  readonly #removed = new Int32Array(WORDS)
 
   /** Starts from the result of `encode`, or from the empty set. */
   constructor(encoded?: Uint8Array) {
     if (!encoded) return
-    invariant(encoded.length === LATTICE_HASH_BYTES, `a lattice hash has ${encoded.length} bytes`)
-    for (let i = 0; i < LANES; i++) this.#lanes[i] = (encoded[2 * i] ?? 0) | ((encoded[2 * i + 1] ?? 0) << 8)
+    invariant(encoded.length === 4 * WORDS, `a lattice hash has ${encoded.length} bytes`)
+    const view = new DataView(encoded.buffer, encoded.byteOffset)
+    for (let i = 0; i < WORDS; i++) this.#added[i] = view.getInt32(4 * i, true)
   }
 
   /** Adds an element that is not in the set. */
   add(element: Id): void {
-    this.#update(element, 1)
+    addTo(this.#added, element)
   }
 
   /** Removes an element that is in the set. */
   remove(element: Id): void {
-    this.#update(element, -1)
+    addTo(this.#removed, element)
   }
 
   /** Returns the lanes in little-endian byte order. */
   encode(): Uint8Array {
-    const bytes = new Uint8Array(LATTICE_HASH_BYTES)
-    const view = new DataView(bytes.buffer)
-    for (let i = 0; i < LANES; i++) view.setUint16(2 * i, this.#lanes[i] ?? 0, true)
-    return bytes
-  }
-
-  #update(element: Id, sign: number): void {
-    chachaStream(element, ROUNDS, stream)
-    const lanes = this.#lanes
-    for (let i = 0; i < LANES / 2; i++) {
-      const word = stream[i] ?? 0
-      lanes[2 * i] = (lanes[2 * i] ?? 0) + Math.imul(sign, word)
-      lanes[2 * i + 1] = (lanes[2 * i + 1] ?? 0) + Math.imul(sign, word >>> 16)
+    const view = new DataView(new ArrayBuffer(4 * WORDS))
+    for (const [i, added] of this.#added.entries()) {
+      const removed = this.#removed[i] ?? 0
+      view.setUint16(4 * i, added - removed, true)
+      view.setUint16(4 * i + 2, (added >>> 16) - (removed >>> 16), true)
     }
+    return new Uint8Array(view.buffer)
   }
 }
 
-const stream = new Int32Array(LANES / 2)
+const stream = new Int32Array(WORDS)
+
+function addTo(sum: Int32Array, element: Id): void {
+  const words = stream
+  chachaStream(element, ROUNDS, words)
+  for (let i = 0; i < words.length; i++) {
+    const a = sum[i] ?? 0
+    const b = words[i] ?? 0
+    // The top bit of the low lane is added separately, so that it cannot carry into the high lane.
+    sum[i] = ((a & ~0x8000) + (b & ~0x8000)) ^ ((a ^ b) & 0x8000)
+  }
+}
+
 const keyBytes = new Uint8Array(32)
 const keyWords = new DataView(keyBytes.buffer)
 /** The input of a block: four constants, the key, the block counter and a nonce of zeros. */

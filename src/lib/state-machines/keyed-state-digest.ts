@@ -1,6 +1,6 @@
 /**
  * The hash of a key's value, and the digest of all values of a keyed state machine
- * (reference/files.md, *The value store*). The digest depends only on the entries, and not on the
+ * (reference/value-store.md). The digest depends only on the entries, and not on the
  * order in which they were written.
  */
 import { type Id, utf8 } from '../base/bytes.js'
@@ -13,8 +13,8 @@ import type { SlicedDigest } from './table-digest-interface.js'
 /** The hash of a key's value, or undefined if the key has no value. */
 export type ValueHash = Id | undefined
 
-const VALUE_TAG = 'musig/v1/value\0'
-const DIGEST_TAG = utf8('musig/v1/values\0')
+const VALUE_TAG = 'musig/v1/entry\0'
+const DIGEST_TAG = utf8('musig/v1/entries\0')
 
 /** Above this number of changed keys, the oldest changes are folded. */
 const MAX_UNFOLDED_KEYS = 65_536

@@ -212,6 +212,26 @@ test('large values fill the buffer, are read in groups, and are restored by a ro
   await store.close()
 })
 
+test('only the latest overwritten values are kept, and a deeper rollback changes nothing', async () => {
+  const folder = newFolder()
+  const writer = await LevelValueStore.open(folder, { failed: () => {}, undoLength: 80 })
+  await writer.startFrom()
+  for (let number = 0; number < 30; number++) commit(writer, number, { a: `"value ${100 + number}"` })
+  await writer.close()
+  const valueAfter = async (batches: number) => {
+    const store = await open(folder)
+    try {
+      for (let number = 0; number < batches; number++) assert.ok(store.replay(number, idOf(number)))
+      return store.get('a')
+    } finally {
+      await store.close()
+    }
+  }
+  assert.match(await errorOf(() => valueAfter(20)), /STORE_FAILED .* to batch 20, but .* from batch 21 on; remove/)
+  assert.is(await valueAfter(30), '"value 129"')
+  assert.is(await valueAfter(21), '"value 120"')
+})
+
 /** Changes one byte of a text in the database file that has it. */
 function damage(folder: string, text: string): void {
   const paths = readdirSync(join(folder, 'values')).map((name) => join(folder, 'values', name))

@@ -31,7 +31,13 @@ const RECORD_OVERHEAD_BYTES = 128
 const READ = { records: 1000, bytes: 256 * 1024 }
 /** Deleted records are compacted once their files have this size. LevelDB does the rest later. */
 const COMPACTED_BYTES = 16 * 1024 * 1024
-const SCRUB_PAUSE_MS = 5_000
+/**
+ * This many table files, of 2 MiB each, are verified before the database opens, so that the time of
+ * a start does not grow with the state. The others follow with short pauses.
+ */
+const TABLES_VERIFIED_AT_START = 32
+/** The pause before each table in the rest of the first verification, and in all later ones. */
+const SCRUB_PAUSE_MS = { first: 50, later: 5_000 }
 
 /** A record, or null for a key that has none. */
 type Found = string | null
@@ -40,8 +46,6 @@ type KeyedRecord = readonly [key: string, record: string]
 export interface DatabaseOptions {
   /** Called once if a write fails or damage is found. The database then rejects every call. */
   failed: (error: MusigError) => void
-  /** Called for each table file that is verified before the database opens. */
-  onProgress?: (() => void) | undefined
 }
 
 /** The records as they were at one moment. */
@@ -66,7 +70,7 @@ export class BufferedDatabase {
   readonly #closing = new AbortController()
   /** The number of groups that were ever written. */
   #groups = 0
-  #head: string | undefined
+  #head: () => string = () => ''
   #hasNewHead = false
 
   private constructor(
@@ -78,13 +82,13 @@ export class BufferedDatabase {
   static async open(path: string, options: DatabaseOptions): Promise<BufferedDatabase> {
     let level: ClassicLevel<string, string> | undefined
     try {
-      await verifyDatabase(path, options.onProgress ?? (() => {}))
+      const isVerified = await verifyFirstTables(path)
       // Compression is off, because the verification cannot read compressed tables.
       level = new ClassicLevel(path, { compression: false, maxOpenFiles: OPEN_FILES, cacheSize: 1024 * 1024 })
       await level.open()
       const database = new BufferedDatabase(level, options)
       await database.#readHead()
-      void database.#scrub()
+      void database.#scrub(isVerified)
       return database
     } catch (error) {
       await level?.close()
@@ -108,16 +112,17 @@ export class BufferedDatabase {
     const [key, record] = found
     if (!isIntact(key, record)) throw new DamagedFile('the head has a wrong hash')
     this.#groups = Number.parseInt(key.slice(HEAD_PREFIX.length), 16)
-    this.#head = textIn(record) || undefined
+    this.#head = () => textIn(record)
   }
 
-  /** The text that describes the content. It is written with every group. */
-  get head(): string | undefined {
-    return this.#head
+  /** The text that describes the content. It is written with every group, and empty at first. */
+  get head(): string {
+    return this.#head()
   }
 
-  setHead(text: string): void {
-    this.#head = text
+  /** `encode` is called when a group is written. */
+  setHead(encode: () => string): void {
+    this.#head = encode
     this.#hasNewHead = true
     this.#scheduleWrite()
   }
@@ -198,7 +203,7 @@ export class BufferedDatabase {
       const group = this.level.batch()
       for (const [key, record] of this.#writing) record === null ? group.del(key) : group.put(key, record)
       group.del(headKey(this.#groups++))
-      group.put(headKey(this.#groups), recordOf(headKey(this.#groups), this.#head ?? ''))
+      group.put(headKey(this.#groups), recordOf(headKey(this.#groups), this.head))
       await withDeadline(group.write({ sync: true }), WRITE_MS, 'the disk')
     } catch (error) {
       throw this.#fail('written', error)
@@ -262,27 +267,35 @@ export class BufferedDatabase {
   }
 
   /** Verifies the table files over and over, to find damage before LevelDB reads or copies it. */
-  async #scrub(): Promise<void> {
+  async #scrub(isVerified: boolean): Promise<void> {
     const { signal } = this.#closing
-    const pause = () => sleep(SCRUB_PAUSE_MS, undefined, { signal, ref: false })
+    let pauseMs = isVerified ? SCRUB_PAUSE_MS.later : SCRUB_PAUSE_MS.first
+    const pause = () => sleep(pauseMs, undefined, { signal, ref: false })
     while (!signal.aborted && !this.#failure)
-      await pause()
-        .then(() => verifyDatabase(this.level.location, pause))
+      try {
+        await pause()
+        await verifyDatabase(this.level.location, pause)
+        pauseMs = SCRUB_PAUSE_MS.later
+      } catch (error) {
         // Other errors, such as too many open files, may be temporary.
-        .catch((error: unknown) => isDamage(error) && !signal.aborted && this.#fail('read', error))
+        if (isDamage(error) && !signal.aborted) this.#fail('read', error)
+      }
   }
 
-  /** Stops the database because its content is inconsistent, and returns the error to throw. */
-  damaged(problem: string): MusigError {
-    return this.#fail('read', new DamagedFile(problem))
+  /** Stops the database because it must be rebuilt, and returns the error to throw. */
+  unusable(problem: string): MusigError {
+    return this.#stop(new MusigError('STORE_FAILED', `the store in ${this.level.location} ${problem}; ${ADVICE}`))
   }
 
   #fail(action: 'read' | 'written', error: unknown): MusigError {
-    if (this.#failure) return this.#failure
     const { location } = this.level
-    this.#failure = isDamage(error)
-      ? damagedStoreError(location, error, ADVICE)
-      : storeError(`the values in ${location} cannot be ${action}; ${DISK_ADVICE}`, error)
+    if (isDamage(error)) return this.#stop(damagedStoreError(location, error, ADVICE))
+    return this.#stop(storeError(`the values in ${location} cannot be ${action}; ${DISK_ADVICE}`, error))
+  }
+
+  #stop(error: MusigError): MusigError {
+    if (this.#failure) return this.#failure
+    this.#failure = error
     if (!this.#closing.signal.aborted) this.options.failed(this.#failure)
     return this.#failure
   }
@@ -295,6 +308,19 @@ export class BufferedDatabase {
     await this.flush().catch(() => {})
     this.#failure ??= new MusigError('STORE_FAILED', `the store in ${this.level.location} is closed`)
     await withDeadline(this.level.close(), 5 * CLOSE_MS, 'closing')
+  }
+}
+
+/** Returns whether the first tables were all tables. Throws `DamagedFile` or system errors. */
+async function verifyFirstTables(path: string): Promise<boolean> {
+  const enough = new Error('enough tables are verified')
+  let tables = 0
+  try {
+    await verifyDatabase(path, () => ++tables > TABLES_VERIFIED_AT_START && Promise.reject(enough))
+    return true
+  } catch (error) {
+    if (error !== enough) throw error
+    return false
   }
 }
 

@@ -123,7 +123,7 @@ export async function openStore(
       throw new MusigError('STORE_FAILED', `the base checkpoint of ${folder} is unusable: ${error.message}; ${advice}`)
     })
     const found = rollbackFile === undefined ? undefined : new RollbackProtectionFile(rollbackFile, folder)
-    const settings = { advice, appendTimeoutMs, onDamage, onProgress, scrubPauseMs }
+    const settings = { advice, appendTimeoutMs, onDamage, scrubPauseMs }
     return new SignerStore({ folder, database, genesis, head, rollbackFile: found, ...settings }, base)
   } catch (error) {
     await database?.close()
@@ -137,7 +137,7 @@ export function isHanging(error: MusigError): boolean {
   return error.cause instanceof DiskTimeoutError
 }
 
-interface Opened extends Required<Omit<StoreOptions, 'rollbackFile'>> {
+interface Opened extends Required<Omit<StoreOptions, 'rollbackFile' | 'onProgress'>> {
   folder: string
   database: Database
   genesis: Uint8Array
@@ -189,7 +189,7 @@ export class SignerStore implements Store, RecordReader {
     base: Checkpoint | undefined,
   ) {
     this.files = new CheckpointFiles(opened.folder, opened.genesis, opened.appendTimeoutMs)
-    this.values = new LazyValueStore(opened.folder, { failed: opened.onDamage, onProgress: opened.onProgress })
+    this.values = new LazyValueStore(opened.folder, { failed: opened.onDamage })
     this.spill = this.newSpill()
     this.#headFile = new HeadFile(headPath(opened.folder), false)
     this.#base = base

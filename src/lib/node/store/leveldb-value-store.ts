@@ -1,5 +1,5 @@
 /**
- * The durable state of a keyed state machine (docs/adr/0046-value-store.md): the current values,
+ * The durable state of a keyed state machine (docs/adr/0049-value-store.md): the current values,
  * and a log of the batches since the node's latest checkpoint. The log has each batch's receipts,
  * so that a restart does not execute it again, and the values that it overwrote, so that it can be
  * undone. The store's *position* is behind the end of its log only while a restart replays it.
@@ -25,6 +25,7 @@ import {
   logKey,
   recordOf,
   textIn,
+  undoKey,
   valuePrefix,
 } from './value-store-format.js'
 
@@ -34,8 +35,21 @@ const EMPTY_ORIGIN: Id = '0'.repeat(64)
 /** An undo record ends once it has this many characters. */
 const UNDO_RECORD_LENGTH = 1024 * 1024
 
+/**
+ * The log keeps at least this many characters of the latest undo records, and drops older ones in
+ * segments. A checkpoint may be days old, and a large value may be overwritten by every batch.
+ */
+const UNDO_LENGTH = 256 * 1024 * 1024
+const UNDO_SEGMENTS = 8
+
+export interface ValueStoreOptions extends DatabaseOptions {
+  /** Replaces `UNDO_LENGTH`. */
+  undoLength?: number
+}
+
+const EMPTY_LOG = { next: null, first: null, replaced: [], undoableFrom: 0, undoSegments: [] }
 const NEW_HEAD: Head = {
-  ...{ next: null, chain: EMPTY_ORIGIN, first: null, values: 0, log: 1, generations: 2, replaced: [] },
+  ...{ ...EMPTY_LOG, chain: EMPTY_ORIGIN, values: 0, log: 1, generations: 2 },
   origin: { next: null, chain: EMPTY_ORIGIN, bytes: 0, sum: toHex(new KeyedStateDigest().encode()) },
 }
 
@@ -48,8 +62,11 @@ export class LevelValueStore implements DurableValueStore {
   readonly #unfinished = new Set<number>()
   readonly #deletions = createSerialQueue()
 
-  private constructor(private readonly database: BufferedDatabase) {
-    this.#head = database.head === undefined ? NEW_HEAD : (JSON.parse(database.head) as Head)
+  private constructor(
+    private readonly database: BufferedDatabase,
+    private readonly undoLength: number,
+  ) {
+    this.#head = database.head === '' ? NEW_HEAD : (JSON.parse(database.head) as Head)
     this.#prefix = valuePrefix(this.#head.values)
   }
 
@@ -57,9 +74,10 @@ export class LevelValueStore implements DurableValueStore {
    * Opens or creates the value store in a node's store folder. Call `resume` or `startFrom` next.
    * Throws `STORE_FAILED`.
    */
-  static async open(folder: string, options: DatabaseOptions): Promise<LevelValueStore> {
+  static async open(folder: string, options: ValueStoreOptions): Promise<LevelValueStore> {
     await makeFolder(valuesPath(folder))
-    const store = new LevelValueStore(await BufferedDatabase.open(valuesPath(folder), options))
+    const database = await BufferedDatabase.open(valuesPath(folder), options)
+    const store = new LevelValueStore(database, options.undoLength ?? UNDO_LENGTH)
     store.#deleteUnused()
     return store
   }
@@ -84,7 +102,7 @@ export class LevelValueStore implements DurableValueStore {
     await this.#build(groups(), (values, built) => {
       const [point, log] = [{ next: null, chain: origin }, this.#head.generations]
       const start = { ...point, ...built }
-      this.#setHead({ ...point, values, log, generations: log + 1, first: null, origin: start, replaced: [] })
+      this.#setHead({ ...EMPTY_LOG, ...point, values, log, generations: log + 1, origin: start })
       this.resume(start)
     })
   }
@@ -117,8 +135,24 @@ export class LevelValueStore implements DurableValueStore {
       this.database.put(databaseKey, hash && hash + value)
     }
     const undo = undoTexts(overwritten)
-    for (const [i, text] of undo.entries()) this.#putText(logKey(this.#head.log, number, i + 1), text)
+    for (const [i, text] of undo.entries()) this.#putText(undoKey(this.#head.log, number, i), text)
     this.#append(number, { batchId, chain: this.#at.chain, receipts, changes, undoRecords: undo.length, growth })
+    if (undo.length > 0)
+      this.#limitUndo(
+        number,
+        undo.reduce((sum, { length }) => sum + length, 0),
+      )
+  }
+
+  /** Accounts for the undo records of a batch, and drops the oldest segment if there are too many. */
+  #limitUndo(number: number, length: number): void {
+    const undoSegments = [...this.#head.undoSegments]
+    const hasRoom = (undoSegments.at(-1)?.length ?? this.undoLength) < this.undoLength / UNDO_SEGMENTS
+    const extended = hasRoom ? undoSegments.pop() : undefined
+    undoSegments.push({ length: (extended?.length ?? 0) + length, next: number + 1 })
+    const dropped = undoSegments.length > UNDO_SEGMENTS + 1 ? undoSegments.shift() : undefined
+    this.#setHead({ ...this.#head, undoSegments, undoableFrom: dropped?.next ?? this.#head.undoableFrom })
+    if (dropped) this.#deleteUnused()
   }
 
   async replace(groups: EntryGroups, { number, batchId }: Pick<BatchEffect, 'number' | 'batchId'>): Promise<void> {
@@ -186,7 +220,12 @@ export class LevelValueStore implements DurableValueStore {
   rewind(): void {
     const { next, chain } = this.#at
     if (next === this.#head.next) return
-    const { log, first, origin } = this.#head
+    const { log, first, origin, undoableFrom } = this.#head
+    if ((next ?? 0) < undoableFrom)
+      throw this.database.unusable(
+        `must return to batch ${next}, but can undo only those from batch ${undoableFrom} on`,
+      )
+    const undoSegments = this.#head.undoSegments.filter((segment) => segment.next <= (next ?? 0))
     let { values, replaced } = this.#head
     for (let number = (this.#head.next ?? 0) - 1; number >= (next ?? 0); number--) {
       this.#undo(valuePrefix(values), log, number)
@@ -197,19 +236,20 @@ export class LevelValueStore implements DurableValueStore {
     }
     const isAtOrigin = origin !== null && next === first
     this.#position = { ...this.#at, next: isAtOrigin ? null : next }
-    this.#setHead({ ...this.#head, next: this.#at.next, chain, values, replaced, first: isAtOrigin ? null : first })
+    const shortened = { next: this.#at.next, first: isAtOrigin ? null : first, undoSegments }
+    this.#setHead({ ...this.#head, ...shortened, chain, values, replaced })
     this.#deleteUnused()
   }
 
   /** Restores the values that a batch overwrote, and removes the batch from the log. */
   #undo(prefix: string, log: number, number: number): void {
-    const take = (undoRecord: number) => {
-      const text = this.#getText(logKey(log, number, undoRecord))
-      this.database.put(logKey(log, number, undoRecord), undefined)
+    const take = (key: string) => {
+      const text = this.#getText(key)
+      this.database.put(key, undefined)
       return text
     }
-    const { changes, undoRecords } = JSON.parse(take(0)) as LoggedBatch
-    const overwritten = Array.from({ length: undoRecords }, (_, i) => take(i + 1).split('\n')).flat()
+    const { changes, undoRecords } = JSON.parse(take(logKey(log, number))) as LoggedBatch
+    const overwritten = Array.from({ length: undoRecords }, (_, i) => take(undoKey(log, number, i)).split('\n')).flat()
     let next = 0
     for (const [key, before] of changes)
       this.database.put(prefix + key, before ? before + overwritten[next++] : undefined)
@@ -223,7 +263,7 @@ export class LevelValueStore implements DurableValueStore {
 
   #getText(key: string): string {
     const record = this.database.get(key)
-    if (record === undefined) throw this.database.damaged(`the record ${JSON.stringify(key)} is missing`)
+    if (record === undefined) throw this.database.unusable(`is damaged: the record ${key} is missing`)
     return textIn(record)
   }
 
@@ -234,7 +274,7 @@ export class LevelValueStore implements DurableValueStore {
   #setHead(head: Head): void {
     if (head.values !== this.#head.values) this.#prefix = valuePrefix(head.values)
     this.#head = head
-    this.database.setHead(JSON.stringify(head))
+    this.database.setHead(() => JSON.stringify(head))
   }
 
   capturePoint(batches: number): Steps<ValuePoint> {
@@ -255,7 +295,9 @@ export class LevelValueStore implements DurableValueStore {
   trim({ next }: ValuePoint): void {
     if (next === null || next <= (this.#head.first ?? next)) return
     const replaced = this.#head.replaced.filter(({ by }) => by >= next)
-    this.#setHead({ ...this.#head, first: next, origin: null, replaced })
+    const undoSegments = this.#head.undoSegments.filter((segment) => segment.next > next)
+    const undoableFrom = Math.max(this.#head.undoableFrom, next)
+    this.#setHead({ ...this.#head, first: next, origin: null, replaced, undoSegments, undoableFrom })
     this.#deleteUnused()
   }
 
@@ -265,10 +307,11 @@ export class LevelValueStore implements DurableValueStore {
    */
   #deleteUnused(): void {
     this.#deletions(async () => {
-      const { values, log, first, origin, replaced, generations } = this.#head
+      const { values, log, first, origin, replaced, generations, undoableFrom } = this.#head
       const used = [values, log, generations, ...replaced.map((old) => old.values), ...this.#unfinished]
       await this.flush()
       if (!origin && first !== null) await this.database.clear(logKey(log, 0), logKey(log, first))
+      await this.database.clear(undoKey(log, 0), undoKey(log, undoableFrom))
       let from = 0
       for (const generation of used.sort((a, b) => a - b)) {
         if (from < generation) await this.database.clear(generationPrefix(from), generationPrefix(generation))

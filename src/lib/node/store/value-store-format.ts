@@ -1,5 +1,5 @@
 /**
- * The keys and records of the value store's database (reference/files.md, *The value store*).
+ * The keys and records of the value store's database (reference/value-store.md).
  *
  * Every key except the head's starts with the number of a *generation*. A generation holds either
  * one complete set of values or one log of batches. Its number is never used again, so a set of
@@ -22,6 +22,10 @@ export interface Head extends Pick<ValuePoint, 'next' | 'chain'> {
   origin: ValuePoint | null
   /** The generations of values that batches in the log have replaced, oldest first. */
   replaced: { values: number; by: number }[]
+  /** The batches before this number cannot be undone, because their undo records are deleted. */
+  undoableFrom: number
+  /** The undo records since then in segments, each with its size and the batch that follows it. */
+  undoSegments: { length: number; next: number }[]
   /** The number of generations that were ever started. */
   generations: number
 }
@@ -64,9 +68,14 @@ export function valuePrefix(generation: number): string {
   return `${hex(generation)}v`
 }
 
-/** The key of a batch in a log, or of one of its undo records, which are numbered from 1. */
-export function logKey(generation: number, batch: number, undoRecord = 0): string {
-  return `${hex(generation)}b${hex(batch)}${undoRecord || ''}`
+/** The key of a batch in a log. */
+export function logKey(generation: number, batch: number): string {
+  return `${hex(generation)}b${hex(batch)}`
+}
+
+/** The key of one of a batch's undo records. */
+export function undoKey(generation: number, batch: number, record = 0): string {
+  return `${hex(generation)}u${hex(batch)}${hex(record)}`
 }
 
 /**
