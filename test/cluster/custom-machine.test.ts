@@ -1,7 +1,7 @@
 // time limit: 300 s
 /**
  * Clusters that run a user's state machine, as a module and as a subprocess. The state machine is
- * stored with the cluster, and a failing subprocess stops only its own signer.
+ * stored with the cluster, and no failure of a subprocess stops a signer.
  */
 import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
@@ -42,6 +42,7 @@ const cluster = (...args: string[]) => bench.document(['cluster', ...args])
 const submit = (text: string, ...more: string[]) =>
   bench.musig(['tx', 'submit', text, '--deps', 'list', '--json', ...more])
 const status = async () => (await cluster('status')) as unknown as ClusterStatus
+const logOf = (signer: number) => join(bench.home, `clusters/default/logs/${signer}.log`)
 const receiptOf = (stdout: string) => JSON.parse(stdout).receipt
 
 test.after(() => bench.end())
@@ -102,12 +103,13 @@ test('no cluster is created from a file that is not a state machine', async () =
   assert.not.ok(existsSync(join(bench.home, 'clusters/default')))
 })
 
-test('killing a signer or its subprocess stops the other too, and both restart with their state', async () => {
+test('killing a signer ends its subprocesses, and killed subprocesses are replaced with their state', async () => {
   await cluster('up', '-n', '5', '--machine', program)
   const copy = join(bench.home, 'clusters/default/machine/obeys')
   assert.ok(existsSync(copy))
   assert.ok((await submit('one')).code === 0)
-  assert.is(running(`node ${copy}`).length, 5)
+  // Each signer has one instance with the state, and one for `check`.
+  assert.is(running(`node ${copy}`).length, 10)
   assert.equal(receiptOf((await submit('long number')).stdout), { ok: false, reason: 'the state machine failed' })
   // Another signer may have answered first.
   await until('signer 0 says why', async () =>
@@ -117,47 +119,41 @@ test('killing a signer or its subprocess stops the other too, and both restart w
   )
   assert.is((await cluster('up', '--machine', program))['started'], 0)
   await cluster('kill', '0')
-  await until('the end of the program of signer 0', () => running(`node ${copy}`).length === 4)
+  await until('the end of the program of signer 0', () => running(`node ${copy}`).length === 8)
   await cluster('restart', '0')
 
   const { signers } = await status()
   const victim = signers[1]?.pid
-  const [child] = execFileSync('pgrep', ['-P', String(victim)], { encoding: 'utf8' })
-    .trim()
-    .split('\n')
-  execFileSync('kill', ['-9', String(child)])
-  await until('the end of signer 1', async () => (await status()).signers[1]?.state === 'down')
-  assert.equal((await status()).ended, [1])
-  const log = readFileSync(join(bench.home, 'clusters/default/logs/1.log'), 'utf8').trim().split('\n')
-  const last = JSON.parse(log.at(-1) ?? '')
-  assert.is(last.code, 'MACHINE_FAILED')
-  assert.match(last.msg, /^the state machine .*\/machine\/obeys was terminated by SIGKILL$/)
-  assert.ok((await submit('two', '--to', '2')).code === 0)
-  await cluster('restart', '1')
+  const children = execFileSync('pgrep', ['-P', String(victim)], { encoding: 'utf8' })
+  execFileSync('kill', ['-9', ...children.trim().split('\n')])
+  const deaths = () => readFileSync(logOf(1), 'utf8').match(/"message":"[^"]*obeys was terminated by SIGKILL/g)?.length
+  await until('the end of both subprocesses', () => deaths() === 2)
+  assert.ok((await submit('two', '--to', '1')).code === 0)
+  assert.is((await status()).signers[1]?.pid, victim)
   await until(
     'equal digests',
     async () => new Set((await status()).signers.map(({ machineDigest }) => machineDigest)).size === 1,
   )
 })
 
-test('a transaction that crashes the subprocess stops each signer that executes it, without a receipt or leftover processes', async () => {
-  // A signer that executes the transaction exits before all others have the certificate. Signers
-  // with the certificate exit too, and the rest wait for a quorum.
+test('a transaction that crashes the subprocess halts the signers, also after a restart, and gets no receipt', async () => {
   const { code, stdout } = await submit('die loudly', '--to', '0', '--timeout', '5000')
   assert.is.not(code, 0)
-  assert.not.match(stdout, /receipt/)
-  await until('the end of signer 0', async () => (await status()).signers[0]?.state === 'down')
-  const log = readFileSync(join(bench.home, 'clusters/default/logs/0.log'), 'utf8')
-  assert.match(log, /"machine":"the last words"/)
+  assert.not.match(stdout, /"receipt"/)
+  const fatalOf = async () => (await status()).signers.map(({ machine }) => machine?.fatal?.[0])
+  await until('the halt of all signers', async () => (await fatalOf()).every((fatal) => fatal !== undefined))
+  const [fatal] = await fatalOf()
   assert.match(
-    log.trim().split('\n').at(-1) ?? '',
-    /was terminated by SIGTERM; last stderr output: the last words \(during apply of transaction [0-9a-f]{64}\)/,
+    fatal?.reason ?? '',
+    `was terminated by SIGTERM; last stderr output: the last words (during apply of transaction ${fatal?.txId})`,
   )
+  assert.match(readFileSync(logOf(0), 'utf8'), /"machine":"the last words"/)
+  await cluster('kill', '0')
+  await bench.musig(['cluster', 'restart', '0'])
+  await until('the halt of signer 0', async () => (await fatalOf())[0]?.txId === fatal?.txId)
+  assert.is(new Set((await status()).signers.map(({ machineDigest }) => machineDigest)).size, 1)
   const copy = join(bench.home, 'clusters/default/machine/obeys')
-  await until(
-    'a program for each signer',
-    async () => running(`node ${copy}`).length === (await status()).signers.filter(({ pid }) => pid !== null).length,
-  )
+  await until('no leftover subprocesses', () => running(`node ${copy}`).length === 10)
 })
 
 test.run()

@@ -136,16 +136,19 @@ for (const [body, message, limits] of [
     )
   })
 
-test('an error that a module does not handle ends only its thread, and its output goes to the log', async () => {
+test('an exception in a timer ends only the module’s thread; output and rejected promises go to the log', async () => {
   const lines: unknown[] = []
   const log = { error() {}, warn() {}, info: (fields: object) => lines.push(fields) }
-  const path = withMethods('stray.mjs', 'apply() { console.log("a", 1); Promise.reject(new Error("stray")) }')
+  const path = withMethods(
+    'stray.mjs',
+    'apply() { console.log("a", 1); Promise.reject("harmless"); setTimeout(() => { throw new Error("stray") }) }',
+  )
   const failures: MusigError[] = []
   const machine = await load(path, { log, failed: (error) => failures.push(error) })
   machine.apply(transaction, position)
   await until('the failure', () => failures.length > 0)
   assert.match(failures[0]?.message ?? '', /did not handle an error: stray$/)
-  assert.equal(lines[0], { machine: 'a 1' })
+  assert.equal(lines.slice(0, 2), [{ machine: 'a 1' }, { machine: 'harmless' }])
 })
 
 test('state machines from one file share no variables, so one process can run several signers, also in sequence', async () => {

@@ -255,4 +255,15 @@ test('the node stops rather than continue from a snapshot that restores another 
   assert.match(failures[0]?.message ?? '', /another digest after restoring its own snapshot/)
 })
 
+test('a program is not started again from a file that has changed', async () => {
+  const file = join(folder, 'program')
+  const script = `#!/bin/sh\nread -r line; echo '{"id":1,"value":"${'00'.repeat(32)}"}'; read -r line\n`
+  writeFileSync(file, script, { mode: 0o700 })
+  const { runtime, failures } = await nodeOf(await readMachineCode(await machineFileName(file), file))
+  writeFileSync(file, `${script}# changed\n`)
+  assert.match(await messageOf(runtime.query('any')), /exited with code 0/)
+  await until('the failure', () => failures.length > 0)
+  assert.match(failures[0]?.message ?? '', /is not the state machine of the manifest/)
+})
+
 test.run()

@@ -5,6 +5,7 @@
 import { workerData } from 'node:worker_threads'
 import { MusigError } from '../../../base/errors.js'
 import { createKeyedCalls } from '../keyed/keyed-calls.js'
+import { readMachineCode } from '../machine-code.js'
 import { createDescribeCalls } from './describe-calls.js'
 import { captureOutput, importModule, loadError } from './import-module.js'
 import { type MachineHost, messageOf } from './machine-host.js'
@@ -70,9 +71,26 @@ function hostOf(hosted: MachineHost['code']): MachineHost {
   }
 }
 
+async function startProgram(): Promise<Program> {
+  // A program is run from its file, which may have changed since the node started.
+  await readMachineCode(code.digest, code.file)
+  return new Program(code, limits, {
+    output,
+    end,
+    warn: (fields, message) => report({ type: 'warning', fields, message }),
+  })
+}
+
+async function stopProgram(): Promise<void> {
+  const program = await starting?.catch(() => undefined)
+  await program?.stop()
+  process.exit()
+}
+
 async function load(): Promise<object> {
   const createCalls = INTERFACES[data.interface]
   try {
+    const program = await starting
     return await createCalls(
       hostOf(program ? { kind: 'program', program } : { kind: 'module', exports: await importModule(code) }),
     )
@@ -94,25 +112,25 @@ async function respond(work: () => unknown): Promise<void> {
   progress.announceReport()
 }
 
-process.on('uncaughtException', (error) => {
+function printError(error: unknown): void {
   output.write(`${error instanceof Error ? error.stack : messageOf(error)}\n`)
+}
+
+// A rejected promise is only printed. It cannot affect a receipt, and if it ended the thread after
+// the call, no transaction could be named as fatal and repaired.
+process.on('unhandledRejection', printError)
+process.on('uncaughtException', (error) => {
+  printError(error)
   end(`did not handle an error: ${messageOf(error)}`)
 })
 process.on('exit', (exitCode) => end(`exited with code ${exitCode}`))
 captureOutput(output)
 
-const program =
-  code.kind === 'program'
-    ? new Program(code, limits, {
-        output,
-        end,
-        warn: (fields, message) => report({ type: 'warning', fields, message }),
-      })
-    : undefined
+const starting = code.kind === 'program' ? startProgram() : undefined
 const calls = load() as Promise<Record<string, (...args: unknown[]) => unknown>>
 let queue = respond(async () => void (await calls))
 
 port.on('message', (request: Request) => {
-  if (request.type === 'close') void program?.stop().then(() => process.exit())
+  if (request.type === 'close') void stopProgram()
   else queue = queue.then(() => respond(async () => (await calls)[request.name]?.(...request.args)))
 })
