@@ -1,9 +1,13 @@
 /** Chooses and starts the runtime that executes a node's application. */
+
 import type { MusigError } from '../../base/errors.js'
+import { isKeyedMachine } from '../../state-machines/state-machine-versions.js'
+import { openKeyedRuntime } from './keyed/open-keyed-runtime.js'
 import type { MachineRuntime } from './machine-runtime.js'
 import { loadMachine, machineCodeOf } from './state-machine-loader.js'
 import type { MachineLog } from './state-machine-monitor.js'
 import { SynchronousRuntime } from './synchronous-runtime.js'
+import type { DurableValueStore } from './value-store.js'
 import { WholeStateRuntime } from './whole-state/whole-state-runtime.js'
 
 export interface RuntimeOptions {
@@ -13,6 +17,10 @@ export interface RuntimeOptions {
   file: string | undefined
   /** The node's store folder. The store is already open. */
   folder: string
+  /** Opens the node's value store, which only a keyed state machine needs. */
+  openValues?: () => Promise<DurableValueStore>
+  /** The maximum number of workers for a user's keyed state machine. */
+  workers?: number | undefined
   /** Whether the node checks transactions, which a peer never does. */
   isSigner?: boolean
   log: MachineLog
@@ -21,7 +29,9 @@ export interface RuntimeOptions {
 }
 
 /** Starts a node's runtime. Throws the same errors as `loadMachine`. */
-export async function openRuntime({ name, file, isSigner, log, failed }: RuntimeOptions): Promise<MachineRuntime> {
+export async function openRuntime(options: RuntimeOptions): Promise<MachineRuntime> {
+  const { name, file, isSigner, openValues, log, failed } = options
+  if (isKeyedMachine(name) && openValues) return openKeyedRuntime({ ...options, openValues })
   const code = await machineCodeOf(name, file)
   if (code) return WholeStateRuntime.start(code, { isSigner, log, failed })
   return new SynchronousRuntime(await loadMachine(name, file, { log, failed }))

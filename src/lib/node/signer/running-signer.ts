@@ -45,7 +45,7 @@ import { finishExecution, finishReplay, reportCommits } from '../process/supervi
 import { Sinks } from '../sinks/sink-manager.js'
 import { AppendOnlyFile } from '../store/append-only-file.js'
 import { openStore, type SignerStore } from '../store/leveldb-record-store.js'
-import { loadGenesisState } from '../store/load-genesis-state.js'
+import { genesisEntriesOf, loadGenesisState } from '../store/load-genesis-state.js'
 import { restoreHeads, restoreProgressLogger } from '../store/report-progress-during-restore.js'
 import { CheckpointManager, readStartupState, type StartupState } from '../store/restart-replay-and-pruning.js'
 import { diskUsageOf } from '../store/store-folder.js'
@@ -129,16 +129,21 @@ export class RunningSigner {
           onDamage: options.failed,
         },
       )
+      const { values } = store
       runtime = await openRuntime({
         isSigner: true,
         name: config.manifest.machine,
         file: config.machineFile,
         folder: config.store,
+        openValues: () => values.open(),
+        workers: config.machineWorkers,
         log,
         failed: options.failed,
       })
       // A Byzantine signer uses no checkpoints, because its records may differ from its state.
-      const usesCheckpoints = config.snapshotEvery === 0 && !config.lie && isCheckpointable(runtime.machine)
+      const usesCheckpoints =
+        config.snapshotEvery === 0 && !config.lie && (isCheckpointable(runtime.machine) || values.exists)
+      values.genesis = genesisEntriesOf(config, log)
       start = await readStartupState(store, usesCheckpoints, options.version, log)
       await loadGenesisState(config, runtime, start.checkpoint, log)
       const batches =
