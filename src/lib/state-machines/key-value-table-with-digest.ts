@@ -178,9 +178,14 @@ export function declareWholeState<V extends object>(machine: StateMachine, table
   tables.set(machine, table)
 }
 
-/** Returns the sliced form of a built-in state machine's digest, or undefined for a custom one. */
-export function slicedDigestOf(machine: StateMachine): SlicedDigest | undefined {
-  return tables.get(machine)?.slicedDigest
+/**
+ * Returns the sliced form of the digest of a built-in state machine, or of the value store of a
+ * keyed one. Returns undefined for a custom whole-state machine.
+ */
+export function slicedDigestOf(
+  machine: StateMachine & { values?: { slicedDigest: SlicedDigest } },
+): SlicedDigest | undefined {
+  return machine.values?.slicedDigest ?? tables.get(machine)?.slicedDigest
 }
 
 /** Returns the number of entries in a built-in state machine, or undefined for a custom one. */
