@@ -30,7 +30,7 @@ export interface Endpoint {
 }
 
 /** Why a signer cannot vote now. */
-export type Obstacle = Exclude<Health, 'ready'> | 'unresponsive' | 'non-voting' | 'outdated'
+export type Obstacle = Exclude<Health, 'ready' | 'halted'> | 'unresponsive' | 'non-voting' | 'outdated'
 
 /** The status that one signer has reported. */
 export interface Report {
@@ -112,6 +112,11 @@ export async function surveyCluster(
 
 function isOutdated(capabilities: readonly string[] | null): boolean {
   return !capabilities?.includes('reconfiguration-v2')
+}
+
+/** Whether a signer in this state votes. A halted signer has only stopped executing. */
+export function isVoting(health: Health): health is 'ready' | 'halted' {
+  return health === 'ready' || health === 'halted'
 }
 
 /** Asks the signers of a manifest for their reports. Signers that do not respond have none. */
@@ -199,7 +204,7 @@ export function obstaclesOf(
   function obstacleOf(key: string): Obstacle | undefined {
     if (endpoints.some(({ publicKey, withholdsVotes }) => publicKey === key && withholdsVotes)) return 'non-voting'
     const own = reports.find(({ publicKey }) => publicKey === key)
-    if (own) return own.health === 'ready' ? undefined : own.health
+    if (own) return isVoting(own.health) ? undefined : own.health
     const seen = views.flatMap((view) => view.find(({ publicKey }) => publicKey === key) ?? [])
     const responding = seen.filter(({ responds }) => responds)
     if (2 * responding.length <= views.length) return 'unresponsive'

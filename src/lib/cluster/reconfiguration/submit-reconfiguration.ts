@@ -10,7 +10,7 @@ import { listOf } from '../../base/normalize-user-input.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { Approvals } from '../../node/keys/manifest-approvals.js'
 import { outdatedNodesWarning, upgradeAdvice, version1ProblemOf } from './choose-compatible-version.js'
-import { type Obstacle, type Report, type Survey, surveyCluster } from './probe-signers.js'
+import { isVoting, type Obstacle, type Report, type Survey, surveyCluster } from './probe-signers.js'
 import {
   leavingKeysOf,
   manifestAtEnd,
@@ -184,7 +184,7 @@ function chooseRecipient(
     const report = reports.find((one) => one.publicKey === publicKey)
     // A signer that rejected the caller's token has not reported whether it is outdated.
     const accepts = report?.isOutdated === false || (report?.isOutdated === true && version === 1)
-    return accepts && report.health === 'ready' && !withholdsVotes && !leaving.includes(report.publicKey) ? [index] : []
+    return accepts && isVoting(report.health) && !withholdsVotes && !leaving.includes(report.publicKey) ? [index] : []
   })
   return suitable[Math.floor(Math.random() * suitable.length)]
 }

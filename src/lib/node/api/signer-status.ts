@@ -114,6 +114,7 @@ export function healthOf({
   isVerifyingLog,
   beyondReach,
   stateSyncProgress,
+  executor,
 }: Pick<
   SignerStatusSource,
   | 'self'
@@ -127,6 +128,7 @@ export function healthOf({
   | 'isVerifyingLog'
   | 'beyondReach'
   | 'stateSyncProgress'
+  | 'executor'
 >): Health {
   if (self < 0 && evictionOf(journal, publicKey) !== undefined) return 'evicted'
   if (stateSyncProgress()) return 'begins'
@@ -138,7 +140,8 @@ export function healthOf({
   if (isVerifyingLog()) return 'compares'
   let voters = 1
   for (const signer of connected) if (isVoting(signer)) voters++
-  return voters < manifest.quorum ? 'no quorum' : 'ready'
+  if (voters < manifest.quorum) return 'no quorum'
+  return executor.queue.isHalted ? 'halted' : 'ready'
 }
 
 /**
@@ -146,7 +149,7 @@ export function healthOf({
  * vote, so signers that start together never wait for one another's announcement.
  */
 export function votes(health: Health, isVerifyingLog: boolean): boolean {
-  return health === 'ready' || (health === 'no quorum' && !isVerifyingLog)
+  return health === 'ready' || health === 'halted' || (health === 'no quorum' && !isVerifyingLog)
 }
 
 /** Returns the epoch in which a signer was evicted, or undefined if it was not. */
@@ -164,6 +167,7 @@ export function evictionOf({ epochs }: Journal, publicKey: Uint8Array): number |
  * Whether a signer can commit now, and if not, why.
  *
  * - `ready`: the signer can commit.
+ * - `halted`: the signer votes, but has stopped executing and accepts only reconfigurations.
  * - `no quorum`: the signer reaches too few voting signers.
  * - `compares`: the signer has restarted, and signs nothing until it has verified its log.
  * - `follows`: the signer has lost records. It follows the other signers and signs nothing.
@@ -176,6 +180,7 @@ export function evictionOf({ epochs }: Journal, publicKey: Uint8Array): number |
  */
 export type Health =
   | 'ready'
+  | 'halted'
   | 'no quorum'
   | 'compares'
   | 'follows'
@@ -188,6 +193,7 @@ export type Health =
 /** The message that a signer logs when it enters each health state. */
 export const HEALTH_LOG_MESSAGES: Record<Health, string> = {
   ready: 'ready: a quorum is reachable',
+  halted: 'halted: this signer keeps voting, but accepts only reconfigurations until execution resumes',
   'no quorum': 'no quorum',
   compares: 'verifying its log against the other signers before it signs again',
   follows: 'non-voting: this signer follows the others and signs nothing',
