@@ -8,6 +8,8 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync 
 import { delimiter, join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { utf8 } from '../../src/lib/base/bytes.js'
+import { newTransaction } from '../../src/lib/library/transactions.js'
 import { Client, type NodeRef } from '../../src/lib/node/client/client.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 import { BIN } from '../commands/musig.js'
@@ -109,9 +111,9 @@ const DOCUMENTS: Workload = {
 }
 const COUNTERS: Workload = { before: ['a', 'b', 'a'].map(count), after: count('a'), paths: ['a', 'b'] }
 const KINDS: [machine: string, workload: Workload, code?: string][] = [
-  ['ledger', LEDGER],
+  ['ledger/4', LEDGER],
   ['ledger/1', LEDGER],
-  ['documents', DOCUMENTS],
+  ['documents/5', DOCUMENTS],
   ['documents/2', DOCUMENTS],
   ['append', { ...COUNTERS, paths: ['log:a', 'logs'] }],
   ['whole-state.mjs', COUNTERS, WHOLE_STATE],
@@ -146,7 +148,7 @@ for (const [machine, { before, after, paths }, code] of KINDS)
     await awaitDigest('new', nodes, digest)
   })
 
-for (const machine of ['ledger', 'ledger/3'])
+for (const machine of ['ledger/3', 'ledger/4'])
   test(`${machine}: new signers and lost stores use the file, or a snapshot once it is gone`, async () => {
     await run('old', 'cluster', 'up', '-n', '2', '--machine', machine)
     for (const args of LEDGER.before) await run('old', 'tx', ...args)
@@ -177,7 +179,7 @@ for (const machine of ['ledger', 'ledger/3'])
     await recover(2)
   })
 
-for (const machine of ['ledger', 'ledger/3'])
+for (const machine of ['ledger/3', 'ledger/4'])
   test(`${machine}: a node refuses another export, and deletes its copy after pruning`, async () => {
     await run('old', 'cluster', 'up', '-n', '2', '--machine', machine)
     for (const args of LEDGER.before) await run('old', 'tx', ...args)
@@ -222,21 +224,31 @@ for (const machine of ['ledger', 'ledger/3'])
     assert.not.ok(inStore('genesis.jsonl'))
   })
 
-test('a halted node exports keyed state as it was before the fatal transaction, but no whole state', async () => {
-  const halt = async (cluster: string, file: string) => {
-    await run(cluster, 'cluster', 'up', '-n', '2', '--machine', file)
-    await run(cluster, 'tx', ...count('a'))
-    const { digest } = await exportOf(cluster)
-    await run(cluster, 'tx', ...count('fatal'), '--wait', 'none')
-    await withClient(cluster, async (client) => {
-      for (const from of [0, 1])
-        await until('the signer halts', async () => (await client.health({ from })).status === 'halted')
-    })
-    return digest
-  }
-  const digest = await halt('old', bench.file('keyed.mjs', KEYED))
-  assert.is((await exportOf('old'))['digest'], digest)
-  await halt('new', bench.file('whole-state.mjs', WHOLE_STATE))
+/** Halts a new cluster with one batch of transactions on these keys. Returns the earlier export. */
+async function halt(cluster: string, code: string, keys: readonly string[]): Promise<Record<string, unknown>> {
+  await run(cluster, 'cluster', 'up', '-n', '2', '--machine', bench.file(`${cluster}.mjs`, code))
+  await run(cluster, 'tx', ...count('a'))
+  const before = await exportOf(cluster)
+  await withClient(cluster, async (client) => {
+    const manifest = await client.manifest()
+    const transactions = keys.map((key) => newTransaction(manifest, { deps: [key], payload: utf8('{}') }))
+    await client.submitAll(transactions, { wait: 'none' })
+    for (const from of [0, 1])
+      await until('the signer halts', async () => (await client.health({ from })).status === 'halted')
+  })
+  return before
+}
+
+test('a halted node exports the state before the fatal batch, as long as it has that state', async () => {
+  const keyed = await halt('old', KEYED, ['b', 'fatal', 'c'])
+  assert.is((await exportOf('old'))['checksum'], keyed['checksum'])
+  await run('old', 'cluster', 'restart', '0')
+  assert.is((await exportOf('old', '--from', '0'))['checksum'], keyed['checksum'])
+
+  const whole = await halt('fork', WHOLE_STATE, ['fatal'])
+  assert.is((await exportOf('fork'))['checksum'], whole['checksum'])
+
+  await halt('new', WHOLE_STATE, ['b', 'fatal', 'c'])
   const earlier = readFileSync(fileOf('new.jsonl'), 'utf8')
   const args = ['state', 'export', fileOf('new.jsonl'), '--force', '--cluster', 'new']
   await bench.refused(args, 4, 'MACHINE_FAILED', /halted/)

@@ -43,11 +43,10 @@ async function read(input: string | Buffer, chunkBytes = 65_536): Promise<Stored
     bytes.subarray(i * chunkBytes, (i + 1) * chunkBytes),
   )
   const state = await readExport(streamOf(chunks), 'state.jsonl')
-  assert.equal(state.header, headerFor(state))
-  if (state.type === 'snapshot') return state.snapshot
   const entries: StoredEntry[] = []
-  for await (const group of state.entries) entries.push(...group)
-  return entries
+  if (state.type === 'entries') for await (const group of state.entries) entries.push(...group)
+  assert.equal(state.header, headerFor(state))
+  return state.type === 'snapshot' ? state.snapshot : entries
 }
 
 async function refused(input: string | Buffer, reason: RegExp, chunkBytes?: number): Promise<void> {

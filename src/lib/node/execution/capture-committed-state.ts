@@ -1,10 +1,11 @@
 /** Captures a node's committed state for an export, without blocking the node for long. */
-import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
+import { setTimeout as sleep, setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { toHex } from '../../base/bytes.js'
-import { MusigError } from '../../base/errors.js'
+import { invariant, MusigError } from '../../base/errors.js'
 import type { Steps } from '../../base/interruptible-computation.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { captureSnapshotOf, slicedDigestOf } from '../../state-machines/key-value-table-with-digest.js'
+import type { StateMachine } from '../../state-machines/state-machine.js'
 import type { Executor } from './executor.js'
 import type { ExportHeader, OpenState } from './state-export-format.js'
 
@@ -12,6 +13,9 @@ import type { ExportHeader, OpenState } from './state-export-format.js'
 const SLICE_MS = 10
 /** How long a capture waits for the running batch to commit, in milliseconds. */
 const COMMIT_WAIT_MS = 60_000
+/** How long it waits for a halted runtime to rebuild its state, in milliseconds. */
+const HALTED_WAIT_MS = 5_000
+const POLL_MS = 50
 
 /**
  * Captures the state at the next moment between two batches, or at which the node is halted.
@@ -35,19 +39,27 @@ export async function captureCommittedState(
     captured.catch(() => {})
   }
   const unsubscribe = queue.onCommit(tryCapture)
-  await queue.until(() => {
+  // A runtime can become capturable without a commit, for example when a query ends.
+  for (
+    let waitedMs = 0;
+    !captured && waitedMs < (queue.isHalted ? HALTED_WAIT_MS : COMMIT_WAIT_MS);
+    waitedMs += POLL_MS
+  ) {
     tryCapture()
-    return captured !== undefined || queue.isHalted
-  }, COMMIT_WAIT_MS)
+    if (!captured) await sleep(POLL_MS, undefined, { ref: false })
+  }
   unsubscribe()
   if (captured) return captured
   throw queue.isHalted
-    ? haltedError()
-    : new MusigError('TIMED_OUT', 'this node is stopping or is still executing a batch; try again, or use another node')
+    ? new MusigError(
+        'MACHINE_FAILED',
+        'this node is halted, and its state machine has no state between two batches; repair the cluster first (musig cluster status says how), or use an earlier export',
+      )
+    : new MusigError('TIMED_OUT', 'this node is still executing a batch; try again, or use another node')
 }
 
 /** Fixes the state before its first `await`. */
-async function captureNow({ machine, queue }: Executor, header: Omit<ExportHeader, 'digest'>): Promise<OpenState> {
+async function captureNow({ machine }: Executor, header: Omit<ExportHeader, 'digest'>): Promise<OpenState> {
   if (machine.values) {
     const [view, digest] = [machine.values.view(), machine.values.slicedDigest.capture()]
     const close = () => view.close()
@@ -58,22 +70,15 @@ async function captureNow({ machine, queue }: Executor, header: Omit<ExportHeade
       close,
     }
   }
-  const [digestSteps, snapshotSteps] = [slicedDigestOf(machine)?.capture(), captureSnapshotOf(machine)]
-  if (!snapshotSteps && queue.halt.fatal.length > 0) throw haltedError()
-  const [digest, snapshot] =
-    digestSteps && snapshotSteps
-      ? [await runInSlices(digestSteps), await runInSlices(snapshotSteps)]
-      : [machine.digest(), machine.offer?.()]
-  if (!snapshot)
-    throw new MusigError('MACHINE_FAILED', 'the state machine failed to take a snapshot; the node’s log has the error')
+  const { snapshot, digest } = await (machine.captureInBackground?.() ?? captureTable(machine))
   return { header: { ...header, digest: toHex(digest) }, type: 'snapshot', snapshot, close: async () => {} }
 }
 
-function haltedError(): MusigError {
-  return new MusigError(
-    'MACHINE_FAILED',
-    'this node is halted, and its state machine no longer has the state after a whole batch; repair the cluster first (musig cluster status says how), or use an earlier export',
-  )
+/** Captures a built-in state machine that keeps its state in memory. */
+async function captureTable(machine: StateMachine): Promise<{ snapshot: Uint8Array; digest: Uint8Array }> {
+  const [digest, snapshot] = [slicedDigestOf(machine)?.capture(), captureSnapshotOf(machine)]
+  invariant(digest && snapshot, 'a state machine in the protocol thread is a built-in one')
+  return { digest: await runInSlices(digest), snapshot: await runInSlices(snapshot) }
 }
 
 async function runInSlices<T>(steps: Steps<T>): Promise<T> {

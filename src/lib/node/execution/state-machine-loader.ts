@@ -42,6 +42,11 @@ export interface LoadedMachine extends StateMachine {
    */
   offer?(): Uint8Array | undefined
   /**
+   * Captures the state at this call without blocking the caller. Only a node's whole-state runtime
+   * has this method. A failure rejects with `MACHINE_FAILED`, and does not stop the node.
+   */
+  captureInBackground?(): Promise<{ snapshot: Uint8Array; digest: Uint8Array }>
+  /**
    * Called at each garbage-collection epoch under retention, with its cut-off time in Unix seconds.
    * Only the built-in document store has something to discard.
    */

@@ -13,6 +13,8 @@ interface RuntimeLink {
   failed(error: MusigError): void
   knownDigest(): Uint8Array | undefined
   onRestored(digest: Uint8Array): void
+  /** Runs work in the state machine's thread before any further task. */
+  runNext<T>(work: () => Promise<T>): Promise<T>
 }
 
 export class CommittedMachine extends BlockingMachine {
@@ -35,6 +37,13 @@ export class CommittedMachine extends BlockingMachine {
   /** The runtime rebuilds the state if the thread ends, so a request cannot stop the node. */
   override offer(): Uint8Array | undefined {
     return unlessEnded(() => super.offer(), undefined)
+  }
+
+  captureInBackground(): Promise<{ snapshot: Uint8Array; digest: Uint8Array }> {
+    return this.runtime.runNext(async () => {
+      const { state } = this.instances()
+      return { snapshot: await state.thread.call('snapshot'), digest: await state.digest() }
+    })
   }
 
   override restore(snapshot: Uint8Array): void {

@@ -69,6 +69,7 @@ export class WholeStateRuntime implements RepairableRuntime<MachineCode> {
     this.machine = new CommittedMachine(() => this.#instances, watch, {
       failed: options.failed,
       knownDigest: () => (this.#isAtCommittedState ? this.#digests.committed : undefined),
+      runNext: (work) => this.#enqueue(-1, work),
       onRestored: (digest) => {
         this.#digests = { current: digest, committed: digest }
       },

@@ -1,0 +1,100 @@
+/** `--genesis` without a running cluster: the manifest, deployments, and what is refused. */
+import { readFileSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { parseAllDocuments } from 'yaml'
+import { toHex } from '../../src/lib/base/bytes.js'
+import { makeManifest, manifestToJson, nextEpochManifest, readManifest } from '../../src/lib/core/model/manifest.js'
+import { writeExportFile } from '../../src/lib/node/execution/state-export-file.js'
+import { Ledger } from '../../src/lib/state-machines/ledger.js'
+import { kubernetesFaults } from '../cluster/deployment-schemas.js'
+import { Bench, jsonOf } from './musig.js'
+
+const bench = new Bench()
+const at = (...path: string[]) => join(bench.folder, ...path)
+const textOf = (...path: string[]) => readFileSync(at(...path), 'utf8')
+const digest = toHex(new Ledger().digest())
+
+async function writeExport(name: string, header: { machine?: string; digest?: string } = {}): Promise<void> {
+  const source = { cluster: 'old', clusterId: '11'.repeat(32), epoch: 0, batches: 0, transactions: 0, isCurrent: true }
+  const snapshot = new Ledger().snapshot()
+  await writeExportFile(at(name), {
+    header: { machine: 'ledger', digest, source, ...header },
+    type: 'snapshot',
+    snapshot,
+  })
+}
+
+async function good(args: string[]): Promise<Record<string, unknown>> {
+  const outcome = await bench.here([...args, '--json'])
+  assert.is(outcome.code, 0, outcome.stdout)
+  return jsonOf(outcome)
+}
+
+const create = (out: string, ...more: string[]) => [
+  ...['manifest', 'create', 'bank', `${at('keys', 'a.pub.json')}=wss://a.example:7000`],
+  ...['--out', at(out), ...more],
+]
+const deploy = (target: string, from: string, ...more: string[]) => [
+  ...['deploy', target, '--keys', at('keys'), '--out', at(target), ...more],
+  ...['--manifest', at(from, 'manifest.json'), '--addresses', at(from, 'addresses.json')],
+]
+
+test.before(async () => {
+  await good(['keys', 'gen', '--name', 'a', '--insecure', '--out', at('keys')])
+  await writeExport('state.jsonl')
+  await writeExport('false.jsonl', { digest: '22'.repeat(32) })
+  await writeExport('custom.jsonl', { machine: `sha256:${'33'.repeat(32)}` })
+  await good(create('made', '--genesis', at('state.jsonl')))
+  await good(create('plain', '--machine', 'ledger/1'))
+})
+test.after(() => bench.remove())
+
+test('the manifest names the export and its exact state machine, and its id covers them', async () => {
+  const [made, plain] = ['made', 'plain'].map((out) => readManifest(JSON.parse(textOf(out, 'manifest.json'))))
+  assert.ok(made && plain)
+  const { checksum } = await good(['verify', 'state', at('made', 'genesis.jsonl')])
+  assert.equal([made.machine, made.genesisState], ['ledger', { digest, checksum }])
+  assert.not.ok('genesisState' in manifestToJson(plain))
+  assert.is.not(made.clusterId, plain.clusterId)
+  assert.is(makeManifest({ ...made, genesisState: undefined }).clusterId, plain.clusterId)
+  assert.equal(nextEpochManifest(made, made.signers).genesisState, made.genesisState)
+})
+
+test('another state machine and a false digest are refused before anything is created', async () => {
+  const other = bench.file('other.mjs', 'export function apply() {}')
+  for (const command of [create('no'), ['cluster', 'up']]) {
+    const from = (file: string, ...more: string[]) => [...command, '--genesis', at(file), ...more]
+    await bench.refused(from('state.jsonl', '--machine', 'append'), 2, 'BAD_INPUT', /ledger\/1, not of append/)
+    await bench.refused(from('state.jsonl', '--machine', 'ledger/3'), 2, 'BAD_INPUT', /ledger\/1, not of ledger\/3/)
+    await bench.refused(from('custom.jsonl'), 2, 'BAD_INPUT', /but not its code; give that file with --machine/)
+    await bench.refused(from('false.jsonl'), 1, 'CHECK_FAILED', /but its snapshot restores to/)
+    await bench.refused(from('none.jsonl'), 2, 'NOT_FOUND', /does not exist/)
+  }
+  await bench.refused(['verify', 'state', at('custom.jsonl'), '--machine', other], 2, 'BAD_INPUT', /that was exported/)
+  assert.is((await good(['verify', 'state', at('custom.jsonl')]))['isDigestVerified'], false)
+  await bench.refused(['state', 'export', at('state.jsonl')], 2, 'ALREADY_EXISTS', /--force/)
+  await bench.refused(['state', 'export', at('keys'), '--force'], 2, 'BAD_INPUT', /not a regular file/)
+})
+
+test('each deployment gets the genesis state of its manifest', async () => {
+  await bench.refused(deploy('systemd', 'plain', '--genesis', at('state.jsonl')), 2, 'BAD_INPUT', /no genesis state/)
+  await bench.refused(deploy('systemd', 'made', '--genesis', at('custom.jsonl')), 2, 'BAD_INPUT', /its machine is/)
+  await good(deploy('systemd', 'made'))
+  await good(deploy('compose', 'made'))
+  rmSync(at('made', 'genesis.jsonl'))
+  await bench.refused(deploy('kubernetes', 'made'), 2, 'NOT_FOUND', /give the export with --genesis/)
+  const { next } = await good(deploy('kubernetes', 'made', '--genesis', at('state.jsonl')))
+  for (const folder of ['systemd/bank-0', 'compose/config', 'kubernetes/config'])
+    assert.is(textOf(folder, 'genesis.jsonl'), textOf('state.jsonl'))
+  const objects = parseAllDocuments(textOf('kubernetes', 'signers.yaml')).map((document) => document.toJS())
+  const signers = objects.find(({ kind }) => kind === 'StatefulSet')
+  assert.equal(kubernetesFaults(signers), [])
+  const { containers, initContainers } = signers.spec.template.spec
+  const [, path = ''] = /--genesis=(\S+)/.exec(containers[0].args.join(' ')) ?? []
+  assert.match(initContainers[0].command.at(-1), `[ -e ${path} ]`)
+  assert.match(String(next), `kubectl exec -i bank-0 -c ${initContainers[0].name} -- sh -c 'cat > ${path}.part`)
+})
+
+test.run()
