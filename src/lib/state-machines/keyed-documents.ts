@@ -74,11 +74,16 @@ function encodeEntry({ text, expires = null, version }: Entry): string {
   return `${text === null ? '{' : `${DOCUMENT_FIELD}${text},`}"expires":${expires},"version":${version}}`
 }
 
-/** Decodes an entry without parsing its document, which most changes only replace. */
+/** Uses the fixed layout of the text, because most changes need not parse the document. */
 function decodeEntry(stored: string): Entry {
   const at = stored.lastIndexOf('"expires":')
-  const { expires, version } = JSON.parse(`{${stored.slice(at)}`)
-  return { version, text: at === 1 ? null : stored.slice(DOCUMENT_FIELD.length, at - 1), expires }
+  const comma = stored.lastIndexOf(',')
+  const expires = stored.slice(at + '"expires":'.length, comma)
+  return {
+    version: Number(stored.slice(comma + ',"version":'.length, -1)),
+    text: at === 1 ? null : stored.slice(DOCUMENT_FIELD.length, at - 1),
+    expires: expires === 'null' ? null : Number(expires),
+  }
 }
 
 function isEntry(stored: string): boolean {

@@ -17,6 +17,7 @@ import { EMPTY_RECEIPT, isEmptyTransaction } from './no-op-transaction.js'
 import { checkExactNumbers } from './parse-operation-payloads.js'
 
 const PREFIX = accountKey('')
+const OWNER_DIGITS = 64
 const STORED_ACCOUNT = /^\{"balance":(\d+),"owner":"[0-9a-f]{64}"\}$/
 
 export const keyedLedger: KeyedApplication = {
@@ -43,41 +44,57 @@ export const keyedLedger: KeyedApplication = {
   },
 }
 
+/** An account in its stored form. Its owner is decoded only if it is needed. */
+class StoredAccount implements Account {
+  constructor(
+    public balance: number,
+    private readonly ownerHex: string,
+  ) {}
+
+  /** Uses the fixed layout of the text, which is several times as fast as parsing it. */
+  static decode(stored: string): StoredAccount {
+    const balance = Number(stored.slice('{"balance":'.length, stored.indexOf(',')))
+    return new StoredAccount(balance, stored.slice(-OWNER_DIGITS - 2, -2))
+  }
+
+  get owner(): Uint8Array {
+    return fromHex(this.ownerHex)
+  }
+
+  encode(): string {
+    return `{"balance":${this.balance},"owner":"${this.ownerHex}"}`
+  }
+}
+
 /** The accounts as one transaction sees them. */
 class ChangedAccounts implements Accounts {
-  readonly #changed: [name: string, account: Account][] = []
+  readonly #changed: [key: string, account: StoredAccount][] = []
 
   constructor(private readonly read: (key: string) => StoredValue) {}
 
   get(name: string): Account | undefined {
     const stored = this.read(accountKey(name))
-    return stored === undefined ? undefined : decodeAccount(stored)
+    return stored === undefined ? undefined : StoredAccount.decode(stored)
   }
 
   change(name: string): Account | undefined {
-    const account = this.get(name)
-    if (account) this.set(name, account)
+    const key = accountKey(name)
+    const stored = this.read(key)
+    if (stored === undefined) return undefined
+    const account = StoredAccount.decode(stored)
+    this.#changed.push([key, account])
     return account
   }
 
-  set(name: string, account: Account): void {
-    this.#changed.push([name, account])
+  set(name: string, { balance, owner }: Account): void {
+    this.#changed.push([accountKey(name), new StoredAccount(balance, toHex(owner))])
   }
 
   writes(): Map<string, string> {
     const writes = new Map<string, string>()
-    for (const [name, account] of this.#changed) writes.set(accountKey(name), encodeAccount(account))
+    for (const [key, account] of this.#changed) writes.set(key, account.encode())
     return writes
   }
-}
-
-function encodeAccount({ balance, owner }: Account): string {
-  return `{"balance":${balance},"owner":"${toHex(owner)}"}`
-}
-
-function decodeAccount(stored: string): Account {
-  const { balance, owner } = JSON.parse(stored)
-  return { owner: fromHex(owner), balance }
 }
 
 function startTotals(): EntryReader<unknown> {
@@ -85,7 +102,7 @@ function startTotals(): EntryReader<unknown> {
   return {
     add(_key, value) {
       totals.count++
-      totals.sum += decodeAccount(value).balance
+      totals.sum += StoredAccount.decode(value).balance
       return true
     },
     finish: () => totals,
@@ -96,7 +113,7 @@ function startLookup(): EntryReader<unknown> {
   let found: object | undefined
   return {
     add(key, value) {
-      found = describeAccount(key.slice(PREFIX.length), decodeAccount(value))
+      found = describeAccount(key.slice(PREFIX.length), StoredAccount.decode(value))
       return false
     },
     finish: () => found,
