@@ -14,7 +14,7 @@ export type {
 } from './lib/diagnostics/batch-timeline.js'
 export type { Phases } from './lib/diagnostics/phase-durations.js'
 export type { StateSyncProgress, StateSyncProgress as BeginningProgress } from './lib/learner/state-sync.js'
-export type { Brief, NodeStatus } from './lib/node/api/node-status.js'
+export type { Brief, MachineStatus, NodeStatus } from './lib/node/api/node-status.js'
 export type {
   ParticipationResponse,
   ParticipationResponse as ConductAnswer,
@@ -63,6 +63,7 @@ export type {
   ReceivedTransaction,
   ReceivedTransaction as HeardTransaction,
 } from './lib/node/client/subscription-progress.js'
+export type { FatalTransaction, Halt } from './lib/node/execution/halt.js'
 export type {
   HistoryEntry,
   HistoryResponse,

@@ -131,6 +131,14 @@ groups:
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the disk of the store has {{ $value | humanize1024 }}B left, and will be full within two days"
           description: a node exits when its disk is full; free some space, or enlarge the disk
+      - alert: MusigMachineHalted
+        expr: musig_machine_halted == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: execution has stopped at a fatal transaction, or waits for the file of an upgrade"
+          description: musig cluster status names the cause; after a fatal transaction, fix the state machine and run musig machine repair FILE
       - alert: MusigSignerNotReady
         expr: musig_ready == 0
         for: 5m

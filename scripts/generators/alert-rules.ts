@@ -36,6 +36,17 @@ const OTHER_ALERTS = [
     },
   },
   {
+    alert: 'MusigMachineHalted',
+    expr: 'musig_machine_halted == 1',
+    for: '1m',
+    labels: { severity: 'critical' },
+    annotations: {
+      summary: `${NODE}: execution has stopped at a fatal transaction, or waits for the file of an upgrade`,
+      description:
+        'musig cluster status names the cause; after a fatal transaction, fix the state machine and run musig machine repair FILE',
+    },
+  },
+  {
     alert: 'MusigSignerNotReady',
     expr: 'musig_ready == 0',
     for: '5m',

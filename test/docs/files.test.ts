@@ -11,6 +11,7 @@ import * as assert from 'uvu/assert'
 import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
 import { VOTES_LIMITS } from '../../src/lib/inspect/parse-votes-file.js'
 import { API_LIMITS } from '../../src/lib/node/api/request-validation.js'
+import { QUEUE_LIMITS } from '../../src/lib/node/execution/execution-queue.js'
 import { LINK_LIMITS, LINK_TIMING } from '../../src/lib/node/links/transport-options.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 import { pageOf, rowsOf } from './rows.js'
@@ -21,6 +22,7 @@ const rows = rowsOf(page)
 for (const [where, limits] of Object.entries({
   'Protocol limits': LIMITS,
   'API limits': API_LIMITS,
+  'Execution limits': QUEUE_LIMITS,
   'Link limits': { ...LINK_TIMING, ...LINK_LIMITS },
   'Votes file limits': VOTES_LIMITS,
 })) {

@@ -10,6 +10,7 @@ import { RunningPeer } from '../../src/lib/node/peer/running-peer.js'
 import { ManifestCache } from '../../src/lib/node/process/manifest-cache.js'
 import { NodeSupervisor } from '../../src/lib/node/process/node-supervisor.js'
 import { RunningSigner } from '../../src/lib/node/signer/running-signer.js'
+import type { RunningSignerOptions } from '../../src/lib/node/signer/running-signer-options.js'
 import { loadConfig } from '../../src/lib/node/signer/signer-config.js'
 import { type ClusterFiles, freePorts } from './cluster-fixture.js'
 
@@ -17,7 +18,7 @@ const crypto = loadCrypto()
 
 /** Starts signer `index` of a cluster. Its failure stops the test. */
 export async function startSigner(
-  files: Pick<ClusterFiles, 'configs'>,
+  files: Pick<ClusterFiles, 'configs'> & Pick<RunningSignerOptions, 'openRuntime'>,
   index: number,
   log = pino({ level: 'silent' }),
   startsOver = (): void => {
@@ -34,6 +35,7 @@ export async function startSigner(
     tables: { keys: new KeyTable(), ids: new IdTable(), idsBehind: async () => new IdTable() },
     version: '0.0.0-test',
     includesProcessMetrics: () => index === 0,
+    openRuntime: files.openRuntime,
     restart: startsOver,
     failed: (error) => {
       throw error
@@ -66,7 +68,7 @@ export interface StartedPeer {
 
 /** Starts a peer of a cluster, its API on a port of its own. */
 export async function startPeer(
-  files: ClusterFiles,
+  files: ClusterFiles & Pick<RunningSignerOptions, 'openRuntime'>,
   name: string,
   options: Partial<PeerConfig> = {},
 ): Promise<StartedPeer> {
@@ -98,6 +100,7 @@ export async function startPeer(
         log,
         version: '0.0.0-test',
         latestKnown: heard,
+        openRuntime: files.openRuntime,
         restart: startsOver,
         failed,
       }),

@@ -39,6 +39,7 @@ export default class ClusterStatusCommand extends MusigCommand {
   static override summary = 'Show a cluster’s fault bounds and the state of each signer and peer.'
   static override description = `States of a signer:
 - ready: it votes, and is connected to a quorum of signers that vote.
+- halted: it votes, but has stopped executing, and accepts no transactions. The output names the cause and the way out.
 - no quorum: it is running, but reaches too few signers that vote.
 - partitioned: it has no quorum because of “cluster partition”.
 - compares: it is verifying its log against the other signers after a restart.
@@ -56,6 +57,7 @@ States of a peer:
 - level: it has caught up with the signers.
 - behind: it has not caught up.
 - begins: it is fetching and verifying a snapshot.
+- halted: it has stopped executing.
 - no signer: it cannot reach any signer.
 
 Nodes with the same order digest have executed the same batches in the same order. The digest in the table covers the current epoch, unless a node runs an earlier release. Signers started with --byzantine are listed with their attack strategies.
@@ -111,7 +113,11 @@ The exit code is 1 if fewer than a quorum of signers are ready, if honest signer
   private show(status: ClusterStatus): void {
     const running = status.signers.filter(({ state }) => !NOT_RUNNING.includes(state)).length
     const far = isRemoteCluster(status)
-    const state = status.ready ? 'ready' : running === 0 ? 'down' : 'not ready: no quorum'
+    const state = status.ready
+      ? 'ready'
+      : running === 0
+        ? 'down'
+        : `not ready: ${status.halted ? 'halted' : 'no quorum'}`
     this.log(
       `Cluster “${status.cluster}” ${status.id.slice(0, SHOWN_ID_DIGITS)}: ${state}${status.epoch > 0 ? `, in epoch ${status.epoch}` : ''}`,
     )

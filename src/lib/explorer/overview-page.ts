@@ -35,7 +35,7 @@ export function overviewPage({ status, faults, reports, latest }: Overview, load
   const state = `${ready ? 'Ready' : 'Not ready'} · ${count(n, 'signer')} · quorum ${quorum}${epoch > 0 ? ` · epoch ${epoch}` : ''} · ${machine.name}`
   return explorerPage(
     cluster,
-    ready ? 'ready' : 'no quorum',
+    ready ? 'ready' : status.halted ? 'halted' : 'no quorum',
     [
       ...alarms(status, faults.evidence).map((line) => paragraph(line, 'alarm')),
       paragraph(state, 'lead'),
@@ -131,7 +131,7 @@ function alarms(status: ClusterStatus, evidence: FaultsData['evidence']): string
   const start = down.length === idle.length && down.length === status.n ? 'up' : `restart ${down.join(' ')}`
   const restart = down.length > 0 ? `; start them with: musig cluster ${start}${clusterFlagSuffix(status.cluster)}` : ''
   return [
-    ...(ready
+    ...(ready || status.halted
       ? []
       : [
           `No quorum: ${quorum === 1 ? 'one signer is' : `${quorum} signers are`} needed. Missing: ${missing.join('; ')}${restart}`,

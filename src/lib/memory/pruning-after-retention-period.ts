@@ -10,8 +10,8 @@ import { BATCHES_PER_STEP, PRUNING_POLL_MS, type PrunableSigner, type Pruned } f
 
 export interface RetentionPruningOptions<Machine> {
   node: Pick<PrunableSigner, 'journal' | 'hasLostRecords' | 'isVerifyingLog'>
-  /** Takes a snapshot of the state machine. */
-  captureMachine: () => Machine
+  /** Takes a snapshot of the state machine. Returns undefined if none may be taken of this state. */
+  captureMachine: () => Machine | undefined
   /** Called with a snapshot of the state machine that will never be used. */
   releaseMachine: (machine: Machine) => void
   /** Whether local consumers, such as sinks, are done with the first `executed` batches. */
@@ -83,8 +83,11 @@ export class RetentionPruning<Machine> {
   }
 
   #captureMachine(): void {
-    for (const snapshot of this.#snapshots)
-      if (snapshot.executed === this.#applied) snapshot.machine ??= this.options.captureMachine()
+    const snapshot = this.#snapshots.find(({ executed, machine }) => executed === this.#applied && !machine)
+    if (!snapshot) return
+    const machine = this.options.captureMachine()
+    if (machine === undefined) this.#snapshots.splice(this.#snapshots.indexOf(snapshot), 1)
+    else snapshot.machine = machine
   }
 
   /** The number of batches that are due to be pruned, or undefined if none are. */

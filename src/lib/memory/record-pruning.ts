@@ -72,7 +72,7 @@ export class Pruning<Machine = Uint8Array> {
   readonly #signer: PrunableSigner
   readonly #clusterId: Id
   readonly #every: number
-  readonly #machine: () => Machine
+  readonly #machine: () => Machine | undefined
   readonly #areConsumed: (executed: number) => boolean
   /** The number of executed batches at which the next snapshot is due. */
   #dueAt: number
@@ -93,15 +93,16 @@ export class Pruning<Machine = Uint8Array> {
 
   /**
    * `every` is the number of executed batches between two snapshots, or 0 for none. `machine` takes
-   * a snapshot of the state machine. `areConsumed` reports whether local consumers, such as sinks,
-   * are done with the first `executed` batches. Create this object after the last snapshot is
-   * restored and before later records are replayed.
+   * a snapshot of the state machine, or returns undefined if none may be taken of this state.
+   * `areConsumed` reports whether local consumers, such as sinks, are done with the first
+   * `executed` batches. Create this object after the last snapshot is restored and before later
+   * records are replayed.
    */
   constructor(
     signer: PrunableSigner,
     clusterId: Id,
     every: number,
-    machine: () => Machine,
+    machine: () => Machine | undefined,
     areConsumed: (executed: number) => boolean = () => true,
   ) {
     this.#signer = signer
@@ -157,7 +158,9 @@ export class Pruning<Machine = Uint8Array> {
   }
 
   #snapshotMachine(): void {
-    if (this.#candidate?.executed === this.#applied) this.#candidate.machine ??= this.#machine()
+    if (this.#candidate?.executed !== this.#applied) return
+    const machine = this.#candidate.machine ?? this.#machine()
+    this.#candidate = machine === undefined ? undefined : { ...this.#candidate, machine }
   }
 
   #pruneIfReady(written: number): Pruned<Machine> | undefined {

@@ -5,15 +5,17 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../../src/lib/base/bytes.js'
-import { decodeEntry } from '../../../src/lib/core/journal/execution-history-entries.js'
+import { decodeEntry, encodeEntry } from '../../../src/lib/core/journal/execution-history-entries.js'
 import type { Message, MessageOf } from '../../../src/lib/core/model/message.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { stateDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import { SnapshotParser } from '../../../src/lib/learner/snapshot-parser.js'
 import { Executor } from '../../../src/lib/node/execution/executor.js'
 import { SnapshotServer } from '../../../src/lib/node/signer/snapshot-server.js'
+import { summarizeBatch } from '../../../src/lib/node/store/build-and-restore-checkpoints.js'
 import { MixingMachine } from '../../../src/lib/simulator/order-sensitive-state-machine.js'
 import { FAKE, SmallCluster } from '../../core/small-cluster.js'
+import { LaggingRuntime } from '../execution/lagging-runtime.js'
 import { loaded } from '../execution/loaded-machine.js'
 import { ListedOutlines, newFile } from '../store/listed-summaries.js'
 
@@ -41,7 +43,8 @@ class CountingMachine extends MixingMachine {
 class Serving {
   readonly cluster = new SmallCluster({ n: 5 })
   readonly machine = loaded(new CountingMachine())
-  readonly executor = new Executor(this.machine)
+  readonly lagging = new LaggingRuntime(this.machine, () => new MixingMachine())
+  readonly executor: Executor
   readonly outlines = new ListedOutlines()
   readonly sent: { peer: number; message: Message }[] = []
   readonly warnings: string[] = []
@@ -50,7 +53,11 @@ class Serving {
   now = 0
   #alarms: { at: number; work: () => void }[] = []
 
-  constructor() {
+  constructor(lags = false) {
+    this.executor = new Executor(lags ? this.lagging : this.machine)
+    this.executor.queue.onCommit((executed, outcomes) =>
+      this.outlines.all.push(encodeEntry(summarizeBatch(executed, outcomes))),
+    )
     const { manifest, keys } = this.cluster
     this.snapshots = new SnapshotServer({
       manifest,
@@ -81,8 +88,8 @@ class Serving {
 
   execute(batches: number, keys = ['a']): void {
     for (let i = 0; i < batches; i++) assert.ok(this.cluster.settle(this.cluster.propose(i % 5, keys).id))
-    for (const executed of (this.cluster.executed[0] ?? []).slice(this.executor.executedBatches))
-      this.outlines.execute(this.executor, executed)
+    for (const executed of (this.cluster.executed[0] ?? []).slice(this.executor.queue.orderedBatches))
+      this.executor.queue.add(executed)
   }
 
   pass(ms: number): void {
@@ -353,6 +360,52 @@ test('the snapshot server does no work after it stops', () => {
   serving.snapshots.stop()
   serving.pass(60 * MINUTE_MS)
   assert.is(serving.sent.length, 0)
+})
+
+test('while execution lags, a snapshot is taken directly after a commit', async () => {
+  const serving = new Serving(true)
+  serving.execute(3)
+  serving.snapshots.onRequest(ALICE, { type: 'snapshot-request' })
+  serving.pass(1000)
+  assert.equal([serving.sent, serving.machine.snapshots], [[], 0])
+  const [first] = serving.lagging.started
+  serving.lagging.proceed((task) => (first?.tasks.includes(task) ? 'run' : 'wait'))
+  await serving.executor.queue.until(() => serving.executor.executedBatches === 1)
+  serving.pass(1000)
+  assert.equal(
+    serving.take('snapshot').map(({ message }) => message.executed),
+    [1],
+  )
+})
+
+test('a halted signer makes statements, but takes no snapshot', async () => {
+  const serving = new Serving(true)
+  serving.execute(2)
+  serving.lagging.proceed(() => 'fatal')
+  await serving.executor.queue.settle()
+  serving.snapshots.onRequest(ALICE, { type: 'snapshot-request' })
+  serving.snapshots.onRequest(BOB, { type: 'state-request', from: 0 })
+  serving.pass(1000)
+  assert.equal(
+    serving.sent.map(({ peer, message }) => [peer, message.type]),
+    [[BOB, 'state']],
+  )
+})
+
+test('nothing is served before execution has reached the journal’s epoch, or while the runtime forbids it', () => {
+  const serving = new Serving(true)
+  let epochStart = 1
+  Object.defineProperty(serving.journal, 'epochStartPosition', { get: () => epochStart })
+  serving.execute(1)
+  serving.snapshots.onRequest(BOB, { type: 'state-request', from: 0 })
+  serving.pass(1000)
+  epochStart = 0
+  serving.lagging.canCapture = false
+  serving.pass(1000)
+  assert.equal(serving.sent, [])
+  serving.lagging.canCapture = true
+  serving.pass(1000)
+  assert.is(serving.take('state').length, 1)
 })
 
 test.run()

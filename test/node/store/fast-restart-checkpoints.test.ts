@@ -24,14 +24,17 @@ import { encodeRecord, recordCodec } from '../../../src/lib/core/model/write-ahe
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
 import { compactMemory } from '../../../src/lib/memory/create-memory-efficient-journal-tables.js'
 import { compactKeyLogsOf } from '../../../src/lib/memory/memory-efficient-dependency-key-logs.js'
+import { Executor } from '../../../src/lib/node/execution/executor.js'
 import {
   FastRestartCheckpoints,
   type FastRestartOptions,
 } from '../../../src/lib/node/store/fast-restart-checkpoints.js'
 import { openStore } from '../../../src/lib/node/store/leveldb-record-store.js'
+import { MixingMachine } from '../../../src/lib/simulator/order-sensitive-state-machine.js'
 import { comparable } from '../../comparable.js'
 import { SmallCluster } from '../../core/small-cluster.js'
 import { freshSeed } from '../../fresh-seed.js'
+import { loaded } from '../execution/loaded-machine.js'
 import { type Life, live } from './store-lifecycle.js'
 
 const home = mkdtempSync(join(tmpdir(), 'keeping-'))
@@ -142,6 +145,51 @@ for (const deltaMs of [0, 50]) {
     })
   }
 }
+
+for (const every of [0, 4])
+  test(`checkpoints describe a prefix while execution lags, and none is taken while forbidden: every ${every}`, async () => {
+    const cluster = busyCluster(FIXED_SEED, 0)
+    const records = cluster.records[0] ?? []
+    const [folder, random] = [freshFolder(), new SeededRandom(FIXED_SEED)]
+    const expected = new Executor(loaded(new MixingMachine()))
+    for (const executed of cluster.executed[0] ?? []) expected.execute(executed)
+    let [at, longestBacklog, wrongCaptures] = [0, 0, 0]
+    for (let life = 0; at < records.length; life++) {
+      const running = await live(cluster, folder, { every, lags: true })
+      const { lagging, executor } = running
+      assert.ok(lagging)
+      const snapshot = lagging.machine.snapshot.bind(lagging.machine)
+      lagging.machine.snapshot = () => {
+        wrongCaptures += Number(!lagging.canCapture || !executor.queue.isAtCommitBoundary)
+        return snapshot()
+      }
+      lagging.proceed(() => 'run')
+      await executor.queue.settle()
+      // Pruning waits for undecided batches, which takes most of the records.
+      for (const end = Math.min(records.length, every ? Number.POSITIVE_INFINITY : at + 80); at < end; at += 4) {
+        await running.take(records.slice(at, at + 4))
+        longestBacklog = Math.max(longestBacklog, executor.queue.backlogSize)
+        lagging.canCapture = random.upTo(4) > 0
+        const verdict = random.upTo(2) === 0 ? 'run' : 'wait'
+        lagging.proceed(() => verdict)
+        await new Promise((resolve) => setTimeout(resolve, 2))
+      }
+      executor.queue.stop()
+      await running.end(life % 2 === 0)
+    }
+    assert.ok(longestBacklog > 0)
+    assert.is(wrongCaptures, 0)
+    const last = await live(cluster, folder, { every })
+    assert.ok(last.replayed < records.length, 'the last start uses a checkpoint')
+    const historyOf = (executor: Executor) => [
+      executor.machineDigest,
+      executor.latest(10_000).map((txId) => [txId, executor.outcome(txId)?.receipt]),
+    ]
+    assert.equal(historyOf(last.executor), historyOf(expected))
+    const found = answers(cluster, last)
+    await last.end(false)
+    if (every === 0) assert.equal(found, await replayed(cluster, folder))
+  })
 
 /**
  * Builds the store of a signer that received all records of a busy cluster and stopped with a

@@ -8,11 +8,13 @@ import { type DurableRecord, encodeRecord, recordCodec } from '../../../src/lib/
 import { Signer } from '../../../src/lib/core/signer.js'
 import { compactMemory } from '../../../src/lib/memory/create-memory-efficient-journal-tables.js'
 import { IdTable } from '../../../src/lib/memory/transaction-id-table.js'
+import { QUEUE_LIMITS } from '../../../src/lib/node/execution/execution-queue.js'
 import { Executor } from '../../../src/lib/node/execution/executor.js'
 import { openStore } from '../../../src/lib/node/store/leveldb-record-store.js'
 import { CheckpointManager, readStartupState } from '../../../src/lib/node/store/restart-replay-and-pruning.js'
 import { MixingMachine } from '../../../src/lib/simulator/order-sensitive-state-machine.js'
 import { FAKE, type SmallCluster } from '../../core/small-cluster.js'
+import { LaggingRuntime } from '../execution/lagging-runtime.js'
 import { loaded } from '../execution/loaded-machine.js'
 
 class PartedMixing extends MixingMachine {
@@ -25,8 +27,15 @@ class PartedMixing extends MixingMachine {
   }
 }
 
-/** The signer prunes after each `every` batches, as if all other signers held them. */
-export async function live(cluster: SmallCluster, folder: string, { version = '1', work = 100, every = 0 } = {}) {
+/**
+ * The signer prunes after each `every` batches, as if all other signers held them. With `lags`, its
+ * tasks wait for `lagging.proceed`, and its execution queue has room for three batches.
+ */
+export async function live(
+  cluster: SmallCluster,
+  folder: string,
+  { version = '1', work = 100, every = 0, lags = false } = {},
+) {
   const { manifest } = cluster
   const { bls, link } = cluster.keys[0] ?? { bls: new Uint8Array(), link: new Uint8Array() }
   const store = await openStore(folder, { clusterId: manifest.clusterId, publicKey: new Uint8Array(48) })
@@ -55,7 +64,13 @@ export async function live(cluster: SmallCluster, folder: string, { version = '1
     memory: compactMemory({ ids, spill: store.spill, records: reader }),
   })
   signer.isHeldByAll = () => true
-  const executor = new Executor(loaded(new PartedMixing()), { ids, spill: store.spill })
+  const machine = loaded(new PartedMixing())
+  const lagging = lags ? new LaggingRuntime(machine, () => new PartedMixing()) : undefined
+  const executor = new Executor(lagging ?? machine, {
+    ids,
+    spill: store.spill,
+    queueLimits: { ...QUEUE_LIMITS, batches: 3 },
+  })
   let hasEnded = false
   const failed = (error: unknown) => hasEnded || assert.unreachable(String(error))
   const checkpoints = new CheckpointManager(
@@ -78,7 +93,7 @@ export async function live(cluster: SmallCluster, folder: string, { version = '1
   }
   let now = 0
   return {
-    ...{ signer, executor, store, checkpoints, said },
+    ...{ signer, executor, store, checkpoints, said, lagging },
     replayed: start.records.length,
     async take(more: readonly DurableRecord[]): Promise<void> {
       const encoded = more.map((record) => encodeRecord(recordCodec(manifest.clusterId), record))

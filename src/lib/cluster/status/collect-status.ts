@@ -8,12 +8,11 @@ import { MusigError } from '../../base/errors.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
 import type { StateRecoveryProgress } from '../../core/state-loss/state-recovery.js'
-import type { Brief } from '../../node/api/node-status.js'
+import type { Brief, MachineStatus } from '../../node/api/node-status.js'
 import type { PeerHealth } from '../../node/api/peer-status.js'
 import type { Health, SignerStatusResponse } from '../../node/api/signer-status.js'
 import { Client } from '../../node/client/client.js'
 import { Unauthorized } from '../../node/client/http-call.js'
-import type { MachineReport } from '../../node/execution/state-machine-monitor.js'
 import type { LimitUsage } from '../../node/process/capacity-limit-warnings.js'
 import type { Suspicion } from '../../node/process/suspected-signers.js'
 import type { SinkStatus } from '../../node/sinks/deliver-transactions-to-sink.js'
@@ -74,8 +73,8 @@ export interface SignerStatus extends ConnectionProblems, Software, NodeDigests 
   /** The attack strategy; null for an honest signer. */
   lie: string | null
   executed: number | null
-  /** The failures and slow transactions of the signer's state machine. */
-  machine: MachineReport | null
+  /** The failures, slow transactions and fatal transactions of the signer's state machine. */
+  machine: MachineStatus | null
   /** How much of each limit the node has used; null if it does not report limits. */
   limits: LimitUsage[] | null
 }
@@ -97,7 +96,7 @@ interface PeerStatus extends ConnectionProblems, Software, NodeDigests {
    */
   behind: number | null
   behindMs: number | null
-  machine: MachineReport | null
+  machine: MachineStatus | null
   /** The suspicious behaviour of signers that the peer has observed. */
   suspicion: Suspicion[]
   /** The state of the peer's sinks; empty if the peer does not respond. */
@@ -122,6 +121,8 @@ export interface ClusterStatus {
   deltaMs: number
   /** Whether a quorum of signers can commit. */
   ready: boolean
+  /** Whether the cluster is not ready only because signers have stopped executing. */
+  halted: boolean
   signers: SignerStatus[]
   /** The number of signers that an interrupted command admitted but did not start. */
   unstarted: number
@@ -228,6 +229,7 @@ async function collectStatus(
     }
   })
   const ready = briefSigners.filter(({ state }) => state === 'ready').length >= quorum
+  const halted = !ready && briefSigners.filter(({ state }) => ['ready', 'halted'].includes(state)).length >= quorum
   const bounds = { n, quorum, crashBound, asyncByzantineBound, syncByzantineBound, deltaMs }
   const briefPeers = (await peerResponses).map((peer) => ({
     ...peer,
@@ -243,6 +245,7 @@ async function collectStatus(
     retentionSeconds: manifest.retentionSeconds ?? null,
     ...bounds,
     ready,
+    halted,
     signers,
     unstarted: n - signers.filter(({ seat: manifestIndex }) => manifestIndex !== null).length,
     ended: record.signers.flatMap(({ index, pid }) =>

@@ -1,31 +1,62 @@
 /**
- * Formats warnings about a cluster's state machine: divergence, failures and slow transactions. The
- * data comes from `state-machine-divergence.ts` and from the reports of the nodes.
+ * Formats warnings about a cluster's state machine: halts, divergence, failures and slow
+ * transactions. The data comes from `state-machine-divergence.ts` and from the nodes' reports.
  */
-import { type MachineReport, SLOW_APPLY_MS } from '../../node/execution/state-machine-monitor.js'
+import type { MachineStatus } from '../../node/api/node-status.js'
+import { SLOW_APPLY_MS } from '../../node/execution/state-machine-monitor.js'
+import { clusterFlagSuffix } from '../cluster-folder.js'
 import { formatSignerRanges } from '../local/saved-network-faults.js'
+import { isRemoteCluster } from '../remote-cluster.js'
 import type { ClusterStatus } from './collect-status.js'
 import type { Agreement, ComparedNode, FirstDifference } from './state-machine-divergence.js'
 
 /** The number of transaction id digits to show, which is enough to look the transaction up. */
 const SHOWN_ID_DIGITS = 16
+/** The number of fatal transactions to show. The JSON output has all of them. */
+const SHOWN_FATAL = 5
 
 interface NodeReport {
   node: ComparedNode
-  report: MachineReport
+  report: MachineStatus
 }
 
 /** Returns the warnings; none if the state machine is healthy. */
 export function machineWarnings({
+  cluster,
   machine,
   signers,
   peers,
-}: Pick<ClusterStatus, 'machine' | 'signers' | 'peers'>): string[] {
+}: Pick<ClusterStatus, 'cluster' | 'machine' | 'signers' | 'peers'>): string[] {
   const reports = [
     ...signers.map(({ index, machine: report }) => ({ member: { signer: index }, report })),
     ...peers.map(({ index, machine: report }) => ({ member: { peer: index }, report })),
   ].flatMap(({ member: node, report }): NodeReport[] => (report ? [{ node, report }] : []))
-  return [...divergenceLines(machine), ...failureLines(reports), ...slowLines(reports)]
+  const repair = isRemoteCluster({ signers })
+    ? 'musig manifest propose --machine FILE --repair'
+    : `musig machine repair FILE${clusterFlagSuffix(cluster)}`
+  return [...haltLines(reports, repair), ...divergenceLines(machine), ...failureLines(reports), ...slowLines(reports)]
+}
+
+/** Names the fatal transactions and what else nodes wait for. `repair` is the command to run. */
+function haltLines(reports: readonly NodeReport[], repair: string): string[] {
+  const blocked = grouped(
+    reports.flatMap(({ node, report }) => (report.blocked ? [{ node, value: report.blocked }] : [])),
+  )
+  const lines = blocked.map(({ nodes, value }) => `Execution has stopped at ${describeNodes(nodes)}: ${value}`)
+  // The reasons may differ between nodes, for example in a path, so only the first one is shown.
+  const fatal = reports.flatMap(({ node, report }) => (report.fatal ?? []).map((one) => ({ node, ...one })))
+  const groups = grouped(fatal.map(({ node, txId }) => ({ node, value: txId })))
+  if (groups.length === 0) return lines
+  for (const { nodes, value } of groups.slice(0, SHOWN_FATAL)) {
+    const reason = fatal.find(({ txId }) => txId === value)?.reason
+    lines.push(`The state machine has HALTED at ${describeNodes(nodes)}: transaction ${value} is fatal: ${reason}`)
+  }
+  if (groups.length > SHOWN_FATAL)
+    lines.push(`${groups.length - SHOWN_FATAL} more transactions are fatal; --json lists them`)
+  return [
+    ...lines,
+    `Halted signers keep voting, but accept no transactions. If other signers have executed the transaction, restart the halted nodes. Otherwise fix the state machine and run: ${repair}`,
+  ]
 }
 
 /**

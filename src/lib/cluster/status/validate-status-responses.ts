@@ -60,6 +60,8 @@ const NODE_STATUS: Fields = {
       failures: (value) => isObject(value) && Object.values(value).every(isCount),
       lastFailure: nullable(objectOf({ call: isText, txId: nullable(isText), error: isText })),
       slow: nullable(objectOf({ count: isCount, txId: isText, ms: isNumber })),
+      fatal: optional(listOf(objectOf({ txId: isId, reason: isText }))),
+      blocked: optional(nullable(isText)),
     }),
   ),
   machineFiles: optional(listOf(isText)),

@@ -7,10 +7,32 @@ import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import type { Transaction } from '../../core/model/transaction.js'
+import type { ExecutionQueue } from '../execution/execution-queue.js'
+import { describeHalt } from '../execution/halt.js'
 import type { NodeState } from './response-builders.js'
 
 /** How long a client should wait before it retries at a signer that lags, in milliseconds. */
 const RETRY_AFTER_MS = 250
+/**
+ * A longer backlog means that other signers went on accepting transactions, so they are faster. The
+ * error then names no delay, which makes a client try another signer.
+ */
+const MAX_SHARED_BACKLOG = 256
+
+/** Returns the error for all new transactions, or undefined if execution keeps up. */
+function whyClosed(queue: ExecutionQueue): MusigError | undefined {
+  if (queue.isHalted) {
+    const { halt } = queue
+    const message = `this signer accepts no transactions, because ${describeHalt(halt)}`
+    return new MusigError(halt.blocked === null ? 'MACHINE_FAILED' : 'BUSY', message, { isMaybe: false })
+  }
+  if (!queue.isFull) return undefined
+  return new MusigError(
+    'BUSY',
+    `this signer cannot accept more transactions at the moment: its state machine is ${queue.lag} batches behind the order; try again later`,
+    { afterMs: queue.backlogSize <= MAX_SHARED_BACKLOG ? RETRY_AFTER_MS : undefined },
+  )
+}
 
 /** Returns the errors of the refused transactions, by their indexes. */
 export async function refusalsOf(
@@ -28,10 +50,9 @@ export async function refusalsOf(
     if (!isKnown) refusals.set(index, error)
     return !isKnown
   }
-  if (queue.isFull) {
-    const message = `this signer cannot accept more transactions at the moment: its state machine is ${queue.lag} batches behind the order`
-    const error = new MusigError('BUSY', message, { afterMs: RETRY_AFTER_MS })
-    for (const index of indexes) refuse(index, error)
+  const closed = whyClosed(queue)
+  if (closed) {
+    for (const index of indexes) refuse(index, closed)
     return refusals
   }
   const reasons = await runtime.check(indexes.map((index) => transactions[index] as Transaction))

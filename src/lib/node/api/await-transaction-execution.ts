@@ -5,6 +5,7 @@
 import type { ServerResponse } from 'node:http'
 import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
+import { answerClientsOfHeldTransactions, heldError } from './answer-clients-of-held-transactions.js'
 import {
   type NodeState,
   type SharedBatchFields,
@@ -47,9 +48,12 @@ export type AwaitExecution = (
 export class ExecutionWaits {
   /** For each waiting request, the controller that ends its wait. */
   readonly #waits = new Map<ServerResponse, AbortController>()
+  readonly #stopAnsweringHeld: () => void
   #isClosed = false
 
-  constructor(private readonly options: WaitOptions) {}
+  constructor(private readonly options: WaitOptions) {
+    this.#stopAnsweringHeld = answerClientsOfHeldTransactions(options.state.executor)
+  }
 
   /** Ends all current waits. */
   end(): void {
@@ -64,6 +68,7 @@ export class ExecutionWaits {
   /** Ends all current waits, and makes future waits end immediately. */
   close(): void {
     this.#isClosed = true
+    this.#stopAnsweringHeld()
     this.end()
   }
 
@@ -105,7 +110,7 @@ export class ExecutionWaits {
   /**
    * Returns the error for a transaction whose wait ended before execution: `REJECTED` if it is
    * invalid; `UNREACHABLE` if this node is stopping, has stopped executing or has revoked the
-   * client's access; and otherwise the timeout error.
+   * client's access; `MACHINE_FAILED` if it is held; and otherwise the timeout error.
    */
   async #notExecutedError(txId: Id, timeoutMs: number, isDropped: boolean, signal: AbortSignal): Promise<MusigError> {
     const rejection = this.options.state.executor.waiting.rejectionReason(txId)
@@ -113,7 +118,8 @@ export class ExecutionWaits {
     const stale = this.options.staleReason?.()
     const revoked = typeof signal.reason === 'string' ? signal.reason : undefined
     const ending = revoked ?? stale ?? (this.#isClosed ? 'the node is stopping' : undefined)
-    if (ending === undefined) return this.options.timeoutError(txId, timeoutMs, isDropped)
+    if (ending === undefined)
+      return heldError(this.options.state.executor, txId) ?? this.options.timeoutError(txId, timeoutMs, isDropped)
     return new MusigError('UNREACHABLE', isDropped ? ending : `${ending}; ${unknownOutcomeAdvice(txId)}`, {
       isMaybe: !isDropped,
     })

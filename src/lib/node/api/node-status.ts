@@ -3,6 +3,7 @@
  * execution, and suspicious behaviour of other nodes.
  */
 import type { Id } from '../../base/bytes.js'
+import type { Halt } from '../execution/halt.js'
 import type { MachineReport } from '../execution/state-machine-monitor.js'
 import type { LinkProblem } from '../links/link-failure-reasons.js'
 import type { LimitUsage } from '../process/capacity-limit-warnings.js'
@@ -10,6 +11,12 @@ import type { Suspicion } from '../process/suspected-signers.js'
 import type { SinkStatus } from '../sinks/deliver-transactions-to-sink.js'
 import { OWN_CAPABILITIES } from '../supported-api-features.js'
 import type { NodeState } from './response-builders.js'
+
+/** The state machine section of a status. Nodes of earlier releases omit the optional fields. */
+export interface MachineStatus extends MachineReport, Partial<Halt> {
+  /** The number of ordered batches whose execution has not finished. */
+  lag?: number
+}
 
 /** The status fields that signers and peers have in common. */
 export interface NodeStatus {
@@ -56,7 +63,7 @@ export interface NodeStatus {
   executedDigest: Id | null
   machineDigest: Id
   /** A report on the node's state machine. */
-  machine: MachineReport
+  machine: MachineStatus
   /** The digests of the state machine files in the node's store. Earlier releases omit them. */
   machineFiles?: string[]
   bls: string
@@ -105,7 +112,7 @@ export function nodeStatusOf(
     transactions: executor.executedTransactions,
     storeBytes: state.storeBytes(),
     limits: state.limits(),
-    machine: executor.machine.watch.report(),
+    machine: { ...executor.machine.watch.report(), ...executor.queue.halt, lag: executor.queue.lag },
     machineFiles: state.machineFiles(),
     bls: state.bls,
     suspicion: state.suspicion(),

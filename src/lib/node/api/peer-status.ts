@@ -16,8 +16,9 @@ import { type Brief, type NodeStatus, type NodeStatusSource, nodeStatusOf } from
  * - `no signer`: the peer has no link to any signer.
  * - `left behind`: the peer lacks batches that all connected signers have pruned.
  * - `begins`: the peer is in state sync: it fetches a snapshot, or has signers confirm it.
+ * - `halted`: the peer has stopped executing; `machine` in its status has the reason.
  */
-export type PeerHealth = 'level' | 'behind' | 'no signer' | 'left behind' | 'begins'
+export type PeerHealth = 'level' | 'behind' | 'no signer' | 'left behind' | 'begins' | 'halted'
 
 /** A peer's status. */
 export interface PeerStatusResponse extends NodeStatus {
@@ -74,7 +75,7 @@ const CAUGHT_UP_GRACE_MS = 10_000
  */
 export function behindOf({ learner, executor }: Pick<PeerStatusSource, 'learner' | 'executor'>): number | undefined {
   const { furthest } = learner
-  return furthest === undefined ? undefined : Math.max(0, furthest - executor.executedBatches)
+  return furthest === undefined ? undefined : Math.max(0, furthest - executor.queue.startedBatches)
 }
 
 /**
@@ -90,6 +91,7 @@ export function behindMsOf(state: PeerStatusSource): number | undefined {
 export function peerHealthOf(state: PeerStatusSource): PeerHealth {
   const { learner, caughtUpAt, beginning } = state
   if (learner.beyondReach !== undefined) return 'left behind'
+  if (state.executor.queue.isHalted) return 'halted'
   if (learner.linked.size === 0) return 'no signer'
   if (beginning()) return 'begins'
   return performance.now() - (caughtUpAt() ?? Number.NEGATIVE_INFINITY) < CAUGHT_UP_GRACE_MS ? 'level' : 'behind'

@@ -9,6 +9,7 @@ import { MusigError } from '../../base/errors.js'
 import type { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { Executor } from '../execution/executor.js'
+import { describeHalt } from '../execution/halt.js'
 import { parseWatermark } from '../execution/session-token-format.js'
 
 /**
@@ -58,6 +59,7 @@ export class ReadConsistency {
    */
   async awaitLinearizable(path: string, limitMs: number): Promise<void> {
     if (await this.#awaitStarted(await this.#keysOf(path), limitMs)) return
+    this.#throwIfHalted()
     throw new MusigError(
       'TIMED_OUT',
       `cannot confirm within ${limitMs} ms that the value is current: too few signers respond to this node, or their batches in flight take longer; read without “fresh” to get this node’s local state`,
@@ -82,6 +84,7 @@ export class ReadConsistency {
     } finally {
       unsubscribe()
     }
+    this.#throwIfHalted()
     throw new MusigError(
       'BUSY',
       'this node has not yet executed everything that the client saw on other nodes; try another node',
@@ -141,7 +144,16 @@ export class ReadConsistency {
     const deadline = performance.now() + limitMs
     if (!(await this.#awaitOrdered(keys, limitMs))) return false
     const { orderedBatches } = queue
-    return queue.until(() => progress() >= orderedBatches, deadline - performance.now())
+    await queue.until(() => progress() >= orderedBatches || queue.isHalted, deadline - performance.now())
+    return progress() >= orderedBatches
+  }
+
+  /** Throws `MACHINE_FAILED` if a halt keeps ordered batches from starting. */
+  #throwIfHalted(): void {
+    const { queue } = this.#executor
+    if (!queue.isHalted || queue.backlogSize === 0) return
+    const message = `this node cannot read the current state, because ${describeHalt(queue.halt)}`
+    throw new MusigError('MACHINE_FAILED', message, { isMaybe: false })
   }
 
   #hasStarted(watermark: ExecutedWatermark): boolean {

@@ -13,13 +13,15 @@ export function errorPriority(error: Error | undefined): number {
   const code = error instanceof MusigError ? error.code : 'UNREACHABLE'
   // `BUSY` ranks highest, because a busy signer accepts the token and can be tried again.
   if (code === 'BUSY') return 4
-  if (error instanceof Unauthorized) return 3
+  if (error instanceof Unauthorized || code === 'MACHINE_FAILED') return 3
   return code === 'NOT_FOUND' ? 1 : 2
 }
 
 export function shouldTryAnotherNode(error: Error, tryOthersIfNotFound = false): boolean {
   if (error instanceof ConnectionFailed || error instanceof Unauthorized || error instanceof Unsupported) return true
   if (!(error instanceof MusigError)) return false
+  // A halted node refuses the request outright, but the other nodes may not be halted.
+  if (error.code === 'MACHINE_FAILED') return error.definite
   return error.code === 'BUSY' || error.code === 'UNREACHABLE' || (tryOthersIfNotFound && error.code === 'NOT_FOUND')
 }
 

@@ -51,6 +51,11 @@ export class TransactionWaiters {
     for (const [txId, { submittedAt: submitted }] of this.#transactions) if (submitted !== undefined) yield txId
   }
 
+  /** The ids of the transactions for which a client is waiting. */
+  waitedFor(): Id[] {
+    return [...this.#transactions.values()].flatMap(({ txId, waiters }) => (waiters.length > 0 ? [txId] : []))
+  }
+
   get submittedCount(): number {
     return this.#submittedCount
   }

@@ -10,12 +10,14 @@ import type { ExecutedBatch } from '../../core/events-and-effects.js'
 import type { Journal } from '../../core/journal/journal.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
+import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { Batch } from '../../core/model/transaction.js'
 import { notifyWaiters } from './clients-waiting-for-transactions.js'
 import { ExecutionBacklog } from './execution-backlog.js'
+import type { Halt } from './halt.js'
 import type { MachineRuntime } from './machine-runtime.js'
 import type { PendingTransactions } from './pending-transactions.js'
-import { type FatalTransaction, StartedBatch } from './started-batch.js'
+import { StartedBatch } from './started-batch.js'
 import type { Outcome } from './transaction-outcomes.js'
 
 /** The queue starts no further batch while the started batches reach one of these limits. */
@@ -44,14 +46,6 @@ interface QueueHost {
   journal: () => Pick<Journal, 'get' | 'logs' | 'hasExecuted'>
   /** Called if a commit fails in the background. The queue has stopped by then. */
   failed: (error: MusigError) => void
-}
-
-/** Why a node has stopped executing. */
-export interface Halt {
-  /** The fatal transactions that are not yet repaired, in the node's order. */
-  fatal: FatalTransaction[]
-  /** What else the runtime waits for, such as the file of an upgrade. */
-  blocked: string | null
 }
 
 export class ExecutionQueue {
@@ -113,6 +107,11 @@ export class ExecutionQueue {
     return this.#started.length + this.#backlog.size
   }
 
+  /** The number of batches that are ordered and not yet started. */
+  get backlogSize(): number {
+    return this.#backlog.size
+  }
+
   get startedBatches(): number {
     return this.target.executedBatches + this.#started.length
   }
@@ -148,8 +147,9 @@ export class ExecutionQueue {
 
   get halt(): Halt {
     const stuck = [...this.#stuck].sort((a, b) => a.number - b.number)
+    const fatal = stuck.flatMap((batch) => [...batch.fatal].sort(([a], [b]) => a - b).map(([, one]) => one))
     return {
-      fatal: stuck.flatMap(({ fatal }) => [...fatal].sort(([a], [b]) => a - b).map(([, one]) => one)),
+      fatal: fatal.slice(0, LIMITS.transactionsPerRepair),
       blocked: stuck.find(({ blocked }) => blocked !== undefined)?.blocked ?? null,
     }
   }
@@ -159,7 +159,7 @@ export class ExecutionQueue {
     return this.#isCommitting || this.#started.length === 0
   }
 
-  /** Whether a transaction is in a batch that is ordered and not yet committed, or was earlier. */
+  /** While execution lags, whether a transaction is in an ordered batch. Otherwise false. */
   isOrdered(txId: Id): boolean {
     return this.lag > 0 && this.#host?.journal().hasExecuted(txId) === true
   }

@@ -45,6 +45,8 @@ export class PendingTransactions {
    * does not wait for the execution.
    */
   submit(txId: Id, now: number, isDetached = false): void {
+    // An upgrade may have made the transaction valid.
+    if (this.#rejected.size > 0) this.#rejected.delete(txId)
     this.#waiters.submit(txId, now, isDetached)
   }
 
@@ -60,17 +62,23 @@ export class PendingTransactions {
    * Called when a client submits a known transaction. Wakes its waiters if it is already executed.
    */
   onResubmitted(txId: Id): void {
-    if (this.#isExecuted(txId)) this.#end(txId)
+    if (this.#isExecuted(txId)) this.endWaits(txId)
   }
 
   reject(txId: Id, reason: string): void {
     const [oldest] = this.#rejected.size >= MAX_REJECTIONS ? this.#rejected.keys() : []
     if (oldest !== undefined) this.#rejected.delete(oldest)
     this.#rejected.set(txId, reason)
-    this.#end(txId)
+    this.endWaits(txId)
   }
 
-  #end(txId: Id): void {
+  /** The ids of the transactions for which a client is waiting. */
+  waitedFor(): Id[] {
+    return this.#waiters.waitedFor()
+  }
+
+  /** Wakes the clients that wait for a transaction, whether or not it is executed. */
+  endWaits(txId: Id): void {
     const tracked = this.#waiters.take(txId)
     if (tracked) notifyWaiters(tracked)
   }

@@ -2,20 +2,17 @@
  * A batch between its start and its commit. It divides the batch into the tasks for the runtime and
  * the transactions that the node answers itself, and collects the outcomes of both.
  */
-import type { Id } from '../../base/bytes.js'
+import { type Id, shorten } from '../../base/bytes.js'
 import { invariant } from '../../base/errors.js'
 import type { ExecutedBatch } from '../../core/events-and-effects.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import { decodeReconfiguration } from '../../core/model/reconfiguration.js'
 import type { Receipt } from '../../state-machines/state-machine.js'
+import type { FatalTransaction } from './halt.js'
 import type { BatchTasks, Task } from './machine-runtime.js'
 import type { Outcome } from './transaction-outcomes.js'
 
-/** A transaction on which the state machine exited, timed out or broke its protocol. */
-export interface FatalTransaction {
-  txId: Id
-  reason: string
-}
+const MAX_REASON_CHARACTERS = 300
 
 export class StartedBatch implements BatchTasks {
   readonly batchId: Id
@@ -76,7 +73,7 @@ export class StartedBatch implements BatchTasks {
   }
 
   onFatal({ position: { index, txId } }: Task, reason: string): void {
-    this.fatal.set(index, { txId, reason })
+    this.fatal.set(index, { txId, reason: shorten(reason.replace(/\p{Cc}+/gu, ' '), MAX_REASON_CHARACTERS) })
     this.onChange(this)
   }
 

@@ -67,6 +67,8 @@ export interface RunningPeerOptions {
    * and whether a snapshot must replace the peer's records.
    */
   latestKnown: Discovered & { manifest?: Manifest; isLeftBehind?: boolean }
+  /** Replaces the choice of the runtime, in tests. */
+  openRuntime?: typeof openRuntime | undefined
   /** Requests that the peer be stopped and restarted from its store. */
   restart: () => void
   /** Called when the peer has failed permanently, so that the process must exit. */
@@ -83,6 +85,7 @@ const HEALTH_MESSAGES: Record<PeerHealth, string> = {
   'no signer': 'no link to any signer',
   'left behind':
     'left behind: this peer cannot execute further batches, because every reachable signer has pruned batches that it lacks. Let it follow an archive node (--archive), or remove its folder and start it with --from-snapshot. Under retention, a peer starts from a snapshot by itself, unless it runs with --archive',
+  halted: 'halted: this peer keeps following the signers, but has stopped executing',
   begins: 'starting from a snapshot; reads are unavailable until the snapshot is confirmed',
 }
 
@@ -131,7 +134,7 @@ export class RunningPeer {
           onDamage: options.failed,
         },
       )
-      runtime = await openRuntime({
+      runtime = await (options.openRuntime ?? openRuntime)({
         name: config.manifest.machine,
         file: config.machineFile,
         folder: config.store,

@@ -140,6 +140,11 @@ export class Metrics implements DriverObserver {
       'Committed batches that wait for their dependencies before execution',
       () => nodeState.journal.waiting.size,
     )
+    const { queue } = nodeState.executor
+    this.gauge('musig_execution_lag_batches', 'Ordered batches whose execution has not finished', () => queue.lag)
+    this.gauge('musig_machine_halted', 'Whether execution has stopped until an operator acts (1) or not (0)', () =>
+      Number(queue.isHalted),
+    )
     this.gauge(
       'musig_gathered_effects',
       'Outputs of the protocol core, such as messages, that wait for a durable write',

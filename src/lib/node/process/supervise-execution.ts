@@ -1,6 +1,8 @@
-/** What signers and peers do around their execution queue: at startup, at each commit and at a stop. */
+/** What a node does around its execution queue: at startup, while it runs, and at a stop. */
 import type { Logger } from 'pino'
+import type { ExecutionQueue } from '../execution/execution-queue.js'
 import type { Executor } from '../execution/executor.js'
+import { describeHalt } from '../execution/halt.js'
 import { restoreProgressLogger } from '../store/report-progress-during-restore.js'
 import type { Metrics } from './metrics.js'
 
@@ -8,9 +10,12 @@ import type { Metrics } from './metrics.js'
 const LOGGED_IDS = 32
 /** How long a clean stop waits for the execution of ordered batches, in milliseconds. */
 const STOP_GRACE_MS = 2_000
+/** How often a replay checks whether to log its progress, in milliseconds. */
+const PROGRESS_CHECK_MS = 250
 
-/** Records each committed batch in the metrics and the log, unless the batch is replayed. */
+/** Records each halt in the log, and each batch that is not replayed in the metrics and the log. */
 export function reportCommits({ queue }: Executor, metrics: Metrics, log: Logger): void {
+  logHalts(queue, log)
   queue.onCommit((executed, outcomes, isReplay) => {
     if (isReplay) return
     const { batch, certificate } = executed
@@ -23,15 +28,28 @@ export function reportCommits({ queue }: Executor, metrics: Metrics, log: Logger
   })
 }
 
+function logHalts(queue: ExecutionQueue, log: Logger): void {
+  let logged: string | undefined
+  const follow = () => {
+    const description = queue.isHalted ? describeHalt(queue.halt) : undefined
+    if (description === logged) return
+    logged = description
+    if (description === undefined) log.info('execution resumes')
+    else log.error({ txIds: queue.halt.fatal.slice(0, LOGGED_IDS).map(({ txId }) => txId) }, description)
+  }
+  queue.onProgress(follow)
+  follow()
+}
+
 /**
  * Resolves when the replayed batches are committed, so that a node never serves an older state than
  * before its restart. It also resolves if execution halts, because a halted node must stay up.
  */
 export async function finishReplay({ queue }: Executor, log: Logger): Promise<void> {
-  const logProgress = restoreProgressLogger(log)
-  const unsubscribe = queue.onCommit(() => logProgress())
+  const logProgress = restoreProgressLogger(log, () => ({ remaining: queue.lag }))
+  const timer = setInterval(logProgress, PROGRESS_CHECK_MS)
   await queue.settle()
-  unsubscribe()
+  clearInterval(timer)
 }
 
 /** Gives the ordered batches a short time to commit, and then stops the queue. */

@@ -1,6 +1,7 @@
 /** The options of a running signer. */
 import type { Logger } from 'pino'
 import type { MusigError } from '../../base/errors.js'
+import type { openRuntime } from '../execution/open-runtime.js'
 import type { LoadedCrypto } from '../keys/select-crypto-backend.js'
 import type { SigningThread } from '../keys/signing-thread.js'
 import type { LocalLinks } from '../links/in-process-links.js'
@@ -34,6 +35,8 @@ export interface RunningSignerOptions {
   /** Whether this signer exports the process-wide metrics. One signer of each process does. */
   includesProcessMetrics: () => boolean
   makers?: IoFactories | undefined
+  /** Replaces the choice of the runtime, in tests. */
+  openRuntime?: typeof openRuntime | undefined
   /** Requests that the signer be stopped and restarted from its records. */
   restart: () => void
   /** Called when the signer has failed permanently, so that the process must exit. */

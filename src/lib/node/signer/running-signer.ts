@@ -130,7 +130,7 @@ export class RunningSigner {
         },
       )
       const { values } = store
-      runtime = await openRuntime({
+      runtime = await (options.openRuntime ?? openRuntime)({
         isSigner: true,
         name: config.manifest.machine,
         file: config.machineFile,

@@ -4,8 +4,7 @@
  *
  * The cost is bounded. The work runs in time slices with pauses, one statement serves all waiting
  * peers, and at most two snapshots are cached, in files and for a few minutes. A statement
- * describes what the state machine has applied, which is durable, so it can be made between any two
- * batches.
+ * describes the committed batches, which are durable, so it can be made between any two of them.
  */
 import { type Id, toHex } from '../../base/bytes.js'
 import { MusigError, unreachable } from '../../base/errors.js'
@@ -186,25 +185,36 @@ export class SnapshotServer {
 
   #scheduleWork(): void {
     if (this.#cancelWork) return
-    this.#cancelWork = this.#later(
-      () => {
-        this.#cancelWork = undefined
-        try {
-          this.#work()
-        } catch (error) {
-          // A state machine that fails here must not stop the signer, because anyone can connect as
-          // a peer and send this request.
-          for (const requests of [this.#fullHistory, this.#retainedHistory]) clearRequests(requests)
-          // A history file may be only partly written.
-          this.#discardAll()
-          this.#notBefore = this.#now() + FRESH_MS
-          this.#options.warn(
-            `cannot create a snapshot for peers: ${error instanceof Error ? error.message : String(error)}`,
-          )
-        }
-      },
-      Math.max(0, this.#notBefore - this.#now()),
-    )
+    this.#cancelWork = this.#later(() => this.#runWork(), Math.max(0, this.#notBefore - this.#now()))
+  }
+
+  /** Schedules the work for directly after the next commit, or for later if none comes. */
+  #scheduleWorkAtCommit(): void {
+    const run = () => {
+      this.#cancelWork?.()
+      this.#runWork()
+    }
+    const cancels = [this.#options.executor.queue.onCommit(run), this.#later(run, RETRY_MS)]
+    this.#cancelWork = () => {
+      for (const cancel of cancels) cancel()
+    }
+  }
+
+  #runWork(): void {
+    this.#cancelWork = undefined
+    try {
+      this.#work()
+    } catch (error) {
+      // A state machine that fails here must not stop the signer, because anyone can connect as a
+      // peer and send this request.
+      for (const requests of [this.#fullHistory, this.#retainedHistory]) clearRequests(requests)
+      // A history file may be only partly written.
+      this.#discardAll()
+      this.#notBefore = this.#now() + FRESH_MS
+      this.#options.warn(
+        `cannot create a snapshot for peers: ${error instanceof Error ? error.message : String(error)}`,
+      )
+    }
   }
 
   #scheduleWorkAfter(ms: number): void {
@@ -228,10 +238,25 @@ export class SnapshotServer {
         return this.#scheduleWorkAfter(RETRY_MS)
       if (this.#epoch !== manifest.epoch) this.#discardAll()
       this.#epoch = manifest.epoch
+      if (requests.response?.logs !== signer.journal.logs && !this.#canFixState(requests)) return
       requests.history ??= this.#newHistory(requests)
       if (!requests.history) return this.#scheduleWorkAfter(RETRY_MS)
       if (!this.#respond(requests, requests.history)) return
     }
+  }
+
+  /** Whether a response may describe the committed state now. If not, schedules another try. */
+  #canFixState({ states, snapshots }: HistoryRequests): boolean {
+    const { signer, executor } = this.#options
+    const { queue, runtime } = executor
+    // A statement names the journal's epoch, so it must not describe a state of an earlier one.
+    const isAllowed = executor.executedBatches >= signer.journal.epochStartPosition && runtime.canCapture !== false
+    // A halted signer reaches no commit boundary, but its statements are still useful.
+    if (queue.isHalted && !queue.isAtCommitBoundary) snapshots.clear()
+    if (!isAllowed || states.size + snapshots.size === 0) this.#scheduleWorkAfter(RETRY_MS)
+    else if (snapshots.size > 0 && !queue.isAtCommitBoundary) this.#scheduleWorkAtCommit()
+    else return true
+    return false
   }
 
   /** Creates the history file to share with peers. Returns undefined if it cannot be read yet. */

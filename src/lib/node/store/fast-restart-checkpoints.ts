@@ -256,11 +256,13 @@ export class FastRestartCheckpoints {
       summaries,
       summaryCount: summaries.length,
       journal,
-      machine: captureCheckpointState(executor, false),
     }
+    const machine = executor.runtime.canCapture === false ? undefined : captureCheckpointState(executor, false)
     for (const recentBatches = this.#recentBatches.splice(0); recentBatches.length > 0; await yieldToEventLoop())
       index.put(this.#encodeChunk(takeChunk(recentBatches), records))
     index.put(toCbor(chunkCodec, { names: [], batches: [], later, marks: bytesOf(marks) }))
+    // The next checkpoint builds on these entries of the index, even if this one is skipped.
+    if (!machine) return
     const heads = pending.heads instanceof Uint32Array ? pending.heads : await runSteps(pending.heads)
     while (store.durable < records && !this.#hasEnded) await sleep(PRUNING_POLL_MS)
     const point = await store.pointAt(records)
@@ -268,7 +270,8 @@ export class FastRestartCheckpoints {
     const kept = { version, index, heads: bytesOf(heads) }
     // `#bytes` estimates the cost of writing a checkpoint. Do not count the log hashes (`heads`),
     // because they are written straight from memory at almost no cost.
-    this.#bytes = (await store.files.write('checkpoint', { ...state, records: point, kept })) - heads.byteLength
+    this.#bytes =
+      (await store.files.write('checkpoint', { ...state, machine, records: point, kept })) - heads.byteLength
   }
 
   /**

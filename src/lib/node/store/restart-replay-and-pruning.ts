@@ -174,7 +174,10 @@ export class CheckpointManager {
     this.#pruning = new Pruning(signer, clusterId, every, () => this.#captureMachine(), options.areTaken)
     this.#retention = new RetentionPruning({
       node: signer,
-      captureMachine: () => this.#spool(this.#captureMachine()),
+      captureMachine: () => {
+        const captured = this.#captureMachine()
+        return captured && this.#spool(captured)
+      },
       releaseMachine: ({ spooled }) => void spooled?.close(),
       areConsumed: options.areTaken,
       clock: () => Date.now() / 1000,
@@ -197,7 +200,8 @@ export class CheckpointManager {
     return { machine: { ...machine, parts: spooled }, summaryCount, spooled }
   }
 
-  #captureMachine(): MachineCapture {
+  #captureMachine(): MachineCapture | undefined {
+    if (this.options.executor.runtime.canCapture === false) return undefined
     return {
       machine: captureCheckpointState(this.options.executor, true),
       summaryCount: this.#replaced + this.#summaries.length,
