@@ -34,10 +34,16 @@ for (const [cause, scenario] of REGRESSIONS)
     assert.equal([verdict, violations], ['ok', []])
   })
 
-test('the write-ahead checker knows the epoch of a signer that began from a snapshot', () => {
-  const { scenario, rules } = reconfigurationRun(1753)
-  const { verdict, violations } = simulate(scenario, { countBytes: false, rules })
-  assert.equal([verdict, violations], ['ok', []])
-})
+const SEEDS_OF_THE_SWEEP: [cause: string, seed: number][] = [
+  ['the write-ahead checker had the wrong epoch for a signer that began from a snapshot', 1753],
+  ['signers that verified their logs waited for a new signer, which waited for their snapshot', 2027],
+]
+
+for (const [cause, seed] of SEEDS_OF_THE_SWEEP)
+  test(cause, () => {
+    const { scenario, rules } = reconfigurationRun(seed)
+    const { verdict, violations } = simulate(scenario, { countBytes: false, rules })
+    assert.equal([verdict, violations], ['ok', []])
+  })
 
 test.run()

@@ -75,8 +75,9 @@ export function createHandlers(ctx: SignerContext, components: Components): Hand
     // could mistake the missing batches for a divergence. It still responds to an empty request,
     // which is only a latency probe.
     'heads-request': (from, { heights }) =>
-      (ctx.hasLostRecords && heights.size > 0) ||
-      ctx.send(from, { type: 'heads', heads: ctx.journal.logs.headsAt(heights) }),
+      ctx.hasLostRecords && heights.size > 0
+        ? stateRecovery.announceLossWhileJoining(from)
+        : ctx.send(from, { type: 'heads', heads: ctx.journal.logs.headsAt(heights) }),
     'logs-request': (from, message) => logVerification.onLogsRequest(from, message),
     logs: (from, message) => logVerification.onLogs(from, message),
     heads: (from, message) => {

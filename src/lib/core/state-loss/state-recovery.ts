@@ -104,6 +104,16 @@ export class StateRecovery {
     this.#responses.delete(signer)
   }
 
+  /**
+   * Tells a signer that verifies its log not to wait for this node (RESTART-15). A node that has
+   * not reached its first epoch sends no other RECALL, and may need that signer's snapshot.
+   */
+  announceLossWhileJoining(signer: number): void {
+    const { isRecoveringState, isInSignerSet, manifest } = this.ctx
+    if (isRecoveringState && !isInSignerSet)
+      this.ctx.send(signer, { type: 'recall', epoch: manifest.epoch, question: 0, from: 0, about: [] })
+  }
+
   /** What the recovery is still waiting for. */
   get state(): StateRecoveryProgress {
     return { awaits: this.#awaited(), lacks: this.#lacking }
