@@ -21,7 +21,6 @@ test('a counter can be increased and never goes below zero', async () => {
   const counters = await make()
   const add = (amount) => {
     const transaction = transactionOf({ deps: ['counter:apples'], payload: { op: 'add', counter: 'apples', amount } })
-    assert.equal(counters.check(transaction), undefined)
     return counters.apply(transaction, positionOf(transaction))
   }
   assert.deepEqual(add(3), { ok: true, result: { counter: 'apples', value: 3 } })

@@ -119,13 +119,13 @@ else {
     assert.match(tested.stdout, /^. pass 8\n. fail 0/m)
   })
 
-  test('Python: the program responds as in the transcript of the guide', () => {
-    const guide = readFileSync(fileURLToPath(new URL('../../../docs/state-machines.md', import.meta.url)), 'utf8')
+  test('Python: the whole-state example responds as in the transcript of its page', () => {
+    const guide = readFileSync(fileURLToPath(new URL('../../../docs/whole-state-machines.md', import.meta.url)), 'utf8')
     const lines = (arrow: string) =>
       [...guide.matchAll(new RegExp(`^${arrow} (.*)$`, 'gm'))].map(([, line]) => line ?? '')
     const [calls, answers] = [lines('→'), lines('←')]
     assert.is(calls.length, 7)
-    const { stdout } = spawnSync(join(templates, 'python/machine.py'), {
+    const { stdout } = spawnSync(join(templates, '../../examples/whole-state-counters.py'), {
       input: `${calls.join('\n')}\n`,
       encoding: 'utf8',
     })

@@ -7,6 +7,7 @@ import type { Transaction } from '../../core/model/transaction.js'
 import { MACHINE_NAMES, machineByName } from '../../state-machines/built-in-machines.js'
 import type { StateMachine } from '../../state-machines/state-machine.js'
 import {
+  isKeyedMachine,
   isMachineFile,
   keyedName,
   newestName,
@@ -14,6 +15,7 @@ import {
   upgradeName,
 } from '../../state-machines/state-machine-versions.js'
 import { BlockingMachine, type LoadOptions } from './blocking-state-machine.js'
+import { startBlockingKeyedMachine } from './keyed/blocking-keyed-machine.js'
 import { type MachineCode, machineFileName, readMachineCode } from './machine-code.js'
 import { MachineMonitor } from './state-machine-monitor.js'
 import type { DescribeCalls } from './threads/describe-calls.js'
@@ -94,13 +96,14 @@ async function isKeyed(code: MachineCode): Promise<boolean> {
 }
 
 /**
- * Starts a whole-state machine by its name in the manifest. Throws `BAD_INPUT` or `NOT_FOUND` if
- * the file is missing, does not match the manifest or provides no state machine, and
- * `MACHINE_FAILED` if the state machine exits or does not respond.
+ * Starts a state machine by its name in the manifest, with its state in memory. Throws `BAD_INPUT`
+ * or `NOT_FOUND` if the file is missing, does not match the manifest or provides no state machine,
+ * and `MACHINE_FAILED` if the state machine exits or does not respond.
  */
 export async function loadMachine(name: string, file?: string, options: LoadOptions = {}): Promise<LoadedMachine> {
   const code = await machineCodeOf(name, file)
-  if (code) return BlockingMachine.start(code, options)
+  if (code)
+    return isKeyedMachine(name) ? startBlockingKeyedMachine(code, options) : BlockingMachine.start(code, options)
   const watch = new MachineMonitor(parseMachineName(name).machine, undefined, options.log)
   return Object.assign(machineByName(name), { watch, close: () => {} })
 }

@@ -1,29 +1,28 @@
 /** Runs the compliance tests that every state machine must pass, and tests the counters. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { inMemory } from 'musig-paxos'
 import { complies, positionOf, transactionOf } from 'musig-paxos/machine-compliance'
-import Counters from './machine.js'
+import * as machine from './machine.js'
 
 complies({
   test,
   name: 'counters',
-  make: () => new Counters(),
+  make: () => inMemory(machine),
   // Use few counters so that transactions conflict, and amounts that make some of them fail.
   sample(random) {
     const counter = random.pick(['a', 'b', 'c'])
     return { deps: [`counter:${counter}`], payload: { op: 'add', counter, amount: random.upTo(20) - 10 } }
   },
-  invariant(machine) {
-    for (const counter of ['a', 'b', 'c'])
-      assert.ok(((machine.query(`counter:${counter}`) as number | undefined) ?? 0) >= 0)
+  invariant(counters) {
+    for (const counter of ['a', 'b', 'c']) assert.ok(Number(counters.query(`counter:${counter}`) ?? 0) >= 0)
   },
 })
 
 test('a counter can be increased and never goes below zero', () => {
-  const counters = new Counters()
+  const counters = inMemory(machine)
   const add = (amount: number) => {
     const transaction = transactionOf({ deps: ['counter:apples'], payload: { op: 'add', counter: 'apples', amount } })
-    assert.equal(counters.check(transaction), undefined)
     return counters.apply(transaction, positionOf(transaction))
   }
   assert.deepEqual(add(3), { ok: true, result: { counter: 'apples', value: 3 } })
