@@ -5,6 +5,7 @@
  * - `beside`: the latency on one key while a 200 ms `apply` runs on another, and when idle;
  * - `eight`: eight 200 ms transactions on eight keys, and one, with eight workers that have started;
  * - `throughput`: a trivial keyed module, and the built-in `append`, under `musig bench`.
+ *   `--compare ledger/4,ledger/3` measures two built-in state machines instead.
  *
  * The slow `apply` blocks without using the processor. Build the project first.
  *
@@ -22,6 +23,7 @@ const { values } = parseArgs({
     n: { type: 'string', short: 'n', default: '4' },
     /** `latency` or `throughput`. */
     only: { type: 'string' },
+    compare: { type: 'string' },
     /** The number of throughput measurements of each side, and the duration of each. */
     rounds: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '8' },
@@ -104,18 +106,20 @@ async function measureLatency(): Promise<void> {
 
 async function measureThroughput(): Promise<void> {
   const sideOf = (cluster: TemporaryCluster) => ({ cluster, perSecond: [] as number[], cpuUs: [] as number[] })
-  const keyed = sideOf(await startCluster({ source: TRIVIAL_MACHINE }))
-  const append = sideOf(await startCluster('append'))
+  const [name, referenceName = 'append'] = values.compare?.split(',') ?? []
+  const keyed = sideOf(await startCluster(name ?? { source: TRIVIAL_MACHINE }))
+  const reference = sideOf(await startCluster(referenceName))
   for (let round = 0; round < Number(values.rounds); round++)
-    for (const side of [keyed, append]) {
+    for (const side of [keyed, reference]) {
       interruption.signal.throwIfAborted()
       const flags = [...values.load.split(' '), '--seconds', values.seconds, '--warm-up', round === 0 ? '10' : '2']
       const { perSecond, perSigner } = await side.cluster.bench(flags)
       side.perSecond.push(perSecond)
       side.cpuUs.push(1000 * (perSigner?.cpuMsPerTransaction ?? Number.NaN))
     }
-  printRatio('throughput of a keyed module, against append', 'per second', keyed.perSecond, append.perSecond)
-  printRatio('processor time of a signer per transaction', 'µs', keyed.cpuUs, append.cpuUs)
+  const title = `throughput of ${name ?? 'a keyed module'}, against ${referenceName}`
+  printRatio(title, 'per second', keyed.perSecond, reference.perSecond)
+  printRatio('processor time of a signer per transaction', 'µs', keyed.cpuUs, reference.cpuUs)
 }
 
 const stop = () => interruption.abort()
