@@ -137,7 +137,7 @@ test('a peer whose receipts differ is named; failures and slow executions are re
   assert.match(
     after.lines,
     new RegExp(
-      `The state machine is slow: transaction ${slow.slice(0, 16)} took \\d+ ms at .*, which did nothing else meanwhile; 5 took more than 250 ms in all, at signers 0-3 and peer 0`,
+      `The state machine is slow: transaction ${slow.slice(0, 16)} took \\d+ ms at .*; 5 took more than 250 ms in all, at signers 0-3 and peer 0`,
     ),
   )
   const [one] = after.status.signers

@@ -88,7 +88,7 @@ function slowLines(reports: readonly NodeReport[]): string[] {
       ? `; ${total} took more than ${SLOW_APPLY_MS} ms in all, at ${describeNodes(slow.map((one) => one.member))}`
       : ''
   return [
-    `The state machine is slow: transaction ${txId.slice(0, SHOWN_ID_DIGITS)} took ${ms} ms at ${describeNodes([node])}, which did nothing else meanwhile${others}`,
+    `The state machine is slow: transaction ${txId.slice(0, SHOWN_ID_DIGITS)} took ${ms} ms at ${describeNodes([node])}${others}`,
   ]
 }
 
