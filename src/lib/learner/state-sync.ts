@@ -382,10 +382,12 @@ export class StateSync implements Steppable {
 
 /**
  * Whether links that were opened under one manifest can be used under the current one. Under
- * retention most epochs keep the signers, and opening the links again would only lose time.
+ * retention most epochs keep the signers, and opening the links again would only lose time. A
+ * new state machine needs a new attempt too, because the snapshot is verified on it.
  */
 function servesLinks(links: Manifest, current: Manifest): boolean {
   if (links.retentionSeconds === undefined) return links.manifestId === current.manifestId
+  if (links.machine !== current.machine) return false
   const keysOf = ({ signers }: Manifest) =>
     signers.map(({ publicKey, linkKey }) => toHex(publicKey) + toHex(linkKey)).join()
   return keysOf(links) === keysOf(current)

@@ -16,6 +16,8 @@ import type { NodeState } from './response-builders.js'
 export interface MachineStatus extends MachineReport, Partial<Halt> {
   /** The number of ordered batches whose execution has not finished. */
   lag?: number
+  /** The number of upgrades and repairs among those batches. */
+  pendingSteps?: number
 }
 
 /** The status fields that signers and peers have in common. */
@@ -112,7 +114,12 @@ export function nodeStatusOf(
     transactions: executor.executedTransactions,
     storeBytes: state.storeBytes(),
     limits: state.limits(),
-    machine: { ...executor.machine.watch.report(), ...executor.queue.halt, lag: executor.queue.lag },
+    machine: {
+      ...executor.machine.watch.report(),
+      ...executor.queue.halt,
+      lag: executor.queue.lag,
+      pendingSteps: executor.runtime.pendingSteps ?? 0,
+    },
     machineFiles: state.machineFiles(),
     bls: state.bls,
     suspicion: state.suspicion(),

@@ -1,16 +1,14 @@
 /** Captures a node's committed state for an export, without blocking the node for long. */
-import { setTimeout as sleep, setImmediate as yieldToEventLoop } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { toHex } from '../../base/bytes.js'
 import { invariant, MusigError } from '../../base/errors.js'
-import type { Steps } from '../../base/interruptible-computation.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { captureSnapshotOf, slicedDigestOf } from '../../state-machines/key-value-table-with-digest.js'
 import type { StateMachine } from '../../state-machines/state-machine.js'
+import { runInSlices } from '../system/run-in-slices.js'
 import type { Executor } from './executor.js'
 import type { ExportHeader, OpenState } from './state-export-format.js'
 
-/** How long the work runs before it yields, in milliseconds. */
-const SLICE_MS = 10
 /** How long a capture waits for the running batch to commit, in milliseconds. */
 const COMMIT_WAIT_MS = 60_000
 /** How long it waits for a halted runtime to rebuild its state, in milliseconds. */
@@ -32,7 +30,8 @@ export async function captureCommittedState(
     if (captured || runtime.canCapture === false || !(queue.isAtCommitBoundary || queue.isHalted)) return
     const { executedBatches: batches, executedTransactions: transactions } = executor
     captured = captureNow(executor, {
-      machine,
+      // The manifest names the next version before execution reaches it.
+      machine: runtime.name ?? machine,
       source: { cluster, clusterId, epoch, batches, transactions, isCurrent },
     })
     // The caller gets the error, but only after the queue has reported its progress.
@@ -79,12 +78,4 @@ async function captureTable(machine: StateMachine): Promise<{ snapshot: Uint8Arr
   const [digest, snapshot] = [slicedDigestOf(machine)?.capture(), captureSnapshotOf(machine)]
   invariant(digest && snapshot, 'a state machine in the protocol thread is a built-in one')
   return { digest: await runInSlices(digest), snapshot: await runInSlices(snapshot) }
-}
-
-async function runInSlices<T>(steps: Steps<T>): Promise<T> {
-  for (; ; await yieldToEventLoop())
-    for (const end = performance.now() + SLICE_MS; performance.now() < end; ) {
-      const step = steps.next()
-      if (step.done) return step.value
-    }
 }

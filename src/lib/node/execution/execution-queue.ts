@@ -147,10 +147,15 @@ export class ExecutionQueue {
 
   get halt(): Halt {
     const stuck = [...this.#stuck].sort((a, b) => a.number - b.number)
-    const fatal = stuck.flatMap((batch) => [...batch.fatal].sort(([a], [b]) => a - b).map(([, one]) => one))
+    const fatal = stuck
+      .flatMap((batch) => [...batch.fatal].sort(([a], [b]) => a - b).map(([, one]) => one))
+      .filter(({ txId }) => this.target.runtime.needsRepair?.(txId) !== false)
+    const isBeingRepaired = stuck.length > 0 && fatal.length === 0
     return {
       fatal: fatal.slice(0, LIMITS.transactionsPerRepair),
-      blocked: stuck.find(({ blocked }) => blocked !== undefined)?.blocked ?? null,
+      blocked:
+        stuck.find(({ blocked }) => blocked !== undefined)?.blocked ??
+        (isBeingRepaired ? 'a repair is taking effect' : null),
     }
   }
 

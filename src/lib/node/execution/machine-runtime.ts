@@ -57,6 +57,12 @@ export interface MachineRuntime {
   readonly canCapture?: boolean
   /** True while nothing can commit until later batches start. The queue then lifts its limits. */
   readonly needsLaterBatches?: boolean
+  /** The name of the running version, as in a manifest, if the runtime can switch versions. */
+  readonly name?: string
+  /** The number of upgrades and repairs that are ordered and not yet committed. */
+  readonly pendingSteps?: number
+  /** Returns false for a transaction that was reported as fatal, if a repair has taken it on. */
+  needsRepair?(txId: Id): boolean
   /**
    * Called when a reconfiguration is ordered, which may be long before its batch starts. `number`
    * is the number of batches before it.

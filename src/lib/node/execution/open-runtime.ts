@@ -18,7 +18,7 @@ export interface RuntimeOptions {
   /** The node's store folder. The store is already open. */
   folder: string
   /** Opens the node's value store, which only a keyed state machine needs. */
-  openValues?: () => Promise<DurableValueStore>
+  openValues: () => Promise<DurableValueStore>
   /** The maximum number of workers for a user's keyed state machine. */
   workers?: number | undefined
   /** Whether the node checks transactions, which a peer never does. */
@@ -30,8 +30,8 @@ export interface RuntimeOptions {
 
 /** Starts a node's runtime. Throws the same errors as `loadMachine`. */
 export async function openRuntime(options: RuntimeOptions): Promise<MachineRuntime> {
-  const { name, file, isSigner, openValues, log, failed } = options
-  if (isKeyedMachine(name) && openValues) return openKeyedRuntime({ ...options, openValues })
+  const { name, file, isSigner, log, failed } = options
+  if (isKeyedMachine(name)) return openKeyedRuntime(options)
   const code = await machineCodeOf(name, file)
   if (code) return WholeStateRuntime.start(code, { isSigner, log, failed })
   return new SynchronousRuntime(await loadMachine(name, file, { log, failed }))

@@ -53,14 +53,18 @@ interface RetainedEntry extends Omit<HistoryEntry, 'order'> {
 
 export class MachineHistory {
   readonly #entries: RetainedEntry[] = []
-  #dropped = false
+  #dropped: boolean
   #before = new Uint8Array(32)
   #beforeDigest: Id | null
   readonly #sum = new Uint8Array(32)
 
-  /** `digest` is the digest of the state before the first transaction. */
-  constructor(digest: Id) {
+  /**
+   * `digest` is the digest of the state before the first transaction. It is null for a history that
+   * begins at an upgrade, whose sums then count the transactions from that upgrade on.
+   */
+  constructor(digest: Id | null) {
     this.#beforeDigest = digest
+    this.#dropped = digest === null
   }
 
   /**

@@ -4,7 +4,7 @@
  * transactions.
  */
 import { type Id, shorten } from '../../base/bytes.js'
-import type { MachineHistory } from './state-digest-history.js'
+import { MachineHistory } from './state-digest-history.js'
 
 /** The methods that every state machine must implement. */
 export const MACHINE_CALLS = ['check', 'apply', 'query', 'digest', 'snapshot', 'restore'] as const
@@ -18,7 +18,7 @@ const SLOW_FOR_MS = 600_000
 
 /** The state machine section of a signer's status. */
 export interface MachineReport {
-  /** The state machine's name in the manifest. */
+  /** The name of the state machine that runs, without the version of its rules. */
   name: string
   /** The number of failures of each method. Methods that never failed are omitted. */
   failures: Partial<Record<MachineCall, number>>
@@ -43,9 +43,9 @@ const LOG_EVERY_NTH_FAILURE = 1000
 const MAX_ERROR_CHARACTERS = 300
 
 export class MachineMonitor {
-  readonly name: string
+  name: string
   /** The digest history of the latest transactions. Only custom state machines have one. */
-  readonly history: MachineHistory | undefined
+  history: MachineHistory | undefined
   /** Called with the duration of each transaction. */
   onApplied: ((durationMs: number) => void) | undefined
   readonly #log: MachineLog | undefined
@@ -58,6 +58,14 @@ export class MachineMonitor {
     this.name = name
     this.history = history
     this.#log = log
+  }
+
+  /** Called after an upgrade or a repair. The failures of the earlier version are forgotten. */
+  onVersionChanged(name: string): void {
+    this.name = name
+    this.history ??= new MachineHistory(null)
+    this.#failures.clear()
+    this.#lastFailure = this.#slow = null
   }
 
   /** Records a call that threw or returned an invalid value. */

@@ -30,7 +30,7 @@ import { executedBatchesIn } from '../execution/executed-transaction-log.js'
 import { Executor } from '../execution/executor.js'
 import { listMachineFiles } from '../execution/machine-files.js'
 import type { MachineRuntime } from '../execution/machine-runtime.js'
-import { openRuntime } from '../execution/open-runtime.js'
+import type { openRuntime } from '../execution/open-runtime.js'
 import { type LoadedMachine, loadMachine } from '../execution/state-machine-loader.js'
 import type { LoadedCrypto } from '../keys/select-crypto-backend.js'
 import { PeerTransport } from '../links/connections-from-peer-to-signers.js'
@@ -40,6 +40,7 @@ import { PruningReports } from '../process/detect-falling-behind-pruned-history.
 import { droppedMessageLog } from '../process/dropped-message-log.js'
 import { nodeLimitMeasures } from '../process/measure-node-capacity-limits.js'
 import { Metrics } from '../process/metrics.js'
+import { awaitVersionFile, openApplication, requireVersionFile } from '../process/open-application.js'
 import { finishExecution, finishReplay, reportCommits } from '../process/supervise-execution.js'
 import { Suspicions } from '../process/suspected-signers.js'
 import { Driver } from '../real-time-protocol-driver.js'
@@ -109,6 +110,8 @@ export class RunningPeer {
   readonly #api: Api
   readonly #nodeState: PeerStatusSource
   readonly #suspicions = new Suspicions()
+  /** Ends the wait for the file on which a snapshot is to be verified. */
+  #cancelFileWait: (() => void) | undefined
   #caughtUpAt: number | undefined
   #health: PeerHealth | undefined
 
@@ -134,23 +137,21 @@ export class RunningPeer {
           onDamage: options.failed,
         },
       )
-      runtime = await (options.openRuntime ?? openRuntime)({
-        name: config.manifest.machine,
-        file: config.machineFile,
-        folder: config.store,
-        log,
-        failed: options.failed,
-      })
       const records = await store.read()
       const base = store.takeBase()
       const begins = options.latestKnown.isLeftBehind || (config.fromSnapshot && !base && records.length === 0)
       if (!begins) store.values.genesis = genesisEntriesOf(config, log)
       await store.restoreValues(base)
+      runtime = await openApplication({
+        ...{ ...options, store, isSigner: false },
+        checkpoint: base,
+        hasReceipt: (txId) => executor.isExecuted(txId),
+      })
       if (!begins) await loadGenesisState(config, runtime, base, log)
       const batches =
         config.sinks.length > 0 ? executedBatchesIn(() => (running as RunningPeer).#activeNode.journal) : undefined
       const keys = newKeyTable(config.store)
-      const executor = new Executor(runtime, {
+      const executor: Executor = new Executor(runtime, {
         batches,
         spill: store.spill,
         ids: newIdTable(store.spill),
@@ -178,7 +179,7 @@ export class RunningPeer {
         options,
         { store, server, executor, learner, checkpoints },
         followed,
-        begins ? await loadVerificationMachine(options) : undefined,
+        begins ? await loadVerificationMachine(options, manifest) : undefined,
       )
       restoreHeads(running.#activeNode.journal.logs, log)
       await finishReplay(executor, log)
@@ -243,8 +244,10 @@ export class RunningPeer {
       new StateSyncRunner({
         ...{ manifest, links: links.manifest, crypto, confirm, first, machine: trialMachine, log, failed },
         onNewManifest: (present) => {
-          latestKnown.manifest = present
-          restart()
+          this.#cancelFileWait ??= awaitVersionFile(config, present.machine, log, () => {
+            latestKnown.manifest = present
+            restart()
+          })
         },
         persistSnapshot: async (makeBase) => {
           await store.installSnapshot(store.written, makeBase(store.written))
@@ -326,6 +329,7 @@ export class RunningPeer {
   async stop(): Promise<void> {
     const { config, log } = this.#options
     this.#api.close()
+    this.#cancelFileWait?.()
     this.#limits.stop()
     this.#discovery.stop()
     await this.#driver.stop()
@@ -464,10 +468,13 @@ export class RunningPeer {
  * Loads the state machine that verifies a snapshot. If that machine fails on a signer's snapshot,
  * the peer restarts and requests a snapshot from another signer.
  */
-function loadVerificationMachine({ config, log, restart }: RunningPeerOptions): Promise<LoadedMachine> {
+async function loadVerificationMachine(
+  { config, log, restart }: RunningPeerOptions,
+  { machine }: Manifest,
+): Promise<LoadedMachine> {
   const failed = (error: MusigError) => {
     log.error({ err: error }, 'the state machine failed on a snapshot; requesting one from another signer')
     restart()
   }
-  return loadMachine(config.manifest.machine, config.machineFile, { log, failed })
+  return loadMachine(machine, await requireVersionFile(config, machine), { log, failed })
 }

@@ -175,6 +175,16 @@ export class Metrics implements DriverObserver {
       ({ name, max }) => ruleOf(name)?.warnAt(max),
     )
     const { watch } = nodeState.executor.machine
+    new Gauge({
+      name: 'musig_machine_info',
+      help: 'Always 1. The label names the version of the state machine that runs',
+      labelNames: ['machine'],
+      registers: [this.#registry],
+      collect() {
+        this.reset()
+        this.set({ machine: watch.name }, 1)
+      },
+    })
     watch.onApplied = (durationMs) => this.#apply.observe(durationMs)
     new Counter({
       name: 'musig_machine_failures_total',

@@ -13,7 +13,7 @@ import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import { operatorBaseOf } from '../../core/model/reconfiguration.js'
 import { decidingVotes } from '../../diagnostics/batch-description.js'
 import { BatchTimeline } from '../../diagnostics/batch-timeline.js'
-import { isCheckpointable } from '../../state-machines/state-machine.js'
+import { hasCheckInConsensus, isKeyedMachine, isMachineFile } from '../../state-machines/state-machine-versions.js'
 import { webCertificate } from '../api/browser-tls-certificate.js'
 import type { SignerWriteHandler } from '../api/handle-write-requests.js'
 import { createApiServer } from '../api/http-server.js'
@@ -30,7 +30,6 @@ import { executedBatchesIn } from '../execution/executed-transaction-log.js'
 import { Executor } from '../execution/executor.js'
 import { listMachineFiles } from '../execution/machine-files.js'
 import type { MachineRuntime } from '../execution/machine-runtime.js'
-import { openRuntime } from '../execution/open-runtime.js'
 import { createLinkServer } from '../links/link-tls.js'
 import { createTransport } from '../links/transport.js'
 import type { LinkServer } from '../links/transport-options.js'
@@ -41,6 +40,7 @@ import type { AddressBook } from '../process/config-files.js'
 import { PruningReports } from '../process/detect-falling-behind-pruned-history.js'
 import { droppedMessageLog } from '../process/dropped-message-log.js'
 import { Metrics } from '../process/metrics.js'
+import { openApplication } from '../process/open-application.js'
 import { finishExecution, finishReplay, reportCommits } from '../process/supervise-execution.js'
 import { Sinks } from '../sinks/sink-manager.js'
 import { AppendOnlyFile } from '../store/append-only-file.js'
@@ -129,26 +129,21 @@ export class RunningSigner {
           onDamage: options.failed,
         },
       )
-      const { values } = store
-      runtime = await (options.openRuntime ?? openRuntime)({
-        isSigner: true,
-        name: config.manifest.machine,
-        file: config.machineFile,
-        folder: config.store,
-        openValues: () => values.open(),
-        workers: config.machineWorkers,
-        log,
-        failed: options.failed,
-      })
       // A Byzantine signer uses no checkpoints, because its records may differ from its state.
-      const usesCheckpoints =
-        config.snapshotEvery === 0 && !config.lie && (isCheckpointable(runtime.machine) || values.exists)
-      values.genesis = genesisEntriesOf(config, log)
+      const { machine } = config.manifest
+      const isAlwaysCapturable = !isMachineFile(machine) || isKeyedMachine(machine) || store.values.exists
+      const usesCheckpoints = config.snapshotEvery === 0 && !config.lie && isAlwaysCapturable
+      store.values.genesis = genesisEntriesOf(config, log)
       start = await readStartupState(store, usesCheckpoints, options.version, log)
+      runtime = await openApplication({
+        ...{ ...options, store, isSigner: true },
+        checkpoint: start.checkpoint,
+        hasReceipt: (txId) => executor.isExecuted(txId),
+      })
       await loadGenesisState(config, runtime, start.checkpoint, log)
       const batches =
         config.sinks.length > 0 ? executedBatchesIn(() => (running as RunningSigner).#epoch.journal) : undefined
-      const executor = new Executor(runtime, {
+      const executor: Executor = new Executor(runtime, {
         batches,
         spill: store.spill,
         ids: options.tables.ids,
@@ -204,8 +199,8 @@ export class RunningSigner {
       makers,
       store,
       signing: options.signingThread?.signingWith(key.secretKey, cryptoCounts),
-      check: (transaction, batch) => executor.machine.check(transaction, batch),
-      objection: (transaction) => executor.machine.objection?.(transaction),
+      check: (transaction, batch) => this.#checkingMachine?.check(transaction, batch),
+      objection: (transaction) => this.#checkingMachine?.objection?.(transaction),
       hasLostRecords: store.lost !== undefined && !config.acceptLostHistory,
       secondSession: (signer) => {
         this.#metrics.suspected(signer)
@@ -490,6 +485,16 @@ export class RunningSigner {
       !config.lie &&
       (config.snapshotEvery > 0 || this.#followsRetention || unobtainableBatch !== undefined)
     )
+  }
+
+  /**
+   * The state machine, if its `check` is part of consensus. That ends with the epoch of the first
+   * upgrade or repair, however far execution lags (UPGRADE-20).
+   */
+  get #checkingMachine(): Executor['machine'] | undefined {
+    const { manifest } = this.#epoch.journal
+    const { name = manifest.machine } = this.#executor.runtime
+    return name === manifest.machine && hasCheckInConsensus(name) ? this.#executor.machine : undefined
   }
 
   get #followsRetention(): boolean {

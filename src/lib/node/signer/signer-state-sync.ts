@@ -11,6 +11,7 @@ import type { StateSyncProgress } from '../../learner/state-sync.js'
 import { loadMachine } from '../execution/state-machine-loader.js'
 import type { PeerTransport } from '../links/connections-from-peer-to-signers.js'
 import { type SnapshotBaseFactory, StateSyncRunner } from '../peer/state-sync-runner.js'
+import { awaitVersionFile, hasVersionFile, requireVersionFile } from '../process/open-application.js'
 import { Driver } from '../real-time-protocol-driver.js'
 import { peerLinksTo } from './catch-up-on-past-epochs.js'
 import type { RunningSignerOptions } from './running-signer-options.js'
@@ -59,6 +60,8 @@ export class SignerStateSync {
   #attempt: Attempt | undefined
   /** Resolves when the attempt that is starting or stopping has finished doing so. */
   #transition: Promise<void> = Promise.resolve()
+  /** Ends the wait for the file on which the next attempt is to verify a snapshot. */
+  #cancelFileWait: (() => void) | undefined
   #isStopped = false
 
   constructor(options: SignerStateSyncOptions) {
@@ -103,7 +106,11 @@ export class SignerStateSync {
     this.#transition = this.#transition
       .then(async () => {
         await this.#stopAttempt()
-        if (!this.#isStopped && this.#timer) await this.#startAttempt()
+        if (this.#isStopped || !this.#timer) return
+        const { config, log } = this.#options
+        const { machine } = this.#latestManifest
+        if (await hasVersionFile(config, machine)) await this.#startAttempt()
+        else this.#cancelFileWait = awaitVersionFile(config, machine, log, () => this.#restartAttempt())
       })
       .catch((error: unknown) => this.#options.failed(error as MusigError))
   }
@@ -111,6 +118,7 @@ export class SignerStateSync {
   async #stopAttempt(): Promise<void> {
     const { driver, transport, beginning } = this.#attempt ?? {}
     this.#attempt = undefined
+    this.#cancelFileWait?.()
     await driver?.stop()
     await transport?.stop()
     beginning?.close()
@@ -120,7 +128,7 @@ export class SignerStateSync {
     const { config, crypto, log, failed, confirmed } = this.#options
     const { manifest } = config
     const links = this.#latestManifest
-    const machine = await loadMachine(manifest.machine, config.machineFile, {
+    const machine = await loadMachine(links.machine, await requireVersionFile(config, links.machine), {
       log,
       failed: (error) => {
         log.error({ err: error }, 'the state machine failed on a snapshot; requesting one from another signer')

@@ -21,6 +21,7 @@ import { archivedBatchesIn } from '../../memory/disk-backed-batch-table.js'
 import { compactKeyLogsOf } from '../../memory/memory-efficient-dependency-key-logs.js'
 import { PagedNumbers } from '../../memory/paged-uint32-array.js'
 import { canSnapshot, IDLE_SNAPSHOT_FRACTION, PRUNING_POLL_MS, QUIET_MS } from '../../memory/record-pruning.js'
+import { isCheckpointable } from '../../state-machines/state-machine.js'
 import type { Executor } from '../execution/executor.js'
 import { captureCheckpointState, type IndexEntry } from './build-and-restore-checkpoints.js'
 import { MAX_BYTES, type SummaryList } from './checkpoint-files.js'
@@ -257,7 +258,10 @@ export class FastRestartCheckpoints {
       summaryCount: summaries.length,
       journal,
     }
-    const machine = executor.runtime.canCapture === false ? undefined : captureCheckpointState(executor, false)
+    // An upgrade may have led to a user's whole-state machine, whose snapshots block and may fail.
+    const isCheap = executor.machine.values || isCheckpointable(executor.machine)
+    const machine =
+      isCheap && executor.runtime.canCapture !== false ? captureCheckpointState(executor, false) : undefined
     for (const recentBatches = this.#recentBatches.splice(0); recentBatches.length > 0; await yieldToEventLoop())
       index.put(this.#encodeChunk(takeChunk(recentBatches), records))
     index.put(toCbor(chunkCodec, { names: [], batches: [], later, marks: bytesOf(marks) }))

@@ -76,6 +76,11 @@ export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntim
     return this.pool.size
   }
 
+  /** Whether the code has the function `migrate`. */
+  get migrates(): boolean {
+    return this.pool.provides('migrate')
+  }
+
   protected run(batch: BatchTasks): void {
     this.#scheduler.start(batch)
   }
