@@ -1,4 +1,4 @@
-/** Runs a user's keyed module or program in a pool of workers (decision 0046). */
+/** Runs a user's keyed module or program in a pool of workers (decision 0047). */
 
 import { availableParallelism } from 'node:os'
 import type { Id } from '../../../base/bytes.js'

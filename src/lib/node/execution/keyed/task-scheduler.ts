@@ -1,5 +1,5 @@
 /**
- * Orders the transactions of a user's keyed state machine (decision 0046). Each task waits for the
+ * Orders the transactions of a user's keyed state machine (decision 0047). Each task waits for the
  * previous task on each of its keys and for nothing else, so no task is ever rolled back.
  */
 import type { Id } from '../../../base/bytes.js'

@@ -1,5 +1,5 @@
 /**
- * Runs the jobs of a keyed state machine in machine threads (decision 0046). The pool begins with
+ * Runs the jobs of a keyed state machine in machine threads (decision 0047). The pool begins with
  * one worker, starts more only while jobs wait behind busy ones, and stops those that it no longer
  * needs. A job is fatal only if it has ended a worker, and then also a new worker on its own.
  */
