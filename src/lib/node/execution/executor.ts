@@ -36,6 +36,12 @@ interface HistoryRestorer {
   end(logs: Pick<KeyLogs, 'captureHeights'>, reached: ExecutedWatermark | undefined): void
 }
 
+/**
+ * The history gets a keyed state's digest after a batch only if at most this many keys have changed
+ * since the last digest. Under load, the background hashing handles each key once for many writes.
+ */
+const MAX_KEYS_HASHED_PER_BATCH = 32
+
 export interface ExecutorOptions {
   spill?: SpillFile
   ids?: IdTable | undefined
@@ -157,12 +163,17 @@ export class Executor {
     return this.commit(started, now ?? 0)
   }
 
+  /** The state digest, or an empty text if a keyed state has too many changes to hash right now. */
+  get #digestForHistory(): Id {
+    return (this.machine.values?.slicedDigest.unhashed ?? 0) > MAX_KEYS_HASHED_PER_BATCH ? '' : this.machineDigest
+  }
+
   /** Called before a batch starts. */
   prepare({ isReplay }: StartedBatch): void {
     const { history } = this.machine.watch
     // No state digest is recorded during replay. Record one now, so that a state that differs from
     // other signers' states can be detected.
-    if (!isReplay && history?.isUnseen) history.looked(this.machineDigest)
+    if (!isReplay && history?.isUnseen) history.looked(this.#digestForHistory)
   }
 
   /**
@@ -197,7 +208,7 @@ export class Executor {
     this.#heights.update(heights)
     // The key logs restart after some reconfigurations (protocol/retention.md).
     if (restartHeight !== undefined) this.#heights.restartAt(restartHeight)
-    if (!started.isReplay) history?.looked(this.machineDigest)
+    if (!started.isReplay) history?.looked(this.#digestForHistory)
     this.log?.notifyGrowth()
     for (const tracked of ended) notifyWaiters(tracked)
     if (outcomes.length > 0 && this.#subscribers.size > 0) {

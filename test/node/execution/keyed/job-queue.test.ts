@@ -30,7 +30,7 @@ function queueOf(jobs: readonly Job[]): JobQueue {
   return queue
 }
 
-const take = (queue: JobQueue) => queue.takeGroup()?.calls.calls.map(([, name]) => name)
+const take = (queue: JobQueue) => queue.takeGroup()?.jobs.map((job) => (job as NamedJob).name)
 
 test('a run of jobs that wait for each other is one group', () => {
   const jobs: Job[] = []

@@ -1,10 +1,8 @@
 /** The calls that a machine thread offers for a keyed state machine. They run in that thread. */
-import { invariant, MusigError, unreachable } from '../../../base/errors.js'
-import type { Transaction } from '../../../core/model/transaction.js'
-import type { KeyedResult, StoredEntry } from '../../../state-machines/keyed-state-machine.js'
+import { MusigError, unreachable } from '../../../base/errors.js'
+import type { KeyedResult, StoredEntry, StoredValue } from '../../../state-machines/keyed-state-machine.js'
 import { type MachineHost, messageOf } from '../threads/machine-host.js'
-import { unpackTransactions } from '../threads/packed-transactions.js'
-import type { ApplyResult, Call, CallGroup } from './call-group.js'
+import { type ApplyResult, type Call, type CallGroup, readCallGroup } from './call-group.js'
 import { GroupProgress } from './group-progress.js'
 import { type KeyedFunctions, keyedFunctionsOf, type OptionalFunction } from './keyed-functions.js'
 
@@ -30,7 +28,7 @@ export async function createKeyedCalls(host: MachineHost): Promise<KeyedCalls> {
   let migration: AsyncIterator<StoredEntry[]> | undefined
   return {
     describe: () => functions.provided,
-    run: (group, progress) => new GroupRun(host, functions, group).run(new GroupProgress(progress)),
+    run: (group, progress) => runGroup(host, functions, group, new GroupProgress(progress)),
     beginMigration(source) {
       migration = migrate(host, functions, source)
     },
@@ -38,67 +36,51 @@ export async function createKeyedCalls(host: MachineHost): Promise<KeyedCalls> {
   }
 }
 
-class GroupRun {
-  readonly #transactions: Iterator<Transaction, undefined>
-  readonly #read = (key: string) => this.group.values.get(key)
-
-  constructor(
-    private readonly host: MachineHost,
-    private readonly functions: KeyedFunctions,
-    private readonly group: CallGroup,
-  ) {
-    this.#transactions = unpackTransactions(group.transactions).values()
+async function runGroup(
+  host: MachineHost,
+  functions: KeyedFunctions,
+  group: CallGroup,
+  progress: GroupProgress,
+): Promise<string | undefined> {
+  const { calls, values } = readCallGroup(group)
+  const read = (key: string) => values.get(key)
+  for (const [index, call] of calls.entries()) {
+    if (!progress.begin(index)) break
+    host.begin(call.type, index)
+    const startedAt = performance.now()
+    const pending = startCall(functions, call, read)
+    // A module's functions are synchronous, and need not pay for a promise.
+    const result = pending instanceof Promise ? await pending : pending
+    // Other results are wrapped in an object, in which undefined remains distinct from null.
+    const json = JSON.stringify(call.type === 'apply' ? applied(result as KeyedResult, values, startedAt) : { result })
+    if (!progress.publish(json)) return json
   }
+  return undefined
+}
 
-  async run(progress: GroupProgress): Promise<string | undefined> {
-    for (const [index, call] of this.group.calls.entries()) {
-      if (!progress.begin(index)) break
-      this.host.begin(call[0], index, call[0] === 'apply' ? call[1] : undefined)
-      const startedAt = performance.now()
-      const pending = this.#start(call)
-      // A module's functions are synchronous, and need not pay for a promise.
-      const result = pending instanceof Promise ? await pending : pending
-      // Other results are wrapped in an object, in which undefined remains distinct from null.
-      const json = JSON.stringify(call[0] === 'apply' ? this.#applied(result as KeyedResult, startedAt) : { result })
-      if (!progress.publish(json)) return json
-    }
-    return undefined
+function startCall(functions: KeyedFunctions, call: Call, read: (key: string) => StoredValue): unknown {
+  switch (call.type) {
+    case 'apply':
+      return functions.apply(call.transaction, call.position, read)
+    case 'check':
+      return functions.check(call.transaction)
+    case 'keysOf':
+      return functions.keysOf(call.path)
+    case 'query':
+      return functions.query(call.path, call.entries)
+    default:
+      return unreachable(call)
   }
+}
 
-  #start(call: Call): unknown {
-    switch (call[0]) {
-      case 'apply': {
-        const [, txId, batchId, index, ownHeights] = call
-        const transaction = this.#nextTransaction()
-        const heights = new Map(transaction.deps.map((key, at) => [key, ownHeights[at] ?? 0]))
-        return this.functions.apply(transaction, { batchId, index, heights, txId }, this.#read)
-      }
-      case 'check':
-        return this.functions.check(this.#nextTransaction())
-      case 'keysOf':
-        return this.functions.keysOf(call[1])
-      case 'query':
-        return this.functions.query(call[1], call[2])
-      default:
-        return unreachable(call)
-    }
+/** Also makes the writes of a transaction visible to the later ones in its group. */
+function applied({ receipt, writes }: KeyedResult, values: Map<string, StoredValue>, startedAt: number): ApplyResult {
+  const written: ApplyResult[1] = []
+  for (const [key, value] of writes) {
+    values.set(key, value)
+    written.push([key, value ?? null])
   }
-
-  /** Makes the writes of a transaction visible to the later ones in the group. */
-  #applied({ receipt, writes }: KeyedResult, startedAt: number): ApplyResult {
-    const written: ApplyResult[1] = []
-    for (const [key, value] of writes) {
-      this.group.values.set(key, value)
-      written.push([key, value ?? null])
-    }
-    return [receipt, written, Math.round(1000 * (performance.now() - startedAt)) / 1000]
-  }
-
-  #nextTransaction(): Transaction {
-    const { value } = this.#transactions.next()
-    invariant(value, 'a group has a transaction for each call that needs one')
-    return value
-  }
+  return [receipt, written, Math.round(1000 * (performance.now() - startedAt))]
 }
 
 async function* migrate(

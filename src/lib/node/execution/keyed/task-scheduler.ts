@@ -95,14 +95,14 @@ export class TaskScheduler implements BusyKeys {
     return this.state.bytes > this.maxUncommittedBytes && this.#idleWaiters.length === 0 && !this.state.isOldest(open)
   }
 
-  onResult(job: TaskJob, [receipt, writes, durationMs]: ApplyResult): void {
+  onResult(job: TaskJob, [receipt, writes, microseconds]: ApplyResult): void {
     if (this.#isClosed) return
     const { task, open } = job
     for (const [key, value] of writes) this.state.write(open, key, value ?? undefined)
     open.receipts[job.index] = receipt
     for (const key of task.transaction.deps) if (this.#last.get(key) === job) this.#last.delete(key)
     this.#wakeReaders(job)
-    this.monitor.applied(task.position.txId, durationMs)
+    this.monitor.applied(task.position.txId, microseconds / 1000)
     job.batch.onReceipt(task, receipt)
     this.#deactivate(1)
   }

@@ -1,6 +1,6 @@
 /**
- * Packs transactions for a message to another thread. Sending one buffer is much faster than
- * sending several byte arrays for each transaction.
+ * Packs transactions for a message to another thread. Sending a few long arrays is much faster than
+ * sending several short ones for each transaction.
  */
 import type { Transaction } from '../../../core/model/transaction.js'
 
@@ -9,7 +9,9 @@ export interface PackedTransactions {
   bytes: Uint8Array
   /** The length of each of those fields, or -1 for null. */
   lengths: Int32Array
-  deps: (readonly string[])[]
+  /** The keys of all transactions, and the number of keys of each. */
+  keys: string[]
+  keyCounts: number[]
   expiries: Transaction['expiry'][]
 }
 
@@ -24,22 +26,32 @@ export function packTransactions(transactions: readonly Transaction[]): PackedTr
     if (field) bytes.set(field, offset)
     offset += field?.length ?? 0
   })
-  const deps = transactions.map((transaction) => transaction.deps)
-  return { bytes, lengths, deps, expiries: transactions.map((transaction) => transaction.expiry) }
+  const keys: string[] = []
+  const keyCounts = transactions.map(({ deps }) => deps.length)
+  for (const { deps } of transactions) keys.push(...deps)
+  return { bytes, lengths, keys, keyCounts, expiries: transactions.map((transaction) => transaction.expiry) }
 }
 
-/** Returns transactions that share no memory, so that a state machine may keep or modify them. */
-export function unpackTransactions({ bytes, lengths, deps, expiries }: PackedTransactions): Transaction[] {
-  let [field, offset] = [0, 0]
+/**
+ * Returns transactions that share no memory, so that a state machine may keep or modify them. A
+ * caller that copies them anyway can choose `subarray`, which is faster.
+ */
+export function unpackTransactions(
+  { bytes, lengths, keys, keyCounts, expiries }: PackedTransactions,
+  take: 'slice' | 'subarray' = 'slice',
+): Transaction[] {
+  let [field, offset, key] = [0, 0, 0]
   const next = (): Uint8Array | null => {
     const length = lengths[field++] ?? -1
     if (length < 0) return null
     offset += length
-    return bytes.slice(offset - length, offset)
+    return bytes[take](offset - length, offset)
   }
-  return deps.map((keys, index) => {
+  return keyCounts.map((count, index) => {
+    const deps = keys.slice(key, key + count)
+    key += count
     const payload = next() ?? new Uint8Array()
     const nonce = next() ?? new Uint8Array()
-    return { deps: [...keys], payload, client: next(), nonce, expiry: expiries[index] ?? null, signature: next() }
+    return { deps, payload, client: next(), nonce, expiry: expiries[index] ?? null, signature: next() }
   })
 }

@@ -165,6 +165,6 @@ export class RecoverableMachine {
   }
 }
 
-function sizeOf({ transactions: { bytes, deps } }: ApplyRequest): number {
-  return deps.reduce((sum, keys) => sum + TRANSACTION_BYTES + KEY_BYTES * keys.length, bytes.length)
+function sizeOf({ transactions: { bytes, keys, keyCounts } }: ApplyRequest): number {
+  return bytes.length + TRANSACTION_BYTES * keyCounts.length + KEY_BYTES * keys.length
 }
