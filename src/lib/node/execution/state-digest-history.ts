@@ -8,9 +8,9 @@
  * where these sums are equal, and receipts where the logs of the transaction's keys are equal up to
  * that transaction.
  */
-import { fromHex, type Id, toHex, utf8 } from '../../base/bytes.js'
+import { type Id, putHex, toHex, utf8 } from '../../base/bytes.js'
 import { canonicalJson, type Json } from '../../base/canonical-json.js'
-import { sha256 } from '../../base/hash.js'
+import { sha256, sha256OfText } from '../../base/hash.js'
 import type { KeyLogs } from '../../core/ordering/dependency-key-logs.js'
 import type { Receipt } from '../../state-machines/state-machine.js'
 
@@ -81,19 +81,16 @@ export class MachineHistory {
 
   /** Records the transaction that was just executed. */
   executed(
-    position: { txId: Id; batchId: Id; index: number; heights: ReadonlyMap<string, number> },
+    { txId, batchId, index, heights }: { txId: Id; batchId: Id; index: number; heights: ReadonlyMap<string, number> },
     receipt: Receipt,
   ): void {
-    add(this.#sum, position.txId)
-    this.#entries.push({
-      ...position,
-      receipt: toHex(sha256(utf8(canonicalJson(receipt as Json))).subarray(0, SHORT_DIGEST_BYTES)),
-      digest: null,
-    })
+    add(this.#sum, txId)
+    const receiptDigest = sha256OfText(canonicalJson(receipt as Json)).slice(0, 2 * SHORT_DIGEST_BYTES)
+    this.#entries.push({ txId, batchId, index, heights, receipt: receiptDigest, digest: null })
     // Remove old entries in bulk, because each removal shifts the whole array.
     if (this.#entries.length < 2 * RETAINED_TRANSACTIONS) return
     const old = this.#entries.splice(0, RETAINED_TRANSACTIONS)
-    for (const { txId } of old) add(this.#before, txId)
+    for (const entry of old) add(this.#before, entry.txId)
     this.#beforeDigest = old.at(-1)?.digest ?? null
     this.#dropped = true
   }
@@ -136,7 +133,9 @@ function orderAt(logs: KeyLogs, heights: ReadonlyMap<string, number>): string {
   return heads.length === 0 ? '' : toHex(sha256(utf8(heads.sort().join('\0'))).subarray(0, SHORT_DIGEST_BYTES))
 }
 
+const idBytes = new Uint8Array(32)
+
 function add(sum: Uint8Array, txId: Id): void {
-  const bytes = fromHex(txId)
-  for (let i = 0; i < sum.length; i++) sum[i] = (sum[i] ?? 0) ^ (bytes[i] ?? 0)
+  putHex(txId, 0, idBytes, 0)
+  for (let i = 0; i < sum.length; i++) sum[i] = (sum[i] ?? 0) ^ (idBytes[i] ?? 0)
 }
