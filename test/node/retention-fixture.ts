@@ -8,6 +8,7 @@ import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
 import { ManifestCache } from '../../src/lib/node/process/manifest-cache.js'
 import { NodeSupervisor } from '../../src/lib/node/process/node-supervisor.js'
 import { RunningSigner } from '../../src/lib/node/signer/running-signer.js'
+import type { RunningSignerOptions } from '../../src/lib/node/signer/running-signer-options.js'
 import { loadConfig, type SignerConfig } from '../../src/lib/node/signer/signer-config.js'
 import { SharedTables } from '../../src/lib/node/store/id-tables-shared-within-process.js'
 import { until } from '../until.js'
@@ -26,6 +27,8 @@ export class RetentionCluster {
   readonly #signers = new Map<number, NodeSupervisor>()
   #load: Promise<void> | undefined
   #isLoading = false
+  /** Replaces the runtime of the signers that start later. */
+  openRuntime: RunningSignerOptions['openRuntime']
 
   private constructor(readonly files: ClusterFiles) {
     this.client = new Client({ addresses: files.addresses, token: TOKEN })
@@ -56,6 +59,7 @@ export class RetentionCluster {
           config: { ...config, acceptLostHistory: isFirst && config.acceptLostHistory },
           tables: await tables.of(config),
           includesProcessMetrics: () => false,
+          openRuntime: this.openRuntime,
         }),
       failed,
     })

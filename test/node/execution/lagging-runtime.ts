@@ -15,8 +15,8 @@ export class LaggingRuntime implements MachineRuntime {
   needsLaterBatches = false
   /** The started batches that are not committed. */
   readonly started: BatchTasks[] = []
-  /** The numbers of the batches of all reconfigurations that were announced. */
-  readonly announced: number[] = []
+  /** How many reconfigurations were ordered while an earlier task was unfinished. */
+  epochsCrossedLate = 0
   /** Returns the reason to reject a transaction at admission. */
   rejects: (transaction: Task['transaction']) => string | undefined = () => undefined
   #waiting: { batch: BatchTasks; task: Task }[] = []
@@ -59,8 +59,8 @@ export class LaggingRuntime implements MachineRuntime {
     return this.#ahead
   }
 
-  onReconfigurationOrdered(_: Task, number: number): void {
-    this.announced.push(number)
+  onReconfigurationOrdered(): void {
+    if (this.#waiting.length > 0) this.epochsCrossedLate++
   }
 
   start(batch: BatchTasks): void {
