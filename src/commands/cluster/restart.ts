@@ -7,6 +7,7 @@ import { provokeHint } from '../../lib/cluster/local/byzantine-demo-instructions
 import { SOLO_STRATEGIES } from '../../lib/cluster/local/configure-byzantine-signers.js'
 import { type Killed, restartNodes } from '../../lib/cluster/local/kill-pause-restart.js'
 import { clusterStatus } from '../../lib/cluster/status/collect-status.js'
+import { haltWarnings } from '../../lib/cluster/status/state-machine-warnings.js'
 import { nonVotingWarnings } from '../../lib/cluster/status/warn-about-non-participating-nodes.js'
 
 export default class ClusterRestart extends MusigCommand {
@@ -53,8 +54,8 @@ export default class ClusterRestart extends MusigCommand {
     this.log(`${sentenceSubjectOf(nodes)} up again${othersText(nodes, restarted.signers)}.`)
     const folder = new ClusterFolder(home, flags.cluster)
     if (flags.byzantine !== undefined) for (const line of provokeHint(folder)) this.log(line)
-    for (const line of nonVotingWarnings(await clusterStatus(folder, { digests: 'none' }), restarted.signers))
-      this.warn(line)
+    const status = await clusterStatus(folder, { digests: 'none' })
+    for (const line of [...nonVotingWarnings(status, restarted.signers), ...haltWarnings(status)]) this.warn(line)
     return restarted
   }
 }

@@ -27,6 +27,7 @@ import { runInForeground } from '../../lib/cluster/local/run-in-foreground.js'
 import { DEFAULTS, startCluster, type UpResult } from '../../lib/cluster/local/start-cluster.js'
 import type { ClusterLocation } from '../../lib/cluster/open-cluster-client.js'
 import { type ClusterStatus, clusterStatus } from '../../lib/cluster/status/collect-status.js'
+import { haltWarnings } from '../../lib/cluster/status/state-machine-warnings.js'
 import { nonVotingWarnings } from '../../lib/cluster/status/warn-about-non-participating-nodes.js'
 import { exampleSubmitCommand } from '../../lib/cluster/submission/suggest-command-for-first-transaction.js'
 import { LIMITS } from '../../lib/core/model/protocol-limits.js'
@@ -201,7 +202,7 @@ export default class ClusterUp extends MusigCommand {
       // Digests are slow to compute if there are many keys, and only --json prints them.
       const status = await clusterStatus(up.folder, { digests: this.jsonEnabled() ? 'all' : 'none' })
       this.printSummary(up, status)
-      for (const line of nonVotingWarnings(status)) this.warn(line)
+      for (const line of [...nonVotingWarnings(status), ...haltWarnings(status)]) this.warn(line)
       const result = {
         ...status,
         created: up.created,

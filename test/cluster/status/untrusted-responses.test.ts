@@ -176,6 +176,7 @@ test('a malformed status counts as no response of that signer', async () => {
     { health: 'no quorum', faults: [null] },
     { returning: { awaits: 1 } },
     { machine: { failures: {}, lastFailure: { call: odd }, slow: null } },
+    { machine: { failures: {}, lastFailure: null, slow: null, fatal: [{ txId: 'ab', reason: odd }] } },
     { evidence: [{ file: 1 }] },
     { suspicion: 1 },
   ]
@@ -189,6 +190,20 @@ test('a malformed status counts as no response of that signer', async () => {
     assert.equal([shown.ready, shown.signers[4]?.state, machineWarnings(shown)], [true, 'silent', []], what)
     assert.is((await new FaultReportCollector(client, 5, 0).reports())[4]?.status, null, what)
   }
+})
+
+test('a cluster is halted only if too few signers are ready, and its warnings name the fatal transaction', async () => {
+  const txId = 'ab'.repeat(32)
+  const machine = { failures: {}, lastFailure: null, slow: null, fatal: [{ txId, reason: 'it exited' }], blocked: null }
+  overrides[4] = { status: statusOf(4, { health: 'halted', machine }) }
+  const alone = await remoteStatus()
+  assert.equal([alone.ready, alone.halted], [true, false])
+  overrides[3] = { status: statusOf(3, { health: 'halted', machine }) }
+  const shown = await remoteStatus()
+  assert.equal([shown.ready, shown.halted], [false, true])
+  const [cause, advice] = machineWarnings(shown)
+  assert.is(cause, `The state machine has HALTED at signers 3-4: transaction ${txId} is fatal: it exited`)
+  assert.match(advice ?? '', /musig manifest propose --machine FILE --repair$/)
 })
 
 test('an error or a malformed status of one signer does not block a proposal', async () => {

@@ -20,25 +20,27 @@ interface NodeReport {
   report: MachineStatus
 }
 
+type NodeStates = Pick<ClusterStatus, 'cluster' | 'signers' | 'peers'>
+
 /** Returns the warnings; none if the state machine is healthy. */
-export function machineWarnings({
-  cluster,
-  machine,
-  signers,
-  peers,
-}: Pick<ClusterStatus, 'cluster' | 'machine' | 'signers' | 'peers'>): string[] {
-  const reports = [
-    ...signers.map(({ index, machine: report }) => ({ member: { signer: index }, report })),
-    ...peers.map(({ index, machine: report }) => ({ member: { peer: index }, report })),
-  ].flatMap(({ member: node, report }): NodeReport[] => (report ? [{ node, report }] : []))
-  const repair = isRemoteCluster({ signers })
-    ? 'musig manifest propose --machine FILE --repair'
-    : `musig machine repair FILE${clusterFlagSuffix(cluster)}`
-  return [...haltLines(reports, repair), ...divergenceLines(machine), ...failureLines(reports), ...slowLines(reports)]
+export function machineWarnings(status: NodeStates & Pick<ClusterStatus, 'machine'>): string[] {
+  const reports = reportsOf(status)
+  return [...haltWarnings(status), ...divergenceLines(status.machine), ...failureLines(reports), ...slowLines(reports)]
 }
 
-/** Names the fatal transactions and what else nodes wait for. `repair` is the command to run. */
-function haltLines(reports: readonly NodeReport[], repair: string): string[] {
+function reportsOf({ signers, peers }: NodeStates): NodeReport[] {
+  return [
+    ...signers.map(({ index, machine: report }) => ({ node: { signer: index }, report })),
+    ...peers.map(({ index, machine: report }) => ({ node: { peer: index }, report })),
+  ].flatMap(({ node, report }): NodeReport[] => (report ? [{ node, report }] : []))
+}
+
+/** Names the fatal transactions, what else halted nodes wait for, and the way out. */
+export function haltWarnings(status: NodeStates): string[] {
+  const reports = reportsOf(status)
+  const repair = isRemoteCluster(status)
+    ? 'musig manifest propose --machine FILE --repair'
+    : `musig machine repair FILE${clusterFlagSuffix(status.cluster)}`
   const blocked = grouped(
     reports.flatMap(({ node, report }) => (report.blocked ? [{ node, value: report.blocked }] : [])),
   )
