@@ -84,6 +84,7 @@ export class MachineThread<Calls> {
     this.#worker = startThread('machine-worker', {
       workerData,
       transferList: [port],
+      argv: process.argv.slice(2),
       resourceLimits: { stackSizeMb: STACK_MB },
     })
     this.#worker.on('error', (error) => this.#onWorkerGone(`crashed: ${error.message}`))
