@@ -94,6 +94,8 @@ def main():
         "digest": lambda call: machine.digest().hex(),
         "snapshot": lambda call: machine.snapshot().hex(),
         "restore": lambda call: machine.restore(bytes.fromhex(call["snapshot"])),
+        # At an upgrade to this file, None means that the snapshot needs no conversion.
+        "migrate": lambda call: None,
     }
     for line in sys.stdin:
         call = json.loads(line)

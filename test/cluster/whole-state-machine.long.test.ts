@@ -6,6 +6,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.js'
+import type { SignerStatusResponse } from '../../src/lib/node/api/signer-status.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 import { until } from '../until.js'
 
@@ -40,7 +41,11 @@ test('a query or a check that exits fails alone, also after a restart from a sna
   const file = bench.file('list.mjs', MODULE)
   await bench.good(['cluster', 'up', '-n', '3', '--snapshot-every', '2', '--machine', file])
   for (let count = 1; count <= 6; count++) assert.is(await resultOf('text'), count)
-  await until('pruning', async () => (await status()).signers.every(({ pruned }) => (pruned ?? 0) > 0))
+  for (const { url } of (await status()).signers)
+    await until(
+      'pruning',
+      async () => ((await (await fetch(`${url}/api/status`)).json()) as SignerStatusResponse).pruned > 0,
+    )
   await bench.good(['cluster', 'restart', '0'])
   assert.is(await resultOf('text'), 7)
   const before = await pids()

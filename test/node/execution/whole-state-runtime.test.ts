@@ -167,7 +167,7 @@ for (const [how, recovery] of [
     const given = { 'a:1': 'o1', 'b:2': 'o2', 'd:4': 'o4', 'd:6': 'o4o6' }
     assert.equal(results(), given)
     assert.equal([...fatal.keys()], ['a:!', 'e:!'])
-    assert.match(fatal.get('a:!') ?? '', `exited with code 3 (during apply of transaction ${idOf('a:!')})`)
+    assert.is(fatal.get('a:!'), `the state machine exited with code 3 (during apply of transaction ${idOf('a:!')})`)
     assert.equal(runtime.held(), [idOf('a:!'), idOf('e:!')])
     assert.equal([commits.length, toHex(runtime.digest()), runtime.canCapture], [1, commits[0]?.digest, false])
     assert.is(await runtime.query('d'), 'o4o6')
@@ -213,7 +213,7 @@ test('a transaction that ends the state machine only once is not fatal', async (
 test('a query or a check that ends the state machine fails alone', async () => {
   const { runtime, start, results, failures } = await nodeOf(await codeOf(''), { isSigner: true })
   start(['a:1'])
-  assert.match(await messageOf(runtime.query('kill')), /exited with code 2 \(during query\)/)
+  assert.match(await messageOf(runtime.query('kill')), /^the state machine exited with code 2 \(during query\)/)
   start(['a:2'])
   const batch = ['fine', 'kills check', 'bad'].map((payload) => transactionOf({ deps: [], payload }))
   const reasons = [undefined, 'the state machine fails on it', 'bad']

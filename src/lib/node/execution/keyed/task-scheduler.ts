@@ -2,12 +2,14 @@
  * Orders the transactions of a user's keyed state machine (decision 0047). Each task waits for the
  * previous task on each of its keys and for nothing else, so no task is ever rolled back.
  */
+
 import type { Id } from '../../../base/bytes.js'
 import { getOrAdd } from '../../../base/collections.js'
 import { MusigError } from '../../../base/errors.js'
 import type { StoredValue } from '../../../state-machines/keyed-state-machine.js'
 import type { BatchTasks, Task } from '../machine-runtime.js'
 import type { MachineMonitor } from '../state-machine-monitor.js'
+import { MachineEnded } from '../threads/machine-thread.js'
 import type { ApplyResult, CallGroupBuilder } from './call-group.js'
 import { Job } from './job-queue.js'
 import type { BusyKeys } from './read-consistent-entries.js'
@@ -110,7 +112,7 @@ export class TaskScheduler implements BusyKeys {
   onFatal(job: TaskJob, error: Error): void {
     if (this.#isClosed) return
     this.#holdJob(job)
-    job.batch.onFatal(job.task, error.message)
+    job.batch.onFatal(job.task, error instanceof MachineEnded ? error.publicMessage : error.message)
   }
 
   busyKeys(): Iterable<string> {

@@ -32,12 +32,19 @@ export interface MachineThreadOptions {
 
 /** The error of all calls to a thread that has ended. */
 export class MachineEnded extends MusigError {
+  /** The message without the path of the file, for clients of the node. */
+  readonly publicMessage: string
+
   /** `step` is undefined if the thread was closed, or ended between two calls. */
   constructor(
-    message: string,
+    file: string,
+    reason: string,
     readonly step?: Step,
   ) {
-    super('MACHINE_FAILED', message)
+    const during = step ? ` (during ${step.call}${step.txId ? ` of transaction ${step.txId}` : ''})` : ''
+    const what = `${shorten(reason, 800)}${during}`
+    super('MACHINE_FAILED', `the state machine ${file} ${what}`)
+    this.publicMessage = `the state machine ${what}`
   }
 }
 
@@ -124,8 +131,7 @@ export class MachineThread<Calls> {
 
   /** Stops the thread, together with everything that the state machine has started. */
   close(): void {
-    if (!this.#ended)
-      this.#rejectPending(this.#stop(new MachineEnded(`the state machine ${this.code.file} was closed`)))
+    if (!this.#ended) this.#rejectPending(this.#stop(new MachineEnded(this.code.file, 'was closed')))
   }
 
   #send(name: string, args: unknown[], call: PendingCall): void {
@@ -195,10 +201,7 @@ export class MachineThread<Calls> {
 
   #end(reason: string): void {
     if (this.#ended) return
-    const { step } = this.#progress
-    const during = step ? ` (during ${step.call}${step.txId ? ` of transaction ${step.txId}` : ''})` : ''
-    const message = `${shorten(`the state machine ${this.code.file} ${reason}`, 900)}${during}`
-    const error = this.#stop(new MachineEnded(message, step))
+    const error = this.#stop(new MachineEnded(this.code.file, reason, this.#progress.step))
     this.#rejectPending(error)
     this.options.onEnded?.(error)
   }

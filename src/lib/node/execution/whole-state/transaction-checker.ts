@@ -99,7 +99,7 @@ export class TransactionChecker {
   }
 
   #liveThread(): MachineThread<WholeStateCalls> {
-    if (this.#isClosed) throw new MachineEnded(`the state machine ${this.code.file} was closed`)
+    if (this.#isClosed) throw new MachineEnded(this.code.file, 'was closed')
     if (!this.#thread || this.#thread.isEnded) this.#thread = new MachineThread(this.code, 'whole-state', this.options)
     return this.#thread
   }

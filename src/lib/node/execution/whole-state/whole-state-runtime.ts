@@ -183,7 +183,9 @@ export class WholeStateRuntime implements RepairableRuntime<MachineCode> {
   #enqueue<T>(after: number, work: () => Promise<T>): Promise<T> {
     if (this.#stopped) return Promise.reject(this.#stopped)
     return new Promise((resolve, reject) => {
-      this.#errands.push({ after, reject, run: () => work().then(resolve, reject) })
+      const fail = (error: unknown) =>
+        reject(error instanceof MachineEnded ? new MusigError(error.code, error.publicMessage) : error)
+      this.#errands.push({ after, reject, run: () => work().then(resolve, fail) })
       this.#wake()
     })
   }
@@ -292,6 +294,6 @@ export class WholeStateRuntime implements RepairableRuntime<MachineCode> {
     if (!this.#suspects.has(txId)) return void this.#suspects.add(txId)
     if (error.step?.txId !== txId) throw error
     this.#batches.hold([txId])
-    entry.batch.onFatal(task, error.message)
+    entry.batch.onFatal(task, error.publicMessage)
   }
 }
