@@ -271,7 +271,11 @@ export class VersionedRuntime implements MachineRuntime {
 
   async query(path: string): Promise<unknown> {
     const needed = this.#waiting.at(-1)?.batch.number ?? -1
-    while ((this.#waiting[0]?.batch.number ?? Number.POSITIVE_INFINITY) <= needed) {
+    // Reading a value ends the value store's replay, which must not happen before a stored repair.
+    const mustWait = () =>
+      (this.#waiting[0]?.batch.number ?? Number.POSITIVE_INFINITY) <= needed ||
+      this.#steps.repairs.some((repair) => this.#isStored(repair))
+    while (mustWait()) {
       const reason = this.#isClosed ? 'it is stopping' : this.#stall?.reason
       if (reason !== undefined) throw new MusigError('MACHINE_FAILED', `this node is halted: ${reason}`)
       await this.#changes.next()
