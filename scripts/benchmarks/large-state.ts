@@ -57,7 +57,7 @@ async function write(client: Client, first: number, count: number): Promise<void
   for (let done = 0; done < count; done += groupSize) {
     interruption.signal.throwIfAborted()
     const transactions = Array.from({ length: Math.min(groupSize, count - done) }, (_, i) =>
-      newTransaction(manifest, { deps: [keyOf(first + done + i)] }),
+      newTransaction(manifest, { deps: [keyOf(first + done + i)], payload: new Uint8Array() }),
     )
     for (const result of await client.submitAll(transactions, { to: measured, timeoutMs: 120_000 }))
       if (result instanceof Error || !result.receipt?.ok) throw new Error(`failed: ${JSON.stringify(result)}`)

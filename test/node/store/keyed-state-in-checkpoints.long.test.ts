@@ -77,7 +77,7 @@ class KeyedCluster {
   /** Submits transactions together, and retries because links close at each epoch. */
   async submit(count = 1): Promise<void> {
     const transactions = Array.from({ length: count }, () =>
-      newTransaction(this.files.manifest, { deps: [`k${this.submitted++ % KEYS}`], expiresIn: 100 }),
+      newTransaction(this.files.manifest, { deps: [`k${this.submitted++ % KEYS}`], payload: new Uint8Array(), expiresIn: 100 }),
     )
     await until('the transactions are executed', async () => {
       const results = await this.client.submitAll(transactions, { to: 0 })
@@ -161,7 +161,7 @@ archive('a restart executes nothing again, without a checkpoint and with one', a
   const copy = () => cpSync(cluster.path(3, 'values'), join(cluster.files.folder, 'stale'), { recursive: true })
   assert.is(await restart(cluster, copy), 0)
   assert.not.ok(existsSync(cluster.path(3, 'checkpoint')))
-  await cluster.submit(1100)
+  await cluster.submit(1020)
   assert.is(await restart(cluster), 0)
   assert.ok(existsSync(cluster.path(3, 'checkpoint')))
   await cluster.submit(5)
