@@ -196,7 +196,7 @@ test('large values fill the buffer, are read in groups, and are restored by a ro
   const folder = newFolder()
   let store = await open(folder)
   const large = (letter: string) =>
-    Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`k${i}`, `"${letter.repeat(300_000)}${i}"`]))
+    Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`k${i}`, `"${letter.repeat(150_000)}${i}"`]))
   commit(store, 0, large('a'))
   assert.not.ok(store.isFull)
   commit(store, 1, large('b'))

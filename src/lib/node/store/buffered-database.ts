@@ -20,11 +20,11 @@ const ADVICE =
 
 /** A group is written after this delay, or at once when it has `GROUP_BYTES`. */
 const GROUP_DELAY_MS = 200
-const GROUP_BYTES = 4 * 1024 * 1024
+const GROUP_BYTES = 2 * 1024 * 1024
 /** Above this number of unwritten bytes, the database asks its user to wait. */
-const MAX_UNWRITTEN_BYTES = 16 * 1024 * 1024
+const MAX_UNWRITTEN_BYTES = 8 * 1024 * 1024
 /** The read cache has two halves of this size. When the newer is full, the older is dropped. */
-const CACHE_HALF_BYTES = 12 * 1024 * 1024
+const CACHE_HALF_BYTES = 5 * 1024 * 1024
 /** Roughly the memory that a record takes in addition to its text. */
 const RECORD_OVERHEAD_BYTES = 128
 /** The limits of one group of records that a view yields. */

@@ -43,6 +43,11 @@ const WORK_PER_BATCH = 20
 const HEADS_PER_TRANSACTION = 20
 /** Writing this many checkpoint bytes costs about as much as replaying one transaction. */
 const BYTES_PER_TRANSACTION = 30
+/**
+ * A checkpoint folds every changed key into the digest of a keyed state machine. A busy signer waits
+ * for this many more transactions per key, so that repeated writes to a key are folded only once.
+ */
+const WORK_PER_UNFOLDED_KEY = 2
 /** A chunk of the record index ends after this many batches or dependency keys. */
 const BATCHES_PER_CHUNK = 256
 const KEYS_PER_CHUNK = 8192
@@ -201,7 +206,8 @@ export class FastRestartCheckpoints {
     const quietFrom = this.#work === this.#lastPoll.work ? this.#lastPoll.quietFrom : now + QUIET_MS
     this.#lastPoll = { next: now + PRUNING_POLL_MS, work: this.#work, quietFrom }
     const work = Math.max(this.options.work ?? MAX_REPLAY_WORK, this.#bytes / BYTES_PER_TRANSACTION)
-    this.#beginIfDue(records, now < quietFrom ? work : work * IDLE_SNAPSHOT_FRACTION)
+    const unfolded = Math.min(MAX_REPLAY_WORK, this.options.executor.machine.values?.slicedDigest.unhashed ?? 0)
+    this.#beginIfDue(records, now < quietFrom ? work + WORK_PER_UNFOLDED_KEY * unfolded : work * IDLE_SNAPSHOT_FRACTION)
   }
 
   /**
