@@ -77,7 +77,11 @@ class KeyedCluster {
   /** Submits transactions together, and retries because links close at each epoch. */
   async submit(count = 1): Promise<void> {
     const transactions = Array.from({ length: count }, () =>
-      newTransaction(this.files.manifest, { deps: [`k${this.submitted++ % KEYS}`], payload: new Uint8Array(), expiresIn: 100 }),
+      newTransaction(this.files.manifest, {
+        deps: [`k${this.submitted++ % KEYS}`],
+        payload: new Uint8Array(),
+        expiresIn: 100,
+      }),
     )
     await until('the transactions are executed', async () => {
       const results = await this.client.submitAll(transactions, { to: 0 })
@@ -197,12 +201,26 @@ pruning('a restart from the base executes nothing again', async ({ cluster }) =>
 })
 
 pruning('a rollback undoes the writes of the discarded batches, which are then executed again', async ({ cluster }) => {
-  await cluster.prune()
+  const { configs } = cluster.files
+  // Signer 3 stops pruning, because a pruned batch cannot be rolled back.
+  cluster.files.configs = configs.map((config, index) => (index === 3 ? { ...config, snapshotEvery: 10_000 } : config))
+  await restart(cluster)
+  const read = () => cluster.client.query('k*', { from: 3 })
+  const [before, { executed }] = [await read(), await cluster.client.status({ from: 3 })]
+  await cluster.submit(2)
   await cluster.agree()
-  const { executed } = await cluster.client.status({ from: 3 })
-  await cluster.submit(1)
-  assert.is(await restart(cluster, () => cluster.rollBack(3, executed)), 1)
-  assert.is(await restart(cluster), 0)
+  const { calls } = cluster
+  for (const index of [0, 1, 2, 3]) await cluster.down(index)
+  await cluster.rollBack(3, executed)
+  cluster.files.configs = configs
+  await cluster.up(3)
+  const alone = new Client({ addresses: [cluster.files.addresses[3] ?? ''], token: TOKEN })
+  const after = await alone.query('k*').catch(String)
+  alone.close()
+  for (const index of [0, 1, 2]) await cluster.up(index)
+  await cluster.agree()
+  assert.equal(after, before)
+  assert.is(cluster.calls - calls, 2)
 })
 
 pruning('a peer starts from a snapshot, and rebuilds lost values from it', async ({ cluster }) => {
