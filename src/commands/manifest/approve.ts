@@ -6,12 +6,16 @@ import { basename, join } from 'node:path'
 import { Flags } from '@oclif/core'
 import { MusigError, shellWord } from '../../lib/base/errors.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
+import { operatorTargetFlags } from '../../lib/cli/flags-for-submitting-reconfiguration.js'
 import { keysFlag, passphraseFlag } from '../../lib/cli/keyring-flag.js'
 import { readPassphrase } from '../../lib/cli/passphrase-prompt.js'
 import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
-import { readApprovalSubject } from '../../lib/cluster/reconfiguration/proposal-file.js'
+import { manifestAtEnd, readApprovalSubject } from '../../lib/cluster/reconfiguration/proposal-file.js'
+import { checkWithOwnSigner } from '../../lib/cluster/reconfiguration/reconfiguration-client.js'
 import { checkJoinerAddresses } from '../../lib/cluster/reconfiguration/validate-address-of-new-signer.js'
+import { isMachineStep } from '../../lib/core/model/state-machine-steps.js'
+import { reconfigurationLines } from '../../lib/inspect/format-reconfiguration.js'
 import { Keyring } from '../../lib/node/keys/keyring.js'
 import { approvalJson, signApproval } from '../../lib/node/keys/manifest-approvals.js'
 import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
@@ -21,10 +25,11 @@ import { writeDocument } from '../../lib/node/system/files-with-owner-only-permi
 export default class ManifestApprove extends MusigCommand {
   static override summary = 'Approve a genesis manifest or a reconfiguration proposal with your signer’s key.'
   static override description =
-    'Review the file first with “musig manifest show FILE”. The key stays on this machine; the approval is a small file that you share. A cluster can require the approvals of all signers before it starts (“musig signer start --approvals DIR”). A reconfiguration needs the approvals of a quorum (“musig manifest change”).'
+    'Review the file first with “musig manifest show FILE”. The key stays on this machine; the approval is a small file that you share. A cluster can require the approvals of all signers before it starts (“musig signer start --approvals DIR”). A reconfiguration needs the approvals of a quorum (“musig manifest change”). Before it approves an upgrade or repair, this command asks your signer (--api or --cluster) whether it has the new file, and whether the listed transactions are fatal.'
   static override examples = [
     '<%= config.bin %> manifest approve manifest.json --key alice',
     '<%= config.bin %> manifest approve admit-eve.json --key alice --addresses addresses.json',
+    '<%= config.bin %> manifest approve repair-3.json --key alice --api http://127.0.0.1:7443',
   ]
   static override args = {
     file: fileArg({ description: 'The manifest or the reconfiguration proposal.', required: true }),
@@ -40,6 +45,8 @@ export default class ManifestApprove extends MusigCommand {
       description:
         'Your signer’s address file. The address of a joining signer is added to it, so that your signer can reach the new one.',
     }),
+    ...operatorTargetFlags,
+    force: Flags.boolean({ description: 'Approve an upgrade or repair without asking your signer.' }),
     out: fileFlag({
       description:
         'The output file for the approval (default: named after FILE and the key, as in manifest.alice.json).',
@@ -59,6 +66,12 @@ export default class ManifestApprove extends MusigCommand {
     const stored = await ring.find(flags.key, 'signer')
     if (stored.kind !== 'signer')
       throw new MusigError('BAD_INPUT', `${stored.name} is a client’s key; an approval needs a signer’s key`)
+    if (proposal?.steps.some(isMachineStep)) {
+      for (const line of reconfigurationLines({ ...proposal, next: manifestAtEnd(proposal) })) this.log(line)
+      const target = { home: this.home(flags), cluster: flags.cluster, api: flags.api, tokenFile: flags['token-file'] }
+      const warning = flags.force ? undefined : await checkWithOwnSigner(target, proposal, stored.publicKey)
+      if (warning !== undefined) this.warn(warning)
+    }
     const key = await ring.open(stored, crypto, (locked) => readPassphrase(flags['passphrase-file'], locked))
     const out = flags.out ?? `${basename(nameOf(args.file), '.json')}.${stored.name}.json`
     await writeDocument(out, approvalJson(signApproval(crypto.bls, matter, key)))

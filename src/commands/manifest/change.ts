@@ -5,9 +5,12 @@ import { forceFlag } from '../../lib/cli/flag-to-skip-quorum-check.js'
 import { operatorTargetFlags } from '../../lib/cli/flags-for-submitting-reconfiguration.js'
 import { fileArg, fileFlag, pathOf } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
+import { executionTimeoutFlag } from '../../lib/cli/upgrade-and-repair-commands.js'
+import { awaitMachineStep, haltedAgain } from '../../lib/cluster/reconfiguration/await-machine-step.js'
 import { approvalSubjectOf, readProposal } from '../../lib/cluster/reconfiguration/proposal-file.js'
-import { applyProposal } from '../../lib/cluster/reconfiguration/reconfiguration-client.js'
+import { applyProposal, withOperatorAccess } from '../../lib/cluster/reconfiguration/reconfiguration-client.js'
 import { manifestToJson } from '../../lib/core/model/manifest.js'
+import { isMachineStep } from '../../lib/core/model/state-machine-steps.js'
 import { nextStepsText } from '../../lib/inspect/format-reconfiguration.js'
 import { readApprovals } from '../../lib/node/keys/manifest-approvals.js'
 import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
@@ -16,7 +19,7 @@ import { writeDocument } from '../../lib/node/system/files-with-owner-only-permi
 export default class ManifestChange extends MusigCommand {
   static override summary = 'Submit a reconfiguration that a quorum of signers has approved.'
   static override description =
-    'The reconfiguration is ordered like any transaction, and the current epoch ends when the reconfiguration is executed. No acknowledged transaction is lost, and running signers move to the new epoch automatically. Anyone who has the approvals and may submit transactions can run this command, and it needs to run only once.'
+    'The reconfiguration is ordered like any transaction, and the current epoch ends when the reconfiguration is executed. No acknowledged transaction is lost, and running signers move to the new epoch automatically. Anyone who has the approvals and may submit transactions can run this command, and it needs to run only once. It refuses an upgrade or repair while signers lack the new file or run an earlier release, unless --force is given, and afterwards waits until the signers have executed the step.'
   static override examples = [
     '<%= config.bin %> manifest change evict-bob.json evict-bob.*.json --cluster bank',
     '<%= config.bin %> manifest change admit-eve.json approvals --api http://127.0.0.1:7443 --token-file token',
@@ -33,6 +36,7 @@ export default class ManifestChange extends MusigCommand {
   static override flags = {
     ...operatorTargetFlags,
     ...forceFlag,
+    ...executionTimeoutFlag,
     out: fileFlag({ description: 'The output file for the new manifest (default: manifest-EPOCH.json).' }),
   }
 
@@ -62,6 +66,15 @@ export default class ManifestChange extends MusigCommand {
     }
     const next = nextStepsText(proposal)
     if (next !== undefined) this.log(next)
+    if (proposal.steps.some(isMachineStep)) {
+      const fatal = await this.interruptible((signal) =>
+        withOperatorAccess(target, signal, (access) =>
+          awaitMachineStep(access, manifest, { timeoutMs: flags.timeout, signal }),
+        ),
+      )
+      if (fatal.length > 0) throw haltedAgain(fatal, 'musig manifest propose --machine FILE --repair')
+      this.log(`The signers now run ${manifest.machine}`)
+    }
     return { clusterId, epoch, n, quorum, txId }
   }
 }

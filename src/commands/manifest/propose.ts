@@ -9,26 +9,39 @@ import { operatorTargetFlags } from '../../lib/cli/flags-for-submitting-reconfig
 import { fileFlag, pathOf } from '../../lib/cli/path-flags.js'
 import { reconfigurationVersionFlag } from '../../lib/cli/reconfiguration-version-flag.js'
 import { retentionFlag } from '../../lib/cli/retention-flag.js'
+import { preparationLines, skipRehearsalFlag } from '../../lib/cli/upgrade-and-repair-commands.js'
 import { buildProposal, fileNameOf } from '../../lib/cluster/reconfiguration/build-proposal.js'
+import {
+  type MachineRequest,
+  type PreparedStep,
+  prepareMachineStep,
+} from '../../lib/cluster/reconfiguration/prepare-machine-step.js'
 import {
   manifestAtEnd,
   missingApprovals,
   proposalToJson,
   stagesOf,
 } from '../../lib/cluster/reconfiguration/proposal-file.js'
-import { completeProposal, fetchCurrentManifest } from '../../lib/cluster/reconfiguration/reconfiguration-client.js'
+import {
+  completeProposal,
+  fetchCurrentManifest,
+  type OperatorTarget,
+  withOperatorAccess,
+} from '../../lib/cluster/reconfiguration/reconfiguration-client.js'
+import type { Manifest } from '../../lib/core/model/manifest.js'
 import { reconfigurationLines } from '../../lib/inspect/format-reconfiguration.js'
 import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 import { writeDocument } from '../../lib/node/system/files-with-owner-only-permissions.js'
 
 export default class ManifestPropose extends MusigCommand {
-  static override summary = 'Propose a reconfiguration of the signer set to the other operators.'
+  static override summary = 'Propose a reconfiguration of the signer set or the state machine to the other operators.'
   static override description =
-    'A proposal evicts a signer, admits one, replaces one in a single step (with both flags), sets the retention period, or starts a garbage-collection epoch. It is a file that you send to the other operators, who each review and approve it. Once a quorum has approved, anyone can submit it with “musig manifest change”.'
+    'A proposal evicts a signer, admits one, replaces one in a single step (with both flags), sets the retention period, starts a garbage-collection epoch, or upgrades or repairs the state machine. It is a file that you send to the other operators, who each review and approve it. Once a quorum has approved, anyone can submit it with “musig manifest change”.'
   static override examples = [
     '<%= config.bin %> manifest propose --evict bob --why "gone since May" --cluster bank',
     '<%= config.bin %> manifest propose --admit eve.pub.json=wss://eve.example:7000 --cluster bank',
     '<%= config.bin %> manifest propose --evict bob --admit bob2.pub.json=wss://bob.example:7000 --why "new key" --api http://127.0.0.1:7443',
+    '<%= config.bin %> manifest propose --machine dist/machine.js --why "version 2" --cluster bank',
   ]
   static override flags = {
     evict: Flags.string({
@@ -49,6 +62,15 @@ export default class ManifestPropose extends MusigCommand {
         'Keep the same signers, and adopt this retention period, such as 12h or 7d. Every transaction then needs an expiry. Retention cannot be turned off again.',
       exclusive: ['evict', 'admit', 'renew'],
     }),
+    machine: fileFlag({
+      description:
+        'Keep the same signers, and upgrade the state machine to this file. The upgrade is first rehearsed on a copy of the state. Send the file to the other operators with the proposal.',
+      exclusive: ['evict', 'admit', 'renew', 'retention'],
+    }),
+    repair: Flags.boolean({
+      description: 'With --machine: repair the transactions that the signers report as fatal, instead of upgrading.',
+    }),
+    ...skipRehearsalFlag,
     why: Flags.string({ description: 'The reason, shown to the other operators.', default: '', helpValue: 'TEXT' }),
     out: fileFlag({
       description: 'The output file for the proposal (default: named after the reconfiguration, as in evict-bob.json).',
@@ -70,15 +92,22 @@ export default class ManifestPropose extends MusigCommand {
       'token-file': tokenFile,
       'reconfiguration-version': version,
     } = flags
-    if (evict === undefined && admit === undefined && retention === undefined && !renew)
+    const { machine, repair, 'skip-rehearsal': skipRehearsal } = flags
+    if (machine === undefined && (repair || skipRehearsal))
+      throw new MusigError('BAD_INPUT', `--${repair ? 'repair' : 'skip-rehearsal'} needs --machine FILE`)
+    if ([evict, admit, retention, machine].every((value) => value === undefined) && !renew)
       throw new MusigError(
         'BAD_INPUT',
-        'say what changes: --evict SIGNER, --admit FILE=ADDRESS, both, --retention DURATION, or --renew',
+        'say what changes: --evict SIGNER, --admit FILE=ADDRESS, both, --machine FILE, --retention DURATION, or --renew',
       )
     const crypto = loadCrypto()
     const target = { home: this.home(flags), cluster, api, tokenFile }
     const manifest = await fetchCurrentManifest(target, crypto)
-    const draft = await buildProposal(manifest, { evict, admit, renew, retention, why, version }, crypto)
+    const type = repair ? 'repair' : 'upgrade'
+    const prepared =
+      machine === undefined ? undefined : await this.prepare(target, manifest, { type, file: machine, skipRehearsal })
+    const machineStep = prepared?.step
+    const draft = await buildProposal(manifest, { evict, admit, renew, retention, machineStep, why, version }, crypto)
     const { proposal, warnings } = await completeProposal(target, draft, version)
     for (const warning of warnings) this.warn(warning)
     const file = flags.out ?? fileNameOf(proposal)
@@ -88,10 +117,28 @@ export default class ManifestPropose extends MusigCommand {
     const { missing: needed, of: approvers } = missingApprovals(stagesOf(proposal))
     const who =
       approvers.length === manifest.n ? `${manifest.n}` : `the ${approvers.length} that stay (${listOf(approvers)})`
+    const install = prepared ? 'musig machine install FILE --store DIR && ' : ''
     this.log(
-      `Written: ${file}. Next: send it to the other operators; ${needed} of ${who} must approve it, each with: musig manifest approve ${file}${proposal.addresses.length > 0 ? ' --addresses addresses.json' : ''}`,
+      `Written: ${file}. Next: send it ${prepared ? `and ${machine} ` : ''}to the other operators; ${needed} of ${who} must approve it, each with: ${install}musig manifest approve ${file}${prepared ? ' --api URL' : ''}${proposal.addresses.length > 0 ? ' --addresses addresses.json' : ''}`,
     )
     const { clusterId, epoch } = manifest
-    return { clusterId, epoch, n: next.n, quorum: next.quorum, needed, approvers, file, version: proposal.version }
+    const { n, quorum } = next
+    const change = prepared && { machine: next.machine, fatal: prepared.fatal, rehearsal: prepared.rehearsal }
+    return { clusterId, epoch, n, quorum, needed, approvers, file, version: proposal.version, ...change }
+  }
+
+  private async prepare(
+    target: OperatorTarget,
+    manifest: Manifest,
+    request: Pick<MachineRequest, 'type' | 'file' | 'skipRehearsal'>,
+  ): Promise<PreparedStep> {
+    const progress = (line: string) => (this.jsonEnabled() ? undefined : this.note(line))
+    const prepared = await this.interruptible((signal) =>
+      withOperatorAccess(target, signal, (access) =>
+        prepareMachineStep(access, manifest, { ...request, signal, progress }),
+      ),
+    )
+    for (const line of preparationLines(prepared)) this.log(line)
+    return prepared
   }
 }

@@ -2,7 +2,7 @@
  * Checks the requested settings against an existing cluster, whose manifest and ports cannot
  * change. `start-cluster.ts` applies the settings that can change.
  */
-import { MusigError } from '../../base/errors.js'
+import { MusigError, shellWord } from '../../base/errors.js'
 import { retentionText } from '../../base/retention-period.js'
 import { type Manifest, parseTolerance } from '../../core/model/manifest.js'
 import { machineFileName } from '../../node/execution/state-machine-loader.js'
@@ -69,7 +69,7 @@ export async function checkSameMachine(file: string, { name, machine: inManifest
   const shown = (digest: string) => digest.slice(0, SHOWN_DIGEST)
   throw new MusigError(
     'BAD_INPUT',
-    `the cluster “${name}” runs the state machine ${shown(machine)}, but ${file} is ${shown(requested)}; a changed state machine needs a new cluster: give another --cluster, or remove this one with: musig cluster rm${clusterFlagSuffix(name)}`,
+    `the cluster “${name}” runs the state machine ${shown(machine)}, but ${file} is ${shown(requested)}; leave --machine out, and change the state machine with: musig machine upgrade ${shellWord(file)}${clusterFlagSuffix(name)}`,
   )
 }
 

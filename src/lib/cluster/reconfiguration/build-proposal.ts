@@ -13,6 +13,7 @@ import {
   signerIndexOf,
 } from '../../core/model/reconfiguration.js'
 import { clockMarginSeconds } from '../../core/model/retention.js'
+import type { MachineStep } from '../../core/model/state-machine-steps.js'
 import { readSignerArguments } from '../deployment/genesis-manifest.js'
 import { stepsInVersion } from './choose-compatible-version.js'
 import { checkProposal, type Proposal } from './proposal-file.js'
@@ -30,6 +31,8 @@ export interface RequestedReconfiguration {
   renew: boolean
   /** The retention period to adopt, in seconds. */
   retention?: number | undefined
+  /** An upgrade or repair of the state machine. */
+  machineStep?: MachineStep | undefined
   why: string
   /** The version that the operator insists on. Without it, the proposal has version 2. */
   version?: ReconfigurationVersion | undefined
@@ -67,7 +70,7 @@ export function retentionStep({ name, retentionSeconds }: Manifest, seconds: num
  */
 export async function buildProposal(
   manifest: Manifest,
-  { evict, admit, renew, retention, why, version = 2 }: RequestedReconfiguration,
+  { evict, admit, renew, retention, machineStep, why, version = 2 }: RequestedReconfiguration,
   crypto: Crypto,
 ): Promise<Proposal> {
   const leaver = evict === undefined ? undefined : findSigner(manifest, evict)
@@ -81,6 +84,7 @@ export async function buildProposal(
   const steps = stepsInVersion(signerSetSteps(leaver?.publicKey, joiner), version)
   if (renew) steps.push({ type: 'renew', time: safePastTime(manifest) })
   if (retention !== undefined) steps.push(retentionStep(manifest, retention))
+  if (machineStep) steps.push(machineStep)
   const addresses = joiners.map(({ signer, address: url }) => ({ publicKey: signer.publicKey, url }))
   const proposal = { manifest, why, steps, addresses, version }
   checkProposal(proposal, crypto)

@@ -10,8 +10,10 @@ import {
   type ReconfigurationVersion,
   validateStepVersion,
 } from '../../core/model/reconfiguration.js'
+import { isMachineStep } from '../../core/model/state-machine-steps.js'
+import { CAPABILITIES } from '../../node/supported-api-features.js'
 import type { Survey } from './probe-signers.js'
-import { leavingKeysOf, type ProposedSteps } from './proposal-file.js'
+import { capabilityFor, leavingKeysOf, type ProposedSteps } from './proposal-file.js'
 import { isTransient } from './quorum-check.js'
 
 /** The most peers outside the cluster's folder that a message names. */
@@ -37,18 +39,21 @@ export function chooseVersion(
 ): VersionChoice {
   const steps = [...proposed.steps]
   if (requested !== undefined) return { version: requested, steps: stepsInVersion(steps, requested) }
+  // These steps exist only in version 2, and `check-machine-step.ts` names the outdated nodes.
+  if (steps.some(isMachineStep)) return { version: 2, steps }
   const { known, unknown } = outdatedNodes(proposed, survey)
   const names = [...known, ...unknown]
   // Earlier releases cannot read a manifest with retention, so no node that follows it is outdated.
   if (names.length === 0 || proposed.manifest.retentionSeconds !== undefined) return { version: 2, steps }
   const older = stepsInVersion(steps, 1)
   const problem = older.flatMap((step) => validateStepVersion(step, 1) ?? [])[0] ?? version1ProblemOf(proposed, survey)
-  if (problem === undefined) return { version: 1, steps: older, warning: `using version 1, because ${lackText(names)}` }
+  if (problem === undefined)
+    return { version: 1, steps: older, warning: `using version 1, because ${lackText(names, proposed)}` }
   // Anyone can connect as a peer, including the signer that is to be removed.
   if (known.length === 0 && leavingKeysOf(steps).length > 0) return { version: 2, steps }
   throw new MusigError(
     'UNSUPPORTED',
-    `${lackText(names)}, and version 1 cannot be used: ${problem}. No step was submitted. Upgrade ${pronounOf(names)}, or add --reconfiguration-version 2, at which older nodes stop until they are upgraded`,
+    `${lackText(names, proposed)}, and version 1 cannot be used: ${problem}. No step was submitted. Upgrade ${pronounOf(names)}, or add --reconfiguration-version 2, at which older nodes stop until they are upgraded`,
   )
 }
 
@@ -72,7 +77,12 @@ export function outdatedNodesWarning(proposed: ProposedSteps, survey: Survey): s
   const { known, unknown } = outdatedNodes(proposed, survey)
   const names = [...known, ...unknown]
   if (proposed.version === 1 || names.length === 0) return undefined
-  return `${lackText(names)}, and will stop at this one until you upgrade ${pronounOf(names)}`
+  return `${lackText(names, proposed)}, and will stop at this one until you upgrade ${pronounOf(names)}`
+}
+
+/** Names the signers, and the peers of the cluster's folder, that cannot follow these steps. */
+export function knownOutdatedNodes(proposed: Omit<ProposedSteps, 'version'>, survey: Survey): string[] {
+  return outdatedNodes(proposed, survey).known
 }
 
 /** Returns what to do if a version 1 reconfiguration is impossible. */
@@ -82,7 +92,7 @@ export function upgradeAdvice(proposed: ProposedSteps, survey: Survey): string {
   const advice = 'version 2 has no limit on keys or batches'
   return names.length === 0
     ? `${advice}, so propose it again as version 2`
-    : `${advice}, but ${lackText(names)}; upgrade ${pronounOf(names)} and start again`
+    : `${advice}, but ${lackText(names, proposed)}; upgrade ${pronounOf(names)} and start again`
 }
 
 /**
@@ -127,8 +137,8 @@ function outdatedNodes(
   }
 }
 
-function lackText(names: readonly string[]): string {
-  return `${listOf(names)} ${names.length === 1 ? 'does' : 'do'} not support version 2 reconfigurations`
+function lackText(names: readonly string[], { steps }: Pick<ProposedSteps, 'steps'>): string {
+  return `${listOf(names)} ${names.length === 1 ? 'does' : 'do'} not support ${CAPABILITIES[capabilityFor(steps)]}`
 }
 
 function pronounOf(names: readonly string[]): string {

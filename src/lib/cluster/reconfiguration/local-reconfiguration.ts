@@ -20,7 +20,7 @@ import { requireLocalCluster } from '../remote-cluster.js'
 import { recordEpoch } from '../save-new-epoch.js'
 import { type ManifestPoll, pollManifest } from '../status/find-current-manifest.js'
 import { chooseVersion } from './choose-compatible-version.js'
-import { currentSigners, endpointsOf, surveyCluster } from './probe-signers.js'
+import { type ClusterAccess, currentSigners, endpointsOf, surveyCluster } from './probe-signers.js'
 import {
   approvalSubjectOf,
   checkProposal,
@@ -121,6 +121,12 @@ export class LocalReconfiguration {
     return this.#manifest
   }
 
+  /** The client, and the nodes that it can query. */
+  get access(): ClusterAccess {
+    const { record } = this
+    return { client: this.#client, endpoints: endpointsOf(record), peers: record.peers.map(({ index }) => index) }
+  }
+
   /**
    * Chooses the version for steps, approves them and submits them. Throws `BAD_INPUT` if a step is
    * invalid, and the errors of `chooseVersion` and `submitReconfiguration`.
@@ -128,11 +134,7 @@ export class LocalReconfiguration {
   async apply(steps: ReconfigurationStep[]): Promise<LocalResult> {
     const { manifest, crypto, record } = this
     if (steps.length === 0) return this.#result(null)
-    const access = {
-      client: this.#client,
-      endpoints: endpointsOf(record),
-      peers: record.peers.map(({ index }) => index),
-    }
+    const { access } = this
     const survey = await surveyCluster(access, manifest, leavingKeysOf(steps))
     const { warning, ...choice } = chooseVersion({ manifest, steps }, survey, this.#options.version)
     const proposal = { ...choice, manifest, why: '', addresses: [] }

@@ -4,7 +4,7 @@
  * the majority of the responding signers decides, because an operator may reach only one API.
  */
 
-import { toHex } from '../../base/bytes.js'
+import { type Id, toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import type { Manifest } from '../../core/model/manifest.js'
@@ -13,6 +13,7 @@ import type { Health } from '../../node/api/signer-status.js'
 import type { Client } from '../../node/client/client.js'
 import { Unauthorized } from '../../node/client/http-call.js'
 import { RESPONSE_TIMEOUT_MS } from '../../node/client/query-all-nodes.js'
+import type { Capability } from '../../node/supported-api-features.js'
 import type { ClusterRecord } from '../cluster-folder.js'
 import { attackOf } from '../local/configure-byzantine-signers.js'
 import { softwareOf } from '../status/node-versions.js'
@@ -38,10 +39,18 @@ export interface Report {
   health: Health
   /** The signer's view of the signer set; undefined if it did not accept the caller's token. */
   signers?: SignerSetResponse['signers'] | undefined
-  /** Whether the signer lacks version 2 reconfigurations; undefined if it rejected the token. */
+  /** Whether the signer lacks the survey's capability; undefined if it rejected the token. */
   isOutdated?: boolean
+  /** The signer's epoch; undefined if it rejected the token. */
+  epoch?: number
   /** Whether the signer has pruned any batch. */
   hasPruned?: boolean
+  /**
+   * The digests of the signer's state machine files, the number of upgrades and repairs that it
+   * has yet to execute, and the reason for each fatal transaction. Undefined if the signer rejected the token.
+   */
+  machine?: { files: readonly string[]; pendingSteps: number; fatal: ReadonlyMap<Id, string> }
+  /** The connected peers that lack the survey's capability. */
   outdatedPeers?: SignerSetResponse['outdatedPeers'] | undefined
   version1Problem?: SignerSetResponse['version1Problem'] | undefined
 }
@@ -57,16 +66,21 @@ export interface ClusterAccess {
 /** The state of a cluster before a reconfiguration. Signers are given by public key in hex. */
 export interface Survey {
   reports: readonly Report[]
+  /** The number of signers whose API the caller knows, less those that rejected its token. */
+  accessible: number
   /** Why each signer cannot vote. Voters are absent. */
   obstacles: ReadonlyMap<string, Obstacle>
-  /** The signers that are known to lack version 2 reconfigurations. */
+  /** The signers that are known to lack the capability that the reconfiguration needs. */
   outdatedSigners: ReadonlySet<string>
-  /** The running peers of the cluster's folder that lack version 2 reconfigurations. */
+  /** The running peers of the cluster's folder that lack that capability. */
   outdatedPeers: readonly number[]
 }
 
 /** The longest reason from a signer that a message quotes, in characters. */
 const MAX_REASON_CHARACTERS = 200
+
+/** The longest description of a state machine's failure that a message quotes, in characters. */
+const MAX_FAILURE_CHARACTERS = 1000
 
 const WITHHOLDING_STRATEGIES: readonly unknown[] = ['silent', 'withhold', 'bad-share']
 
@@ -93,9 +107,10 @@ export async function surveyCluster(
   { client, endpoints, peers }: ClusterAccess,
   manifest: Manifest,
   leaving: readonly string[],
+  capability: Capability = 'reconfiguration-v2',
 ): Promise<Survey> {
   const [all, peerStatuses] = await Promise.all([
-    surveySigners(client, endpoints, manifest),
+    surveySigners(client, endpoints, manifest, capability),
     Promise.all(peers.map((peer) => readPeerStatus(client, peer, RESPONSE_TIMEOUT_MS).catch(() => undefined))),
   ])
   const hasOtherView = all.some(({ publicKey, signers }) => signers && !leaving.includes(publicKey))
@@ -104,14 +119,13 @@ export async function surveyCluster(
   )
   return {
     reports,
+    accessible: currentSigners(endpoints).length - reports.filter(({ machine }) => !machine).length,
     obstacles: obstaclesOf(manifest, reports, endpoints),
-    outdatedSigners: outdatedSignersOf(manifest, reports),
-    outdatedPeers: peers.filter((_, i) => peerStatuses[i] && isOutdated(softwareOf(peerStatuses[i]).capabilities)),
+    outdatedSigners: outdatedSignersOf(manifest, reports, capability),
+    outdatedPeers: peers.filter(
+      (_, i) => peerStatuses[i] && !softwareOf(peerStatuses[i]).capabilities?.includes(capability),
+    ),
   }
-}
-
-function isOutdated(capabilities: readonly string[] | null): boolean {
-  return !capabilities?.includes('reconfiguration-v2')
 }
 
 /** Whether a signer in this state votes. A halted signer has only stopped executing. */
@@ -124,6 +138,7 @@ export async function surveySigners(
   client: Client,
   endpoints: readonly Endpoint[],
   manifest: Manifest,
+  capability: Capability = 'reconfiguration-v2',
 ): Promise<Report[]> {
   const keys = manifest.signers.map(({ publicKey }) => toHex(publicKey))
 
@@ -139,11 +154,19 @@ export async function surveySigners(
     const report = {
       publicKey: status.publicKey,
       health: status.health,
-      isOutdated: isOutdated(softwareOf(status).capabilities),
+      isOutdated: !softwareOf(status).capabilities?.includes(capability),
+      epoch: status.epoch,
       hasPruned: status.pruned > 0,
+      machine: {
+        files: status.machineFiles ?? [],
+        pendingSteps: status.machine?.pendingSteps ?? 0,
+        fatal: new Map(
+          status.machine?.fatal?.map(({ txId, reason }) => [txId, reason.slice(0, MAX_FAILURE_CHARACTERS)]),
+        ),
+      },
     }
     const view = await client.signerSet(options).catch(() => undefined)
-    if (view) return { ...report, ...wellFormed(view) }
+    if (view) return { ...report, ...wellFormed(view, capability) }
     if (status.epoch !== manifest.epoch) return report
     // An older signer lists only its open links, and a link outlasts a frozen process. So the
     // links count only for signers that the client cannot ask directly.
@@ -169,7 +192,9 @@ export async function surveySigners(
 }
 
 /** Drops the malformed parts of a response, and shortens the texts that messages quote. */
-function wellFormed({ signers, outdatedPeers, version1Problem: problem }: SignerSetResponse): Partial<Report> {
+function wellFormed(view: SignerSetResponse, capability: Capability): Partial<Report> {
+  const { signers, version1Problem: problem } = view
+  const outdatedPeers = capability === 'machine-upgrade' ? view.peersWithoutUpgrades : view.outdatedPeers
   const peers = Array.isArray(outdatedPeers) ? outdatedPeers : []
   return {
     signers: Array.isArray(signers) ? signers.filter((signer) => typeof signer?.publicKey === 'string') : undefined,
@@ -181,14 +206,14 @@ function wellFormed({ signers, outdatedPeers, version1Problem: problem }: Signer
   }
 }
 
-/** Returns the public keys in hex of the signers that are known to lack version 2. */
-function outdatedSignersOf({ signers }: Manifest, reports: readonly Report[]): Set<string> {
+/** Returns the public keys in hex of the signers that are known to lack a capability. */
+function outdatedSignersOf({ signers }: Manifest, reports: readonly Report[], capability: Capability): Set<string> {
   function isKnownOutdated(key: string): boolean {
     const own = reports.find(({ publicKey }) => publicKey === key)?.isOutdated
     if (own !== undefined) return own
     const views = reports.flatMap((report) => (report.signers && !report.isOutdated ? [report.signers] : []))
     const listed = views.map((view) => view.find(({ publicKey }) => publicKey === key)?.capabilities)
-    return 2 * listed.filter((names) => Array.isArray(names) && isOutdated(names)).length > views.length
+    return 2 * listed.filter((names) => Array.isArray(names) && !names.includes(capability)).length > views.length
   }
   return new Set(signers.map(({ publicKey }) => toHex(publicKey)).filter(isKnownOutdated))
 }

@@ -21,8 +21,10 @@ import {
   validateStep,
   validateStepVersion,
 } from '../../core/model/reconfiguration.js'
+import { isMachineStep } from '../../core/model/state-machine-steps.js'
 import { type ApprovalSubject, type Approvals, genesisSubject } from '../../node/keys/manifest-approvals.js'
 import { checkAddresses } from '../../node/process/validate-advertised-addresses.js'
+import type { Capability } from '../../node/supported-api-features.js'
 import { linkUrl } from '../../node/system/address-validation.js'
 
 const codec = object({
@@ -45,6 +47,11 @@ export type ProposedSteps = Pick<Proposal, 'manifest' | 'steps' | 'version'>
 /** Returns the public keys, in hex, of the signers that these steps remove. */
 export function leavingKeysOf(steps: readonly ReconfigurationStep[]): string[] {
   return steps.flatMap((step) => removedKeyOf(step) ?? []).map(toHex)
+}
+
+/** Returns the capability that a node needs to follow these steps in version 2. */
+export function capabilityFor(steps: readonly ReconfigurationStep[]): Capability {
+  return steps.some(isMachineStep) ? 'machine-upgrade' : 'reconfiguration-v2'
 }
 
 /** One step of a reconfiguration, with the manifests before and after it. */

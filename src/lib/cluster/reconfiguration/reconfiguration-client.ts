@@ -4,10 +4,12 @@
  * current one.
  */
 
+import { toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import type { Crypto } from '../../bls/backend.js'
 import { checkProofs, type Manifest } from '../../core/model/manifest.js'
 import type { ReconfigurationVersion } from '../../core/model/reconfiguration.js'
+import { isMachineStep } from '../../core/model/state-machine-steps.js'
 import { Client } from '../../node/client/client.js'
 import { RESPONSE_TIMEOUT_MS } from '../../node/client/query-all-nodes.js'
 import { readToken } from '../../node/client/read-cluster-addresses.js'
@@ -19,9 +21,17 @@ import type { ClusterLocation } from '../open-cluster-client.js'
 import { recordEpoch } from '../save-new-epoch.js'
 import { type ManifestPoll, pollManifest } from '../status/find-current-manifest.js'
 import { readSignerStatus } from '../status/validate-status-responses.js'
+import { checkBeforeApproval, missingFileLines } from './check-machine-step.js'
 import { chooseVersion, outdatedNodesWarning } from './choose-compatible-version.js'
-import { type ClusterAccess, currentSigners, endpointsOf, type Report, surveyCluster } from './probe-signers.js'
-import { leavingKeysOf, type Proposal, stagesOf } from './proposal-file.js'
+import {
+  type ClusterAccess,
+  currentSigners,
+  endpointsOf,
+  type Report,
+  surveyCluster,
+  surveySigners,
+} from './probe-signers.js'
+import { capabilityFor, leavingKeysOf, type Proposal, stagesOf } from './proposal-file.js'
 import { renewedTo } from './submit-and-await-one-step.js'
 import {
   type AppliedReconfiguration,
@@ -71,13 +81,16 @@ export async function completeProposal(
 ): Promise<{ proposal: Proposal; warnings: string[] }> {
   const access = clientOf(target)
   try {
-    const survey = await surveyCluster(access, draft.manifest, leavingKeysOf(draft.steps))
+    const survey = await surveyCluster(access, draft.manifest, leavingKeysOf(draft.steps), capabilityFor(draft.steps))
     const { warning, ...choice } = chooseVersion(draft, survey, requested)
     const proposal = { ...draft, ...choice }
     const warnings = [
       warning,
       outdatedNodesWarning(proposal, survey),
       checkAgainstSigners(proposal, access.endpoints, survey.reports),
+      ...proposal.steps
+        .filter(isMachineStep)
+        .map((step) => missingFileLines(step, draft.manifest, survey.reports).lacking),
     ]
     return { proposal, warnings: warnings.filter((line) => line !== undefined) }
   } finally {
@@ -154,6 +167,45 @@ async function checkCallerKeepsAccess({ client, endpoints }: SignerAccess, { ste
       'BAD_INPUT',
       `the signer of ${one.name} leaves with this change; give the approvals to an operator whose signer stays`,
     )
+}
+
+/**
+ * Asks the signer with this public key whether its operator should approve a proposal, if that is
+ * an upgrade or repair. Returns a warning. Throws the errors of `checkBeforeApproval`.
+ */
+export async function checkWithOwnSigner(
+  target: OperatorTarget,
+  { manifest, steps }: Proposal,
+  publicKey: Uint8Array,
+): Promise<string | undefined> {
+  const step = steps.find(isMachineStep)
+  if (!step) return undefined
+  const reports = await withOperatorAccess(target, undefined, ({ client, endpoints }) =>
+    surveySigners(client, endpoints, manifest, capabilityFor(steps)),
+  ).catch((error: unknown) => {
+    // An operator may approve on a machine that knows no cluster.
+    if (error instanceof MusigError && error.code === 'NOT_FOUND' && target.api === undefined) return []
+    throw error
+  })
+  return checkBeforeApproval(
+    step,
+    reports.find((report) => report.publicKey === toHex(publicKey)),
+  )
+}
+
+/** Runs `work` with a client for the target. The client is closed if the signal aborts. */
+export async function withOperatorAccess<T>(
+  target: OperatorTarget,
+  signal: AbortSignal | undefined,
+  work: (access: ClusterAccess) => Promise<T>,
+): Promise<T> {
+  const access = clientOf(target)
+  signal?.addEventListener('abort', () => access.client.close(), { once: true })
+  try {
+    return await work(access)
+  } finally {
+    access.client.close()
+  }
 }
 
 /** A client and the signer APIs that the client can query. */

@@ -8,10 +8,13 @@ import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { listOf } from '../../base/normalize-user-input.js'
 import type { Manifest } from '../../core/model/manifest.js'
+import { isMachineStep } from '../../core/model/state-machine-steps.js'
 import type { Approvals } from '../../node/keys/manifest-approvals.js'
+import { checkAgainstFatalTransactions, checkNodesAreReady } from './check-machine-step.js'
 import { outdatedNodesWarning, upgradeAdvice, version1ProblemOf } from './choose-compatible-version.js'
 import { isVoting, type Obstacle, type Report, type Survey, surveyCluster } from './probe-signers.js'
 import {
+  capabilityFor,
   leavingKeysOf,
   manifestAtEnd,
   missingApprovals,
@@ -34,7 +37,7 @@ const RECHECK_PAUSE_MS = 200
 /** How a caller controls a reconfiguration. */
 export interface ReconfigurationOptions {
   signal: AbortSignal
-  /** Proceed even if the quorum check fails. */
+  /** Proceed even if the quorum check fails, or nodes are not ready for a new state machine. */
   force?: boolean | undefined
   /** Receives warnings for the operator. */
   warn?: ((line: string) => void) | undefined
@@ -85,9 +88,16 @@ export async function submitReconfiguration(
     const applied = renewedTo(manifestAtEnd(proposed), current)
     if (applied) return { txId: null, manifest: applied }
     const left = remainingStages(stages, current, proposed)
-    const survey = await surveyCluster(context, current, leavingKeysOf(proposed.steps))
+    const survey = await surveyCluster(context, current, leavingKeysOf(proposed.steps), capabilityFor(proposed.steps))
     context.signal.throwIfAborted()
-    if (round === 0) context.check?.(survey.reports)
+    if (round === 0) {
+      context.check?.(survey.reports)
+      for (const step of proposed.steps.filter(isMachineStep)) {
+        const warnings = checkNodesAreReady(step, current, survey, context.force)
+        if (!context.force) checkAgainstFatalTransactions(step, current, survey)
+        for (const warning of warnings) context.warn?.(warning)
+      }
+    }
     if (passesChecks(context, proposed, left, survey, elapsedMs)) return applyStages(context, proposed, left, survey)
     await sleep(RECHECK_PAUSE_MS, undefined, { signal: context.signal })
   }

@@ -1,0 +1,63 @@
+/**
+ * Waits until the signers have executed an ordered upgrade or repair. Ordering a step takes a
+ * moment, but its migration may take minutes or fail, and a repair may uncover further fatal
+ * transactions.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { MusigError } from '../../base/errors.js'
+import type { Manifest } from '../../core/model/manifest.js'
+import type { FatalTransaction } from '../../node/execution/halt.js'
+import { confirmedFatalTransactions } from './check-machine-step.js'
+import { type ClusterAccess, isVoting, surveyCluster } from './probe-signers.js'
+
+const POLL_MS = 200
+/** How long the slower signers are awaited once most signers have finished. */
+const STRAGGLER_MS = 5000
+
+export interface AwaitOptions {
+  timeoutMs: number
+  signal: AbortSignal
+}
+
+/**
+ * Resolves with no transactions once most of the accessible signers have executed everything before
+ * the epoch of `manifest`, or with the fatal transactions at which they have halted instead. Throws
+ * `TIMED_OUT`, which is not definite.
+ */
+export async function awaitMachineStep(
+  access: ClusterAccess,
+  manifest: Manifest,
+  { timeoutMs, signal }: AwaitOptions,
+): Promise<FatalTransaction[]> {
+  let deadline = performance.now() + timeoutMs
+  for (let hasMajority = false; ; await sleep(POLL_MS)) {
+    const survey = await surveyCluster(access, manifest, [], 'machine-upgrade')
+    // A signer that has not ordered the step yet still reports the transactions that it lists.
+    const reports = survey.reports.filter(({ epoch = 0 }) => epoch >= manifest.epoch)
+    const done = reports.filter(({ machine, health }) => machine?.pendingSteps === 0 && health !== 'halted').length
+    const running = survey.reports.filter(({ machine, health }) => machine && isVoting(health)).length
+    if (!hasMajority && 2 * done > survey.accessible) {
+      hasMajority = true
+      deadline = performance.now() + STRAGGLER_MS
+    }
+    const isOver = signal.aborted || performance.now() > deadline
+    if (hasMajority && (isOver || done >= running)) return []
+    const fatal = confirmedFatalTransactions(manifest, { ...survey, reports })
+    if (!hasMajority && fatal.length > 0) return fatal
+    if (isOver)
+      throw new MusigError(
+        'TIMED_OUT',
+        `epoch ${manifest.epoch} has begun with the new state machine, but only ${done} of ${survey.accessible} signers have finished the change; do not repeat this command, and follow the signers with: musig cluster status`,
+        { isMaybe: true },
+      )
+  }
+}
+
+/** Returns the error for a step after which the signers have halted. */
+export function haltedAgain([first, ...more]: readonly FatalTransaction[], repairCommand: string): MusigError {
+  const others = more.length === 0 ? '' : ` and ${more.length} more`
+  return new MusigError(
+    'MACHINE_FAILED',
+    `the step was ordered, but the signers have halted at the fatal transaction ${first?.txId}${others}: ${first?.reason}. Continue with: ${repairCommand}`,
+  )
+}

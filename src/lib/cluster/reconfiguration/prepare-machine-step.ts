@@ -1,0 +1,98 @@
+/**
+ * Turns a state machine file into an upgrade or a repair: names the file, finds the fatal
+ * transactions, and rehearses the step. Local clusters and proposals between operators share this.
+ */
+import { MusigError } from '../../base/errors.js'
+import type { Manifest } from '../../core/model/manifest.js'
+import { LIMITS } from '../../core/model/protocol-limits.js'
+import { type MachineStep, validateMachineStep } from '../../core/model/state-machine-steps.js'
+import type { FatalTransaction } from '../../node/execution/halt.js'
+import { upgradeMachineName } from '../../node/execution/state-machine-loader.js'
+import { parseMachineName } from '../../state-machines/state-machine-versions.js'
+import { checkAgainstFatalTransactions, confirmedFatalTransactions, nothingToRepair } from './check-machine-step.js'
+import { type ClusterAccess, isVoting, type Survey, surveyCluster } from './probe-signers.js'
+import { type Rehearsal, rehearseMachineStep } from './rehearse-machine-step.js'
+
+/** The upgrade or repair that an operator requests. */
+export interface MachineRequest {
+  type: MachineStep['type']
+  file: string
+  skipRehearsal: boolean
+  signal: AbortSignal
+  /** Receives a line when a lengthy part of the work begins or goes on. */
+  progress(line: string): void
+}
+
+/** A step that is ready to be approved. */
+export interface PreparedStep {
+  step: MachineStep
+  /** The transactions that a repair lists, with the signers' reasons. */
+  fatal: FatalTransaction[]
+  /** Null if the operator skipped the rehearsal. */
+  rehearsal: Rehearsal | null
+}
+
+/** The minimum interval between two progress lines, in milliseconds. */
+const PROGRESS_MS = 5000
+
+/**
+ * Throws `NOT_FOUND` or `BAD_INPUT` if the file or the step is unusable, `CHECK_FAILED` if the
+ * rehearsal fails, and the client's errors if no signer supplies its state.
+ */
+export async function prepareMachineStep(
+  access: ClusterAccess,
+  manifest: Manifest,
+  request: MachineRequest,
+): Promise<PreparedStep> {
+  const { type, file } = request
+  const machine = await upgradeMachineName(file)
+  const survey = await surveyCluster(access, manifest, [], 'machine-upgrade')
+  const fatal = confirmedFatalTransactions(manifest, survey).slice(0, LIMITS.transactionsPerRepair)
+  if (type === 'repair' && fatal.length === 0) throw nothingToRepair(manifest, survey)
+  const step: MachineStep =
+    type === 'upgrade' ? { type, machine } : { type, machine, transactions: fatal.map(({ txId }) => txId).sort() }
+  checkAgainstFatalTransactions(step, manifest, survey)
+  if (type === 'upgrade' && parseMachineName(machine).machine === parseMachineName(manifest.machine).machine)
+    throw new MusigError('BAD_INPUT', `“${manifest.name}” runs ${file} already; nothing would change`)
+  const problem = validateMachineStep(manifest.machine, step)
+  if (problem !== undefined)
+    throw new MusigError('BAD_INPUT', `cannot ${type} “${manifest.name}” with ${file}: ${problem}`)
+  return { step, fatal, rehearsal: request.skipRehearsal ? null : await rehearse(access, survey, step, request) }
+}
+
+/** Tries the signers in random order, until one supplies its state. */
+async function rehearse(
+  { client, endpoints }: ClusterAccess,
+  { reports }: Survey,
+  step: MachineStep,
+  { file, signal, progress }: MachineRequest,
+): Promise<Rehearsal> {
+  const sources = endpoints.flatMap(({ publicKey }, from) => {
+    const report = reports.find((one) => publicKey === undefined || one.publicKey === publicKey)
+    const isSuitable = report?.isOutdated === false && isVoting(report.health)
+    // A signer that has yet to execute an earlier upgrade has the state of an earlier version.
+    return isSuitable && (step.type === 'repair' || report.machine?.pendingSteps === 0) ? [from] : []
+  })
+  let reportedAt = performance.now()
+  function onProgress(entries: number): void {
+    if (performance.now() - reportedAt < PROGRESS_MS) return
+    reportedAt = performance.now()
+    progress(`  ${entries} entries so far`)
+  }
+  progress(`Rehearsing the ${step.type} on a copy of the state`)
+  let failure = new MusigError('UNREACHABLE', 'no signer of this release is ready and accepts the token')
+  while (sources.length > 0) {
+    const [from = 0] = sources.splice(Math.floor(Math.random() * sources.length), 1)
+    try {
+      return await rehearseMachineStep({ client, from, step, file, signal, onProgress })
+    } catch (error) {
+      if (!(error instanceof MusigError) || error.code === 'CHECK_FAILED' || signal.aborted) throw error
+      failure = error
+    }
+  }
+  throw new MusigError(
+    failure.code,
+    `cannot copy the state for a rehearsal: ${failure.message}. Nothing was ordered. Check with musig cluster status, or add --skip-rehearsal`,
+    { cause: failure, isMaybe: false },
+  )
+}

@@ -1,0 +1,145 @@
+/**
+ * Rehearses an upgrade or repair on a copy of one signer's state, before anything is ordered. The
+ * copy is streamed into a temporary folder, and the new state machine runs in this process. The
+ * signer could send a false state, so a rehearsal finds mistakes but proves nothing.
+ */
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Id } from '../../base/bytes.js'
+import { fromJson } from '../../base/codec.js'
+import { MusigError } from '../../base/errors.js'
+import { isReconfiguration } from '../../core/model/dependency-keys.js'
+import { decodeReconfiguration } from '../../core/model/reconfiguration.js'
+import type { MachineStep } from '../../core/model/state-machine-steps.js'
+import { transactionCodec } from '../../core/model/transaction.js'
+import type { Client } from '../../node/client/client.js'
+import { readMachineCode } from '../../node/execution/machine-code.js'
+import { installMachineFile } from '../../node/execution/machine-files.js'
+import type { Task } from '../../node/execution/machine-runtime.js'
+import type { ExportedState, StateContent } from '../../node/execution/state-export-format.js'
+import { rehearseMigration } from '../../node/store/rehearse-migration.js'
+import type { Receipt } from '../../state-machines/state-machine.js'
+import { isKeyedMachine, parseMachineName } from '../../state-machines/state-machine-versions.js'
+import { rehearseTransactions } from './rehearse-transactions.js'
+
+/** A state before or after a migration. `entries` is null for a whole-state machine. */
+export interface StateSummary {
+  entries: number | null
+  digest: Id
+}
+
+/** The result of a successful rehearsal. */
+export interface Rehearsal {
+  /** The state that was copied. */
+  before: StateSummary
+  /** The migrated state; null if no migration runs. */
+  after: StateSummary | null
+  /** The receipts of the fatal transactions on the copy. */
+  receipts: { txId: Id; receipt: Receipt }[]
+  /** The duration, including the download of the state. */
+  ms: number
+}
+
+export interface RehearsalOptions {
+  client: Client
+  /** The client's index of the signer whose state is copied. */
+  from: number
+  step: MachineStep
+  file: string
+  signal: AbortSignal
+  /** Receives the number of entries that have been read so far. */
+  onProgress(entries: number): void
+}
+
+/**
+ * Throws `CHECK_FAILED` if the new state machine fails on the copy, and the client's errors if the
+ * copy cannot be made.
+ */
+export async function rehearseMachineStep(options: RehearsalOptions): Promise<Rehearsal> {
+  const { client, from, step, file, signal } = options
+  const startedAt = performance.now()
+  const listed = step.type === 'repair' ? await fetchTasks(client, from, step.transactions) : []
+  const exported = await client.exportState({ from, signal })
+  const before = { entries: exported.type === 'entries' ? 0 : null, digest: exported.header.digest }
+  const state = counting(exported, (count) => {
+    before.entries = count
+    signal.throwIfAborted()
+    options.onProgress(count)
+  })
+  const folder = await mkdtemp(join(tmpdir(), 'musig-rehearsal-'))
+  try {
+    // Nodes run an installed copy, so a program that needs files beside it must fail here too.
+    const { path } = await installMachineFile(folder, file)
+    const result = await run(step, path, { state, running: exported.header.machine, listed, folder }).catch(
+      (error: unknown) => {
+        if (!(error instanceof MusigError) || !['MACHINE_FAILED', 'BAD_INPUT'].includes(error.code)) throw error
+        throw new MusigError(
+          'CHECK_FAILED',
+          `the rehearsal failed, so nothing was ordered: ${error.message.replaceAll(path, file)}. Correct ${file} and try again`,
+          { cause: error },
+        )
+      },
+    )
+    return { before, ...result, ms: Math.round(performance.now() - startedAt) }
+  } finally {
+    await rm(folder, { recursive: true, force: true })
+  }
+}
+
+interface Copy {
+  state: StateContent
+  /** The state machine to which the state belongs. */
+  running: string
+  /** The transactions that a repair lists. */
+  listed: readonly Task[]
+  folder: string
+}
+
+async function run(
+  { type, machine: name }: MachineStep,
+  file: string,
+  { state, running, listed, folder }: Copy,
+): Promise<Pick<Rehearsal, 'after' | 'receipts'>> {
+  const isSameFile = parseMachineName(name).machine === parseMachineName(running).machine
+  if (!isSameFile && (type === 'upgrade' || listed.some(isUpgrade))) {
+    const { digest, entries = null } = await rehearseMigration({ name, file }, state, folder)
+    return { after: { entries, digest }, receipts: [] }
+  }
+  if (isKeyedMachine(name) !== isKeyedMachine(running))
+    throw new MusigError('BAD_INPUT', 'a repair keeps the state, so the fixed version must have the same interface')
+  const tasks = listed.filter(({ transaction }) => !isReconfiguration(transaction.deps))
+  const receipts = await rehearseTransactions(await readMachineCode(name, file), state, tasks)
+  return { after: null, receipts: receipts.map((receipt, i) => ({ txId: tasks[i]?.position.txId ?? '', receipt })) }
+}
+
+function isUpgrade({ transaction }: Task): boolean {
+  return isReconfiguration(transaction.deps) && decodeReconfiguration(transaction).step.type === 'upgrade'
+}
+
+/** Returns the same state, and reports how many of its entries have been read. */
+function counting(state: ExportedState, onCount: (count: number) => void): StateContent {
+  if (state.type === 'snapshot') return state
+  const { entries: groups } = state
+  async function* entries() {
+    let count = 0
+    for await (const group of groups) {
+      count += group.length
+      onCount(count)
+      yield group
+    }
+  }
+  return { type: 'entries', entries: entries() }
+}
+
+/** Fetches ordered transactions with their positions. */
+async function fetchTasks(client: Client, from: number, txIds: readonly Id[]): Promise<Task[]> {
+  const tasks: Task[] = []
+  for (const txId of txIds) {
+    const { batchId, transactions, position } = await client.batch(txId, { from })
+    const index = transactions.findIndex((one) => one.txId === txId)
+    const transaction = fromJson(transactionCodec, transactions[index]?.transaction, `transaction ${txId}`)
+    tasks.push({ transaction, position: { txId, batchId, index, heights: new Map(Object.entries(position)) } })
+  }
+  return tasks
+}
