@@ -49,7 +49,7 @@ test('a query or a check that exits fails alone, also after a restart from a sna
   await bench.good(['cluster', 'restart', '0'])
   assert.is(await resultOf('text'), 7)
   const before = await pids()
-  assert.match((await submit('exit in check')).stdout, /REJECTED.*the state machine fails on it/s)
+  assert.match((await submit('exit in check')).stdout, /"rejected".*the state machine fails on it/s)
   const query = await bench.musig(['query', 'exit', '--json'])
   assert.match(query.stdout, /exited with code 2 \(during query\)/)
   assert.is(await resultOf('text'), 8)
