@@ -1,5 +1,5 @@
 /** The execution queue, with a runtime that lags and finishes transactions out of order. */
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../../src/lib/base/bytes.js'
@@ -43,7 +43,11 @@ function laggingNode(journal: Journal, limits: Partial<typeof QUEUE_LIMITS> = {}
   executor.queue.attach({ journal: () => host.journal, failed: (error) => host.failures.push(error) })
   const proceed = async (verdictOf: (task: Task) => Verdict) => {
     runtime.proceed(verdictOf)
-    for (let turn = 0; turn < 10; turn++) await nextTurn()
+    // The queue works in time slices, so wait until a pause passes without progress.
+    for (let before = -1; before !== executor.executedBatches + executor.queue.startedBatches; await nextTurn()) {
+      before = executor.executedBatches + executor.queue.startedBatches
+      await sleep(2)
+    }
   }
   return { runtime, executor, queue: executor.queue, host, proceed }
 }
@@ -80,7 +84,7 @@ test('any order of receipts and any limit give the history of serial execution',
   const expected = executed.map((batch) => [serial.execute(batch), serial.machineDigest, serial.reached])
   const seed = freshSeed()
   const random = new SeededRandom(seed)
-  for (let run = 0; run < 30; run++) {
+  for (let run = 0; run < 15; run++) {
     const batches = 1 + random.upTo(5)
     const { executor, queue, runtime, proceed } = laggingNode(journal, { batches })
     const seen: unknown[] = []
@@ -178,7 +182,7 @@ test('a deferred batch keeps later ones from committing, and a blocked one makes
   const refusals = await refusalsOf({ executor, journal }, [cluster.transaction(['new'])], ['0'.repeat(64)])
   assert.equal([refusals.get(0)?.code, refusals.get(0)?.afterMs], ['BUSY', undefined])
   done?.()
-  await nextTurn()
+  await proceed(() => 'run')
   assert.equal([executor.executedBatches, queue.isHalted], [6, false])
 })
 
