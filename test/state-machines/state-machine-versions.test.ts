@@ -16,8 +16,8 @@ test('new clusters get the newest state machine version, and a name without a nu
   assert.equal(
     ['ledger', 'documents', 'append', DIGEST].map((machine) => parseMachineName(newestName(machine))),
     [
-      { machine: 'ledger', version: 3 },
-      { machine: 'documents', version: 4 },
+      { machine: 'ledger', version: 4, isKeyed: true },
+      { machine: 'documents', version: 5, isKeyed: true },
       { machine: 'append', version: 3 },
       { machine: DIGEST, version: 2 },
     ],

@@ -13,8 +13,8 @@ import { MusigError } from '../base/errors.js'
 
 /** The version of each built-in state machine that new clusters get. */
 const NEWEST_BUILT_IN: ReadonlyMap<string, number> = new Map([
-  ['ledger', 3],
-  ['documents', 4],
+  ['ledger', 4],
+  ['documents', 5],
   ['append', 3],
 ])
 /** The first version of each built-in state machine that is keyed. */
@@ -110,7 +110,7 @@ export function isCheckedAtExecution(version: number): boolean {
 /** Whether a name is a built-in state machine with a known version, as in `ledger/1`. */
 export function isBuiltInVersion(name: string): boolean {
   const [, machine = '', digits] = /^([a-z]+)\/([1-9]\d*)$/.exec(name) ?? []
-  return Number(digits) <= (FIRST_KEYED.get(machine) ?? NEWEST_BUILT_IN.get(machine) ?? 0)
+  return Number(digits) <= (NEWEST_BUILT_IN.get(machine) ?? 0)
 }
 
 /** Whether the cost of this version's digest depends on the changes rather than on the state. */
