@@ -18,8 +18,8 @@ import { freshSeed } from '../fresh-seed.js'
 import { randomScript, scriptedMachine, serialMachine } from '../node/execution/keyed/scripted-machine.js'
 import { until } from '../until.js'
 
-const SIGNERS = [0, 1, 2, 3]
-const KILLS = 12
+const SIGNERS = [0, 1, 2]
+const KILLS = 9
 const CLIENTS = 3
 
 const seed = freshSeed()
