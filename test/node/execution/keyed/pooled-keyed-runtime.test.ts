@@ -63,6 +63,14 @@ test('slow tasks on different keys run at the same time, on no more workers than
   assert.is(bench.runtime.workers, 4)
 })
 
+test('a range is filled up to its limit although uncommitted tasks have deleted some of its keys', async () => {
+  const bench = await newBench({ workers: 1 })
+  bench.start([on('abcdefgh')])
+  await until('the commit', () => bench.commitAll())
+  bench.start([on('ac', { ending: 'delete' })])
+  assert.equal(((await bench.runtime.query('sum:')) as { keys: string[] }).keys, [...'bdefg'])
+})
+
 test('results that do not fit into the shared memory arrive intact', async () => {
   const bench = await newBench({ workers: 1 })
   const serial = await serialMachine(source)
