@@ -21,6 +21,8 @@ import { until } from '../until.js'
 const SIGNERS = [0, 1, 2]
 const KILLS = 9
 const CLIENTS = 3
+/** Clients get this many receipts before each kill, however slow the machine is. */
+const RECEIPTS_PER_KILL = 60
 
 const seed = freshSeed()
 const source = scriptedMachine()
@@ -37,9 +39,11 @@ async function executedAt(client: Client, from: number): Promise<TransactionResu
   return all.filter(({ status }) => status === 'executed').reverse()
 }
 
-async function killAtRandom(random: SeededRandom): Promise<void> {
+async function killAtRandom(random: SeededRandom, countReceipts: () => number): Promise<void> {
   for (let kill = 0; kill < KILLS; kill++) {
-    await sleep(500 + random.upTo(2500))
+    const wanted = countReceipts() + RECEIPTS_PER_KILL
+    await until('further receipts', () => countReceipts() >= wanted)
+    await sleep(random.upTo(2000))
     const [pids, victims] = [await cluster.pids(), kill % 3 === 2 ? SIGNERS : [random.pick(SIGNERS)]]
     for (const signer of victims) {
       const pid = pids.get(signer)
@@ -67,16 +71,15 @@ test(`receipts and digests are those of a serial execution across kill -9 (seed 
         return newTransaction(manifest, { deps, payload: utf8(JSON.stringify(script)) })
       })
       for (const transaction of transactions) sent.set(transactionId(manifest.clusterId, transaction), transaction)
-      const options = { to: random.pick(SIGNERS), timeoutMs: 5000 }
+      const options = { to: random.pick(SIGNERS), timeoutMs: 20_000 }
       for (const result of await client.submitAll(transactions, options).catch(() => sleep(200, [])))
         if (!(result instanceof Error) && result.receipt) given.set(result.txId, result.receipt)
     }
   }
   try {
     const loads = Array.from({ length: CLIENTS }, (_, index) => load(new SeededRandom(`${seed} ${index}`)))
-    await killAtRandom(new SeededRandom(seed)).finally(() => (isLoading = false))
+    await killAtRandom(new SeededRandom(seed), () => given.size).finally(() => (isLoading = false))
     await Promise.all(loads)
-    assert.ok(given.size > 500, `only ${given.size} transactions got receipts`)
 
     const statusOf = (from: number) => client.status({ from })
     await until('equal signers without pending transactions', async () => {
