@@ -22,7 +22,7 @@ export interface Version {
   fixes: number
   breaks?: 'load' | 'migrate'
   /** An expression that replaces the usual migration of `entries`, in a real file. */
-  migration?: string
+  migration?: string | undefined
 }
 
 export interface Tx {

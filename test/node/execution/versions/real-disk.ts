@@ -34,7 +34,8 @@ export function sourceOf({ number, isKeyed, fixes, breaks, migration }: Version)
       return ${migration ?? `entries.map(([key, value]) => [key, migrated(value, ${number})])`}
     }
     const encode = (entries) => Buffer.from(JSON.stringify([...entries].sort()))
-    const decode = (bytes) => JSON.parse(Buffer.from(bytes).toString())`
+    // The snapshot of a built-in state machine becomes one entry with its length.
+    const decode = (bytes) => (bytes[0] === 0x5b ? JSON.parse(Buffer.from(bytes).toString()) : [['e', bytes.length]])`
   const keyed = `
     export const apply = (transaction, state) => run(transaction, (key) => state.get(key), (key, value) => state.set(key, value))
     export const query = (path, values) => ({ value: values.get(path) })
