@@ -58,7 +58,8 @@ export class ReadConsistency {
    * the call. Throws `TIMED_OUT` if that takes longer than `limitMs`.
    */
   async awaitLinearizable(path: string, limitMs: number): Promise<void> {
-    if (await this.#awaitStarted(await this.#keysOf(path), limitMs)) return
+    const { name } = this.#executor.runtime
+    if (await this.#awaitKeys(await this.#keysOf(path), name, limitMs)) return
     this.#throwIfHalted()
     throw new MusigError(
       'TIMED_OUT',
@@ -73,6 +74,7 @@ export class ReadConsistency {
    */
   async awaitSessionToken(sessionToken: string, path: string, limitMs: number): Promise<void> {
     const watermark = parseWatermark(sessionToken)
+    const { name } = this.#executor.runtime
     const keys = this.#hasStarted(watermark) ? null : await this.#keysOf(path)
     if (this.#hasStarted(watermark)) return
     let unsubscribe = () => {}
@@ -80,7 +82,7 @@ export class ReadConsistency {
       unsubscribe = this.#executor.queue.onProgress(() => this.#hasStarted(watermark) && resolve(true))
     })
     try {
-      if (await Promise.race([started, this.#awaitStarted(keys, limitMs)])) return
+      if (await Promise.race([started, this.#awaitKeys(keys, name, limitMs)])) return
     } finally {
       unsubscribe()
     }
@@ -132,6 +134,18 @@ export class ReadConsistency {
   awaitCommitted(keys: readonly string[] | null, limitMs: number): Promise<boolean> {
     const { queue } = this.#executor
     return this.#awaitProgress(keys, limitMs, () => queue.orderedBatches - queue.lag)
+  }
+
+  /**
+   * Like `#awaitStarted`, for keys that the version `name` gave for a path. If the barrier reveals
+   * another version, the path may read other keys, so a second barrier covers all of them.
+   */
+  async #awaitKeys(keys: readonly string[] | null, name: string | undefined, limitMs: number): Promise<boolean> {
+    const { runtime } = this.#executor
+    const deadline = performance.now() + limitMs
+    if (!(await this.#awaitStarted(keys, limitMs))) return false
+    const isSameVersion = runtime.name === name && !runtime.pendingSteps
+    return keys === null || isSameVersion || this.#awaitStarted(null, deadline - performance.now())
   }
 
   #awaitStarted(keys: readonly string[] | null, limitMs: number): Promise<boolean> {

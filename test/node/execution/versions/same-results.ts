@@ -64,6 +64,7 @@ async function operate(node: TestNode, genesis: Version, random: SeededRandom, e
   let number = 0
   for (let epoch = 0; epoch < epochs || node.queue.isHalted; epoch++) {
     const isLate = epoch >= epochs
+    assert.ok(epoch < epochs + 20, 'repairs end the halt')
     for (let batches = isLate ? 0 : random.upTo(4); batches > 0; batches--)
       node.add(batch(...Array.from({ length: random.upTo(3) }, () => randomTx(random, number))))
     await node.settle()

@@ -87,7 +87,7 @@ export class VersionedRuntime implements MachineRuntime {
   needsRepair(txId: Id): boolean {
     const step = this.#steps.withId(txId)
     if (this.#stall?.isFatal) return step ? step.number > this.#steps.running : true
-    return !step && !this.#steps.repairOf(txId) && this.version.repairable?.held().includes(txId) === true
+    return !step && !this.#steps.repairOf(txId) && this.version.repairable?.held().includes(txId) !== false
   }
 
   onReconfigurationOrdered(task: Task, number: number): void {
