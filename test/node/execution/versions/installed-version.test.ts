@@ -67,7 +67,7 @@ test('a migration that never ends fails at the limit on its size', async () => {
   const read = async () => {
     for await (const _ of groups);
   }
-  assert.match(await read().catch(String), 'the migration makes more than 2000032 bytes')
+  assert.match(await read().then(String, String), 'the migration makes more than 2000032 bytes')
 })
 
 test('a node stops in the middle of a migration, and its state is that before the upgrade', async () => {

@@ -65,7 +65,7 @@ test('an upgrade behind a held transaction is void, and everything after it wait
   const [fatal, after] = [tx('a', 1), tx('b')]
   const { disk, node, add, versionsOf, assertComplete } = await nodeWith(batch(fatal), upgrade(v(1)), batch(after))
   assert.equal([node.fatal, versionsOf(after)], [[fatal.id], [undefined]])
-  assert.match(await node.runtime.query('b').catch(String), 'an upgrade waits for the repair')
+  assert.match(await node.runtime.query('b').then(String, String), 'an upgrade waits for the repair')
   await add(repair(v(2), fatal))
   assert.equal([versionsOf(fatal, after), disk.migrations], [[2, 2], 0])
   await assertComplete()
