@@ -224,6 +224,27 @@ for (const machine of ['ledger/3', 'ledger/4'])
     assert.not.ok(inStore('genesis.jsonl'))
   })
 
+test('an upgraded cluster is exported with its current version, and an imported one can be upgraded', async () => {
+  const [first = '', second = ''] = [1, 2].map((version) =>
+    bench.file(`v${version}.mjs`, `${WHOLE_STATE}// ${version}`),
+  )
+  await run('old', 'cluster', 'up', '-n', '2', '--machine', first)
+  await run('old', 'tx', ...count('a'))
+  await run('old', 'machine', 'upgrade', second)
+  assert.is((await exportOf('old'))['isDigestVerified'], true)
+  const up = ['cluster', 'up', '-n', '2', '--genesis', fileOf('old.jsonl'), '--machine']
+  await bench.refused([...up, first, '--cluster', 'new'], 2, 'BAD_INPUT', /use the state machine that was exported/)
+  await run('new', ...up, second)
+  const migration = 'export const migrateSnapshot = (snapshot) => JSON.parse(Buffer.from(snapshot))'
+  await run('new', 'machine', 'upgrade', bench.file('v3.mjs', `${KEYED}\n${migration}`))
+  await run('new', 'cluster', 'down')
+  await run('new', 'cluster', 'up', '--peers', '1')
+  assert.equal((await run('new', 'tx', ...count('a')))['receipt'], { ok: true, result: 2 })
+  const { entries, digest } = await exportOf('new')
+  assert.is(entries, 1)
+  await awaitDigest('new', [0, 1, { peer: 0 }], digest)
+})
+
 /** Halts a new cluster with one batch of transactions on these keys. Returns the earlier export. */
 async function halt(cluster: string, code: string, keys: readonly string[]): Promise<Record<string, unknown>> {
   await run(cluster, 'cluster', 'up', '-n', '2', '--machine', bench.file(`${cluster}.mjs`, code))
