@@ -74,7 +74,7 @@ export async function readExport(
 
 function parseHeader(line: Line | undefined, what: string) {
   const { format, version, ...fields } = (line && objectIn(line)) ?? {}
-  if (!line || format !== EXPORT_FORMAT.format)
+  if (!line || format !== EXPORT_FORMAT.format || typeof version !== 'number')
     throw new MusigError(
       'BAD_INPUT',
       `${what} is not a state export: ${line ? `line ${line.number} is not the header of one` : 'it is empty'}; give a file as “musig state export” wrote it`,
@@ -82,7 +82,7 @@ function parseHeader(line: Line | undefined, what: string) {
   if (version !== EXPORT_FORMAT.version)
     throw new MusigError(
       'BAD_INPUT',
-      `${what} has version ${quoted(version)} of the export format, but this release reads only version ${EXPORT_FORMAT.version}; upgrade musig`,
+      `${what} has version ${version} of the export format, but this release reads only version ${EXPORT_FORMAT.version}; upgrade musig`,
     )
   const path = `${what}, line ${line.number}: header`
   const header = fromJson(headerCodec, fields, path)
