@@ -7,8 +7,11 @@ import { type ExportedState, type ExportTrailer, encodeExport, type OpenState } 
 import { type ExportListeners, readExport } from './state-export-reader.js'
 
 /** Opens an export. Throws `NOT_FOUND`, or the errors of `readExport`. */
-export async function openExportFile(file: string, listeners?: ExportListeners): Promise<OpenState> {
-  const chunks = chunksOf(file)
+export async function openExportFile(
+  file: string,
+  { onProgress, ...listeners }: ExportListeners & { onProgress?: () => void } = {},
+): Promise<OpenState> {
+  const chunks = chunksOf(file, onProgress)
   const close = async () => void (await chunks.return(undefined))
   try {
     return { ...(await readExport(chunks, file, listeners)), close }
@@ -18,11 +21,14 @@ export async function openExportFile(file: string, listeners?: ExportListeners):
   }
 }
 
-async function* chunksOf(file: string): AsyncGenerator<Uint8Array> {
+async function* chunksOf(file: string, onProgress?: () => void): AsyncGenerator<Uint8Array> {
   try {
     // An import reads its file more than once, which a pipe does not allow.
     if (!(await stat(file)).isFile()) throw new Error('it is not a regular file')
-    yield* createReadStream(file)
+    for await (const chunk of createReadStream(file)) {
+      yield chunk
+      onProgress?.()
+    }
   } catch (error) {
     if (systemCode(error) === 'ENOENT') throw new MusigError('NOT_FOUND', `${file} does not exist`)
     throw new MusigError('BAD_INPUT', `cannot read ${file}: ${reasonOf(error)}`, { cause: error })

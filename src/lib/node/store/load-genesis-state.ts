@@ -49,13 +49,9 @@ export function genesisEntriesOf(config: GenesisConfig, log: Logger): GenesisEnt
   const { machine, genesisState } = config.manifest
   if (!genesisState || !isKeyedMachine(machine)) return undefined
   async function* groups() {
-    const logProgress = restoreProgressLogger(log, (groups) => ({ genesisGroups: groups }))
-    const state = await openGenesisState(config)
+    const state = await openGenesisState(config, log)
     try {
-      for await (const group of state.type === 'entries' ? state.entries : []) {
-        yield group
-        logProgress()
-      }
+      if (state.type === 'entries') yield* state.entries
     } finally {
       await state.close()
     }
@@ -79,13 +75,17 @@ export async function loadGenesisState(
   const [file, copy] = [sourceOf(config), join(config.store, GENESIS_FILE)]
   if (checkpoint?.kept === null) return rm(copy, { force: true })
   if (!checkpoint && !isKeyedMachine(machine)) {
-    const state = await openGenesisState(config)
+    const state = await openGenesisState(config, log)
     await state.close()
     invariant(state.type === 'snapshot', 'a whole-state machine is exported as a snapshot')
     restoreExportedSnapshot(runtime.machine, state.snapshot, genesisState.digest, file)
   }
   if (file === copy || !existsSync(file)) return
-  await copyPrivateFile(file, copy)
+  await copyPrivateFile(
+    file,
+    copy,
+    restoreProgressLogger(log, (genesisChunksCopied) => ({ genesisChunksCopied })),
+  )
   log.info({ file, digest: genesisState.digest }, 'the store now holds the genesis state')
 }
 
@@ -96,9 +96,13 @@ function sourceOf({ store, genesisFile }: GenesisConfig): string {
 }
 
 /** Opens the export, and compares its header and its trailer with the manifest. */
-async function openGenesisState(config: GenesisConfig): Promise<OpenState> {
+async function openGenesisState(config: GenesisConfig, log: Logger): Promise<OpenState> {
   const file = sourceOf(config)
   if (!existsSync(file)) throw missingGenesisState(config)
   const check = (found: ExportHeader | ExportTrailer) => requireGenesisState(config.manifest, found, file)
-  return openExportFile(file, { onHeader: check, onTrailer: check })
+  return openExportFile(file, {
+    onHeader: check,
+    onTrailer: check,
+    onProgress: restoreProgressLogger(log, (genesisChunksRead) => ({ genesisChunksRead })),
+  })
 }

@@ -32,6 +32,8 @@ const TEMPORARY_SUFFIX = '.musig-tmp'
 /** A temporary file older than this many milliseconds was left behind by a crashed process. */
 const ABANDONED_MS = 600_000
 
+const COPY_CHUNK_BYTES = 1024 * 1024
+
 type FileContent = string | AsyncIterable<string | Uint8Array>
 
 /** The code of a system error (`ENOENT`), or undefined. */
@@ -160,8 +162,14 @@ export async function writePrivateFile(path: string, text: FileContent, { replac
 }
 
 /** Copies a file of any size like `writePrivateFile`, with the same errors. */
-export function copyPrivateFile(from: string, to: string): Promise<void> {
-  return writePrivateFile(to, { [Symbol.asyncIterator]: () => createReadStream(from)[Symbol.asyncIterator]() })
+export function copyPrivateFile(from: string, to: string, onProgress?: () => void): Promise<void> {
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    for await (const chunk of createReadStream(from, { highWaterMark: COPY_CHUNK_BYTES })) {
+      yield chunk
+      onProgress?.()
+    }
+  }
+  return writePrivateFile(to, chunks())
 }
 
 /**
