@@ -11,8 +11,10 @@ import { type ComparedNode, compareMachines } from '../../../src/lib/cluster/sta
 import { type Batch, transactionId } from '../../../src/lib/core/model/transaction.js'
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
 import { Executor } from '../../../src/lib/node/execution/executor.js'
+import type { BatchTasks } from '../../../src/lib/node/execution/machine-runtime.js'
 import { type HistoryResponse, MachineHistory } from '../../../src/lib/node/execution/state-digest-history.js'
 import { MachineMonitor } from '../../../src/lib/node/execution/state-machine-monitor.js'
+import { SynchronousRuntime } from '../../../src/lib/node/execution/synchronous-runtime.js'
 import type { Receipt } from '../../../src/lib/state-machines/state-machine.js'
 import { takeBack } from '../../node/signer/rollback-fixture.js'
 import { batchOf, CLUSTER_ID, history, reordered, transaction } from '../../node/sinks/history.js'
@@ -69,12 +71,22 @@ class Counts {
   close() {}
 }
 
+/** Reports the state digest after each live transaction, as the runtime of a user's file does. */
+class DigestingRuntime extends SynchronousRuntime {
+  override start(batch: BatchTasks): void {
+    for (const task of batch.tasks) {
+      const receipt = this.machine.apply(task.transaction, task.position)
+      batch.onReceipt(task, receipt, batch.isReplay ? undefined : toHex(this.machine.digest()))
+    }
+  }
+}
+
 class Node {
   readonly executor: Executor
   readonly logs = new KeyLogs(CLUSTER_ID)
 
   constructor(quirk: Quirk = {}) {
-    this.executor = new Executor(new Counts(quirk))
+    this.executor = new Executor(new DigestingRuntime(new Counts(quirk)))
   }
 
   run(batches: readonly Batch[], { replayed = false } = {}): this {
