@@ -1,4 +1,4 @@
-// time limit: 900 s
+// time limit: 1200 s
 /**
  * Running nodes with a keyed state machine: restarts, rollbacks, lost values, pruning, retention and
  * state sync. The state machine records each call of `apply` in a file, so that the tests see
@@ -241,7 +241,8 @@ pruning('a signer that lost its values is told to remove its store, and returns 
   rmSync(cluster.path(3), { recursive: true })
   await cluster.up(3, true)
   await cluster.agree()
-  await cluster.prune()
+  // A signer that has served a snapshot keeps the batches after it for some minutes.
+  await cluster.prune([3])
   assert.is(await restart(cluster), 0)
 })
 

@@ -14,6 +14,7 @@ import type { StoredValue } from '../../state-machines/keyed-state-machine.js'
 import { ENTRY_OVERHEAD_BYTES } from '../../state-machines/keyed-state-snapshot.js'
 import type { Receipt } from '../../state-machines/state-machine.js'
 import type { BatchEffect, DurableValueStore, EntryGroups, ValuePoint, ValueView } from '../execution/value-store.js'
+import { limitHeapGrowth } from '../system/limit-heap-growth.js'
 import { createSerialQueue } from '../system/serial-queue.js'
 import { BufferedDatabase, type DatabaseOptions } from './buffered-database.js'
 import { makeFolder, valuesPath } from './store-folder.js'
@@ -41,6 +42,9 @@ const UNDO_RECORD_LENGTH = 1024 * 1024
  */
 const UNDO_LENGTH = 256 * 1024 * 1024
 const UNDO_SEGMENTS = 8
+
+/** From this size of the state on, the values that pass through the heap dominate the memory. */
+const LARGE_STATE_BYTES = 64 * 1024 * 1024
 
 export interface ValueStoreOptions extends DatabaseOptions {
   /** Replaces `UNDO_LENGTH`. */
@@ -169,7 +173,8 @@ export class LevelValueStore implements DurableValueStore {
     invariant(number === (this.#head.next ?? number), `batch ${number} is committed instead of ${this.#head.next}`)
     this.#putText(logKey(this.#head.log, number), JSON.stringify(batch))
     this.#advance(number, batch)
-    const { next, chain } = this.#at
+    const { next, chain, bytes } = this.#at
+    if (bytes > LARGE_STATE_BYTES) limitHeapGrowth()
     this.#setHead({ ...this.#head, ...changed, next, chain, first: this.#head.first ?? number })
   }
 
