@@ -14,12 +14,12 @@ const [STALL_AT_MS, LOAD_UNTIL_MS, END_MS] = [500, 3_000, 20_000]
 const DELAYED_MS = 1_000
 
 /** The stalled root ignores the votes on its batches, so only a recovery ballot decides them. */
-const ignoreVotes: RunOptions['wrap'] = (signer, index) => {
+const ignoreVotes: NonNullable<RunOptions['wrap']> = (signer, index) => {
   if (index !== STALLED_ROOT) return signer
   const step = signer.step.bind(signer)
   signer.step = (event) => {
     const isVote = event.type === 'message' && event.message.type === 'vote'
-    const root = event.type === 'message' && 'batchId' in event.message && signer.journal.get(event.message.batchId)
+    const root = event.type === 'message' && 'batchId' in event.message && signer.journal?.get(event.message.batchId)
     return isVote && root && root.batch.initiator === STALLED_ROOT ? [] : step(event)
   }
   return signer
