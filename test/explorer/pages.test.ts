@@ -51,6 +51,7 @@ function overview(evil: string): Overview {
   return {
     status: {
       ...{ cluster: 'default', id: ID, epoch: 0, n: 4, deltaMs: 50, ready: false, unstarted: 0, ended: [], peers: [] },
+      halted: false,
       ...boundsOf(4, { a: 1, b: 2 }),
       signers: [signer, { ...signer, index: 1, state: 'down' }],
       orders: [[0], [1]],
