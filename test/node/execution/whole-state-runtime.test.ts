@@ -226,6 +226,39 @@ test('a query or a check that ends the state machine fails alone', async () => {
   assert.equal(runtime.machine.watch.report().failures, { query: 1, check: 1 })
 })
 
+test('a client’s check that ends the state machine does not make another signer’s batch invalid', async () => {
+  const { runtime } = await nodeOf(await codeOf('', '', '/3'), { isSigner: true })
+  const submitted = runtime.check([transactionOf({ deps: [], payload: 'kills check' })])
+  // The client's call is sent in a microtask.
+  await Promise.resolve()
+  assert.is(runtime.machine.check(transactionOf({ deps: [], payload: 'fine' })), undefined)
+  assert.equal(await submitted, ['the state machine fails on it'])
+})
+
+test('a stream of reads does not starve execution', async () => {
+  const { runtime, start, results } = await nodeOf(await codeOf(''))
+  let left = 200
+  const read = async () => {
+    while (left-- > 0 && !results()['a:1']) await runtime.keysOf('a')
+  }
+  const readers = [read(), read()]
+  start(['a:1'])
+  await Promise.all(readers)
+  assert.ok(left > 0)
+})
+
+test('a state machine that ends at every snapshot keeps executing after its log is dropped', async () => {
+  const recovery = { logBytes: 1, maxLogBytes: 1 }
+  const { runtime, start, results, failures } = await nodeOf(await codeOf('', 'snapshot() { process.exit(1) }'), {
+    recovery,
+  })
+  // The queue of this test takes a snapshot at each commit, if it may.
+  Object.defineProperty(runtime, 'canCapture', { value: false })
+  for (const payload of '1234') start([`a:${payload}`])
+  await messageOf(runtime.idle())
+  assert.equal([results()['a:4'], failures], ['1234', []])
+})
+
 test('after an upgrade, the snapshot is migrated, and check runs at admission and before apply', async () => {
   const migrate = "migrate(bytes) { return Buffer.from(text(bytes).replace('old', 'new')) }"
   const snapshot = Buffer.from('[["a","old"]]')

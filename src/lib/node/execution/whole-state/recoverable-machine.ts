@@ -105,7 +105,8 @@ export class RecoverableMachine {
   /** Replaces the log by a new snapshot if the log has grown long. The thread may end in that. */
   async renewSnapshotIfDue(): Promise<void> {
     const { bytes, ms } = this.#logCost
-    if (bytes < this.#renewAt.bytes && ms < this.#renewAt.ms) return
+    // Without a log, a snapshot that ends the thread would lose the state.
+    if (!this.#log || (bytes < this.#renewAt.bytes && ms < this.#renewAt.ms)) return
     const startedAt = performance.now()
     try {
       this.#setBase(await this.#thread.call('save', this.#hasDigests), performance.now() - startedAt)

@@ -24,6 +24,8 @@ export class TransactionChecker {
   #thread: MachineThread<WholeStateCalls> | undefined
   /** Calls from clients run one at a time, so that a blocking call waits for at most one. */
   #turn: Promise<unknown> = Promise.resolve()
+  /** The thread to which such a call was sent, until its result is recorded. */
+  #busyThread: MachineThread<WholeStateCalls> | undefined
   #isClosed = false
 
   constructor(
@@ -42,9 +44,12 @@ export class TransactionChecker {
       const asked = rest
       const done = this.#turn.then(async () => {
         try {
-          this.#record(asked, await this.#liveThread().call('check', packTransactions(asked)))
+          this.#busyThread = this.#liveThread()
+          this.#record(asked, await this.#busyThread.call('check', packTransactions(asked)))
         } catch (error) {
           if (!this.#rejectKiller(asked, error)) this.#giveUpAt(++attempts, error)
+        } finally {
+          this.#busyThread = undefined
         }
       })
       this.#turn = done.catch(() => {})
@@ -60,9 +65,12 @@ export class TransactionChecker {
   checkBlocking(transaction: Transaction, batch: readonly Transaction[] = [transaction]): string | undefined {
     for (let attempts = 0, others = batch; !this.#reasons.has(transaction); others = []) {
       const asked = this.#unchecked([transaction, ...others.filter((other) => other !== transaction)])
+      const thread = this.#liveThread()
       try {
-        this.#record(asked, this.#liveThread().callBlocking('check', packTransactions(asked)))
+        this.#record(asked, thread.callBlocking('check', packTransactions(asked)))
       } catch (error) {
+        // A client's transaction may have ended the thread, so a new thread must decide.
+        if (thread === this.#busyThread && thread.isEnded) continue
         if (!this.#rejectKiller(asked, error)) this.#giveUpAt(++attempts, error)
       }
     }

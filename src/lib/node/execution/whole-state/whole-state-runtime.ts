@@ -118,7 +118,9 @@ export class WholeStateRuntime implements RepairableRuntime<MachineCode> {
 
   async keysOf(path: string): Promise<readonly string[] | undefined> {
     if (this.#instances.state.code.kind === 'program') return undefined
-    return this.#enqueue(-1, () => this.#instances.state.thread.call('keysOf', path))
+    // Let one batch go first, so that a stream of reads cannot starve execution.
+    const { next, newest } = this.#batches
+    return this.#enqueue(Math.min(next, newest), () => this.#instances.state.thread.call('keysOf', path))
   }
 
   query(path: string): Promise<unknown> {
