@@ -1,5 +1,6 @@
 /** The execution queue, with a runtime that lags and finishes transactions out of order. */
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { pino } from 'pino'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../../src/lib/base/bytes.js'
@@ -13,6 +14,7 @@ import { QUEUE_LIMITS } from '../../../src/lib/node/execution/execution-queue.js
 import { Executor } from '../../../src/lib/node/execution/executor.js'
 import type { Task } from '../../../src/lib/node/execution/machine-runtime.js'
 import { formatWatermark } from '../../../src/lib/node/execution/session-token-format.js'
+import { finishReplay } from '../../../src/lib/node/process/supervise-execution.js'
 import { Append } from '../../../src/lib/state-machines/append-only-log-state-machine.js'
 import { SmallCluster } from '../../core/small-cluster.js'
 import { freshSeed } from '../../fresh-seed.js'
@@ -122,6 +124,8 @@ test('the backlog waits while the journal lacks its next batch', async () => {
   host.journal = new Journal(cluster.manifest)
   await proceed(() => 'run')
   assert.is(executor.executedBatches, 1)
+  // A starting peer must not wait for the batch, because it fetches nothing until it has started.
+  await finishReplay(executor, pino({ level: 'silent' }))
   host.journal = journal
   await queue.settle()
   assert.is(executor.executedBatches, 6)

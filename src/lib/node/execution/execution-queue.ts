@@ -68,6 +68,10 @@ export class ExecutionQueue {
   #starting: StartedBatch | undefined
   /** Whether a call of `#advance` is running or scheduled. */
   #willAdvance = false
+  /** Runs while the queue yields, or waits to read a batch again. */
+  #timer: NodeJS.Timeout | undefined
+  /** Whether the journal lacked the oldest batch of the backlog at the last attempt. */
+  #lacksBatch = false
   #isCommitting = false
   #isStopped = false
 
@@ -145,6 +149,11 @@ export class ExecutionQueue {
     return this.#stuck.size > 0
   }
 
+  /** Whether execution cannot go on until the journal has the next batch again. */
+  get awaitsJournal(): boolean {
+    return this.#lacksBatch && this.#started.length === 0
+  }
+
   get halt(): Halt {
     const stuck = [...this.#stuck].sort((a, b) => a.number - b.number)
     const fatal = stuck
@@ -215,7 +224,10 @@ export class ExecutionQueue {
     for (const batch of this.#changed) this.#takeReports(batch)
     this.#changed.clear()
     this.#willAdvance = wasScheduled
-    if (delayMs !== undefined) setTimeout(() => this.#scheduleAdvance(), delayMs)
+    if (delayMs !== undefined) {
+      clearTimeout(this.#timer)
+      this.#timer = setTimeout(() => this.#scheduleAdvance(), delayMs)
+    }
     this.#notifyProgress()
   }
 
@@ -251,6 +263,7 @@ export class ExecutionQueue {
 
   #startFromBacklog(): boolean {
     const next = this.#host && this.#backlog.take(this.#host.journal())
+    this.#lacksBatch = next === undefined
     if (next) this.#start(next.executed, next.isReplay)
     return next !== undefined
   }

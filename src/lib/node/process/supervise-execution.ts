@@ -43,12 +43,13 @@ function logHalts(queue: ExecutionQueue, log: Logger): void {
 
 /**
  * Resolves when the replayed batches are committed, so that a node never serves an older state than
- * before its restart. It also resolves if execution halts, because a halted node must stay up.
+ * before its restart. It also resolves if execution halts, because a halted node must stay up, and
+ * if a peer was stopped while it rebuilt its log, because the peer must then fetch batches again.
  */
 export async function finishReplay({ queue }: Executor, log: Logger): Promise<void> {
   const logProgress = restoreProgressLogger(log, () => ({ remaining: queue.lag }))
   const timer = setInterval(logProgress, PROGRESS_CHECK_MS)
-  await queue.settle()
+  await queue.until(() => queue.lag === 0 || queue.isHalted || queue.awaitsJournal)
   clearInterval(timer)
 }
 
