@@ -408,4 +408,16 @@ test('nothing is served before execution has reached the journal’s epoch, or w
   assert.is(serving.take('state').length, 1)
 })
 
+test('a runtime that can be captured only at a commit is served then', async () => {
+  const serving = new Serving(true)
+  serving.execute(1)
+  serving.lagging.canCapture = false
+  serving.snapshots.onRequest(BOB, { type: 'state-request', from: 0 })
+  serving.pass(1000)
+  serving.lagging.canCapture = true
+  serving.lagging.proceed(() => 'run')
+  await serving.executor.queue.settle()
+  assert.is(serving.take('state').length, 1)
+})
+
 test.run()

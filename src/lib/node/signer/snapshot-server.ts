@@ -253,8 +253,9 @@ export class SnapshotServer {
     const isAllowed = executor.executedBatches >= signer.journal.epochStartPosition && runtime.canCapture !== false
     // A halted signer reaches no commit boundary, but its statements are still useful.
     if (queue.isHalted && !queue.isAtCommitBoundary) snapshots.clear()
-    if (!isAllowed || states.size + snapshots.size === 0) this.#scheduleWorkAfter(RETRY_MS)
-    else if (snapshots.size > 0 && !queue.isAtCommitBoundary) this.#scheduleWorkAtCommit()
+    if (states.size + snapshots.size === 0) this.#scheduleWorkAfter(RETRY_MS)
+    // A busy whole-state machine can be captured only directly after a commit.
+    else if (!isAllowed || (snapshots.size > 0 && !queue.isAtCommitBoundary)) this.#scheduleWorkAtCommit()
     else return true
     return false
   }
