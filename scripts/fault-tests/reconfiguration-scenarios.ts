@@ -50,7 +50,11 @@ export function reconfigurationRun(seed: number): { scenario: Scenario; rules: P
     scenario.confirm = deltaMs > 0 ? bounds.sync + 1 : random.upTo(2)
   } else if (extra < 0.25 && mayPrune && !mayHalt)
     Object.assign(scenario, { snapshotEvery: 1 + random.upTo(1), txs: 12, windowMs: 25_000 })
-  else if (extra > 0.95 && mayPrune && !mayHalt) Object.assign(scenario, { retentionSeconds: 3, windowMs: 5000 })
+  else if (extra > 0.95 && mayPrune && !mayHalt) {
+    // A renewal needs a quorum of signers with correct clocks (protocol/retention.md, *Liveness*).
+    const jumps = Math.min(scenario.jumps, Math.max(0, bounds.crashes - scenario.crashes - scenario.liars))
+    Object.assign(scenario, { retentionSeconds: 3, windowMs: 5000, jumps })
+  }
   return { scenario, rules: { pauses: one(0.5) } }
 }
 
