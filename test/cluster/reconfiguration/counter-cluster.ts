@@ -103,12 +103,14 @@ export class CounterCluster {
   /** Waits until the nodes have one state, and checks that `cluster status` finds no problem. */
   async awaitOneState(nodes: readonly NodeRef[]): Promise<ClusterStatus> {
     let states: string[] = []
+    let health = ''
     const agree = async () => {
       const statuses = await Promise.all(nodes.map((from) => this.client.status({ from })))
       states = statuses.map(({ executedDigest, machineDigest }) => `${executedDigest} ${machineDigest}`)
+      health = statuses.map((status) => status.health).join()
       return new Set(states).size === 1 && statuses[0]?.executedDigest !== null
     }
-    await until(() => `one state: ${states.join('\n')}`, agree, LIMIT_MS, 200)
+    await until(() => `one state (${health}): ${states.join('\n')}`, agree, LIMIT_MS, 200)
     return this.musig<ClusterStatus>('cluster', 'status')
   }
 

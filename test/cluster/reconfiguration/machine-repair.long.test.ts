@@ -52,6 +52,13 @@ for line in sys.stdin:
 
 const SIGNERS = [0, 1, 2]
 
+function awaitFatal(cluster: CounterCluster, from: number): Promise<void> {
+  return until(`signer ${from} names a fatal transaction`, async () => {
+    const { health, machine } = await cluster.client.briefStatus({ from })
+    return health === 'halted' && (machine.fatal?.length ?? 0) > 0
+  })
+}
+
 /** Orders two fatal transactions on different keys, and one that depends on the first. */
 async function halt(cluster: CounterCluster): Promise<string[]> {
   const transactions = await Promise.all([
@@ -60,8 +67,7 @@ async function halt(cluster: CounterCluster): Promise<string[]> {
     cluster.transaction('counter:1', 'print'),
   ])
   const results = await cluster.client.submitAll(transactions, { wait: 'none' })
-  for (const from of SIGNERS)
-    await until(`signer ${from} halts`, async () => (await cluster.client.briefStatus({ from })).health === 'halted')
+  for (const from of SIGNERS) await awaitFatal(cluster, from)
   return results.map((result) => ('txId' in result ? result.txId : ''))
 }
 
@@ -105,7 +111,7 @@ for (const kind of hasPython ? (['keyed', 'whole-state'] as const) : [])
       await cluster.refused(['tx', 'submit', 'x', '--deps', 'counter:2'], 4, 'MACHINE_FAILED', /halted/)
       // A halted signer starts again, and halts again.
       await bench.musig(['cluster', 'restart', '1', '--cluster', kind])
-      await until('signer 1 halts', async () => (await cluster.client.briefStatus({ from: 1 })).health === 'halted')
+      await awaitFatal(cluster, 1)
 
       const other = program(kind === 'keyed' ? 'whole-state' : 'keyed', 'other', false)
       await cluster.refused(['machine', 'repair', other], 1, 'CHECK_FAILED', /must have the same interface/)

@@ -35,6 +35,12 @@ export function confirmedFatalTransactions({ quorum }: Manifest, { reports, acce
 /** Returns the error for a repair of a cluster in which no transaction is confirmed as fatal. */
 export function nothingToRepair(manifest: Manifest, { reports }: Survey): MusigError {
   const halted = namesOf(manifest, reports, ({ machine }) => (machine?.fatal.size ?? 0) > 0)
+  const waiting = namesOf(manifest, reports, ({ health }) => health === 'halted')
+  if (halted.length === 0 && waiting.length > 0)
+    return new MusigError(
+      'BUSY',
+      `execution has stopped at ${listOf(waiting)}, but no signer names a fatal transaction yet; see why with musig cluster status, and try again`,
+    )
   return new MusigError(
     'BAD_INPUT',
     halted.length === 0

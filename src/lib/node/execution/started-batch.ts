@@ -12,7 +12,7 @@ import type { FatalTransaction } from './halt.js'
 import type { BatchTasks, Task } from './machine-runtime.js'
 import type { Outcome } from './transaction-outcomes.js'
 
-const MAX_REASON_CHARACTERS = 300
+const MAX_REASON_CHARACTERS = 1000
 
 export class StartedBatch implements BatchTasks {
   readonly batchId: Id
