@@ -25,7 +25,7 @@ export class UncommittedBatches {
   #passed = 0
   /** The ids of the tasks that must not run, whether or not they have started. */
   readonly #listed = new Set<Id>()
-  /** The listed tasks in the passed entries. */
+  /** The listed tasks in the passed entries, and the fatal tasks of the next one. */
   readonly #held = new Set<Id>()
   /** The keys of the remaining tasks in the passed entries. */
   readonly #heldKeys = new Set<string>()
@@ -81,6 +81,12 @@ export class UncommittedBatches {
 
   hold(txIds: Iterable<Id>): void {
     for (const txId of txIds) this.#listed.add(txId)
+  }
+
+  /** Holds a task of the next turn. It counts as held at once, before the state is rebuilt. */
+  holdFatal(txId: Id): void {
+    this.#listed.add(txId)
+    this.#held.add(txId)
   }
 
   /** Lets these tasks run, and gives every batch another turn. */

@@ -295,7 +295,7 @@ export class WholeStateRuntime implements RepairableRuntime<MachineCode> {
     const { txId } = task.position
     if (!this.#suspects.has(txId)) return void this.#suspects.add(txId)
     if (error.step?.txId !== txId) throw error
-    this.#batches.hold([txId])
+    this.#batches.holdFatal(txId)
     entry.batch.onFatal(task, error.publicMessage)
   }
 }
