@@ -116,7 +116,8 @@ test('a subscriber receives each transaction once across changes of signer and o
   isOver = true
   await Promise.all(writers)
   const all = await client.status({ from: 4 })
-  await until('all is heard', async () => new Set(heard.map(({ txId }) => txId)).size >= new Set(sent).size, 20_000)
+  // A write that timed out may be heard too, so the number of heard transactions says too little.
+  await until('all is heard', async () => sent.every((id) => heard.some(({ txId }) => txId === id)), 20_000)
   end()
   const ids = heard.map(({ txId }) => txId)
   assert.is(new Set(ids).size, ids.length, 'none twice')
