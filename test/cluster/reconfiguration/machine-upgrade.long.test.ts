@@ -50,8 +50,8 @@ const FROM_SNAPSHOT =
   'export const migrateSnapshot = (bytes) => JSON.parse(Buffer.from(bytes)).map(([key, v3]) => [key, { v3 }])'
 
 /**
- * Upgrades a cluster of five signers and a peer twice under load, the first time while a signer is
- * down, and adds a peer. `initial` is each count before the load.
+ * Upgrades a cluster of five signers twice under load, the first time while a signer is down, and
+ * then gives it two peers. `initial` is each count before the load.
  */
 async function upgradeTwice(cluster: CounterCluster, files: readonly [string, string], initial: number): Promise<void> {
   const { clusterId } = await cluster.client.manifest()
@@ -121,7 +121,9 @@ if (existsSync(STORED))
     withCounters('own', async (cluster) => {
       mkdirSync(join(bench.home, 'clusters'), { recursive: true, mode: 0o700 })
       execFileSync('tar', ['xzf', STORED, '--no-same-owner', '-C', join(bench.home, 'clusters')])
-      await cluster.musig('cluster', 'up', '--peers', '1')
+      // This cluster prunes every five batches, so it could leave a peer behind that restarts at an
+      // epoch change. Both of its peers are added after the upgrades.
+      await cluster.musig('cluster', 'up')
       // Four signers cannot spare one.
       await cluster.musig('cluster', 'admit')
       await upgradeTwice(cluster, [bench.file('whole-2.mjs', WHOLE_STATE_2), keyed(3, FROM_SNAPSHOT)], 4)
