@@ -10,7 +10,9 @@ import { BATCHES_PER_STEP, PRUNING_POLL_MS, type PrunableSigner, type Pruned } f
 
 export interface RetentionPruningOptions<Machine> {
   node: Pick<PrunableSigner, 'journal' | 'hasLostRecords' | 'isVerifyingLog'>
-  /** Takes a snapshot of the state machine. Returns undefined if none may be taken of this state. */
+  /**
+   * Takes a snapshot of the state machine. Returns undefined if none may be taken of this state.
+   */
   captureMachine: () => Machine | undefined
   /** Called with a snapshot of the state machine that will never be used. */
   releaseMachine: (machine: Machine) => void

@@ -59,7 +59,8 @@ export function changeLocalStateMachine(
       options.progress(`Waiting for the signers to execute it`)
       const fatal = await awaitMachineStep(local.access, local.manifest, options)
       if (fatal.length === 0) return { ...change, epoch, txId }
-      // The old version may fail on further transactions that were ordered before the cluster halted.
+      // The old version may fail on further transactions that were ordered before the cluster
+      // halted.
       const isFileAtFault = fatal.some((one) => one.txId === txId || change.repaired.includes(one.txId))
       if (step.type === 'upgrade' || isFileAtFault || count === MAX_REPAIRS)
         throw haltedAgain(fatal, `musig machine repair FILE${clusterFlagSuffix(cluster)}`)

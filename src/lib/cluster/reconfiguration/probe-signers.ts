@@ -47,7 +47,8 @@ export interface Report {
   hasPruned?: boolean
   /**
    * The digests of the signer's state machine files, the number of upgrades and repairs that it
-   * has yet to execute, and the reason for each fatal transaction. Undefined if the signer rejected the token.
+   * has yet to execute, and the reason for each fatal transaction. Undefined if the signer rejected
+   * the token.
    */
   machine?: { files: readonly string[]; pendingSteps: number; fatal: ReadonlyMap<Id, string> }
   /** The connected peers that lack the survey's capability. */

@@ -1,6 +1,7 @@
 /**
  * Runs fatal transactions on a fixed state machine, with a copy of a halted node's state. That
- * state precedes the first fatal transaction's batch, so the receipts may differ from the real ones.
+ * state precedes the first fatal transaction's batch, so the receipts may differ from the real
+ * ones.
  */
 import { invariant } from '../../base/errors.js'
 import { type ApplyResult, CallGroupBuilder } from '../../node/execution/keyed/call-group.js'
@@ -15,7 +16,9 @@ import type { WholeStateCalls } from '../../node/execution/threads/whole-state-c
 import type { StoredEntry, StoredValue } from '../../state-machines/keyed-state-machine.js'
 import type { Receipt } from '../../state-machines/state-machine.js'
 
-/** Returns a receipt for each task. Throws `MACHINE_FAILED` if a task is fatal for this code too. */
+/**
+ * Returns a receipt for each task. Throws `MACHINE_FAILED` if a task is fatal for this code too.
+ */
 export function rehearseTransactions(
   code: MachineCode,
   state: StateContent,

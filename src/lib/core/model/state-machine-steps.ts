@@ -23,7 +23,9 @@ export type RepairStep = { type: 'repair' } & Decoded<typeof repairCodec>
 /** A step that sets the field `machine` of the manifest. */
 export type MachineStep = UpgradeStep | RepairStep
 
-/** The names that a step may set: a keyed file, or a whole-state file with version 3 of the rules. */
+/**
+ * The names that a step may set: a keyed file, or a whole-state file with version 3 of the rules.
+ */
 const NAME_IN_STEP = /^sha256:[0-9a-f]{64}\/(keyed|3)$/
 
 /** The versions of the built-in state machines that are keyed. */

@@ -85,7 +85,9 @@ export class ExecutionQueue {
     this.#host = host
   }
 
-  /** Adds the next batch of the node's order. `isReplay` means that it comes from stored records. */
+  /**
+   * Adds the next batch of the node's order. `isReplay` means that it comes from stored records.
+   */
   add(executed: ExecutedBatch, isReplay = false): void {
     if (this.#isStopped) return
     const { batch } = executed

@@ -83,8 +83,9 @@ export function listMachineFiles(store: string): InstalledFile[] {
 
 /**
  * Installs the files with which a node is started, and returns the file of its genesis manifest's
- * state machine `name`. A whole-state machine runs from the given file, because earlier releases let
- * a program rely on its location. Throws `BAD_INPUT` if that file is missing, and the errors of `installMachineFile`.
+ * state machine `name`. A whole-state machine runs from the given file, because earlier releases
+ * let a program rely on its location. Throws `BAD_INPUT` if that file is missing, and the errors of
+ * `installMachineFile`.
  */
 export async function installStartupFiles(
   store: string,

@@ -108,9 +108,9 @@ export interface RepairableRuntime<Code> extends MachineRuntime {
   /** Returns the fatal tasks and the tasks that `hold` has stopped, but not their dependents. */
   held(): Id[]
   /**
-   * Replaces the code of an idle runtime and keeps its state. The tasks with these ids are no longer
-   * held, and run on the new code together with their dependents. Other held tasks stay held. If
-   * the code does not load or cannot restore the state, this rejects and changes nothing.
+   * Replaces the code of an idle runtime and keeps its state. The tasks with these ids are no
+   * longer held, and run on the new code together with their dependents. Other held tasks stay
+   * held. If the code does not load or cannot restore the state, this rejects and changes nothing.
    */
   resume(code: Code, txIds: Iterable<Id>): Promise<void>
 }

@@ -50,7 +50,9 @@ export interface DatabaseOptions {
 
 /** The records as they were at one moment. */
 export interface DatabaseView {
-  /** Yields, in order, at most `limit` records whose keys start with `prefix` and follow `after`. */
+  /**
+   * Yields, in order, at most `limit` records whose keys start with `prefix` and follow `after`.
+   */
   records(prefix: string, after: string, limit: number): AsyncIterable<readonly KeyedRecord[]>
   close(): Promise<void>
 }

@@ -44,8 +44,9 @@ const HEADS_PER_TRANSACTION = 20
 /** Writing this many checkpoint bytes costs about as much as replaying one transaction. */
 const BYTES_PER_TRANSACTION = 30
 /**
- * A checkpoint folds every changed key into the digest of a keyed state machine. A busy signer waits
- * for this many more transactions per key, so that repeated writes to a key are folded only once.
+ * A checkpoint folds every changed key into the digest of a keyed state machine. A busy signer
+ * waits for this many more transactions per key, so that repeated writes to a key are folded only
+ * once.
  */
 const WORK_PER_UNFOLDED_KEY = 2
 /** A chunk of the record index ends after this many batches or dependency keys. */

@@ -1,6 +1,6 @@
 /**
- * Connects checkpoints and the value store. The checkpoint of a keyed state machine holds no values,
- * but a point in the value store's log. At startup, the value store is moved to that point.
+ * Connects checkpoints and the value store. The checkpoint of a keyed state machine holds no
+ * values, but a point in the value store's log. At startup, the value store is moved to that point.
  */
 import { existsSync } from 'node:fs'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
@@ -70,8 +70,8 @@ export class LazyValueStore {
   }
 
   /**
-   * Moves the store to the state of the checkpoint from which the node starts, if any. Returns false
-   * if the checkpoint refers to a point that the store does not have. Throws `STORE_FAILED`.
+   * Moves the store to the state of the checkpoint from which the node starts, if any. Returns
+   * false if the checkpoint refers to a point that the store does not have. Throws `STORE_FAILED`.
    */
   async restore(machine: MachineState | undefined): Promise<boolean> {
     if (machine?.kind === 'value-store') {

@@ -148,7 +148,9 @@ export class LevelValueStore implements DurableValueStore {
       )
   }
 
-  /** Accounts for the undo records of a batch, and drops the oldest segment if there are too many. */
+  /**
+   * Accounts for the undo records of a batch, and drops the oldest segment if there are too many.
+   */
   #limitUndo(number: number, length: number): void {
     const undoSegments = [...this.#head.undoSegments]
     const hasRoom = (undoSegments.at(-1)?.length ?? this.undoLength) < this.undoLength / UNDO_SEGMENTS

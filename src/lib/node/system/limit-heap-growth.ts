@@ -1,4 +1,6 @@
-/** Makes the garbage collector of this process use less memory, at the cost of running more often. */
+/**
+ * Makes the garbage collector of this process use less memory, at the cost of running more often.
+ */
 import { setFlagsFromString } from 'node:v8'
 
 let isLimited = false

@@ -34,7 +34,9 @@ export class PendingSteps {
     return this.#running
   }
 
-  /** Adds the next ordered reconfiguration, if it is an upgrade or a repair, and returns it then. */
+  /**
+   * Adds the next ordered reconfiguration, if it is an upgrade or a repair, and returns it then.
+   */
   add(task: Task, number: number): PendingStep | undefined {
     const { step } = decodeReconfiguration(task.transaction)
     if (!isMachineStep(step)) return undefined

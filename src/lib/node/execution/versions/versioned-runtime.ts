@@ -32,7 +32,9 @@ export const FILE_POLL_MS = 1000
 
 export class VersionedRuntime implements MachineRuntime {
   readonly #steps = new PendingSteps()
-  /** The batches that the running version has not started yet, each with the end of its deferral. */
+  /**
+   * The batches that the running version has not started yet, each with the end of its deferral.
+   */
   readonly #waiting: { batch: BatchTasks; release: () => void }[] = []
   /** The listed tasks that were held without being run. */
   readonly #held = new Map<Id, { batch: BatchTasks; task: Task }>()
