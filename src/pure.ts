@@ -102,7 +102,7 @@ export {
   putPayload,
   updatePayload,
 } from './lib/state-machines/json-document-store.js'
-export type { KeyedState, KeyedStateMachine, KeyRange } from './lib/state-machines/keyed-state-machine.js'
+export type { KeyedState, KeyedStateMachine, KeyRange, StoredEntry } from './lib/state-machines/keyed-state-machine.js'
 export { accountKey, Ledger, openPayload, transferPayload } from './lib/state-machines/ledger.js'
 export type { Draft } from './lib/state-machines/parse-operation-payloads.js'
 export type { Position, Receipt, StateMachine } from './lib/state-machines/state-machine.js'

@@ -51,7 +51,7 @@ export function reconfigurationRun(seed: number): { scenario: Scenario; rules: P
   } else if (extra < 0.25 && mayPrune && !mayHalt)
     Object.assign(scenario, { snapshotEvery: 1 + random.upTo(1), txs: 12, windowMs: 25_000 })
   else if (extra > 0.95 && mayPrune && !mayHalt) {
-    // A renewal needs a quorum of signers with correct clocks (protocol/retention.md, *Liveness*).
+    // A renewal needs a quorum of signers with correct clocks (protocol/retention.md).
     const jumps = Math.min(scenario.jumps, Math.max(0, bounds.crashes - scenario.crashes - scenario.liars))
     Object.assign(scenario, { retentionSeconds: 3, windowMs: 5000, jumps })
   }

@@ -225,6 +225,7 @@ const SECTIONS: readonly Section[] = [
       'ExportedState',
       'ExportHeader',
       'StateContent',
+      'StoredEntry',
     ],
   },
 ]

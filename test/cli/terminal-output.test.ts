@@ -7,10 +7,14 @@ import * as assert from 'uvu/assert'
 
 const root = fileURLToPath(new URL('../../src', import.meta.url))
 /**
- * The files that may write directly: the output module, and the exit path of a process that runs no
- * command.
+ * The files that may write directly: the output module, the thread that shows what a user's module
+ * prints when there is no log, and the exit path of a process that runs no command.
  */
-const DOORS = [join('lib/cli/terminal-output.ts'), join('lib', 'node', 'process', 'process-entry-point.ts')]
+const DOORS = [
+  join('lib/cli/terminal-output.ts'),
+  join('lib/node/execution/threads/machine-thread.ts'),
+  join('lib', 'node', 'process', 'process-entry-point.ts'),
+]
 const WRITES = /process\.std(out|err)\.write|console\.|super\.(log|warn)|\bux\./
 
 test('nothing else in src/ writes to stdout or stderr', () => {

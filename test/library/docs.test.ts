@@ -31,7 +31,9 @@ test('every value that is exported is on the page as a function, class or consta
 const LANGUAGE = new Set([
   'Uint8Array',
   'Promise',
+  'AbortSignal',
   'Iterable',
+  'AsyncIterable',
   'Record',
   'Readonly',
   'ReadonlyMap',

@@ -189,7 +189,7 @@ export class MachineThread<Calls> {
       case 'output':
         this.#lastOutput = report.line
         if (log) log.info({ machine: report.line }, 'output from the state machine')
-        else if (this.code.kind === 'module') process.stderr.write(`${report.line}\n`)
+        else if (this.code.kind === 'module') process.stderr.write(`${report.line.replace(/\p{Cc}/gu, ' ')}\n`)
     }
   }
 
