@@ -3,8 +3,9 @@
  * loads a machine from its file as a signer does.
  */
 import { startBlockingKeyedMachine } from './lib/node/execution/keyed/blocking-keyed-machine.js'
+import type { LoadedMachine } from './lib/node/execution/loaded-machine.js'
 import { machineFileName, readMachineCode } from './lib/node/execution/machine-code.js'
-import { type LoadedMachine, loadMachine, newMachineName } from './lib/node/execution/state-machine-loader.js'
+import { loadMachine, newMachineName } from './lib/node/execution/state-machine-loader.js'
 import { isKeyedMachine } from './lib/state-machines/state-machine-versions.js'
 
 export {

@@ -1,5 +1,5 @@
 /** `musig machine repair`: resumes a halted local cluster with a fixed state machine. */
-import { ChangeMachineCommand } from '../../lib/cli/upgrade-and-repair-commands.js'
+import { ChangeMachineCommand } from './upgrade.js'
 
 export default class MachineRepair extends ChangeMachineCommand {
   static override summary = 'Resume a local cluster that a fatal transaction has halted, with a fixed state machine.'

@@ -1,5 +1,51 @@
 /** `musig machine upgrade`: replaces the state machine of a running local cluster. */
-import { ChangeMachineCommand } from '../../lib/cli/upgrade-and-repair-commands.js'
+import { Flags } from '@oclif/core'
+import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
+import { fileArg } from '../../lib/cli/path-flags.js'
+import { executionTimeoutFlag, skipRehearsalFlag } from '../../lib/cli/upgrade-and-repair-flags.js'
+import {
+  changeLocalStateMachine,
+  type MachineChange,
+} from '../../lib/cluster/reconfiguration/change-local-state-machine.js'
+import { preparationLines } from '../../lib/cluster/reconfiguration/describe-prepared-step.js'
+
+/** The base of `machine upgrade` and `machine repair`. */
+export abstract class ChangeMachineCommand extends MusigCommand {
+  static override args = {
+    file: fileArg({ description: 'The new state machine’s JavaScript module or executable.', required: true }),
+  }
+  static override flags = {
+    'dry-run': Flags.boolean({ description: 'Stop after the rehearsal, without installing or ordering anything.' }),
+    ...skipRehearsalFlag,
+    force: Flags.boolean({
+      description:
+        'Order the step even if nodes run an earlier release or lack the file, or too few signers can vote. Such nodes stop at the step.',
+    }),
+    ...executionTimeoutFlag,
+    ...clusterFlag,
+  }
+
+  protected async change(type: 'upgrade' | 'repair'): Promise<MachineChange> {
+    const { args, flags } = await this.parse(ChangeMachineCommand)
+    const change = await this.interruptible((signal) =>
+      changeLocalStateMachine(this.home(flags), flags.cluster, {
+        ...{ type, file: args.file, signal, force: flags.force, timeoutMs: flags.timeout },
+        dryRun: flags['dry-run'],
+        skipRehearsal: flags['skip-rehearsal'],
+        warn: (line) => this.warn(line),
+        progress: (line) => (this.jsonEnabled() ? undefined : this.note(line)),
+        onPrepared: (prepared) => {
+          for (const line of preparationLines(prepared)) this.log(line)
+        },
+      }),
+    )
+    const { cluster, machine, epoch } = change
+    this.log(
+      epoch === null ? 'Nothing was ordered (--dry-run).' : `Since epoch ${epoch}, “${cluster}” runs ${machine}.`,
+    )
+    return change
+  }
+}
 
 export default class MachineUpgrade extends ChangeMachineCommand {
   static override summary = 'Upgrade the state machine of a running local cluster, and migrate its state.'

@@ -9,8 +9,9 @@ import { operatorTargetFlags } from '../../lib/cli/flags-for-submitting-reconfig
 import { fileFlag, pathOf } from '../../lib/cli/path-flags.js'
 import { reconfigurationVersionFlag } from '../../lib/cli/reconfiguration-version-flag.js'
 import { retentionFlag } from '../../lib/cli/retention-flag.js'
-import { preparationLines, skipRehearsalFlag } from '../../lib/cli/upgrade-and-repair-commands.js'
+import { skipRehearsalFlag } from '../../lib/cli/upgrade-and-repair-flags.js'
 import { buildProposal, fileNameOf } from '../../lib/cluster/reconfiguration/build-proposal.js'
+import { preparationLines } from '../../lib/cluster/reconfiguration/describe-prepared-step.js'
 import {
   type MachineRequest,
   type PreparedStep,

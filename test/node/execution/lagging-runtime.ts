@@ -3,8 +3,8 @@
  * executes each task twice: ahead of the commit for the receipt, and again at the commit.
  */
 import { MusigError } from '../../../src/lib/base/errors.js'
+import type { LoadedMachine } from '../../../src/lib/node/execution/loaded-machine.js'
 import type { BatchTasks, MachineRuntime, Task } from '../../../src/lib/node/execution/machine-runtime.js'
-import type { LoadedMachine } from '../../../src/lib/node/execution/state-machine-loader.js'
 import type { StateMachine } from '../../../src/lib/state-machines/state-machine.js'
 
 /** What happens to a task whose turn has come. */

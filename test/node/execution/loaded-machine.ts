@@ -1,6 +1,6 @@
 /** Wraps a state machine as a loaded one, without any guards. */
 
-import type { LoadedMachine } from '../../../src/lib/node/execution/state-machine-loader.js'
+import type { LoadedMachine } from '../../../src/lib/node/execution/loaded-machine.js'
 import { MachineMonitor } from '../../../src/lib/node/execution/state-machine-monitor.js'
 import type { StateMachine } from '../../../src/lib/state-machines/state-machine.js'
 

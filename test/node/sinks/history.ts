@@ -10,7 +10,7 @@ import { type Batch, makeBatch, type Transaction, transactionId } from '../../..
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
 import type { ExecutedBatches, ExecutedLog } from '../../../src/lib/node/execution/executed-transaction-log.js'
 import { Executor } from '../../../src/lib/node/execution/executor.js'
-import type { LoadedMachine } from '../../../src/lib/node/execution/state-machine-loader.js'
+import type { LoadedMachine } from '../../../src/lib/node/execution/loaded-machine.js'
 import { MachineMonitor } from '../../../src/lib/node/execution/state-machine-monitor.js'
 import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
 import { takeBack } from '../signer/rollback-fixture.js'

@@ -19,11 +19,11 @@ import { notifyWaiters, type TrackedTransaction } from './clients-waiting-for-tr
 import { AppliedHeights } from './count-applied-batches-per-key.js'
 import { type ExecutedBatches, ExecutedLog } from './executed-transaction-log.js'
 import { ExecutionQueue, type QUEUE_LIMITS, watermarkAfter } from './execution-queue.js'
+import type { LoadedMachine } from './loaded-machine.js'
 import type { MachineRuntime } from './machine-runtime.js'
 import { PendingTransactions } from './pending-transactions.js'
 import { RestoredHistory } from './restored-execution-history.js'
 import { StartedBatch } from './started-batch.js'
-import type { LoadedMachine } from './state-machine-loader.js'
 import { SynchronousRuntime } from './synchronous-runtime.js'
 import { type Outcome, Outcomes } from './transaction-outcomes.js'
 

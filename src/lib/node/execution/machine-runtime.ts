@@ -7,7 +7,7 @@ import type { Id } from '../../base/bytes.js'
 import type { Transaction } from '../../core/model/transaction.js'
 import type { KeyRange } from '../../state-machines/keyed-state-machine.js'
 import type { Position, Receipt } from '../../state-machines/state-machine.js'
-import type { LoadedMachine } from './state-machine-loader.js'
+import type { LoadedMachine } from './loaded-machine.js'
 
 /** What `MachineRuntime.digest` returns while the digest of the committed state is not known. */
 export const UNKNOWN_DIGEST = new Uint8Array()

@@ -3,8 +3,8 @@
  * returns, so the queue commits each batch at once and the state is always the committed state.
  */
 import { performance } from 'node:perf_hooks'
+import type { LoadedMachine } from './loaded-machine.js'
 import type { BatchTasks, MachineRuntime } from './machine-runtime.js'
-import type { LoadedMachine } from './state-machine-loader.js'
 
 export class SynchronousRuntime implements MachineRuntime {
   constructor(readonly machine: LoadedMachine) {}

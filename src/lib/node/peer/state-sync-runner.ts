@@ -21,7 +21,7 @@ import type { VerificationMachine } from '../../learner/state-machine-for-verify
 import { StateSync, type StateSyncOptions } from '../../learner/state-sync.js'
 import { compactMemory } from '../../memory/create-memory-efficient-journal-tables.js'
 import { Executor } from '../execution/executor.js'
-import type { LoadedMachine } from '../execution/state-machine-loader.js'
+import type { LoadedMachine } from '../execution/loaded-machine.js'
 import { captureMachineState, summarizeBatch } from '../store/build-and-restore-checkpoints.js'
 import type { StateSyncBase } from '../store/leveldb-record-store.js'
 

@@ -1,7 +1,7 @@
 /** Presents the committed state of a keyed state machine to the parts of a node that need it. */
 import { MusigError } from '../../../base/errors.js'
 import type { KeyedApplication } from '../../../state-machines/keyed-application.js'
-import type { LoadedMachine } from '../state-machine-loader.js'
+import type { LoadedMachine } from '../loaded-machine.js'
 import type { MachineMonitor } from '../state-machine-monitor.js'
 import type { DurableValueStore } from '../value-store.js'
 

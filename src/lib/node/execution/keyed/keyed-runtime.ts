@@ -1,8 +1,8 @@
 /** What the runtimes of built-in keyed state machines and of users' keyed files have in common. */
 import type { Transaction } from '../../../core/model/transaction.js'
 import type { QueryReads } from '../../../state-machines/keyed-application.js'
+import type { LoadedMachine } from '../loaded-machine.js'
 import type { BatchTasks, MachineRuntime } from '../machine-runtime.js'
-import type { LoadedMachine } from '../state-machine-loader.js'
 import type { DurableValueStore } from '../value-store.js'
 import { UncommittedState } from './uncommitted-state.js'
 
