@@ -65,8 +65,9 @@ test('root installs a file for the owner of the store', async () => {
 
 test('a node starts with its first state machine, from the given files or from its store', async () => {
   const [store, first, second] = [join(root, 'start'), source('f.js', '// f'), source('g.js', '// g')]
-  assert.is(await installStartupFiles(store, first.digest, []), undefined)
+  assert.match(await messageOf(installStartupFiles(store, first.digest, [])), /pass that file with --machine-file/)
   assert.match(await messageOf(installStartupFiles(store, first.digest, [second.file])), /not the state machine of/)
+  assert.is(await installStartupFiles(store, first.digest, []), undefined)
   assert.is(await installStartupFiles(store, first.digest, [second.file, first.file]), first.file)
   assert.is(await installStartupFiles(store, first.digest, [second.file]), await findMachineFile(store, first.digest))
   assert.is(await installStartupFiles(store, 'ledger', [second.file]), undefined)

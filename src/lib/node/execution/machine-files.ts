@@ -81,6 +81,14 @@ export function listMachineFiles(store: string): InstalledFile[] {
   }
 }
 
+/** The error for a node that was started without the file of its manifest's state machine. */
+export function machineFileNotGiven(name: string): MusigError {
+  return new MusigError(
+    'BAD_INPUT',
+    `the manifest names a custom state machine by its file digest, ${name}: pass that file with --machine-file`,
+  )
+}
+
 /**
  * Installs the files with which a node is started, and returns the file of its genesis manifest's
  * state machine `name`. A whole-state machine runs from the given file, because earlier releases
@@ -98,7 +106,9 @@ export async function installStartupFiles(
   const { machine: wanted } = parseMachineName(name)
   const found =
     (isKeyedMachine(name) ? undefined : files[digests.indexOf(wanted)]) ?? (await findMachineFile(store, name))
-  if (found !== undefined || files.length === 0) return found
+  // A node that has a later version may start from a checkpoint that does not need the first one.
+  if (found !== undefined || (files.length === 0 && listMachineFiles(store).length > 0)) return found
+  if (files.length === 0) throw machineFileNotGiven(name)
   throw new MusigError(
     'BAD_INPUT',
     `${files[0]} is not the state machine of the manifest: its digest is ${digests[0]}, not ${wanted}; a node needs the file of every version, so pass the first one with --machine-file as well`,

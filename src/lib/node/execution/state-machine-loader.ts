@@ -15,6 +15,7 @@ import {
 import { BlockingMachine, type LoadOptions } from './blocking-state-machine.js'
 import { startBlockingKeyedMachine } from './keyed/blocking-keyed-machine.js'
 import { type MachineCode, machineFileName, readMachineCode } from './machine-code.js'
+import { machineFileNotGiven } from './machine-files.js'
 import { MachineMonitor } from './state-machine-monitor.js'
 import type { DescribeCalls } from './threads/describe-calls.js'
 import { MachineThread } from './threads/machine-thread.js'
@@ -83,10 +84,7 @@ export async function machineCodeOf(name: string, file: string | undefined): Pro
   const { machine } = parseMachineName(name)
   if (file === undefined) {
     if (!isMachineFile(name)) return undefined
-    throw new MusigError(
-      'BAD_INPUT',
-      `the manifest names a custom state machine by its file digest, ${name}: pass that file with --machine-file`,
-    )
+    throw machineFileNotGiven(name)
   }
   if (MACHINE_NAMES.includes(machine))
     throw new MusigError(
