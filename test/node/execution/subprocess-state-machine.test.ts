@@ -11,6 +11,7 @@ import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { MusigError } from '../../../src/lib/base/errors.js'
+import type { LoadedMachine } from '../../../src/lib/node/execution/loaded-machine.js'
 import type * as MachineFile from '../../../src/lib/node/execution/state-machine-loader.js'
 import { MACHINE_LIMITS, type MachineLimits } from '../../../src/lib/node/execution/threads/thread-protocol.js'
 import { positionOf, transactionOf } from '../../../src/lib/state-machines/compliance-test-harness.js'
@@ -30,8 +31,7 @@ const folder = mkdtempSync(join(tmpdir(), 'musig-program-'))
 test.after(() => rmSync(folder, { recursive: true, force: true }))
 
 const give = (text: string) => transactionOf({ deps: ['a'], payload: text })
-const apply = (machine: MachineFile.LoadedMachine, text: string): Receipt =>
-  machine.apply(give(text), positionOf(give(text)))
+const apply = (machine: LoadedMachine, text: string): Receipt => machine.apply(give(text), positionOf(give(text)))
 
 /** The processes whose command line holds this text. */
 function running(text: string): string[] {
@@ -76,7 +76,7 @@ function failureOf(work: () => unknown): MusigError {
 }
 
 /** Returns the error of a call that failed without ending the state machine. */
-function errorOf(machine: MachineFile.LoadedMachine, call: () => unknown): string {
+function errorOf(machine: LoadedMachine, call: () => unknown): string {
   const count = () => Object.values(machine.watch.report().failures).reduce((sum, failures) => sum + failures, 0)
   const before = count()
   call()
