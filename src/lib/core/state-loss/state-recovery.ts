@@ -105,12 +105,12 @@ export class StateRecovery {
   }
 
   /**
-   * Tells a signer that verifies its log not to wait for this node (RESTART-15). A node that has
-   * not reached its first epoch sends no other RECALL, and may need that signer's snapshot.
+   * Tells a signer that verifies its log not to wait for this node (RESTART-15). A node that is
+   * between epochs sends no other RECALL, and may need that signer to reach the next one.
    */
-  announceLossWhileJoining(signer: number): void {
-    const { isRecoveringState, isInSignerSet, manifest } = this.ctx
-    if (isRecoveringState && !isInSignerSet)
+  announceLossBetweenEpochs(signer: number): void {
+    const { isRecoveringState, isInSignerSet, manifest, journal } = this.ctx
+    if (isRecoveringState && (!isInSignerSet || journal.closingReconfiguration !== undefined))
       this.ctx.send(signer, { type: 'recall', epoch: manifest.epoch, question: 0, from: 0, about: [] })
   }
 
