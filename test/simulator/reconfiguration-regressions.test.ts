@@ -38,6 +38,7 @@ const SEEDS_OF_THE_SWEEP: [cause: string, seed: number][] = [
   ['the write-ahead checker had the wrong epoch for a signer that began from a snapshot', 1753],
   ['signers that verified their logs waited for a new signer, which waited for their snapshot', 2027],
   ['they also waited for a signer with lost records that was ending its epoch under version 1', 8512],
+  ['signers that verified their logs did not report the fence that would have brought a new signer in', 9801],
 ]
 
 for (const [cause, seed] of SEEDS_OF_THE_SWEEP)

@@ -67,12 +67,13 @@ export class EpochTransition {
   /**
    * If this signer has executed the reconfiguration, reports that to the given signer. A signer
    * that lost its records sends this report too, because it needs the responses in order to move to
-   * the next epoch.
+   * the next epoch. A signer that verifies its log reports only a fence, whose closing certificate
+   * shows that it is final (RESTART-2).
    */
   announceTo(signer: number): void {
-    const { isVerifyingLog, isInSignerSet } = this.ctx
+    const { isVerifyingLog, isInSignerSet, journal } = this.ctx
     const end = this.#executedReconfiguration()
-    if (end && this.ctx.isGuarded && isInSignerSet && !isVerifyingLog)
+    if (end && this.ctx.isGuarded && isInSignerSet && (!isVerifyingLog || journal.get(end.batchId)?.closing))
       this.ctx.send(signer, { type: 'finals', items: [end] })
   }
 
