@@ -88,14 +88,16 @@ export function addedSignerOf(step: ReconfigurationStep): SignerEntry | undefine
   return step.type === 'admit' || step.type === 'replace' ? step.signer : undefined
 }
 
+/** The encoding of the aggregated approvals of a quorum of the outgoing signer set. */
+export const approvalsCodec = object({ signers: bitmapCodec, signature: blsSignatureCodec })
+
 /** The encoding of the payload of a reconfiguration transaction. */
 export const reconfigurationCodec = object({
   /** The epoch that the reconfiguration starts, and the digest of that epoch's manifest. */
   epoch: uint(2 ** 32),
   manifest: id,
   step: stepCodec,
-  /** The aggregated approvals of a quorum of the outgoing signer set. */
-  approvals: object({ signers: bitmapCodec, signature: blsSignatureCodec }),
+  approvals: approvalsCodec,
 })
 
 /** The decoded payload of a reconfiguration transaction. */
@@ -247,7 +249,7 @@ export function validateReconfiguration(
   if (!isReconfiguration(transaction.deps)) return undefined
   try {
     const reconfiguration = decodeReconfiguration(transaction)
-    const { step, approvals } = reconfiguration
+    const { step } = reconfiguration
     if (reconfiguration.epoch !== manifest.epoch + 1)
       return `the reconfiguration leads to epoch ${reconfiguration.epoch}, but the current epoch is ${manifest.epoch}`
     const version = isFence(transaction.deps) ? 2 : 1
@@ -259,15 +261,29 @@ export function validateReconfiguration(
     const next = manifestAfter(manifest, step)
     if (reconfiguration.manifest !== next.manifestId)
       return 'the reconfiguration names a manifest that does not result from its step'
-    if (!isBitmap(approvals.signers, manifest.n)) return 'approvals of unknown signers'
-    const count = countBits(approvals.signers)
-    if (count < manifest.quorum) return `${count} signers approve, ${manifest.quorum} are needed`
-    const entries = [{ message: approvalDigest(manifest, next, step, version), signers: approvals.signers }]
-    const problem = validateSignatures(crypto, manifest, { entries, signature: approvals.signature })
-    return problem === undefined ? undefined : `approvals with ${problem}`
+    return validateApprovals(crypto, manifest, next, reconfiguration, version)
   } catch (error) {
     return error instanceof Error ? error.message : String(error)
   }
+}
+
+/**
+ * Returns the reason why a quorum of `manifest` has not approved the step that leads to `next`, or
+ * undefined if it has.
+ */
+export function validateApprovals(
+  crypto: Crypto,
+  manifest: Manifest,
+  next: Manifest,
+  { step, approvals }: Pick<Reconfiguration, 'step' | 'approvals'>,
+  version: ReconfigurationVersion,
+): string | undefined {
+  if (!isBitmap(approvals.signers, manifest.n)) return 'approvals of unknown signers'
+  const count = countBits(approvals.signers)
+  if (count < manifest.quorum) return `${count} signers approve, ${manifest.quorum} are needed`
+  const entries = [{ message: approvalDigest(manifest, next, step, version), signers: approvals.signers }]
+  const problem = validateSignatures(crypto, manifest, { entries, signature: approvals.signature })
+  return problem === undefined ? undefined : `approvals with ${problem}`
 }
 
 /**

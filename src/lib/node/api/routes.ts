@@ -18,6 +18,7 @@ import {
   showStatus,
   showTransaction,
 } from './route-handlers.js'
+import { listReconfigurations } from './serve-chain-of-reconfigurations.js'
 import { descriptionResponse, groupResponse, timelineResponse } from './serve-data-for-batch-diagrams.js'
 
 /** A route of the API. */
@@ -144,6 +145,12 @@ export const ROUTES: readonly Route[] = [
     summary: 'Get the manifest of the current epoch.',
     handler: json(({ node }) => manifestToJson(node.state.manifest)),
     needsCurrentState: true,
+  },
+  {
+    method: 'GET',
+    path: '/api/reconfigurations',
+    summary: 'Get the chain of reconfigurations that leads from one epoch to a later one.',
+    handler: json(({ node, url }) => listReconfigurations(node.state.journal.epochs, url)),
   },
   {
     method: 'POST',

@@ -1,0 +1,20 @@
+/** Serves `GET /api/reconfigurations` (protocol/epochs.md, *The chain for clients*). */
+import { MusigError } from '../../base/errors.js'
+import type { Epochs } from '../../core/journal/epochs.js'
+import { chainBetween } from '../../core/model/reconfiguration-chain.js'
+import { wholeNumber } from './url-parameters.js'
+
+/** The response to `GET /api/reconfigurations`. */
+export interface ReconfigurationsResponse {
+  /** The epoch to which the chain leads. */
+  epoch: number
+  reconfigurations: unknown[]
+}
+
+/** Returns the chain between the epochs that the parameters `after` and `until` name. */
+export function listReconfigurations(epochs: Epochs, url: URL): ReconfigurationsResponse {
+  const after = wholeNumber(url, 'after', 0, Number.POSITIVE_INFINITY)
+  const until = wholeNumber(url, 'until', Math.max(after, epochs.manifest.epoch), Number.POSITIVE_INFINITY)
+  if (until < after) throw new MusigError('BAD_INPUT', `until=${until} is before after=${after}; swap the two epochs`)
+  return { epoch: until, reconfigurations: chainBetween(epochs, after, until) }
+}
