@@ -21,17 +21,17 @@ export interface TransactionRequest {
   transaction: Transaction
 }
 
-/** An input to a signer. `now` is the time in milliseconds on a monotonic clock. */
+/**
+ * An input to a signer. `now` is the time in milliseconds on a monotonic clock. `time` is the wall
+ * clock in Unix seconds, and may have a fraction. For an event without `time`, the signer adds the
+ * monotonic time that has passed to the last reading.
+ */
 export type Event =
-  /**
-   * Always the first event, sent after the records are restored. `time` is the wall clock in Unix
-   * seconds, used to timestamp batches of requeued transactions.
-   */
+  /** Always the first event, sent after the records are restored. */
   | { type: 'start'; now: number; time?: number }
   /**
-   * Submits transactions from clients. Each gets a `reply` effect with its request id. `time` is
-   * the wall clock in Unix seconds. `limitMs` is how long the clients wait; a transaction that
-   * would execute later gets the reply `busy`.
+   * Submits transactions from clients. Each gets a `reply` effect with its request id. `limitMs`
+   * is how long the clients wait; a transaction that would execute later gets the reply `busy`.
    */
   | { type: 'submit'; now: number; requests: readonly TransactionRequest[]; time: number; limitMs?: number | undefined }
   /**
@@ -39,7 +39,7 @@ export type Event =
    * listed in a `withdrawn` effect.
    */
   | { type: 'withdraw'; now: number; txIds: readonly Id[] }
-  | { type: 'message'; now: number; from: number; message: Message }
+  | { type: 'message'; now: number; from: number; message: Message; time?: number }
   /**
    * Requests a read barrier for a linearizable read of these keys, or of all keys if `keys` is
    * null. When the read may proceed, the signer emits the effect named `level` with the same
@@ -59,10 +59,7 @@ export type Event =
   /** The results of the `sign` and `verify` effects. */
   | { type: 'signed'; now: number; task: number; signature: Uint8Array }
   | { type: 'verified'; now: number; task: number; holds: boolean }
-  /**
-   * Runs the timers that are due. Must be sent at `wakeAt`, and is harmless at any other time.
-   * `time` is the wall clock in Unix seconds, so that an idle signer notices when it is corrected.
-   */
+  /** Runs the timers that are due. Must be sent at `wakeAt`, and is harmless at any other time. */
   | { type: 'tick'; now: number; time?: number }
 
 /**
@@ -139,6 +136,13 @@ export type Effect =
   | { type: 'suspect'; signer: number; kind: SuspicionKind; reason: string; batchId: Id | null }
 
 /**
+ * Why a transaction of an executed batch is not applied. Only `expired` gives the transaction an
+ * outcome. `untimely` applies to all transactions of a batch whose timestamp the signers did not
+ * confirm (protocol/time.md); they are not recorded as executed, and are proposed again.
+ */
+export type SkipReason = 'duplicate' | 'expired' | 'untimely'
+
+/**
  * A batch that has been executed, together with its certificate and its position in the log of each
  * of its dependency keys.
  */
@@ -148,8 +152,13 @@ export interface ExecutedBatch {
   heights: ReadonlyMap<string, number>
   certificate: Certificate
   value: Value
-  /** The transactions that are not applied because they are duplicates or expired, by index. */
-  skipped: ReadonlyMap<number, 'duplicate' | 'expired'>
+  /** The transactions that are not applied, by index. */
+  skipped: ReadonlyMap<number, SkipReason>
+  /**
+   * The execution time in Unix milliseconds (protocol/time.md), which is the same at all nodes and
+   * never decreases on a key. Absent if the manifest has no `timeBoundMs`.
+   */
+  timeMs?: number | undefined
   /**
    * Set if the key logs restart after this batch, a reconfiguration: the new height of all keys.
    */

@@ -15,6 +15,8 @@ import type { DurableRecord, ExecutingRecord, NonExecutingRecord } from './model
 import { ALL_RULES, type Rules } from './rules-that-tests-can-disable.js'
 import { Timers } from './timers.js'
 
+const MAX_TIME_MS = 1000 * 2 ** 40
+
 export interface NodeContextOptions {
   manifest: Manifest
   crypto: Crypto
@@ -39,11 +41,31 @@ export class NodeContext {
    */
   timeoutFactor = 1
   #effects: Effect[] = []
+  /** The wall clock in Unix milliseconds at its last reading, and the monotonic time of that. */
+  #clock = { timeMs: 0, at: 0 }
 
   constructor({ manifest, crypto, journal, memory, rules }: NodeContextOptions) {
     this.crypto = crypto
     this.rules = { ...ALL_RULES, ...rules }
     this.journal = journal ?? new Journal(manifest, { rules: this.rules, memory })
+  }
+
+  /** Notes a reading of the wall clock, in Unix seconds. */
+  setClock(time: number): void {
+    this.#clock = { timeMs: Math.round(time * 1000), at: this.now }
+  }
+
+  /**
+   * The wall clock in whole Unix milliseconds: the last reading, plus the time that has passed
+   * since. It stays in the range that a batch can encode, however wrong the clock is.
+   */
+  get timeMs(): number {
+    return Math.min(Math.max(0, this.#clock.timeMs + Math.floor(this.now - this.#clock.at)), MAX_TIME_MS)
+  }
+
+  /** The wall clock in whole Unix seconds. */
+  get time(): number {
+    return Math.floor(this.timeMs / 1000)
   }
 
   /** The manifest of the current epoch. */

@@ -161,7 +161,7 @@ export class Signer implements Steppable {
   step(event: Event): Effect[] {
     if (this.#isStopped) return []
     this.#ctx.now = Math.max(this.#ctx.now, event.now)
-    if (event.type === 'tick' && event.time !== undefined) this.components.proposer.setClock(event.time)
+    if ((event.type === 'tick' || event.type === 'message') && event.time !== undefined) this.#ctx.setClock(event.time)
     this.#ctx.timers.run(this.#ctx.now)
     this.#handleEvent(event)
     const { self } = this.#ctx
@@ -181,10 +181,11 @@ export class Signer implements Steppable {
     const { proposer, readBarrier, peerService } = this.components
     switch (event.type) {
       case 'start':
-        proposer.setClock(event.time ?? 0)
+        this.#ctx.setClock(event.time ?? 0)
         return this.#start()
       case 'submit':
-        proposer.submit(event.requests, event.time, event.limitMs)
+        this.#ctx.setClock(event.time)
+        proposer.submit(event.requests, event.limitMs)
         return this.components.renewal.hurry()
       case 'withdraw':
         return proposer.withdraw(event.txIds)

@@ -77,7 +77,7 @@ export interface DriverOptions {
   observers?: readonly DriverObserver[]
   /** A monotonic clock, in milliseconds. */
   now?: () => number
-  /** The wall clock in seconds since 1970, used for batch timestamps. */
+  /** The wall clock in Unix seconds, with a fraction. It stamps and checks batches and expiries. */
   time?: () => number
 }
 
@@ -131,7 +131,7 @@ export class Driver {
   constructor(options: DriverOptions) {
     this.#options = options
     this.#now = options.now ?? (() => performance.now())
-    this.#time = options.time ?? (() => Math.floor(Date.now() / 1000))
+    this.#time = options.time ?? (() => Date.now() / 1000)
     this.#messages = messageCodec(options.clusterId)
     this.#records = recordCodec(options.clusterId)
     this.#observers = options.observers ?? []
@@ -231,7 +231,7 @@ export class Driver {
       return
     }
     if (isPeer && isSnapshotRequest(message)) this.#options.onSnapshotRequest?.(from, message)
-    else this.#step({ type: 'message', now: this.#now(), from, message })
+    else this.#step({ type: 'message', now: this.#now(), from, message, time: this.#time() })
   }
 
   /**

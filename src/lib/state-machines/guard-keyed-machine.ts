@@ -11,7 +11,7 @@ import { IsolatedState } from './isolated-keyed-state.js'
 import { type EntryReader, failedResult, type KeyedApplication, type QueryReads } from './keyed-application.js'
 import type { KeyedResult, KeyedStateMachine, KeyRange, StoredEntry, StoredValue } from './keyed-state-machine.js'
 import { jsonCopy, MAX_REASON, readReceipt } from './receipt-validation.js'
-import type { Position } from './state-machine.js'
+import { type Position, withTimeMs } from './state-machine.js'
 import { exceedsBytes, isStorableKey, MAX_VALUE_BYTES, toStoredText, validateStoredEntry } from './stored-values.js'
 import { copyTransaction, requireSynchronous } from './untrusted-calls.js'
 
@@ -71,12 +71,12 @@ function check(machine: KeyedStateMachine, transaction: Transaction, report: Fai
 function apply(
   machine: KeyedStateMachine,
   transaction: Transaction,
-  { batchId, index, heights, txId }: Position,
+  { batchId, index, heights, txId, timeMs }: Position,
   read: (key: string) => StoredValue,
   report: FailureListener,
 ): KeyedResult {
   const state = new IsolatedState(transaction.deps, read)
-  const position = { batchId, index, heights: heightsOf(transaction.deps, heights), txId }
+  const position = withTimeMs({ batchId, index, heights: heightsOf(transaction.deps, heights), txId }, timeMs)
   try {
     const given = machine.apply(copyTransaction(transaction), state.access, position)
     const receipt = readReceipt(requireSynchronous(given))

@@ -15,10 +15,23 @@ export interface Position {
   heights: ReadonlyMap<string, number>
   txId: Id
   /**
-   * The batch's timestamp from its root signer's clock, in Unix seconds, for built-in state
-   * machines. It may go backwards from one batch to the next.
+   * For built-in state machines: `timeMs` in whole seconds. In a cluster without a time bound, it
+   * is the root signer's unchecked timestamp, which may go backwards from one batch to the next.
    */
   time?: number
+  /**
+   * The execution time of the batch in Unix milliseconds. It is the same at all nodes and never
+   * decreases on a key. Absent in a cluster whose manifest has no `timeBoundMs`.
+   */
+  timeMs?: number
+}
+
+/**
+ * Adds `timeMs` to a new position. Without a time the field stays absent, because a state machine
+ * of a cluster without a time bound may copy its position into a receipt.
+ */
+export function withTimeMs<P extends object>(position: P, timeMs: number | undefined): P & { timeMs?: number } {
+  return timeMs === undefined ? position : Object.assign(position, { timeMs })
 }
 
 /**

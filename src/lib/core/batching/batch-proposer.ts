@@ -77,11 +77,6 @@ export class BatchProposer {
   /** The time until which this signer proposes nothing except a reconfiguration. */
   #pausedUntil = Number.NEGATIVE_INFINITY
   /**
-   * The last wall-clock reading: `time` is the reading in Unix seconds, and `at` is the monotonic
-   * time at which it was taken.
-   */
-  #clock = { time: 0, at: 0 }
-  /**
    * Whether a transaction was queued whose expiry only a later epoch allows
    * (protocol/retention.md). This happens when the cluster has been idle, so that its cut-off time
    * is old.
@@ -98,16 +93,6 @@ export class BatchProposer {
     this.#loadShedder = new LoadShedder(ctx, this.#queue)
   }
 
-  /** Sets the wall clock used for batch timestamps, in Unix seconds. */
-  setClock(time: number): void {
-    this.#clock = { time, at: this.ctx.now }
-  }
-
-  /** The wall clock in Unix seconds: the last reading, plus the time that has elapsed since. */
-  get time(): number {
-    return this.#clock.time + Math.floor((this.ctx.now - this.#clock.at) / 1000)
-  }
-
   /** Queues a valid reconfiguration that this signer has built itself. No client waits for it. */
   submitOwn(transaction: Transaction): void {
     this.#enqueue(transactionId(this.ctx.manifest.clusterId, transaction), transaction)
@@ -117,10 +102,9 @@ export class BatchProposer {
   /**
    * Queues transactions from clients. `limitMs` is how long the clients wait for their execution.
    */
-  submit(requests: readonly TransactionRequest[], time: number, limitMs = Number.POSITIVE_INFINITY): void {
-    this.setClock(time)
+  submit(requests: readonly TransactionRequest[], limitMs = Number.POSITIVE_INFINITY): void {
     const { length } = this.#queue.waiting
-    for (const request of requests) this.#submitOne(request, time, limitMs)
+    for (const request of requests) this.#submitOne(request, limitMs)
     if (this.#queue.waiting.length > length) this.#proposeIfDue(false)
   }
 
@@ -132,9 +116,9 @@ export class BatchProposer {
     this.ctx.effect({ type: 'withdrawn', txIds: this.#queue.withdraw(txIds) })
   }
 
-  #submitOne({ requestId, transaction }: TransactionRequest, time: number, limitMs: number): void {
+  #submitOne({ requestId, transaction }: TransactionRequest, limitMs: number): void {
     const txId = transactionId(this.ctx.manifest.clusterId, transaction)
-    const result = this.#checkSubmission(txId, transaction, time, limitMs)
+    const result = this.#checkSubmission(txId, transaction, limitMs)
     this.ctx.effect({ type: 'reply', requestId, txId, ...result })
     if (result.status === 'taken') this.#enqueue(txId, transaction)
   }
@@ -154,8 +138,8 @@ export class BatchProposer {
     return validateRetentionInBatch(manifest, journal.epochs.renewedAt, transaction) === undefined
   }
 
-  #checkSubmission(txId: Id, transaction: Transaction, time: number, limitMs: number): SubmitResult {
-    const { manifest, journal, options, isInSignerSet, hasLostRecords } = this.ctx
+  #checkSubmission(txId: Id, transaction: Transaction, limitMs: number): SubmitResult {
+    const { manifest, journal, options, isInSignerSet, hasLostRecords, time } = this.ctx
     // Check for duplicates first, because an executed reconfiguration would no longer pass
     // validation.
     if (this.#queue.has(txId) || journal.hasExecuted(txId)) return { status: 'known' }
@@ -353,8 +337,7 @@ export class BatchProposer {
   }
 
   #propose(transactions: Transaction[]): void {
-    const { crypto, manifest, journal, self, options, now } = this.ctx
-    const { time } = this
+    const { crypto, manifest, journal, self, options, now, time } = this.ctx
     const body = { epoch: manifest.epoch, initiator: self, sequence: journal.nextSequence(self), time, transactions }
     const batch = makeBatch(crypto.ed25519, manifest.clusterId, options.linkSecretKey, body, { isRead: true })
     this.#undecided.set(batch.id, now)

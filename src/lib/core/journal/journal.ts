@@ -688,7 +688,8 @@ export class Journal {
     const skipped = recordExecution(this.#executedIds, batch, position, this.epochs.renewedAt)
     const heights = this.logs.heightsOf(batchId) ?? new Map<string, number>()
     this.batches.onBatchExecuted(batch)
-    const executed = { batch, heights, ...committed, skipped }
+    const executed: ExecutedBatch = { batch, heights, ...committed, skipped }
+    if (this.manifest.timeBoundMs !== undefined) executed.timeMs = batch.time * 1000
     const restarts = isReconfiguration(batch.keys) && this.epochs.restartsLogsAfter(batchId)
     return restarts ? { ...executed, restartHeight: position + 1 } : executed
   }

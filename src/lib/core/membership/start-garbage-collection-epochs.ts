@@ -56,7 +56,7 @@ export class AutomaticRenewal {
     // A signer with waiting clients does not wait for its turn, because other signers may be idle.
     const ahead = this.proposer.awaitsRenewal ? 0 : [...connected].filter((other) => this.#isAhead(other)).length
     if (now < Math.max(this.#yieldsUntil, this.#dueSince + ahead * this.#turnMs)) return
-    const time = cutOffAt(retentionSeconds, this.proposer.time)
+    const time = cutOffAt(retentionSeconds, this.ctx.time)
     this.#attempt ??= { time, until: now + this.#turnMs, responded: new Set(), approvals: new Map() }
     const request = { type: 'renewal-request', epoch: manifest.epoch, time: this.#attempt.time } as const
     for (const signer of [this.ctx.self, ...connected])
@@ -111,7 +111,7 @@ export class AutomaticRenewal {
 
   #isDue(retentionSeconds: number): boolean {
     const { journal, isNonVoting } = this.ctx
-    if (isNonVoting || this.proposer.time < renewalDueAt(retentionSeconds, journal.epochs.renewedAt)) return false
+    if (isNonVoting || this.ctx.time < renewalDueAt(retentionSeconds, journal.epochs.renewedAt)) return false
     return (this.proposer.awaitsRenewal || nextRenewalAt(journal) !== undefined) && !this.#isReconfiguring
   }
 
@@ -124,7 +124,7 @@ export class AutomaticRenewal {
     const { manifest, journal, rules } = this.ctx
     const { retentionSeconds } = manifest
     if (retentionSeconds === undefined) return false
-    const [own, margin] = [cutOffAt(retentionSeconds, this.proposer.time), clockMarginSeconds(retentionSeconds)]
+    const [own, margin] = [cutOffAt(retentionSeconds, this.ctx.time), clockMarginSeconds(retentionSeconds)]
     return (
       (cutOff <= own + margin || !rules.cutOffPassed) &&
       (cutOff >= own - margin || !rules.cutOffRecent) &&

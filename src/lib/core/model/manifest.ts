@@ -41,6 +41,9 @@ const NO_CLUSTER: Id = '00'.repeat(32)
 
 const MINUTE_MS = 60_000
 
+/** The greatest `timeBoundMs` that a manifest may have: one day. */
+export const MAX_TIME_BOUND_MS = 24 * 60 * MINUTE_MS
+
 /**
  * The fraction a/b of the signers that may be Byzantine without breaking safety, where 1/2 ≤ a/b <
  * 1. This exceeds the usual BFT bound of 1/3 because it assumes synchrony: messages between honest
@@ -147,6 +150,11 @@ const optionalFields = {
    */
   retentionSeconds: uint(MAX_RETENTION_SECONDS),
   /**
+   * How far the timestamp of a batch may be from the clocks of the signers that receive it
+   * (protocol/time.md). Without this field, nobody checks timestamps.
+   */
+  timeBoundMs: uint(MAX_TIME_BOUND_MS),
+  /**
    * The state from which the cluster starts (protocol/execution.md, *Genesis state*): its digest,
    * and the checksum of its export. Without this field, the cluster starts from the empty state.
    */
@@ -192,6 +200,7 @@ export type SignerEntry = Decoded<typeof signerCodec>
  */
 export type ManifestContent = Decoded<typeof requiredFieldsCodec> & {
   retentionSeconds?: number | undefined
+  timeBoundMs?: number | undefined
   genesisState?: { digest: Id; checksum: Id } | undefined
   succeeds?: { clusterId: Id; manifest: Id } | undefined
 }
@@ -341,12 +350,8 @@ function deriveManifest(content: ManifestContent): Manifest {
       'BAD_INPUT',
       `the manifest of epoch ${content.epoch} ${content.succeeds ? 'must not name a previous manifest' : 'must name the previous manifest'} (field “succeeds”)`,
     )
-  const { retentionSeconds = 1 } = content
-  if (!Number.isInteger(retentionSeconds) || retentionSeconds < 1 || retentionSeconds > MAX_RETENTION_SECONDS)
-    throw new MusigError(
-      'BAD_INPUT',
-      `the manifest’s retentionSeconds is ${retentionSeconds}; give a whole number from 1 to ${MAX_RETENTION_SECONDS}, or leave the field out`,
-    )
+  checkOptionalCount('retentionSeconds', content.retentionSeconds, MAX_RETENTION_SECONDS)
+  checkOptionalCount('timeBoundMs', content.timeBoundMs, MAX_TIME_BOUND_MS)
   const identityCodec = objectWith(
     { ...sharedSettingFields, ...identityFields },
     optionalFields,
@@ -360,6 +365,14 @@ function deriveManifest(content: ManifestContent): Manifest {
     clusterId: content.succeeds?.clusterId ?? manifestId,
     manifestId,
   }
+}
+
+function checkOptionalCount(field: string, value: number | undefined, max: number): void {
+  if (value === undefined || (Number.isInteger(value) && value >= 1 && value <= max)) return
+  throw new MusigError(
+    'BAD_INPUT',
+    `the manifest’s ${field} is ${value}; give a whole number from 1 to ${max}, or leave the field out`,
+  )
 }
 
 /**

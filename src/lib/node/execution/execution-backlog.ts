@@ -10,6 +10,7 @@ import type { Journal } from '../../core/journal/journal.js'
 interface Entry {
   batchId: Id
   skipped: ExecutedBatch['skipped']
+  timeMs: number | undefined
   restartHeight: number | undefined
   isReplay: boolean
 }
@@ -26,10 +27,11 @@ export class ExecutionBacklog {
     return this.#incoming.length + this.#outgoing.length
   }
 
-  add({ batch, skipped, restartHeight }: ExecutedBatch, isReplay: boolean): void {
+  add({ batch, skipped, timeMs, restartHeight }: ExecutedBatch, isReplay: boolean): void {
     this.#incoming.push({
       batchId: batch.id,
       skipped: skipped.size > 0 ? skipped : NONE_SKIPPED,
+      timeMs,
       restartHeight,
       isReplay,
     })
@@ -46,8 +48,8 @@ export class ExecutionBacklog {
     const known = heights && journal.get(entry.batchId)
     if (!entry || !heights || !known?.committed) return undefined
     this.#outgoing.pop()
-    const { skipped, restartHeight, isReplay } = entry
-    const executed = { batch: known.batch, heights, ...known.committed, skipped }
+    const { skipped, timeMs, restartHeight, isReplay } = entry
+    const executed = { batch: known.batch, heights, ...known.committed, skipped, timeMs }
     return { executed: restartHeight === undefined ? executed : { ...executed, restartHeight }, isReplay }
   }
 }

@@ -7,7 +7,7 @@ import { invariant } from '../../base/errors.js'
 import type { ExecutedBatch } from '../../core/events-and-effects.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import { decodeReconfiguration } from '../../core/model/reconfiguration.js'
-import type { Receipt } from '../../state-machines/state-machine.js'
+import { type Receipt, withTimeMs } from '../../state-machines/state-machine.js'
 import type { FatalTransaction } from './halt.js'
 import type { BatchTasks, Task } from './machine-runtime.js'
 import type { Outcome } from './transaction-outcomes.js'
@@ -19,7 +19,7 @@ export class StartedBatch implements BatchTasks {
   readonly tasks: Task[] = []
   readonly reconfiguration?: Task
   readonly collectsGarbageBefore?: number
-  /** The outcomes so far, by the index of the transaction. A duplicate never gets one. */
+  /** The outcomes so far, by index. A duplicate or untimely transaction never gets one. */
   readonly outcomes: (Outcome | undefined)[]
   /** The state digests that the runtime reported, by the index of the transaction. */
   readonly digests: (Id | undefined)[] = []
@@ -39,12 +39,14 @@ export class StartedBatch implements BatchTasks {
     readonly isReplay: boolean,
     private readonly onChange: (batch: StartedBatch) => void = () => {},
   ) {
-    const { batch, heights, skipped, restartHeight } = executed
-    const { id: batchId, transactions, txIds, time } = batch
+    const { batch, heights, skipped, timeMs, restartHeight } = executed
+    const { id: batchId, transactions, txIds } = batch
+    const time = timeMs === undefined ? batch.time : Math.floor(timeMs / 1000)
     this.batchId = batchId
     this.outcomes = new Array(transactions.length).fill(undefined)
     for (const [index, transaction] of transactions.entries()) {
-      const task = { transaction, position: { batchId, index, heights, txId: txIds[index] ?? '', time } }
+      const position = withTimeMs({ batchId, index, heights, txId: txIds[index] ?? '', time }, timeMs)
+      const task = { transaction, position }
       const skip = skipped.get(index)
       if (skip === 'expired') this.#record(task, { ok: false, reason: 'expired before its place in the order' })
       if (isReconfiguration(transaction.deps)) {

@@ -4,7 +4,7 @@
  */
 import type { Transaction } from '../../../core/model/transaction.js'
 import type { StoredEntry, StoredValue } from '../../../state-machines/keyed-state-machine.js'
-import type { Position, Receipt } from '../../../state-machines/state-machine.js'
+import { type Position, type Receipt, withTimeMs } from '../../../state-machines/state-machine.js'
 import type { Task } from '../machine-runtime.js'
 import { type PackedTransactions, packTransactions, unpackTransactions } from '../threads/packed-transactions.js'
 
@@ -38,7 +38,7 @@ export class CallGroupBuilder {
    * value is sent only with the first task on its key, because the worker has the later ones.
    */
   addApply({ transaction, position }: Task, read: (key: string) => StoredValue): void {
-    this.#fields.push('apply', position.txId, position.batchId, position.index)
+    this.#fields.push('apply', position.txId, position.batchId, position.index, position.timeMs)
     for (const key of transaction.deps) {
       const value = this.#sentKeys.has(key) ? undefined : read(key)
       this.#sentKeys.add(key)
@@ -90,7 +90,8 @@ export function readCallGroup(group: CallGroup): { calls: Call[]; values: Map<st
       if (type === 'check') calls.push({ type, transaction })
       else {
         const heights = new Map<string, number>()
-        calls.push({ type, transaction, position: { txId: next(), batchId: next(), index: next(), heights } })
+        const position: Position = { txId: next(), batchId: next(), index: next(), heights }
+        calls.push({ type, transaction, position: withTimeMs(position, next()) })
         for (const key of transaction.deps) {
           heights.set(key, next())
           const value = next<StoredValue>()

@@ -6,7 +6,7 @@
 import { type Id, shorten, toHex } from '../../../base/bytes.js'
 import { invariant, MusigError } from '../../../base/errors.js'
 import type { Transaction } from '../../../core/model/transaction.js'
-import type { Position, Receipt } from '../../../state-machines/state-machine.js'
+import { type Position, type Receipt, withTimeMs } from '../../../state-machines/state-machine.js'
 import { copyTransaction } from '../../../state-machines/untrusted-calls.js'
 import type { MachineCall } from '../state-machine-monitor.js'
 import { type MachineHost, messageOf } from './machine-host.js'
@@ -88,12 +88,12 @@ export async function createWholeStateCalls(host: MachineHost): Promise<WholeSta
   const digest = () => orDefault<Uint8Array>('digest', machine.digest, new Uint8Array(32))
 
   async function receiptOf(transaction: Transaction, position: Position, checksFirst: boolean): Promise<Receipt> {
-    const { batchId, index, heights, txId } = position
+    const { batchId, index, heights, txId, timeMs } = position
     if (checksFirst) {
       const reason = await orDefault('check', () => machine.check(copyTransaction(transaction)), CHECK_FAILED, 0, txId)
       if (reason !== undefined) return { ok: false, reason }
     }
-    const work = () => machine.apply(transaction, { batchId, index, heights, txId })
+    const work = () => machine.apply(transaction, withTimeMs({ batchId, index, heights, txId }, timeMs))
     return orDefault<Receipt>('apply', work, { ok: false, reason: 'the state machine failed' }, 0, txId)
   }
 

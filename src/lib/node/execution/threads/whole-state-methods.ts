@@ -7,7 +7,7 @@ import { toJson } from '../../../base/codec.js'
 import { MusigError } from '../../../base/errors.js'
 import { type Transaction, transactionCodec } from '../../../core/model/transaction.js'
 import { jsonCopy, MAX_REASON, MAX_RECEIPT_BYTES, readReceipt } from '../../../state-machines/receipt-validation.js'
-import type { Position, Receipt, StateMachine } from '../../../state-machines/state-machine.js'
+import { type Position, type Receipt, type StateMachine, withTimeMs } from '../../../state-machines/state-machine.js'
 import { requireSynchronous } from '../../../state-machines/untrusted-calls.js'
 import { MACHINE_CALLS } from '../state-machine-monitor.js'
 import { type MachineHost, messageOf } from './machine-host.js'
@@ -98,8 +98,8 @@ function programMethods(program: Program, { stateBytes, lineBytes }: MachineLimi
         ? shorten(value, MAX_REASON)
         : program.rejectResponse('check', 'neither null nor a reason')
     },
-    async apply(transaction, { batchId, index, heights, txId }) {
-      const position = { batchId, index, heights: Object.fromEntries(heights), txId }
+    async apply(transaction, { batchId, index, heights, txId, timeMs }) {
+      const position = withTimeMs({ batchId, index, heights: Object.fromEntries(heights), txId }, timeMs)
       const value = await program.call('apply', { transaction: toJson(transactionCodec, transaction), position })
       try {
         return readReceipt(value)
