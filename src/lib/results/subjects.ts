@@ -1,0 +1,61 @@
+/**
+ * Builds the subtree of each kind of subject, and the tree above several subjects that a result
+ * certificate signs (protocol/results.md, *Subjects*).
+ */
+import { compareText } from '../base/bytes.js'
+import { sha256OfText } from '../base/hash.js'
+import type { Subject, SubjectSummary } from '../core/model/result-messages.js'
+import { type FactTree, joinTrees, leafOf, NO_FACTS } from './fact-tree.js'
+import { type BatchFact, type Fact, leafHash, type ReceiptFact, type ValueFact } from './facts.js'
+
+/** The facts of one subject, in the order of the leaves of their tree. */
+export interface Subtree extends SubjectSummary {
+  facts: readonly Fact[]
+  tree: FactTree
+}
+
+/** Returns the subtree of a `receipts` subject. `receipts` must ascend by index. */
+export function receiptsSubtree(
+  { batchId, epoch, rootSigner, sequence }: Omit<BatchFact, 'type' | 'receipts'>,
+  receipts: readonly ReceiptFact[],
+): Subtree {
+  return subtreeOf([{ type: 'batch', batchId, epoch, rootSigner, sequence, receipts: receipts.length }, ...receipts])
+}
+
+/** Returns the subtree of a `values` or `value` subject. The facts may be in any order. */
+export function valuesSubtree(values: readonly ValueFact[]): Subtree {
+  return subtreeOf([...values].sort((a, b) => compareText(a.key, b.key)))
+}
+
+function subtreeOf(facts: readonly Fact[]): Subtree {
+  const tree = joinTrees(facts.map((fact) => leafOf(leafHash(fact))))
+  return { size: facts.length, digest: tree.hash, facts, tree }
+}
+
+/** Returns a text that identifies a subject, for use as the key of a map. */
+export function subjectName(subject: Subject): string {
+  return subject.type === 'value'
+    ? `value ${subject.epoch} ${subject.height} ${subject.key}`
+    : `${subject.type} ${subject.batchId}`
+}
+
+/** Whether two summaries describe the same facts. */
+export function isSameSummary(a: SubjectSummary, b: SubjectSummary): boolean {
+  return a.digest === b.digest && a.size === b.size
+}
+
+/**
+ * Returns the tree that a result certificate signs. Its first leaf lists the subjects and their
+ * sizes, so that nobody can present the digest of one subject as that of another. A summary that
+ * is a whole subtree is included with its leaves.
+ */
+export function certifiedTree(
+  subjects: readonly Subject[],
+  summaries: readonly (SubjectSummary | Subtree | null)[],
+): FactTree {
+  const contents = subjects.map((subject, i) => [subjectName(subject), summaries[i]?.size ?? null])
+  const trees = summaries.map((summary) =>
+    summary && 'tree' in summary ? summary.tree : leafOf(summary?.digest ?? NO_FACTS),
+  )
+  return joinTrees([leafOf(sha256OfText(`musig/v1/subjects\0${JSON.stringify(contents)}`)), ...trees])
+}
