@@ -170,10 +170,12 @@ const SECTIONS: readonly Section[] = [
   {
     title: 'The client',
     words:
-      'The client uses the HTTP API of the signers, on this machine or over TLS. It trusts the signer that responds, so verify the certificate where a decision must be proved.',
+      'The client uses the HTTP API of the signers, on this machine or over TLS. With a trusted manifest it verifies results, so that no single signer can mislead it.',
     names: [
       'Client',
+      'InspectionClient',
       'ClientOptions',
+      'Culprit',
       'SubmitOptions',
       'SubmittedTransaction',
       'ReadOptions',

@@ -50,7 +50,7 @@ export async function registerRemoteCluster(
     )
   await checkAddressFile(files.addresses, manifest, apiUrl)
   const token = readToken(files.tokenFile)
-  const client = new Client({ addresses, token, manifest })
+  const client = new Client({ addresses, token, manifest, verify: false })
   try {
     // Only the clusterId is compared, because a later epoch has other signers but the same id.
     const { clusterId } = await client.manifest()

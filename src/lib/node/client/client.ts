@@ -8,52 +8,21 @@ import { MusigError } from '../../base/errors.js'
 import { type Manifest, readManifest } from '../../core/model/manifest.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { Transaction } from '../../core/model/transaction.js'
-import type { Brief, NodeStatus } from '../api/node-status.js'
-import type { ParticipationResponse } from '../api/participation-statistics.js'
-import type { PeerStatusResponse } from '../api/peer-status.js'
-import type { BatchResponse, CertificateResponse, TransactionResult } from '../api/response-builders.js'
-import type { SignerSetResponse } from '../api/serve-current-signer-set.js'
-import type { DescriptionResponse, GroupResponse, TimelineResponse } from '../api/serve-data-for-batch-diagrams.js'
-import type { Health, SignerStatusResponse } from '../api/signer-status.js'
-import type { HistoryResponse } from '../execution/state-digest-history.js'
-import type { ExportedState } from '../execution/state-export-format.js'
-import type { LinkFault } from '../links/link-fault-injection.js'
-import { downloadState } from './download-state.js'
+import type { TransactionResult } from '../api/response-builders.js'
+import { type ClientOptions, DEFAULT_TIMEOUT_MS, type ReadOptions, resolveOptions } from './client-options.js'
 import { FailureDetector } from './failure-detector.js'
+import { InspectionClient } from './inspection-client.js'
 import { NodeConnections, type NodeRef } from './node-connections.js'
 import type { SubmittedTransaction } from './pending-transaction.js'
-import { watchCluster } from './read-cluster-addresses.js'
 import { ReadFailover, type StateRead } from './read-failover.js'
+import { ResultVerifier } from './result-verifier.js'
 import { clientClosedError } from './retry-policy.js'
 import { SignerSelector } from './signer-selection.js'
 import { linearizableRead, plainRead, type ReadResponse } from './state-queries.js'
 import { type ReceivedTransaction, type SubscribeOptions, Subscription } from './subscription.js'
 import { TransactionSender } from './transaction-sender.js'
 
-/**
- * How a client finds and authenticates to the nodes of a cluster. Give either `addresses` or
- * `clusterFile`.
- *
- * - `addresses`, `peers`: the API addresses of the signers and of the peers, by index.
- * - `clusterFile`: the path of a cluster's `cluster.json`. The client reloads the file when it
- *   changes, and so follows reconfigurations.
- * - `token`: the API token, which is needed for writes and for all requests to remote signers. With
- *   `clusterFile`, it defaults to the content of the file `token` in the cluster's folder.
- * - `connections`: the maximum number of concurrent requests to one node, 64 by default. Further
- *   requests wait.
- * - `manifest`: needed with the `addresses` of remote signers (`https://host:port`), which must
- *   prove that they hold the link keys in the manifest.
- */
-export type ClientOptions = (
-  | { addresses: readonly string[]; peers?: readonly string[] | undefined }
-  | { clusterFile: string }
-) & {
-  token?: string | undefined
-  connections?: number | undefined
-  manifest?: Manifest | undefined
-}
-
-export type { NodeRef, ReadResponse }
+export type { ClientOptions, NodeRef, ReadOptions, ReadResponse }
 
 /** Options of `Client.submit` and `Client.submitAll`. */
 export interface SubmitOptions {
@@ -80,16 +49,6 @@ export interface SubmitOptions {
 }
 
 /**
- * Options of all reads. `from` names the only node to query; by default the client tries the
- * signers in turn. `timeoutMs` is the time limit, 10,000 ms by default.
- */
-export interface ReadOptions {
-  from?: NodeRef | undefined
-  timeoutMs?: number | undefined
-}
-
-const DEFAULT_TIMEOUT_MS = 10_000
-/**
  * Read options for looking up a transaction: any signer may know it, and its result is final once
  * it is executed.
  */
@@ -110,26 +69,25 @@ const TRANSACTION_READ = {
  * const transfer = transferPayload('alice', 'bob', 10)
  * const { receipt } = await client.submit(newTransaction(manifest, { ...transfer, secretKey }))
  */
-export class Client {
+export class Client extends InspectionClient {
   readonly #nodes: NodeConnections
   readonly #subscriptions = new Set<Subscription>()
   readonly #selector: SignerSelector
   readonly #sender: TransactionSender
   readonly #failover: ReadFailover
+  /** Undefined if the client does not verify. */
+  readonly #verifier: ResultVerifier | undefined
   #manifest: Promise<Manifest> | undefined
 
   /**
-   * Throws `BAD_INPUT` if an address is malformed, and `NOT_FOUND` or `BAD_INPUT` if the cluster
-   * file cannot be read.
+   * Throws `BAD_INPUT` if an address is malformed or `verify` is set without a trusted manifest, and
+   * `NOT_FOUND` or `BAD_INPUT` if the cluster file cannot be read.
    */
   constructor(options: ClientOptions) {
-    const file = 'clusterFile' in options ? watchCluster(options.clusterFile) : undefined
-    const found = file
-      ? { ...file.content, ...explicitOptions(options), latest: () => file.content }
-      : { addresses: [], ...options, linkKeys: options.manifest?.signers.map(({ linkKey }) => linkKey) }
-    if (!found.addresses?.length)
-      throw new MusigError('BAD_INPUT', 'a client needs the address of at least one signer, or a clusterFile')
+    const { nodes: found, trusted } = resolveOptions(options)
     const nodes = new NodeConnections(found)
+    super(nodes)
+    this.#verifier = trusted && new ResultVerifier(nodes, trusted)
     const signers = () => nodes.signers
     const canCommit = (signer: number, timeoutMs: number) => nodes.canCommit(signer, timeoutMs)
     this.#nodes = nodes
@@ -236,60 +194,6 @@ export class Client {
   }
 
   /**
-   * Returns everything that a node knows about a batch, given the id of the batch or of one of its
-   * transactions. Throws `NOT_FOUND` if the batch is unknown or pruned.
-   */
-  async batch(id: string, options: ReadOptions = {}): Promise<BatchResponse> {
-    return (await this.#read(`/api/batches/${encodeURIComponent(id)}`, options, true)) as BatchResponse
-  }
-
-  /**
-   * Returns the certificate of a batch, given the id of the batch or of one of its transactions.
-   * Throws `NOT_FOUND` if the batch is unknown, pruned or not committed yet.
-   */
-  async certificate(id: string, options: ReadOptions = {}): Promise<CertificateResponse> {
-    return (await this.#read(`/api/certificates/${encodeURIComponent(id)}`, options, true)) as CertificateResponse
-  }
-
-  /**
-   * Returns the votes, accepts and aggregation tree of a batch as one node saw them, given the id
-   * of the batch or of one of its transactions. Throws `NOT_FOUND` if the batch is unknown or
-   * pruned.
-   */
-  async description(id: string, options: ReadOptions = {}): Promise<DescriptionResponse> {
-    return (await this.#read(`/api/descriptions/${encodeURIComponent(id)}`, options, true)) as DescriptionResponse
-  }
-
-  /**
-   * Returns the descriptions of a batch and of its neighbours in the order, oldest first, as a
-   * diagram shows them. Throws `NOT_FOUND` if the batch is unknown or pruned.
-   */
-  async group(id: string, options: ReadOptions = {}): Promise<GroupResponse> {
-    return (await this.#read(`/api/groups/${encodeURIComponent(id)}`, options, true)) as GroupResponse
-  }
-
-  /**
-   * Returns the timeline events of a batch, as one node saw them. Throws `NOT_FOUND` if the batch
-   * is unknown or pruned.
-   */
-  async timeline(id: string, options: ReadOptions = {}): Promise<TimelineResponse> {
-    return (await this.#read(`/api/timelines/${encodeURIComponent(id)}`, options, true)) as TimelineResponse
-  }
-
-  /** Returns statistics on how the signers participate in decisions, as one node sees them. */
-  async conduct(options: ReadOptions = {}): Promise<ParticipationResponse> {
-    return (await this.#read('/api/conduct', options)) as ParticipationResponse
-  }
-
-  /**
-   * Returns evidence that a signer has stored, given its file name from the signer's status. Check
-   * the evidence with `verifyEvidence`. Throws `NOT_FOUND` if there is no such file.
-   */
-  async evidence(file: string, options: ReadOptions = {}): Promise<object> {
-    return (await this.#read(`/api/evidence/${encodeURIComponent(file)}`, options)) as object
-  }
-
-  /**
    * Reads the value at a path of the state machine. The value reflects every transaction that this
    * client has already seen, whichever node responds.
    *
@@ -318,87 +222,25 @@ export class Client {
   }
 
   /**
-   * Streams the whole state of one node, as of one point of its execution. This needs no quorum,
-   * and nothing shows that the node is honest or up to date. A remote signer requires a token with
-   * the role `operate`. `timeoutMs`, two minutes by default, limits the wait for the first byte.
+   * Returns the cluster's manifest. A client that verifies returns only a manifest that follows
+   * from the trusted one. Otherwise, and always with `from`, the manifest is the report of one
+   * node, which must not be trusted.
    *
-   * The entries of a keyed state machine arrive as you iterate over them, and the iteration throws
-   * at its end if their checksum or digest is wrong. Throws `UNSUPPORTED` if the nodes are too old.
-   */
-  exportState(options: ReadOptions & { signal?: AbortSignal | undefined } = {}): Promise<ExportedState> {
-    return downloadState(this.#nodes, options)
-  }
-
-  /** Returns the status of a signer. */
-  async status(options: ReadOptions = {}): Promise<SignerStatusResponse> {
-    return (await this.#status('/api/status', options)) as SignerStatusResponse
-  }
-
-  /** Returns the status of the peer with this index. */
-  async peerStatus(peer: number, { timeoutMs }: Pick<ReadOptions, 'timeoutMs'> = {}): Promise<PeerStatusResponse> {
-    return (await this.#status('/api/status', { from: { peer }, timeoutMs })) as PeerStatusResponse
-  }
-
-  /**
-   * Returns the status of a signer, or of the peer named by `from`, without the digests, which are
-   * expensive to compute when there are many keys.
-   */
-  async briefStatus<P extends NodeStatus = SignerStatusResponse>(options: ReadOptions = {}): Promise<Brief<P>> {
-    return (await this.#status('/api/status?brief', options)) as Brief<P>
-  }
-
-  /**
-   * Returns the status of a signer, or of the peer named by `from`, without the `orderDigest`,
-   * which can be expensive when there are many keys. A node of an earlier release returns its full
-   * status instead, which has no `epochOrderDigest`.
-   */
-  async incrementalStatus<P extends NodeStatus = SignerStatusResponse>(options: ReadOptions = {}): Promise<Brief<P>> {
-    return (await this.#status('/api/status?incremental', options)) as Brief<P>
-  }
-
-  /**
-   * Returns the signer set as one signer currently sees it: the signers' addresses, and which of
-   * them respond and vote. Throws `NOT_FOUND` if the node is a peer or runs an older version.
-   */
-  async signerSet(options: ReadOptions = {}): Promise<SignerSetResponse> {
-    return (await this.#read('/api/signer-set', options)) as SignerSetResponse
-  }
-
-  /** Returns whether a signer can commit, and if not, why. Needs no token. */
-  async health(options: ReadOptions = {}): Promise<{ status: Health }> {
-    return (await this.#read('/healthz', options)) as { status: Health }
-  }
-
-  /**
-   * Returns the recent results of a node's user-defined state machine. Throws `NOT_FOUND` if the
-   * state machine is built in.
-   */
-  async machineHistory(options: ReadOptions = {}): Promise<HistoryResponse> {
-    return (await this.#read('/api/machine', options)) as HistoryResponse
-  }
-
-  /**
-   * Replaces the faults that are injected into a signer's links. Throws `BAD_INPUT` unless the
-   * cluster is a test cluster, and `UNREACHABLE` if the signer cannot be reached.
-   */
-  async setFaults(signer: number, faults: readonly LinkFault[], timeoutMs = DEFAULT_TIMEOUT_MS): Promise<void> {
-    await this.#nodes.request({
-      method: 'POST',
-      path: '/api/faults',
-      body: { faults },
-      timeoutMs,
-      order: [this.#nodes.endpointOf(signer)],
-    })
-  }
-
-  /**
-   * Returns the cluster's manifest as a signer reports it, without verifying its proofs. Without
-   * `from`, the manifest is fetched once and cached. A cached manifest is enough to create
+   * Without `from`, the manifest is fetched once and cached. A cached manifest is enough to create
    * transactions, because the `clusterId` never changes, but its signer set may be out of date.
    */
-  manifest(options: ReadOptions = {}): Promise<Manifest> {
-    if (options.from !== undefined) return this.#read('/api/manifest', options).then(readManifest)
-    this.#manifest ??= this.#read('/api/manifest', {}).then(readManifest)
+  manifest({ from, timeoutMs = DEFAULT_TIMEOUT_MS }: ReadOptions = {}): Promise<Manifest> {
+    const verifier = from === undefined ? this.#verifier : undefined
+    const fetch = async () =>
+      (await this.#nodes.request({
+        method: 'GET',
+        path: '/api/manifest',
+        timeoutMs,
+        order: this.#nodes.order(from),
+        accept: (json, endpoint) => verifier?.checkManifest(endpoint, json, timeoutMs) ?? readManifest(json),
+      })) as Manifest
+    if (from !== undefined) return fetch()
+    this.#manifest ??= fetch()
     this.#manifest.catch(() => {
       this.#manifest = undefined
     })
@@ -452,34 +294,6 @@ export class Client {
     this.#subscriptions.clear()
   }
 
-  #read(
-    path: string,
-    { from, timeoutMs = DEFAULT_TIMEOUT_MS }: ReadOptions,
-    tryOthersIfNotFound = false,
-  ): Promise<unknown> {
-    const order = this.#nodes.order(from)
-    return this.#nodes.request({ method: 'GET', path, timeoutMs, order, tryOthersIfNotFound })
-  }
-
-  /**
-   * Reads a status. The capabilities are taken from the response headers, because older nodes do
-   * not list them in the status.
-   */
-  async #status(path: string, { from, timeoutMs = DEFAULT_TIMEOUT_MS }: ReadOptions): Promise<unknown> {
-    let capabilities: readonly string[] = []
-    const reported = (names: readonly string[]) => {
-      capabilities = names
-    }
-    const status = await this.#nodes.request({
-      method: 'GET',
-      path,
-      timeoutMs,
-      order: this.#nodes.order(from),
-      reported,
-    })
-    return { ...(status as object), capabilities }
-  }
-
   /** Reads state that would be stale on a signer that is cut off, failing over if necessary. */
   #readState(
     read: Omit<StateRead, 'order' | 'timeoutMs'>,
@@ -487,9 +301,4 @@ export class Client {
   ): Promise<unknown> {
     return this.#failover.read({ ...read, timeoutMs, order: this.#nodes.order(from) })
   }
-}
-
-/** Returns the caller's options that override the cluster file. */
-function explicitOptions({ token, connections }: ClientOptions): Pick<ClientOptions, 'token' | 'connections'> {
-  return { connections, ...(token !== undefined && { token }) }
 }

@@ -7,9 +7,15 @@ import { MusigError } from '../../base/errors.js'
 import { LinkAgent } from '../links/link-tls.js'
 import { apiUrl } from '../system/address-validation.js'
 
+/** Identifies a node: a signer by its index, or a peer as `{ peer: index }`. */
+export type NodeRef = number | { peer: number }
+
 /** The address of a node's API, with the agents that connect to it. */
 export interface Endpoint {
+  node: NodeRef
   name: string
+  /** A signer's BLS public key in hex, if the client's options or files name it. */
+  publicKey: string | undefined
   url: URL
   /** The agent that keeps connections alive for later calls. */
   agent: Agent
@@ -28,6 +34,7 @@ const HANDSHAKE_MS = 5_000
  */
 interface ConnectionOptions {
   linkKeys?: readonly (Uint8Array | undefined)[] | undefined
+  publicKeys?: readonly (string | undefined)[] | undefined
   token?: string | undefined
   /** The maximum number of concurrent requests to one node. */
   connections: number
@@ -40,14 +47,15 @@ interface ConnectionOptions {
 export function createEndpoints(
   addresses: readonly string[],
   kind: 'signer' | 'peer',
-  { linkKeys, token, connections }: ConnectionOptions,
+  { linkKeys, publicKeys, token, connections }: ConnectionOptions,
 ): Endpoint[] {
   const keepAliveOptions = { keepAlive: true, maxSockets: connections }
   const plain = new Agent(keepAliveOptions)
   return addresses.map((address, i) => {
     const name = `${kind} ${i}`
     const url = apiUrl(address, `the address of ${name}`)
-    if (url.protocol !== 'https:') return { name, url, agent: plain, oneShotAgent: false, readToken: undefined }
+    const identity = { node: kind === 'signer' ? i : { peer: i }, name, publicKey: publicKeys?.[i], url }
+    if (url.protocol !== 'https:') return { ...identity, agent: plain, oneShotAgent: false, readToken: undefined }
     const linkKey = linkKeys?.[i]
     if (!linkKey)
       throw new MusigError(
@@ -55,6 +63,6 @@ export function createEndpoints(
         `cannot authenticate the remote ${name} (${url.origin}), because its link key is unknown; give the cluster’s manifest`,
       )
     const agentWith = (options: object) => new LinkAgent(url, undefined, linkKey, HANDSHAKE_MS, options)
-    return { name, url, agent: agentWith(keepAliveOptions), oneShotAgent: agentWith({}), readToken: token }
+    return { ...identity, agent: agentWith(keepAliveOptions), oneShotAgent: agentWith({}), readToken: token }
   })
 }

@@ -8,7 +8,8 @@ import { MusigError } from '../../base/errors.js'
 import type { PackedResults } from '../api/encode-transaction-results-compactly.js'
 import { REACHED_HEADER } from '../api/request-validation.js'
 import { type Capability, capabilitiesOf, Unsupported } from '../supported-api-features.js'
-import { createEndpoints, type Endpoint } from './endpoints.js'
+import { type Culprit, Culprits } from './culprits.js'
+import { createEndpoints, type Endpoint, type NodeRef } from './endpoints.js'
 import { FailureDetector } from './failure-detector.js'
 import { ConnectionFailed, call, NO_RESPONSE } from './http-call.js'
 import {
@@ -20,11 +21,10 @@ import {
   shouldTryAnotherNode,
   unreachableError,
 } from './retry-policy.js'
-import { SessionToken } from './session-token.js'
+import { Session } from './session.js'
 import type { SubmitRequest } from './transaction-sender.js'
 
-/** Identifies a node: a signer by its index, or a peer as `{ peer: index }`. */
-export type NodeRef = number | { peer: number }
+export type { NodeRef }
 
 const DEFAULT_CONNECTIONS = 64
 /**
@@ -53,6 +53,13 @@ export interface NodeRequest {
   needs?: Capability | undefined
   /** Called with the capabilities of the node whose response is returned. */
   reported?: (capabilities: readonly string[]) => void
+  /** Whether the request is a query that must include everything the client has seen. */
+  inSession?: boolean
+  /**
+   * Checks a node's response and returns the result of the request. If it throws `Unproved` or
+   * `FalseResponse`, the next node is tried.
+   */
+  accept?: ((document: unknown, endpoint: Endpoint) => unknown) | undefined
   /** Whether the result is the unread response instead of its document. */
   isDownload?: boolean
   /** Abandons the request. */
@@ -66,6 +73,8 @@ interface SignerList {
   evicted?: readonly number[]
   /** The link keys that remote signers must prove that they hold, by index. */
   linkKeys?: readonly (Uint8Array | undefined)[] | undefined
+  /** The signers' BLS public keys in hex, by index. */
+  publicKeys?: readonly (string | undefined)[] | undefined
 }
 
 export interface NodeConnectionsOptions extends SignerList {
@@ -73,6 +82,7 @@ export interface NodeConnectionsOptions extends SignerList {
   token?: string | undefined
   /** The maximum number of concurrent requests to one node. */
   connections?: number | undefined
+  onCulprit?: ((culprit: Culprit) => void) | undefined
   /** Returns the current list of signers, and the same object while the list is unchanged. */
   latest?: () => SignerList
 }
@@ -89,8 +99,8 @@ export class NodeConnections {
   readonly #failureDetector = new FailureDetector<Endpoint>((endpoint, timeoutMs) =>
     this.#responds(endpoint, timeoutMs),
   )
-  /** The session token, which covers everything that this client has seen in responses. */
-  readonly session = new SessionToken()
+  readonly session = new Session()
+  readonly culprits: Culprits
   /** The index of the signer that responded last. It is tried first. */
   #current = 0
 
@@ -98,6 +108,7 @@ export class NodeConnections {
   constructor(options: NodeConnectionsOptions) {
     const { peers = [], token, connections = DEFAULT_CONNECTIONS } = options
     this.#options = options
+    this.culprits = new Culprits(options.onCulprit)
     this.#token = token?.trim()
     this.#adopt(options)
     this.#list = options.latest?.()
@@ -114,13 +125,14 @@ export class NodeConnections {
 
   /**
    * Returns the nodes to try: only `from` if it is given, and otherwise all signers, starting with
-   * the one that responded last.
+   * the one that responded last and ending with the culprits.
    */
   order(from?: NodeRef): Endpoint[] {
     if (from !== undefined) return [this.endpointOf(from)]
     const { signers } = this
     const start = Math.max(0, signers.indexOf(this.#current))
-    return [...signers.slice(start), ...signers.slice(0, start)].flatMap((signer) => this.#signers[signer] ?? [])
+    const rotated = [...signers.slice(start), ...signers.slice(0, start)]
+    return this.culprits.last(rotated.flatMap((signer) => this.#signers[signer] ?? []))
   }
 
   /** Returns the index of the signer at an endpoint, or −1 if the endpoint is not a signer's. */
@@ -161,18 +173,8 @@ export class NodeConnections {
   }
 
   /** Sends a request to one node after another, until a node responds or the timeout expires. */
-  async request({
-    method,
-    path,
-    body,
-    timeoutMs,
-    order,
-    tryOthersIfNotFound = false,
-    needs,
-    reported,
-    isDownload,
-    signal,
-  }: NodeRequest): Promise<unknown> {
+  async request(request: NodeRequest): Promise<unknown> {
+    const { method, timeoutMs, order, tryOthersIfNotFound = false, needs, inSession, accept, signal } = request
     const deadline = performance.now() + timeoutMs + GRACE_MS
     let mayHaveArrived = false
     let last: Error | undefined
@@ -185,25 +187,10 @@ export class NodeConnections {
       const others = order.filter((other) => other !== endpoint)
       const waiting = this.#failureDetector.wait(endpoint, others, Math.min(PROBE_INTERVAL_MS, left / 4))
       try {
-        const url = new URL(path, endpoint.url)
-        let headers: IncomingHttpHeaders = {}
-        const response = call({
-          url,
-          agent: endpoint.agent,
-          oneShotAgent: endpoint.oneShotAgent,
-          method,
-          timeoutMs: left,
-          body,
-          isDownload,
-          token: method === 'POST' ? this.#token : endpoint.readToken,
-          onHeaders: (received) => {
-            headers = received
-            this.session.merge(headers[REACHED_HEADER])
-          },
-          signal: signal ? AbortSignal.any([waiting.signal, signal]) : waiting.signal,
-        })
-        const document = await (needs ? requireCapability(response, () => headers, needs, endpoint) : response)
-        reported?.(capabilitiesOf(headers))
+        const ended = signal ? AbortSignal.any([waiting.signal, signal]) : waiting.signal
+        const send = (parameters: string) => this.#call(endpoint, request, parameters, deadline, ended)
+        const response = await (inSession ? this.session.read(endpoint, send) : send(''))
+        const document = accept ? await accept(response, endpoint) : response
         // Switch the preferred signer only after a failover. The first endpoint is either preferred
         // already, or was named by the caller for this request only.
         if (endpoint !== order[0]) this.#current = this.#signers.indexOf(endpoint)
@@ -239,10 +226,40 @@ export class NodeConnections {
     )
   }
 
+  /** Sends a request to one node, with `parameters` appended to its path. */
+  async #call(
+    endpoint: Endpoint,
+    { method, path, body, needs, reported, isDownload }: NodeRequest,
+    parameters: string,
+    deadline: number,
+    signal: AbortSignal,
+  ): Promise<unknown> {
+    let headers: IncomingHttpHeaders = {}
+    const response = call({
+      url: new URL(`${path}${parameters}`, endpoint.url),
+      agent: endpoint.agent,
+      oneShotAgent: endpoint.oneShotAgent,
+      method,
+      timeoutMs: Math.max(1, deadline - performance.now()),
+      body,
+      isDownload,
+      token: method === 'POST' ? this.#token : endpoint.readToken,
+      onHeaders: (received) => {
+        headers = received
+        this.session.recordClaim(endpoint, headers[REACHED_HEADER])
+      },
+      signal,
+    })
+    const document = await (needs ? requireCapability(response, () => headers, needs, endpoint) : response)
+    reported?.(capabilitiesOf(headers))
+    return document
+  }
+
   /** Sends one request with transactions to a signer. */
   async post(signer: number, { body, wait, timeoutMs, onPart }: SubmitRequest): Promise<unknown> {
     const path = `/api/transactions?wait=${wait}&timeoutMs=${timeoutMs}&packed=parts`
-    const { url, agent, oneShotAgent } = this.endpointOf(signer)
+    const endpoint = this.endpointOf(signer)
+    const { url, agent, oneShotAgent } = endpoint
     const response = await call({
       url: new URL(path, url),
       agent,
@@ -251,9 +268,9 @@ export class NodeConnections {
       timeoutMs: timeoutMs + GRACE_MS,
       body,
       token: this.#token,
-      onHeaders: (headers) => this.session.merge(headers[REACHED_HEADER]),
+      onHeaders: (headers) => this.session.recordClaim(endpoint, headers[REACHED_HEADER]),
       onPart: (part) => {
-        if ('reached' in part) this.session.merge(String(part.reached))
+        if ('reached' in part) this.session.recordClaim(endpoint, part.reached)
         onPart(part)
       },
     })
@@ -294,9 +311,9 @@ export class NodeConnections {
   }
 
   /** Adds new signers and records evicted ones. Throws `BAD_INPUT` if an address is malformed. */
-  #adopt({ addresses, evicted = [], linkKeys }: SignerList): void {
+  #adopt({ addresses, evicted = [], linkKeys, publicKeys }: SignerList): void {
     const { connections = DEFAULT_CONNECTIONS } = this.#options
-    const endpoints = createEndpoints(addresses, 'signer', { linkKeys, token: this.#token, connections })
+    const endpoints = createEndpoints(addresses, 'signer', { linkKeys, publicKeys, token: this.#token, connections })
     // A reconfiguration only appends signers. Any other list may belong to a different cluster.
     if (this.#signers.some(({ url }, signer) => url.href !== endpoints[signer]?.url.href)) return
     this.#signers.push(...endpoints.slice(this.#signers.length))

@@ -1,9 +1,10 @@
 /** Reads a cluster file (`cluster.json`), which records the addresses of the signers and peers. */
+import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { toHex } from '../../base/bytes.js'
 import { MusigError, reasonOf } from '../../base/errors.js'
 import { firstLine, readJsonText, readText } from '../../base/text-decoding.js'
-import { readManifest } from '../../core/model/manifest.js'
+import { type Manifest, readManifest } from '../../core/model/manifest.js'
 import { systemCode } from '../system/files-with-owner-only-permissions.js'
 import { readLimitedSync } from '../system/size-limited-read.js'
 import { WatchedFile } from '../system/watched-file.js'
@@ -17,6 +18,10 @@ interface KnownCluster {
   token?: string
   /** The link key of each signer, by index. Present only if a signer has an `https://` address. */
   linkKeys?: (Uint8Array | undefined)[]
+  /** The BLS public key of each signer in hex, by index. */
+  publicKeys: (string | undefined)[]
+  /** The latest manifest in the cluster's folder, if the file names one that exists. */
+  manifest: Manifest | undefined
 }
 
 /**
@@ -45,7 +50,13 @@ function readCluster(file: string): KnownCluster {
   }
   const json = readJsonText(readText(content, path), path)
   const { addresses, peers, tokenFile = 'token' } = addressesIn(json, path)
-  const known: KnownCluster = { addresses, peers, evicted: evictedIn(json) }
+  const known: KnownCluster = {
+    addresses,
+    peers,
+    evicted: evictedIn(json),
+    publicKeys: (json as { signers: { publicKey?: string }[] }).signers.map(({ publicKey }) => publicKey),
+    manifest: latestManifestIn(json, dirname(path)),
+  }
   if (addresses.some((address) => address.startsWith('https:'))) known.linkKeys = linkKeysIn(json, dirname(path))
   try {
     return { ...known, token: readToken(resolve(dirname(path), tokenFile)) }
@@ -61,6 +72,13 @@ function evictedIn(json: unknown): number[] {
   return signers.flatMap((signer, index) => (typeof signer.evictedIn === 'number' ? [index] : []))
 }
 
+function latestManifestIn(json: unknown, folder: string): Manifest | undefined {
+  const { manifest, epochs } = json as { manifest?: unknown; epochs?: { manifest?: unknown }[] }
+  const name = (Array.isArray(epochs) ? epochs.at(-1)?.manifest : undefined) ?? manifest
+  const path = typeof name === 'string' ? resolve(folder, name) : undefined
+  return path !== undefined && existsSync(path) ? readManifestFile(path) : undefined
+}
+
 /** Returns the link key of each signer, from the manifests of all epochs that the file lists. */
 function linkKeysIn(json: unknown, folder: string): (Uint8Array | undefined)[] {
   const { signers, manifest, epochs } = json as {
@@ -68,22 +86,21 @@ function linkKeysIn(json: unknown, folder: string): (Uint8Array | undefined)[] {
     manifest: string
     epochs: { manifest: string }[]
   }
-  const manifests = [{ manifest }, ...epochs].map((epoch) => {
-    const path = resolve(folder, epoch.manifest)
-    return readManifest(readJsonText(readText(readManifestFile(path), path), path))
-  })
+  const manifests = [{ manifest }, ...epochs].map((epoch) => readManifestFile(resolve(folder, epoch.manifest)))
   const keys = new Map(
     manifests.flatMap((one) => one.signers.map((signer) => [toHex(signer.publicKey), signer.linkKey])),
   )
   return signers.map(({ publicKey }) => keys.get(publicKey))
 }
 
-function readManifestFile(path: string): Uint8Array {
+function readManifestFile(path: string): Manifest {
+  let content: Uint8Array
   try {
-    return readLimitedSync(path)
+    content = readLimitedSync(path)
   } catch (error) {
     throw unreadable(path, error)
   }
+  return readManifest(readJsonText(readText(content, path), path))
 }
 
 function unreadable(path: string, cause: unknown): MusigError {

@@ -5,13 +5,15 @@
 import { MusigError } from '../../base/errors.js'
 import { listOf } from '../../base/normalize-user-input.js'
 import { Unsupported } from '../supported-api-features.js'
+import { Unproved } from './culprits.js'
 import { ConnectionFailed, NO_RESPONSE, Unauthorized } from './http-call.js'
 
 /** Ranks an error. If every node fails, the client reports the error with the highest priority. */
 export function errorPriority(error: Error | undefined): number {
   if (!error) return 0
   const code = error instanceof MusigError ? error.code : 'UNREACHABLE'
-  // `BUSY` ranks highest, because a busy signer accepts the token and can be tried again.
+  if (error instanceof Unproved) return 5
+  // `BUSY` ranks high, because a busy signer accepts the token and can be tried again.
   if (code === 'BUSY') return 4
   if (error instanceof Unauthorized || code === 'MACHINE_FAILED') return 3
   return code === 'NOT_FOUND' ? 1 : 2
@@ -19,6 +21,7 @@ export function errorPriority(error: Error | undefined): number {
 
 export function shouldTryAnotherNode(error: Error, tryOthersIfNotFound = false): boolean {
   if (error instanceof ConnectionFailed || error instanceof Unauthorized || error instanceof Unsupported) return true
+  if (error instanceof Unproved) return true
   if (!(error instanceof MusigError)) return false
   // A halted node refuses the request outright, but the other nodes may not be halted.
   if (error.code === 'MACHINE_FAILED') return error.definite

@@ -40,10 +40,10 @@ export async function plainRead(
 ): Promise<ReadResponse> {
   const deadline = performance.now() + timeoutMs
   await coverUntracked(nodes, timeoutMs / 2)
-  const after = nodes.session.text
   const response = (await failover.read({
-    path: after === undefined ? queryOf(path) : `${queryOf(path)}&after=${after}`,
-    needs: after === undefined ? undefined : 'query-after',
+    path: queryOf(path),
+    inSession: true,
+    needs: nodes.session.isEmpty ? undefined : 'query-after',
     timeoutMs: Math.round(deadline - performance.now()),
     order: nodes.order(from),
     isRecent: (document) => ((document as ReadResponse).ageMs ?? Number.POSITIVE_INFINITY) <= RECENT_MS,

@@ -1,0 +1,46 @@
+/**
+ * Counts matching replies. A statement without a proof is verified once so many distinct signers of
+ * the current epoch have made it that one of them is honest.
+ */
+import { toHex } from '../../base/bytes.js'
+import { getOrAdd } from '../../base/collections.js'
+import type { Manifest } from '../../core/model/manifest.js'
+import { resultThreshold } from '../../results/proof.js'
+import type { Endpoint } from './endpoints.js'
+
+export class MatchingReplies {
+  /** The latest reply of each node, so that a node cannot fill the memory with different ones. */
+  readonly #replies = new Map<Endpoint, string>()
+
+  /** `current` returns the latest trusted manifest. */
+  constructor(private readonly current: () => Manifest) {}
+
+  /** How many signers must agree: as many as sign a result certificate. */
+  get needed(): number {
+    return resultThreshold(this.current())
+  }
+
+  /** Records a node's reply, and returns whether enough signers have now sent this one. */
+  add(endpoint: Endpoint, reply: string): boolean {
+    this.#replies.set(endpoint, reply)
+    return this.count(reply) >= this.needed
+  }
+
+  /** The number of current signers that have sent this reply. One address counts only once. */
+  count(reply: string): number {
+    const manifest = this.current()
+    const agreeing = [...this.#replies].flatMap(([endpoint, text]) =>
+      text === reply && isSignerOf(manifest, endpoint) ? [endpoint] : [],
+    )
+    const distinct = (values: unknown[]) => new Set(values).size
+    return Math.min(distinct(agreeing.map(({ url }) => url.href)), distinct(agreeing.map(({ publicKey }) => publicKey)))
+  }
+}
+
+const KEYS = new WeakMap<Manifest, ReadonlySet<string>>()
+
+/** Whether the signer with this public key, in hex, belongs to the manifest. */
+export function isSignerOf(manifest: Manifest, { publicKey }: Pick<Endpoint, 'publicKey'>): boolean {
+  const keys = getOrAdd(KEYS, manifest, () => new Set(manifest.signers.map((signer) => toHex(signer.publicKey))))
+  return publicKey !== undefined && keys.has(publicKey)
+}
