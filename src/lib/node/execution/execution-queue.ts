@@ -39,7 +39,12 @@ interface CommitTarget {
 }
 
 /** Called directly after a commit. `outcomes` excludes duplicate transactions. */
-type CommitListener = (executed: ExecutedBatch, outcomes: readonly Outcome[], isReplay: boolean) => void
+type CommitListener = (
+  executed: ExecutedBatch,
+  outcomes: readonly Outcome[],
+  isReplay: boolean,
+  started: StartedBatch,
+) => void
 
 /** What the queue needs from a node whose runtime may lag. */
 interface QueueHost {
@@ -120,6 +125,11 @@ export class ExecutionQueue {
 
   get startedBatches(): number {
     return this.target.executedBatches + this.#started.length
+  }
+
+  /** Returns the batch at a position of the node's order, if it is started and not committed. */
+  startedAt(position: number): StartedBatch | undefined {
+    return this.#started[position - this.target.executedBatches]
   }
 
   get orderedBatches(): number {
@@ -304,7 +314,7 @@ export class ExecutionQueue {
     if (this.earlyOutcomes.size > 0)
       for (const { index } of outcomes) this.earlyOutcomes.delete(txIds[index ?? 0] ?? '')
     this.#isCommitting = true
-    for (const listener of [...this.#commitListeners]) listener(executed, outcomes, isReplay)
+    for (const listener of [...this.#commitListeners]) listener(executed, outcomes, isReplay, started)
     this.#isCommitting = false
   }
 

@@ -289,6 +289,11 @@ export class Executor {
     return this.#countsBeforeGc.batches + this.#batches.length
   }
 
+  /** Returns the batch applied at a zero-based position, unless it is garbage-collected. */
+  batchIdAt(position: number): Id | undefined {
+    return this.#batches[position - this.#countsBeforeGc.batches]
+  }
+
   /**
    * Returns the batch applied at a zero-based position, and the transactions first executed in it.
    * `placeless` lists keyless transactions from another signer's snapshot, which does not record

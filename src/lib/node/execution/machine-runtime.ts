@@ -5,9 +5,10 @@
  */
 import type { Id } from '../../base/bytes.js'
 import type { Transaction } from '../../core/model/transaction.js'
-import type { KeyRange } from '../../state-machines/keyed-state-machine.js'
+import type { KeyRange, StoredValue } from '../../state-machines/keyed-state-machine.js'
 import type { Position, Receipt } from '../../state-machines/state-machine.js'
 import type { LoadedMachine } from './loaded-machine.js'
+import type { ValueChange } from './value-store.js'
 
 /** What `MachineRuntime.digest` returns while the digest of the committed state is not known. */
 export const UNKNOWN_DIGEST = new Uint8Array()
@@ -16,6 +17,14 @@ export const UNKNOWN_DIGEST = new Uint8Array()
 export interface Task {
   transaction: Transaction
   position: Position
+}
+
+/** What a batch has done to the values of a keyed state machine. */
+export interface BatchValues {
+  /** The last value that the finished tasks wrote to each key. */
+  readonly writes: ReadonlyMap<string, StoredValue>
+  /** Set at the commit. */
+  changes?: readonly ValueChange[]
 }
 
 /** The part of an ordered batch that concerns the application. */
@@ -31,6 +40,8 @@ export interface BatchTasks {
   reconfiguration?: Task
   /** The cut-off time in Unix seconds, if the batch starts an epoch under retention. */
   collectsGarbageBefore?: number
+  /** A keyed runtime sets this before it runs the tasks, but not if it has stored their effect. */
+  values?: BatchValues
   /**
    * Called once for each task, possibly before `start` returns. A receipt never changes. A
    * whole-state machine may add the digest of its state after the task.

@@ -9,7 +9,7 @@ import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import { decodeReconfiguration } from '../../core/model/reconfiguration.js'
 import { type Receipt, withTimeMs } from '../../state-machines/state-machine.js'
 import type { FatalTransaction } from './halt.js'
-import type { BatchTasks, Task } from './machine-runtime.js'
+import type { BatchTasks, BatchValues, Task } from './machine-runtime.js'
 import type { Outcome } from './transaction-outcomes.js'
 
 const MAX_REASON_CHARACTERS = 1000
@@ -19,6 +19,7 @@ export class StartedBatch implements BatchTasks {
   readonly tasks: Task[] = []
   readonly reconfiguration?: Task
   readonly collectsGarbageBefore?: number
+  values?: BatchValues
   /** The outcomes so far, by index. A duplicate or untimely transaction never gets one. */
   readonly outcomes: (Outcome | undefined)[]
   /** The state digests that the runtime reported, by the index of the transaction. */
@@ -62,6 +63,13 @@ export class StartedBatch implements BatchTasks {
   /** Whether nothing but the earlier batches keeps this batch from committing. */
   get isComplete(): boolean {
     return this.#missing === 0
+  }
+
+  /** Whether all tasks have their receipts, or with `key`, all tasks that declare that key. */
+  hasReceipts(key?: string): boolean {
+    const isFinished = ({ transaction, position }: Task) =>
+      this.outcomes[position.index] !== undefined || (key !== undefined && !transaction.deps.includes(key))
+    return this.isComplete || this.tasks.every(isFinished)
   }
 
   onReceipt(task: Task, receipt: Receipt, digest?: Id): void {

@@ -16,6 +16,9 @@ export interface BatchEffect {
   writes: ReadonlyMap<string, StoredValue>
 }
 
+/** A key whose value a batch changed, with the hashes of the value before and after. */
+export type ValueChange = readonly [key: string, before: Id | null, after: Id | null]
+
 /** The values after a fixed number of batches. Later commits do not change them. */
 export interface ValueView {
   /** Yields the entries of a range, or all entries, in groups and in UTF-8 byte order of keys. */
@@ -28,9 +31,9 @@ export interface ValueStore {
   get(key: string): StoredValue
   /**
    * Commits the next batch. It is visible at once and written in the background; after a crash,
-   * the store contains a prefix of the committed batches.
+   * the store contains a prefix of the committed batches. Returns what the batch changed.
    */
-  commit(effect: BatchEffect): void
+  commit(effect: BatchEffect): readonly ValueChange[]
   /**
    * After a restart, returns the receipts of the next batch if the store already contains it. The
    * batch then counts as committed and must not be executed again. The replay ends at the first

@@ -122,7 +122,7 @@ export class LevelValueStore implements DurableValueStore {
     return record && textIn(record)
   }
 
-  commit({ number, batchId, receipts, writes }: BatchEffect): void {
+  commit({ number, batchId, receipts, writes }: BatchEffect): LoggedBatch['changes'] {
     this.rewind()
     const changes: LoggedBatch['changes'] = []
     const overwritten: string[] = []
@@ -146,6 +146,7 @@ export class LevelValueStore implements DurableValueStore {
         number,
         undo.reduce((sum, { length }) => sum + length, 0),
       )
+    return changes
   }
 
   /**

@@ -5,14 +5,14 @@
 import { invariant } from '../../../base/errors.js'
 import type { StoredValue } from '../../../state-machines/keyed-state-machine.js'
 import type { Receipt } from '../../../state-machines/state-machine.js'
-import type { BatchTasks } from '../machine-runtime.js'
+import type { BatchTasks, BatchValues } from '../machine-runtime.js'
 import type { BatchEffect, ValueStore } from '../value-store.js'
 
 /** The approximate memory that a write takes besides its key and value, in bytes. */
 const WRITE_OVERHEAD_BYTES = 100
 
 /** The effect of a batch so far. */
-export interface OpenBatch extends BatchEffect {
+export interface OpenBatch extends BatchEffect, BatchValues {
   receipts: Receipt[]
   writes: Map<string, StoredValue>
   bytes: number
@@ -38,6 +38,7 @@ export class UncommittedState {
     if (!stored) {
       const open: OpenBatch = { batchId, number, receipts: new Array(tasks.length), writes: new Map(), bytes: 0 }
       this.#open.set(batch, open)
+      batch.values = open
       return open
     }
     for (const [index, task] of tasks.entries()) {
@@ -81,7 +82,7 @@ export class UncommittedState {
     const open = this.#open.get(batch)
     if (!open) return
     invariant(this.isOldest(open), 'batches commit in the order in which they started')
-    this.store.commit(open)
+    open.changes = this.store.commit(open)
     this.#open.delete(batch)
     this.bytes -= open.bytes
     if (this.#open.size === 0) this.#writers.clear()
