@@ -30,7 +30,10 @@ test('the list of Byzantine signers is parsed, or rejected with advice', async (
   assert.equal(parseByzantineFlag(['none']), [])
   const refused = (byzantine: string, reason: RegExp) =>
     cluster.refused(['cluster', 'up', '-n', '4', '--byzantine', byzantine], 2, 'BAD_INPUT', reason)
-  await refused('3:mute', /unknown attack strategy “mute”; choose one of silent, withhold, .*twin, collude, split$/)
+  await refused(
+    '3:mute',
+    /unknown attack strategy “mute”; choose one of silent, withhold, .*twin, collude, split, forge-receipt, .*token$/,
+  )
   await refused('4:silent', /--byzantine 4:silent: there is no signer 4; they are numbered 0 to 3/)
   await refused(
     'none,1:silent',

@@ -7,7 +7,8 @@ import { type Config, Flags } from '@oclif/core'
 import { MusigError } from '../../lib/base/errors.js'
 import { normalized } from '../../lib/base/normalize-user-input.js'
 import type { CheckResult } from '../../lib/bench/run-load-with-faults.js'
-import { ATTACK_NAMES, GROUP_ATTACKS } from '../../lib/byzantine/attack-catalog.js'
+import { GROUP_ATTACKS } from '../../lib/byzantine/attack-catalog.js'
+import { PROCESS_ATTACK_NAMES } from '../../lib/byzantine/forgery-catalog.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import type { Plan, PlannedEvent } from '../../lib/cli/cluster-scenario-file.js'
 import { machineWorkersFlag } from '../../lib/cli/machine-workers-flag.js'
@@ -122,7 +123,7 @@ export default class ClusterUp extends MusigCommand {
       helpValue: 'K',
     }),
     byzantine: Flags.string({
-      description: `Make signer I Byzantine. Repeat the flag or separate values with commas. With ${GROUP_ATTACKS.map((strategy) => `I-J:${strategy}`).join(' and ')}, the signers collude in one process. The setting is saved with the cluster; “none” makes all signers honest again. STRATEGY is one of ${ATTACK_NAMES.join(', ')}; docs/reference/attack-strategies.md describes them.`,
+      description: `Make signer I Byzantine. Repeat the flag or separate values with commas. With ${GROUP_ATTACKS.map((strategy) => `I-J:${strategy}`).join(' and ')}, the signers collude in one process. The setting is saved with the cluster; “none” makes all signers honest again. STRATEGY is one of ${PROCESS_ATTACK_NAMES.join(', ')}; docs/reference/attack-strategies.md describes them.`,
       multiple: true,
       helpValue: 'I:STRATEGY',
     }),

@@ -1,5 +1,6 @@
 /** Tells the user of a cluster with Byzantine signers how to see them misbehave. */
 import { equalBytes } from '../../base/bytes.js'
+import { isForgery } from '../../byzantine/forgery-catalog.js'
 import {
   type EvidenceCondition,
   evidenceCondition,
@@ -34,6 +35,10 @@ export function provokeHint(folder: ClusterFolder): string[] {
   const byzantine = expectedEvidence(record, manifest)
   if (byzantine.length === 0) return []
   const at = clusterFlagSuffix(folder.name)
+  if (byzantine.every(({ strategy }) => isForgery(strategy)))
+    return [
+      `A forgery deceives only clients. To see it, send commands to signer ${byzantine[0]?.signer} with --to or --from, with and without --no-verify.`,
+    ]
   const transaction = isMachineFile(manifest.machine) ? ' PAYLOAD --deps KEY' : ''
   const needsPeer = byzantine.some(({ strategy }) => strategy === 'mislead-peers') && record.peers.length === 0
   const commands = [

@@ -3,7 +3,8 @@
  * process, and describes them to the user. The attack strategies are in `byzantine/`.
  */
 import { MusigError } from '../../base/errors.js'
-import { ATTACK_NAMES, COLLUDE, GROUP_ATTACKS, parseAttackName } from '../../byzantine/attack-catalog.js'
+import { COLLUDE, GROUP_ATTACKS } from '../../byzantine/attack-catalog.js'
+import { PROCESS_ATTACK_NAMES, parseProcessAttackName } from '../../byzantine/forgery-catalog.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { ClusterRecord } from '../cluster-folder.js'
 import { formatSignerRanges } from './saved-network-faults.js'
@@ -20,7 +21,7 @@ const NONE = 'none'
  * The values of `cluster restart --byzantine`: the strategies that need no accomplices, and `none`.
  */
 export const SOLO_STRATEGIES: readonly string[] = [
-  ...ATTACK_NAMES.filter((strategy) => !GROUP_ATTACKS.includes(strategy)),
+  ...PROCESS_ATTACK_NAMES.filter((strategy) => !GROUP_ATTACKS.includes(strategy)),
   NONE,
 ]
 
@@ -63,7 +64,10 @@ function parseOne(spec: string): RequestedByzantineGroup {
       'BAD_INPUT',
       `--byzantine ${spec}: ${first}-${last} goes backwards; give the smaller index first`,
     )
-  return { signers: Array.from({ length: last - first + 1 }, (_, i) => first + i), strategy: parseAttackName(strategy) }
+  return {
+    signers: Array.from({ length: last - first + 1 }, (_, i) => first + i),
+    strategy: parseProcessAttackName(strategy),
+  }
 }
 
 /** Throws `BAD_INPUT` if a Byzantine signer's index does not exist in a cluster of n signers. */
@@ -113,7 +117,7 @@ export function withChangedAttack(
   strategy: string,
   { liars: groups }: Pick<ClusterRecord, 'liars'>,
 ): (RequestedByzantineGroup & { seed?: string })[] {
-  const newStrategy = strategy === NONE ? undefined : parseAttackName(strategy)
+  const newStrategy = strategy === NONE ? undefined : parseProcessAttackName(strategy)
   const together = [attackOf(index, { liars: groups })?.strategy, newStrategy].find(
     (one) => one !== undefined && GROUP_ATTACKS.includes(one),
   )

@@ -9,6 +9,7 @@ import type { Server } from 'node:http'
 import { type Id, toHex } from '../../base/bytes.js'
 import { invariant, MusigError } from '../../base/errors.js'
 import type { CorruptibleSigner } from '../../byzantine/byzantine-signer.js'
+import { isForgery } from '../../byzantine/forgery-catalog.js'
 import type { ExecutedBatch } from '../../core/events-and-effects.js'
 import type { Journal } from '../../core/journal/journal.js'
 import type { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
@@ -271,7 +272,7 @@ export class CurrentEpoch {
       'a Byzantine signer was started without the shared attack state of its process',
     )
     log.warn({ strategy: config.lie.strategy }, 'this signer is Byzantine: it runs an attack strategy')
-    return byzantineSigners.make(this.#signer, signing, config.lie)
+    return isForgery(config.lie.strategy) ? this.#signer : byzantineSigners.make(this.#signer, signing, config.lie)
   }
 
   /** Whether this signer was evicted. */

@@ -11,6 +11,7 @@ import { TokenRegistry } from '../api/token-file.js'
 import type { Metrics } from '../process/metrics.js'
 import type { CurrentEpoch } from './components-of-current-epoch.js'
 import type { FaultTracker } from './fault-tracker.js'
+import { serverBehindForgery } from './forgery/forgeries.js'
 import type { RunningSignerOptions } from './running-signer-options.js'
 
 /**
@@ -61,7 +62,7 @@ export function openApi(
     log: logFailure,
   })
   const api = new Api({
-    server,
+    server: config.lie ? serverBehindForgery(server, config.lie.strategy) : server,
     sharedWithLinks: config.linkUrl === undefined,
     state,
     authenticator: callers,

@@ -9,7 +9,7 @@ import { bool, type Decoded, fromJson, list, objectWith, text, uint } from '../.
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import { type Passphrase, readFilePassphrase } from '../../base/passphrase.js'
-import { parseAttackName } from '../../byzantine/attack-catalog.js'
+import { parseProcessAttackName } from '../../byzantine/forgery-catalog.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { machineWorkersCodec } from '../../state-machines/worker-counts.js'
@@ -304,7 +304,7 @@ function checkPruning({ retentionSeconds }: Manifest, snapshotEvery: number, arc
 /** Throws `BAD_INPUT` unless the attack strategy exists and this signer is allowed to run it. */
 function checkAttack({ strategy }: AttackConfig, manifest: Manifest, snapshotEvery: number): void {
   requireTestCluster(manifest, `its signers cannot run an attack strategy (“${strategy}”)`)
-  parseAttackName(strategy)
+  parseProcessAttackName(strategy)
   // The `twin` attack runs a second signer, which can be restored only from unpruned records.
   if (snapshotEvery > 0)
     throw new MusigError(
