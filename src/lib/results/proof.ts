@@ -5,11 +5,11 @@
 import { type Bitmap, countBits, isBitmap } from '../base/bitmap.js'
 import { fromHex, type Id, toHex } from '../base/bytes.js'
 import { fromJson, id, object, rejectValue, skippedValue, toCbor, uint } from '../base/codec.js'
-import { getOrAdd } from '../base/collections.js'
-import { statementDigest, statementId } from '../base/hash.js'
+import { statementDigest } from '../base/hash.js'
 import type { Bls, SignedBy } from '../bls/backend.js'
 import { signedParts } from '../bls/multi-signature.js'
 import { type Manifest, publicKeysOf } from '../core/model/manifest.js'
+import { operatorBaseOf } from '../core/model/reconfiguration.js'
 import { bitmapCodec, blsSignatureCodec, epochCodec } from '../core/model/signed-statement-digests.js'
 import { type PrunedTree, pairHash } from './fact-tree.js'
 import { type Fact, isHashedExactly, leafHash } from './facts.js'
@@ -59,20 +59,14 @@ export function resultThreshold({ syncByzantineBound }: Pick<Manifest, 'syncByza
   return syncByzantineBound + 1
 }
 
-const signerSetIds = new WeakMap<Manifest, Id>()
+const statementCodec = object({ epoch: epochCodec, base: id, root: id })
 
-/** Returns the digest of a manifest's BLS keys. Epochs with the same signers have the same one. */
-export function signerSetId(manifest: Manifest): Id {
-  return getOrAdd(signerSetIds, manifest, () =>
-    statementId('musig/v1/signer-set', manifest.clusterId, ...publicKeysOf(manifest)),
-  )
-}
-
-const statementCodec = object({ epoch: epochCodec, signerSet: id, root: id })
-
-/** Returns the digest that the signers of a manifest sign in an epoch for the root of a tree. */
+/**
+ * Returns the digest that the signers of a manifest sign in an epoch for the root of a tree. It
+ * covers the operator base, which identifies the manifest apart from automatic renewals.
+ */
 export function resultsDigest(manifest: Manifest, epoch: number, root: Id): Uint8Array {
-  const content = toCbor(statementCodec, { epoch, signerSet: signerSetId(manifest), root })
+  const content = toCbor(statementCodec, { epoch, base: operatorBaseOf(manifest), root })
   return statementDigest('musig/v1/results', manifest.clusterId, content)
 }
 
@@ -108,7 +102,7 @@ export function prepareProofCheck(manifest: Manifest, proof: Proof, facts: reado
 
 /**
  * Returns why a proof from `readProof` does not prove all these facts, or undefined if it does.
- * The manifest must be trusted. It may be of any epoch that has the same signers as the proof's.
+ * The manifest must be trusted. Under retention, renewals may lie between its epoch and the proof's.
  */
 export function validateProof(bls: Bls, manifest: Manifest, proof: Proof, facts: readonly Fact[]): string | undefined {
   const check = prepareProofCheck(manifest, proof, facts)

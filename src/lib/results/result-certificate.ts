@@ -34,8 +34,6 @@ interface PlacedSubtree {
 export class ResultCertificate {
   readonly #tree: FactTree
   readonly #subtrees = new Map<string, PlacedSubtree>()
-  /** The leaf index of each value fact. It is built when the first value is proved. */
-  #values: Map<string, number> | undefined
 
   /** `subtrees` has this node's facts for each subject, where they equal the certified ones. */
   constructor(
@@ -68,7 +66,8 @@ export class ResultCertificate {
     const kept = new Map<number, number>()
     const batches = new Map<string, PlacedSubtree | undefined>()
     for (const [number, fact] of facts.entries()) {
-      const leaf = fact.type === 'value' ? this.#leafOfValue(fact) : this.#leafInBatch(fact, batches)
+      const leaf =
+        fact.type === 'value' ? this.#subtrees.get(subjectName(fact))?.start : this.#leafInBatch(fact, batches)
       invariant(leaf !== undefined, 'a fact that is proved belongs to a certified subject')
       if (!kept.has(leaf)) kept.set(leaf, number)
     }
@@ -88,15 +87,5 @@ export class ResultCertificate {
     for (let at = Math.min(fact.index + 1, facts.length - 1); at > 0; at--)
       if ((facts[at] as ReceiptFact).index === fact.index) return placed.start + at
     return undefined
-  }
-
-  #leafOfValue(address: Extract<FactAddress, { type: 'value' }>): number | undefined {
-    if (!this.#values) {
-      this.#values = new Map()
-      for (const { subtree, start } of this.#subtrees.values())
-        for (const [at, fact] of subtree.facts.entries())
-          if (fact.type === 'value') this.#values.set(subjectName(fact), start + at)
-    }
-    return this.#values.get(subjectName(address))
   }
 }

@@ -5,7 +5,6 @@
 import type { Id } from '../base/bytes.js'
 import type { Bls, SignedBy } from '../bls/backend.js'
 import type { ResultMessage, Subject } from '../core/model/result-messages.js'
-import type { Fact } from './facts.js'
 import type { ResultCertificate } from './result-certificate.js'
 import type { Subtree } from './subjects.js'
 
@@ -27,6 +26,7 @@ export interface ResultHost {
    * or is non-voting, and then gives no share and compares nothing.
    */
   isLogVerified(): boolean
+  /** Whether a signer is connected and supports the result protocol. */
   isConnected(signer: number): boolean
   /** Signs a digest with this signer's BLS key. It is never called on a peer. */
   sign(digest: Uint8Array, done: (signature: Uint8Array) => void): void
@@ -49,10 +49,11 @@ export interface Divergence {
   epoch: number
   signers: number[]
   /**
-   * This node's version of the first receipt or value that differs. It is the batch fact if no
-   * receipt of this node differs, and is absent until a signer has sent the certified leaves.
+   * The first transaction whose receipt differs, or the first key whose value differs. Both are
+   * absent until a signer has sent the certified leaves.
    */
-  fact?: Fact
+  txId?: Id
+  key?: string
 }
 
 /**
@@ -60,9 +61,10 @@ export interface Divergence {
  * - `not-retained`: this node, or too many signers, cannot supply the facts of a subject;
  * - `too-few-signers`: too few signers gave matching shares in time;
  * - `busy`: too many calls are waiting;
- * - `diverged`: this node's results differ from certified ones.
+ * - `diverged`: this node's results differ from certified ones;
+ * - `closed`: the epoch has ended, or the node is stopping.
  */
-export type CertifyFailure = 'not-retained' | 'too-few-signers' | 'busy' | 'diverged'
+export type CertifyFailure = 'not-retained' | 'too-few-signers' | 'busy' | 'diverged' | 'closed'
 
 /** Receives a certificate that covers all requested subjects, or the reason why there is none. */
 export type CertifyCallback = (outcome: ResultCertificate | CertifyFailure) => void

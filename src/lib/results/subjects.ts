@@ -2,16 +2,17 @@
  * Builds the subtree of each kind of subject, and the tree above several subjects that a result
  * certificate signs (protocol/results.md, *Subjects*).
  */
-import { compareText } from '../base/bytes.js'
 import { sha256OfText } from '../base/hash.js'
-import type { Subject, SubjectSummary } from '../core/model/result-messages.js'
+import type { Subject, SubjectSummary, Write } from '../core/model/result-messages.js'
 import { type FactTree, joinTrees, leafOf, NO_FACTS } from './fact-tree.js'
 import { type BatchFact, type Fact, leafHash, type ReceiptFact, type ValueFact } from './facts.js'
 
-/** The facts of one subject, in the order of the leaves of their tree. */
+/** The results of one subject. */
 export interface Subtree extends SubjectSummary {
+  /** The facts, in the order of the leaves of `tree`. A `values` subject has `writes` instead. */
   facts: readonly Fact[]
   tree: FactTree
+  writes?: readonly Write[]
 }
 
 /** Returns the subtree of a `receipts` subject. `receipts` must ascend by index. */
@@ -22,9 +23,19 @@ export function receiptsSubtree(
   return subtreeOf([{ type: 'batch', batchId, epoch, rootSigner, sequence, receipts: receipts.length }, ...receipts])
 }
 
-/** Returns the subtree of a `values` or `value` subject. The facts may be in any order. */
-export function valuesSubtree(values: readonly ValueFact[]): Subtree {
-  return subtreeOf([...values].sort((a, b) => compareText(a.key, b.key)))
+/** Returns the subtree of a `value` subject. */
+export function valueSubtree(value: ValueFact): Subtree {
+  return subtreeOf([value])
+}
+
+/**
+ * Returns the subtree of a `values` subject, from the keys that a batch changed, in ascending
+ * order. It is a single hash, because nodes only compare it and prove nothing from it.
+ */
+export function writesSubtree(writes: readonly Write[]): Subtree {
+  const text = JSON.stringify(writes.map(({ key, valueHash }) => [key, valueHash]))
+  const digest = sha256OfText(`musig/v1/writes\0${text}`)
+  return { size: writes.length, digest, facts: [], tree: leafOf(digest), writes }
 }
 
 function subtreeOf(facts: readonly Fact[]): Subtree {

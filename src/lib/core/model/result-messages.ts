@@ -17,6 +17,7 @@ const subjectCodec = tagged({
   value: object({ epoch: epochCodec, key: text(LIMITS.keyBytes, 1), height: uint() }),
 })
 const summaryCodec = object({ size: uint(MAX_FACTS_PER_SUBJECT), digest: id })
+const writeCodec = object({ key: text(LIMITS.keyBytes, 1), valueHash: nullable(id) })
 const subjects = list(subjectCodec, MAX_SUBJECTS)
 const summaries = list(nullable(summaryCodec), MAX_SUBJECTS)
 
@@ -27,11 +28,13 @@ const summaries = list(nullable(summaryCodec), MAX_SUBJECTS)
 export type Subject = Decoded<typeof subjectCodec>
 /** The number of a subject's facts, and the root of their tree. */
 export type SubjectSummary = Decoded<typeof summaryCodec>
+/** A key that a batch changed, with the hash of its new value, or null if it was deleted. */
+export type Write = Decoded<typeof writeCodec>
 
 /** The messages about results that both signers and peers may send. */
 export const resultRequests = {
   /** Requests a share over the facts of these subjects. */
-  'result-request': object({ epoch: epochCodec, number: uint(), subjects }),
+  'result-request': object({ epoch: epochCodec, subjects }),
   /** Requests the leaf hashes of a subject, to find the first fact that differs. */
   'leaves-request': object({ subject: subjectCodec }),
 }
@@ -39,10 +42,10 @@ export const resultRequests = {
 /** The messages about results that only signers send. */
 export const resultResponses = {
   /**
-   * The response to RESULT-REQUEST. A summary is null if the sender cannot supply that subject.
-   * The signature is null if the sender declines the whole request.
+   * The response to the RESULT-REQUEST with this digest. A summary is null if the sender cannot
+   * supply that subject. The signature is null if the sender declines the whole request.
    */
-  'result-share': object({ number: uint(), summaries, signature: nullable(blsSignatureCodec) }),
+  'result-share': object({ request: id, summaries, signature: nullable(blsSignatureCodec) }),
   /** Announces a result certificate, so that the receiver can compare its own results with it. */
   'result-certificate': object({
     epoch: epochCodec,
@@ -51,8 +54,12 @@ export const resultResponses = {
     signers: bitmapCodec,
     signature: blsSignatureCodec,
   }),
-  /** The response to LEAVES-REQUEST. */
-  leaves: object({ subject: subjectCodec, leaves: list(id, MAX_FACTS_PER_SUBJECT) }),
+  /** The response to LEAVES-REQUEST. A `values` subject has `writes` instead of `leaves`. */
+  leaves: object({
+    subject: subjectCodec,
+    leaves: list(id, MAX_FACTS_PER_SUBJECT),
+    writes: list(writeCodec, LIMITS.keysPerBatch),
+  }),
 }
 
 type Variants = typeof resultRequests & typeof resultResponses
