@@ -32,19 +32,24 @@ export interface Field {
   /** The CBOR encoding of the field's name. */
   key: Uint8Array
   codec: Codec<unknown>
+  /** Whether the field is left out when its value is undefined. */
+  isOptional: boolean
 }
 
 /** Returns the fields of an object codec, sorted by their encoded names. */
-export function fieldsOf(fields: Record<string, Codec<unknown>>): Field[] {
+export function fieldsOf(fields: Record<string, Codec<unknown>>, optional: readonly string[] = []): Field[] {
   return Object.entries(fields)
-    .map(([name, codec]) => ({ name, key: encoded(name), codec }))
+    .map(([name, codec]) => ({ name, key: encoded(name), codec, isOptional: optional.includes(name) }))
     .sort((a, b) => compareKeys(a.name, b.name))
 }
 
 /** Writes an object as a CBOR map with these fields. */
 export function writeFields(fields: readonly Field[], value: Record<string, unknown>, to: CborWriter): void {
-  to.map(fields.length)
-  for (const { name, key, codec } of fields) {
+  let count = fields.length
+  for (const { name, isOptional } of fields) if (isOptional && value[name] === undefined) count--
+  to.map(count)
+  for (const { name, key, codec, isOptional } of fields) {
+    if (isOptional && value[name] === undefined) continue
     to.raw(key)
     codec.write(value[name], to)
   }
@@ -52,11 +57,14 @@ export function writeFields(fields: readonly Field[], value: Record<string, unkn
 
 /** Reads an object into `value`, which may have other fields already. */
 export function readFields<V extends Record<string, unknown>>(fields: readonly Field[], from: CborReader, value: V): V {
-  if (from.map() !== fields.length) throwUnexpectedItem()
-  for (const { name, key, codec } of fields) {
-    from.expect(key)
-    ;(value as Record<string, unknown>)[name] = codec.read(from)
+  let left = from.map()
+  for (const { name, key, codec, isOptional } of fields) {
+    if (left > 0 && from.isNext(key)) {
+      left--
+      ;(value as Record<string, unknown>)[name] = codec.read(from)
+    } else if (!isOptional) throwUnexpectedItem()
   }
+  if (left > 0) throwUnexpectedItem()
   return value
 }
 

@@ -181,6 +181,13 @@ export const bool: Codec<boolean> = {
   read: (from) => from.bool(),
 }
 
+/** A codec for an optional field that is either true or absent. */
+export const flag: Codec<true> = /* @__PURE__ */ mapped(
+  bool,
+  (value, path) => value || rejectValue(path, 'false is left out'),
+  (value) => value,
+)
+
 /**
  * A codec that skips any value. It lets a decoder read only some fields of what another codec
  * wrote.
@@ -297,31 +304,45 @@ function isInKeyOrder(keys: Iterable<string>): boolean {
 type Fields = Record<string, Codec<unknown>>
 type Values<F extends Fields> = { [K in keyof F]: Decoded<F[K]> }
 
-/** A codec for objects with exactly these fields. Missing and unknown fields are rejected. */
-export function object<F extends Fields>(fields: F): ObjectCodec<Values<F>> {
+type OptionalValues<O extends Fields> = { [K in keyof O]?: Decoded<O[K]> | undefined }
+
+/**
+ * A codec for objects with exactly these fields. Missing and unknown fields are rejected. An
+ * `optional` field is encoded only if it has a value, so adding one keeps existing encodings.
+ */
+export function object<F extends Fields>(required: F): ObjectCodec<Values<F>>
+export function object<F extends Fields, O extends Fields>(
+  required: F,
+  optional: O,
+): ObjectCodec<Values<F> & OptionalValues<O>>
+export function object(required: Fields, optional: Fields = {}): ObjectCodec<Record<string, unknown>> {
+  const fields = { ...required, ...optional }
   const names = Object.keys(fields)
-  const inBytes = fieldsOf(fields)
+  const inBytes = fieldsOf(fields, Object.keys(optional))
   return {
     fields: inBytes,
     write: (value, to) => writeFields(inBytes, value, to),
-    read: (from) => readFields(inBytes, from, {}) as Values<F>,
+    read: (from) => readFields(inBytes, from, {}),
     encode(value, form) {
-      const entries = names.map((name) => [name, (fields[name] as Codec<unknown>).encode(value[name], form)] as const)
+      const entries = names
+        .filter((name) => Object.hasOwn(required, name) || value[name] !== undefined)
+        .map((name) => [name, (fields[name] as Codec<unknown>).encode(value[name], form)] as const)
       return form === 'json' ? Object.fromEntries(entries) : new Map(entries)
     },
     decode(plain, form, path) {
       const entries = entriesOf(plain, form, path)
       const value: Record<string, unknown> = {}
-      for (const name of names) {
+      const expected = names.filter((name) => Object.hasOwn(required, name) || entries.has(name))
+      for (const name of expected) {
         if (!entries.has(name)) rejectValue(path, `“${name}” is missing`)
         value[name] = (fields[name] as Codec<unknown>).decode(entries.get(name), form, `${path}.${name}`)
       }
-      if (entries.size > names.length)
+      if (entries.size > expected.length)
         rejectValue(
           path,
           `unknown field “${shorten([...entries.keys()].find((name) => !Object.hasOwn(fields, name)) ?? '')}”`,
         )
-      return value as Values<F>
+      return value
     },
   }
 }
@@ -334,13 +355,11 @@ export function objectWith<F extends Fields, O extends Fields>(
   fields: F,
   optional: O,
   source: unknown,
-): Codec<Values<F> & { [K in keyof O]?: Decoded<O[K]> | undefined }> {
+): Codec<Values<F> & OptionalValues<O>> {
   const given = Object.entries(optional).filter(
     ([name]) => typeof source === 'object' && source !== null && Object.hasOwn(source, name),
   )
-  return object({ ...fields, ...Object.fromEntries(given) }) as Codec<
-    Values<F> & { [K in keyof O]?: Decoded<O[K]> | undefined }
-  >
+  return object({ ...fields, ...Object.fromEntries(given) }) as Codec<Values<F> & OptionalValues<O>>
 }
 
 /**
@@ -354,7 +373,8 @@ export function tagged<V extends Record<string, ObjectCodec<unknown>>>(
   const kinds = new Map(
     Object.entries(variants).map(([type, { fields }]) => {
       const inner = Object.fromEntries(fields.map(({ name, codec }) => [name, codec]))
-      return [type, fieldsOf({ ...inner, type: oneOf([type]) })]
+      const optional = fields.filter(({ isOptional }) => isOptional).map(({ name }) => name)
+      return [type, fieldsOf({ ...inner, type: oneOf([type]) }, optional)]
     }),
   )
   return {

@@ -104,7 +104,7 @@ export function createComponents(
   ctx.upcalls = { rounds, ballots, notices, certificates, logSync, detector }
   ctx.events = {
     onBatchArrived(batch) {
-      proposer.onBatchArrived(batch)
+      for (const component of [voter, proposer]) component.onBatchArrived(batch)
       adaptiveTimeouts.startProbing()
       ballots.restartProgressTimer(batch.id)
       for (const component of [certificates.missing, logSync, readBarrier, detector]) component.onBatchArrived(batch.id)

@@ -142,6 +142,11 @@ export type Effect =
  */
 export type SkipReason = 'duplicate' | 'expired' | 'untimely'
 
+/** Whether a transaction gets its outcome in this batch, given its entry in `skipped`. */
+export function hasOutcome(skipped: SkipReason | undefined): boolean {
+  return skipped === undefined || skipped === 'expired'
+}
+
 /**
  * A batch that has been executed, together with its certificate and its position in the log of each
  * of its dependency keys.

@@ -189,6 +189,12 @@ export const ALL_RULES = {
   yieldsOnce: true,
   /** Under retention, a signer admits no batch with a transaction that expires late or never. */
   expiriesBounded: true,
+  /** A signer votes "untimely" on a batch whose timestamp is too far from the signer's clock. */
+  timestampsChecked: true,
+  /** The execution time of a batch is at least that of every earlier batch on its keys. */
+  timeNeverDecreases: true,
+  /** A root signer proposes the transactions of its untimely batch again. */
+  untimelyRequeued: true,
   /** Timeouts grow with the measured response times of other signers. */
   measuredWaits: true,
   /** A queued transaction is not proposed while it is in another signer's batch. */

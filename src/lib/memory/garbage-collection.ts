@@ -81,12 +81,14 @@ export function horizonEntryOf(
   discardedCount: number,
 ): HistoryEntry & { type: 'renewal' } {
   const executed = logs.countThrough(reconfigurationId)
+  const timeMs = logs.timeMsOf(reconfigurationId)
   return {
     type: 'renewal',
     change: reconfigurationId,
     executed,
     digest: logs.digestAt(executed),
     forgotten: discardedCount,
+    ...(timeMs !== undefined && { timeMs }),
   }
 }
 
@@ -108,7 +110,8 @@ export class CompactedJournal {
   append(journal: { get(batchId: Id): KnownBatch | undefined; logs: KeyLogs }): void {
     const position = this.logs.count
     const [batchId = ''] = journal.logs.from(position, position + 1)
-    this.executedIds.add(journal.get(batchId)?.batch.txIds ?? [], position)
-    this.logs.append(batchId, journal.logs.keysOf(batchId))
+    const time = journal.logs.loggedTimeOf(batchId)
+    if (!time.untimely) this.executedIds.add(journal.get(batchId)?.batch.txIds ?? [], position)
+    this.logs.append(batchId, journal.logs.keysOf(batchId), time)
   }
 }

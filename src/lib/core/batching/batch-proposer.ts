@@ -10,6 +10,7 @@
 import type { Id } from '../../base/bytes.js'
 import type { ExecutedBatch, TransactionRequest } from '../events-and-effects.js'
 import { validateVersion1Limits } from '../journal/legacy-reconfiguration-limits.js'
+import { timestampAt } from '../model/batch-time.js'
 import { isReconfiguration, isVersion1Reconfiguration } from '../model/dependency-keys.js'
 import { isFutureReconfiguration } from '../model/reconfiguration.js'
 import { validateRetentionInBatch, validateRetentionOnSubmission } from '../model/retention.js'
@@ -48,6 +49,8 @@ const PAUSE_PROPAGATION_DIVISOR = 10
  * most a twentieth of the time.
  */
 const PAUSE_COOLDOWN_FACTOR = 20
+/** How many of the latest untimely batches a restarted signer searches for its own. */
+const MAX_UNTIMELY_BATCHES_RESUMED = 64
 
 /**
  * The immediate response to a submitted transaction. See the `reply` effect in
@@ -76,6 +79,12 @@ export class BatchProposer {
   #lastLatencyMs = 0
   /** The time until which this signer proposes nothing except a reconfiguration. */
   #pausedUntil = Number.NEGATIVE_INFINITY
+  /**
+   * The time before which this signer proposes no ordinary batch, because its latest one was
+   * untimely. While it is set, the signer has one batch in flight at most, because overload may be
+   * the cause (protocol/time.md, *Proposing again*).
+   */
+  #retryAt: number | undefined
   /**
    * Whether a transaction was queued whose expiry only a later epoch allows
    * (protocol/retention.md). This happens when the cluster has been idle, so that its cut-off time
@@ -193,27 +202,52 @@ export class BatchProposer {
     }
     // A signer that was removed from the signer set proposes nothing, so it does not requeue its
     // unexecuted transactions. Clients that retry are directed to another signer.
-    if (this.ctx.isInSignerSet) this.#requeueAbandoned()
+    if (this.ctx.isInSignerSet) {
+      const untimely = journal.logs.segments.flatMap((segment) => [...segment.untimely])
+      for (const batchId of untimely.slice(-MAX_UNTIMELY_BATCHES_RESUMED)) {
+        const batch = journal.get(batchId)?.batch
+        if (batch && this.#isOwn(batch)) this.#requeueUntimely(batch)
+      }
+      this.#requeueAbandoned()
+    }
     this.#proposeIfDue(this.#inFlight.size === 0)
   }
 
   /** Requeues the transactions of this signer's batches that an earlier epoch left unexecuted. */
   #requeueAbandoned(): void {
-    const { journal, manifest } = this.ctx
-    for (const { batch } of journal.abandonedBatches()) {
-      const before = journal.epochs.manifestOf(batch.epoch)
-      if (!before || this.ctx.indexIn(before) !== batch.initiator) continue
-      for (const transaction of batch.transactions) {
-        const txId = transactionId(manifest.clusterId, transaction)
-        if (
+    for (const { batch } of this.ctx.journal.abandonedBatches())
+      if (this.#isOwn(batch))
+        for (const [txId, transaction] of this.#stillToPropose(batch)) this.#queue.add(txId, transaction)
+  }
+
+  #requeueUntimely(batch: Batch): void {
+    const { rules, journal } = this.ctx
+    if (!rules.untimelyRequeued) return
+    const transactions = this.#stillToPropose(batch)
+    // The ids of these transactions may be garbage-collected, and no batch can execute them.
+    for (const [txId, { expiry }] of transactions)
+      if (expiry !== null && expiry < journal.epochs.renewedAt) transactions.delete(txId)
+    this.#queue.requeue(transactions)
+  }
+
+  /** Whether this signer proposed a batch, in this epoch or an earlier one. */
+  #isOwn({ epoch, initiator }: Batch): boolean {
+    const manifest = this.ctx.journal.epochs.manifestOf(epoch)
+    return manifest !== undefined && this.ctx.indexIn(manifest) === initiator
+  }
+
+  /** Returns the transactions of a batch that are still valid, and neither executed nor queued. */
+  #stillToPropose({ transactions, txIds }: Batch): Map<Id, Transaction> {
+    const all = transactions.map((transaction, i): [Id, Transaction] => [txIds[i] ?? '', transaction])
+    return new Map(
+      all.filter(
+        ([txId, transaction]) =>
           !this.#queue.has(txId) &&
-          !journal.hasExecuted(txId) &&
+          !this.ctx.journal.hasExecuted(txId) &&
           this.ctx.validateTransaction(transaction) === undefined &&
-          this.#fitsEpoch(transaction)
-        )
-          this.#queue.add(txId, transaction)
-      }
-    }
+          this.#fitsEpoch(transaction),
+      ),
+    )
   }
 
   onBatchCommitted(batchId: Id): void {
@@ -244,6 +278,16 @@ export class BatchProposer {
   onBatchesExecuted(executed: readonly ExecutedBatch[]): void {
     this.#queue.onBatchesExecuted(executed)
     this.#loadShedder.onBatchesExecuted(executed)
+    const { self, now, manifest, timers } = this.ctx
+    const wasRetrying = this.#retryAt !== undefined
+    for (const { batch, value } of executed) {
+      if (batch.initiator !== self) continue
+      this.#retryAt = value.untimely ? now + manifest.timing.hopTimeoutMs : undefined
+      if (value.untimely) this.#requeueUntimely(batch)
+    }
+    // Another signer's untimely batch may also have held back transactions that are queued here.
+    if (wasRetrying || executed.some(({ value }) => value.untimely))
+      timers.set('retry', this.#retryAt ?? now, () => this.#proposeIfDue(this.#inFlight.size === 0))
   }
 
   /**
@@ -259,10 +303,12 @@ export class BatchProposer {
   #proposeIfDue(isDue: boolean): void {
     const { timers, now, batchSize } = this.ctx
     if (this.#isPaused) return this.#proposeReconfiguration()
+    if (this.#retryAt !== undefined && now < this.#retryAt) return
+    const window = this.#retryAt === undefined ? windowOf(this.ctx.manifest) : 1
     let proposeNow = isDue
     while (
       this.#queue.waiting.length > 0 &&
-      this.#undecided.size < windowOf(this.ctx.manifest) &&
+      this.#undecided.size < window &&
       !this.ctx.isNonVoting &&
       !this.isEpochEnding
     ) {
@@ -337,8 +383,14 @@ export class BatchProposer {
   }
 
   #propose(transactions: Transaction[]): void {
-    const { crypto, manifest, journal, self, options, now, time } = this.ctx
-    const body = { epoch: manifest.epoch, initiator: self, sequence: journal.nextSequence(self), time, transactions }
+    const { crypto, manifest, journal, self, options, now, timeMs } = this.ctx
+    const body = {
+      epoch: manifest.epoch,
+      initiator: self,
+      sequence: journal.nextSequence(self),
+      ...timestampAt(manifest, timeMs),
+      transactions,
+    }
     const batch = makeBatch(crypto.ed25519, manifest.clusterId, options.linkSecretKey, body, { isRead: true })
     this.#undecided.set(batch.id, now)
     this.#loadShedder.onBatchProposed(batch.id)

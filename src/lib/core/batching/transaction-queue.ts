@@ -9,6 +9,7 @@
  */
 import type { Id } from '../../base/bytes.js'
 import type { ExecutedBatch } from '../events-and-effects.js'
+import { isReconfiguration } from '../model/dependency-keys.js'
 import { type Batch, sizeOf, type Transaction } from '../model/transaction.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import type { QueuedTransaction } from './transaction-selection.js'
@@ -59,6 +60,21 @@ export class TransactionQueue {
     if (remoteBatch) this.#inRemoteBatch.set(waiting, remoteBatch)
   }
 
+  /**
+   * Queues transactions of an untimely batch again, ahead of those that were submitted later. They
+   * do not overtake a reconfiguration, which could otherwise wait indefinitely.
+   */
+  requeue(transactions: ReadonlyMap<Id, Transaction>): void {
+    const requeued = [...transactions].map(([txId, transaction]) => {
+      const waiting: QueuedTransaction = { transaction, since: this.ctx.now, isRequeued: true }
+      this.#open.set(txId, waiting)
+      this.bytes += sizeOf(transaction)
+      return waiting
+    })
+    const last = this.waiting.findLastIndex((one) => one.isRequeued || isReconfiguration(one.transaction.deps))
+    this.waiting.splice(last + 1, 0, ...requeued)
+  }
+
   #findRemoteBatchWith(txId: Id): RemoteBatch | undefined {
     for (const remoteBatch of this.#remoteBatches.values()) {
       if (remoteBatch.since > this.ctx.now - MIN_CLIENT_RETRY_MS) return undefined
@@ -81,12 +97,13 @@ export class TransactionQueue {
   /**
    * Drops the given transactions from the queue. Returns the ids of the dropped transactions,
    * except those that another signer has put into a batch and that may therefore still be executed.
+   * A transaction from an untimely batch stays, because a restart would queue it again.
    */
   withdraw(txIds: readonly Id[]): Id[] {
     const gone = new Set<QueuedTransaction>()
     const unseen = txIds.filter((txId) => {
       const waiting = this.#open.get(txId)
-      if (!waiting) return false
+      if (!waiting || waiting.isRequeued) return false
       this.#open.delete(txId)
       gone.add(waiting)
       return !this.#inRemoteBatch.has(waiting)
@@ -112,7 +129,11 @@ export class TransactionQueue {
 
   onBatchesExecuted(executed: readonly ExecutedBatch[]): void {
     const done = new Set<QueuedTransaction>()
-    for (const { batch } of executed) {
+    for (const { batch, value } of executed) {
+      if (value.untimely) {
+        this.#onUntimelyBatch(batch)
+        continue
+      }
       this.#remoteBatches.delete(batch.id)
       const isOwn = batch.initiator === this.ctx.self
       for (const txId of isOwn || this.waiting.length > 0 ? batch.txIds : []) {
@@ -124,6 +145,14 @@ export class TransactionQueue {
       }
     }
     this.remove(done)
+  }
+
+  /** Stops tracking a batch that executed nothing, but keeps its transactions that are queued. */
+  #onUntimelyBatch({ id, initiator, txIds }: Batch): void {
+    const remoteBatch = this.#remoteBatches.get(id)
+    this.#remoteBatches.delete(id)
+    for (const [waiting, other] of this.#inRemoteBatch) if (other === remoteBatch) this.#inRemoteBatch.delete(waiting)
+    if (initiator === this.ctx.self) for (const txId of txIds) if (!this.#open.get(txId)) this.#open.delete(txId)
   }
 
   /**

@@ -15,6 +15,8 @@ export interface QueuedTransaction {
   transaction: Transaction
   /** The time at which the transaction was queued. */
   since: number
+  /** Set if the transaction was in an untimely batch of this signer. */
+  isRequeued?: true
 }
 
 /** Tells the transaction selection which dependency keys are in use by other undecided batches. */

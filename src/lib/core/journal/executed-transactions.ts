@@ -1,10 +1,11 @@
 /**
  * Tracks the ids of executed transactions so that none is executed twice. Defines the interface and
- * a simple implementation, and decides which transactions of a batch are skipped as duplicates or
- * as expired.
+ * a simple implementation, and decides which transactions of a batch are skipped.
  */
 import { type Id, toHex } from '../../base/bytes.js'
+import type { SkipReason } from '../events-and-effects.js'
 import type { Batch } from '../model/transaction.js'
+import type { LoggedTime } from '../ordering/dependency-key-logs.js'
 
 const ID_BYTES = 32
 
@@ -32,19 +33,22 @@ export interface ExecutedIds {
  * Records the transactions that this batch executes for the first time, and returns the skipped
  * transactions by index. `renewedAt` is the cutoff time of the last garbage collection. A
  * transaction that expired before that time counts as a duplicate, because the record of its
- * execution may have been deleted.
+ * execution may have been deleted. An untimely batch records nothing.
  */
 export function recordExecution(
   executed: ExecutedIds,
-  { transactions, txIds, time }: Batch,
+  { transactions, txIds, time: timestamp }: Batch,
   position: number,
   renewedAt = 0,
-): Map<number, 'duplicate' | 'expired'> {
-  const skipped = new Map<number, 'duplicate' | 'expired'>()
+  { timeMs, untimely }: LoggedTime = {},
+): Map<number, SkipReason> {
+  if (untimely) return new Map(txIds.map((_, index) => [index, 'untimely']))
+  const time = timeMs === undefined ? timestamp : Math.floor(timeMs / 1000)
+  const skipped = new Map<number, SkipReason>()
   const isExpired = (index: number, at: number) => (transactions[index]?.expiry ?? at) < at
   for (const index of executed.add(txIds, position, (index) => isExpired(index, renewedAt)))
     skipped.set(index, 'duplicate')
-  // Expiry is compared with the batch's timestamp, not a local clock, so that all signers agree.
+  // Expiry is compared with the batch's time, not a local clock, so that all signers agree.
   // Transactions without dependency keys are exempt. Such a transaction may be in two batches with
   // different timestamps, and signers may execute those batches in either order, so they could
   // disagree on whether it had expired.

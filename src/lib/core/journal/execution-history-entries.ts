@@ -12,6 +12,7 @@ import {
   type Codec,
   checked,
   type Decoded,
+  flag,
   fromCbor,
   id,
   list,
@@ -26,8 +27,10 @@ import {
   uint,
 } from '../../base/codec.js'
 import { digestOf, sha256 } from '../../base/hash.js'
+import type { ExecutedBatch } from '../events-and-effects.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import type { BatchSummary } from '../model/transaction.js'
+import type { LoggedTime } from '../ordering/dependency-key-logs.js'
 
 /**
  * The maximum size in bytes of an entry received from another node, and of a locally stored entry.
@@ -145,8 +148,9 @@ const horizonEntries = {
   /**
    * Describes the point up to which the history was garbage-collected: the number of batches
    * executed until then, the XOR of their ids, and the number of transactions discarded with them.
+   * With a time bound, `timeMs` is the execution time of the reconfiguration `change`.
    */
-  renewal: object({ change: id, executed: uint(), digest: id, forgotten: uint() }),
+  renewal: object({ change: id, executed: uint(), digest: id, forgotten: uint() }, { timeMs: uint() }),
 }
 
 /**
@@ -160,8 +164,11 @@ function entriesWith<T, R>(transactions: Codec<T>, receipt: Codec<R>, ofBatch = 
      * that they are not executed again if a client resubmits them.
      */
     before: object({ id, transactions }),
-    /** An executed batch and its transactions, except for duplicates of earlier transactions. */
-    batch: object({ ...head, keys: ofBatch, transactions }),
+    /**
+     * An executed batch and its transactions, except for duplicates of earlier transactions. With a
+     * time bound, it has its execution time. An untimely batch has no transactions.
+     */
+    batch: object({ ...head, keys: ofBatch, transactions }, { timeMs: uint(), untimely: flag }),
     /**
      * A transaction without dependency keys, as sent in a state sync snapshot. An `expiry` of 0
      * means that the transaction never expires.
@@ -212,6 +219,7 @@ export function entryOf(
   { id, initiator, keys }: BatchSummary,
   isFast: boolean,
   executed: readonly HistoryTransaction[],
+  time: LoggedTime = {},
 ): HistoryEntry {
   const transactions = {
     txIds: bytesOfIds(executed.map(({ txId }) => txId)),
@@ -219,7 +227,13 @@ export function entryOf(
     expiries: executed.map(({ expiry }) => expiry ?? 0),
     receipts: executed.map(({ receipt }, i) => (receipt === executed[i - 1]?.receipt ? '' : receipt)).join('\n'),
   }
-  return { type: 'batch', id, initiator, isFast, keys, transactions }
+  return { type: 'batch', id, initiator, isFast, keys, transactions, ...time }
+}
+
+/** Returns the fields of a batch's history entry that exist only with a time bound. */
+export function timeFieldsOf({ timeMs, value: { untimely } }: ExecutedBatch): LoggedTime {
+  if (timeMs === undefined) return {}
+  return untimely ? { timeMs, untimely } : { timeMs }
 }
 
 /**

@@ -7,6 +7,7 @@ import type { Id } from '../../base/bytes.js'
 import { invariant, unreachable } from '../../base/errors.js'
 import type { ExecutedBatch } from '../events-and-effects.js'
 import { type ArrivalView, freezeView, type Heights, idsAbove } from '../model/arrival-view.js'
+import { timestampMsOf } from '../model/batch-time.js'
 import { type Certificate, certifiedValue } from '../model/certificate.js'
 import type { History } from '../model/dependency-key-log-interface.js'
 import { isReconfiguration, isVersion1Reconfiguration } from '../model/dependency-keys.js'
@@ -20,6 +21,7 @@ import type { DurableRecord } from '../model/write-ahead-log-records.js'
 import { KeyLogs } from '../ordering/dependency-key-logs.js'
 import { ExecutedBatchesDigest } from '../ordering/digest-of-executed-batches.js'
 import { ExecutionScheduler, type WaitingFor } from '../ordering/execution-scheduler.js'
+import { executionTimeOf, ownTimeOf } from '../ordering/execution-time.js'
 import { PendingBatches } from '../ordering/pending-batches.js'
 import { ALL_RULES, type Rules } from '../rules-that-tests-can-disable.js'
 import { applyToBatch, type BatchStateRecord, batchIdIn, type KnownBatch } from './batch-state.js'
@@ -49,13 +51,13 @@ export function applyHistoryEntry(entry: EntrySummary, { logs, executedIds }: Ex
   switch (entry.type) {
     case 'batch':
       executedIds.restore(entry.transactions.txIds, logs.count)
-      return logs.append(entry.id, entry.keys)
+      return logs.append(entry.id, entry.keys, entry)
     case 'keyless':
       return void executedIds.add([entry.txId], logs.positionOf(entry.place?.batchId ?? '') ?? null)
     case 'before':
       return executedIds.restore(entry.transactions.txIds, null)
     case 'renewal':
-      return logs.startAtHorizon(entry.change, entry.executed, entry.digest)
+      return logs.startAtHorizon(entry.change, entry.executed, entry.digest, entry.timeMs)
     case 'restart':
       return logs.beginAtRestart(entry.digest)
     case 'keys':
@@ -125,12 +127,15 @@ export class Journal {
   #newExecution(): ExecutionScheduler {
     const committed = (id: Id) => {
       const known = this.batches.inMemory.get(id)
-      return known?.committed && { id, keys: known.batch.keys, value: known.committed.value }
+      if (!known?.committed) return undefined
+      const timestampMs = this.manifest.timeBoundMs === undefined ? undefined : timestampMsOf(known.batch)
+      return { id, keys: known.batch.keys, value: known.committed.value, timestampMs }
     }
     const arrived = (ids: readonly Id[]) => [...this.batches.inMemory.keys()].filter((id) => ids.includes(id))
-    const { changesEnd } = this.#rules
+    const { changesEnd, rankedPairs, timeNeverDecreases } = this.#rules
     const end = { isOver: changesEnd && this.closingReconfiguration !== undefined, changesEnd }
-    return new ExecutionScheduler(this.logs, committed, this.#rules.rankedPairs ? undefined : arrived, end)
+    const timeOf = timeNeverDecreases ? executionTimeOf : ownTimeOf
+    return new ExecutionScheduler(this.logs, committed, rankedPairs ? undefined : arrived, end, timeOf)
   }
 
   /** The manifest of the current epoch. */
@@ -524,7 +529,7 @@ export class Journal {
     for (const reconfiguration of this.epochs.reconfigurations)
       if ((this.logs.positionOf(reconfiguration.batchId) ?? 0) < this.pruned) journal.epochs.begin(reconfiguration)
     for (const [batchId, summary] of this.#prunedBatches) {
-      journal.logs.append(batchId, this.summaryOf(batchId)?.keys ?? [])
+      journal.logs.append(batchId, this.summaryOf(batchId)?.keys ?? [], this.logs.loggedTimeOf(batchId))
       journal.#prunedBatches.set(batchId, summary)
     }
     journal.#beginLogs(journal.logs)
@@ -597,7 +602,8 @@ export class Journal {
     }
     const logs = this.logs.emptyCopy()
     const validIds = new Set(this.logs.from(0, Math.max(count, this.pruned)))
-    for (const batchId of validIds) logs.append(batchId, this.summaryOf(batchId)?.keys ?? [])
+    for (const batchId of validIds)
+      logs.append(batchId, this.summaryOf(batchId)?.keys ?? [], this.logs.loggedTimeOf(batchId))
     for (const known of this.batches.inMemory.values()) {
       const { frozen, batch, vote } = known
       if (vote) continue
@@ -685,11 +691,12 @@ export class Journal {
     const position = this.logs.positionOf(batchId)
     invariant(position !== undefined, 'an executed batch has a position in the logs')
     this.#sequences.markExecuted(batch, position)
-    const skipped = recordExecution(this.#executedIds, batch, position, this.epochs.renewedAt)
+    const time = this.logs.loggedTimeOf(batchId)
+    const skipped = recordExecution(this.#executedIds, batch, position, this.epochs.renewedAt, time)
     const heights = this.logs.heightsOf(batchId) ?? new Map<string, number>()
     this.batches.onBatchExecuted(batch)
     const executed: ExecutedBatch = { batch, heights, ...committed, skipped }
-    if (this.manifest.timeBoundMs !== undefined) executed.timeMs = batch.time * 1000
+    if (time.timeMs !== undefined) executed.timeMs = time.timeMs
     const restarts = isReconfiguration(batch.keys) && this.epochs.restartsLogsAfter(batchId)
     return restarts ? { ...executed, restartHeight: position + 1 } : executed
   }

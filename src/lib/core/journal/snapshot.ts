@@ -19,14 +19,14 @@ import {
   toCbor,
   uint,
 } from '../../base/codec.js'
-import type { ExecutedBatch } from '../events-and-effects.js'
+import { type ExecutedBatch, hasOutcome } from '../events-and-effects.js'
 import { allHeightsCodec, viewCodec } from '../model/arrival-view.js'
 import { certificateCodec, orderCodec } from '../model/certificate.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import { ballotCodec, blsSignatureCodec } from '../model/signed-statement-digests.js'
 import { encodedBatchCodec, transactionCodec } from '../model/transaction.js'
 import type { Decision, KnownBatch } from './batch-state.js'
-import type { EntrySummary } from './execution-history-entries.js'
+import { type EntrySummary, timeFieldsOf } from './execution-history-entries.js'
 
 /** The maximum size of a snapshot that can be decoded, in bytes. */
 const MAX_BYTES = 2 ** 31
@@ -36,11 +36,20 @@ const MAX_LIST_LENGTH = 2 ** 24
 export type ExecutedBatchSummary = EntrySummary & { type: 'batch' }
 
 /** Builds the summary of a batch that was just executed. */
-export function summarizeBatch({ batch, certificate, skipped }: ExecutedBatch): ExecutedBatchSummary {
+export function summarizeBatch(executed: ExecutedBatch): ExecutedBatchSummary {
+  const { batch, certificate, skipped } = executed
   const { id, initiator, keys } = batch
-  const first = batch.txIds.filter((_, index) => skipped.get(index) !== 'duplicate')
+  const first = batch.txIds.filter((_, index) => hasOutcome(skipped.get(index)))
   const transactions = { txIds: fromHex(first.join('')) }
-  return { type: 'batch', id, initiator, isFast: certificate.type === 'fast', keys, transactions }
+  return {
+    type: 'batch',
+    id,
+    initiator,
+    isFast: certificate.type === 'fast',
+    keys,
+    transactions,
+    ...timeFieldsOf(executed),
+  }
 }
 
 /** The journal's state at one point in the record log, excluding the execution history. */

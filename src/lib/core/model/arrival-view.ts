@@ -6,7 +6,7 @@
  */
 import { type Id, isAscending, utf8Length } from '../../base/bytes.js'
 import { cachingCodec } from '../../base/caching-codec.js'
-import { type Codec, checked, id, list, mapOf, object, rejectValue, text, uint } from '../../base/codec.js'
+import { type Codec, checked, flag, id, list, mapOf, object, rejectValue, text, uint } from '../../base/codec.js'
 import type { History } from './dependency-key-log-interface.js'
 import { isFence, isReconfiguration, isVersion1Reconfiguration } from './dependency-keys.js'
 import { LIMITS } from './protocol-limits.js'
@@ -32,7 +32,7 @@ export const allHeightsCodec: Codec<Map<string, number>> = mapOf(
  * the stricter limits for ordinary batches.
  */
 const uncachedViewCodec: Codec<ArrivalView> = checked(
-  object({ heights: allHeightsCodec, pending: list(id, LIMITS.pendingPerChange) }),
+  object({ heights: allHeightsCodec, pending: list(id, LIMITS.pendingPerChange) }, { untimely: flag }),
   (view, path) => {
     for (const height of view.heights.values()) if (height === 0) rejectValue(path, 'a height of 0 is left out')
     if (bytesOf(view) > LIMITS.changeViewBytes) rejectValue(path, `a view of more than ${LIMITS.changeViewBytes} bytes`)
@@ -50,6 +50,8 @@ export const viewCodec = /* @__PURE__ */ cachingCodec(uncachedViewCodec, 64, LIM
 export interface ArrivalView {
   readonly heights: Heights
   readonly pending: readonly Id[]
+  /** Set in a vote if the batch's timestamp was too far from the voter's clock. */
+  readonly untimely?: true | undefined
 }
 
 /** Estimates how many bytes these dependency keys and their log lengths take in an encoded vote. */
@@ -246,8 +248,15 @@ export function isTooFarBehind(
 /**
  * Returns the reason why an arrival view of this batch is invalid: it lists the batch itself,
  * covers keys that the batch does not have, or is too large. Returns undefined if it is valid.
+ * `mayBeUntimely` is true for a vote on a batch whose timestamp is checked.
  */
-export function validateView(view: ArrivalView, batchId: Id, keys: readonly string[]): string | undefined {
+export function validateView(
+  view: ArrivalView,
+  batchId: Id,
+  keys: readonly string[],
+  mayBeUntimely = false,
+): string | undefined {
+  if (view.untimely && !mayBeUntimely) return 'a verdict on a timestamp that is not checked'
   if (view.pending.includes(batchId)) return 'an arrival view that lists the batch itself'
   if (isVersion1Reconfiguration(keys)) return undefined
   if (!isFence(keys) && (view.pending.length > LIMITS.pendingPerView || bytesOf(view) > LIMITS.viewBytes))
@@ -258,7 +267,7 @@ export function validateView(view: ArrivalView, batchId: Id, keys: readonly stri
 /** Whether two arrival views have the same encoding. */
 export function areViewsEqual(a: ArrivalView, b: ArrivalView): boolean {
   if (a === b) return true
-  if (a.heights.size !== b.heights.size || !areEqual(a.pending, b.pending)) return false
+  if (a.untimely !== b.untimely || a.heights.size !== b.heights.size || !areEqual(a.pending, b.pending)) return false
   for (const [key, height] of a.heights) if (b.heights.get(key) !== height) return false
   return true
 }

@@ -261,10 +261,12 @@ export function certificateDigest(certificate: Certificate): Id {
 }
 
 /**
- * Verifies the signatures of a set of votes, but not the content of the votes. Returns the reason
- * if a signature is invalid, otherwise undefined.
+ * Verifies the signatures of a set of votes, but not the batches that the votes name. Returns the
+ * reason if the set is invalid, otherwise undefined.
  */
 export function validateVoteSet(crypto: Crypto, manifest: Manifest, batchId: Id, votes: VoteSet): string | undefined {
+  if (manifest.timeBoundMs === undefined && votes.entries.some(({ view }) => view.untimely))
+    return 'a verdict on a timestamp in a cluster without a time bound'
   return validateSignatures(crypto, manifest, multiSignatureOf(manifest, batchId, votes))
 }
 

@@ -16,6 +16,8 @@ export interface Tally {
   votes: number
   base: Heights
   inc: Map<Id, number>
+  /** The number of votes that call the batch untimely. Absent if there are none. */
+  untimely?: number
 }
 
 /**
@@ -29,6 +31,14 @@ export function predecessorsOf(tally: Tally, { inclusion }: Bounds): Id[] {
     .sort()
 }
 
+/**
+ * Whether the votes make the batch untimely (protocol/time.md). The threshold is that of a
+ * predecessor, so recovery preserves a fast decision for the same reason.
+ */
+export function isUntimely({ untimely = 0 }: Pick<Tally, 'untimely'>, { inclusion }: Bounds): boolean {
+  return untimely > inclusion
+}
+
 /** Whether a quorum of votes agrees on the order of a pair of batches, in either direction. */
 export function isDecisivePair(inc: number, votes: number, quorum: number): boolean {
   return inc >= quorum || votes - inc >= quorum
@@ -36,22 +46,23 @@ export function isDecisivePair(inc: number, votes: number, quorum: number): bool
 
 /**
  * Whether the votes form a fast certificate: they are a quorum, and a quorum agrees on the order of
- * every pair of batches.
+ * every pair of batches and on whether the batch is untimely.
  */
 export function isFast(tally: Tally, { quorum }: Bounds): boolean {
-  if (tally.votes < quorum) return false
+  if (tally.votes < quorum || !isDecisivePair(tally.untimely ?? 0, tally.votes, quorum)) return false
   for (const inc of tally.inc.values()) if (!isDecisivePair(inc, tally.votes, quorum)) return false
   return true
 }
 
 /**
- * Whether the fast path has become impossible: for some pair of batches, neither order can reach a
- * quorum even with all outstanding votes.
+ * Whether the fast path has become impossible: for some pair of batches, or for the timestamp,
+ * neither answer can reach a quorum even with all outstanding votes.
  */
 export function isHopeless(tally: Tally, { n, quorum }: Bounds): boolean {
   const missing = n - tally.votes
-  for (const inc of tally.inc.values()) if (inc + missing < quorum && tally.votes - inc + missing < quorum) return true
-  return false
+  const isSplit = (count: number) => count + missing < quorum && tally.votes - count + missing < quorum
+  for (const inc of tally.inc.values()) if (isSplit(inc)) return true
+  return isSplit(tally.untimely ?? 0)
 }
 
 /**

@@ -10,12 +10,12 @@ import type { Crypto } from '../../bls/backend.js'
 import { baseOf, keysInScope } from './arrival-view.js'
 import { type Certificate, isSignedOrder, type Order, validateCertificate, validateVoteSet } from './certificate.js'
 import type { Manifest } from './manifest.js'
-import { predecessorsOf } from './ordering-score.js'
+import { isUntimely, predecessorsOf } from './ordering-score.js'
 import { forcedValue, validatePromiseSet } from './promise-validation.js'
 import { isSameValue } from './signed-statement-digests.js'
 import type { Batch } from './transaction.js'
-import type { VoteSet } from './vote-set.js'
-import type { Value } from './vote-tally.js'
+import { countedViews, type VoteSet } from './vote-set.js'
+import { countUntimely, type Value } from './vote-tally.js'
 
 /**
  * The result of checking an ORDER message: either why it is provably invalid, or why no violation
@@ -113,6 +113,8 @@ function checkAgainstVotes(
   const { base, predecessors, tallies } = value
   if (!tallies) return provablyInvalid('a value without counts')
   if (tallies.m !== m) return provablyInvalid(`${tallies.m} votes counted of ${m}`)
+  if (isUntimely({ untimely: countUntimely(batch.keys, countedViews(votes)) }, manifest) !== (value.untimely ?? false))
+    return provablyInvalid('another verdict on the timestamp than its votes’')
   const views = votes.entries.map(({ view }) => view)
   const lowest = baseOf(views, batch.keys)
   if (lowest.size !== base.size || [...lowest].some(([key, height]) => base.get(key) !== height))

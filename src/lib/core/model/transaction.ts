@@ -163,13 +163,18 @@ const batchContent = {
    * limit ensures that adding 1 still gives a safe JavaScript integer.
    */
   sequence: uint(2 ** 52),
-  /** The root signer's clock in Unix seconds. It is used only to check transaction expiry. */
+  /** The root signer's clock in whole Unix seconds. */
   time: uint(2 ** 40),
   transactions: list(transactionCodec, LIMITS.transactionsPerBatch),
 }
+/** In a cluster with a time bound, the milliseconds to add to `time` (protocol/time.md). */
+const optionalContent = { ms: uint(999) }
 const SIGNATURE_BYTES = 64
-const batchCodec = object({ ...batchContent, signature: bytes(SIGNATURE_BYTES) })
-const undecodedCodec = object({ ...batchContent, transactions: skippedValue, signature: bytes(SIGNATURE_BYTES) })
+const batchCodec = object({ ...batchContent, signature: bytes(SIGNATURE_BYTES) }, optionalContent)
+const undecodedCodec = object(
+  { ...batchContent, transactions: skippedValue, signature: bytes(SIGNATURE_BYTES) },
+  optionalContent,
+)
 
 /**
  * A decoded batch together with its encoded bytes. Calling `rest()` frees the decoded transactions
@@ -202,6 +207,7 @@ class LazyBatch implements Batch {
   readonly initiator: number
   readonly sequence: number
   readonly time: number
+  readonly ms: number | undefined
   readonly signature: Uint8Array
   keys: string[]
   readonly bytes: Uint8Array
@@ -209,7 +215,17 @@ class LazyBatch implements Batch {
 
   constructor(
     private readonly clusterId: Id,
-    { id, epoch, initiator, sequence, time, signature, keys, bytes }: Omit<Batch, 'rest' | keyof DecodedTransactions>,
+    {
+      id,
+      epoch,
+      initiator,
+      sequence,
+      time,
+      ms,
+      signature,
+      keys,
+      bytes,
+    }: Omit<Batch, 'rest' | keyof DecodedTransactions>,
     unsignedTransactionFields?: DecodedTransactions,
   ) {
     this.id = id
@@ -217,6 +233,7 @@ class LazyBatch implements Batch {
     this.initiator = initiator
     this.sequence = sequence
     this.time = time
+    this.ms = ms
     this.signature = signature
     this.keys = keys
     this.bytes = bytes
@@ -348,13 +365,12 @@ export function undecodedBatch(clusterId: Id, encoded: Uint8Array, known: Pick<B
   })
 }
 
-/** The CBOR map headers of a batch and of a transaction when encoded without their signatures. */
-const BATCH_HEAD = headOf(batchContent)
-const TRANSACTION_HEAD = headOf(unsignedTransactionFields)
 const UNSIGNED_FIELD_COUNT = Object.keys(unsignedTransactionFields).length
+/** The CBOR map header of a transaction that is encoded without its signature. */
+const TRANSACTION_HEAD = mapHeaderOf(UNSIGNED_FIELD_COUNT)
 
-function headOf(fields: object): Uint8Array {
-  return Uint8Array.of(0xa0 + Object.keys(fields).length)
+function mapHeaderOf(fieldCount: number): Uint8Array {
+  return Uint8Array.of(0xa0 + fieldCount)
 }
 
 /**
@@ -371,9 +387,9 @@ function idsOf(clusterId: Id, encoded: Uint8Array): Pick<Batch, 'id' | 'txIds'> 
  * transactions. Leaves the reader at the list of transactions.
  */
 function readBatchId(clusterId: Id, reader: CborReader, encoded: Uint8Array): { id: Id; behindSignature: number } {
-  reader.map()
+  const fieldCount = reader.map()
   const first = reader.at
-  reader.skip(2 * (Object.keys(batchContent).length - 1))
+  reader.skip(2 * (fieldCount - 2))
   const signature = reader.at
   reader.skip(2)
   const behindSignature = reader.at
@@ -381,7 +397,7 @@ function readBatchId(clusterId: Id, reader: CborReader, encoded: Uint8Array): { 
   const id = statementId(
     'musig/v1/batch',
     clusterId,
-    BATCH_HEAD,
+    mapHeaderOf(fieldCount - 1),
     encoded.subarray(first, signature),
     encoded.subarray(behindSignature),
   )

@@ -4,7 +4,7 @@
  * the predecessors, and `dependency-graph.ts` derives the execution order from decided values.
  */
 import { type Id, isAscending } from '../../base/bytes.js'
-import { type Codec, checked, id, list, mapped, nullable, object, rejectValue, uint } from '../../base/codec.js'
+import { type Codec, checked, flag, id, list, mapped, nullable, object, rejectValue, uint } from '../../base/codec.js'
 import {
   type ArrivalView,
   allHeightsCodec,
@@ -16,9 +16,10 @@ import {
   keysInScope,
   type RequiredHeight,
 } from './arrival-view.js'
+import { canBeUntimely } from './batch-time.js'
 import type { History } from './dependency-key-log-interface.js'
 import type { Bounds } from './manifest.js'
-import { predecessorsOf, type Tally } from './ordering-score.js'
+import { isUntimely, predecessorsOf, type Tally } from './ordering-score.js'
 import { LIMITS } from './protocol-limits.js'
 
 /** An arrival view and the number of signers that voted with it. */
@@ -37,16 +38,21 @@ export interface Value {
   base: Heights
   predecessors: Id[]
   tallies: { m: number; inc: Map<Id, number> } | null
+  /** Set if the signers did not confirm the timestamp, so that no transaction is applied. */
+  untimely?: true | undefined
 }
 
 const MAX_LISTED_BATCHES = LIMITS.pendingPerChange * 4
 
 export const valueCodec: Codec<Value> = checked(
-  object({
-    base: allHeightsCodec,
-    predecessors: list(id, MAX_LISTED_BATCHES),
-    tallies: nullable(object({ m: uint(LIMITS.signers), inc: countsCodec() })),
-  }),
+  object(
+    {
+      base: allHeightsCodec,
+      predecessors: list(id, MAX_LISTED_BATCHES),
+      tallies: nullable(object({ m: uint(LIMITS.signers), inc: countsCodec() })),
+    },
+    { untimely: flag },
+  ),
   ({ predecessors }, path) => isAscending(predecessors) || rejectValue(path, 'predecessors are not sorted and unique'),
 )
 
@@ -88,7 +94,13 @@ export function tallyOf(
     votes += count
     for (const named of idsAbove(view, keys, base, history)) inc.set(named, (inc.get(named) ?? 0) + count)
   }
-  return { votes, base, inc }
+  const untimely = countUntimely(keys, views)
+  return untimely > 0 ? { votes, base, inc, untimely } : { votes, base, inc }
+}
+
+/** Counts the votes that call a batch with these keys untimely. */
+export function countUntimely(keys: readonly string[], views: readonly CountedView[]): number {
+  return canBeUntimely(keys) ? views.reduce((sum, { view, count }) => sum + (view.untimely ? count : 0), 0) : 0
 }
 
 /**
@@ -112,7 +124,8 @@ function areTooFarApart(keys: readonly string[], views: readonly CountedView[], 
  * vote counts.
  */
 export function fastValue(tally: Tally, bounds: Bounds): Value {
-  return { base: tally.base, predecessors: predecessorsOf(tally, bounds), tallies: null }
+  const value = { base: tally.base, predecessors: predecessorsOf(tally, bounds), tallies: null }
+  return isUntimely(tally, bounds) ? { ...value, untimely: true } : value
 }
 
 /**
@@ -120,7 +133,7 @@ export function fastValue(tally: Tally, bounds: Bounds): Value {
  * counts, so that all signers also agree on those counts.
  */
 export function slowValue(tally: Tally, bounds: Bounds): Value {
-  return { base: tally.base, predecessors: predecessorsOf(tally, bounds), tallies: { m: tally.votes, inc: tally.inc } }
+  return { ...fastValue(tally, bounds), tallies: { m: tally.votes, inc: tally.inc } }
 }
 
 /**

@@ -27,6 +27,13 @@ export interface RestartRule {
   restartsLogsAfter(reconfigurationId?: Id): boolean
 }
 
+/** What the logs keep about the time of a batch. It is empty in a cluster without a time bound. */
+export interface LoggedTime {
+  /** The execution time in Unix milliseconds (protocol/time.md). */
+  timeMs?: number | undefined
+  untimely?: true | undefined
+}
+
 const NEVER_RESTART: RestartRule = { restartsLogsAfter: () => false }
 
 /** Stands in for garbage-collected logs, which were long enough for any valid certificate. */
@@ -72,6 +79,11 @@ export class KeyLogs implements History {
   #horizon: Parameters<KeyLogs['startAtHorizon']> | undefined
   /** The ids of the retained executed batches, in this node's execution order. */
   readonly executed: Id[] = []
+  /** The execution time of each batch in `executed`. Empty in a cluster without a time bound. */
+  readonly #timesMs: number[] = []
+  /** The greatest execution time so far, and that of the latest reconfiguration. */
+  latestTimeMs = 0
+  epochStartTimeMs = 0
   readonly #digest = new Uint8Array(32)
   #orderDigest: Id | undefined
   /** The latest results of the method `without`, by its arguments. */
@@ -128,11 +140,14 @@ export class KeyLogs implements History {
    * Records the point up to which the logs were garbage-collected. Call it after `beginAt` has been
    * called for all keys. `reconfigurationId` is the last reconfiguration before that point,
    * `executed` is the number of batches executed until then, and `digest` is the XOR of their ids.
+   * `timeMs` is the execution time of the reconfiguration.
    */
-  startAtHorizon(reconfigurationId: Id, executed: number, digest: Id): void {
+  startAtHorizon(reconfigurationId: Id, executed: number, digest: Id, timeMs?: number): void {
+    this.latestTimeMs = timeMs ?? 0
+    this.epochStartTimeMs = timeMs ?? 0
     this.first = executed
     this.#current.first = executed
-    this.#horizon = [reconfigurationId, executed, digest]
+    this.#horizon = [reconfigurationId, executed, digest, timeMs]
     this.#digest.set(fromHex(digest))
   }
 
@@ -160,7 +175,13 @@ export class KeyLogs implements History {
   }
 
   /** Appends a batch to the log of each of its keys. */
-  append(batchId: Id, keys: readonly string[]): void {
+  append(batchId: Id, keys: readonly string[], { timeMs, untimely }: LoggedTime = {}): void {
+    if (timeMs !== undefined) {
+      this.#timesMs[this.executed.length] = timeMs
+      this.latestTimeMs = Math.max(this.latestTimeMs, timeMs)
+      if (isReconfiguration(keys)) this.epochStartTimeMs = timeMs
+    }
+    if (untimely) this.#last.untimely.add(batchId)
     if (keys.length === 0) this.#keyless.push(this.count)
     this.#positions.set(batchId, this.count)
     this.executed.push(batchId)
@@ -284,6 +305,20 @@ export class KeyLogs implements History {
       this.#cachedHeightCount -= size
     }
     return heights
+  }
+
+  /** Returns the execution time of a retained batch, or of the reconfiguration at the horizon. */
+  timeMsOf(batchId: Id): number | undefined {
+    const position = this.#positions.get(batchId)
+    if (position !== undefined) return this.#timesMs[position - this.first]
+    return batchId === this.#horizon?.[0] ? this.#horizon[3] : undefined
+  }
+
+  /** Returns the time with which an executed batch was appended. */
+  loggedTimeOf(batchId: Id): LoggedTime {
+    const timeMs = this.timeMsOf(batchId)
+    const isUntimely = this.segmentAt(this.positionOf(batchId) ?? 0).untimely.has(batchId)
+    return isUntimely ? { timeMs, untimely: true } : { timeMs }
   }
 
   /** Returns the sorted dependency keys of an executed batch. */

@@ -48,7 +48,7 @@ export class EpochOrderDigest implements DeferredHashing {
       const [batchId = ''] = logs.from(this.#next, ++this.#next)
       const heights: Heights = logs.heightsOf(batchId) ?? new Map()
       if (isReconfiguration([...heights.keys()])) this.#startAt(this.#next)
-      else if (heights.size > 0) this.#set.add(batchDigest(batchId, heights))
+      else if (heights.size > 0) this.#set.add(batchDigest(logs.segmentAt(this.#next - 1).hashedIdOf(batchId), heights))
       this.#isSetHashed = false
       if (isTime()) return false
     }

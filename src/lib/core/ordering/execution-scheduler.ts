@@ -9,13 +9,13 @@ import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import { findKeyAhead, type RequiredHeight } from '../model/arrival-view.js'
 import { isFence, isReconfiguration } from '../model/dependency-keys.js'
-import type { Value } from '../model/vote-tally.js'
 import { componentsOf } from './dependency-graph.js'
 import type { KeyLogs } from './dependency-key-logs.js'
+import { executionTimeOf, type TimestampedBatch } from './execution-time.js'
 import { type DecidedBatch, rankedOrder } from './ranked-pairs.js'
 
 /** The fields of a committed batch that determine when and in which order it executes. */
-export type CommittedBatch = { id: Id; keys: readonly string[]; value: Value }
+export type CommittedBatch = TimestampedBatch & { id: Id }
 
 /**
  * What a committed batch waits for before it can be executed: either another batch must be
@@ -28,6 +28,7 @@ export class ExecutionScheduler {
   readonly #waiting = new Map<Id, WaitingFor>()
   readonly #waiters = new Map<string, Set<Id>>()
   readonly #changesEnd: boolean
+  readonly #timeOf: typeof executionTimeOf
   #hasEpochEnded: boolean
 
   /**
@@ -36,13 +37,16 @@ export class ExecutionScheduler {
    * - `orderOf` lets tests replace the algorithm that orders the batches of a dependency cycle.
    * - `isOver` tells whether a reconfiguration has already been executed in this epoch.
    * - `changesEnd` tells whether a reconfiguration ends the epoch; only tests turn this off.
+   * - `timeOf` lets tests replace the rule for the execution time.
    */
   constructor(
     private readonly logs: KeyLogs,
     private readonly committed: (batchId: Id) => CommittedBatch | undefined,
     orderOf?: (ids: readonly Id[]) => Id[],
     { isOver, changesEnd } = { isOver: false, changesEnd: true },
+    timeOf = executionTimeOf,
   ) {
+    this.#timeOf = timeOf
     this.#hasEpochEnded = isOver
     this.#changesEnd = changesEnd
     this.#orderOf = orderOf ?? ((ids) => rankedOrder(this.#decidedBatchesOf(ids)).order)
@@ -69,9 +73,16 @@ export class ExecutionScheduler {
 
   /** Executes the fence that ends the epoch. No other batch is executed afterwards. */
   executeFence(batchId: Id): void {
-    this.logs.append(batchId, this.committed(batchId)?.keys ?? [])
-    this.#waiting.delete(batchId)
+    this.#append(batchId)
     this.#hasEpochEnded = true
+  }
+
+  /** Appends a committed batch to the logs, and returns its keys. */
+  #append(batchId: Id): readonly string[] {
+    const batch = this.committed(batchId)
+    this.logs.append(batchId, batch?.keys ?? [], batch && this.#timeOf(batch, this.logs))
+    this.#waiting.delete(batchId)
+    return batch?.keys ?? []
   }
 
   /** The committed batches that are not executed yet, each with the dependency it waits for. */
@@ -89,9 +100,7 @@ export class ExecutionScheduler {
     const executed: Id[] = []
     for (const component of componentsOf([batchId], (id) => this.#unexecutedPredecessors(id))) {
       for (const id of this.#orderOf(component)) {
-        const keys = this.committed(id)?.keys ?? []
-        this.logs.append(id, keys)
-        this.#waiting.delete(id)
+        const keys = this.#append(id)
         executed.push(id)
         // A reconfiguration is the last batch executed in its epoch.
         this.#hasEpochEnded = this.#changesEnd && isReconfiguration(keys)

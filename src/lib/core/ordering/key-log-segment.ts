@@ -19,6 +19,8 @@ export class LogSegment {
   readonly store: LogStore
   /** The ids of the segment's retained batches, by their numbers in the store. */
   readonly batches: Id[] = []
+  /** The ids of the untimely batches among `batches`, oldest first (protocol/time.md). */
+  readonly untimely = new Set<Id>()
   /** The position of the first retained batch in the execution order. */
   first = 0
   /** Whether the segment's last batch is a reconfiguration after which the logs restarted. */
@@ -37,7 +39,7 @@ export class LogSegment {
     make: MakeLogStore,
     private readonly before?: LogSegment | Id,
   ) {
-    this.store = make({ idOf: (batch) => this.batches[batch] ?? '', links: new ChainLinks(clusterId) })
+    this.store = make({ idOf: (batch) => this.hashedIdOf(this.batches[batch] ?? ''), links: new ChainLinks(clusterId) })
     if (before instanceof LogSegment) this.first = before.first + before.batches.length
   }
 
@@ -53,6 +55,14 @@ export class LogSegment {
   /** The order digest at which the logs restarted, or undefined if they never did. */
   get digestBefore(): Id | undefined {
     return this.before instanceof LogSegment ? this.before.finalDigest : this.before
+  }
+
+  /**
+   * Returns the id that stands for a batch in hash chains and order digests. It differs for an
+   * untimely batch, so that equal logs still mean that the same transactions were applied.
+   */
+  hashedIdOf(batchId: Id): Id {
+    return this.untimely.has(batchId) ? statementId('musig/v1/untimely', this.clusterId, fromHex(batchId)) : batchId
   }
 
   batchAt(key: string, height: number): Id | undefined {
@@ -131,7 +141,8 @@ export class LogSegment {
     if (!this.#isOneEpoch) return !this.isClosed || this.store.hash(isTime)
     for (; this.#summarized < this.batches.length; this.#summarized++) {
       if (isTime()) return false
-      this.#batchDigests.add(batchDigest(this.batches[this.#summarized] ?? '', this.store.heightsOf(this.#summarized)))
+      const hashedId = this.hashedIdOf(this.batches[this.#summarized] ?? '')
+      this.#batchDigests.add(batchDigest(hashedId, this.store.heightsOf(this.#summarized)))
     }
     if (!this.#batchDigests.hash(isTime)) return false
     if (this.isClosed) this.#finishWith(this.#batchDigests.digest)

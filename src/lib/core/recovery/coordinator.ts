@@ -10,6 +10,7 @@ import type { Certificates } from '../finality/handle-incoming-certificates.js'
 import type { SynchronyGuard } from '../finality/synchrony-guard.js'
 import type { KnownBatch } from '../journal/batch-state.js'
 import { findKeyAhead, isViewTooOld, validateView } from '../model/arrival-view.js'
+import { isTimestampChecked } from '../model/batch-time.js'
 import type { Order } from '../model/certificate.js'
 import { publicKeysOf } from '../model/manifest.js'
 import { type Message, type MessageOf, makeAcceptMessage, type SignedPromise } from '../model/message.js'
@@ -155,7 +156,10 @@ export class Coordinator {
       },
     ]
     if (!fits || !crypto.bls.verifyAll(signatures)) return this.ctx.suspect(from, 'an invalid PROMISE', batchId)
-    const problem = validateView(promise.view, batchId, known.batch.keys) ?? validateJustifications(promise, manifest.n)
+    const { keys } = known.batch
+    const problem =
+      validateView(promise.view, batchId, keys, isTimestampChecked(manifest, keys)) ??
+      validateJustifications(promise, manifest.n)
     if (problem !== undefined) return this.ctx.suspect(from, `a PROMISE with ${problem}`, batchId)
     if (promise.certificate?.batchId === batchId && this.ctx.isGuarded)
       this.certificates.receive(from, promise.certificate)

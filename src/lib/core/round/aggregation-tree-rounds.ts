@@ -16,6 +16,7 @@ import {
 } from '../../bls/multi-signature.js'
 import type { Certificates } from '../finality/handle-incoming-certificates.js'
 import { type ArrivalView, emptyView, validateView } from '../model/arrival-view.js'
+import { isTimestampChecked, validateTimestamp } from '../model/batch-time.js'
 import { type Certificate, type Order, rankOf } from '../model/certificate.js'
 import { isFence } from '../model/dependency-keys.js'
 import type { AcceptSet, Message, MessageOf } from '../model/message.js'
@@ -97,7 +98,7 @@ export class Rounds implements RoundUpcalls {
       return this.ctx.suspect(from, 'PROPOSE of an invalid batch', batch.id)
     if (!this.ctx.treeOf(batch).isAncestor(from, self))
       return this.ctx.suspect(from, 'PROPOSE from a signer that is not an ancestor in the tree', batch.id)
-    const problem = validateView(reference, batch.id, batch.keys)
+    const problem = validateView(reference, batch.id, batch.keys) ?? validateTimestamp(this.ctx.manifest, batch)
     if (problem !== undefined) return this.ctx.suspect(from, `PROPOSE with ${problem}`, batch.id)
     const round = this.#rounds.get(batch.id) ?? this.#open(batch, reference)
     round.votes.addRequester(from)
@@ -180,8 +181,9 @@ export class Rounds implements RoundUpcalls {
 
   #addVotes(round: Round, from: number, votes: VoteSet): void {
     const { manifest } = this.ctx
+    const { id, keys } = round.batch
     const problem = votes.entries
-      .map(({ view }) => validateView(view, round.batch.id, round.batch.keys))
+      .map(({ view }) => validateView(view, id, keys, isTimestampChecked(manifest, keys)))
       .find((found) => found !== undefined)
     if (problem !== undefined) return this.ctx.suspect(from, `a vote with ${problem}`, round.batch.id)
     const signature = multiSignatureOf(manifest, round.batch.id, votes)

@@ -5,6 +5,7 @@
 import type { Id } from '../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../base/collections.js'
 import { heightBytesOf } from '../model/arrival-view.js'
+import { validateTimestamp } from '../model/batch-time.js'
 import { isVersion1Reconfiguration } from '../model/dependency-keys.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import { validateRetentionInBatch } from '../model/retention.js'
@@ -136,7 +137,7 @@ export class BatchAdmission {
         (rules.expiriesBounded ? validateRetentionInBatch(manifest, journal.epochs.renewedAt, transaction) : undefined)
       if (problem !== undefined) return problem
     }
-    return undefined
+    return validateTimestamp(manifest, batch)
   }
 
   /**

@@ -19,6 +19,7 @@ import {
   rebaseView,
   validateView,
 } from '../model/arrival-view.js'
+import { isTimely } from '../model/batch-time.js'
 import { isFence, isVersion1Reconfiguration, keysConflict } from '../model/dependency-keys.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import { voteDigest } from '../model/signed-statement-digests.js'
@@ -56,6 +57,11 @@ export class Voter {
   readonly #signing = new Set<Id>()
   /** The local execution time of each batch executed within the last `reachBackMs`. */
   readonly #executedAt = new Map<Id, number>()
+  /**
+   * The undecided batches whose timestamp was within the time bound when they arrived. A restart
+   * loses this, which can only make a vote that is not signed yet say "untimely".
+   */
+  readonly #arrivedInTime = new Set<Id>()
 
   constructor(
     private readonly ctx: SignerContext,
@@ -82,7 +88,7 @@ export class Voter {
       this.#waiting.add(batchId)
       return
     }
-    const view = this.#viewOf(known)
+    const view = this.#withVerdict(known.batch, this.#viewOf(known))
     if (!view) return
     this.#signing.add(batchId)
     this.ctx.signInBackground(voteDigest(manifest, batchId, view), (signature) =>
@@ -96,9 +102,21 @@ export class Voter {
     const known = journal.get(batchId)
     if (!known || known.vote || known.committed || !this.ctx.maySign(known)) return
     if (this.#awaitsStability(known.batch)) return
-    const view =
-      journal.unvoted.has(batchId) && rules.lateViews ? viewAfterStateLoss(journal, known) : this.#viewOf(known)
+    const isAfterLoss = journal.unvoted.has(batchId) && rules.lateViews
+    const view = this.#withVerdict(known.batch, isAfterLoss ? viewAfterStateLoss(journal, known) : this.#viewOf(known))
     if (view) this.#recordVote(batchId, view, this.ctx.sign(voteDigest(manifest, batchId, view)))
+  }
+
+  /** Compares the timestamp of a new batch with the clock, because the vote may be postponed. */
+  onBatchArrived(batch: Batch): void {
+    if (isTimely(this.ctx.manifest, batch, this.ctx.timeMs)) this.#arrivedInTime.add(batch.id)
+  }
+
+  /** Marks a vote as untimely unless the timestamp was in bounds on arrival, or is so now. */
+  #withVerdict(batch: Batch, view: ArrivalView | undefined): ArrivalView | undefined {
+    const { manifest, timeMs, rules } = this.ctx
+    const isConfirmed = this.#arrivedInTime.has(batch.id) || isTimely(manifest, batch, timeMs)
+    return !view || isConfirmed || !rules.timestampsChecked ? view : { ...view, untimely: true }
   }
 
   /** Whether the batch is a fence, and the batches that this signer has executed are not stable. */
@@ -152,7 +170,9 @@ export class Voter {
   referenceFor(batchId: Id): ArrivalView {
     const known = this.ctx.journal.get(batchId)
     if (!known) return emptyView()
-    if (known.vote) return known.vote.view
+    const voted = known.vote?.view
+    // Each signer adds its own verdict on the timestamp.
+    if (voted) return voted.untimely ? { heights: voted.heights, pending: voted.pending } : voted
     const reference = this.references.get(batchId) ??
       this.#encodeView(known, this.referenceHeights(known.batch.keys)) ?? { heights: known.frozen.heights, pending: [] }
     this.references.set(batchId, reference)
@@ -272,6 +292,7 @@ export class Voter {
     this.references.delete(batchId)
     this.#waiting.delete(batchId)
     this.#fitsFrom.delete(batchId)
+    this.#arrivedInTime.delete(batchId)
     this.#catchingUp.delete(batchId)
     if (this.#slowPathSince.delete(batchId)) this.#retryWaiting()
   }

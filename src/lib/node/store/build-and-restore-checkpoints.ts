@@ -12,6 +12,7 @@ import {
   entryOf,
   type HistoryEntry,
   type RestorableSummary,
+  timeFieldsOf,
   toRestorableSummaries,
   type UnprunedBatchRecords,
 } from '../../core/journal/execution-history-entries.js'
@@ -43,14 +44,15 @@ export function captureMachineState(machine: StateMachine, digest: Uint8Array | 
 }
 
 /** Builds the summary of an executed batch. `outcomes` excludes duplicate transactions. */
-export function summarizeBatch({ batch, certificate }: ExecutedBatch, outcomes: readonly Outcome[]): HistoryEntry {
+export function summarizeBatch(executedBatch: ExecutedBatch, outcomes: readonly Outcome[]): HistoryEntry {
+  const { batch, certificate } = executedBatch
   const { txIds, transactions } = batch
   const executed = outcomes.map(({ index, isKeyless = false, receipt }) => {
     const at = index ?? 0
     const expiry = transactions[at]?.expiry ?? null
     return { txId: txIds[at] as Id, index: at, isKeyless, expiry, receipt: receiptText(receipt) }
   })
-  return entryOf(batch, certificate.type === 'fast', executed)
+  return entryOf(batch, certificate.type === 'fast', executed, timeFieldsOf(executedBatch))
 }
 
 /** Cache of the last receipt's JSON, because consecutive transactions often share a receipt. */
