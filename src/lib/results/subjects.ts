@@ -2,6 +2,7 @@
  * Builds the subtree of each kind of subject, and the tree above several subjects that a result
  * certificate signs (protocol/results.md, *Subjects*).
  */
+import type { Id } from '../base/bytes.js'
 import { sha256OfText } from '../base/hash.js'
 import type { Subject, SubjectSummary, Write } from '../core/model/result-messages.js'
 import { type FactTree, joinTrees, leafOf, NO_FACTS } from './fact-tree.js'
@@ -69,4 +70,9 @@ export function certifiedTree(
     summary && 'tree' in summary ? summary.tree : leafOf(summary?.digest ?? NO_FACTS),
   )
   return joinTrees([leafOf(sha256OfText(`musig/v1/subjects\0${JSON.stringify(contents)}`)), ...trees])
+}
+
+/** Returns the digest by which a response refers to its request. */
+export function requestId(epoch: number, subjects: readonly Subject[]): Id {
+  return sha256OfText(`musig/v1/result-request\0${JSON.stringify([epoch, ...subjects.map(subjectName)])}`)
 }
