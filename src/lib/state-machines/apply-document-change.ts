@@ -23,7 +23,7 @@ export interface Entry {
   text: string | null
   /**
    * The Unix time in seconds from which the document counts as deleted, or null if it never
-   * expires.
+   * expires. From state machine version 6 on, it has up to three decimals.
    */
   expires?: number | null
 }
@@ -75,9 +75,22 @@ export function entryAt(entry: Entry | undefined, time: number): Entry {
   return text !== null && typeof expires === 'number' && expires <= time ? { version: version + 1, text: null } : entry
 }
 
+/** An expiry time as receipts and queries show it. */
+export interface ShownExpiry {
+  /** In Unix seconds, rounded up. */
+  expires?: number
+  /** In Unix milliseconds, from state machine version 6 on. */
+  expiresMs?: number
+}
+
+export function showExpiry({ expires }: Entry, hasMilliseconds: boolean): ShownExpiry {
+  if (typeof expires !== 'number') return {}
+  return hasMilliseconds ? { expires: Math.ceil(expires), expiresMs: Math.round(expires * 1000) } : { expires }
+}
+
 /**
  * Returns a document's entry after a change, or the reason why the change fails. `time` is the
- * batch's timestamp.
+ * transaction's time in Unix seconds.
  */
 export function applyChange(change: DocumentChange, entry: Entry, time: number): Entry | string {
   const { op, id } = change
@@ -120,6 +133,8 @@ function nextExpiry(
 ): number | null {
   if (change.op === 'delete') return null
   const { op, seconds } = change
-  if (typeof seconds === 'number') return time + seconds
+  // A sum of fractions would not be exact, so they are added as milliseconds.
+  if (typeof seconds === 'number')
+    return Number.isInteger(time) ? time + seconds : (Math.round(time * 1000) + seconds * 1000) / 1000
   return op === 'patch' ? (expires ?? null) : null
 }

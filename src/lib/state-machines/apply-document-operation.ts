@@ -2,7 +2,7 @@
  * Executes an operation of the document store and returns its receipt. All versions of the store
  * share these rules.
  */
-import { applyChange, type DocumentChange, type Entry, entryAt } from './apply-document-change.js'
+import { applyChange, type DocumentChange, type Entry, entryAt, showExpiry } from './apply-document-change.js'
 import { DISCARDED } from './discard-deleted-documents.js'
 import type { Receipt } from './state-machine.js'
 
@@ -15,21 +15,30 @@ export interface DocumentEntries {
   set(id: string, entry: Entry): void
 }
 
-/** Applies an operation, or changes nothing if it fails. `time` is the batch's timestamp. */
+/**
+ * Applies an operation, or changes nothing if it fails. `time` is the transaction's time in Unix
+ * seconds, which is a whole number unless `hasMilliseconds` is set.
+ */
 export function applyDocumentOperation(
   documents: DocumentEntries,
   operation: DocumentOperation,
   time: number,
+  hasMilliseconds = false,
 ): Receipt {
-  if (operation.op === 'all') return applyAll(documents, operation.changes, time)
+  if (operation.op === 'all') return applyAll(documents, operation.changes, time, hasMilliseconds)
   const { id } = operation
   const entry = applyChangeIn(documents, operation, entryAt(documents.get(id), time), time)
   if (typeof entry === 'string') return { ok: false, reason: entry }
   documents.set(id, entry)
-  return { ok: true, result: receiptEntry(id, entry) }
+  return { ok: true, result: receiptEntry(id, entry, hasMilliseconds) }
 }
 
-function applyAll(documents: DocumentEntries, changes: readonly DocumentChange[], time: number): Receipt {
+function applyAll(
+  documents: DocumentEntries,
+  changes: readonly DocumentChange[],
+  time: number,
+  hasMilliseconds: boolean,
+): Receipt {
   const after = new Map<string, Entry>()
   for (const change of changes) {
     const { id } = change
@@ -39,7 +48,7 @@ function applyAll(documents: DocumentEntries, changes: readonly DocumentChange[]
     if (entry !== before) after.set(id, entry)
   }
   for (const [id, entry] of after) documents.set(id, entry)
-  return { ok: true, result: { documents: [...after].map(([id, entry]) => receiptEntry(id, entry)) } }
+  return { ok: true, result: { documents: [...after].map(([id, entry]) => receiptEntry(id, entry, hasMilliseconds)) } }
 }
 
 /** Like `applyChange`, but a document without an entry starts above all discarded versions. */
@@ -55,6 +64,6 @@ function applyChangeIn(
 }
 
 /** Describes a changed document for a receipt. */
-function receiptEntry(id: string, { version, expires }: Entry): object {
-  return typeof expires === 'number' ? { id, version, expires } : { id, version }
+function receiptEntry(id: string, entry: Entry, hasMilliseconds: boolean): object {
+  return { id, version: entry.version, ...showExpiry(entry, hasMilliseconds) }
 }

@@ -5,7 +5,7 @@ import { Append } from './append-only-log-state-machine.js'
 import { InMemoryKeyedMachine } from './in-memory-keyed-machine.js'
 import { Documents } from './json-document-store.js'
 import type { KeyedApplication } from './keyed-application.js'
-import { keyedDocuments } from './keyed-documents.js'
+import { keyedDocuments, timedDocuments } from './keyed-documents.js'
 import { keyedLedger } from './keyed-ledger.js'
 import { Ledger } from './ledger.js'
 import type { StateMachine } from './state-machine.js'
@@ -14,6 +14,7 @@ import { parseMachineName } from './state-machine-versions.js'
 const KEYED_MACHINES: ReadonlyMap<string, KeyedApplication> = new Map([
   ['ledger/4', keyedLedger],
   ['documents/5', keyedDocuments],
+  ['documents/6', timedDocuments],
 ])
 
 const WHOLE_STATE_MACHINES: ReadonlyMap<string, () => StateMachine> = new Map<string, () => StateMachine>([

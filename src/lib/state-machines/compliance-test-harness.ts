@@ -23,6 +23,8 @@ export interface Sample {
   client?: Uint8Array | null
 }
 
+const FIRST_TIME_MS = Date.UTC(2025, 0, 1)
+
 export interface Suite {
   /**
    * Declares a test: `test` of `node:test`, of uvu, or of another runner that waits for promises.
@@ -66,13 +68,25 @@ export function transactionOf({ deps, payload, client = clientKey(0) }: Sample):
   }
 }
 
-/** Builds a position for a single transaction, at `height` in the log of each of its keys. */
-export function positionOf({ deps }: Transaction, height = 1): Position {
+/**
+ * Returns the time of the `i`-th transaction of a test, in Unix milliseconds. Times never go
+ * backwards, two transactions may share one, and a run covers seconds as well as hours.
+ */
+export function timeOfStep(i: number): number {
+  return FIRST_TIME_MS + 997 * Math.floor(i / 2) + 3_600_000 * Math.floor(i / 40)
+}
+
+/**
+ * Builds a position for a single transaction, at `height` in the log of each of its keys, and at
+ * `timeMs` in Unix milliseconds.
+ */
+export function positionOf({ deps }: Transaction, height = 1, timeMs = timeOfStep(height)): Position {
   return {
     batchId: idOf('batch'),
     index: 0,
     heights: new Map(deps.map((key) => [key, height])),
     txId: idOf('transaction'),
+    timeMs,
   }
 }
 
@@ -131,6 +145,7 @@ export class ComplianceHarness {
           index: 0,
           heights: new Map(transaction.deps.map((key) => [key, heights.get(key) ?? 0])),
           txId,
+          timeMs: timeOfStep(i),
         },
       }
     })

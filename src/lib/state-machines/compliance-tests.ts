@@ -17,6 +17,7 @@ import {
   type Step,
   type Suite,
   textOf,
+  timeOfStep,
 } from './compliance-test-harness.js'
 import { InMemoryKeyedMachine } from './in-memory-keyed-machine.js'
 
@@ -227,7 +228,10 @@ async function queries(harness: ComplianceHarness): Promise<void> {
 /** Gives the `i`-th transaction a position in a batch of its own. */
 function stepOf(transaction: Transaction, i: number): Step {
   const heights = new Map(transaction.deps.map((key) => [key, i + 1]))
-  return { transaction, position: { batchId: idOf(`batch/${i}`), index: 0, heights, txId: idOf(`tx/${i}`) } }
+  return {
+    transaction,
+    position: { batchId: idOf(`batch/${i}`), index: 0, heights, txId: idOf(`tx/${i}`), timeMs: timeOfStep(i) },
+  }
 }
 
 /**

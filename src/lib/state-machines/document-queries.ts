@@ -3,19 +3,27 @@
  * all documents with an id prefix, and the versions of deleted documents.
  */
 
-import type { Entry } from './apply-document-change.js'
+import { type Entry, entryAt, type ShownExpiry, showExpiry } from './apply-document-change.js'
 import type { Json } from './deterministic-json.js'
 import type { Table } from './key-value-table-with-digest.js'
 import { type EntryReader, isKeyRange, type QueryReads } from './keyed-application.js'
 
 /** A document in a query result. */
-interface DocumentResult {
+interface DocumentResult extends ShownExpiry {
   id: string
   version: number
   /** The document's content. It is absent if the document was deleted or never existed. */
   document?: Json
-  expires?: number
+  /** Set if the document counts as deleted because it has expired. */
+  expired?: true
 }
+
+/** An entry as a query sees it. */
+interface ReadEntry extends Pick<Entry, 'version' | 'text'> {
+  expiry?: ShownExpiry | { expired: true }
+}
+
+type ReadEntryQuery = EntryReader<unknown, ReadEntry> & Pick<DocumentQuery, 'reads'>
 
 /**
  * One page of documents, all from the same state. `next` is the query path of the next page, or
@@ -32,13 +40,15 @@ interface Page {
  */
 const PAGE = { documents: 1000, characters: 1024 * 1024, ids: 10_000 }
 
+const NO_ENTRY: ReadEntry = { version: 0, text: null }
+
 /** A query in progress. `reads` holds document ids, not dependency keys. */
 export interface DocumentQuery extends EntryReader<unknown, Entry> {
   reads: QueryReads
 }
 
 /** The entries that a query has found, by id. */
-type Found = ReadonlyMap<string, Entry>
+type Found = ReadonlyMap<string, ReadEntry>
 
 /** Returns the result of a query on a table, or undefined if the path has no value. */
 export function queryDocuments(documents: Table<Entry>, path: string): unknown {
@@ -50,7 +60,22 @@ export function queryDocuments(documents: Table<Entry>, path: string): unknown {
   return finish()
 }
 
-export function startDocumentQuery(path: string): DocumentQuery {
+/**
+ * Starts a query. From state machine version 6 on, it has a `time` in Unix seconds, and shows an
+ * expired document as a transaction at that time would find it.
+ */
+export function startDocumentQuery(path: string, time?: number): DocumentQuery {
+  const { reads, add, finish } = startQuery(path)
+  return { reads, add: (id, entry) => add(id, readEntry(entry, time)), finish }
+}
+
+function readEntry(stored: Entry, time: number | undefined): ReadEntry {
+  const entry = time === undefined ? stored : entryAt(stored, time)
+  const { version, text } = entry
+  return { version, text, expiry: entry === stored ? showExpiry(entry, time !== undefined) : { expired: true } }
+}
+
+function startQuery(path: string): ReadEntryQuery {
   if (path === 'documents') return startCount()
   const at = path.indexOf(':')
   const [kind, rest] = [path.slice(0, at), path.slice(at + 1)]
@@ -72,15 +97,15 @@ export function startDocumentQuery(path: string): DocumentQuery {
     }
     case 'version':
       return startLookup([rest], (found) => {
-        const { version, text = null } = found.get(rest) ?? { version: 0 }
-        return { id: rest, version, exists: text !== null }
+        const { version, text, expiry } = found.get(rest) ?? NO_ENTRY
+        return { id: rest, version, exists: text !== null, ...(expiry && 'expired' in expiry && expiry) }
       })
     default:
       return startLookup([], () => undefined)
   }
 }
 
-function startCount(): DocumentQuery {
+function startCount(): ReadEntryQuery {
   let count = 0
   return {
     reads: { prefix: '' },
@@ -93,8 +118,8 @@ function startCount(): DocumentQuery {
 }
 
 /** Collects the entries with these ids, as far as one page can show them. */
-function startLookup(ids: readonly string[], answer: (found: Found) => unknown): DocumentQuery {
-  const found = new Map<string, Entry>()
+function startLookup(ids: readonly string[], answer: (found: Found) => unknown): ReadEntryQuery {
+  const found = new Map<string, ReadEntry>()
   let characters = 0
   return {
     reads: [...new Set(ids.slice(0, PAGE.documents))],
@@ -107,13 +132,8 @@ function startLookup(ids: readonly string[], answer: (found: Found) => unknown):
   }
 }
 
-function documentResult(id: string, { version, text, expires }: Entry = { version: 0, text: null }): DocumentResult {
-  return {
-    id,
-    version,
-    ...(text !== null && { document: JSON.parse(text) }),
-    ...(typeof expires === 'number' && { expires }),
-  }
+function documentResult(id: string, { version, text, expiry } = NO_ENTRY): DocumentResult {
+  return { id, version, ...(text !== null && { document: JSON.parse(text) }), ...expiry }
 }
 
 /** Returns the documents with these ids, including entries for missing ones. */
@@ -130,7 +150,7 @@ function listByIds(found: Found, ids: readonly string[]): Page {
 }
 
 /** Lists the existing documents whose ids start with a prefix and follow `after`, in id order. */
-function startListing(prefix: string, after: string): DocumentQuery {
+function startListing(prefix: string, after: string): ReadEntryQuery {
   const page: Page = { documents: [], next: null }
   let [characters, examined, last] = [0, 0, '']
   return {

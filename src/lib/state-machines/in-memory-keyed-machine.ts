@@ -15,7 +15,7 @@ import type { Position, Receipt, StateMachine } from './state-machine.js'
 import { validateStoredEntry } from './stored-values.js'
 
 /** The position of a transaction for which the caller gives none. */
-const NO_POSITION: Position = { batchId: '0'.repeat(64), index: 0, heights: new Map(), txId: '0'.repeat(64) }
+const NO_POSITION: Position = { batchId: '0'.repeat(64), index: 0, heights: new Map(), txId: '0'.repeat(64), timeMs: 0 }
 
 /**
  * Runs a keyed state machine in memory, for tests. An error that a node would log, such as an
@@ -59,9 +59,10 @@ export class InMemoryKeyedMachine implements StateMachine {
     if (reader) this.#write(readEntries(reader, this.entries()))
   }
 
-  query(path: string): unknown {
+  /** `timeMs` is the time of the read, which only the document store uses. */
+  query(path: string, timeMs?: number): unknown {
     const entries = this.entries(this.application.keysOf(path))
-    return readEntries(this.application.startQuery(path), entries)
+    return readEntries(this.application.startQuery(path, timeMs), entries)
   }
 
   keysOf(path: string): readonly string[] | undefined {

@@ -30,8 +30,9 @@ export interface KeyedApplication {
   /**
    * Starts a query. The reader receives the entries that exist among `keysOf(path)`: listed keys in
    * the order of the list, and a range in UTF-8 byte order. Its result is undefined for no value.
+   * `timeMs` is the time of the read, by which the document store shows documents as expired.
    */
-  startQuery(path: string): EntryReader<unknown>
+  startQuery(path: string, timeMs?: number): EntryReader<unknown>
   /** Returns the entries that replace an entry at an upgrade. Throws if the migration fails. */
   migrate?(key: string, value: string): StoredEntry[]
   /** Converts the snapshot of a whole-state machine. Throws if the migration fails. */

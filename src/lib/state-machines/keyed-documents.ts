@@ -1,7 +1,8 @@
 /**
  * The document store as a keyed state machine, from version 5 on. The key `doc:ID` has the value
  * `{"document":JSON,"expires":TIME,"version":N}`, where `expires` may be null and a deleted
- * document lacks `document`. `json-document-store.ts` has the operations.
+ * document lacks `document`. TIME is in Unix seconds, with up to three decimals in version 6.
+ * `json-document-store.ts` has the operations.
  */
 import { fromJson } from '../base/codec.js'
 import { type Entry, expiringEntryCodec } from './apply-document-change.js'
@@ -16,58 +17,66 @@ import { EMPTY_RECEIPT, isEmptyTransaction } from './no-op-transaction.js'
 const PREFIX = documentKey('')
 const DOCUMENT_FIELD = '{"document":'
 
-export const keyedDocuments: KeyedApplication = {
-  check(transaction) {
-    const parsed = isEmptyTransaction(transaction) ? undefined : readDocumentOperation(transaction)
-    return typeof parsed === 'string' ? parsed : undefined
-  },
-  objection: checkAdmission,
+/** Version 5, which takes the time from batches' timestamps and ignores expiry in queries. */
+export const keyedDocuments: KeyedApplication = createKeyedDocuments(false)
+/** Version 6, for clusters with a time bound: milliseconds, and queries that show expiry. */
+export const timedDocuments: KeyedApplication = createKeyedDocuments(true)
 
-  apply(transaction, { time = 0 }, read) {
-    if (isEmptyTransaction(transaction)) return { receipt: EMPTY_RECEIPT, writes: NO_WRITES }
-    const parsed = readDocumentOperation(transaction)
-    if (typeof parsed === 'string') return failedResult(parsed)
-    const writes = new Map<string, string>()
-    const documents: DocumentEntries = {
-      get(id) {
-        const stored = read(documentKey(id))
-        return stored === undefined ? undefined : decodeEntry(stored)
-      },
-      set: (id, entry) => writes.set(documentKey(id), encodeEntry(entry)),
-    }
-    return { receipt: applyDocumentOperation(documents, parsed.operation, time), writes }
-  },
+function createKeyedDocuments(hasMilliseconds: boolean): KeyedApplication {
+  return {
+    check(transaction) {
+      const parsed = isEmptyTransaction(transaction) ? undefined : readDocumentOperation(transaction)
+      return typeof parsed === 'string' ? parsed : undefined
+    },
+    objection: checkAdmission,
 
-  keysOf(path) {
-    const { reads } = startDocumentQuery(path)
-    if (!isKeyRange(reads)) return reads.map(documentKey)
-    return { ...reads, prefix: documentKey(reads.prefix), after: documentKey(reads.after ?? '') }
-  },
+    apply(transaction, { time = 0, timeMs = 0 }, read) {
+      if (isEmptyTransaction(transaction)) return { receipt: EMPTY_RECEIPT, writes: NO_WRITES }
+      const parsed = readDocumentOperation(transaction)
+      if (typeof parsed === 'string') return failedResult(parsed)
+      const writes = new Map<string, string>()
+      const documents: DocumentEntries = {
+        get(id) {
+          const stored = read(documentKey(id))
+          return stored === undefined ? undefined : decodeEntry(stored)
+        },
+        set: (id, entry) => writes.set(documentKey(id), encodeEntry(entry)),
+      }
+      const seconds = hasMilliseconds ? timeMs / 1000 : time
+      return { receipt: applyDocumentOperation(documents, parsed.operation, seconds, hasMilliseconds), writes }
+    },
 
-  startQuery(path) {
-    const { add, finish } = startDocumentQuery(path)
-    return { add: (key, value) => add(key.slice(PREFIX.length), decodeEntry(value)), finish }
-  },
+    keysOf(path) {
+      const { reads } = startDocumentQuery(path)
+      if (!isKeyRange(reads)) return reads.map(documentKey)
+      return { ...reads, prefix: documentKey(reads.prefix), after: documentKey(reads.after ?? '') }
+    },
 
-  startGarbageCollection(time) {
-    const discarding = new Discarding(time)
-    const writes = new Map<string, StoredValue>()
-    return {
-      add(key, value) {
-        if (discarding.discards(decodeEntry(value))) writes.set(key, undefined)
-        return true
-      },
-      finish() {
-        const { summary } = discarding
-        return summary ? writes.set(documentKey(DISCARDED), encodeEntry(summary)) : writes
-      },
-    }
-  },
+    startQuery(path, timeMs = 0) {
+      const { add, finish } = startDocumentQuery(path, hasMilliseconds ? timeMs / 1000 : undefined)
+      return { add: (key, value) => add(key.slice(PREFIX.length), decodeEntry(value)), finish }
+    },
 
-  validateEntry: (key, value) =>
-    key.startsWith(PREFIX) && isEntry(value)
-      ? undefined
-      : `the value of “${key}” is not an entry of the document store`,
+    startGarbageCollection(time) {
+      const discarding = new Discarding(time)
+      const writes = new Map<string, StoredValue>()
+      return {
+        add(key, value) {
+          if (discarding.discards(decodeEntry(value))) writes.set(key, undefined)
+          return true
+        },
+        finish() {
+          const { summary } = discarding
+          return summary ? writes.set(documentKey(DISCARDED), encodeEntry(summary)) : writes
+        },
+      }
+    },
+
+    validateEntry: (key, value) =>
+      key.startsWith(PREFIX) && isEntry(value, hasMilliseconds ? 1000 : 1)
+        ? undefined
+        : `the value of “${key}” is not an entry of the document store`,
+  }
 }
 
 function encodeEntry({ text, expires = null, version }: Entry): string {
@@ -86,9 +95,13 @@ function decodeEntry(stored: string): Entry {
   }
 }
 
-function isEntry(stored: string): boolean {
+/** `unitsPerSecond` is the resolution that an expiry time may have. */
+function isEntry(stored: string, unitsPerSecond: number): boolean {
   try {
-    return encodeEntry(fromJson(expiringEntryCodec, decodeEntry(stored), 'entry')) === stored
+    const { expires: seconds = null, ...rest } = decodeEntry(stored)
+    const units = seconds === null ? null : Math.round(seconds * unitsPerSecond)
+    const entry = fromJson(expiringEntryCodec, { ...rest, expires: units }, 'entry')
+    return encodeEntry({ ...entry, expires: units === null ? null : units / unitsPerSecond }) === stored
   } catch {
     return false
   }

@@ -14,9 +14,11 @@ import { MusigError } from '../base/errors.js'
 /** The version of each built-in state machine that new clusters get. */
 const NEWEST_BUILT_IN: ReadonlyMap<string, number> = new Map([
   ['ledger', 4],
-  ['documents', 5],
+  ['documents', 6],
   ['append', 3],
 ])
+/** The first version of each built-in state machine that needs a cluster with a time bound. */
+const FIRST_TIMED: ReadonlyMap<string, number> = new Map([['documents', 6]])
 /** The first version of each built-in state machine that is keyed. */
 const FIRST_KEYED: ReadonlyMap<string, number> = new Map([
   ['ledger', 4],
@@ -59,9 +61,9 @@ export function parseMachineName(name: string): MachineName {
   const [, machine, digits] = /^(sha256:[0-9a-f]+|[a-z]+)\/(\d+)$/.exec(name) ?? []
   if (machine === undefined) return { machine: name, version: 1 }
   const version = Number(digits)
-  if (version === FIRST_KEYED.get(machine)) return { machine, version, isKeyed: true }
   const known = isMachineFile(machine) ? CHECKED_AT_EXECUTION : newestVersion(machine)
-  if (version > 1 && version <= known) return { machine, version }
+  const isKeyed = version >= (FIRST_KEYED.get(machine) ?? Number.POSITIVE_INFINITY)
+  if (version > 1 && version <= known) return { machine, version, ...(isKeyed && { isKeyed }) }
   throw new MusigError(
     'BAD_INPUT',
     `the manifest requires version ${digits} of the state machine ${machine}, which this release of musig does not have; upgrade musig`,
@@ -76,6 +78,13 @@ export function newestName(machine: string): string {
   if (isBuiltInVersion(machine)) return machine.replace(/\/1$/, '')
   const version = newestVersion(machine)
   return version > 1 ? `${machine}/${version}` : machine
+}
+
+/** Returns the latest version of a state machine, up to the named one, that needs no time bound. */
+export function nameWithoutTimeBound(name: string): string {
+  const { machine, version } = parseMachineName(name)
+  const firstTimed = FIRST_TIMED.get(machine) ?? Number.POSITIVE_INFINITY
+  return version < firstTimed ? name : `${machine}/${firstTimed - 1}`
 }
 
 /** The name of the keyed state machine in the file with this digest. */

@@ -29,7 +29,7 @@ export type MachineStep = UpgradeStep | RepairStep
 const NAME_IN_STEP = /^sha256:[0-9a-f]{64}\/(keyed|3)$/
 
 /** The versions of the built-in state machines that are keyed. */
-const KEYED_BUILT_IN = ['ledger/4', 'documents/5']
+const KEYED_BUILT_IN = ['ledger/4', 'documents/5', 'documents/6']
 
 /** Whether a reconfiguration step is an upgrade or a repair. */
 export function isMachineStep(step: { type: string }): step is MachineStep {

@@ -96,9 +96,10 @@ export interface MachineRuntime {
   keysOf(path: string): Promise<readonly string[] | KeyRange | undefined>
   /**
    * Answers a query from a state that includes every started task that affects the path. Rejects
-   * with `MACHINE_FAILED` if such a task is held.
+   * with `MACHINE_FAILED` if such a task is held. `timeMs` is the time of the read, by which the
+   * built-in document store shows documents as expired.
    */
-  query(path: string): Promise<unknown>
+  query(path: string, timeMs?: number): Promise<unknown>
   /**
    * The digest of the committed state. It may be called while tasks are running. A whole-state
    * machine has `UNKNOWN_DIGEST` in the middle of a replay or a repair.

@@ -76,10 +76,10 @@ export class InlineKeyedRuntime extends KeyedRuntime {
     return this.application.keysOf(path)
   }
 
-  async query(path: string): Promise<unknown> {
+  async query(path: string, timeMs?: number): Promise<unknown> {
     const { application, state } = this
     if (this.#backlog) await this.#backlog
-    return readConsistentEntries(state, undefined, application.keysOf(path), application.startQuery(path))
+    return readConsistentEntries(state, undefined, application.keysOf(path), application.startQuery(path, timeMs))
   }
 
   async stop(): Promise<void> {

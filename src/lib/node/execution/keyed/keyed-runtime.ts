@@ -30,7 +30,7 @@ export abstract class KeyedRuntime implements MachineRuntime {
 
   abstract check(transactions: readonly Transaction[]): Promise<(string | undefined)[]>
   abstract keysOf(path: string): Promise<QueryReads>
-  abstract query(path: string): Promise<unknown>
+  abstract query(path: string, timeMs?: number): Promise<unknown>
 
   digest(): Uint8Array {
     return this.values.digest()

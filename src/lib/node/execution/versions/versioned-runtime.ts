@@ -271,7 +271,7 @@ export class VersionedRuntime implements MachineRuntime {
     }
   }
 
-  async query(path: string): Promise<unknown> {
+  async query(path: string, timeMs?: number): Promise<unknown> {
     const needed = this.#waiting.at(-1)?.batch.number ?? -1
     // Reading a value ends the value store's replay, which must not happen before a stored repair.
     const mustWait = () =>
@@ -283,10 +283,10 @@ export class VersionedRuntime implements MachineRuntime {
       await this.#changes.next()
     }
     const replacedAt = this.#replacedAt
-    const answer = this.version.runtime.query(path)
+    const answer = this.version.runtime.query(path, timeMs)
     await answer.catch(() => {})
     // If an upgrade began meanwhile, the old code may have read the migrated state.
-    return !this.#isSwitching && replacedAt === this.#replacedAt ? answer : this.query(path)
+    return !this.#isSwitching && replacedAt === this.#replacedAt ? answer : this.query(path, timeMs)
   }
 
   /** The runtime has the migrated state shortly before the upgrade's batch is committed. */
