@@ -8,6 +8,7 @@ import { keysFlag, passphraseFlag } from '../lib/cli/keyring-flag.js'
 import { promptForPassphrase } from '../lib/cli/passphrase-prompt.js'
 import { fileFlag, folderFlag } from '../lib/cli/path-flags.js'
 import { retentionFlag } from '../lib/cli/retention-flag.js'
+import { timeBoundFlag } from '../lib/cli/time-bound-flag.js'
 import {
   DEPLOYMENT_TARGETS,
   type Deployment,
@@ -15,7 +16,7 @@ import {
   GENESIS_IN_POD,
 } from '../lib/cluster/deployment/write-deployment.js'
 import type { PassphraseFile } from '../lib/cluster/deployment/write-manifest-and-secrets.js'
-import { retentionLine } from '../lib/inspect/format-manifest.js'
+import { retentionLine, timeBoundLine } from '../lib/inspect/format-manifest.js'
 import { Keyring } from '../lib/node/keys/keyring.js'
 import { loadCrypto } from '../lib/node/keys/select-crypto-backend.js'
 import { readPrivateBytes } from '../lib/node/system/files-with-owner-only-permissions.js'
@@ -68,6 +69,10 @@ export default class Deploy extends MusigCommand {
       description:
         'The retention period that the manifest must have, such as 7d, or off. Nothing is written if it has another. “musig manifest create” sets the period, one day by default. Without this flag, a manifest that has none causes a warning.',
     }),
+    'time-bound': timeBoundFlag({
+      description:
+        'The time bound that the manifest must have, such as 10s, or off. Nothing is written if it has another. “musig manifest create” sets the bound.',
+    }),
     archive: Flags.string({
       description:
         'The key name of a signer that keeps its whole history despite the retention period (systemd only). Repeat the flag for several signers.',
@@ -106,6 +111,7 @@ export default class Deploy extends MusigCommand {
       approvals: flags.approvals,
       genesis: flags.genesis,
       retentionSeconds: flags.retention,
+      timeBoundMs: flags['time-bound'],
       namespace: flags.namespace,
       archive: flags.archive,
       machineFiles: flags['machine-file'],
@@ -115,6 +121,7 @@ export default class Deploy extends MusigCommand {
       ['signer', 'runs as', 'key'],
       deployment.signers.map(({ index, name, key }) => [index, name, key]),
     )
+    this.log(timeBoundLine(deployment.timeBoundMs ?? undefined))
     if (deployment.retentionSeconds !== null) this.log(retentionLine(deployment.retentionSeconds))
     else if (flags.retention === undefined)
       this.warn(

@@ -7,6 +7,7 @@ import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag, folderFlag, pathOf } from '../../lib/cli/path-flags.js'
 import { retentionFlag } from '../../lib/cli/retention-flag.js'
 import { machineOf } from '../../lib/cli/state-machine-flag.js'
+import { timeBoundFlag } from '../../lib/cli/time-bound-flag.js'
 import {
   DEFAULT_RETENTION_SECONDS,
   makeGenesisManifest,
@@ -81,6 +82,7 @@ export default class ManifestCreate extends MusigCommand {
     retention: retentionFlag({
       description: `How long signers keep history before they discard it by themselves, such as 12h or 7d. Every transaction then needs an expiry, which this package’s clients add. With off, the files grow until operators intervene (default: ${retentionText(DEFAULT_RETENTION_SECONDS)}).`,
     }),
+    'time-bound': timeBoundFlag(),
     out: folderFlag({ description: 'The folder for manifest.json and addresses.json.', default: '.' }),
   }
 
@@ -91,13 +93,24 @@ export default class ManifestCreate extends MusigCommand {
       throw new MusigError('BAD_INPUT', `${signers.length} signers are too many; a cluster has up to ${LIMITS.signers}`)
     const { distance: distanceMs, delta: deltaMs, tolerance, genesis: genesisFile, tree, fanout } = flags
     const { machine = genesisFile === undefined ? DEFAULTS.machine : undefined } = flags
-    const { retention: retentionSeconds = DEFAULT_RETENTION_SECONDS } = flags
+    const { retention: retentionSeconds = DEFAULT_RETENTION_SECONDS, 'time-bound': timeBoundMs } = flags
     const founders = await readSignerArguments(
       signers.map((word) => pathOf(word)),
       loadCrypto(),
     )
     const manifest = await makeGenesisManifest(
-      { name, tolerance, ...machineOf(machine), genesisFile, tree, fanout, distanceMs, deltaMs, retentionSeconds },
+      {
+        name,
+        tolerance,
+        ...machineOf(machine),
+        genesisFile,
+        tree,
+        fanout,
+        distanceMs,
+        deltaMs,
+        retentionSeconds,
+        timeBoundMs,
+      },
       founders,
     )
     const files = await writeGenesisFiles(resolve(flags.out), manifest, founders, genesisFile)
@@ -121,6 +134,7 @@ export default class ManifestCreate extends MusigCommand {
       quorum,
       deltaMs: manifest.deltaMs,
       retentionSeconds: manifest.retentionSeconds ?? null,
+      timeBoundMs: manifest.timeBoundMs ?? null,
       timing,
       files,
     }

@@ -5,6 +5,9 @@
 import { MusigError } from './errors.js'
 import { excerpt, trimPasted } from './normalize-user-input.js'
 
+/** A clock that is this far from cluster time is reported as wrong, in milliseconds. */
+export const SKEW_WARNING_MS = 1000
+
 const UNITS_MS: Record<string, number> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 const DURATION = /^(\d{1,9})\s?([smhd])$/
 const WRITTEN =
@@ -45,6 +48,18 @@ export function readDurationSeconds(typed: string): number | undefined {
 export function durationText(seconds: number): string {
   const [unit, ms] = Object.entries(UNITS_MS).findLast(([, ms]) => (seconds * 1000) % ms === 0) ?? ['s', 1000]
   return `${(seconds * 1000) / ms}${unit}`
+}
+
+/** Formats a manifest's time bound in milliseconds. Undefined and 0 stand for none. */
+export function timeBoundText(ms: number | undefined): string {
+  if (!ms) return 'off'
+  return ms % 1000 === 0 ? durationText(ms / 1000) : `${ms}ms`
+}
+
+/** Formats how far one clock is from another, such as `1.5s ahead of` or `3650d behind`. */
+export function skewText(skewMs: number): string {
+  const [unit, ms] = Object.entries(UNITS_MS).findLast(([, ms]) => Math.abs(skewMs) >= 2 * ms) ?? ['s', 1000]
+  return `${Number((Math.abs(skewMs) / ms).toFixed(1))}${unit} ${skewMs < 0 ? 'behind' : 'ahead of'}`
 }
 
 function readDate(text: string): number | undefined {

@@ -2,6 +2,7 @@
 import { toHex } from '../base/bytes.js'
 import { typedText } from '../base/normalize-user-input.js'
 import { retentionText } from '../base/retention-period.js'
+import { timeBoundText } from '../base/time.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { boundsText } from './format-fault-bounds.js'
 
@@ -19,8 +20,15 @@ export function manifestLines(manifest: Manifest): string[] {
       : []),
     `If a batch makes no progress for ${timing.recoveryTimeoutMs} ms, another signer takes it over`,
     retentionLine(manifest.retentionSeconds),
+    timeBoundLine(manifest.timeBoundMs),
     ...(test ? ['This is a test cluster: it allows Byzantine signers and injected link faults'] : []),
   ]
+}
+
+/** States what a cluster's time bound means for its batches. */
+export function timeBoundLine(ms: number | undefined): string {
+  const effect = ms ? 'no signer can move the time of a batch further' : 'nobody checks the time of a batch'
+  return `Time bound ${timeBoundText(ms)}: ${effect}`
 }
 
 /** States what a cluster's retention period means for its signers. */

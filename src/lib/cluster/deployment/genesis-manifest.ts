@@ -22,6 +22,7 @@ import { newestName } from '../../state-machines/state-machine-versions.js'
 import { writeJson } from '../cluster-folder.js'
 import { deltaFor, timingFor, WINDOW } from '../default-timeouts.js'
 import { genesisFields, prepareGenesis } from '../state-export/import-state.js'
+import { timeBoundFields } from '../time-bound.js'
 
 /** The settings of the genesis manifest, on which the operators agree. */
 export interface GenesisSettings {
@@ -42,6 +43,8 @@ export interface GenesisSettings {
   deltaMs: number | undefined
   /** The retention period in seconds; 0: none. */
   retentionSeconds: number
+  /** The time bound in milliseconds; 0: none; undefined: the default. */
+  timeBoundMs?: number | undefined
 }
 
 /** The retention period of a deployed cluster by default (operating/retention.md): one day. */
@@ -115,13 +118,16 @@ export async function makeGenesisManifest(
   const { machine = '', machineFile, genesisFile, tree, fanout, distanceMs } = settings
   const name = normalized(settings.name)
   if (name === '') throw new MusigError('BAD_INPUT', 'the cluster has no name; give one, such as bank')
+  const tolerance = parseTolerance(settings.tolerance)
+  const chosen = machineFile === undefined ? newestName(machine) : await checkMachineFile(machineFile)
+  const genesis = genesisFile === undefined ? undefined : genesisFields(await prepareGenesis(genesisFile, settings))
   return makeManifest({
     name,
     epoch: 0,
-    tolerance: parseTolerance(settings.tolerance),
+    tolerance,
     deltaMs: settings.deltaMs ?? deltaFor(distanceMs),
-    machine: machineFile === undefined ? newestName(machine) : await checkMachineFile(machineFile),
-    ...(genesisFile !== undefined && genesisFields(await prepareGenesis(genesisFile, settings))),
+    ...genesis,
+    ...timeBoundFields(settings, genesis?.machine ?? chosen, genesis !== undefined),
     test: false,
     tree: { strategy: tree, fanout },
     window: WINDOW,

@@ -13,6 +13,7 @@ import { fromHex, toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import { retentionText } from '../../base/retention-period.js'
+import { timeBoundText } from '../../base/time.js'
 import { loadManifest, type Manifest } from '../../core/model/manifest.js'
 import { GENESIS_FILE, genesisFileOf, requireGenesisState } from '../../node/execution/genesis-state.js'
 import { machineFileName } from '../../node/execution/machine-code.js'
@@ -53,6 +54,8 @@ export interface DeployOptions
   approvals: string | undefined
   /** The retention period that the manifest must have, in seconds; 0: none; undefined: any. */
   retentionSeconds?: number | undefined
+  /** The time bound that the manifest must have, in milliseconds; 0: none; undefined: any. */
+  timeBoundMs?: number | undefined
   /** The path of the genesis state, if it is not beside the manifest. */
   genesis?: string | undefined
   /** The files of the manifest's state machine and of its upgrades and repairs. */
@@ -76,6 +79,8 @@ export interface Deployment {
   mayBeAway: number
   /** The manifest's retention period in seconds; null if it has none. */
   retentionSeconds: number | null
+  /** The manifest's time bound in milliseconds; null if it has none. */
+  timeBoundMs: number | null
   /** Whether the folder holds a genesis state. */
   hasGenesisState: boolean
 }
@@ -110,6 +115,7 @@ export async function deploy({ engine, out, ...options }: DeployOptions): Promis
   const manifest = loadManifest(await readJsonFile(options.manifest), options.crypto.bls, options.manifest)
   requireGenesisManifest(manifest, options.manifest)
   checkRetention(manifest, options.manifest, options.retentionSeconds)
+  checkTimeBound(manifest, options.manifest, options.timeBoundMs)
   if (options.approvals !== undefined) await checkGenesisApproved(manifest, options.approvals, options.crypto.bls)
   const { machineFiles = [] } = options
   await checkMachineFiles(manifest, machineFiles, engine)
@@ -155,6 +161,7 @@ export async function deploy({ engine, out, ...options }: DeployOptions): Promis
     n: manifest.n,
     mayBeAway: manifest.n - manifest.quorum,
     retentionSeconds: manifest.retentionSeconds ?? null,
+    timeBoundMs: manifest.timeBoundMs ?? null,
     hasGenesisState: genesisFile !== undefined,
   }
 }
@@ -208,6 +215,16 @@ function checkRetention(manifest: Manifest, file: string, requested: number | un
   throw new MusigError(
     'BAD_INPUT',
     `${file} has retention ${agreed}, not ${wanted}, and all signers must agree on it; for a new cluster, use: musig manifest create --retention ${wanted}${running}`,
+  )
+}
+
+/** Throws `BAD_INPUT` if the manifest has another time bound than the requested one. */
+function checkTimeBound(manifest: Manifest, file: string, requested: number | undefined): void {
+  if (requested === undefined || requested === (manifest.timeBoundMs ?? 0)) return
+  const [agreed, wanted] = [manifest.timeBoundMs, requested].map(timeBoundText)
+  throw new MusigError(
+    'BAD_INPUT',
+    `${file} has the time bound ${agreed}, not ${wanted}, and a cluster keeps the bound that it was created with; for a new cluster, use: musig manifest create --time-bound ${wanted}`,
   )
 }
 

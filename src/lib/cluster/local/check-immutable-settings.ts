@@ -4,6 +4,7 @@
  */
 import { MusigError, shellWord } from '../../base/errors.js'
 import { retentionText } from '../../base/retention-period.js'
+import { timeBoundText } from '../../base/time.js'
 import { type Manifest, parseTolerance } from '../../core/model/manifest.js'
 import { machineFileName } from '../../node/execution/state-machine-loader.js'
 import { loadCrypto } from '../../node/keys/select-crypto-backend.js'
@@ -32,6 +33,11 @@ export function checkImmutableSettings(wanted: RequestedSettings, record: Cluste
     ['--tree', wanted.tree, manifest.tree.strategy],
     ['--fanout', wanted.fanout, manifest.tree.fanout],
     ['--delta', wanted.deltaMs, manifest.deltaMs],
+    [
+      '--time-bound',
+      wanted.timeBoundMs === undefined ? undefined : timeBoundText(wanted.timeBoundMs),
+      timeBoundText(manifest.timeBoundMs),
+    ],
     ['--base-port', wanted.basePort, portOf(record.signers[0]?.url ?? '')],
     [
       '--regions',

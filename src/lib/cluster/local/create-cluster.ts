@@ -34,6 +34,7 @@ import type { ClusterFolder, ClusterRecord, SignerRecord } from '../cluster-fold
 import { clusterFlagSuffix, writeJson } from '../cluster-folder.js'
 import { timingFor, WINDOW } from '../default-timeouts.js'
 import { type Genesis, genesisFields } from '../state-export/import-state.js'
+import { timeBoundFields } from '../time-bound.js'
 import { type ByzantineGroup, logOf, type RequestedByzantineGroup } from './configure-byzantine-signers.js'
 
 /** The settings of a new cluster. */
@@ -69,6 +70,8 @@ export interface ClusterSettings {
   archive: readonly number[]
   /** The retention period in seconds; 0: none. */
   retentionSeconds: number
+  /** The time bound in milliseconds; 0: none; undefined: the default. */
+  timeBoundMs?: number | undefined
   /** The seed of all keys; undefined: random keys. */
   seed: string | undefined
 }
@@ -190,14 +193,15 @@ function manifestOf(
   keys: readonly SignerKey[],
   crypto: Crypto,
 ): Manifest {
-  const { n, machine, tree, fanout, deltaMs, regions, distanceMs } = settings
+  const { n, machine, tree, fanout, deltaMs, regions, distanceMs, genesis } = settings
+  const chosen = isMachineFile(machine) ? machine : newestName(machine)
   return makeManifest({
     name,
     epoch: 0,
     tolerance,
     deltaMs,
-    machine: isMachineFile(machine) ? machine : newestName(machine),
-    ...(settings.genesis && genesisFields(settings.genesis)),
+    ...(genesis && genesisFields(genesis)),
+    ...timeBoundFields(settings, genesis?.machine ?? chosen, genesis !== undefined),
     // Unencrypted keys on one machine protect nothing, so the cluster is marked as a test cluster.
     test: true,
     tree: { strategy: tree, fanout },
