@@ -139,6 +139,22 @@ groups:
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: execution has stopped at a fatal transaction, or waits for the file of an upgrade"
           description: musig cluster status names the cause; after a fatal transaction, fix the state machine and run musig machine repair FILE
+      - alert: MusigClockSkew
+        expr: abs(musig_clock_skew_seconds) >= 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the signer’s clock is {{ $value | humanizeDuration }} from cluster time"
+          description: synchronize the clock of its host with NTP
+      - alert: MusigUntimelyBatches
+        expr: increase(musig_untimely_batches_total[5m]) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: batches of signer {{ $labels.root }} keep missing the time bound"
+          description: check that signer’s links and load, and the clocks in musig cluster status
       - alert: MusigSignerNotReady
         expr: musig_ready == 0
         for: 5m

@@ -7,6 +7,7 @@
 import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { stringify } from 'yaml'
+import { SKEW_WARNING_MS } from '../../src/lib/base/time.js'
 import { LIMIT_RULES, type LimitRule } from '../../src/lib/node/process/capacity-limit-warnings.js'
 
 const HEADER = `# Prometheus alert rules for musig. List this file under rule_files in prometheus.yml.
@@ -44,6 +45,26 @@ const OTHER_ALERTS = [
       summary: `${NODE}: execution has stopped at a fatal transaction, or waits for the file of an upgrade`,
       description:
         'musig cluster status names the cause; after a fatal transaction, fix the state machine and run musig machine repair FILE',
+    },
+  },
+  {
+    alert: 'MusigClockSkew',
+    expr: `abs(musig_clock_skew_seconds) >= ${SKEW_WARNING_MS / 1000}`,
+    for: '5m',
+    labels: { severity: 'warning' },
+    annotations: {
+      summary: `${NODE}: the signer’s clock is ${VALUES.seconds} from cluster time`,
+      description: 'synchronize the clock of its host with NTP',
+    },
+  },
+  {
+    alert: 'MusigUntimelyBatches',
+    expr: 'increase(musig_untimely_batches_total[5m]) > 0',
+    for: '15m',
+    labels: { severity: 'warning' },
+    annotations: {
+      summary: `${NODE}: batches of signer {{ $labels.root }} keep missing the time bound`,
+      description: 'check that signer’s links and load, and the clocks in musig cluster status',
     },
   },
   {

@@ -649,6 +649,8 @@ export function protocolVectors(crypto: Crypto) {
     ],
     'renewal-request': [{ type: 'renewal-request', epoch: 0, time: 1_800_000_000 }],
     rest: [{ type: 'rest' }],
+    'clock-request': [{ type: 'clock-request', sentAt: 5000, hasJumped: false }],
+    clock: [{ type: 'clock', sentAt: 5000, timeMs: 1_800_000_000_123 }],
     recall: [{ type: 'recall', epoch: 0, question: 1, from: 1, about: [batch.id] }],
     recalled: [
       {

@@ -11,6 +11,7 @@ import { networkLines } from '../../lib/cluster/local/inject-network-faults.js'
 import { formatSignerRanges } from '../../lib/cluster/local/saved-network-faults.js'
 import { isRemoteCluster } from '../../lib/cluster/remote-cluster.js'
 import { limitLines } from '../../lib/cluster/status/capacity-limit-reports.js'
+import { clockWarnings } from '../../lib/cluster/status/clock-skew.js'
 import { comparableOrderOf, missingDigestLines } from '../../lib/cluster/status/collect-digests.js'
 import { type ClusterStatus, clusterStatus } from '../../lib/cluster/status/collect-status.js'
 import { connectionLines } from '../../lib/cluster/status/connection-problems.js'
@@ -62,7 +63,7 @@ States of a peer:
 
 Nodes with the same order digest have executed the same batches in the same order. The digest in the table covers the current epoch, unless a node runs an earlier release. Signers started with --byzantine are listed with their attack strategies.
 
-A warning appears before a node reaches a limit, such as its disk space or the size of a snapshot, and when a sink or a signer blocks pruning. Such warnings do not change the exit code.
+A warning appears before a node reaches a limit, such as its disk space or the size of a snapshot, when a sink or a signer blocks pruning, and when a signer’s clock is a second or more from cluster time. Such warnings do not change the exit code.
 
 The exit code is 1 if fewer than a quorum of signers are ready, if honest signers have executed the same batches in different orders, or if the nodes disagree on the results of a custom state machine. The output then names the nodes that differ and, for a state machine, the first transaction that differs.`
   static override examples = [
@@ -166,6 +167,7 @@ The exit code is 1 if fewer than a quorum of signers are ready, if honest signer
       ...missingDigestLines(status),
       ...orderWarnings(status.orders),
       ...machineWarnings(status),
+      ...clockWarnings(status),
       ...limitLines(status.limitWarnings),
     ])
       this.log(line)

@@ -16,6 +16,7 @@ import { signersFlag } from '../../lib/cli/parse-node-names.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { retentionFlag } from '../../lib/cli/retention-flag.js'
 import { machineOf } from '../../lib/cli/state-machine-flag.js'
+import { timeBoundFlag } from '../../lib/cli/time-bound-flag.js'
 import { sinkFlag } from '../../lib/cli/transaction-sink-flag.js'
 import { activeSigners, type ClusterFolder, clusterFlagSuffix } from '../../lib/cluster/cluster-folder.js'
 import { deltaFor } from '../../lib/cluster/default-timeouts.js'
@@ -143,6 +144,7 @@ export default class ClusterUp extends MusigCommand {
       description:
         'How long signers keep history before they discard it by themselves, such as 30s, 12h or 7d. Every transaction then needs an expiry, which this package’s clients add (default: off).',
     }),
+    'time-bound': timeBoundFlag(),
     archive: signersFlag({
       description: 'The signers that keep their whole history although the others prune, as in 0,3 (default: none).',
       helpValue: 'I,J',
@@ -185,6 +187,7 @@ export default class ClusterUp extends MusigCommand {
       machineWorkers: flags['machine-workers'],
       snapshotEvery: flags['snapshot-every'],
       retentionSeconds: flags.retention,
+      timeBoundMs: flags['time-bound'],
       archive: flags.archive,
       seed,
       basePort: flags['base-port'],

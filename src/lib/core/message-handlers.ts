@@ -99,6 +99,9 @@ export function createHandlers(ctx: SignerContext, components: Components): Hand
     heard: ignored,
     halves: ignored,
     proof: ignored,
+    // The node measures clocks, and gives the core only the resulting time.
+    'clock-request': ignored,
+    clock: ignored,
     // These messages are exchanged only between a signer and a peer (a non-voting node).
     'changes-request': ignored,
     changes: ignored,

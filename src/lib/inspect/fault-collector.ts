@@ -8,6 +8,7 @@ import { MusigError } from '../base/errors.js'
 import type { Crypto } from '../bls/backend.js'
 import type { EvidenceKind } from '../core/model/evidence.js'
 import type { Manifest } from '../core/model/manifest.js'
+import { LIMITS } from '../core/model/protocol-limits.js'
 import {
   type CheckedEvidence,
   type Contention,
@@ -24,7 +25,11 @@ export interface Report {
    * Signer indexes in the suspicions refer to the manifest of `epoch`, or to the current manifest
    * if `epoch` is missing.
    */
-  readonly status: { readonly suspicion: NodeSuspicions['suspicion']; readonly epoch?: number } | null
+  readonly status: {
+    readonly suspicion: NodeSuspicions['suspicion']
+    readonly epoch?: number
+    readonly clock?: { readonly skewMs: readonly (number | null)[] }
+  } | null
   readonly conduct: {
     readonly decisions: number
     readonly contested?: number
@@ -119,6 +124,9 @@ export class FaultCollector<R extends Report> {
         {
           by: name,
           suspicion: status.suspicion.map(numbered),
+          clocks: (status.clock?.skewMs ?? [])
+            .slice(0, LIMITS.signers)
+            .flatMap((skewMs, signer) => (skewMs === null ? [] : numbered({ signer, skewMs }))),
           decisions: conduct?.decisions ?? 0,
           missing: (conduct?.signers ?? []).map(numbered),
         },

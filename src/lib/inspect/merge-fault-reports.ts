@@ -4,6 +4,7 @@
  * node can accuse any signer and can present invalid evidence.
  */
 import type { Id } from '../base/bytes.js'
+import { SKEW_WARNING_MS } from '../base/time.js'
 import type { SuspicionKind } from '../core/events-and-effects.js'
 import type { EvidenceKind } from '../core/model/evidence.js'
 import type { EvidenceVerdict } from './verify-evidence.js'
@@ -26,6 +27,8 @@ interface ReportedSuspicion {
 export interface NodeSuspicions {
   readonly by: string
   readonly suspicion: readonly ReportedSuspicion[]
+  /** How far the signers' clocks are ahead of cluster time now, as the node has measured it. */
+  readonly clocks?: readonly { signer: number; skewMs: number }[]
   /**
    * `decisions` is the number of decisions that the node examined. `missing` lists the signers
    * absent from the latest decisions, with the number of consecutive absences.
@@ -103,7 +106,7 @@ const provedAdvice = (at: string) =>
 const MISSING_IN_A_ROW = 32
 
 /** The kinds of suspected faults, including those that this command observes itself. */
-type FaultKind = SuspicionKind | 'silent' | 'absent' | 'slander'
+type FaultKind = SuspicionKind | 'silent' | 'absent' | 'slander' | 'clock'
 
 const ADVICE: Readonly<Record<FaultKind, (at: string, signer: number) => string>> = {
   late: (at) =>
@@ -112,6 +115,7 @@ const ADVICE: Readonly<Record<FaultKind, (at: string, signer: number) => string>
     `the signer is down, stopped or partitioned: run musig cluster status${at}, then musig cluster restart ${signer}${at}`,
   absent: (at) => `the signer is not participating: check its state (musig cluster status${at}) and its log`,
   'two-processes': () => 'stop one of the two processes, and find out who else has the key',
+  clock: (at) => `synchronize the clock of its host with NTP; musig cluster status${at} shows how far off it is`,
   slander: () => 'the signer makes false accusations, or its store is damaged: check its evidence folder',
   flood: () =>
     'the signer proposes more batches than its window allows: it is flooding the cluster, or one of its clients is faulty',
@@ -147,6 +151,7 @@ export function mergeFaultReports(
     ),
     ...unresponsive.flatMap((by) => localObservation(by, 'silent', 'does not answer', null)),
     ...reports.flatMap(absenceObservations),
+    ...reports.flatMap(clockObservations),
   ].filter(({ last }) => last === null || Date.parse(last) >= since)
   return {
     evidence,
@@ -191,6 +196,15 @@ function absenceObservations({ by, decisions, missing }: NodeSuspicions): Observ
       last: null,
       batchIds: [],
     }))
+}
+
+function clockObservations({ by, clocks = [] }: NodeSuspicions): Observation[] {
+  return clocks
+    .filter(({ skewMs }) => Math.abs(skewMs) >= SKEW_WARNING_MS)
+    .map(({ signer, skewMs }) => {
+      const reason = `its clock is ${skewMs < 0 ? 'behind' : 'ahead of'} cluster time`
+      return { by, signer, kind: 'clock', reason, count: 1, since: null, last: null, batchIds: [] }
+    })
 }
 
 function mergeProofs(checked: readonly CheckedEvidence[]): ProvedFault[] {

@@ -14,6 +14,7 @@ import type { Health, SignerStatusResponse } from '../../node/api/signer-status.
 import { Client } from '../../node/client/client.js'
 import { Unauthorized } from '../../node/client/http-call.js'
 import type { LimitUsage } from '../../node/process/capacity-limit-warnings.js'
+import type { ClockStatus } from '../../node/process/cluster-time.js'
 import type { Suspicion } from '../../node/process/suspected-signers.js'
 import type { SinkStatus } from '../../node/sinks/deliver-transactions-to-sink.js'
 import { isMachineFile } from '../../state-machines/state-machine-versions.js'
@@ -31,6 +32,7 @@ import { STATUS_TIMEOUT_MS } from '../local/launch-signers.js'
 import { isPaused, processesOf } from '../local/process-control.js'
 import { isRemoteCluster } from '../remote-cluster.js'
 import { findLimitWarnings, type NodeLimitWarning, readLimits } from './capacity-limit-reports.js'
+import { medianSkewMs, type SignerClock } from './clock-skew.js'
 import { NO_DIGESTS, type NodeDigests, withDigests } from './collect-digests.js'
 import { type ConnectionProblems, readLinkProblems, reasonOfFailure } from './connection-problems.js'
 import { pollManifest } from './find-current-manifest.js'
@@ -51,7 +53,7 @@ type ProcessState = 'paused' | 'silent' | 'down'
 type SignerState = Health | ProcessState | 'partitioned'
 
 /** One signer, as `cluster status --json` prints it. */
-export interface SignerStatus extends ConnectionProblems, Software, NodeDigests {
+export interface SignerStatus extends ConnectionProblems, Software, NodeDigests, SignerClock {
   index: number
   name: string
   publicKey: string
@@ -112,6 +114,8 @@ export interface ClusterStatus {
   epoch: number
   /** The retention period in seconds; null if the cluster has none. */
   retentionSeconds: number | null
+  /** The time bound in milliseconds; null if the cluster has none. */
+  timeBoundMs: number | null
   n: number
   quorum: number
   crashBound: number
@@ -180,12 +184,14 @@ async function collectStatus(
   const peerResponses = Promise.all(
     record.peers.map((peer) => statusOfPeer(client, record, peer, running.get(peerProcessName(peer)) ?? null)),
   )
+  const clocks: { epoch: number; clock: ClockStatus }[] = []
   const reported = await Promise.all(
-    record.signers.map(async (signer): Promise<Omit<SignerStatus, 'seat'>> => {
+    record.signers.map(async (signer): Promise<Omit<SignerStatus, 'seat' | 'clockSkewMs'>> => {
       const pid = running.get(processName(signer.index, record)) ?? null
       const paused = pid !== null && (await isPaused(pid))
       const runs = pid !== null || isRemote
       const { status, health, unreachable = null } = !runs || paused ? {} : await querySigner(client, signer)
+      if (status?.clock) clocks.push({ epoch: status.epoch, clock: status.clock })
       return {
         index: signer.index,
         name: signer.name,
@@ -202,6 +208,7 @@ async function collectStatus(
         evictedIn: signer.evictedIn,
         returning: status?.returning ?? null,
         lie: attackOf(signer.index, record)?.strategy ?? null,
+        knowsClusterTime: status?.clock?.confirmed ?? null,
         executed: status?.executed ?? null,
         ...NO_DIGESTS,
         machine: status?.machine ?? null,
@@ -215,6 +222,8 @@ async function collectStatus(
     manifest.signers.map(({ publicKey }, manifestIndex) => [toHex(publicKey), manifestIndex]),
   )
   const indexes = new Map(reported.map(({ index, publicKey }) => [manifestIndexes.get(publicKey), index]))
+  // The measurements of another epoch may refer to other signer indexes.
+  const measured = clocks.flatMap(({ epoch, clock }) => (epoch === manifest.epoch ? clock : []))
   const briefSigners = reported.map((signer): SignerStatus => {
     const { returning, publicKey } = signer
     const awaits = returning?.awaits.flatMap((manifestIndex) => indexes.get(manifestIndex) ?? []) ?? []
@@ -225,6 +234,7 @@ async function collectStatus(
       ...signer,
       linkProblems,
       seat: manifestIndexes.get(publicKey) ?? null,
+      clockSkewMs: medianSkewMs(measured, manifestIndexes.get(publicKey) ?? -1),
       returning: returning && { ...returning, awaits },
     }
   })
@@ -243,6 +253,7 @@ async function collectStatus(
     id: record.id,
     epoch: manifest.epoch,
     retentionSeconds: manifest.retentionSeconds ?? null,
+    timeBoundMs: manifest.timeBoundMs ?? null,
     ...bounds,
     ready,
     halted,

@@ -90,6 +90,7 @@ const SIGNER_STATUS: Fields = {
   returning: optional(nullable(objectOf({ awaits: listOf(isCount), lacks: isCount }))),
   evidence: optional(listOf(objectOf({ file: isText, signers: listOf(isCount) }))),
   faults: optional(listOf(isObject)),
+  clock: optional(objectOf({ confirmed: (value) => typeof value === 'boolean', skewMs: listOf(nullable(isNumber)) })),
 }
 
 const PEER_STATUS: Fields = {

@@ -226,6 +226,13 @@ function variants(clusterId: Id) {
     /** The response to RENEWAL-REQUEST, if the receiver approves. */
     'renewal-approval': object({ epoch: epochCodec, time: uint(2 ** 40), signature: blsSignatureCodec }),
     /**
+     * Asks for the receiver's wall clock. `sentAt` is the sender's monotonic time. `hasJumped` asks
+     * the receiver to measure the sender's clock again.
+     */
+    'clock-request': object({ sentAt: uint(), hasJumped: bool }),
+    /** The response to CLOCK-REQUEST: its `sentAt`, and the wall clock in Unix milliseconds. */
+    clock: object({ sentAt: uint(), timeMs: uint() }),
+    /**
      * Reports the set of batches that the sender has executed, while a fence is pending. Once the
      * sender knows which fence ends the epoch, it adds that fence and signs the report.
      */

@@ -40,7 +40,11 @@ export class ReadConsistency {
   #caughtUpAt: number | undefined
   #ageRefresh: Promise<void> | undefined
 
-  constructor(executor: Pick<Executor, 'runtime' | 'queue'>, awaitOrdered: AwaitCaughtUp) {
+  constructor(
+    executor: Pick<Executor, 'runtime' | 'queue'>,
+    awaitOrdered: AwaitCaughtUp,
+    private readonly timeMs = () => Date.now(),
+  ) {
     this.#executor = executor
     this.#awaitOrdered = awaitOrdered
   }
@@ -124,7 +128,7 @@ export class ReadConsistency {
       timer = setTimeout(() => reject(new MusigError('TIMED_OUT', message)), delayMs)
     })
     try {
-      return await Promise.race([this.#executor.runtime.query(path), timeout])
+      return await Promise.race([this.#executor.runtime.query(path, this.timeMs()), timeout])
     } finally {
       clearTimeout(timer)
     }

@@ -53,7 +53,7 @@ export class Api {
   readonly #onUpgrade = (request: IncomingMessage, socket: Duplex, head: Buffer) => this.#upgrade(request, socket, head)
 
   constructor(private readonly options: ApiOptions) {
-    this.#reads = new ReadConsistency(options.state.executor, options.awaitCaughtUp)
+    this.#reads = new ReadConsistency(options.state.executor, options.awaitCaughtUp, options.state.readTimeMs)
     this.#digests = new StatusDigests(options.state)
     this.#exports = new StateExports({
       authorize: (request) => options.authenticator.checkExport?.(request),

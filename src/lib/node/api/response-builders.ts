@@ -127,6 +127,8 @@ export interface NodeState {
   readonly timeline: Pick<BatchTimeline, 'of' | 'all'>
   /** Returns the status of each of the node's sinks. */
   readonly sinks: () => SinkStatus[]
+  /** Returns the time of a read in Unix milliseconds. The default is the node's own clock. */
+  readonly readTimeMs?: () => number
 }
 
 /**

@@ -9,6 +9,7 @@ import type { EvidenceKind } from '../../core/model/evidence.js'
 import type { StateRecoveryProgress } from '../../core/state-loss/state-recovery.js'
 import type { StateSyncProgress } from '../../learner/state-sync.js'
 import type { LinkFault } from '../links/link-fault-injection.js'
+import type { ClockStatus } from '../process/cluster-time.js'
 import { type Brief, type NodeStatus, type NodeStatusSource, nodeStatusOf } from './node-status.js'
 
 /** A summary of stored evidence against provably faulty signers, without the signatures. */
@@ -52,6 +53,8 @@ export interface SignerStatusResponse extends NodeStatus {
   evidence: EvidenceSummary[]
   /** The faults that were injected into this signer's links for testing. */
   faults: LinkFault[]
+  /** Cluster time, and how far each signer's clock is from it. Earlier releases omit it. */
+  clock?: ClockStatus
 }
 
 /** The state of a running signer from which its status is built. */
@@ -76,6 +79,7 @@ export interface SignerStatusSource extends NodeStatusSource {
   /** The faults that were injected into this signer's links for testing. */
   faults: readonly LinkFault[]
   evidence: readonly EvidenceSummary[]
+  clock: () => ClockStatus
 }
 
 export function signerStatusResponse(state: SignerStatusSource): Brief<SignerStatusResponse> {
@@ -98,6 +102,7 @@ export function signerStatusResponse(state: SignerStatusSource): Brief<SignerSta
     pruned: journal.pruned,
     evidence: [...state.evidence],
     faults: [...state.faults],
+    clock: state.clock(),
   }
 }
 

@@ -70,6 +70,7 @@ export class Metrics implements DriverObserver {
   #hasProcessMetrics = false
   readonly #transactions: Counter<'result'>
   readonly #batches: Counter<'path'>
+  readonly #untimely: Counter<'root'>
   readonly #messages: Counter<'type'>
   readonly #events: Counter<'type'>
   readonly #malformed: Counter
@@ -99,6 +100,11 @@ export class Metrics implements DriverObserver {
       'result',
     )
     this.#batches = labelled('musig_batches_total', 'Executed batches, by commit path', 'path')
+    this.#untimely = labelled(
+      'musig_untimely_batches_total',
+      'Batches that were not applied because their timestamp missed the time bound, by root signer',
+      'root',
+    )
     this.#messages = labelled('musig_messages_total', 'Messages received, by type', 'type')
     this.#events = labelled('musig_steps_total', 'Events processed by the protocol core, by type', 'type')
     this.#suspicions = labelled(
@@ -246,8 +252,9 @@ export class Metrics implements DriverObserver {
   }
 
   /** Records an executed batch and the outcomes of its transactions. */
-  executed({ certificate }: ExecutedBatch, outcomes: readonly Outcome[]): void {
+  executed({ batch, certificate, skipped }: ExecutedBatch, outcomes: readonly Outcome[]): void {
     this.#batches.inc({ path: certificate.type })
+    if (skipped.get(0) === 'untimely') this.#untimely.inc({ root: String(batch.initiator) })
     let ok = 0
     for (const { receipt, latencyMs } of outcomes) {
       if (receipt.ok) ok++

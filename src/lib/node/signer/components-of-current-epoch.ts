@@ -27,6 +27,8 @@ import { Driver, type DriverObserver, type Reply } from '../real-time-protocol-d
 import type { SignerStore } from '../store/leveldb-record-store.js'
 import type { Signing } from '../store-and-transport-interfaces.js'
 import { EpochFollower } from './catch-up-on-past-epochs.js'
+import type { ClockExchange } from './clock-exchange.js'
+import { doubtRejections } from './doubt-rejections-by-clock.js'
 import type { IoFactories, RunningSignerOptions } from './running-signer-options.js'
 
 export interface CurrentEpochOptions {
@@ -44,6 +46,7 @@ export interface CurrentEpochOptions {
   onSnapshotRequest: (peer: number, request: SnapshotRequest) => void
   executed: (batch: ExecutedBatch) => void
   hasWaitingClients: () => boolean
+  clock: ClockExchange
   observers: readonly DriverObserver[]
   /** Called when the journal has entered the next epoch, before the signer takes a step in it. */
   onEpochEntered: () => void
@@ -194,7 +197,8 @@ export class CurrentEpoch {
         throw new MusigError('UNREACHABLE', 'this signer is still catching up on earlier epochs; use another signer')
       const { driver } = this
       try {
-        return await driver.submit(transactions, limitMs)
+        const replies = await driver.submit(transactions, limitMs)
+        return doubtRejections(replies, transactions, this.manifest, this.#options.clock)
       } catch (error) {
         await this.#transition
         // A different driver means that the epoch ended during the call, so retry in the new epoch.
@@ -342,6 +346,7 @@ export class CurrentEpoch {
         )
       },
       failed: running.failed,
+      time: () => this.#options.clock.protocolTimeMs / 1000,
       observers,
     })
   }

@@ -51,6 +51,7 @@ import { CheckpointManager, readStartupState, type StartupState } from '../store
 import { diskUsageOf } from '../store/store-folder.js'
 import { hostOf } from '../system/address-validation.js'
 import { listenAsSigner } from './bind-signer-servers.js'
+import { ClockExchange } from './clock-exchange.js'
 import { CurrentEpoch } from './components-of-current-epoch.js'
 import { FaultTracker } from './fault-tracker.js'
 import { signerLimitMeasures } from './measure-signer-capacity-limits.js'
@@ -92,6 +93,7 @@ export class RunningSigner {
   readonly #timeline = new BatchTimeline()
   readonly #metrics: Metrics
   readonly #limits: LimitMonitor
+  readonly #clock: ClockExchange
   readonly #api: Api
   readonly #writes: SignerWriteHandler
   readonly #nodeState: SignerStatusSource
@@ -169,6 +171,7 @@ export class RunningSigner {
       running.#updateHealth()
       running.#sinks.start()
       running.#limits.start()
+      running.#clock.start()
       running.#discovery?.start()
       return running
     } catch (error) {
@@ -194,6 +197,13 @@ export class RunningSigner {
     this.#pruningReports = new PruningReports(() => this.#epoch.journal, config.sinks.length > 0)
     this.#metrics = new Metrics(String(config.self), ofProcess)
     this.#metrics.watchSigning(cryptoCounts)
+    this.#clock = new ClockExchange({
+      manifest: () => this.#epoch.manifest,
+      self: () => this.#epoch.self,
+      understands: (signer) => this.#epoch.transport.capabilitiesOf(signer)?.includes('cluster-time') === true,
+      send: (to, message) => this.#epoch.driver.sendNow(to, message),
+      log,
+    })
     const current = new CurrentEpoch({
       running: { ...options, crypto },
       makers,
@@ -214,13 +224,18 @@ export class RunningSigner {
       onSnapshotRequest: (peer, request) => this.#snapshotServer.onRequest(peer, request),
       executed: (batch) => executor.queue.add(batch),
       hasWaitingClients: () => this.#executor.waiting.hasWaiters,
+      clock: this.#clock,
       observers: [
+        this.#clock,
         { recordStep: (event, effects) => this.#onStep(event, effects) },
         this.#timeline,
         this.#metrics,
         droppedMessageLog(log),
       ],
-      onEpochEntered: () => this.#checkpoints?.onEpochStarted(),
+      onEpochEntered: () => {
+        this.#clock.onEpochEntered()
+        this.#checkpoints?.onEpochStarted()
+      },
       onEpochStarted: () => {
         this.#carryOverLinkFaults()
         this.#reportAbandonedBatches()
@@ -308,6 +323,8 @@ export class RunningSigner {
       storeBytes: () => diskUsageOf(config.store),
       machineFiles: () => listMachineFiles(config.store).map(({ digest }) => digest),
       limits: () => this.#limits.usage(),
+      clock: () => this.#clock.status(),
+      readTimeMs: () => this.#clock.protocolTimeMs,
       evidence: this.#faults.evidence.held,
       suspicion: () => this.#faults.suspicions.list(),
       linkProblems: () => this.#epoch.transport.linkProblems(),
@@ -338,6 +355,7 @@ export class RunningSigner {
     const { config, log } = this.#options
     this.#api.close()
     this.#limits.stop()
+    this.#clock.stop()
     this.#discovery?.stop()
     this.#snapshotServer.stop()
     await this.#stateSync.stop()

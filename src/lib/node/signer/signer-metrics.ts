@@ -17,6 +17,16 @@ export function registerSignerMetrics(metrics: Metrics, state: SignerStatusSourc
     Number(healthOf(state) === 'ready'),
   )
   metrics.gauge(
+    'musig_clock_skew_seconds',
+    'How far this signer’s clock is ahead of cluster time (negative: behind)',
+    () => (state.clock().skewMs[state.self] ?? Number.NaN) / 1000,
+  )
+  metrics.gauge(
+    'musig_cluster_time_confirmed',
+    'Whether a quorum of clocks has confirmed cluster time (1) or not (0)',
+    () => Number(state.clock().confirmed),
+  )
+  metrics.gauge(
     'musig_undecided_batches',
     'Batches that this signer has received but that are not yet committed',
     () => state.journal.undecided.size,
