@@ -3,7 +3,7 @@ import { MusigError } from '../base/errors.js'
 import { excerpt } from '../base/normalize-user-input.js'
 import { readDurationSeconds, timeBoundText } from '../base/time.js'
 import { MAX_TIME_BOUND_MS, type Manifest } from '../core/model/manifest.js'
-import { nameWithoutTimeBound } from '../state-machines/state-machine-versions.js'
+import { isBuiltInVersion, nameWithoutTimeBound, newestName } from '../state-machines/state-machine-versions.js'
 
 export const DEFAULT_TIME_BOUND_MS = 10_000
 /** The default leaves a batch time for this many hops between the two most distant signers. */
@@ -18,6 +18,14 @@ export function readTimeBound(typed: string): number {
     'BAD_INPUT',
     `“${excerpt(typed)}” is not a time bound; give a duration from 1s to ${timeBoundText(MAX_TIME_BOUND_MS)}, such as 10s or 2m, or off`,
   )
+}
+
+/**
+ * Whether an earlier version of a built-in state machine was asked for. That is how a cluster is
+ * made for earlier releases, which cannot read a time bound.
+ */
+function isEarlierVersion(typed = ''): boolean {
+  return isBuiltInVersion(typed) && typed !== newestName(typed.replace(/\/\d+$/, ''))
 }
 
 /** What the creator of a cluster has chosen. */
@@ -41,7 +49,8 @@ export function timeBoundFields(
   isFixed: boolean,
 ): Pick<Manifest, 'machine' | 'timeBoundMs'> {
   const defaultMs = Math.max(DEFAULT_TIME_BOUND_MS, 1000 * Math.ceil((HOPS * distanceMs) / 1000))
-  if (timeBoundMs !== 0) return { machine, timeBoundMs: timeBoundMs ?? defaultMs }
+  const boundMs = timeBoundMs ?? (isEarlierVersion(typed) ? 0 : defaultMs)
+  if (boundMs > 0) return { machine, timeBoundMs: boundMs }
   const earlier = nameWithoutTimeBound(machine)
   if (earlier === machine || !(isFixed || typed === machine)) return { machine: earlier }
   throw new MusigError('BAD_INPUT', `the state machine ${machine} needs a time bound; leave out --time-bound off`)
