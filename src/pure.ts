@@ -74,6 +74,7 @@ export {
   signatureClaim,
   verifyCertificate,
   verifyEvidence,
+  verifyProof,
   verifySignature,
 } from './lib/library/offline-verification.js'
 export { readJson } from './lib/library/read-json.js'
@@ -86,6 +87,10 @@ export {
   transactionId,
   transactionToJson,
 } from './lib/library/transactions.js'
+export type { PrunedTree } from './lib/results/fact-tree.js'
+export type { Proof } from './lib/results/proof.js'
+export type { ProofFile, ProvedValue, ReceiptClaim, ValuesClaim } from './lib/results/proof-file.js'
+export type { ProofSigners, ProofVerdict, ProvedReceipt, ProvedValues } from './lib/results/verify-proof-file.js'
 export type { Violation } from './lib/simulator/history-of-simulated-run.js'
 export type { Scenario, Topology } from './lib/simulator/scenario.js'
 export { Append } from './lib/state-machines/append-only-log-state-machine.js'

@@ -40,6 +40,8 @@ class Manifest:
 
     def __init__(self, document):
         content = {name: value for name, value in document.items() if name != 'schema'}
+        for name in ('succeeds', 'genesisState'):
+            if name in content: content[name] = {field: bytes.fromhex(value) for field, value in content[name].items()}
         self.keys = [bytes.fromhex(signer['publicKey']) for signer in document['signers']]
         content['signers'] = [
             {'name': signer['name'], 'region': signer['region'], 'publicKey': key, 'linkKey': bytes.fromhex(signer['linkKey'])}
@@ -47,10 +49,13 @@ class Manifest:
         if self.keys != sorted(set(self.keys)): raise ValueError('the signers do not stand in their order')
         self.epoch = document['epoch']
         # The cluster id is the digest of the genesis manifest. Manifests of later epochs repeat it.
-        self.cluster = bytes.fromhex(document['succeeds']['clusterId']) if self.epoch else digest('musig/v1/manifest', bytes(32), content)
+        self.id = digest('musig/v1/manifest', content['succeeds']['clusterId'] if self.epoch else bytes(32), content)
+        self.cluster = content['succeeds']['clusterId'] if self.epoch else self.id
+        self.document = document
         self.n = len(self.keys)
         a, b = map(int, document['tolerance'].split('/'))
         self.quorum = (b + a) * self.n // (2 * b) + 1
+        self.sync_liars = a * self.n // b
         liars = max(0, -(-(3 * self.quorum - 2 * self.n) // 2) - 1)
         self.inclusion = self.n - self.quorum + liars
 

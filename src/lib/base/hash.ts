@@ -44,6 +44,11 @@ export function sha256OfText(text: string): Id {
   return nodeCrypto ? nodeCrypto.hash('sha256', text, 'hex') : sha256Id(utf8(text))
 }
 
+/** Returns the hash of a key with its value, given as canonical JSON (reference/value-store.md). */
+export function entryHash(key: string, value: string): Id {
+  return sha256OfText(`musig/v1/entry\0[${JSON.stringify(key)},${value}]`)
+}
+
 const pair = new Uint8Array(64)
 
 /** Returns the next head of a hash chain: the digest of the previous head and the appended id. */

@@ -1,7 +1,7 @@
 /**
- * Library functions that verify manifests, certificates, evidence and multi-signatures offline,
- * using only the manifest. They take JSON and return verdicts. The rules are implemented in `core/`
- * and `inspect/`.
+ * Library functions that verify manifests, proof files, certificates, evidence and multi-signatures
+ * offline, using only the manifest. They take JSON and return verdicts. The rules are implemented
+ * in `core/`, `results/` and `inspect/`.
  */
 import { setBitsOf } from '../base/bitmap.js'
 import { fromHex, toHex } from '../base/bytes.js'
@@ -22,6 +22,8 @@ import {
 } from '../inspect/verify-certificate.js'
 import { type EvidenceVerdict, verifyEvidenceFile } from '../inspect/verify-evidence.js'
 import { readClaim, type SignatureVerdict, verifyClaim } from '../inspect/verify-signature.js'
+import { readProofFile } from '../results/proof-file.js'
+import { type ProofVerdict, verifyProofFile } from '../results/verify-proof-file.js'
 
 /**
  * A manifest whose proofs of possession `loadManifest` has verified. The verification functions
@@ -116,6 +118,28 @@ function assertProved({ proved, name }: ProvedManifest): void {
       'BAD_INPUT',
       `cannot verify with the manifest of “${name}”, because its proofs of possession were not checked: use loadManifest`,
     )
+}
+
+/**
+ * Verifies a proof file against the genesis manifest. A valid verdict states what is proved: the
+ * position and receipt of a transaction, or the values of keys at their heights. Compare its `txId`
+ * or keys with those that you expect. Accepts the result of `Client.proveTransaction` or
+ * `Client.proveValues`, and the file that the flag `--proof` writes.
+ *
+ * Throws `BAD_INPUT` or `BAD_ENCODING` if the input is not a proof file, and `BAD_INPUT` if the
+ * manifest is not of epoch 0 or did not come from `loadManifest`.
+ *
+ * @example
+ * const verdict = verifyProof(genesis, JSON.parse(text))
+ * if (verdict.valid && verdict.type === 'receipt') console.log(verdict.txId, verdict.receipt)
+ */
+export function verifyProof(
+  genesis: ProvedManifest,
+  proofFile: unknown,
+  { crypto = nobleCrypto }: CryptoOptions = {},
+): ProofVerdict {
+  assertProved(genesis)
+  return verifyProofFile(crypto, genesis, readProofFile(proofFile, 'the document'))
 }
 
 /**

@@ -4,7 +4,7 @@
  * order in which they were written.
  */
 import { type Id, utf8 } from '../base/bytes.js'
-import { digestOf, sha256OfText } from '../base/hash.js'
+import { digestOf, entryHash } from '../base/hash.js'
 import type { Steps } from '../base/interruptible-computation.js'
 import { LatticeHash } from '../base/lattice-hash.js'
 import type { StoredEntry, StoredValue } from './keyed-state-machine.js'
@@ -13,7 +13,6 @@ import type { SlicedDigest } from './table-digest-interface.js'
 /** The hash of a key's value, or undefined if the key has no value. */
 export type ValueHash = Id | undefined
 
-const VALUE_TAG = 'musig/v1/entry\0'
 const DIGEST_TAG = utf8('musig/v1/entries\0')
 
 /** Above this number of changed keys, the oldest changes are folded. */
@@ -25,7 +24,7 @@ const KEYS_PER_STEP = 256
 export function valueHash(key: string, value: string): Id
 export function valueHash(key: string, value: StoredValue): ValueHash
 export function valueHash(key: string, value: StoredValue): ValueHash {
-  return value === undefined ? undefined : sha256OfText(`${VALUE_TAG}[${JSON.stringify(key)},${value}]`)
+  return value === undefined ? undefined : entryHash(key, value)
 }
 
 /** Returns the digest of a whole state. Each key must occur once. */

@@ -56,7 +56,8 @@ const unsignedTransactionFields = {
   /** The time after which the transaction is no longer executed, in Unix seconds. */
   expiry: nullable(uint(2 ** 40)),
 }
-const unsignedTransactionCodec = object(unsignedTransactionFields)
+/** The encoding of the fields that a transaction's id covers. */
+export const unsignedTransactionCodec = object(unsignedTransactionFields)
 
 export const transactionCodec = object({ ...unsignedTransactionFields, signature: nullable(bytes(64)) })
 

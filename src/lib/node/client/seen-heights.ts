@@ -58,7 +58,8 @@ export class SeenHeights {
   }
 }
 
-function isBefore(a: KeyVersion, b: KeyVersion): boolean {
+/** Whether one version of a key precedes another. */
+export function isBefore(a: KeyVersion, b: KeyVersion): boolean {
   return a.epoch === b.epoch ? a.height < b.height : a.epoch < b.epoch
 }
 

@@ -1,0 +1,40 @@
+/** `musig verify proof`: verifies a proof file offline, using only the genesis manifest. */
+import { Flags } from '@oclif/core'
+import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
+import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
+import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
+import { verifiedManifest } from '../../lib/cluster/status/load-and-verify-manifests.js'
+import { proofVerdictText } from '../../lib/inspect/format-proof-verdict.js'
+import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
+import { readProofFile } from '../../lib/results/proof-file.js'
+import { verifyProofFile } from '../../lib/results/verify-proof-file.js'
+
+export default class VerifyProof extends MusigCommand {
+  static override summary =
+    'Verify a proof file offline, using only the genesis manifest. It proves a receipt, or the value of a key.'
+  static override description =
+    'Takes a file from tx show --proof or query --proof. Verifies the manifest’s proofs of possession, the reconfigurations in the file, and that more signers than may be Byzantine have signed the result. The proof of a transaction shows its position in the order and its receipt, which may say that it failed. The proof of a key shows its value at a height, and not that this value is still the latest. Without --manifest, the genesis manifest is read from the cluster’s folder; no signer is contacted. Exit code 1: the proof is invalid. Exit code 2: it is malformed.'
+  static override examples = [
+    '<%= config.bin %> tx show 3f2a91 --proof proof.json && <%= config.bin %> verify proof proof.json',
+    '<%= config.bin %> verify proof proof.json --manifest manifest.json --json',
+    '<%= config.bin %> query acct:alice --proof - | <%= config.bin %> verify proof - --manifest manifest.json',
+  ]
+  static override args = { file: fileArg({ description: 'The proof file, - for stdin.', required: true }) }
+  static override flags = {
+    manifest: fileFlag({ description: 'The cluster’s genesis manifest (epoch 0).' }),
+    bls: Flags.option({ description: 'The BLS implementation to verify with.', options: ['blst', 'noble'] as const })(),
+    ...clusterFlag,
+  }
+
+  async run(): Promise<object> {
+    const { args, flags } = await this.parse(VerifyProof)
+    const file = readProofFile(await readJsonInput(args.file), nameOf(args.file))
+    const crypto = loadCrypto(flags.bls)
+    const given = flags.manifest === undefined ? undefined : await readJsonInput(flags.manifest)
+    const genesis = verifiedManifest(given, { home: this.home(flags), cluster: flags.cluster }, crypto.bls, 0)
+    const verdict = verifyProofFile(crypto, genesis, file)
+    if (!verdict.valid) this.markCheckFailed()
+    this.draw((options) => proofVerdictText(verdict, options))
+    return verdict
+  }
+}
