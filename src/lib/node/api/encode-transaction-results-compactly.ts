@@ -60,7 +60,13 @@ export function unpackResults({ results, shared, receipts }: PackedResults, via:
     const [txId, sharedIndex, heights, index, receipt] = result as Row
     const { batchId, status, path, ballot, score, votes, latencyMs, phases } = shared[sharedIndex] as SharedFields
     const position = emptyTable()
-    for (let i = 0; i < heights.length; i += 2) position[heights[i] as string] = heights[i + 1] as number
+    if (!Array.isArray(heights)) throw new TypeError('a packed position is not a list')
+    for (let i = 0; i < heights.length; i += 2) {
+      const [key, value] = [String(heights[i]), heights[i + 1] as number]
+      // An assignment to this key would set the prototype.
+      if (key === '__proto__') Object.defineProperty(position, key, { value, enumerable: true })
+      else position[key] = value
+    }
     const unpacked: TransactionResult & { via: number } = {
       txId,
       batchId,

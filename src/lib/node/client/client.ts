@@ -20,7 +20,10 @@ import { clientClosedError } from './retry-policy.js'
 import { SignerSelector } from './signer-selection.js'
 import { linearizableRead, plainRead, type ReadResponse } from './state-queries.js'
 import { type ReceivedTransaction, type SubscribeOptions, Subscription } from './subscription.js'
-import { TransactionSender } from './transaction-sender.js'
+import { TransactionSender, type TransactionSenderOptions } from './transaction-sender.js'
+import { lookUpVerified } from './verify-lookups.js'
+import type { ClientResult } from './verify-results.js'
+import { VerifyingSender } from './verifying-sender.js'
 
 export type { ClientOptions, NodeRef, ReadOptions, ReadResponse }
 
@@ -92,8 +95,8 @@ export class Client extends InspectionClient {
     const canCommit = (signer: number, timeoutMs: number) => nodes.canCommit(signer, timeoutMs)
     this.#nodes = nodes
     this.#failover = new ReadFailover(nodes)
-    this.#selector = new SignerSelector(signers, canCommit)
-    this.#sender = new TransactionSender({
+    this.#selector = new SignerSelector(signers, canCommit, (signer) => nodes.isAvoided(signer))
+    const sending: TransactionSenderOptions = {
       signers,
       selector: this.#selector,
       failureDetector: new FailureDetector(canCommit),
@@ -103,7 +106,9 @@ export class Client extends InspectionClient {
       // the write. A signer that the caller named is not reported here, because it may be cut off.
       onExecuted: (signer) => nodes.prefer(signer),
       describeSigners: () => nodes.description,
-    })
+    }
+    const verifier = this.#verifier
+    this.#sender = verifier ? new VerifyingSender({ nodes, verifier }, sending) : new TransactionSender(sending)
   }
 
   /**
@@ -113,6 +118,10 @@ export class Client extends InspectionClient {
    * Throws `REJECTED` if the transaction is invalid and will never be ordered, and `UNREACHABLE` if
    * no signer received it. After `NO_QUORUM` or `TIMED_OUT` the transaction may still be executed,
    * unless the error is `definite`; check with `show` or `wait`.
+   *
+   * A client that verifies returns an executed result only if it is `verified`, and reports an
+   * error as `definite` only if it can check the error or enough signers agree. It turns to other
+   * signers, also with `to`, if a signer stalls or cannot prove what it says.
    */
   submit(
     transaction: Transaction,
@@ -152,25 +161,28 @@ export class Client extends InspectionClient {
   /**
    * Waits for the execution of a transaction that was already submitted. Throws `NOT_FOUND` if no
    * signer knows the transaction, and `NO_QUORUM` or `TIMED_OUT` if it is not executed in time.
+   * A client that verifies returns an executed result only if it is `verified`. It asks other
+   * signers than `from` only to confirm a result that has no proof.
    */
-  async wait(id: Id, { from, timeoutMs = DEFAULT_TIMEOUT_MS }: ReadOptions = {}): Promise<TransactionResult> {
-    const path = `/api/transactions/${encodeURIComponent(id)}?timeoutMs=${Math.round(timeoutMs)}`
-    return (await this.#readState({ path, ...TRANSACTION_READ }, { from, timeoutMs })) as TransactionResult
+  wait(id: Id, options: ReadOptions = {}): Promise<ClientResult> {
+    return this.#lookUp(id, true, options)
   }
 
   /**
    * Returns the current status and result of a transaction, given its id or a prefix of the id.
-   * Does not wait for execution. Throws `NOT_FOUND` if no signer knows the transaction.
+   * Does not wait for execution. Throws `NOT_FOUND` if no signer knows the transaction. A client
+   * that verifies treats an executed result like `wait`, but returns it with `verified: false` if
+   * too few signers respond and none of them disagrees.
    */
-  async show(id: string, options: ReadOptions = {}): Promise<TransactionResult> {
-    const path = `/api/transactions/${encodeURIComponent(id)}`
-    return (await this.#readState({ path, ...TRANSACTION_READ }, options)) as TransactionResult
+  show(id: string, options: ReadOptions = {}): Promise<ClientResult> {
+    return this.#lookUp(id, false, options)
   }
 
   /**
    * Lists the latest transactions, newest first. `limit` is 20 by default and at most 1,000. With
    * `before`, lists the transactions that the node executed before the one with that id. With
-   * `key`, lists only executed transactions with that dependency key.
+   * `key`, lists only executed transactions with that dependency key. The list is the report of one
+   * node, and is never verified.
    *
    * Throws `BAD_INPUT` if an option is invalid, `NOT_FOUND` if `before` is unknown, and
    * `UNSUPPORTED` if `key` is given and all signers are too old to support it.
@@ -181,7 +193,7 @@ export class Client extends InspectionClient {
     key,
     ...options
   }: ReadOptions & { limit?: number; before?: string | undefined; key?: string | undefined } = {}): Promise<
-    TransactionResult[]
+    ClientResult[]
   > {
     const from = before === undefined ? '' : `&before=${encodeURIComponent(before)}`
     const on = key === undefined ? '' : `&key=${encodeURIComponent(key)}`
@@ -190,7 +202,7 @@ export class Client extends InspectionClient {
     const { transactions } = (await this.#readState({ path, needs }, options)) as {
       transactions: TransactionResult[]
     }
-    return transactions
+    return transactions.map((result) => ({ ...result, verified: false }))
   }
 
   /**
@@ -292,6 +304,18 @@ export class Client extends InspectionClient {
     this.#selector.close()
     for (const subscription of this.#subscriptions) subscription.close()
     this.#subscriptions.clear()
+  }
+
+  async #lookUp(
+    id: string,
+    waits: boolean,
+    { from, timeoutMs = DEFAULT_TIMEOUT_MS }: ReadOptions,
+  ): Promise<ClientResult> {
+    const verifier = this.#verifier
+    if (verifier) return lookUpVerified({ nodes: this.#nodes, verifier }, { id, waits, from, timeoutMs })
+    const path = `/api/transactions/${encodeURIComponent(id)}${waits ? `?timeoutMs=${Math.round(timeoutMs)}` : ''}`
+    const result = (await this.#readState({ path, ...TRANSACTION_READ }, { from, timeoutMs })) as TransactionResult
+    return { ...result, verified: false }
   }
 
   /** Reads state that would be stale on a signer that is cut off, failing over if necessary. */

@@ -16,6 +16,8 @@ export interface Culprit {
 
 /** How long a culprit is avoided, in milliseconds. */
 const AVOID_MS = 600_000
+/** The same for a node that has stalled, which an honest node may do too. */
+const AVOID_STALLED_MS = 30_000
 
 /**
  * The error for a response that the client can neither verify nor refute, so that it tries another
@@ -33,6 +35,7 @@ export class FalseResponse extends Unproved {}
 export class Culprits {
   /** When each culprit was reported, by the clock of `performance.now()`. */
   readonly #reportedAt = new Map<Endpoint, number>()
+  readonly #avoidedUntil = new Map<Endpoint, number>()
 
   constructor(private readonly onCulprit: (culprit: Culprit) => void = warn) {}
 
@@ -40,23 +43,30 @@ export class Culprits {
   report(endpoint: Endpoint, reason: string): FalseResponse {
     const { node, name, url } = endpoint
     const message = `${name} at ${url.host} sent a false response: ${reason}`
-    if (!this.has(endpoint)) {
-      this.#reportedAt.set(endpoint, performance.now())
+    const now = performance.now()
+    if (now - (this.#reportedAt.get(endpoint) ?? -AVOID_MS) >= AVOID_MS) {
+      this.#reportedAt.set(endpoint, now)
+      this.avoid(endpoint, AVOID_MS)
       // An exception in the user's callback must not interrupt the failover.
       queueMicrotask(() => this.onCulprit({ node, address: url.origin, message }))
     }
     return new FalseResponse(message)
   }
 
+  /** Avoids a node for a while without reporting it. */
+  avoid(endpoint: Endpoint, forMs = AVOID_STALLED_MS): void {
+    this.#avoidedUntil.set(endpoint, Math.max(performance.now() + forMs, this.#avoidedUntil.get(endpoint) ?? 0))
+  }
+
   /** Whether the client currently avoids this node. */
   has(endpoint: Endpoint): boolean {
-    const reportedAt = this.#reportedAt.get(endpoint)
-    return reportedAt !== undefined && performance.now() - reportedAt < AVOID_MS
+    const until = this.#avoidedUntil.get(endpoint)
+    return until !== undefined && performance.now() < until
   }
 
   /** Returns the same nodes with the culprits moved to the end. */
   last(endpoints: Endpoint[]): Endpoint[] {
-    if (this.#reportedAt.size === 0) return endpoints
+    if (this.#avoidedUntil.size === 0) return endpoints
     return endpoints.toSorted((a, b) => Number(this.has(a)) - Number(this.has(b)))
   }
 }

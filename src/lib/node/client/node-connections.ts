@@ -151,6 +151,12 @@ export class NodeConnections {
     throw new MusigError('BAD_INPUT', `there is no ${name} ${index}; ${others}`)
   }
 
+  /** Whether this signer has recently sent a false response or has stalled. */
+  isAvoided(signer: number): boolean {
+    const endpoint = this.#signers[signer]
+    return endpoint !== undefined && this.culprits.has(endpoint)
+  }
+
   /** Makes this signer the first one that later requests try. */
   prefer(signer: number): void {
     this.#current = signer
@@ -256,8 +262,8 @@ export class NodeConnections {
   }
 
   /** Sends one request with transactions to a signer. */
-  async post(signer: number, { body, wait, timeoutMs, onPart }: SubmitRequest): Promise<unknown> {
-    const path = `/api/transactions?wait=${wait}&timeoutMs=${timeoutMs}&packed=parts`
+  async post(signer: number, { body, wait, timeoutMs, prove, onPart }: SubmitRequest): Promise<unknown> {
+    const path = `/api/transactions?wait=${wait}&timeoutMs=${timeoutMs}&packed=parts${prove ? '&prove' : ''}`
     const endpoint = this.endpointOf(signer)
     const { url, agent, oneShotAgent } = endpoint
     const response = await call({

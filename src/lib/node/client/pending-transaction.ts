@@ -2,11 +2,16 @@
  * The client's state for a transaction in flight, and the rule for which transactions share one
  * request. `transaction-sender.ts` sends the requests.
  */
-import { sizeOf, type Transaction } from '../../core/model/transaction.js'
-import type { TransactionResult } from '../api/response-builders.js'
+import { fromCbor, toCbor } from '../../base/codec.js'
+import { MusigError } from '../../base/errors.js'
+import { sizeOf, type Transaction, transactionsCodec } from '../../core/model/transaction.js'
+import type { ClientResult } from './verify-results.js'
 
 /** The result of a submitted transaction. `via` is the index of the signer that reported it. */
-export type SubmittedTransaction = TransactionResult & { via: number }
+export type SubmittedTransaction = ClientResult & { via: number }
+
+/** How a submission ends. */
+export type Outcome = SubmittedTransaction | Error
 
 /** The options for sending a transaction, with all defaults filled in. */
 export interface SendOptions {
@@ -15,6 +20,8 @@ export interface SendOptions {
   wait: 'executed' | 'none'
   /** Whether a signer may already have admitted the transaction. */
   again: boolean
+  /** Whether the transaction is sent to no other signer than `to`. */
+  isPinned?: boolean
 }
 
 /**
@@ -27,9 +34,9 @@ const DEADLINE_TOLERANCE = 0.1
 
 /**
  * Receives a transaction's result or error. `hasResponse` is true if a signer responded about this
- * particular transaction.
+ * particular transaction. `signer` is the source of the outcome, unless that sums up several.
  */
-export type OnSettled = (outcome: SubmittedTransaction | Error, hasResponse: boolean) => void
+export type OnSettled = (outcome: Outcome, hasResponse: boolean, signer: number | undefined) => void
 
 /**
  * A transaction in flight. The object is kept small, because a client may create tens of thousands
@@ -43,6 +50,11 @@ export class PendingTransaction {
   readonly onSettled: OnSettled
   /** Whether a signer may already have admitted the transaction. */
   again: boolean
+  isPinned: boolean
+  /** The signer for which the transaction was last queued. */
+  signer = 0
+  /** Whether a signer has responded to a request with this transaction. */
+  wasReceived = false
   tried = NO_SIGNERS
   bestError: Error | undefined = undefined
   /** The latest failure at each signer that was tried. */
@@ -51,17 +63,34 @@ export class PendingTransaction {
   request: readonly PendingTransaction[] | undefined = undefined
   isDone = false
 
-  constructor(transaction: Transaction, { to, timeoutMs, wait, again }: SendOptions, onSettled: OnSettled) {
+  constructor(
+    transaction: Transaction,
+    { to, timeoutMs, wait, again, isPinned = false }: SendOptions,
+    onSettled: OnSettled,
+  ) {
     this.transaction = transaction
     this.to = to
     this.wait = wait
     this.deadline = performance.now() + timeoutMs
     this.again = again
+    this.isPinned = isPinned
     this.onSettled = onSettled
   }
 }
 
 export const NO_SIGNERS: ReadonlySet<number> = new Set()
+
+/** Returns the error with which signers refuse a transaction that breaks a limit of its format. */
+export function encodingError(transaction: Transaction): MusigError | undefined {
+  try {
+    const bytes = toCbor(transactionsCodec, [transaction])
+    fromCbor(transactionsCodec, bytes, bytes.length, 'transactions')
+    return undefined
+  } catch (error) {
+    if (error instanceof MusigError) return error
+    throw error
+  }
+}
 
 /** Removes and returns as many of the oldest queued transactions as may share one request. */
 export function takeNextRequest(queue: PendingTransaction[], limit: number): PendingTransaction[] {

@@ -27,7 +27,11 @@ export class SignerSelector {
   /** The signers that cannot commit, each with the timer of its next probe. */
   readonly #unhealthy = new Map<number, NodeJS.Timeout>()
 
-  constructor(signers: () => readonly number[], canCommit: (signer: number, timeoutMs: number) => Promise<boolean>) {
+  constructor(
+    signers: () => readonly number[],
+    canCommit: (signer: number, timeoutMs: number) => Promise<boolean>,
+    private readonly isAvoided: (signer: number) => boolean = () => false,
+  ) {
     this.#signers = signers
     this.#canCommit = canCommit
   }
@@ -39,8 +43,9 @@ export class SignerSelector {
     let best: { signer: number; weight: number } | undefined
     for (const signer of this.#signers()) {
       if (tried.has(signer)) continue
-      // Signers that cannot commit come last.
-      const weight = rendezvousWeight(turn, signer) - (this.#unhealthy.has(signer) ? 2 ** 32 : 0)
+      // Signers that cannot commit, and culprits, come last.
+      const isLast = this.#unhealthy.has(signer) || this.isAvoided(signer)
+      const weight = rendezvousWeight(turn, signer) - (isLast ? 2 ** 32 : 0)
       if (!best || weight > best.weight) best = { signer, weight }
     }
     return best?.signer

@@ -9,13 +9,15 @@ import { toCbor } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import { assertDecoded, type Transaction, transactionsCodec } from '../../core/model/transaction.js'
-import { type PackedResults, type StreamedResults, unpackResults } from '../api/encode-transaction-results-compactly.js'
+import { type PackedResults, unpackResults } from '../api/encode-transaction-results-compactly.js'
 import type { FailureDetector } from './failure-detector.js'
 import { ConnectionFailed, errorIn, NO_RESPONSE } from './http-call.js'
 import {
+  encodingError,
   MAX_TRANSACTIONS_PER_REQUEST,
   NO_SIGNERS,
   type OnSettled,
+  type Outcome,
   PendingTransaction,
   type SendOptions,
   type SubmittedTransaction,
@@ -40,8 +42,20 @@ export interface SubmitRequest {
   body: Uint8Array
   wait: 'executed' | 'none'
   timeoutMs: number
+  /** Whether the signer should prove the results. */
+  prove: boolean
   onPart: (part: object) => void
 }
+
+type Outcomes = [PendingTransaction, Outcome][]
+
+/**
+ * Pairs the results in a response, or in one part of it, with their transactions. An error makes
+ * the whole request fail.
+ */
+export type PartReader = (part: PackedResults & { places?: number[] }) => Outcomes | Promise<Outcomes>
+
+const UNVERIFIED = { verified: false }
 
 /**
  * With more transactions than this in flight, one request carries at most half of them, so that the
@@ -111,6 +125,7 @@ export class TransactionSender {
   /** The moving average of the response latency, in milliseconds. */
   #averageLatencyMs = 0
   #isClosed = false
+  protected readonly verifies: boolean = false
 
   constructor(options: TransactionSenderOptions) {
     this.#options = options
@@ -119,7 +134,7 @@ export class TransactionSender {
   submit(transaction: Transaction, options: SendOptions): Promise<SubmittedTransaction> {
     return new Promise((resolve, reject) => {
       this.#check(transaction, options)
-      this.#add(transaction, options, (outcome) => (outcome instanceof Error ? reject(outcome) : resolve(outcome)))
+      this.start(transaction, options, (outcome) => (outcome instanceof Error ? reject(outcome) : resolve(outcome)))
     })
   }
 
@@ -135,7 +150,7 @@ export class TransactionSender {
       let hasAnyResponse = false
       if (missing === 0) resolve(outcomes)
       transactions.forEach((transaction, index) => {
-        this.#add(transaction, options, (outcome, hasResponse) => {
+        this.start(transaction, options, (outcome, hasResponse) => {
           outcomes[index] = outcome
           hasAnyResponse ||= hasResponse
           if (--missing > 0) return
@@ -151,10 +166,20 @@ export class TransactionSender {
     if (typeof to === 'number') this.#options.checkSigner(to)
   }
 
-  #add(transaction: Transaction, options: SendOptions, onSettled: OnSettled): void {
-    const pending = new PendingTransaction(transaction, options, onSettled)
+  /** Submits one transaction of the caller. */
+  protected start(transaction: Transaction, options: SendOptions, onSettled: OnSettled): void {
+    this.dispatch(new PendingTransaction(transaction, options, onSettled))
+  }
+
+  protected dispatch(pending: PendingTransaction): void {
     this.#pending.add(pending)
     this.#tryNextSigner(pending)
+  }
+
+  /** Stops retrying a transaction, without reporting an outcome. */
+  protected cancel(pending: PendingTransaction): void {
+    pending.isDone = true
+    this.#pending.delete(pending)
   }
 
   /** Ends every pending transaction with an error. The transactions may still be executed. */
@@ -169,6 +194,7 @@ export class TransactionSender {
   #tryNextSigner(pending: PendingTransaction): void {
     if (pending.isDone) return
     const { to, tried, again, deadline } = pending
+    if (pending.isPinned && pending.bestError && tried.size > 0) return this.#settle(pending, pending.bestError)
     const isOver = this.#isClosed || (tried.size > 0 && performance.now() >= deadline)
     const at = isOver ? undefined : this.#options.selector.next({ to, tried })
     if (at !== undefined) return this.#enqueue(pending, at)
@@ -190,8 +216,9 @@ export class TransactionSender {
     this.#queues[at] ??= { transactions: [], unacknowledged: 0, isDue: false }
     const queue = this.#queues[at]
     const { busy } = queue
+    pending.signer = at
     if (busy && busy.until > performance.now() && busy.freeAt > pending.deadline)
-      return this.#settle(pending, errorForCaller(busy.error, pending.again, true))
+      return this.#settle(pending, errorForCaller(busy.error, pending.again, true), false, at)
     queue.transactions.push(pending)
     if (queue.isDue) return
     queue.isDue = true
@@ -215,7 +242,10 @@ export class TransactionSender {
       backoffMs <= 0 && queue.transactions.length > 0 && (mustSend || queue.unacknowledged < MAX_UNACKNOWLEDGED);
       mustSend = false
     )
-      void this.#send(at, takeNextRequest(queue.transactions, limit))
+      void this.#send(
+        at,
+        takeNextRequest(queue.transactions, limit).filter(({ isDone }) => !isDone),
+      )
     clearTimeout(queue.timer)
     const laterMs = Math.max(MAX_QUEUE_DELAY_MS, backoffMs)
     queue.timer = queue.transactions.length > 0 ? setTimeout(() => this.#flush(at, true), laterMs) : undefined
@@ -238,10 +268,22 @@ export class TransactionSender {
       queue.unacknowledged--
       if (!queue.isDue) this.#flush(at)
     }
+    const read = this.readerFor(at, transactions)
+    const checks: Promise<void>[] = []
+    const receive = (part: object) => {
+      const outcomes = read(part as PackedResults)
+      if (Array.isArray(outcomes)) return this.#onOutcomes(at, transactions, outcomes)
+      checks.push(
+        outcomes.then(
+          (checked) => this.#onOutcomes(at, transactions, checked),
+          (error: Error) => this.#onRequestFailed(at, transactions, error),
+        ),
+      )
+    }
     const onPart = (part: object) => {
       if (!isUnacknowledged)
         this.#averageLatencyMs += LATENCY_SMOOTHING * (performance.now() - sentAt - this.#averageLatencyMs)
-      this.#onResults(at, transactions, part as StreamedResults)
+      receive(part)
       acknowledge()
     }
     const others = this.#options.signers().filter((signer) => signer !== at)
@@ -262,9 +304,12 @@ export class TransactionSender {
         ),
         wait,
         timeoutMs,
+        // A proof would not cover the receipt of a transaction without keys.
+        prove: this.verifies && transactions.some(({ transaction }) => transaction.deps.length > 0),
         onPart,
       })
-      if (response) this.#onResults(at, transactions, response as PackedResults)
+      if (response) receive(response)
+      if (checks.length > 0) await Promise.all(checks)
       // Check first, because creating an error is slow and usually every transaction has its
       // result.
       if (transactions.some(({ isDone }) => !isDone))
@@ -289,21 +334,27 @@ export class TransactionSender {
     }
   }
 
-  #onResults(
-    at: number,
-    transactions: readonly PendingTransaction[],
-    part: PackedResults & { places?: readonly number[] },
-  ): void {
+  /** Returns the function that reads the response to one request. This sender believes it. */
+  protected readerFor(at: number, request: readonly PendingTransaction[]): PartReader {
+    return (part) =>
+      unpackResults(part, at).flatMap((result, i): Outcomes => {
+        const pending = request[part.places?.[i] ?? i]
+        return pending ? [[pending, errorIn(result) ?? Object.assign(result as SubmittedTransaction, UNVERIFIED)]] : []
+      })
+  }
+
+  #onOutcomes(at: number, request: readonly PendingTransaction[], outcomes: Outcomes): void {
     let isChosen = false
-    unpackResults(part, at).forEach((result, i) => {
-      const pending = transactions[part.places?.[i] ?? i]
-      if (!pending || pending.isDone) return
-      const error = errorIn(result)
-      if (error && pending.request === transactions) this.#retryOrSettle(at, [pending], error, true)
-      if (error) return
+    for (const [pending, outcome] of outcomes) {
+      if (pending.isDone) continue
+      if (outcome instanceof Error) {
+        if (pending.request === request) this.#retryOrSettle(at, [pending], outcome, true)
+        continue
+      }
       if (pending.to !== at) isChosen = true
-      this.#settle(pending, result as SubmittedTransaction, true)
-    })
+      pending.wasReceived = true
+      this.#settle(pending, outcome, true, at)
+    }
     if (isChosen) this.#options.onExecuted(at)
   }
 
@@ -325,13 +376,20 @@ export class TransactionSender {
    */
   #retryOrSettle(at: number, unsettled: readonly PendingTransaction[], error: Error, hasResponse = false): void {
     // One undecodable transaction makes the whole request fail, so split the request to isolate it.
-    if (error instanceof MusigError && error.code === 'BAD_ENCODING' && unsettled.length > 1) {
+    const isSplit =
+      error instanceof MusigError &&
+      error.code === 'BAD_ENCODING' &&
+      unsettled.length > 1 &&
+      // Otherwise a Byzantine signer could turn one request into two thousand.
+      (!this.verifies || unsettled.some(({ transaction }) => encodingError(transaction)))
+    if (isSplit) {
       const half = Math.ceil(unsettled.length / 2)
       for (const part of [unsettled.slice(0, half), unsettled.slice(half)]) void this.#send(at, part)
       return
     }
     for (const pending of unsettled) {
       pending.request = undefined
+      pending.wasReceived ||= error instanceof MusigError
       const isLate = error instanceof MusigError && (error.code === 'TIMED_OUT' || error.code === 'NO_QUORUM')
       const isTimeLeft = pending.deadline - performance.now() > MIN_RETRY_TIME_MS
       if (!shouldTryAnotherNode(error) && !(isLate && isTimeLeft)) {
@@ -343,6 +401,7 @@ export class TransactionSender {
             pending.transaction.expiry !== null || isReconfiguration(pending.transaction.deps),
           ),
           hasResponse,
+          at,
         )
         continue
       }
@@ -369,10 +428,9 @@ export class TransactionSender {
     queue.busy = { until: now + Math.min(MAX_BACKOFF_MS, Math.max(RETRY_PAUSE_MS, forMs)), freeAt: now + forMs, error }
   }
 
-  #settle(pending: PendingTransaction, outcome: SubmittedTransaction | Error, hasResponse = false): void {
+  #settle(pending: PendingTransaction, outcome: Outcome, hasResponse = false, signer?: number): void {
     if (pending.isDone) return
-    pending.isDone = true
-    this.#pending.delete(pending)
-    pending.onSettled(outcome, hasResponse)
+    this.cancel(pending)
+    pending.onSettled(outcome, hasResponse, signer)
   }
 }
