@@ -61,6 +61,7 @@ export type {
   ReceivedTransaction,
   ReceivedTransaction as HeardTransaction,
 } from './lib/node/client/subscription-progress.js'
+export type { ClientResult } from './lib/node/client/verify-results.js'
 export type { FatalTransaction, Halt } from './lib/node/execution/halt.js'
 export type {
   HistoryEntry,

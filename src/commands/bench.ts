@@ -15,6 +15,7 @@ import { withTemporaryCluster } from '../lib/bench/temporary-cluster.js'
 import { clusterFlag, MusigCommand } from '../lib/cli/base-command.js'
 import { shareFlag } from '../lib/cli/flags-from-settings.js'
 import { fileFlag } from '../lib/cli/path-flags.js'
+import { verifyFlag } from '../lib/cli/transaction-flags.js'
 import { writeOutput } from '../lib/cli/write-output-file.js'
 import { DEFAULTS } from '../lib/cluster/local/start-cluster.js'
 import { LIMITS } from '../lib/core/model/protocol-limits.js'
@@ -163,6 +164,7 @@ export default class Bench extends MusigCommand {
       helpValue: 'K',
     }),
     seed: Flags.string({ description: 'The seed for the random choice of hot keys.', default: 'bench' }),
+    ...verifyFlag,
     svg: fileFlag({
       description:
         'Write a latency chart to this SVG file, - for stdout. With --ramp, the chart shows latency against throughput.',
@@ -174,7 +176,12 @@ export default class Bench extends MusigCommand {
     const requestedSettings = settingsFrom(flags)
     const result = await this.interruptible((signal) => {
       const measure = (home: string, cluster: string) =>
-        this.measure(openBenchTarget(home, cluster), requestedSettings, flags.ramp ? ramp : bench, signal)
+        this.measure(
+          { ...openBenchTarget(home, cluster), verify: flags.verify },
+          requestedSettings,
+          flags.ramp ? ramp : bench,
+          signal,
+        )
       if (flags.count === undefined) return measure(this.home(flags), flags.cluster)
       const temporaryCluster = {
         n: flags.count,

@@ -4,7 +4,7 @@ import { idPrefix } from '../../lib/base/normalize-user-input.js'
 import { jsonText } from '../../lib/base/sanitize-output.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
-import { fromFlag } from '../../lib/cli/transaction-flags.js'
+import { fromFlag, verifyFlag, verifySettingsOf } from '../../lib/cli/transaction-flags.js'
 import { writeOutput } from '../../lib/cli/write-output-file.js'
 import { withCluster } from '../../lib/cluster/open-cluster-client.js'
 import { transactionText } from '../../lib/inspect/format-transaction.js'
@@ -30,6 +30,7 @@ export default class TxShow extends MusigCommand {
       description: 'Write the certificate of the transaction’s batch to this file, - for stdout.',
     }),
     ...fromFlag,
+    ...verifyFlag,
     ...clusterFlag,
   }
 
@@ -37,10 +38,13 @@ export default class TxShow extends MusigCommand {
     const { args, flags } = await this.parse(TxShow)
     const id = idPrefix(args.id, 'transaction')
     const { certificate: file, cluster, from } = flags
-    const { result, certificate } = await withCluster({ home: this.home(flags), cluster }, async ({ client }) => {
-      const result = await client.show(id, { from })
-      return { result, certificate: file === undefined ? undefined : await client.certificate(result.txId, { from }) }
-    })
+    const { result, certificate } = await withCluster(
+      { home: this.home(flags), cluster, ...verifySettingsOf(flags) },
+      async ({ client }) => {
+        const result = await client.show(id, { from })
+        return { result, certificate: file === undefined ? undefined : await client.certificate(result.txId, { from }) }
+      },
+    )
     if (file !== undefined && certificate !== undefined) {
       if (file !== '-' || !this.jsonEnabled()) writeOutput(file, `${jsonText({ schema: 1, ...certificate }, 2)}\n`)
       if (file === '-') return { ...result, certificate }

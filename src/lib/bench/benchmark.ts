@@ -29,6 +29,8 @@ export interface BenchTarget {
   token: string
   /** The folder that contains the cluster's files. */
   folder: string
+  /** Whether the clients verify results; true by default. */
+  verify?: boolean
 }
 
 /**
@@ -127,8 +129,8 @@ export async function bench(
   signal: AbortSignal,
   onProgress: (detail: string) => void,
 ): Promise<BenchResult> {
-  const { manifest, addresses, token, folder } = measured
-  const client = new Client({ addresses: [...addresses], token, manifest, connections: CONNECTIONS })
+  const { manifest, addresses, token, folder, verify } = measured
+  const client = new Client({ addresses: [...addresses], token, manifest, verify, connections: CONNECTIONS })
   try {
     onProgress('hardware limits of this machine')
     const linkKeys = manifest.signers.map(({ linkKey }) => linkKey)

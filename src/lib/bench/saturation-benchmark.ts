@@ -83,12 +83,12 @@ export async function findKnee<S extends { perSecond: number }>(
  * unreachable.
  */
 export async function ramp(
-  { manifest, addresses, token }: BenchTarget,
+  { manifest, addresses, token, verify }: BenchTarget,
   settings: BenchSettings,
   signal: AbortSignal,
   onProgress: (detail: string) => void,
 ): Promise<RampResult> {
-  const client = new Client({ addresses: [...addresses], token, manifest, connections: CONNECTIONS })
+  const client = new Client({ addresses: [...addresses], token, manifest, verify, connections: CONNECTIONS })
   const traffic = new BenchWorkload(manifest, settings)
   const drive = (more: Partial<BenchSettings>) => new LoadGenerator(client, traffic, { ...settings, ...more })
   const measure = async (load: Load): Promise<RampStep | undefined> => {

@@ -3,7 +3,7 @@ import { Args, Flags } from '@oclif/core'
 import { MusigError } from '../base/errors.js'
 import { excerpt } from '../base/normalize-user-input.js'
 import type { LockedKey } from '../base/passphrase.js'
-import { clusterFlag } from './base-command.js'
+import { clusterFlag, printWarning } from './base-command.js'
 import { passphraseFlag } from './keyring-flag.js'
 import { nodeFlag } from './parse-node-names.js'
 import { readPassphrase } from './passphrase-prompt.js'
@@ -17,6 +17,21 @@ const toFlag = Flags.custom<number | 'any'>({
     return Number(typed)
   },
 })
+
+/** The flag `--no-verify`. */
+export const verifyFlag = {
+  verify: Flags.boolean({
+    description:
+      'Verify results against the cluster’s manifest (the default). With --no-verify, the command believes the node that responds.',
+    default: true,
+    allowNo: true,
+  }),
+}
+
+/** The client's options for `verifyFlag`. A node that sends a false response causes a warning. */
+export function verifySettingsOf({ verify }: { verify: boolean }) {
+  return { verify, onCulprit: ({ message }: { message: string }) => printWarning(message) }
+}
 
 /** The flags that control how a transaction is submitted. */
 export const sendFlags = {
@@ -43,6 +58,7 @@ export const sendFlags = {
     max: 300_000,
     helpValue: 'MS',
   }),
+  ...verifyFlag,
   ...passphraseFlag,
   ...clusterFlag,
 }
@@ -75,11 +91,12 @@ interface SendFlags {
   wait: 'executed' | 'none'
   timeout: number
   cluster: string
+  verify: boolean
   'passphrase-file'?: string | undefined
 }
 
 /** The options of a submission, from the flags and the state folder. */
 export function submitSettingsOf({ to, as, wait, timeout, cluster, ...flags }: SendFlags, home: string) {
   const getPassphrase = (key: LockedKey) => readPassphrase(flags['passphrase-file'], key)
-  return { home, cluster, to, as, wait, timeoutMs: timeout, getPassphrase }
+  return { home, cluster, to, as, wait, timeoutMs: timeout, getPassphrase, ...verifySettingsOf(flags) }
 }

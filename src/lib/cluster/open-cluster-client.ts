@@ -4,7 +4,7 @@
  */
 import { toHex } from '../base/bytes.js'
 import type { Manifest } from '../core/model/manifest.js'
-import { Client } from '../node/client/client.js'
+import { Client, type ClientOptions } from '../node/client/client.js'
 import type { Numbering } from '../node/client/query-all-nodes.js'
 import { ClusterFolder, type ClusterRecord } from './cluster-folder.js'
 
@@ -13,6 +13,9 @@ export interface ClusterLocation {
   home: string
   cluster: string
 }
+
+/** Whether the client verifies results, which it does by default, and how it reports culprits. */
+export type VerifySettings = Pick<ClientOptions, 'verify' | 'onCulprit'>
 
 /** An open cluster. */
 export interface ClusterConnection {
@@ -28,11 +31,12 @@ export interface ClusterConnection {
  * Opens a cluster from its files. The caller must close `client`. Throws `NOT_FOUND` if there is no
  * such cluster.
  */
-export function openCluster({ home, cluster }: ClusterLocation): ClusterConnection {
+export function openCluster({ home, cluster, verify, onCulprit }: ClusterLocation & VerifySettings): ClusterConnection {
   const folder = new ClusterFolder(home, cluster)
   const record = folder.read()
   const manifest = folder.manifest(record)
-  return { folder, manifest, numbering: numberingOf(folder, record), client: new Client({ clusterFile: folder.file }) }
+  const client = new Client({ clusterFile: folder.file, verify, onCulprit })
+  return { folder, manifest, numbering: numberingOf(folder, record), client }
 }
 
 /**
@@ -41,7 +45,7 @@ export function openCluster({ home, cluster }: ClusterLocation): ClusterConnecti
  * `NOT_FOUND` if there is no such cluster.
  */
 export async function withCluster<T>(
-  { signal, ...location }: ClusterLocation & { signal?: AbortSignal | undefined },
+  { signal, ...location }: ClusterLocation & VerifySettings & { signal?: AbortSignal | undefined },
   work: (connection: ClusterConnection) => Promise<T>,
 ): Promise<T> {
   const connection = openCluster(location)

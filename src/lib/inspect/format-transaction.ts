@@ -29,6 +29,8 @@ export interface TransactionData {
   readonly reason?: string
   /** The signer to which the transaction was submitted. Known only right after submission. */
   readonly via?: number
+  /** Whether the client has verified the result. */
+  readonly verified?: boolean
 }
 
 /** The columns of `transactionRow`. */
@@ -68,6 +70,7 @@ export function transactionFacts(data: TransactionData): [name: string, fact: st
     ['phases', phasesText(data)],
     ['latency', data.latencyMs === null ? '' : milliseconds(data.latencyMs)],
     ['via', data.via === undefined ? '' : `signer ${data.via}`],
+    ['verified', data.verified === undefined ? '' : data.verified ? 'yes' : 'no, this is the report of one node'],
     [receipt?.ok === false || status === 'rejected' ? 'reason' : 'receipt', outcomeText(data)],
   ]
   return facts.filter(([, fact]) => fact !== '')

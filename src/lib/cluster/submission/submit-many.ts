@@ -7,7 +7,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
 import { type Transaction, transactionId } from '../../core/model/transaction.js'
-import type { TransactionResult } from '../../node/api/response-builders.js'
+import type { ClientResult } from '../../node/client/verify-results.js'
 import { type ClusterConnection, withCluster } from '../open-cluster-client.js'
 import { findCurrentMachine } from './find-current-machine.js'
 import {
@@ -35,7 +35,7 @@ export interface SubmitOutcome {
   txId: string
   /** The signer that responded or, without a response, the first signer that was tried. */
   to: number
-  result?: TransactionResult
+  result?: ClientResult
   /**
    * If the error is definite, no signer accepted the transaction; otherwise the transaction may
    * have been executed.

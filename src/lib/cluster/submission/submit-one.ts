@@ -8,12 +8,17 @@ import { MusigError } from '../../base/errors.js'
 import type { LockedKey, Passphrase } from '../../base/passphrase.js'
 import { defaultExpiry } from '../../core/model/retention.js'
 import { signTransaction, type Transaction, transactionId } from '../../core/model/transaction.js'
-import type { TransactionResult } from '../../node/api/response-builders.js'
 import type { SubmitOptions } from '../../node/client/client.js'
+import type { ClientResult } from '../../node/client/verify-results.js'
 import { nodeEd25519 } from '../../node/keys/ed25519.js'
 import { isMachineFile, parseMachineName } from '../../state-machines/state-machine-versions.js'
 import { type ClusterFolder, clusterFlagSuffix } from '../cluster-folder.js'
-import { type ClusterConnection, type ClusterLocation, withCluster } from '../open-cluster-client.js'
+import {
+  type ClusterConnection,
+  type ClusterLocation,
+  type VerifySettings,
+  withCluster,
+} from '../open-cluster-client.js'
 import { clusterClientKey, namedClientKey } from './client-key.js'
 import { findCurrentMachine } from './find-current-machine.js'
 import { exampleSubmitCommand } from './suggest-command-for-first-transaction.js'
@@ -22,7 +27,7 @@ import { exampleSubmitCommand } from './suggest-command-for-first-transaction.js
 export type TransactionInput = Pick<Transaction, 'deps' | 'payload'>
 
 /** How transactions are submitted. */
-export interface SubmitSettings extends ClusterLocation {
+export interface SubmitSettings extends ClusterLocation, VerifySettings {
   /** The index of the signer to submit to, or `any`. */
   to?: number | 'any' | undefined
   /** The name of the client key. If omitted, the cluster's default client key signs. */
@@ -47,7 +52,7 @@ export function submitOne(
   settings: SubmitSettings,
   content: TransactionInput,
   machine?: string,
-): Promise<TransactionResult> {
+): Promise<ClientResult> {
   return withCluster(settings, async (connection) => {
     const { manifest, folder } = connection
     const mismatch = machine === undefined ? undefined : findMismatch(machine, manifest.machine, folder)
@@ -77,7 +82,7 @@ function findMismatch(wanted: string, runs: string, folder: ClusterFolder): Musi
 }
 
 /** Whether a transaction succeeded or may still do so. */
-export function isAccepted({ status, receipt }: Pick<TransactionResult, 'status' | 'receipt'>): boolean {
+export function isAccepted({ status, receipt }: Pick<ClientResult, 'status' | 'receipt'>): boolean {
   return status !== 'rejected' && receipt?.ok !== false
 }
 
@@ -111,14 +116,14 @@ export async function submitSigned(
   { client, manifest, folder }: ClusterConnection,
   transaction: Transaction,
   { to, wait, timeoutMs, again }: Pick<SubmitSettings, 'to' | 'wait' | 'timeoutMs'> & Pick<SubmitOptions, 'again'>,
-): Promise<TransactionResult & { via?: number }> {
+): Promise<ClientResult & { via?: number }> {
   const txId = transactionId(manifest.clusterId, transaction)
   try {
     return await client.submit(transaction, { to, wait, timeoutMs, again })
   } catch (error) {
     if (!(error instanceof MusigError)) throw error
     if (error.code === 'REJECTED')
-      return rejectedResult(txId, error.message.replace(/^the transaction was rejected: /, ''))
+      return rejectedResult(txId, error.message.replace(/^the transaction was rejected: /, ''), client.verifies)
     throw withLookupHint(error, txId, folder)
   }
 }
@@ -136,11 +141,12 @@ export function withLookupHint(error: MusigError, txId: string, { name }: { name
     `${what}; ask again with: musig tx show ${txId.slice(0, 12)}${clusterFlagSuffix(name)}`,
     {
       cause: error,
+      isMaybe: true,
     },
   )
 }
 
-function rejectedResult(txId: string, reason: string): TransactionResult {
+function rejectedResult(txId: string, reason: string, verified: boolean): ClientResult {
   return {
     txId,
     batchId: null,
@@ -155,5 +161,6 @@ function rejectedResult(txId: string, reason: string): TransactionResult {
     latencyMs: null,
     phases: {},
     reason,
+    verified,
   }
 }

@@ -130,6 +130,11 @@ export class Client extends InspectionClient {
     return this.#sender.submit(transaction, { to, timeoutMs, wait, again })
   }
 
+  /** Whether this client verifies results. */
+  get verifies(): boolean {
+    return this.#verifier !== undefined
+  }
+
   /** The index of the signer to which transactions are currently submitted by default. */
   get presentSigner(): number {
     return this.#selector.next({ to: undefined, tried: new Set() }) ?? 0

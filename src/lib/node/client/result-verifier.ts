@@ -36,10 +36,7 @@ export class ResultVerifier {
     this.#followed = trusted()
   }
 
-  /**
-   * The manifest with the latest signer set that the client knows. Later epochs with the same
-   * signers may have other settings.
-   */
+  /** The latest manifest that the client knows. Under retention, its epoch may be out of date. */
   get manifest(): Manifest {
     const trusted = this.trusted()
     // A cluster folder may be replaced by that of a new cluster while the client runs.

@@ -6,6 +6,7 @@
 import { canonicalJson, type Json } from '../../base/canonical-json.js'
 import { MusigError } from '../../base/errors.js'
 import type { Endpoint } from './endpoints.js'
+import { Unauthorized } from './http-call.js'
 import type { MatchingReplies } from './matching-replies.js'
 import { type ClientResult, hasKeys, type Verification } from './verify-results.js'
 
@@ -104,8 +105,10 @@ export class SignerPoll {
     const others = [...this.replies].filter(([node]) => !nodes.includes(node))
     const [other, reply] = others.at(-1) ?? []
     const example = other && reply ? ` (${other.name}: ${reply instanceof Error ? reply.message : reply.status})` : ''
+    const lacksAccess = others.every(([, one]) => one instanceof Unauthorized)
+    const advice = lacksAccess ? '; give the client access to more signers, or turn verification off' : ''
     const names = nodes.map(({ name }) => name).join(', ')
-    return `${names} reported without a proof that ${claim}, but fewer than ${this.#results.needed} signers agree${example}`
+    return `${names} reported without a proof that ${claim}, but fewer than ${this.#results.needed} signers agree${example}${advice}`
   }
 
   /** Asks as many signers as are missing, and returns whether no useful reply can follow. */

@@ -8,7 +8,7 @@ import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import { type Transaction, transactionId } from '../../core/model/transaction.js'
 import { type StreamedResults, unpackResults } from '../api/encode-transaction-results-compactly.js'
 import type { Endpoint } from './endpoints.js'
-import { ConnectionFailed, errorIn } from './http-call.js'
+import { ConnectionFailed, errorIn, Unauthorized } from './http-call.js'
 import {
   type OnSettled,
   type Outcome,
@@ -164,7 +164,8 @@ export class VerifyingSender extends TransactionSender {
       signers: first.isDone ? nodes.culprits.last([...others, nodes.endpointOf(first.signer)]) : others,
       deadline,
       patienceMs: patienceFor(timeoutMs),
-      shouldRetry: (reply) => reply instanceof Error && (!first.isDone || poll.claimants.length > 0),
+      shouldRetry: (reply) =>
+        reply instanceof Error && !(reply instanceof Unauthorized) && (!first.isDone || poll.claimants.length > 0),
       isEnough: () => admitted() !== undefined,
     })
     const result = (await poll.run(firstReply, deadline - timeoutMs)) ?? admitted()
