@@ -56,6 +56,7 @@ export const MEASURED_STRATEGIES: Readonly<Record<string, StrategyTraits>> = {
   'replay-any': { provable: 'no' },
   flood: { provable: 'if a signer receives two of its batches with one sequence number' },
   'obstruct-closing': { provable: 'if it copies a reconfiguration under a sequence number that it uses again' },
+  'false-time': { provable: 'if it proposes a verdict that does not follow from the votes' },
   twin: { provable: 'if the two instances sign different statements' },
   collude: { provable: 'if the additional strategy is provable' },
   split: {

@@ -16,6 +16,7 @@ import {
   withoutAccusations,
 } from './byzantine-signer.js'
 import type { Collusion } from './collusion.js'
+import { falseClock } from './false-time-attack.js'
 import { SMALL_FLOOD } from './flood-attack.js'
 import { Split } from './split-order-attack.js'
 import { TWIN, Twins } from './twins-attack.js'
@@ -63,12 +64,13 @@ export const ATTACK_DESCRIPTIONS: Readonly<Record<AttackName, string>> = {
   'replay-any': 'replays any message that it sent or received, sometimes altered',
   flood: 'proposes many new keys, batches without keys and conflicting batches, also during its eviction',
   'obstruct-closing': 'sends false reports and certificates when an epoch ends, and copies the reconfiguration',
+  'false-time': 'gives its batches false timestamps, and misjudges the timestamps of others',
   twin: 'runs as two signers with the same key',
   collude: 'colludes to hand out certificates selectively, misleads peers, and follows one more strategy',
   split: 'withholds its batches; if enough signers do so, honest signers disagree on the order',
 }
 
-const NOT_DRAWN: readonly Strategy[] = ['mislead-peers', 'replay-any', 'flood', 'obstruct-closing']
+const NOT_DRAWN: readonly Strategy[] = ['mislead-peers', 'replay-any', 'flood', 'obstruct-closing', 'false-time']
 
 /**
  * The attack strategies from which the name `any` draws at random. A change of this list would
@@ -120,10 +122,12 @@ export function makeByzantine(signer: Signer, options: SignerOptions, attackOpti
   // The attacks are built at the first step, because the signer's epoch is known only after its
   // records are restored.
   let attacks: Attack[] | undefined
-  return new ByzantineSigner(twin ? new Twins(signer, twin) : signer, (event, effects) => {
+  const attack: Attack = (event, effects) => {
     attacks ??= buildAttacks(signer, options, attackOptions)
-    return attacks.reduce((rewritten, attack) => attack(event, rewritten), effects)
-  })
+    return attacks.reduce((rewritten, one) => one(event, rewritten), effects)
+  }
+  const rewriteEvent = strategy === 'false-time' ? falseClock(options.manifest, attackOptions.random) : undefined
+  return new ByzantineSigner(twin ? new Twins(signer, twin) : signer, attack, rewriteEvent)
 }
 
 function buildAttacks(

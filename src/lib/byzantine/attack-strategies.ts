@@ -24,6 +24,7 @@ import {
   signedVote,
 } from './byzantine-signer.js'
 import { misleadPeers } from './false-response-attack.js'
+import { falseVerdict } from './false-time-attack.js'
 import { flood } from './flood-attack.js'
 import { obstructClosing } from './obstruct-epoch-change-attack.js'
 import { replayAny } from './replay-attack.js'
@@ -359,6 +360,7 @@ export const STRATEGIES = {
   'replay-any': replayAny,
   flood,
   'obstruct-closing': obstructClosing,
+  'false-time': falseVerdict,
 } as const satisfies Record<string, (tools: AttackContext) => Attack>
 
 /** The name of an attack strategy in `STRATEGIES`. */

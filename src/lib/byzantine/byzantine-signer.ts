@@ -68,8 +68,11 @@ export type Attack = (event: Event, effects: Effect[]) => Effect[]
 export class ByzantineSigner implements CorruptibleSigner {
   readonly #signer: CorruptibleSigner
   readonly #attack: Attack
+  readonly #rewriteEvent: (event: Event) => Event
 
-  constructor(signer: CorruptibleSigner, attack: Attack) {
+  /** `rewriteEvent` changes what the wrapped signer sees, and `attack` what it does. */
+  constructor(signer: CorruptibleSigner, attack: Attack, rewriteEvent = (event: Event) => event) {
+    this.#rewriteEvent = rewriteEvent
     this.#signer = signer
     this.#attack = attack
   }
@@ -91,7 +94,7 @@ export class ByzantineSigner implements CorruptibleSigner {
   }
 
   step(event: Event): Effect[] {
-    return this.#attack(event, withoutAccusations(this.#signer.step(event)))
+    return this.#attack(event, withoutAccusations(this.#signer.step(this.#rewriteEvent(event))))
   }
 }
 

@@ -41,7 +41,7 @@ const CONFINED_ATTACKS: ReadonlySet<SoloAttackName> = new Set([
 
 /** Chooses the Byzantine signers of a run and an attack strategy for each. */
 export function chooseByzantineSigners(
-  { seed, n, liars: count, lie: strategy, peers }: Scenario,
+  { seed, n, liars: count, lie: strategy, peers, timeBoundMs }: Scenario,
   floodSize?: FloodSize,
 ): ByzantineGroup {
   const random = new SeededRandom(`liars/${seed}`)
@@ -56,13 +56,15 @@ export function chooseByzantineSigners(
         ] as const,
     ),
   )
-  // The twins attack and the replay attack each replace the chosen strategy one time in eight.
+  // The twins attack and the replay attack each replace the chosen strategy one time in eight,
+  // and with a time bound, `false-time` does so one time in four.
   // (`mislead-peers` is added to any strategy if the run has peers.)
   const rare = new SeededRandom(`rare lies/${seed}`)
   if (strategy === 'any')
     for (const self of byzantineSigners) {
       const drawn = rare.upTo(7)
       if (drawn < 2) names.set(self, drawn === 0 ? TWIN : 'replay-any')
+      else if (drawn < 4 && timeBoundMs > 0) names.set(self, 'false-time')
     }
   // Sent messages are kept across epochs, so that an attacker can replay them in a later epoch.
   const sentMessages = new Map<number, Message[]>([...byzantineSigners].map((self) => [self, []]))

@@ -16,6 +16,8 @@ export interface Execution {
   heights: ReadonlyMap<string, number>
   certificate: Certificate
   value: Value
+  /** The execution time that the node reported, in a run with a time bound. */
+  timeMs?: number | undefined
   /** Transactions that were applied, in order. */
   applied: Id[]
   /** Two nodes have equal order digests exactly if all their key logs are equal. */
@@ -69,6 +71,19 @@ export interface BatchHistory {
   /** The host number of the batch's root signer. */
   initiator: number
   transactions: Id[]
+  /** The root signer's timestamp, in Unix milliseconds. */
+  timestampMs?: number
+}
+
+/** What the checkers need to know about the true time in a run with a time bound. */
+export interface TimeHistory {
+  boundMs: number
+  /** The true Unix time at which the run started, in milliseconds. */
+  startMs: number
+  /** When an honest signer with a correct clock first proposed or received each batch. */
+  firstArrivals: ReadonlyMap<Id, number>
+  /** Whether so few clocks were unreliable that the protocol guarantees the bound. */
+  isBoundRequired: boolean
 }
 
 /** Evidence of misbehaviour, with the result of verifying it against the manifest alone. */
@@ -126,6 +141,8 @@ export interface History {
    * may affect any batch.
    */
   faultFreeLatencyMs: number | null
+  /** Absent in a run without a time bound. */
+  time?: TimeHistory | undefined
 }
 
 /**
@@ -133,6 +150,6 @@ export interface History {
  * in one line.
  */
 export interface Violation {
-  id: 'A1' | 'A2' | 'D1' | 'D2' | 'I1' | 'O1' | 'O2' | 'R1' | 'K2' | 'E1' | 'L1' | 'L2' | 'BUG'
+  id: 'A1' | 'A2' | 'D1' | 'D2' | 'I1' | 'O1' | 'O2' | 'R1' | 'K2' | 'E1' | 'T1' | 'L1' | 'L2' | 'BUG'
   text: string
 }

@@ -132,7 +132,11 @@ export class Recorder {
   }
 
   /** Called with each batch that a signer executed. */
-  executed(signer: number, at: number, { batch, heights, certificate, value, skipped }: ExecutedBatch): Execution {
+  executed(
+    signer: number,
+    at: number,
+    { batch, heights, certificate, value, skipped, timeMs }: ExecutedBatch,
+  ): Execution {
     this.#recordBatch(batch)
     const state = this.#states[signer] ?? new ExecutionState()
     state.append(batch.id, batch.keys)
@@ -150,6 +154,7 @@ export class Recorder {
       heights,
       certificate,
       value,
+      timeMs,
       applied,
       orderDigest: state.orderDigest,
       machineDigest,
@@ -195,7 +200,15 @@ export class Recorder {
     const manifest = this.manifests.get(batch.epoch)
     const initiator = manifest ? this.#signerIndexes.hostOf(manifest, batch.initiator) : -1
     const isAfterRestart = this.manifests.get(batch.epoch - 1)?.retentionSeconds !== undefined
-    this.batches.set(batch.id, { epoch: batch.epoch, keys: batch.keys, initiator, transactions, isAfterRestart })
+    const timestampMs = 1000 * batch.time + (batch.ms ?? 0)
+    this.batches.set(batch.id, {
+      epoch: batch.epoch,
+      keys: batch.keys,
+      initiator,
+      transactions,
+      isAfterRestart,
+      timestampMs,
+    })
   }
 
   #order(order: Order): void {

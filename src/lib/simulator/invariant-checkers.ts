@@ -21,6 +21,7 @@ import {
   predecessorsInValue,
   shortId,
 } from './queries-on-simulation-history.js'
+import { timeViolations } from './time-checker.js'
 
 /** Returns the invariant violations of a run, or an empty list if all invariants hold. */
 export function findViolations(history: History): Violation[] {
@@ -43,6 +44,7 @@ export function findViolations(history: History): Violation[] {
     ...cycleViolations(all),
     ...acknowledgedFirstViolations(history, logs),
     ...epochViolations(history),
+    ...timeViolations(history),
     ...falseAccusationViolations(history),
     ...progressViolations(history),
     ...limitViolations(history),
@@ -165,7 +167,7 @@ function equivocationViolations({ signer, votes, accepts }: SignerHistory): Viol
   const values = new Map<string, Id>()
   const violations: Violation[] = []
   for (const { batchId, view } of votes) {
-    const text = JSON.stringify([[...view.heights].sort(), view.pending])
+    const text = JSON.stringify([[...view.heights].sort(), view.pending, view.untimely])
     if ((views.get(batchId) ?? text) !== text)
       violations.push({ id: 'D2', text: `signer ${signer} recorded two views for batch ${shortId(batchId)}` })
     views.set(batchId, text)
@@ -258,8 +260,11 @@ function cycleViolations(all: readonly Logs[]): Violation[] {
  */
 function acknowledgedFirstViolations(history: History, logs: Logs): Violation[] {
   const violations: Violation[] = []
+  const executions = [...history.signers, ...history.peers].flatMap(({ executed }) => executed)
+  const untimely = new Set(executions.flatMap(({ batchId, value }) => (value.untimely ? batchId : [])))
   for (const [key, log] of logs) {
-    const applied = log.flatMap((batchId) => history.batches.get(batchId)?.transactions ?? [])
+    const timely = log.filter((batchId) => !untimely.has(batchId))
+    const applied = timely.flatMap((batchId) => history.batches.get(batchId)?.transactions ?? [])
     const onKey = [...new Set(applied)]
       .flatMap((txId) => history.transactions.get(txId) ?? [])
       .filter((transaction) => transaction.keys.includes(key))

@@ -43,8 +43,9 @@ export function isFaultFree({
   renews,
   topology,
   retentionSeconds,
+  wrongClocks,
 }: Scenario): boolean {
-  if (retentionSeconds > 0) return false
+  if (retentionSeconds > 0 || wrongClocks > 0) return false
   const faults = [
     crashes,
     restarts,

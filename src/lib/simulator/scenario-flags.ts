@@ -78,6 +78,12 @@ export const SETTINGS: readonly Setting[] = [
     kind: 'whole',
     summary: 'Number of times that the clock of a signer jumps forwards or backwards, by up to 30 seconds.',
   },
+  {
+    name: 'timeBoundMs',
+    kind: 'whole',
+    summary: 'How far the timestamp of a batch may be from the signers’ clocks, in milliseconds; 0 for no check.',
+  },
+  { name: 'wrongClocks', kind: 'whole', summary: 'Number of signers whose clock is wrong, by 1 ms to 30 years.' },
   { name: 'liars', flag: 'byzantine', kind: 'whole', summary: 'Number of Byzantine signers.' },
   {
     name: 'lie',

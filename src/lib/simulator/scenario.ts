@@ -99,6 +99,10 @@ export interface Scenario {
   pauseMs: number
   /** The number of times that a signer's clock jumps forwards or backwards, by up to 30 seconds. */
   jumps: number
+  /** The manifest's time bound (protocol/time.md). With 0, nobody checks timestamps. */
+  timeBoundMs: number
+  /** The number of signers whose wall clock is always wrong, by 1 ms to 30 years. */
+  wrongClocks: number
   topology: Topology
   tolerance: string
   /** The message delay bound Δ of the synchrony guard. 0 turns the guard off. */
@@ -195,6 +199,8 @@ export const DEFAULT_SCENARIO: Scenario = {
   pauses: 0,
   pauseMs: 10_000,
   jumps: 0,
+  timeBoundMs: 0,
+  wrongClocks: 0,
   topology: 'tree',
   tolerance: '1/2',
   deltaMs: 0,
@@ -245,6 +251,8 @@ export function validateScenario(
     'partitions',
     'pauses',
     'jumps',
+    'timeBoundMs',
+    'wrongClocks',
     'liars',
     'peers',
     'confirm',
@@ -277,6 +285,7 @@ export function validateScenario(
     'windowMs',
     'pauseMs',
     'deltaMs',
+    'timeBoundMs',
     'limitMs',
     'regionMs',
     'signMs',
@@ -316,6 +325,9 @@ export function validateScenario(
   if (scenario.snapshotEvery > 0 && scenario.peers > 0)
     reject('--snapshot-every cannot be combined with --peers, because simulated peers need the unpruned history')
   validateReconfigurations(scenario, reject)
+  if (scenario.wrongClocks > n) reject(`${scenario.wrongClocks} wrong clocks are more than the ${n} signers`)
+  if (scenario.topology === 'mesh' && scenario.timeBoundMs > 0)
+    reject('the mesh topology does not support a time bound')
   if (scenario.liars > n) reject(`${scenario.liars} Byzantine signers are more than the ${n} signers`)
   if (!ATTACK_CHOICES.includes(scenario.lie))
     reject(`“${scenario.lie}” is not an attack strategy; choose one of ${ATTACK_CHOICES.join(', ')}`)

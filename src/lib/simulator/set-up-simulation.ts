@@ -21,7 +21,7 @@ import { longestMs, parseDelay } from './delay-distributions.js'
 import { type Fault, faultsEndMs, planFaults, planLosses, planPeers } from './fault-planning.js'
 import { findCombinedEvidence, recordsOf } from './find-provable-misbehaviour.js'
 import type { TraceLine } from './format-event-trace.js'
-import type { Accusation, History } from './history-of-simulated-run.js'
+import type { Accusation, History, TimeHistory } from './history-of-simulated-run.js'
 import { planLoad } from './measure-throughput-and-latency.js'
 import { memoizeCrypto } from './memoized-crypto.js'
 import { checkTransaction } from './order-sensitive-state-machine.js'
@@ -29,10 +29,11 @@ import { hostName, shortId } from './queries-on-simulation-history.js'
 import { WIDE_AREA_TIMING } from './region-latencies.js'
 import { countNewSigners, countReconfigurations, type Scenario, validateScenario } from './scenario.js'
 import { getSigners, type Signers } from './signer-keys.js'
-import { type RunObserver, World } from './simulated-cluster.js'
+import { type RunObserver, START_UNIX_SECONDS, World } from './simulated-cluster.js'
 import type { SimulatedSigner } from './simulated-machine-running-a-signer.js'
 import { planReconfigurations } from './simulated-reconfigurations.js'
 import { planWorkload } from './workload.js'
+import { planWrongClocks, unreliableClocksOf } from './wrong-clocks.js'
 
 /** Options of a run that are not part of its scenario. */
 export interface RunOptions {
@@ -80,6 +81,8 @@ export interface Run {
   readonly scenario: Scenario
   readonly faults: readonly Fault[]
   readonly byzantineSigners: ReadonlySet<number>
+  /** The hosts that are Byzantine, or whose clock is wrong at some time. */
+  readonly unreliableClocks: ReadonlySet<number>
   readonly group: ByzantineGroup
   /** The time at which the last planned fault ends. */
   readonly overMs: number
@@ -104,6 +107,8 @@ export function startRun(scenario: Scenario, options: RunOptions = {}): Run {
   ]
   const group = chooseByzantineSigners(scenario, options.floodSize)
   const byzantineSigners = options.byzantineSigners ?? group.byzantineSigners
+  const clockErrors = planWrongClocks(scenario, new SeededRandom(`clocks/${scenario.seed}`))
+  const unreliableClocks = unreliableClocksOf(clockErrors, faults, byzantineSigners)
   const world = new World({
     scenario,
     signers,
@@ -115,6 +120,8 @@ export function startRun(scenario: Scenario, options: RunOptions = {}): Run {
       makeSigner(scenario, options, signers, { self, crypto: counted, records, hasLostRecords }, group),
     memory: options.memory ?? plainMemory,
     byzantineSigners,
+    clockErrors,
+    unreliableClocks,
     spy: group.spy,
     countBytes: options.countBytes !== false,
     trace: options.trace,
@@ -123,7 +130,7 @@ export function startRun(scenario: Scenario, options: RunOptions = {}): Run {
   const overMs = faultsEndMs(scenario, faults)
   world.timeline.at(overMs, () => world.endMessageLoss())
   const whole = { ...scenario, restarts: scenario.restarts + scenario.losses + given.length }
-  return { world, crypto, manifest, scenario: whole, faults, byzantineSigners, group, overMs }
+  return { world, crypto, manifest, scenario: whole, faults, byzantineSigners, unreliableClocks, group, overMs }
 }
 
 function signersFor(scenario: Scenario, { crypto, timing }: RunOptions): Signers {
@@ -138,6 +145,7 @@ function signersFor(scenario: Scenario, { crypto, timing }: RunOptions): Signers
     timing: { ...(wideArea ? WIDE_AREA_TIMING : {}), ...timing },
     spare: countNewSigners(scenario),
     retentionSeconds: scenario.retentionSeconds,
+    timeBoundMs: scenario.timeBoundMs,
   })
 }
 
@@ -199,15 +207,44 @@ export function signersNeededForProgress(
   return deltaMs > 0 && restarts > 0 ? Math.max(quorum, Math.min(syncByzantineBound + 2, n)) : quorum
 }
 
+/** Counts the signers of an epoch that are Byzantine, or whose clock is wrong at some time. */
+function countUnreliableClocks({ world, unreliableClocks }: Run, manifest: Manifest): number {
+  return manifest.signers.filter((_, index) => unreliableClocks.has(world.signerIndexes.hostOf(manifest, index))).length
+}
+
+/**
+ * Whether the clocks of an epoch allow progress. Too many unreliable clocks can make every batch
+ * untimely, and a garbage-collection epoch needs the approval of a quorum with correct clocks.
+ */
+export function doClocksAllowProgress(run: Run, manifest: Manifest): boolean {
+  const { timeBoundMs, retentionSeconds, wrongClocks, crashes } = run.scenario
+  const unreliable = countUnreliableClocks(run, manifest)
+  if (retentionSeconds > 0 && wrongClocks > 0 && unreliable + crashes > manifest.crashBound) return false
+  return timeBoundMs === 0 || unreliable <= manifest.inclusion
+}
+
+function timeHistoryOf(run: Run): TimeHistory | undefined {
+  const { timeBoundMs: boundMs } = run.scenario
+  const { recorder, firstArrivals } = run.world
+  const isBoundRequired = [...recorder.manifests.values()].every(
+    (one) => countUnreliableClocks(run, one) < one.quorum - one.inclusion,
+  )
+  return boundMs === 0 ? undefined : { boundMs, startMs: 1000 * START_UNIX_SECONDS, firstArrivals, isBoundRequired }
+}
+
 /** Returns the run's history so far. The accusations are left empty. */
-export function historyOf({ world, manifest, byzantineSigners, scenario }: Run): History {
+export function historyOf(run: Run): History {
+  const { world, manifest, byzantineSigners, scenario } = run
   const n = scenario.n + countNewSigners(scenario)
   const isHonest = (host: number): boolean => world.hosts[host]?.isUp === true && !byzantineSigners.has(host)
   const isProgressRequired = [...world.recorder.manifests.values()].every((one) => {
     const up = one.signers.filter((_, signerIndex) => isHonest(world.signerIndexes.hostOf(one, signerIndex))).length
     // A signer that lost its records may sign again only after all other signers have responded to
     // it.
-    return up - (up < one.n ? scenario.losses : 0) >= signersNeededForProgress(one, scenario)
+    return (
+      up - (up < one.n ? scenario.losses : 0) >= signersNeededForProgress(one, scenario) &&
+      doClocksAllowProgress(run, one)
+    )
   })
   for (const history of world.recorder.signers) history.isUp = world.hosts[history.signer]?.isUp === true
   const pending = [
@@ -243,6 +280,7 @@ export function historyOf({ world, manifest, byzantineSigners, scenario }: Run):
       scenario.restarts +
       Math.max(countReconfigurations(scenario), world.latest().epoch),
     faultFreeLatencyMs: null,
+    time: timeHistoryOf(run),
   }
 }
 

@@ -41,6 +41,8 @@ export interface SignersOptions {
   spare?: number
   /** The retention period. Default: 0, for none. */
   retentionSeconds?: number
+  /** The time bound. Default: 0, for none. */
+  timeBoundMs?: number
 }
 
 /**
@@ -79,6 +81,7 @@ function makeSigners(
     window = 4,
     spare = 0,
     retentionSeconds = 0,
+    timeBoundMs = 0,
   }: SignersOptions,
 ): Signers {
   const random = new SeededRandom('simulated signers')
@@ -97,6 +100,7 @@ function makeSigners(
     tree: { strategy: regions.length > 0 ? tree : 'random', fanout },
     window,
     ...(retentionSeconds > 0 && { retentionSeconds }),
+    ...(timeBoundMs > 0 && { timeBoundMs }),
     timing: { ...LOCAL_TIMING, ...timing },
     signers: keys.map(({ bls, link }, i) =>
       signerEntry(crypto, bls, link, `signer-${i}`, regions[i % Math.max(1, regions.length)] ?? ''),

@@ -12,6 +12,7 @@ import { quantile } from './quantile.js'
 import { replayCommand, type Scenario } from './scenario.js'
 import {
   collectAccusations,
+  doClocksAllowProgress,
   historyOf,
   type Run,
   type RunOptions,
@@ -116,7 +117,9 @@ export function simulateWithPlainMemory(scenario: Scenario, options: RunOptions 
 }
 
 /** Whether enough honest signers are running at the end for liveness (invariant L1) to apply. */
-function isProgressRequired({ faults, byzantineSigners, manifest, scenario }: Run): boolean {
+function isProgressRequired(run: Run): boolean {
+  const { faults, byzantineSigners, manifest, scenario } = run
+  if (!doClocksAllowProgress(run, manifest)) return false
   const gone = new Set(byzantineSigners)
   for (const fault of faults)
     if (fault.type === 'crash' && fault.signer < manifest.n && fault.backAfterMs === null) gone.add(fault.signer)

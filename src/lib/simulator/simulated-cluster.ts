@@ -58,6 +58,10 @@ export interface WorldOptions {
   /** Creates the in-memory data structures of a journal. */
   memory(): JournalMemory
   countBytes: boolean
+  /** The error in milliseconds of each wrong clock, by host number. */
+  clockErrors: ReadonlyMap<number, number>
+  /** The hosts that are Byzantine, or whose clock is wrong at some time. */
+  unreliableClocks: ReadonlySet<number>
   /** The Byzantine signers. The run does not wait for them to catch up. */
   byzantineSigners: ReadonlySet<number>
   /** Shows every durable record and every sent message to omniscient attackers. */
@@ -107,7 +111,7 @@ function runSigningTask(
 /** The simulated time to fetch and verify a snapshot, in milliseconds. */
 const STATE_SYNC_MS = 1_000
 /** The wall-clock time at which every run starts, in Unix seconds. */
-const START_UNIX_SECONDS = 1_700_000_000
+export const START_UNIX_SECONDS = 1_700_000_000
 
 export class World {
   readonly timeline = new Timeline()
@@ -119,6 +123,8 @@ export class World {
   readonly messages = new Map<Id, number>()
   /** For each batch, the number of sequential message hops until its root signer executed it. */
   readonly hopsOf = new Map<Id, number>()
+  /** When an honest signer with a correct clock first proposed or admitted each batch. */
+  readonly firstArrivals = new Map<Id, number>()
   suspicions = 0
   readonly #options: WorldOptions
   readonly #network: Network<Packet>
@@ -277,7 +283,7 @@ export class World {
       memory: () => this.#options.memory(),
       writeMs: () => drawMs(disk, this.#random),
       clockOffsetMs: () => this.#random.upTo(1 << 20),
-      wallClock: (jumpedMs) => this.#wallClock(jumpedMs),
+      wallClock: (jumpedMs) => this.#wallClock(jumpedMs + (this.#options.clockErrors.get(index) ?? 0)),
       torn: (count) => this.#random.upTo(count),
       costMs: (messages) => {
         const total = costs.signatures * scenario.signMs + costs.verifications * scenario.verifyMs
@@ -287,6 +293,7 @@ export class World {
         return ms
       },
       onEvent: (event) => this.#options.trace?.(eventLine(this.timeline.now, index, event)),
+      onStep: (effects) => this.#noteArrivals(index, effects),
       keepsRecord: () => this.faultInjector.keepsRecord(index),
       released: (effect) => this.#releasedAt(index, effect),
       carryOut: (effect, respond) => {
@@ -300,6 +307,13 @@ export class World {
       readBack: (records) =>
         records.map((record) => decodeRecord(this.#recordCodec, encodeRecord(this.#recordCodec, record))),
     })
+  }
+
+  #noteArrivals(host: number, effects: readonly Effect[]): void {
+    if (this.#options.scenario.timeBoundMs === 0 || this.#options.unreliableClocks.has(host)) return
+    for (const effect of effects)
+      if (effect.type === 'persist' && effect.record.type === 'batch')
+        getOrAdd(this.firstArrivals, effect.record.batch.id, () => this.timeline.now)
   }
 
   #makeFaultInjector(): FaultInjector {
@@ -327,7 +341,9 @@ export class World {
         if (manifest) this.recorder.onEpochEntered(manifest)
         this.recorder.restarted(signer, this.timeline.now, executed)
         this.#executedTxs[signer] = new Set(
-          executed.flatMap(({ batch }) => this.recorder.batches.get(batch.id)?.transactions ?? []),
+          executed.flatMap(({ batch, value }) =>
+            value.untimely ? [] : (this.recorder.batches.get(batch.id)?.transactions ?? []),
+          ),
         )
       },
     })
@@ -357,18 +373,22 @@ export class World {
   }
 
   #submit(signer: number, requestId: number, transaction: Transaction): void {
-    const time = this.#wallClock(this.hosts[signer]?.jumpedMs)
+    const time = this.#wallClock((this.hosts[signer]?.jumpedMs ?? 0) + (this.#options.clockErrors.get(signer) ?? 0))
     this.#deliver(signer, { type: 'submit', requests: [{ requestId, transaction }], time })
   }
 
-  /** Returns the Unix time in seconds on a clock that has jumped by this much. */
-  #wallClock(jumpedMs = 0): number {
-    return START_UNIX_SECONDS + Math.floor((this.timeline.now + jumpedMs) / 1000)
+  /**
+   * Returns the Unix time in seconds on a clock that is wrong by this much. It has a fraction only
+   * with a time bound, so that other runs keep their traces.
+   */
+  #wallClock(errorMs = 0): number {
+    const seconds = (this.timeline.now + errorMs) / 1000
+    return START_UNIX_SECONDS + (this.#options.scenario.timeBoundMs > 0 ? seconds : Math.floor(seconds))
   }
 
   #withExpiry(planned: PlannedTransaction): PlannedTransaction {
     const { manifest } = this.#options.signers
-    const expiry = defaultExpiry(manifest, this.#wallClock())
+    const expiry = defaultExpiry(manifest, Math.floor(this.#wallClock()))
     if (expiry === null) return planned
     const transaction = { ...planned.transaction, expiry }
     return { ...planned, transaction, txId: transactionId(manifest.clusterId, transaction) }
@@ -553,6 +573,7 @@ export class World {
     this.recorder.executed(signer, this.timeline.now, executed)
     if (batch.initiator === this.#signerIndexOf(signer) && !this.hopsOf.has(batch.id))
       this.hopsOf.set(batch.id, this.#hops[signer]?.get(batch.id) ?? 0)
+    if (executed.value.untimely) return
     // Also acknowledge skipped transactions, which were executed earlier or have expired.
     const txIds = batch.transactions.map((transaction) =>
       transactionId(this.#options.signers.manifest.clusterId, transaction),

@@ -4,7 +4,7 @@
  * the signer. `fault-injector.ts` tracks which hosts are connected.
  */
 import { fromHex, type Id } from '../base/bytes.js'
-import type { Effect, Event, ExecutedBatch, Steppable } from '../core/events-and-effects.js'
+import { type Effect, type Event, type ExecutedBatch, hasOutcome, type Steppable } from '../core/events-and-effects.js'
 import type { EntrySummary, RestorableSummary } from '../core/journal/execution-history-entries.js'
 import type { Journal } from '../core/journal/journal.js'
 import { encodeSnapshot, snapshotAfterStateSync, summarizeBatch } from '../core/journal/snapshot.js'
@@ -55,6 +55,8 @@ export interface HostPorts {
   /** Returns the CPU time of a step that received and sent this many messages. */
   costMs(messages: number): number
   onEvent(event: Event): void
+  /** Called with the effects of each step, before any of them is released. */
+  onStep(effects: readonly Effect[]): void
   /** Whether the next record becomes durable. If not, the signer crashes just before writing it. */
   keepsRecord(): boolean
   /**
@@ -88,7 +90,7 @@ function retainedBeforeHorizon(
   const transactions = executed.slice(0, end.executed).map((one): EntrySummary => {
     const { id, transactions, txIds } = one.batch
     const isKept = (index: number) =>
-      one.skipped.get(index) !== 'duplicate' && (transactions[index]?.expiry ?? renewal.time) >= renewal.time
+      hasOutcome(one.skipped.get(index)) && (transactions[index]?.expiry ?? renewal.time) >= renewal.time
     return { type: 'before', id, transactions: { txIds: fromHex(txIds.filter((_, index) => isKept(index)).join('')) } }
   })
   return [...keyEntriesAtHorizon(journal.logs, renewal), ...transactions.slice(0, -1), end, ...transactions.slice(-1)]
@@ -148,9 +150,12 @@ export class Host {
     })
   }
 
-  /** The wall clock for `start` and `tick` events. Only signers under retention need it. */
+  /** The wall clock for `start` and `tick` events. Only retention and a time bound need it. */
   get #time(): { time?: number } {
-    return this.#manifest.retentionSeconds === undefined ? {} : { time: this.#ports.wallClock(this.jumpedMs) }
+    const { retentionSeconds, timeBoundMs } = this.#manifest
+    return retentionSeconds === undefined && timeBoundMs === undefined
+      ? {}
+      : { time: this.#ports.wallClock(this.jumpedMs) }
   }
 
   get isUp(): boolean {
@@ -355,12 +360,15 @@ export class Host {
       next && this.#signer && this.incarnation === incarnation;
       next = this.#inbox.shift()
     ) {
-      const event = { ...next, now: this.#ports.timeline.now + this.#offsetMs } as Event
+      // An event may have waited in the inbox, so a signer with a time bound reads its clock now.
+      const time = this.#manifest.timeBoundMs !== undefined && this.#time
+      const event = { ...next, now: this.#ports.timeline.now + this.#offsetMs, ...time } as Event
       this.#ports.onEvent(event)
       const { signerIndexes } = this.#ports
       const effects = this.#signer
         .step(signerIndexes.toSignerIndexes(this.#manifest, event))
         .map((effect) => signerIndexes.toHostNumbers(this.#manifest, effect))
+      this.#ports.onStep(effects)
       this.#pruneIfDue(effects.reduce((count, effect) => count + (effect.type === 'persist' ? 1 : 0), 0))
       if (this.needsStateSync) this.#ports.onStateSyncNeeded()
       const sends = effects.reduce((count, effect) => count + (effect.type === 'send' ? 1 : 0), 0)

@@ -7,7 +7,7 @@
 import { type Id, toHex } from '../../base/bytes.js'
 import { invariant } from '../../base/errors.js'
 import { ID_DIGITS } from '../../base/normalize-user-input.js'
-import type { ExecutedBatch } from '../../core/events-and-effects.js'
+import { type ExecutedBatch, hasOutcome } from '../../core/events-and-effects.js'
 import type { EntrySummary, HistoryEntry } from '../../core/journal/execution-history-entries.js'
 import { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
 import type { KeyLogs } from '../../core/ordering/dependency-key-logs.js'
@@ -212,8 +212,7 @@ export class Executor {
     this.log?.notifyGrowth()
     for (const tracked of ended) notifyWaiters(tracked)
     if (outcomes.length > 0 && this.#subscribers.size > 0) {
-      const txIds =
-        skipped.size === 0 ? batch.txIds : batch.txIds.filter((_, index) => skipped.get(index) !== 'duplicate')
+      const txIds = skipped.size === 0 ? batch.txIds : batch.txIds.filter((_, index) => hasOutcome(skipped.get(index)))
       for (const listener of this.#subscribers) listener(txIds)
     }
     return outcomes
