@@ -76,6 +76,7 @@ import { KeyLogs } from '../../src/lib/core/ordering/dependency-key-logs.js'
 import { type DecidedBatch, rankedOrder } from '../../src/lib/core/ordering/ranked-pairs.js'
 import { framed } from '../../src/lib/learner/snapshot-parser.js'
 import { changeVectors, closingVectors, evidenceVectors, handshakeVectors } from './rare-message-vectors.js'
+import { resultVectors } from './result-vectors.js'
 
 const N = 7
 const EVERYONE = [...Array(N).keys()]
@@ -495,6 +496,7 @@ export function protocolVectors(crypto: Crypto) {
   const newcomer = [secret('newcomer'), secret('link key of the newcomer')] as const
   const changes = changeVectors(crypto, { manifest, keys }, newcomer, 1)
   const closing = closingVectors(crypto, { manifest, keys }, ids, other.id)
+  const results = resultVectors(crypto, { manifest, keys }, batch)
   const samples: { readonly [T in Message['type']]: readonly MessageOf<T>[] } = {
     propose: [{ type: 'propose', batch, reference: without }],
     vote: [
@@ -679,6 +681,7 @@ export function protocolVectors(crypto: Crypto) {
         ],
       },
     ],
+    ...results.messages,
   }
   const codec = messageCodec(clusterId)
   const counted = (name: string, votes: VoteSet) => {
@@ -765,6 +768,7 @@ export function protocolVectors(crypto: Crypto) {
     changes,
     fences: changeVectors(crypto, { manifest, keys }, newcomer, 2),
     closing: closing.json,
+    results: results.json,
     evidence: evidenceVectors(crypto, { manifest, keys }),
   }
 }

@@ -102,6 +102,12 @@ export function createHandlers(ctx: SignerContext, components: Components): Hand
     // The node measures clocks, and gives the core only the resulting time.
     'clock-request': ignored,
     clock: ignored,
+    // The node passes these messages to the result protocol (`lib/results/`).
+    'result-request': ignored,
+    'result-share': ignored,
+    'result-certificate': ignored,
+    'leaves-request': ignored,
+    leaves: ignored,
     // These messages are exchanged only between a signer and a peer (a non-voting node).
     'changes-request': ignored,
     changes: ignored,

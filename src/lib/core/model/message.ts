@@ -29,6 +29,7 @@ import { signedStatementCodec, statementDigestsCodec } from './evidence-gossip-m
 import { watermarkCodec } from './executed-batches-watermark.js'
 import type { Manifest } from './manifest.js'
 import { LIMITS } from './protocol-limits.js'
+import { resultRequests, resultResponses } from './result-messages.js'
 import {
   ballotCodec,
   bitmapCodec,
@@ -81,6 +82,7 @@ const shares = { batchId: id, votes: list(voteSetCodec, LIMITS.signers), accepts
 
 /** The requests that both signers and peers (non-voting nodes) may send. */
 const peerRequests = {
+  ...resultRequests,
   /** Requests batches by id. */
   fetch: object({ ids: list(id, LIMITS.idsPerFetch) }),
   /**
@@ -129,6 +131,7 @@ function variants(clusterId: Id) {
   const batch = encodedBatchCodec(clusterId)
   return {
     ...peerRequests,
+    ...resultResponses,
     /**
      * Phase 1a, sent down the aggregation tree: a new batch and its proposer's own vote
      * (`reference`). The other signers encode their votes to match that vote where possible, so

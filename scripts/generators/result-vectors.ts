@@ -1,0 +1,92 @@
+/**
+ * Generates the test vectors for docs/protocol/results.md: facts, a result certificate, proofs and
+ * messages. They are part of test/vectors/protocol.json.
+ */
+import { type Id, toHex } from '../../src/lib/base/bytes.js'
+import type { Crypto } from '../../src/lib/bls/backend.js'
+import { jointSignature } from '../../src/lib/bls/multi-signature.js'
+import type { ResultMessage, ResultMessageOf, Subject } from '../../src/lib/core/model/result-messages.js'
+import type { Batch } from '../../src/lib/core/model/transaction.js'
+import { leavesOf } from '../../src/lib/results/fact-tree.js'
+import { leafHash, type ReceiptFact, type ValueFact } from '../../src/lib/results/facts.js'
+import { resultsDigest, resultThreshold } from '../../src/lib/results/proof.js'
+import { ResultCertificate } from '../../src/lib/results/result-certificate.js'
+import {
+  certifiedTree,
+  receiptsSubtree,
+  requestId,
+  valueSubtree,
+  writesSubtree,
+} from '../../src/lib/results/subjects.js'
+import { valueHash } from '../../src/lib/state-machines/keyed-state-digest.js'
+import type { Signing } from '../../test/core/model/evidence-samples.js'
+
+/** Returns the receipt facts of a batch whose transaction 2 is a duplicate, and 3 has no keys. */
+function receiptFacts(batchId: Id): ReceiptFact[] {
+  const results: [number, Record<string, number>, unknown][] = [
+    [0, { bob: 7, alice: 2 }, { result: { z: [1.5, 1e21, null], é: '\n', 10: true, 9: 0 }, ok: true }],
+    [1, { alice: 2 }, { ok: false, reason: 'insufficient funds' }],
+    [3, {}, null],
+    [4, { bob: 7 }, { ok: true, result: null }],
+    [5, { bob: 7 }, { ok: true, result: 5 }],
+  ]
+  return results.map(([index, position, receipt]) => {
+    return { type: 'receipt', batchId, index, txId: `a${index}`.repeat(32), position, receipt }
+  })
+}
+
+/** A result certificate of four signers over five subjects, the last of which nobody retains. */
+export function resultVectors(
+  { bls }: Crypto,
+  { manifest, keys }: Signing,
+  { id: batchId, initiator, sequence }: Batch,
+) {
+  const { epoch } = manifest
+  const present: ValueFact = { type: 'value', epoch, key: 'alice', height: 2, valueHash: valueHash('alice', '90') }
+  const absent: ValueFact = { type: 'value', epoch, key: 'carol', height: 0, valueHash: null }
+  const writes = [
+    { key: 'alice', valueHash: present.valueHash },
+    { key: 'bob', valueHash: null },
+  ]
+  const receipts = receiptsSubtree({ batchId, epoch, rootSigner: initiator, sequence }, receiptFacts(batchId))
+  const subtrees = [receipts, writesSubtree(writes), valueSubtree(present), valueSubtree(absent), undefined]
+  const subjects: Subject[] = [
+    { type: 'receipts', batchId },
+    { type: 'values', batchId },
+    ...[present, absent].map(({ type, key, height }) => ({ type, epoch, key, height })),
+    { type: 'receipts', batchId: 'ff'.repeat(32) },
+  ]
+  const summaries = subtrees.map((subtree) => (subtree ? { size: subtree.size, digest: subtree.digest } : null))
+  const root = certifiedTree(subjects, summaries).hash
+  const digest = resultsDigest(manifest, epoch, root)
+  const shares = keys.slice(0, resultThreshold(manifest)).map((key) => bls.sign(key.bls, digest))
+  const joint = jointSignature(bls, manifest.n, digest, new Map(shares.entries()))
+  if (!joint) throw new Error('cannot aggregate the shares of a test vector')
+  const certificate = new ResultCertificate({ epoch, subjects, summaries, ...joint }, subtrees)
+  const request = requestId(epoch, subjects)
+  const messages: { [T in ResultMessage['type']]: ResultMessageOf<T>[] } = {
+    'result-request': [{ type: 'result-request', epoch, subjects }],
+    'result-share': [
+      { type: 'result-share', request, summaries, signature: shares[0] ?? null },
+      { type: 'result-share', request, summaries: [], signature: null },
+    ],
+    'result-certificate': [{ type: 'result-certificate', ...certificate.content }],
+    'leaves-request': [{ type: 'leaves-request', subject: { type: 'receipts', batchId } }],
+    leaves: [
+      { type: 'leaves', subject: { type: 'receipts', batchId }, leaves: leavesOf(receipts.tree), writes: [] },
+      { type: 'leaves', subject: { type: 'values', batchId }, leaves: [], writes },
+    ],
+  }
+  const proved = [receipts.facts.slice(0, 2), [...receipts.facts].reverse(), [absent, present]]
+  const json = {
+    facts: [...receipts.facts, present, absent].map((fact) => ({ fact, leaf: leafHash(fact) })),
+    writes,
+    subjects,
+    summaries,
+    request,
+    root,
+    digest: toHex(digest),
+    proofs: proved.map((facts) => ({ facts, proof: certificate.prove(facts) })),
+  }
+  return { messages, json }
+}
