@@ -1,13 +1,14 @@
-/** `musig tx show`: shows one transaction, and can write its certificate to a file. */
+/** `musig tx show`: shows one transaction, and can write its proof or certificate to a file. */
 import { Args } from '@oclif/core'
+import { MusigError } from '../../lib/base/errors.js'
 import { idPrefix } from '../../lib/base/normalize-user-input.js'
 import { jsonText } from '../../lib/base/sanitize-output.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { fromFlag, verifyFlag, verifySettingsOf } from '../../lib/cli/transaction-flags.js'
-import { writeOutput } from '../../lib/cli/write-output-file.js'
 import { withCluster } from '../../lib/cluster/open-cluster-client.js'
 import { transactionText } from '../../lib/inspect/format-transaction.js'
+import { proofFileText } from '../../lib/results/proof-file.js'
 
 export default class TxShow extends MusigCommand {
   static override summary = 'Show a transaction: its position in the order, how it was decided, and its result.'
@@ -16,6 +17,7 @@ export default class TxShow extends MusigCommand {
   static override examples = [
     '<%= config.bin %> tx show 3f2a91',
     '<%= config.bin %> tx show 3f2a91 --json',
+    '<%= config.bin %> tx show 3f2a91 --proof proof.json && <%= config.bin %> verify proof proof.json',
     '<%= config.bin %> tx show 3f2a91 --certificate certificate.json && <%= config.bin %> verify cert certificate.json',
   ]
   static override args = {
@@ -26,6 +28,10 @@ export default class TxShow extends MusigCommand {
     }),
   }
   static override flags = {
+    proof: fileFlag({
+      description:
+        'Write a proof of the transaction’s position and receipt to this file, - for stdout. It can be obtained until the signers prune the batch, and verifies for ever.',
+    }),
     certificate: fileFlag({
       description: 'Write the certificate of the transaction’s batch to this file, - for stdout.',
     }),
@@ -37,19 +43,29 @@ export default class TxShow extends MusigCommand {
   async run(): Promise<object> {
     const { args, flags } = await this.parse(TxShow)
     const id = idPrefix(args.id, 'transaction')
-    const { certificate: file, cluster, from } = flags
-    const { result, certificate } = await withCluster(
-      { home: this.home(flags), cluster, ...verifySettingsOf(flags) },
-      async ({ client }) => {
-        const result = await client.show(id, { from })
-        return { result, certificate: file === undefined ? undefined : await client.certificate(result.txId, { from }) }
-      },
-    )
-    if (file !== undefined && certificate !== undefined) {
-      if (file !== '-' || !this.jsonEnabled()) writeOutput(file, `${jsonText({ schema: 1, ...certificate }, 2)}\n`)
-      if (file === '-') return { ...result, certificate }
-      if (!this.jsonEnabled()) this.note(`The certificate is in ${file}`)
-    }
+    const { cluster, from } = flags
+    if (flags.proof !== undefined && flags.proof === flags.certificate)
+      throw new MusigError('BAD_INPUT', `--proof and --certificate both name ${flags.proof}; give two different files`)
+    const location = { home: this.home(flags), cluster, ...verifySettingsOf(flags) }
+    const { result, certificate, proof } = await withCluster(location, async ({ client, numbering }) => {
+      const result = await client.show(id, { from })
+      const { txId } = result
+      return {
+        result,
+        certificate: flags.certificate === undefined ? undefined : await client.certificate(txId, { from }),
+        proof:
+          flags.proof === undefined
+            ? undefined
+            : await client.proveTransaction(numbering.manifestOf(0), txId, { from }),
+      }
+    })
+    if (certificate)
+      this.saveDocument('certificate', flags.certificate, `${jsonText({ schema: 1, ...certificate }, 2)}\n`)
+    if (proof) this.saveDocument('proof', flags.proof, proofFileText(proof))
+    if (proof?.type === 'receipt' && proof.receipt === null)
+      this.warn('this transaction has no keys, so its proof shows only that it was ordered, and not its receipt')
+    if (flags.certificate === '-') return { ...result, certificate }
+    if (flags.proof === '-') return { ...result, proof }
     this.draw((options) => transactionText(result, options))
     return result
   }

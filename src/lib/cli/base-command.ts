@@ -18,6 +18,7 @@ import { runSteps, type Step } from './progress-display.js'
 import { type Cell, renderTable, type TableOptions } from './render-table.js'
 import { printNote, printResult, textOptions } from './terminal-output.js'
 import { homePath, privateFolder } from './user-data-folder.js'
+import { writeOutput } from './write-output-file.js'
 
 /** The version of all JSON documents that commands print. */
 export const JSON_SCHEMA = 1
@@ -141,6 +142,16 @@ export abstract class MusigCommand extends Command {
   /** Prints a line on stderr, for example about progress or a written file. */
   protected note(line: string): void {
     printNote(line)
+  }
+
+  /**
+   * Writes a document to the file that a flag names, and says where it is. `-` prints it instead,
+   * except with `--json`, where the command must add it to its result.
+   */
+  protected saveDocument(name: string, file: string | undefined, text: string): void {
+    if (file === undefined || (file === '-' && this.jsonEnabled())) return
+    writeOutput(file, text)
+    if (file !== '-' && !this.jsonEnabled()) this.note(`The ${name} is in ${file}`)
   }
 
   /**

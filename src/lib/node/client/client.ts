@@ -8,9 +8,11 @@ import { MusigError } from '../../base/errors.js'
 import { type Manifest, readManifest } from '../../core/model/manifest.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { Transaction } from '../../core/model/transaction.js'
+import type { ProofFile } from '../../results/proof-file.js'
 import type { TransactionResult } from '../api/response-builders.js'
 import { type ClientOptions, DEFAULT_TIMEOUT_MS, type ReadOptions, resolveOptions } from './client-options.js'
 import { FailureDetector } from './failure-detector.js'
+import { ProofFileFetcher } from './fetch-proof-file.js'
 import { InspectionClient } from './inspection-client.js'
 import { NodeConnections, type NodeRef } from './node-connections.js'
 import type { SubmittedTransaction } from './pending-transaction.js'
@@ -181,6 +183,25 @@ export class Client extends InspectionClient {
    */
   show(id: string, options: ReadOptions = {}): Promise<ClientResult> {
     return this.#lookUp(id, false, options)
+  }
+
+  /**
+   * Returns a proof file for the position and receipt of an executed transaction, which
+   * `verifyProof` checks offline. The client has checked it against `genesis`, the cluster's
+   * manifest of epoch 0. Throws `NOT_FOUND` if no signer knows the transaction, and `CHECK_FAILED`
+   * if none can prove it, for example because its batch was pruned.
+   */
+  proveTransaction(genesis: Manifest, id: string, options: ReadOptions = {}): Promise<ProofFile> {
+    return new ProofFileFetcher(this.#nodes, genesis, options).ofTransaction(id)
+  }
+
+  /**
+   * Like `proveTransaction`, for the values of 1 to 64 keys of a keyed state machine. Without
+   * `from`, the values include everything that was committed before the call, although the file
+   * itself shows only that each key had its value at some height.
+   */
+  proveValues(genesis: Manifest, keys: readonly string[], options: ReadOptions = {}): Promise<ProofFile> {
+    return new ProofFileFetcher(this.#nodes, genesis, options).ofValues(keys)
   }
 
   /**
