@@ -30,7 +30,7 @@ await main(async () => {
     if (run(process.execPath, [bin('typescript/bin/tsc'), '-p', 'tsconfig.json', '--outDir', fresh]) !== 0)
       throw new Error('the sources do not compile')
     for (const [entry, name] of Object.entries(PROCESSES)) await bundle(entry, join(fresh, name))
-    await bundleForBrowser('src/lib/explorer/verify-certificate-in-web-worker.ts', join(fresh, 'certificate-worker.js'))
+    await bundleForBrowser('src/lib/explorer/verify-in-web-worker.ts', join(fresh, 'certificate-worker.js'))
     await bundleCommands(fresh)
     await makePlayPage(fresh)
     if (existsSync(dist)) renameSync(dist, old)

@@ -49,11 +49,12 @@ if (chromiumPath === undefined) {
     })
   })
 
-  test('a transaction’s page verifies its certificate itself, and shows the votes as they came in', async () => {
+  test('a transaction’s page verifies its receipt and its certificate itself, and shows the votes as they came in', async () => {
     const { txId } = await cluster.tx(['transfer', 'left', 'right', '1'])
     await explorer.inBrowser(async (page) => {
       await page.goto(`${explorer.url}tx/${txId}`)
-      await page.getByText(/Certificate verified in this browser, .* signers signed it/).waitFor()
+      await page.getByText(/^✓ Position and receipt verified in this browser, .* signers signed them/).waitFor()
+      await page.getByText(/^✓ The batch was decided: .* does not cover positions or receipts/).waitFor()
       const slider = page.getByLabel('Votes over time')
       await slider.press('Home')
       await page.getByText(/^0 ms: [0-3] of [45] votes cast$/).waitFor()
@@ -67,6 +68,19 @@ if (chromiumPath === undefined) {
       })
       await page.reload()
       await page.getByText(/^✗ The certificate/).waitFor()
+      // Neither must a modified receipt, nor the valid proof of another transaction.
+      const other = await cluster.tx(['transfer', 'left', 'right', '2'])
+      const [own, others] = await Promise.all(
+        [txId, other.txId].map(async (id) => (await fetch(`${explorer.url}proof/${id}`)).text()),
+      )
+      for (const [body, reason] of [
+        [own?.replace('\\"ok\\":true', '\\"ok\\":false'), 'its signature does not verify'],
+        [others, 'it proves another result than this page shows'],
+      ]) {
+        await page.route('**/proof/*', (route) => route.fulfill({ body: body ?? '' }))
+        await page.reload()
+        await page.getByText(new RegExp(`^✗ The proof of the receipt is invalid: .*${reason}`)).waitFor()
+      }
     })
   })
 

@@ -1,8 +1,8 @@
 /**
  * The browser script of the explorer's pages. It reloads the main part of a live page every two
  * seconds (up to ten under load), while the page is visible and has no selected or typed text.
- * Focus and scroll positions are preserved. The script also verifies certificates, replays the
- * arrival of votes, and fills each form's command with the user's input.
+ * Focus and scroll positions are preserved. The script also verifies certificates and receipts,
+ * replays the arrival of votes, and fills each form's command with the user's input.
  *
  * The secret for actions is in the URL fragment, which browsers never send to a server. The script
  * keeps the secret in the tab's session storage. Without the secret, the page hides its forms.
@@ -10,13 +10,25 @@
 export const LIVE_SCRIPT = `
 const showStatus = (text) => { document.querySelector('[role=status]').textContent = text }
 
+let worker
+let checks = 0
+const unverified = new Map()
+const showVerdict = ({ number, text, tone }) => {
+  Object.assign(unverified.get(number), { textContent: text, className: tone })
+  unverified.delete(number)
+}
 const verify = (target) => {
-  const worker = new Worker('/certificate-worker.js')
-  const end = (text, tone) => { target.textContent = text; target.className = tone; worker.terminate() }
-  worker.onmessage = ({ data }) => end(data.text, data.valid ? 'good' : 'bad')
-  worker.onerror = () => end('Certificate: this browser could not check it.', 'warn')
-  worker.postMessage(target.dataset.certificate)
-  target.textContent = 'Certificate: being checked in this browser …'
+  worker ??= Object.assign(new Worker('/certificate-worker.js'), {
+    onmessage: ({ data }) => showVerdict(data),
+    onerror: () => {
+      for (const [number, { dataset }] of unverified)
+        showVerdict({ number, text: dataset.name + ': this browser could not check it.', tone: 'warn' })
+      worker = undefined
+    },
+  })
+  unverified.set(++checks, target)
+  worker.postMessage({ number: checks, check: JSON.parse(target.dataset.check) })
+  target.textContent = target.dataset.name + ': being checked in this browser …'
 }
 const replay = (tree) => {
   const all = [...tree.querySelectorAll('[data-voted]')]
@@ -41,7 +53,7 @@ const replay = (tree) => {
   tree.append(label)
 }
 const activate = (main) => {
-  main.querySelectorAll('[data-certificate]').forEach(verify)
+  main.querySelectorAll('[data-check]').forEach(verify)
   main.querySelectorAll('figure').forEach(replay)
 }
 

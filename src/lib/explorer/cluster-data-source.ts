@@ -20,6 +20,7 @@ import type { TransactionResult } from '../node/api/response-builders.js'
 import type { NodeRef } from '../node/client/client.js'
 import { describeAtRoot } from '../node/client/fetch-batch-description.js'
 import { signerQueries } from '../node/client/query-all-nodes.js'
+import type { ProofFile } from '../results/proof-file.js'
 
 /** The state of the whole cluster. */
 export interface Overview {
@@ -190,6 +191,12 @@ export class ClusterInspector {
    */
   certificate(id: string): Promise<object> {
     return this.#connection.client.certificate(id)
+  }
+
+  /** Returns the proof file of a transaction. Throws `CHECK_FAILED` if no signer can prove it. */
+  receiptProof(id: string): Promise<ProofFile> {
+    const { client, numbering } = this.#connection
+    return client.proveTransaction(numbering.manifestOf(0), id)
   }
 
   /** The manifest of an epoch, as JSON. */

@@ -26,6 +26,7 @@ import {
 } from '../node/api/request-validation.js'
 import { writePrivateFile } from '../node/system/files-with-owner-only-permissions.js'
 import { packageFolder } from '../node/system/package-folder.js'
+import { proofFileText } from '../results/proof-file.js'
 import { ClusterInspector, type Overview } from './cluster-data-source.js'
 import { overviewPage } from './overview-page.js'
 import { encoded, errorPage, POLICY } from './page-layout.js'
@@ -47,7 +48,7 @@ const OPENER = 'explorer.html'
 const DEFAULT_PORT = 4470
 /** The response headers of downloadable documents. */
 const FILE = { 'content-type': 'application/json', 'content-disposition': 'attachment' }
-/** The file name of the bundled `verify-certificate-in-web-worker.ts`. */
+/** The file name of the bundled `verify-in-web-worker.ts`. */
 const WORKER = 'certificate-worker.js'
 const ID = /^(0x)?[0-9a-f]{6,64}$/i
 
@@ -210,6 +211,8 @@ export class Explorer {
       }
       case 'certificate':
         return { body: JSON.stringify(await view.certificate(wanted)), headers: FILE }
+      case 'proof':
+        return view.receiptProof(wanted).then((file) => ({ body: proofFileText(file), headers: FILE }), jsonError)
       case 'manifest':
         return { body: JSON.stringify(view.manifest(parseNumber(wanted))), headers: FILE }
       case WORKER:
@@ -274,6 +277,12 @@ export class Explorer {
     const meant = await this.#view().resolveSearchTerm(typed)
     return 'signer' in meant ? `/signer/${meant.signer}` : `/key/${encoded(meant.key)}`
   }
+}
+
+/** Returns an error as JSON, for a script that shows its message. */
+function jsonError(error: unknown): Page {
+  const { status, document } = errorResponse(error)
+  return { status, headers: { 'content-type': 'application/json' }, body: JSON.stringify(document) }
 }
 
 /** Decodes one segment of a URL path. Throws `BAD_INPUT` if its percent-encoding is invalid. */

@@ -3,9 +3,10 @@
  * of transactions.
  */
 
+import { jsonText } from '../base/sanitize-output.js'
 import { batchSection, transactionSection } from '../inspect/cluster-report-html.js'
 import type { ReportData } from '../inspect/cluster-report-types.js'
-import { TRANSACTION_COLUMNS, transactionRow } from '../inspect/format-transaction.js'
+import { TRANSACTION_COLUMNS, type TransactionData, transactionRow } from '../inspect/format-transaction.js'
 import { escapeText, link, paragraph, section, table } from '../inspect/html-builders.js'
 import { element } from '../inspect/xml-elements.js'
 import type { TransactionResult } from '../node/api/response-builders.js'
@@ -66,7 +67,7 @@ export function transactionPage(
         return transactionSection(
           one,
           keys.length === 0 ? '' : element('p', {}, 'Logs of its keys: ', keys.map(keyLink).join(' · ')),
-          one.data.path === null ? '' : certificate(one.data.batchId ?? ''),
+          ...checks(one.data),
         )
       }),
       ...batches.map(batchSection),
@@ -75,19 +76,28 @@ export function transactionPage(
   )
 }
 
+/** Renders the checks of an executed transaction's receipt and of a decided batch's certificate. */
+function checks({ txId, batchId, index, position, receipt, status, path }: TransactionData): string[] {
+  const shown = { txId, batchId, index, position, receipt }
+  return [
+    status === 'executed' ? check('Proof of the receipt', { shown }, `/proof/${txId}`, 'proof') : '',
+    path !== null && batchId !== null ? check('Certificate', { batchId }, `/certificate/${batchId}`, 'cert') : '',
+  ]
+}
+
 /**
- * Renders a download link for a batch's certificate, and a placeholder that the browser script
- * fills with its own verdict.
+ * Renders a placeholder that the browser script fills with its own verdict, a download link, and
+ * the command that verifies the download. `verify-in-web-worker.ts` receives `request`.
  */
-function certificate(batchId: string): string {
+function check(name: string, request: object, download: string, command: string): string {
   return element(
     'p',
     {},
-    element('span', { 'data-certificate': batchId }, 'Certificate: not checked in this browser.'),
+    element('span', { 'data-check': jsonText(request), 'data-name': name }, `${name}: not checked in this browser.`),
     ' ',
-    link(`/certificate/${batchId}`, 'Download it'),
+    link(download, `Download the ${name.toLowerCase()}`),
     escapeText(' · '),
-    element('code', {}, escapeText(`musig verify cert FILE`)),
+    element('code', {}, escapeText(`musig verify ${command} FILE`)),
   )
 }
 
