@@ -188,6 +188,7 @@ const SECTIONS: readonly Section[] = [
       'ClientOptions',
       'Culprit',
       'SubmitOptions',
+      'ClientResult',
       'SubmittedTransaction',
       'ReadOptions',
       'ReadResponse',

@@ -33,8 +33,8 @@ const SWEEP_MS = 100
 const PROBE_MS = 500
 /** A signer that lags this many milliseconds behind another one's result is avoided. */
 const STALL_MS = 1_000
-/** The most parts without results that an honest signer's response could have. */
-const MAX_EMPTY_PARTS = 8
+/** A response may have this many parts and results for each transaction, twice what it needs. */
+const MAX_ITEMS_PER_TRANSACTION = 8
 
 /** A transaction whose first attempt is in flight or has ended without a final result. */
 interface Write {
@@ -85,19 +85,17 @@ export class VerifyingSender extends TransactionSender {
     const { verification } = this
     const { nodes, verifier } = verification
     const sender = nodes.endpointOf(at)
-    const answered = new Set<PendingTransaction>()
-    let emptyParts = 0
+    let itemsLeft = MAX_ITEMS_PER_TRANSACTION * request.length
     return (part) => {
       const unpacked = unpackOrNull(part, at, request.length)
       if (!unpacked) throw nodes.culprits.report(sender, 'malformed results')
-      if (unpacked.length === 0 && ++emptyParts > MAX_EMPTY_PARTS)
-        throw nodes.culprits.report(sender, 'a response that does not end')
+      itemsLeft -= 1 + unpacked.length
+      if (itemsLeft < 0) throw nodes.culprits.report(sender, 'a response that does not end')
       const results: ClientResult[] = []
       const outcomes = unpacked.map((json, i): [PendingTransaction, Outcome] => {
         const place = part.places?.[i] ?? i
         const pending = typeof place === 'number' ? request[place] : undefined
-        if (!pending || answered.has(pending)) throw nodes.culprits.report(sender, 'a result that was not asked for')
-        answered.add(pending)
+        if (!pending) throw nodes.culprits.report(sender, 'a result that was not asked for')
         const error = errorIn(json)
         if (error) return [pending, error]
         const txId = transactionId(verifier.manifest.clusterId, pending.transaction)
