@@ -174,6 +174,7 @@ const NODE_LAYERS: readonly string[] = [
   'system',
   'real-time-protocol-driver',
   'execution',
+  'results',
   'store',
   'keys',
   'links',

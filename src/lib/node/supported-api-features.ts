@@ -19,6 +19,7 @@ export const CAPABILITIES = {
   'reconfiguration-v2': 'version 2 reconfigurations',
   'status-incremental': 'a status with only the incremental digests',
   'machine-upgrade': 'upgrades and repairs of the state machine',
+  'result-proofs': 'proofs of receipts and values',
   'cluster-time': 'measuring clocks',
 } as const
 

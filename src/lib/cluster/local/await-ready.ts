@@ -181,5 +181,5 @@ function commits(
  * because some signers were evicted.
  */
 function isReadyInLaterEpoch({ epoch, health }: Brief<SignerStatusResponse>, { epochs }: ClusterRecord): boolean {
-  return epoch > (epochs.at(-1)?.epoch ?? 0) && ['ready', 'halted', 'evicted'].includes(health)
+  return epoch > (epochs.at(-1)?.epoch ?? 0) && ['ready', 'halted', 'diverged', 'evicted'].includes(health)
 }

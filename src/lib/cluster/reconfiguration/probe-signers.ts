@@ -30,8 +30,10 @@ export interface Endpoint {
   isEvicted?: boolean
 }
 
+type VotingHealth = 'ready' | 'halted' | 'diverged'
+
 /** Why a signer cannot vote now. */
-export type Obstacle = Exclude<Health, 'ready' | 'halted'> | 'unresponsive' | 'non-voting' | 'outdated'
+export type Obstacle = Exclude<Health, VotingHealth> | 'unresponsive' | 'non-voting' | 'outdated'
 
 /** The status that one signer has reported. */
 export interface Report {
@@ -129,9 +131,9 @@ export async function surveyCluster(
   }
 }
 
-/** Whether a signer in this state votes. A halted signer has only stopped executing. */
-export function isVoting(health: Health): health is 'ready' | 'halted' {
-  return health === 'ready' || health === 'halted'
+/** Whether a signer in this state votes. A halted or diverged signer only serves no results. */
+export function isVoting(health: Health): health is VotingHealth {
+  return health === 'ready' || health === 'halted' || health === 'diverged'
 }
 
 /** Asks the signers of a manifest for their reports. Signers that do not respond have none. */

@@ -16,6 +16,7 @@ import {
 } from '../../core/model/transaction.js'
 import { checkFaults, type LinkFault, linkFaultsCodec, requireTestCluster } from '../links/link-fault-injection.js'
 import type { Reply } from '../real-time-protocol-driver.js'
+import { proveResults, wantsProof } from './add-proofs.js'
 import { refusalsOf } from './admit-transactions.js'
 import type { Authenticator } from './authentication.js'
 import { type AwaitExecution, type Results, unknownOutcomeAdvice } from './await-transaction-execution.js'
@@ -25,6 +26,7 @@ import { transactionResponse } from './response-builders.js'
 import type { JsonResponse, StreamedResponse, WriteHandler } from './route-handlers.js'
 import type { SignerStatusSource } from './signer-status.js'
 import { wholeNumber } from './url-parameters.js'
+import { PartWriter } from './write-streamed-results.js'
 
 export interface SignerWriteHandlerOptions {
   state: SignerStatusSource
@@ -56,6 +58,8 @@ const DEFAULT_WAIT_MS = 10_000
 interface WaitMode {
   forExecution: boolean
   timeoutMs: number
+  /** Whether executed results wait for their proofs too. */
+  forProof: boolean
 }
 
 export class SignerWriteHandler implements WriteHandler {
@@ -143,7 +147,11 @@ export class SignerWriteHandler implements WriteHandler {
       awaitExecution,
     )
     invariant(response, 'one transaction must have exactly one response')
-    return response
+    return { ...response, document: { ...response.document, ...(await this.#proofOf([response.document], url)) } }
+  }
+
+  #proofOf(results: readonly object[], url: URL): Promise<object | undefined> | undefined {
+    return wantsProof(url) ? proveResults(this.#state.results, results) : undefined
   }
 
   async #submitAll(
@@ -157,7 +165,8 @@ export class SignerWriteHandler implements WriteHandler {
       return { parts: (write) => this.#submitAndStream(transactions, parseWaitMode(url), awaitExecution, write) }
     const responses = await this.#submitAndWait(transactions, parseWaitMode(url), awaitExecution)
     const results = responses.map(({ document }) => document)
-    return { status: 200, document: url.searchParams.has('packed') ? packResults(results) : { results } }
+    const document = url.searchParams.has('packed') ? packResults(results) : { results }
+    return { status: 200, document: { ...document, ...(await this.#proofOf(results, url)) } }
   }
 
   /**
@@ -188,13 +197,12 @@ export class SignerWriteHandler implements WriteHandler {
    */
   async #submitAndStream(
     transactions: readonly Transaction[],
-    { forExecution, timeoutMs }: WaitMode,
+    { forExecution, timeoutMs, forProof }: WaitMode,
     awaitExecution: AwaitExecution,
     write: (part: StreamedResults) => void,
   ): Promise<void> {
     const submitted = await this.#submitToSigner(transactions, forExecution ? timeoutMs : undefined)
-    const writePart = (documents: readonly (readonly [place: number, document: object])[]) =>
-      write({ places: documents.map(([index]) => index), ...packResults(documents.map(([, document]) => document)) })
+    const parts = new PartWriter(write, forProof ? this.#state.results : undefined)
     /**
      * Each id maps to a list of indexes, because a request may contain the same transaction twice.
      */
@@ -211,9 +219,10 @@ export class SignerWriteHandler implements WriteHandler {
       error ? [[index, errorResponse(error, { txId }).document] as const] : [],
     )
     const admitted = [...indexesById.keys()]
-    writePart([...errors, ...(forExecution ? [] : documentsOf(this.#currentResults(admitted)))])
-    if (forExecution)
-      writePart(documentsOf(await awaitExecution(admitted, timeoutMs, (results) => writePart(documentsOf(results)))))
+    const writeResults = (results: Results) => parts.writeByBatch(documentsOf(results))
+    await parts.write([...errors, ...(forExecution ? [] : documentsOf(this.#currentResults(admitted)))])
+    if (forExecution) writeResults(await awaitExecution(admitted, timeoutMs, writeResults))
+    await parts.finish()
   }
 
   /** Returns the current status of these transactions without waiting. */
@@ -292,7 +301,7 @@ export class SignerWriteHandler implements WriteHandler {
   }
 }
 
-/** Parses the parameters `wait` and `timeoutMs`. Throws `BAD_INPUT` if one is invalid. */
+/** Parses the parameters `wait`, `timeoutMs` and `prove`. Throws `BAD_INPUT` if one is invalid. */
 function parseWaitMode(url: URL): WaitMode {
   const wait = url.searchParams.get('wait') ?? 'executed'
   if (wait !== 'executed' && wait !== 'none')
@@ -300,5 +309,6 @@ function parseWaitMode(url: URL): WaitMode {
   return {
     forExecution: wait === 'executed',
     timeoutMs: wholeNumber(url, 'timeoutMs', DEFAULT_WAIT_MS, API_LIMITS.waitMs),
+    forProof: wantsProof(url),
   }
 }

@@ -8,6 +8,8 @@ import type { MachineReport } from '../execution/state-machine-monitor.js'
 import type { LinkProblem } from '../links/link-failure-reasons.js'
 import type { LimitUsage } from '../process/capacity-limit-warnings.js'
 import type { Suspicion } from '../process/suspected-signers.js'
+import type { DivergenceReport } from '../results/divergence-state.js'
+import type { NodeResults } from '../results/node-results.js'
 import type { SinkStatus } from '../sinks/deliver-transactions-to-sink.js'
 import { OWN_CAPABILITIES } from '../supported-api-features.js'
 import type { NodeState } from './response-builders.js'
@@ -18,6 +20,8 @@ export interface MachineStatus extends MachineReport, Partial<Halt> {
   lag?: number
   /** The number of upgrades and repairs among those batches. */
   pendingSteps?: number
+  /** How the node's results differ from certified ones; null if no difference is known. */
+  divergence?: DivergenceReport | null
 }
 
 /** The status fields that signers and peers have in common. */
@@ -81,6 +85,7 @@ export type Brief<P extends NodeStatus> = Omit<P, 'orderDigest' | 'executedDiges
 
 /** The state of a running signer or peer from which its status is built. */
 export interface NodeStatusSource extends NodeState {
+  readonly results: Pick<NodeResults, 'certify' | 'values' | 'divergence' | 'counts'>
   storeBytes: () => number
   machineFiles: () => string[]
   limits: () => LimitUsage[]
@@ -119,6 +124,7 @@ export function nodeStatusOf(
       ...executor.queue.halt,
       lag: executor.queue.lag,
       pendingSteps: executor.runtime.pendingSteps ?? 0,
+      divergence: state.results.divergence.report ?? null,
     },
     machineFiles: state.machineFiles(),
     bls: state.bls,

@@ -17,8 +17,9 @@ import { type Brief, type NodeStatus, type NodeStatusSource, nodeStatusOf } from
  * - `left behind`: the peer lacks batches that all connected signers have pruned.
  * - `begins`: the peer is in state sync: it fetches a snapshot, or has signers confirm it.
  * - `halted`: the peer has stopped executing; `machine` in its status has the reason.
+ * - `diverged`: the peer serves no results, because its own differ from certified ones.
  */
-export type PeerHealth = 'level' | 'behind' | 'no signer' | 'left behind' | 'begins' | 'halted'
+export type PeerHealth = 'level' | 'behind' | 'no signer' | 'left behind' | 'begins' | 'halted' | 'diverged'
 
 /** A peer's status. */
 export interface PeerStatusResponse extends NodeStatus {
@@ -90,6 +91,7 @@ export function behindMsOf(state: PeerStatusSource): number | undefined {
 
 export function peerHealthOf(state: PeerStatusSource): PeerHealth {
   const { learner, caughtUpAt, beginning } = state
+  if (state.results.divergence.report) return 'diverged'
   if (learner.beyondReach !== undefined) return 'left behind'
   if (state.executor.queue.isHalted) return 'halted'
   if (learner.linked.size === 0) return 'no signer'

@@ -3,14 +3,17 @@
  * sends; a client must not rely on any of their fields before it has verified the proof.
  */
 import type { Id } from '../../base/bytes.js'
+import type { Proof } from '../../results/proof.js'
+import type { KeyValue } from '../results/values-by-height.js'
+
+export type { KeyValue }
 
 /** The most keys in one request to `GET /api/values`. */
 export const MAX_KEYS_PER_READ = 64
 
 /** A proof of the facts in a response, or the reason why the node has none. */
 export interface ProofFields {
-  /** The JSON form of a proof: `{epoch, signers, signature, tree}`. */
-  proof: unknown
+  proof: Proof | null
   /** Present exactly if `proof` is null. The text is for people, and nothing proves it. */
   unproved?: string
 }
@@ -46,15 +49,6 @@ export interface EndOfBatch extends ProofFields {
   /** The node's cursor after the batch, if the subscriber asked for cursors. */
   reached?: string
   history?: string
-}
-
-/** The stored value of a key after the batch at a height of its log. */
-export interface KeyValue {
-  key: string
-  epoch: number
-  height: number
-  /** The stored canonical JSON text, or null if the key has no value. */
-  text: string | null
 }
 
 /** The response to `GET /api/values`. With `prove`, the tree numbers `values` from 0. */

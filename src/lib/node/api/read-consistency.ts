@@ -19,6 +19,9 @@ import { parseWatermark } from '../execution/session-token-format.js'
  */
 export type AwaitCaughtUp = (keys: readonly string[] | null, limitMs: number) => Promise<boolean>
 
+/** What a read is about: the path of a query, or a list of keys. */
+export type ReadTarget = string | readonly string[]
+
 /** A read starts a new read barrier if the local state may be older than this, in milliseconds. */
 const MAX_KNOWN_AGE_MS = 1_000
 /**
@@ -28,7 +31,7 @@ const MAX_KNOWN_AGE_MS = 1_000
 const REFRESH_TIMEOUT_MS = 2_000
 const REFRESH_WAIT_MS = 50
 /** The time that a query gets even if its deadline has passed, in milliseconds. */
-const MIN_QUERY_MS = 1_000
+export const MIN_QUERY_MS = 1_000
 /** If a path depends on more keys than this, its read barrier covers all keys. */
 const MAX_KEYS = LIMITS.keysPerTransaction
 
@@ -58,12 +61,12 @@ export class ReadConsistency {
   }
 
   /**
-   * Resolves when this node has started everything that affects the path and was decided before
+   * Resolves when this node has started everything that affects the read and was decided before
    * the call. Throws `TIMED_OUT` if that takes longer than `limitMs`.
    */
-  async awaitLinearizable(path: string, limitMs: number): Promise<void> {
+  async awaitLinearizable(target: ReadTarget, limitMs: number): Promise<void> {
     const { name } = this.#executor.runtime
-    if (await this.#awaitKeys(await this.#keysOf(path), name, limitMs)) return
+    if (await this.#awaitKeys(await this.#keysOf(target), name, limitMs)) return
     this.#throwIfHalted()
     throw new MusigError(
       'TIMED_OUT',
@@ -72,14 +75,14 @@ export class ReadConsistency {
   }
 
   /**
-   * Resolves when this node has started everything that affects the path and that the client's
+   * Resolves when this node has started everything that affects the read and that the client's
    * session token covers. Throws `BUSY` if the node does not catch up in time, and `BAD_INPUT` if
    * the token is malformed.
    */
-  async awaitSessionToken(sessionToken: string, path: string, limitMs: number): Promise<void> {
+  async awaitSessionToken(sessionToken: string, target: ReadTarget, limitMs: number): Promise<void> {
     const watermark = parseWatermark(sessionToken)
     const { name } = this.#executor.runtime
-    const keys = this.#hasStarted(watermark) ? null : await this.#keysOf(path)
+    const keys = this.#hasStarted(watermark) ? null : await this.#keysOf(target)
     if (this.#hasStarted(watermark)) return
     let unsubscribe = () => {}
     const started = new Promise<boolean>((resolve) => {
@@ -178,8 +181,8 @@ export class ReadConsistency {
     return this.#executor.queue.startedWatermark?.includes(watermark) === true
   }
 
-  async #keysOf(path: string): Promise<readonly string[] | null> {
-    const keys = await this.#executor.runtime.keysOf(path)
+  async #keysOf(target: ReadTarget): Promise<readonly string[] | null> {
+    const keys = typeof target === 'string' ? await this.#executor.runtime.keysOf(target) : target
     return Array.isArray(keys) && keys.length <= MAX_KEYS && keys.every(isKey) ? keys : null
   }
 }

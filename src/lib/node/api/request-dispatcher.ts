@@ -15,7 +15,6 @@ import { capabilityHeaders } from '../supported-api-features.js'
 import { systemCode } from '../system/files-with-owner-only-permissions.js'
 import { type Authenticator, isCorsPreflight } from './authentication.js'
 import { ExecutionWaits, type WaitOptions } from './await-transaction-execution.js'
-import type { NodeStatusSource } from './node-status.js'
 import { type AwaitCaughtUp, ReadConsistency } from './read-consistency.js'
 import { API_LIMITS, errorResponse, HttpError, REACHED_HEADER, sendJson, sendParts } from './request-validation.js'
 import type { HandlerResponse, ServedNode } from './route-handlers.js'
@@ -28,7 +27,7 @@ import { urlOf } from './url-parameters.js'
 
 export interface ApiOptions extends ServedNode, WaitOptions {
   server: Server
-  state: NodeStatusSource
+  state: ServedNode['state']
   /** Whether the transport accepts links from other nodes on the same server. */
   sharedWithLinks: boolean
   /** Authenticates and authorizes requests. */
@@ -63,11 +62,17 @@ export class Api {
       },
       stallMs: API_LIMITS.exportStallMs,
     })
-    this.#waits = new ExecutionWaits(options)
+    const { results } = options.state
+    this.#waits = new ExecutionWaits({
+      ...options,
+      staleReason: () => options.staleReason?.() ?? results.divergence.refusal,
+    })
+    results.divergence.watch((refusal) => this.endWaits(refusal))
     this.#revocations = new Revocations((request) => options.authenticator.recheck?.(request))
     this.#subscribers = new SubscriptionServer({
       state: options.state,
       awaitCaughtUp: (keys, limitMs) => this.#reads.awaitCommitted(keys, limitMs),
+      certifier: results,
       revocations: this.#revocations,
       headers: capabilityHeaders(options.state.version),
       check: (request) => {
@@ -199,9 +204,10 @@ export class Api {
     throw new MusigError('NOT_FOUND', `there is nothing at ${excerpt(url.pathname)}`)
   }
 
-  /** Throws `UNREACHABLE` if the route needs current state and this node has stopped executing. */
-  #checkAvailable({ needsCurrentState }: Route): void {
-    const reason = needsCurrentState && this.options.staleReason?.()
+  /** Throws `UNREACHABLE` if the route needs a state that this node cannot supply. */
+  #checkAvailable({ needsCurrentState, servesResults }: Route): void {
+    const { staleReason, state } = this.options
+    const reason = (needsCurrentState && staleReason?.()) ?? (servesResults && state.results.divergence.refusal)
     if (reason !== undefined) throw new MusigError('UNREACHABLE', reason)
   }
 

@@ -7,8 +7,10 @@ import type { Id } from '../../base/bytes.js'
 import { invariant, MusigError } from '../../base/errors.js'
 import { excerpt, idPrefix } from '../../base/normalize-user-input.js'
 import { plain } from '../../base/sanitize-output.js'
+import { proveResults, wantsProof } from './add-proofs.js'
 import type { AwaitExecution } from './await-transaction-execution.js'
-import type { ReadConsistency } from './read-consistency.js'
+import type { NodeStatusSource } from './node-status.js'
+import type { ReadConsistency, ReadTarget } from './read-consistency.js'
 import { API_LIMITS } from './request-validation.js'
 import {
   candidateBatchIds,
@@ -24,7 +26,7 @@ import { unescaped, wholeNumber } from './url-parameters.js'
 
 /** What handlers need from the signer or peer that they serve. */
 export interface ServedNode {
-  state: NodeState
+  state: NodeStatusSource
   /** Returns the response to GET /api/status, without the digests. */
   status: () => object
   /**
@@ -83,7 +85,7 @@ interface TextResponse {
 export type HandlerResponse = JsonResponse | StreamedResponse | TextResponse | ExportResponse
 
 /** An authenticated request, with everything that its handler may use. */
-interface RequestContext {
+export interface RequestContext {
   node: ServedNode
   reads: ReadConsistency
   digests: StatusDigests
@@ -161,7 +163,12 @@ function latestIds(state: NodeState, url: URL): Id[] {
 }
 
 /** Returns one transaction. With `timeoutMs`, first waits for its execution. */
-export async function showTransaction({
+export async function showTransaction(context: RequestContext): Promise<TransactionResult> {
+  const result = await awaitTransaction(context)
+  return wantsProof(context.url) ? { ...result, ...(await proveResults(context.node.state.results, [result])) } : result
+}
+
+async function awaitTransaction({
   node: { state },
   url,
   parameter,
@@ -179,21 +186,32 @@ export async function showTransaction({
 }
 
 /** Reads from the state machine, after the wait that `fresh` or `after` asks for. */
-export async function queryState({ node, reads, url }: RequestContext): Promise<object> {
+export async function queryState(context: RequestContext): Promise<object> {
+  const { node, reads, url } = context
   const path = url.searchParams.get('path')
   if (!path) throw new MusigError('BAD_INPUT', 'a query needs a path, as in ?path=acct:alice')
-  const { executor } = node.state
-  const limitMs = wholeNumber(url, 'timeoutMs', API_LIMITS.readMs, API_LIMITS.waitMs)
-  const deadline = performance.now() + limitMs
-  const after = url.searchParams.get('after')
-  if (url.searchParams.has('fresh')) await reads.awaitLinearizable(path, limitMs)
-  else if (after) await reads.awaitSessionToken(after, path, limitMs)
-  else await reads.refreshAge()
-  const executed = executor.queue.startedBatches
-  const ageMs = url.searchParams.has('fresh') ? 0 : reads.ageMs
+  const { ageMs, deadline } = await awaitConsistency(context, path)
+  const executed = node.state.executor.queue.startedBatches
   const value = await reads.query(path, deadline)
   if (value === undefined) throw new MusigError('NOT_FOUND', `the state machine has nothing at “${excerpt(path)}”`)
   return { path, value, executed, ageMs }
+}
+
+/**
+ * Waits as the parameter `fresh` or `after` asks. Returns the age of the state, and the time of
+ * `performance.now()` at which the read times out.
+ */
+export async function awaitConsistency(
+  { reads, url }: RequestContext,
+  target: ReadTarget,
+): Promise<{ ageMs: number | null; deadline: number }> {
+  const limitMs = wholeNumber(url, 'timeoutMs', API_LIMITS.readMs, API_LIMITS.waitMs)
+  const deadline = performance.now() + limitMs
+  const after = url.searchParams.get('after')
+  if (url.searchParams.has('fresh')) await reads.awaitLinearizable(target, limitMs)
+  else if (after) await reads.awaitSessionToken(after, target, limitMs)
+  else await reads.refreshAge()
+  return { ageMs: url.searchParams.has('fresh') ? 0 : reads.ageMs, deadline }
 }
 
 /** Returns the node's status. `brief` omits all digests, and `incremental` the `orderDigest`. */

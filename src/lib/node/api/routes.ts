@@ -20,6 +20,7 @@ import {
 } from './route-handlers.js'
 import { listReconfigurations } from './serve-chain-of-reconfigurations.js'
 import { descriptionResponse, groupResponse, timelineResponse } from './serve-data-for-batch-diagrams.js'
+import { readValues } from './serve-values.js'
 
 /** A route of the API. */
 export interface Route {
@@ -35,6 +36,8 @@ export interface Route {
   handler: Handler | 'websocket'
   /** Whether the route is unavailable on a node that has stopped executing. */
   needsCurrentState?: true
+  /** Whether the route is unavailable on a node that has diverged. */
+  servesResults?: true
 }
 
 /** All routes, in the order of the API reference. */
@@ -44,12 +47,14 @@ export const ROUTES: readonly Route[] = [
     path: '/api/transactions',
     summary: 'Submit one or more transactions.',
     handler: ({ node, request, url, waiter }) => node.writes.post('transactions', request, url, waiter()),
+    servesResults: true,
   },
   {
     method: 'GET',
     path: '/api/transactions',
     summary: 'List the latest transactions, newest first.',
     handler: json(listTransactions),
+    servesResults: true,
     needsCurrentState: true,
   },
   {
@@ -57,12 +62,22 @@ export const ROUTES: readonly Route[] = [
     path: '/api/transactions/{id}',
     summary: 'Get a transaction, optionally waiting for its execution.',
     handler: json(showTransaction),
+    servesResults: true,
   },
   {
     method: 'GET',
     path: '/api/query',
     summary: 'Read a value from the state machine.',
     handler: json(queryState),
+    servesResults: true,
+    needsCurrentState: true,
+  },
+  {
+    method: 'GET',
+    path: '/api/values',
+    summary: 'Read the stored values of keys.',
+    handler: json(readValues),
+    servesResults: true,
     needsCurrentState: true,
   },
   {
@@ -70,6 +85,7 @@ export const ROUTES: readonly Route[] = [
     path: '/api/state',
     summary: 'Export the whole state of the state machine.',
     handler: ({ exports, request }) => exports.respondTo(request),
+    servesResults: true,
     needsCurrentState: true,
   },
   {
@@ -77,6 +93,7 @@ export const ROUTES: readonly Route[] = [
     path: '/api/subscribe',
     summary: 'Receive executed transactions over a WebSocket.',
     handler: 'websocket',
+    servesResults: true,
     needsCurrentState: true,
   },
   {

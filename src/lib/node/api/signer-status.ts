@@ -120,6 +120,7 @@ export function healthOf({
   beyondReach,
   stateSyncProgress,
   executor,
+  results,
 }: Pick<
   SignerStatusSource,
   | 'self'
@@ -134,6 +135,7 @@ export function healthOf({
   | 'beyondReach'
   | 'stateSyncProgress'
   | 'executor'
+  | 'results'
 >): Health {
   if (self < 0 && evictionOf(journal, publicKey) !== undefined) return 'evicted'
   if (stateSyncProgress()) return 'begins'
@@ -146,6 +148,7 @@ export function healthOf({
   let voters = 1
   for (const signer of connected) if (isVoting(signer)) voters++
   if (voters < manifest.quorum) return 'no quorum'
+  if (results.divergence.report) return 'diverged'
   return executor.queue.isHalted ? 'halted' : 'ready'
 }
 
@@ -154,7 +157,7 @@ export function healthOf({
  * vote, so signers that start together never wait for one another's announcement.
  */
 export function votes(health: Health, isVerifyingLog: boolean): boolean {
-  return health === 'ready' || health === 'halted' || (health === 'no quorum' && !isVerifyingLog)
+  return health === 'no quorum' ? !isVerifyingLog : health === 'ready' || health === 'halted' || health === 'diverged'
 }
 
 /** Returns the epoch in which a signer was evicted, or undefined if it was not. */
@@ -173,6 +176,7 @@ export function evictionOf({ epochs }: Journal, publicKey: Uint8Array): number |
  *
  * - `ready`: the signer can commit.
  * - `halted`: the signer votes, but has stopped executing and accepts only reconfigurations.
+ * - `diverged`: the signer votes, but serves no results, because its own differ from certified ones.
  * - `no quorum`: the signer reaches too few voting signers.
  * - `compares`: the signer has restarted, and signs nothing until it has verified its log.
  * - `follows`: the signer has lost records. It follows the other signers and signs nothing.
@@ -186,6 +190,7 @@ export function evictionOf({ epochs }: Journal, publicKey: Uint8Array): number |
 export type Health =
   | 'ready'
   | 'halted'
+  | 'diverged'
   | 'no quorum'
   | 'compares'
   | 'follows'
@@ -199,6 +204,7 @@ export type Health =
 export const HEALTH_LOG_MESSAGES: Record<Health, string> = {
   ready: 'ready: a quorum is reachable',
   halted: 'halted: this signer keeps voting, but accepts only reconfigurations until execution resumes',
+  diverged: 'diverged: this signer keeps voting, but accepts no transactions and serves no results',
   'no quorum': 'no quorum',
   compares: 'verifying its log against the other signers before it signs again',
   follows: 'non-voting: this signer follows the others and signs nothing',

@@ -8,6 +8,8 @@ import type { WebSocket } from 'ws'
 import type { Id } from '../../base/bytes.js'
 import { formatWatermark } from '../execution/session-token-format.js'
 import { historyBits, historyText } from '../execution/subscription-cursor.js'
+import type { BatchProofs } from './prove-batches-for-subscribers.js'
+import type { EndOfBatch } from './proved-responses.js'
 import { API_LIMITS } from './request-validation.js'
 import { type NodeState, type SharedBatchFields, transactionResponse } from './response-builders.js'
 import type { ResumePoint } from './subscription-resume-point.js'
@@ -18,6 +20,8 @@ export const CLOSE_CODES = { goingAway: 1001, revoked: 1008, pruned: 4410 } as c
 const MAX_CLOSE_REASON_BYTES = 123
 /** How many batches are sent before yielding to the event loop. */
 const BATCHES_PER_TURN = 20
+/** For how many batches proofs are requested in advance, so that they share certificates. */
+const PROOFS_AHEAD = 32
 /** A subscriber is dropped when it has not responded to this many pings in a row. */
 const MAX_UNANSWERED_PINGS = 2
 
@@ -48,6 +52,8 @@ export class ResultLines {
 export class SubscriberConnection {
   readonly #backlog: Iterator<number, undefined>
   #next: number
+  /** The next batches to send, each with its last message if the subscriber asked for proofs. */
+  readonly #ahead: { position: number; end: Promise<EndOfBatch | undefined> | undefined }[] = []
   #received: ResumePoint['received']
   #isSending = false
   #unansweredPings = 0
@@ -55,7 +61,12 @@ export class SubscriberConnection {
   /** `failed` is called with errors that are not the subscriber's fault. */
   constructor(
     private readonly socket: WebSocket,
-    private readonly node: { state: NodeState; lines: ResultLines; failed: (error: unknown) => void },
+    private readonly node: {
+      state: NodeState
+      lines: ResultLines
+      proofs: BatchProofs | undefined
+      failed: (error: unknown) => void
+    },
     { backlog, next, received }: ResumePoint,
   ) {
     this.#backlog = backlog.values()
@@ -105,12 +116,23 @@ export class SubscriberConnection {
     return this.socket.readyState === this.socket.OPEN
   }
 
+  /** Takes the next batches that the subscriber lacks, and requests their proofs. */
+  #lookAhead(): void {
+    const { state, proofs, failed } = this.node
+    while (this.#ahead.length < (proofs ? PROOFS_AHEAD : 1)) {
+      const position =
+        this.#backlog.next().value ?? (this.#next < state.executor.executedBatches ? this.#next++ : undefined)
+      if (position === undefined) return
+      this.#ahead.push({ position, end: proofs?.at(position)?.catch((error: unknown) => void failed(error)) })
+    }
+  }
+
   async #sendBatches(): Promise<void> {
-    const { executor } = this.node.state
     for (let count = 1; this.#isOpen; count++) {
-      const position = this.#backlog.next().value ?? (this.#next < executor.executedBatches ? this.#next++ : undefined)
-      if (position === undefined) break
-      for (const line of this.#linesAt(position)) {
+      this.#lookAhead()
+      const next = this.#ahead.shift()
+      if (!next) break
+      for (const line of this.#linesAt(next.position, next.end && (await next.end))) {
         if (this.socket.bufferedAmount + line.length <= API_LIMITS.subscriberBytes) this.socket.send(line)
         else await this.#sendAndDrain(line)
         if (!this.#isOpen) return
@@ -129,14 +151,14 @@ export class SubscriberConnection {
   }
 
   /** Yields the messages of the batch at a position, and advances the cursor past that batch. */
-  *#linesAt(position: number): Iterable<string> {
+  *#linesAt(position: number, end: EndOfBatch | undefined): Iterable<string> {
     const { journal, executor } = this.node.state
     const [batchId] = journal.logs.from(position, position + 1)
     const batch = batchId === undefined ? undefined : journal.get(batchId)?.batch
-    if (batchId === undefined || !batch) {
+    if (batchId === undefined || !batch || (this.node.proofs && !end)) {
       // The executor does not announce a batch of duplicates, so it may be pruned before its turn.
       const applied = executor.appliedAt(position)
-      if (!applied || applied.txIds.length + applied.placeless.length > 0)
+      if (!applied || this.node.proofs || applied.txIds.length + applied.placeless.length > 0)
         this.close(CLOSE_CODES.pruned, 'this node pruned a batch before the subscriber had read it')
       else if (this.#received) this.#received.history ^= historyBits(applied.batchId)
       return
@@ -150,7 +172,8 @@ export class SubscriberConnection {
     const cursor = this.#cursorFields()
     const txIds = batch.txIds.filter((txId) => executor.outcome(txId)?.batchId === batchId)
     for (const [i, txId] of txIds.entries())
-      yield this.node.lines.of(batchId, txId, i === txIds.length - 1 ? cursor : undefined)
+      yield this.node.lines.of(batchId, txId, i === txIds.length - 1 && !end ? cursor : undefined)
+    if (end) yield `${JSON.stringify({ ...end, ...cursor })}\n`
   }
 
   #cursorFields(): { reached: string; history: string } | undefined {

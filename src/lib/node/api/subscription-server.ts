@@ -8,12 +8,15 @@ import type { Duplex } from 'node:stream'
 import { WebSocketServer } from 'ws'
 import { MusigError } from '../../base/errors.js'
 import { readCursor } from '../execution/subscription-cursor.js'
+import { type Certifier, wantsProof } from './add-proofs.js'
+import { BatchProofs } from './prove-batches-for-subscribers.js'
 import type { AwaitCaughtUp } from './read-consistency.js'
 import { API_LIMITS, errorResponse, HttpError } from './request-validation.js'
 import type { NodeState } from './response-builders.js'
 import { CLOSE_CODES, ResultLines, SubscriberConnection } from './subscriber-connection.js'
 import { CursorGone, findResumePoint, type ResumePoint } from './subscription-resume-point.js'
 import type { Revocations } from './token-revocation.js'
+import { urlOf } from './url-parameters.js'
 
 /** How long a rejected caller has to read the response, in milliseconds. */
 const LINGER_MS = 500
@@ -22,6 +25,7 @@ const LINGER_MS = 500
 export interface SubscriptionServerOptions {
   state: NodeState
   awaitCaughtUp: AwaitCaughtUp
+  certifier: Certifier
   revocations: Revocations
   /** Headers for every response to a handshake. */
   headers: Readonly<Record<string, string>>
@@ -46,16 +50,21 @@ export class SubscriptionServer {
   /** The number of handshakes whose cursor is being checked. They count as subscribers. */
   #pending = 0
   readonly #lines: ResultLines
+  readonly #proofs: BatchProofs
   readonly #pings: NodeJS.Timeout
-  readonly #unsubscribe: () => void
+  readonly #unsubscribes: (() => void)[]
 
   constructor(private readonly options: SubscriptionServerOptions) {
     const { state, headers, pingMs = API_LIMITS.subscriberPingMs } = options
     this.#lines = new ResultLines(state)
+    this.#proofs = new BatchProofs(state, options.certifier)
     this.#webSockets.on('headers', (lines) => lines.push(...headerLines(headers)))
-    this.#unsubscribe = state.executor.subscribe(() => {
+    const wake = () => {
       for (const subscriber of this.#subscribers) subscriber.wake()
-    })
+    }
+    // The executor announces only batches with outcomes, but proofs cover the others too.
+    const { executor } = state
+    this.#unsubscribes = [executor.subscribe(wake), executor.queue.onCommit((_, { length }) => length === 0 && wake())]
     this.#pings = setInterval(() => {
       for (const subscriber of this.#subscribers) subscriber.ping()
     }, pingMs).unref()
@@ -68,7 +77,7 @@ export class SubscriptionServer {
 
   /** Ends all subscriptions and accepts no more. */
   close(): void {
-    this.#unsubscribe()
+    for (const unsubscribe of this.#unsubscribes) unsubscribe()
     clearInterval(this.#pings)
     this.end('the node is stopping')
     this.#webSockets.close()
@@ -107,7 +116,8 @@ export class SubscriptionServer {
   #accept(request: IncomingMessage, socket: Duplex, head: Buffer, point: ResumePoint): void {
     const { state, revocations, failed } = this.options
     this.#webSockets.handleUpgrade(request, socket, head, (webSocket) => {
-      const subscriber = new SubscriberConnection(webSocket, { state, lines: this.#lines, failed }, point)
+      const proofs = wantsProof(urlOf(request)) ? this.#proofs : undefined
+      const subscriber = new SubscriberConnection(webSocket, { state, lines: this.#lines, proofs, failed }, point)
       this.#subscribers.add(subscriber)
       const unwatch = revocations.watch(request, ({ message }) => subscriber.close(CLOSE_CODES.revoked, message))
       webSocket.once('close', () => {

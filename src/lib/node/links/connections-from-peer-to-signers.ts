@@ -97,6 +97,11 @@ export class PeerTransport implements Transport {
     return this.#links.nodeNumbers()
   }
 
+  /** Returns the capabilities of a signer, or undefined if there is no link to it. */
+  capabilitiesOf(signer: number): readonly string[] | undefined {
+    return this.#links.get(signer)?.capabilities
+  }
+
   /** The number of bytes in all send queues. */
   get queuedBytes(): number {
     return this.#links.queuedBytes

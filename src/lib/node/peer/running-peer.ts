@@ -45,6 +45,7 @@ import { awaitVersionFile, openApplication, requireVersionFile } from '../proces
 import { finishExecution, finishReplay, reportCommits } from '../process/supervise-execution.js'
 import { Suspicions } from '../process/suspected-signers.js'
 import { Driver } from '../real-time-protocol-driver.js'
+import type { NodeResults } from '../results/node-results.js'
 import { Sinks } from '../sinks/sink-manager.js'
 import { newIdTable } from '../store/id-tables-shared-within-process.js'
 import { openStore, type SignerStore } from '../store/leveldb-record-store.js'
@@ -55,6 +56,7 @@ import { ADVICE } from '../store/store-errors.js'
 import { diskUsageOf } from '../store/store-folder.js'
 import { newKeyTable } from '../store/temporary-files-for-cold-keys.js'
 import { type FollowedSigners, followedIn, type LoadedPeer } from './peer-config.js'
+import { peerResults } from './peer-results.js'
 import { restorePeer } from './restore-peer-from-store.js'
 import { type Discovered, epochAhead, SignerDiscovery } from './signer-discovery.js'
 import { StateSyncRunner } from './state-sync-runner.js'
@@ -88,6 +90,7 @@ const HEALTH_MESSAGES: Record<PeerHealth, string> = {
   'left behind':
     'left behind: this peer cannot execute further batches, because every reachable signer has pruned batches that it lacks. Let it follow an archive node (--archive), or remove its folder and start it with --from-snapshot. Under retention, a peer starts from a snapshot by itself, unless it runs with --archive',
   halted: 'halted: this peer keeps following the signers, but has stopped executing',
+  diverged: 'diverged: this peer keeps following the signers, but serves no results',
   begins: 'starting from a snapshot; reads are unavailable until the snapshot is confirmed',
 }
 
@@ -108,6 +111,7 @@ export class RunningPeer {
   readonly #transport: PeerTransport
   readonly #driver: Driver
   readonly #discovery: SignerDiscovery
+  readonly #results: NodeResults
   readonly #api: Api
   readonly #nodeState: PeerStatusSource
   readonly #suspicions = new Suspicions()
@@ -256,6 +260,9 @@ export class RunningPeer {
         },
         done: restart,
       })
+    const linked = { manifest: links.manifest, transport: this.#transport, driver: () => this.#driver }
+    this.#results = peerResults(options, { executor, learner: this.#activeNode, ...linked })
+    this.#results.divergence.watch((refusal) => this.#sinks.suspend(refusal))
     this.#driver = new Driver({
       steppable: this.#activeNode,
       clusterId: manifest.clusterId,
@@ -268,6 +275,7 @@ export class RunningPeer {
       failed,
       observers: [
         { recordStep: (event, effects) => this.#onStep(event, effects) },
+        this.#results,
         this.#metrics,
         droppedMessageLog(log),
       ],
@@ -333,6 +341,7 @@ export class RunningPeer {
     this.#cancelFileWait?.()
     this.#limits.stop()
     this.#discovery.stop()
+    await this.#results.stop()
     await this.#driver.stop()
     await this.#transport.stop()
     await finishExecution(this.#executor)
@@ -352,6 +361,7 @@ export class RunningPeer {
   private async cleanUpFailedStart(): Promise<void> {
     this.#api.close()
     this.#executor.queue.stop()
+    await this.#results.stop()
     this.#stateSync?.close()
     await this.#transport.stop()
     this.#server.close()
@@ -378,6 +388,7 @@ export class RunningPeer {
       },
       learner,
       executor: this.#executor,
+      results: this.#results,
       // A peer sees decisions but not the rounds that led to them, so these sources are empty.
       rounds: { get: () => undefined },
       timeline: { of: () => undefined, all: () => [] },

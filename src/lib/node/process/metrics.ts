@@ -12,6 +12,7 @@ import type { Executor } from '../execution/executor.js'
 import type { Outcome } from '../execution/transaction-outcomes.js'
 import type { TransportMetrics } from '../links/websocket-link.js'
 import type { DriverObserver } from '../real-time-protocol-driver.js'
+import type { NodeResults } from '../results/node-results.js'
 import type { SinkStatus } from '../sinks/deliver-transactions-to-sink.js'
 import { type LimitUsage, ruleOf } from './capacity-limit-warnings.js'
 import { DurationHistogram } from './duration-histogram.js'
@@ -21,6 +22,7 @@ export interface MetricsSources {
   state: {
     readonly journal: Journal
     readonly executor: Executor
+    readonly results: Pick<NodeResults, 'divergence' | 'counts'>
     readonly sinks: () => SinkStatus[]
     readonly limits: () => LimitUsage[]
   }
@@ -151,6 +153,12 @@ export class Metrics implements DriverObserver {
     this.gauge('musig_machine_halted', 'Whether execution has stopped until an operator acts (1) or not (0)', () =>
       Number(queue.isHalted),
     )
+    const { divergence, counts } = nodeState.results
+    this.gauge('musig_diverged', 'Whether this node’s results differ from certified ones (1) or not (0)', () =>
+      Number(divergence.report !== undefined),
+    )
+    this.counter('musig_proofs_total', 'Proofs that this node obtained for clients', () => counts.proved)
+    this.counter('musig_proofs_unavailable_total', 'Proofs that this node could not obtain', () => counts.unproved)
     this.gauge(
       'musig_gathered_effects',
       'Outputs of the protocol core, such as messages, that wait for a durable write',

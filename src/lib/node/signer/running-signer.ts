@@ -42,6 +42,7 @@ import { droppedMessageLog } from '../process/dropped-message-log.js'
 import { Metrics } from '../process/metrics.js'
 import { openApplication } from '../process/open-application.js'
 import { finishExecution, finishReplay, reportCommits } from '../process/supervise-execution.js'
+import type { NodeResults } from '../results/node-results.js'
 import { Sinks } from '../sinks/sink-manager.js'
 import { AppendOnlyFile } from '../store/append-only-file.js'
 import { openStore, type SignerStore } from '../store/leveldb-record-store.js'
@@ -59,6 +60,7 @@ import type { IoFactories, RunningSignerOptions } from './running-signer-options
 import { openApi } from './signer-api.js'
 import { PID_FILE } from './signer-config.js'
 import { registerSignerMetrics } from './signer-metrics.js'
+import { signerResults } from './signer-results.js'
 import { type ConfirmedSnapshot, SignerStateSync } from './signer-state-sync.js'
 import { SnapshotServer } from './snapshot-server.js'
 import { StateLossHandler } from './state-loss-handler.js'
@@ -94,6 +96,7 @@ export class RunningSigner {
   readonly #metrics: Metrics
   readonly #limits: LimitMonitor
   readonly #clock: ClockExchange
+  readonly #results: NodeResults
   readonly #api: Api
   readonly #writes: SignerWriteHandler
   readonly #nodeState: SignerStatusSource
@@ -204,11 +207,14 @@ export class RunningSigner {
       send: (to, message) => this.#epoch.driver.sendNow(to, message),
       log,
     })
-    const current = new CurrentEpoch({
+    const signing = options.signingThread?.signingWith(key.secretKey, cryptoCounts)
+    const isVoting = () => votes(healthOf(this.#nodeState), current.isVerifyingLog)
+    this.#results = signerResults(options, { epoch: () => current, executor, bls: crypto.bls, signing, isVoting })
+    const current: CurrentEpoch = new CurrentEpoch({
       running: { ...options, crypto },
       makers,
       store,
-      signing: options.signingThread?.signingWith(key.secretKey, cryptoCounts),
+      signing,
       check: (transaction, batch) => this.#checkingMachine?.check(transaction, batch),
       objection: (transaction) => this.#checkingMachine?.objection?.(transaction),
       hasLostRecords: store.lost !== undefined && !config.acceptLostHistory,
@@ -223,11 +229,12 @@ export class RunningSigner {
       },
       onSnapshotRequest: (peer, request) => this.#snapshotServer.onRequest(peer, request),
       executed: (batch) => executor.queue.add(batch),
-      hasWaitingClients: () => this.#executor.waiting.hasWaiters,
+      hasWaitingClients: () => executor.waiting.hasWaiters || this.#results.isAwaited,
       clock: this.#clock,
       observers: [
         this.#clock,
         { recordStep: (event, effects) => this.#onStep(event, effects) },
+        this.#results,
         this.#timeline,
         this.#metrics,
         droppedMessageLog(log),
@@ -311,6 +318,7 @@ export class RunningSigner {
       isVoting: (signer) => current.transport.isVoting(signer),
       publicKey: key.publicKey,
       executor,
+      results: this.#results,
       timeline: this.#timeline,
       sinks: () => this.#sinks.status,
       peers: () => this.#epoch.transport.peers,
@@ -337,6 +345,7 @@ export class RunningSigner {
     const { api, writes } = openApi(options, parts)
     this.#api = api
     this.#writes = writes
+    this.#results.divergence.watch((refusal) => this.#sinks.suspend(refusal))
   }
 
   get index(): number {
@@ -358,6 +367,7 @@ export class RunningSigner {
     this.#clock.stop()
     this.#discovery?.stop()
     this.#snapshotServer.stop()
+    await this.#results.stop()
     await this.#stateSync.stop()
     await this.#epoch.stop()
     await finishExecution(this.#executor)
@@ -380,6 +390,7 @@ export class RunningSigner {
   private async cleanUpFailedStart(): Promise<void> {
     this.#api.close()
     this.#executor.queue.stop()
+    await this.#results.stop()
     await this.#stateSync.stop()
     await this.#epoch.transport.stop()
     this.#server.close()

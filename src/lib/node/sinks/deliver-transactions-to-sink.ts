@@ -107,6 +107,12 @@ export class SinkFeeder {
     clearTimeout(timer)
   }
 
+  /** Stops delivering until the node is restarted, and shows the reason in the status. */
+  suspend(reason: string): void {
+    this.#enter('stopped', reason)
+    this.#stopping.abort()
+  }
+
   get status(): SinkStatus {
     const { label, log } = this.#options
     const position = this.#progress ? countOf(this.#progress) : null
@@ -211,7 +217,7 @@ export class SinkFeeder {
   }
 
   #enter(state: SinkState, error: string | null): void {
-    if (state === this.#state && error === this.#lastError) return
+    if (this.#stopping.signal.aborted || (state === this.#state && error === this.#lastError)) return
     if (state !== this.#state) this.#since = new Date()
     this.#state = state
     this.#lastError = error

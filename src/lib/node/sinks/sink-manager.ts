@@ -59,6 +59,11 @@ export class Sinks {
     await Promise.all(this.#feeds.map((feed) => feed.stop(STOP_MS)))
   }
 
+  /** Stops delivering until the node is restarted. It may be called before `start`. */
+  suspend(reason: string): void {
+    for (const feed of this.#feeds) feed.suspend(reason)
+  }
+
   get status(): SinkStatus[] {
     return this.#feeds.map(({ status }) => status)
   }

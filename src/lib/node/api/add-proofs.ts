@@ -1,0 +1,48 @@
+/** Adds proofs to the responses about executed transactions (api.md, *Proofs*). */
+import type { Id } from '../../base/bytes.js'
+import type { BatchFact } from '../../results/facts.js'
+import type { FactAddress } from '../../results/result-certificate.js'
+import type { NodeResults } from '../results/node-results.js'
+import type { ProvedBatch, ReceiptProofFields } from './proved-responses.js'
+import type { TransactionResult } from './response-builders.js'
+
+/** The part of a node that obtains result certificates. */
+export type Certifier = Pick<NodeResults, 'certify'>
+
+/** Whether a request asks for proofs. */
+export function wantsProof({ searchParams }: URL): boolean {
+  return searchParams.has('prove')
+}
+
+/** Whether a result or error is that of an executed transaction. */
+export function isExecuted(document: object): document is TransactionResult {
+  return 'status' in document && document.status === 'executed'
+}
+
+/** Returns the fields that prove the executed ones among these results, if there are any. */
+export async function proveResults(
+  certifier: Certifier,
+  documents: readonly object[],
+): Promise<ReceiptProofFields | undefined> {
+  const receipts: FactAddress[] = []
+  const batchIds = new Set<Id>()
+  for (const { batchId, index } of documents.filter(isExecuted)) {
+    if (batchId === null || index === null) return unproved('this node no longer has the batch of a transaction')
+    receipts.push({ type: 'receipt', batchId, index })
+    batchIds.add(batchId)
+  }
+  if (receipts.length === 0) return undefined
+  const subjects = [...batchIds].map((batchId) => ({ type: 'receipts' as const, batchId }))
+  const certificate = await certifier.certify(subjects)
+  if (typeof certificate === 'string') return unproved(certificate)
+  const batches = subjects.map((subject) => certificate.factsOf(subject)?.[0] as BatchFact)
+  return { batches: batches.map(provedBatch), proof: certificate.prove([...batches, ...receipts]) }
+}
+
+function unproved(reason: string): ReceiptProofFields {
+  return { batches: [], proof: null, unproved: reason }
+}
+
+function provedBatch({ batchId, epoch, rootSigner, sequence, receipts }: BatchFact): ProvedBatch {
+  return { batchId, epoch, initiator: rootSigner, sequence, receipts }
+}

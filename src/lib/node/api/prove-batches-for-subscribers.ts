@@ -1,0 +1,43 @@
+/** Builds the message that ends each batch of a subscription with proofs (api.md, *Proofs*). */
+import type { Id } from '../../base/bytes.js'
+import { getOrAdd } from '../../base/collections.js'
+import type { KnownBatch } from '../../core/journal/batch-state.js'
+import type { FactAddress } from '../../results/result-certificate.js'
+import type { Certifier } from './add-proofs.js'
+import type { EndOfBatch } from './proved-responses.js'
+import type { NodeState } from './response-builders.js'
+
+export class BatchProofs {
+  /** The messages whose certificates are being requested. Subscribers who keep up share them. */
+  readonly #pending = new Map<Id, Promise<EndOfBatch>>()
+
+  constructor(
+    private readonly state: NodeState,
+    private readonly certifier: Certifier,
+  ) {}
+
+  /** Returns the message for the committed batch at a position, or undefined if it is pruned. */
+  at(position: number): Promise<EndOfBatch> | undefined {
+    const { journal } = this.state
+    const [batchId = ''] = journal.logs.from(position, position + 1)
+    const known = journal.get(batchId)
+    return (
+      known && getOrAdd(this.#pending, batchId, () => this.#build(known).finally(() => this.#pending.delete(batchId)))
+    )
+  }
+
+  async #build({ batch, committed }: KnownBatch): Promise<EndOfBatch> {
+    const { id: batchId, epoch, initiator, sequence, txIds, transactions } = batch
+    const sent: number[] = []
+    const repeated: EndOfBatch['repeated'] = []
+    for (const [index, txId] of txIds.entries())
+      if (this.state.executor.outcome(txId)?.batchId === batchId) sent.push(index)
+      else if (transactions[index]?.deps.length === 0 && !committed?.value.untimely) repeated.push({ index, txId })
+    const indexes = [...sent, ...repeated.map(({ index }) => index)]
+    const fields = { batch: { batchId, epoch, initiator, sequence, receipts: indexes.length }, repeated }
+    const certificate = await this.certifier.certify([{ type: 'receipts', batchId }])
+    if (typeof certificate === 'string') return { ...fields, proof: null, unproved: certificate }
+    const receipts = indexes.map((index): FactAddress => ({ type: 'receipt', batchId, index }))
+    return { ...fields, proof: certificate.prove([{ type: 'batch', batchId }, ...receipts]) }
+  }
+}

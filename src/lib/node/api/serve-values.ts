@@ -1,0 +1,72 @@
+/** Serves the stored values of keys, with a proof on request (api.md, *Proofs of values*). */
+import { performance } from 'node:perf_hooks'
+import { MusigError } from '../../base/errors.js'
+import { excerpt } from '../../base/normalize-user-input.js'
+import { LIMITS } from '../../core/model/protocol-limits.js'
+import { isStorableKey } from '../../state-machines/stored-values.js'
+import { describeHalt } from '../execution/halt.js'
+import type { KeyValue } from '../results/values-by-height.js'
+import { wantsProof } from './add-proofs.js'
+import { MAX_KEYS_PER_READ, type ValuesResponse } from './proved-responses.js'
+import { MIN_QUERY_MS } from './read-consistency.js'
+import { awaitConsistency, type RequestContext, type ServedNode } from './route-handlers.js'
+
+/** Returns the values of the keys in the parameters `key`. */
+export async function readValues(context: RequestContext): Promise<ValuesResponse> {
+  const { node, url } = context
+  const keys = keysIn(url)
+  const { ageMs, deadline } = await awaitConsistency(context, keys)
+  const read = await readStartedState(node, keys, deadline)
+  if (!wantsProof(url)) return { ...read, ageMs }
+  const subjects = read.values.map(({ epoch, key, height }) => ({ type: 'value' as const, epoch, key, height }))
+  const certificate = await node.state.results.certify(subjects)
+  if (typeof certificate === 'string') return { ...read, ageMs, proof: null, unproved: certificate }
+  return { ...read, ageMs, proof: certificate.prove(subjects) }
+}
+
+/** Throws `BAD_INPUT` unless the URL names distinct valid keys, and not too many. */
+function keysIn(url: URL): string[] {
+  const keys = url.searchParams.getAll('key')
+  if (keys.length === 0 || keys.length > MAX_KEYS_PER_READ)
+    throw new MusigError(
+      'BAD_INPUT',
+      `the request has ${keys.length} keys; give 1 to ${MAX_KEYS_PER_READ}, as in ?key=acct:alice&key=acct:bob`,
+    )
+  for (const [i, key] of keys.entries()) {
+    const quoted = `“${excerpt(key)}”`
+    if (!isStorableKey(key))
+      throw new MusigError('BAD_INPUT', `${quoted} is not a key of 1 to ${LIMITS.keyBytes} bytes in NFC`)
+    if (keys.indexOf(key) < i) throw new MusigError('BAD_INPUT', `the request has the key ${quoted} twice`)
+  }
+  return keys
+}
+
+/** Reads a state that includes all started batches, once their tasks on these keys have run. */
+async function readStartedState(
+  { state: { executor, results } }: ServedNode,
+  keys: readonly string[],
+  deadline: number,
+): Promise<{ values: KeyValue[]; executed: number }> {
+  const { queue } = executor
+  const { startedBatches } = queue
+  const executed = () => Math.max(startedBatches, executor.executedBatches)
+  const read = () => results.values.read(keys, executed())
+  const isKeyed = () => executor.machine.values !== undefined || Boolean(executor.runtime.pendingSteps)
+  let found: { values: KeyValue[]; executed: number } | undefined
+  await queue.until(
+    () => {
+      const values = found ? undefined : read()
+      if (values) found = { values, executed: executed() }
+      return found !== undefined || queue.isHalted || !isKeyed()
+    },
+    Math.max(MIN_QUERY_MS, deadline - performance.now()),
+  )
+  if (found) return found
+  if (!isKeyed())
+    throw new MusigError('UNSUPPORTED', 'only a keyed state machine has values by key; use /api/query instead')
+  if (queue.isHalted)
+    throw new MusigError('MACHINE_FAILED', `cannot read these keys, because ${describeHalt(queue.halt)}`, {
+      isMaybe: false,
+    })
+  throw new MusigError('TIMED_OUT', 'the state machine is still executing transactions on these keys; try again later')
+}

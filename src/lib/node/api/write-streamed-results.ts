@@ -1,0 +1,44 @@
+/** Writes the parts of a streamed response to a submission, with proofs if they were requested. */
+import type { Id } from '../../base/bytes.js'
+import { getOrAdd } from '../../base/collections.js'
+import { type Certifier, isExecuted, proveResults } from './add-proofs.js'
+import { packResults, type StreamedResults } from './encode-transaction-results-compactly.js'
+
+/** A result or an error, and the index of its transaction in the request. */
+type PlacedDocument = readonly [place: number, document: object]
+
+export class PartWriter {
+  /** The writes that `finish` waits for. */
+  readonly #writes: Promise<void>[] = []
+
+  /** Without a certifier, parts have no proofs and are written at once. */
+  constructor(
+    private readonly send: (part: StreamedResults) => void,
+    private readonly certifier: Certifier | undefined,
+  ) {}
+
+  /** Writes one part as soon as its proof exists. */
+  async write(placed: readonly PlacedDocument[]): Promise<void> {
+    const documents = placed.map(([, document]) => document)
+    const proof = this.certifier && (await proveResults(this.certifier, documents))
+    this.send({ places: placed.map(([place]) => place), ...packResults(documents), ...proof })
+  }
+
+  /** Starts writing. With proofs, each batch gets a part, so that none waits for another. */
+  writeByBatch(placed: readonly PlacedDocument[]): void {
+    const groups = new Map<Id | null | undefined, PlacedDocument[]>()
+    for (const one of this.certifier ? placed : [])
+      getOrAdd(groups, isExecuted(one[1]) ? one[1].batchId : undefined, () => []).push(one)
+    for (const group of groups.size > 0 ? groups.values() : [placed]) {
+      const writing = this.write(group)
+      // An error is reported by `finish`, which may be called much later.
+      writing.catch(() => {})
+      this.#writes.push(writing)
+    }
+  }
+
+  /** Resolves when all parts are written. */
+  async finish(): Promise<void> {
+    await Promise.all(this.#writes)
+  }
+}
