@@ -132,6 +132,7 @@ export async function honestNode(
       sinks: () => [],
     },
     awaitCaughtUp: async () => true,
+    certifier: { certify: async () => 'this node has no signers' },
     revocations,
     headers: capabilityHeaders('0'),
     check: () => {},

@@ -52,6 +52,7 @@ function setUp() {
     journal,
     rounds: { get: () => undefined },
     executor,
+    results: { divergence: {} } as SignerStatusSource['results'],
     timeline,
     sinks: () => [],
     connected: new Set([1, 2]),
