@@ -43,7 +43,7 @@ function firing(time: string, ...names: string[]): object {
   return { expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: time, exp_samples: samples }
 }
 
-if (spawnSync('promtool', ['--version']).error) skipped(5, 'there is no promtool on this machine (Debian: prometheus)')
+if (spawnSync('promtool', ['--version']).error) skipped(6, 'there is no promtool on this machine (Debian: prometheus)')
 else {
   test('the rules are valid', () => promtool('check', 'rules', RULES))
 
@@ -76,6 +76,14 @@ else {
       series({ limit: 'disk-space' }, { musig_limit_used: `0+${bytesPerMinute}x200`, musig_limit_max: `${GIB}x200` })
     testRules({ input_series: growing(500_000), promql_expr_test: [firing('90m'), firing('3h', 'MusigDiskFillsSoon')] })
     testRules({ input_series: growing(100_000), promql_expr_test: [firing('3h')] })
+  })
+
+  test('a clock that stays wrong is reported, and so are batches that stay untimely', () => {
+    const values = { musig_clock_skew_seconds: '0.9x9 -2x9 0x20', musig_untimely_batches_total: '0 1x18 2+1x20' }
+    testRules({
+      input_series: series({}, values),
+      promql_expr_test: [firing('9m'), firing('17m', 'MusigClockSkew'), firing('38m', 'MusigUntimelyBatches')],
+    })
   })
 
   test('a signer that is not ready is reported, unless it only restarts', () => {

@@ -113,6 +113,7 @@ const COUNTERS: Workload = { before: ['a', 'b', 'a'].map(count), after: count('a
 const KINDS: [machine: string, workload: Workload, code?: string][] = [
   ['ledger/4', LEDGER],
   ['ledger/1', LEDGER],
+  ['documents/6', { ...DOCUMENTS, before: [...DOCUMENTS.before, ['put', 'lease', '1', '--seconds', '3600']] }],
   ['documents/5', DOCUMENTS],
   ['documents/2', DOCUMENTS],
   ['append', { ...COUNTERS, paths: ['log:a', 'logs'] }],

@@ -49,6 +49,15 @@ test('a manifest for distant signers has longer timeouts, and an address for eac
   for (const { name } of manifest.signers) assert.match(shown.stdout, new RegExp(` ${name} `))
 })
 
+test('a manifest has a time bound of ten seconds by default, which deploy checks', async () => {
+  const out = (name: string) => ['--out', join(bench.home, name)]
+  assert.match((await create(...far, ...out('bounded'))).stdout, /^Time bound 10s: /m)
+  assert.match((await create(...far, '--time-bound', 'off', ...out('unbounded'))).stdout, /^Time bound off: /m)
+  const files = ['manifest', 'addresses'].flatMap((name) => [`--${name}`, join(bench.home, 'bounded', `${name}.json`)])
+  const deploy = ['deploy', 'systemd', '--keys', keys, ...files, ...out('no'), '--time-bound', '2s']
+  await bench.refused(deploy, 2, 'BAD_INPUT', /has the time bound 10s, not 2s/)
+})
+
 test('a manifest has a retention period of one day by default, which deploy checks', async () => {
   const deploy = (name: string, out: string, ...more: string[]) => [
     ...['deploy', 'systemd', '--keys', keys, '--out', join(bench.home, out), ...more],

@@ -46,6 +46,7 @@ function overview(evil: string): Overview {
     ...{ index: 0, name: evil, publicKey: ID, url: evil, pid: 1, epoch: 0, seat: 0, evictedIn: null, returning: null },
     ...{ state: 'ready' as const, lie: evil, knowsToken: true, executed: 3, machine: null },
     ...{ unreachable: null, linkProblems: [], version: evil, capabilities: [], limits: null },
+    ...{ clockSkewMs: 0, knowsClusterTime: true },
     ...digests,
   }
   return {
@@ -57,6 +58,7 @@ function overview(evil: string): Overview {
       orders: [[0], [1]],
       limitWarnings: [],
       retentionSeconds: null,
+      timeBoundMs: null,
       machine: { name: evil, compared: [], majority: [], differing: [] },
       network: { partition: [[0], [1]], links: [] },
     },

@@ -17,7 +17,7 @@ test('new clusters get the newest state machine version, and a name without a nu
     ['ledger', 'documents', 'append', DIGEST].map((machine) => parseMachineName(newestName(machine))),
     [
       { machine: 'ledger', version: 4, isKeyed: true },
-      { machine: 'documents', version: 5, isKeyed: true },
+      { machine: 'documents', version: 6, isKeyed: true },
       { machine: 'append', version: 3 },
       { machine: DIGEST, version: 2 },
     ],
@@ -27,7 +27,7 @@ test('new clusters get the newest state machine version, and a name without a nu
 
 test('a signer rejects an unknown state machine version', () => {
   for (const name of [
-    'documents/6',
+    'documents/7',
     'documents/1',
     'ledger/5',
     'append/4',
@@ -38,7 +38,7 @@ test('a signer rejects an unknown state machine version', () => {
       () => parseMachineName(name),
       /the manifest requires version \d+ of the state machine .*, which this release of musig does not have/,
     )
-  assert.throws(() => machineByName('documents/6'), /version 6/)
+  assert.throws(() => machineByName('documents/7'), /version 7/)
 })
 
 test('a new cluster can be given an earlier version, under the name that earlier releases know', () => {
@@ -61,7 +61,7 @@ test('keyed files and upgraded files have names of their own, and their check is
 })
 
 test('the newest ledger and document store are keyed, and keep their check in consensus', () => {
-  const names = ['ledger/4', 'documents/5']
+  const names = ['ledger/4', 'documents/5', 'documents/6']
   for (const holds of [isKeyedMachine, hasCheckInConsensus, isBuiltInVersion]) assert.equal(names.filter(holds), names)
   assert.equal(['documents/4', 'append/3'].filter(isKeyedMachine), [])
 })

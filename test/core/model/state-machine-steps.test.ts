@@ -62,6 +62,7 @@ test('a step is valid only for a file, and an upgrade never turns keyed state in
     [A, upgrade('sha256:../../x/3'), /must be a file/],
     [KEYED, upgrade(A), /cannot be replaced by a whole-state machine/],
     ['documents/5', upgrade(A), /cannot be replaced by a whole-state machine/],
+    ['documents/6', upgrade(A), /cannot be replaced by a whole-state machine/],
     // A repair can cancel a failed upgrade to a keyed state machine.
     [KEYED, repair(A, 1), /^valid$/],
     [A, repair(B), /at least one transaction/],

@@ -66,6 +66,7 @@ function setUp() {
     storeBytes: () => 0,
     machineFiles: () => [],
     limits: () => [],
+    clock: () => ({ timeMs: 0, confirmed: true, skewMs: [] }),
     faults: [],
     evidence: [],
     linkProblems: () => [],
