@@ -65,9 +65,15 @@ class Manifest:
             if not bls.verify([(message, [key])], bytes.fromhex(signer['proof'])): raise ValueError(f"{signer['name']} does not prove its key")
 
 
+def verdict_of(part):
+    """Returns the optional field of a view or value that calls the batch untimely."""
+    return {'untimely': True} if part.get('untimely') else {}
+
+
 def value_content(value):
     tallies = value['tallies']
     return {
+        **verdict_of(value),
         'base': value['base'],
         'predecessors': [bytes.fromhex(one) for one in value['predecessors']],
         'tallies': tallies and {'m': tallies['m'], 'inc': [{'id': bytes.fromhex(one['id']), 'count': one['count']} for one in tallies['inc']]}}
@@ -94,7 +100,7 @@ def verify(manifest, certificate):
     if certificate['type'] == 'fast':
         entries = certificate['votes']['entries']
         signed = [(digest('musig/v1/vote', manifest.cluster, {**said, 'view': {
-            'heights': entry['view']['heights'], 'pending': [bytes.fromhex(one) for one in entry['view']['pending']]}}), members(entry['signers']))
+            **verdict_of(entry['view']), 'heights': entry['view']['heights'], 'pending': [bytes.fromhex(one) for one in entry['view']['pending']]}}), members(entry['signers']))
             for entry in entries]
         signature = certificate['votes']['signature']
     else:
@@ -107,6 +113,9 @@ def verify(manifest, certificate):
     if [message for message, _ in signed] != sorted({message for message, _ in signed}): return 'statements out of order'
     if not bls.verify([(message, [manifest.keys[signer] for signer in group]) for message, group in signed], bytes.fromhex(signature)):
         return 'the signature does not hold'
+    untimely = sum(len(members(entry['signers'])) for entry in entries if verdict_of(entry['view'])) if certificate['type'] == 'fast' else 0
+    if untimely and 'timeBoundMs' not in manifest.document: return 'a verdict on a timestamp that is not checked'
+    if max(untimely, len(signers) - untimely) < manifest.quorum: return 'the verdict on the timestamp is not decisive'
     votes = counted(entries) if certificate['type'] == 'fast' else None
     if votes and any(max(inc, votes[0] - inc) < manifest.quorum for inc in votes[1].values()): return 'a pair is not decisive'
     return None

@@ -38,6 +38,8 @@ export interface AttackOptions {
   n: number
   liars: readonly number[]
   deltaMs?: number
+  /** The Byzantine signers' batches date from 1970, and their votes call them timely. */
+  timeBoundMs?: number
   rules?: Partial<Rules>
 }
 
@@ -59,11 +61,11 @@ export class Attack {
   readonly #ctx: SignerContext
   #nonce = 0
 
-  constructor({ n, liars, deltaMs = 0, rules = {} }: AttackOptions) {
+  constructor({ n, liars, deltaMs = 0, timeBoundMs = 0, rules = {} }: AttackOptions) {
     this.#liars = new Set(liars)
     this.honest = Array.from({ length: n }, (_, i) => i).filter((signer) => !this.#liars.has(signer))
     // The tree is a star, so that each signer responds directly to the root signer.
-    this.cluster = new SmallCluster({ n, deltaMs, rules, fanout: n - 1 })
+    this.cluster = new SmallCluster({ n, deltaMs, timeBoundMs, rules, fanout: n - 1 })
     this.cluster.run(3 * deltaMs)
     this.cluster.delay = (sent) => {
       if (this.#liars.has(sent.from) || this.#liars.has(sent.to) || this.isHeld(sent)) return undefined

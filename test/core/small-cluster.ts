@@ -87,6 +87,8 @@ export interface SmallClusterOptions extends Partial<SignersOptions> {
 
 /** The default delay of a message. */
 export const HOP_MS = 10
+/** With a time bound, the Unix time in milliseconds at which a cluster starts. */
+export const START_MS = 1_700_000_000_000
 
 export class SmallCluster {
   readonly manifest: Manifest
@@ -108,6 +110,8 @@ export class SmallCluster {
   /** The number of records that the signers have read back. */
   reads = 0
   now = 0
+  /** With a time bound, the error of each signer's wall clock in milliseconds. Default: none. */
+  readonly clockErrorsMs = new Map<number, number>()
   delay: (sent: Sent) => number | undefined
   readonly #options: SmallClusterOptions
   readonly #codec
@@ -128,10 +132,20 @@ export class SmallCluster {
       regions = [],
       timing = {},
       window = 4,
+      timeBoundMs = 0,
       crypto = FAKE,
     } = options
     this.#options = options
-    const { manifest, keys } = getSigners(crypto, { n, tolerance, deltaMs, fanout, regions, timing, window })
+    const { manifest, keys } = getSigners(crypto, {
+      n,
+      tolerance,
+      deltaMs,
+      fanout,
+      regions,
+      timing,
+      window,
+      timeBoundMs,
+    })
     this.manifest = manifest
     this.keys = keys
     this.delay = options.delay ?? (() => HOP_MS)
@@ -380,7 +394,9 @@ export class SmallCluster {
   }
 
   #happen(signer: number, event: Event): void {
-    const effects = this.signers[signer]?.step(event) ?? []
+    const time = (START_MS + this.now + (this.clockErrorsMs.get(signer) ?? 0)) / 1000
+    const clock = this.manifest.timeBoundMs !== undefined && { time }
+    const effects = this.signers[signer]?.step({ ...event, ...clock }) ?? []
     this.#take(signer, effects.filter(({ type }) => type === 'persist').length)
     // As with a real driver, all records of a step are written before a signer rolls back.
     const isEnd = ({ type }: Effect) => type === 'start-over'

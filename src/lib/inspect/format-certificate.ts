@@ -41,6 +41,7 @@ export function certificateText(verdict: CertificateVerdict, n: number, options:
           ? 'none beyond the history that all votes share'
           : predecessors.map((id) => shortId(id)).join(' '),
     ],
+    ['timestamp', verdict.untimely ? 'untimely, so this batch executed none of its transactions' : ''],
     ['transactions', transactions === null ? '' : idsText(transactions)],
     ['certificate', verdict.certificateId],
     ['note', note ?? ''],

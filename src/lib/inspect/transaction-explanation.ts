@@ -100,7 +100,8 @@ function sentenceOf(
       return `${where}. Its batch was decided on the fast path: ${votes ?? 'a quorum'} of ${manifest.n} signers voted, and a quorum agrees on every pair.`
     if ((ballot ?? 0) > 0)
       return `${where}. Its batch was decided in ballot ${ballot}, coordinated by signer ${coordinator}, because root signer ${root} did not finish in time.`
-    return `${where}. Its batch needed one more round (phase 3), because the votes disagree about which batches arrived earlier.`
+    const orTime = manifest.timeBoundMs === undefined ? '' : ', or about its timestamp'
+    return `${where}. Its batch needed one more round (phase 3), because the votes disagree about which batches arrived earlier${orTime}.`
   }
   if (waitingFor && 'batchId' in waitingFor) {
     const awaited = waitingFor.batchId.slice(0, SHORT_ID_DIGITS)

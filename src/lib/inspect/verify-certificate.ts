@@ -11,15 +11,16 @@ import { fromHex, type Id } from '../base/bytes.js'
 import { fromJson, quoted } from '../base/codec.js'
 import { MusigError } from '../base/errors.js'
 import type { Crypto } from '../bls/backend.js'
+import { canBeUntimely } from '../core/model/batch-time.js'
 import { type Certificate, certificateCodec, certificateId, validateCertificate } from '../core/model/certificate.js'
 import type { History } from '../core/model/dependency-key-log-interface.js'
 import { isFence } from '../core/model/dependency-keys.js'
 import type { Manifest } from '../core/model/manifest.js'
-import { isFast, scoreOf } from '../core/model/ordering-score.js'
+import { isDecisivePair, isFast, scoreOf } from '../core/model/ordering-score.js'
 import { isSameValue } from '../core/model/signed-statement-digests.js'
 import { type Batch, decodeBatch, isSignedBatch, transactionId } from '../core/model/transaction.js'
 import { countedViews } from '../core/model/vote-set.js'
-import { fastValue, tallyOf, type Value, valueCodec } from '../core/model/vote-tally.js'
+import { countUntimely, fastValue, tallyOf, type Value, valueCodec } from '../core/model/vote-tally.js'
 
 /** The schema version of certificate documents. */
 const SCHEMA = 1
@@ -57,6 +58,8 @@ export interface CertificateVerdict {
   predecessors: Id[] | null
   /** The ids of the batch's transactions, or null if the file does not contain the batch. */
   transactions: Id[] | null
+  /** Set if the batch was decided as untimely, so that none of its transactions was applied. */
+  untimely?: true
   /** Describes a check that was skipped because it needs more than the manifest. */
   note?: string
   reason?: string
@@ -203,7 +206,7 @@ function slowVerdict(
   if (file.value && !isSameValue(clusterId, file.value, value))
     return { ...verdict, reason: 'the value in the document is not the one that was certified' }
   const score = value.tallies ? scoreOf({ votes: value.tallies.m, base: value.base, inc: value.tallies.inc }) / n : null
-  return { ...verdict, valid: true, score }
+  return { ...verdict, valid: true, score, ...(value.untimely && { untimely: true }) }
 }
 
 function fastVerdict(
@@ -211,8 +214,16 @@ function fastVerdict(
   file: CertificateFile,
   { votes }: Certificate & { type: 'fast' },
   batch: Batch | undefined,
-  verdict: CertificateVerdict,
+  signed: CertificateVerdict,
 ): CertificateVerdict {
+  // The verdict on the timestamp needs no history. Without the batch, assume that it has one.
+  const count = batch && !canBeUntimely(batch.keys) ? 0 : countUntimely(countedViews(votes))
+  const isUntimely = count >= manifest.quorum
+  const verdict: CertificateVerdict = isUntimely ? { ...signed, untimely: true } : signed
+  if (batch && !isDecisivePair(count, signed.signers.length, manifest.quorum))
+    return { ...signed, reason: 'a quorum does not agree on the timestamp, so the votes alone do not decide the batch' }
+  if (file.value && (file.value.untimely ?? false) !== isUntimely)
+    return { ...signed, reason: 'the value in the document does not follow from the votes' }
   if (!batch)
     return {
       ...verdict,

@@ -8,6 +8,7 @@ import { countBits, countSigners } from '../../base/bitmap.js'
 import type { Id } from '../../base/bytes.js'
 import type { Crypto } from '../../bls/backend.js'
 import { baseOf, keysInScope } from './arrival-view.js'
+import { canBeUntimely } from './batch-time.js'
 import { type Certificate, isSignedOrder, type Order, validateCertificate, validateVoteSet } from './certificate.js'
 import type { Manifest } from './manifest.js'
 import { isUntimely, predecessorsOf } from './ordering-score.js'
@@ -113,7 +114,8 @@ function checkAgainstVotes(
   const { base, predecessors, tallies } = value
   if (!tallies) return provablyInvalid('a value without counts')
   if (tallies.m !== m) return provablyInvalid(`${tallies.m} votes counted of ${m}`)
-  if (isUntimely({ untimely: countUntimely(batch.keys, countedViews(votes)) }, manifest) !== (value.untimely ?? false))
+  const untimely = canBeUntimely(batch.keys) ? countUntimely(countedViews(votes)) : 0
+  if (isUntimely({ untimely }, manifest) !== (value.untimely ?? false))
     return provablyInvalid('another verdict on the timestamp than its votes’')
   const views = votes.entries.map(({ view }) => view)
   const lowest = baseOf(views, batch.keys)

@@ -94,13 +94,13 @@ export function tallyOf(
     votes += count
     for (const named of idsAbove(view, keys, base, history)) inc.set(named, (inc.get(named) ?? 0) + count)
   }
-  const untimely = countUntimely(keys, views)
+  const untimely = canBeUntimely(keys) ? countUntimely(views) : 0
   return untimely > 0 ? { votes, base, inc, untimely } : { votes, base, inc }
 }
 
-/** Counts the votes that call a batch with these keys untimely. */
-export function countUntimely(keys: readonly string[], views: readonly CountedView[]): number {
-  return canBeUntimely(keys) ? views.reduce((sum, { view, count }) => sum + (view.untimely ? count : 0), 0) : 0
+/** Counts the votes that call their batch untimely. */
+export function countUntimely(views: readonly CountedView[]): number {
+  return views.reduce((sum, { view, count }) => sum + (view.untimely ? count : 0), 0)
 }
 
 /**

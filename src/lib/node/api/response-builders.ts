@@ -74,7 +74,12 @@ export interface BatchResponse {
   epoch: number
   initiator: number
   sequence: number
+  /** The root signer's timestamp, in Unix seconds. */
   time: number
+  /** The execution time in Unix milliseconds, once the batch is executed under a time bound. */
+  timeMs?: number
+  /** Set if the signers did not confirm the timestamp, so that no transaction was applied. */
+  untimely?: true
   keys: string[]
   /** The encoded batch in hex, from which the batch id is computed. */
   bytes: string
@@ -242,8 +247,9 @@ export function latestOnKey({ executor, journal }: NodeState, key: string, limit
     )
   const latest: Id[] = []
   for (const { batchId, height } of journal.logs.acrossRestarts.downFrom(key, top)) {
-    const batch = journal.get(batchId)?.batch
+    const { batch, committed } = journal.get(batchId) ?? {}
     if (!batch) break
+    if (committed?.value.untimely) continue
     const end = height === top ? (last?.index ?? batch.txIds.length) : batch.txIds.length
     for (let i = end - 1; i >= 0; i--) {
       if (latest.length >= limit) return latest
@@ -284,12 +290,15 @@ export function batchResponse(state: NodeState, batchId: Id): BatchResponse {
   const known = knownBatch(journal, batchId)
   const { batch, vote, accepted, committed } = known
   const times = phaseTimesOf(timeline.of(batchId))
+  const timeMs = journal.logs.timeMsOf(batchId)
   return {
     batchId,
     epoch: batch.epoch,
     initiator: batch.initiator,
     sequence: batch.sequence,
     time: batch.time,
+    ...(timeMs !== undefined && { timeMs }),
+    ...(committed?.value.untimely && { untimely: true }),
     keys: batch.keys,
     bytes: toHex(batch.bytes),
     transactions: batch.transactions.map((transaction, i) => ({
