@@ -20,6 +20,7 @@ import type { Task } from '../../node/execution/machine-runtime.js'
 import type { ExportedState, StateContent } from '../../node/execution/state-export-format.js'
 import { rehearseMigration } from '../../node/store/rehearse-migration.js'
 import type { Receipt } from '../../state-machines/state-machine.js'
+import { withTimeMs } from '../../state-machines/state-machine.js'
 import { isKeyedMachine, parseMachineName } from '../../state-machines/state-machine-versions.js'
 import { rehearseTransactions } from './rehearse-transactions.js'
 
@@ -136,10 +137,11 @@ function counting(state: ExportedState, onCount: (count: number) => void): State
 async function fetchTasks(client: Client, from: number, txIds: readonly Id[]): Promise<Task[]> {
   const tasks: Task[] = []
   for (const txId of txIds) {
-    const { batchId, transactions, position } = await client.batch(txId, { from })
+    const { batchId, transactions, position, timeMs } = await client.batch(txId, { from })
     const index = transactions.findIndex((one) => one.txId === txId)
     const transaction = fromJson(transactionCodec, transactions[index]?.transaction, `transaction ${txId}`)
-    tasks.push({ transaction, position: { txId, batchId, index, heights: new Map(Object.entries(position)) } })
+    const heights = new Map(Object.entries(position))
+    tasks.push({ transaction, position: withTimeMs({ txId, batchId, index, heights }, timeMs) })
   }
   return tasks
 }
