@@ -48,6 +48,16 @@ const OTHER_ALERTS = [
     },
   },
   {
+    alert: 'MusigDiverged',
+    expr: 'musig_diverged == 1',
+    for: '1m',
+    labels: { severity: 'critical' },
+    annotations: {
+      summary: `${NODE}: its results differ from those that a majority of the signers has certified`,
+      description: 'musig cluster status names the transaction; fix the cause, and then rebuild the state of this node',
+    },
+  },
+  {
     alert: 'MusigClockSkew',
     expr: `abs(musig_clock_skew_seconds) >= ${SKEW_WARNING_MS / 1000}`,
     for: '5m',

@@ -17,7 +17,7 @@ import { type ClusterStatus, clusterStatus } from '../../lib/cluster/status/coll
 import { connectionLines } from '../../lib/cluster/status/connection-problems.js'
 import { versionLines } from '../../lib/cluster/status/node-versions.js'
 import { orderWarnings } from '../../lib/cluster/status/order-divergence.js'
-import { machineWarnings } from '../../lib/cluster/status/state-machine-warnings.js'
+import { divergedWarnings, machineWarnings } from '../../lib/cluster/status/state-machine-warnings.js'
 import { nonVotingWarnings } from '../../lib/cluster/status/warn-about-non-participating-nodes.js'
 import { boundsText } from '../../lib/inspect/format-fault-bounds.js'
 import { retentionLine } from '../../lib/inspect/format-manifest.js'
@@ -41,6 +41,7 @@ export default class ClusterStatusCommand extends MusigCommand {
   static override description = `States of a signer:
 - ready: it votes, and is connected to a quorum of signers that vote.
 - halted: it votes, but has stopped executing, and accepts no transactions. The output names the cause and the way out.
+- diverged: it votes, but accepts no transactions and serves no results, because its results differ from those that a majority has certified.
 - no quorum: it is running, but reaches too few signers that vote.
 - partitioned: it has no quorum because of “cluster partition”.
 - compares: it is verifying its log against the other signers after a restart.
@@ -59,13 +60,14 @@ States of a peer:
 - behind: it has not caught up.
 - begins: it is fetching and verifying a snapshot.
 - halted: it has stopped executing.
+- diverged: it serves no results, because they differ from certified ones.
 - no signer: it cannot reach any signer.
 
 Nodes with the same order digest have executed the same batches in the same order. The digest in the table covers the current epoch, unless a node runs an earlier release. Signers started with --byzantine are listed with their attack strategies.
 
 A warning appears before a node reaches a limit, such as its disk space or the size of a snapshot, when a sink or a signer blocks pruning, and when a signer’s clock is a second or more from cluster time. Such warnings do not change the exit code.
 
-The exit code is 1 if fewer than a quorum of signers are ready, if honest signers have executed the same batches in different orders, or if the nodes disagree on the results of a custom state machine. The output then names the nodes that differ and, for a state machine, the first transaction that differs.`
+The exit code is 1 if fewer than a quorum of signers are ready, if honest signers have executed the same batches in different orders, if a node has diverged, or if the nodes disagree on the results of a custom state machine. The output then names the nodes that differ and, for a state machine, the first transaction that differs.`
   static override examples = [
     '<%= config.bin %> cluster status',
     '<%= config.bin %> cluster status --json',
@@ -86,7 +88,8 @@ The exit code is 1 if fewer than a quorum of signers are ready, if honest signer
       return undefined
     }
     const status = await this.collect(folder)
-    if (!status.ready || status.orders.length + status.machine.differing.length > 0) this.markCheckFailed()
+    const differences = status.orders.length + status.machine.differing.length + divergedWarnings(status).length
+    if (!status.ready || differences > 0) this.markCheckFailed()
     this.show(status)
     return status
   }

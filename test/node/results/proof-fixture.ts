@@ -18,6 +18,7 @@ import type {
 } from '../../../src/lib/node/api/proved-responses.js'
 import type { TransactionResult } from '../../../src/lib/node/api/response-builders.js'
 import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
+import type { PeerConfig } from '../../../src/lib/node/peer/peer-config.js'
 import type { SignerConfig } from '../../../src/lib/node/signer/signer-config.js'
 import type { Fact } from '../../../src/lib/results/facts.js'
 import { readProof, validateProof } from '../../../src/lib/results/proof.js'
@@ -118,8 +119,8 @@ export async function startCluster(
   await awaitHealth('ready')
   return {
     ...{ files, signers, awaitHealth, manifest: files.manifest, urls: files.addresses as [string, string, string] },
-    async addPeer(): Promise<string> {
-      const peer = await startPeer(files, `peer-${peers.length}`)
+    async addPeer(options: Partial<PeerConfig> = {}): Promise<string> {
+      const peer = await startPeer(files, `peer-${peers.length}`, options)
       peers.push(peer)
       await awaitHealth('level', [peer.url])
       return peer.url

@@ -238,8 +238,10 @@ async function collectStatus(
       returning: returning && { ...returning, awaits },
     }
   })
-  const ready = briefSigners.filter(({ state }) => state === 'ready').length >= quorum
-  const halted = !ready && briefSigners.filter(({ state }) => ['ready', 'halted'].includes(state)).length >= quorum
+  const count = (...states: SignerState[]) => briefSigners.filter(({ state }) => states.includes(state)).length
+  // A diverged signer votes, so the cluster commits as long as another signer accepts transactions.
+  const ready = count('ready') > 0 && count('ready', 'diverged') >= quorum
+  const halted = !ready && count('halted') > 0 && count('ready', 'halted', 'diverged') >= quorum
   const bounds = { n, quorum, crashBound, asyncByzantineBound, syncByzantineBound, deltaMs }
   const briefPeers = (await peerResponses).map((peer) => ({
     ...peer,

@@ -4,6 +4,7 @@
  */
 import type { MachineStatus } from '../../node/api/node-status.js'
 import { SLOW_APPLY_MS } from '../../node/execution/state-machine-monitor.js'
+import { DIVERGENCE_FILE, describeDifference } from '../../node/results/divergence-state.js'
 import { clusterFlagSuffix } from '../cluster-folder.js'
 import { formatSignerRanges } from '../local/saved-network-faults.js'
 import { isRemoteCluster } from '../remote-cluster.js'
@@ -25,7 +26,7 @@ type NodeStates = Pick<ClusterStatus, 'cluster' | 'signers' | 'peers'>
 /** Returns the warnings; none if the state machine is healthy. */
 export function machineWarnings(status: NodeStates & Pick<ClusterStatus, 'machine'>): string[] {
   const reports = reportsOf(status)
-  return [...haltWarnings(status), ...divergenceLines(status.machine), ...failureLines(reports), ...slowLines(reports)]
+  return [...haltWarnings(status), ...divergenceLines(status.machine), ...divergedWarnings(status), ...failureLines(reports), ...slowLines(reports)]
 }
 
 function reportsOf({ signers, peers }: NodeStates): NodeReport[] {
@@ -58,6 +59,20 @@ export function haltWarnings(status: NodeStates): string[] {
   return [
     ...lines,
     `Halted signers keep voting, but accept no transactions. If other signers have executed the transaction, restart the halted nodes. Otherwise fix the state machine and run: ${repair}`,
+  ]
+}
+
+/** Names the nodes that have found themselves diverged, what differs, and the way out. */
+export function divergedWarnings(status: NodeStates): string[] {
+  const reports = reportsOf(status).flatMap(({ node, report: { divergence } }) =>
+    divergence ? [{ node, value: describeDifference(divergence) }] : [],
+  )
+  if (reports.length === 0) return []
+  return [
+    ...grouped(reports).map(
+      ({ nodes, value }) => `Results have DIVERGED at ${describeNodes(nodes)}: ${value} differs from the certified one.`,
+    ),
+    `A diverged node serves no results, but a signer keeps voting. Fix the cause, rebuild the node’s state, and remove ${DIVERGENCE_FILE} from its store (docs/operating/monitoring.md).`,
   ]
 }
 
