@@ -139,6 +139,14 @@ groups:
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: execution has stopped at a fatal transaction, or waits for the file of an upgrade"
           description: musig cluster status names the cause; after a fatal transaction, fix the state machine and run musig machine repair FILE
+      - alert: MusigDiverged
+        expr: musig_diverged == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: its results differ from those that a majority of the signers has certified"
+          description: musig cluster status names the transaction; fix the cause, and then rebuild the state of this node
       - alert: MusigClockSkew
         expr: abs(musig_clock_skew_seconds) >= 1
         for: 5m

@@ -77,7 +77,9 @@ async function order({ files, urls }: Cluster, manifest: Manifest, source: strin
   writeFileSync(file, source)
   for (const { store } of files.configs) await installMachineFile(store, file)
   const machine = keyedMachineName(source)
-  const step: ReconfigurationStep = transactions ? { type: 'repair', machine, transactions } : { type: 'upgrade', machine }
+  const step: ReconfigurationStep = transactions
+    ? { type: 'repair', machine, transactions }
+    : { type: 'upgrade', machine }
   const loaded = await Promise.all(files.configs.map((one) => loadConfig(one, crypto, new ManifestCache(crypto))))
   const approvals = new Map(loaded.map(({ key }, i) => [i, approve(crypto.bls, manifest, step, key.secretKey, 2)]))
   const transaction = makeReconfigurationTransaction(crypto, manifest, step, approvals, new Uint8Array(16), 2)
@@ -154,7 +156,8 @@ withCluster('receipts and values are proved after all signers have restarted', c
   assertProvedResult(manifest, keyless)
   for (const index of [0, 1, 2]) await cluster.restart(index)
   await cluster.awaitHealth('ready')
-  for (const id of [txId, keyless.txId]) assertProvedResult(manifest, await get(urls[1], `/api/transactions/${id}?prove`))
+  for (const id of [txId, keyless.txId])
+    assertProvedResult(manifest, await get(urls[1], `/api/transactions/${id}?prove`))
   assertProvedValues(manifest, await valuesAt(urls[1], 'a'))
 })
 
@@ -204,14 +207,19 @@ withCluster(
   async (cluster) => {
     const { manifest, urls } = cluster
     const provedEpochs = new Set<number | undefined>()
-    await until('values of four epochs are proved', async () => {
-      const result = await submit(urls[0], on(cluster, 'busy'))
-      const read = await valuesAt(urls[1], 'busy')
-      if (result.proof) assertProvedResult(manifest, result)
-      if (read.proof) assertProvedValues(manifest, read)
-      if (result.proof && read.proof) provedEpochs.add(read.values[0]?.epoch)
-      return provedEpochs.size >= 4
-    }, 120_000, 100)
+    await until(
+      'values of four epochs are proved',
+      async () => {
+        const result = await submit(urls[0], on(cluster, 'busy'))
+        const read = await valuesAt(urls[1], 'busy')
+        if (result.proof) assertProvedResult(manifest, result)
+        if (read.proof) assertProvedValues(manifest, read)
+        if (result.proof && read.proof) provedEpochs.add(read.values[0]?.epoch)
+        return provedEpochs.size >= 4
+      },
+      120_000,
+      100,
+    )
     for (const url of urls) assert.is((await statusOf(url)).machine.divergence, null)
   },
 )

@@ -26,7 +26,13 @@ type NodeStates = Pick<ClusterStatus, 'cluster' | 'signers' | 'peers'>
 /** Returns the warnings; none if the state machine is healthy. */
 export function machineWarnings(status: NodeStates & Pick<ClusterStatus, 'machine'>): string[] {
   const reports = reportsOf(status)
-  return [...haltWarnings(status), ...divergenceLines(status.machine), ...divergedWarnings(status), ...failureLines(reports), ...slowLines(reports)]
+  return [
+    ...haltWarnings(status),
+    ...divergenceLines(status.machine),
+    ...divergedWarnings(status),
+    ...failureLines(reports),
+    ...slowLines(reports),
+  ]
 }
 
 function reportsOf({ signers, peers }: NodeStates): NodeReport[] {
@@ -70,7 +76,8 @@ export function divergedWarnings(status: NodeStates): string[] {
   if (reports.length === 0) return []
   return [
     ...grouped(reports).map(
-      ({ nodes, value }) => `Results have DIVERGED at ${describeNodes(nodes)}: ${value} differs from the certified one.`,
+      ({ nodes, value }) =>
+        `Results have DIVERGED at ${describeNodes(nodes)}: ${value} differs from the certified one.`,
     ),
     `A diverged node serves no results, but a signer keeps voting. Fix the cause, rebuild the node’s state, and remove ${DIVERGENCE_FILE} from its store (docs/operating/monitoring.md).`,
   ]

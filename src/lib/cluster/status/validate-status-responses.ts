@@ -62,7 +62,9 @@ const NODE_STATUS: Fields = {
       slow: nullable(objectOf({ count: isCount, txId: isText, ms: isNumber })),
       fatal: optional(listOf(objectOf({ txId: isId, reason: isText }))),
       blocked: optional(nullable(isText)),
-      divergence: optional(nullable(objectOf({ batchId: nullable(isId), txId: nullable(isId), key: nullable(isText) }))),
+      divergence: optional(
+        nullable(objectOf({ batchId: nullable(isId), txId: nullable(isId), key: nullable(isText) })),
+      ),
     }),
   ),
   machineFiles: optional(listOf(isText)),
