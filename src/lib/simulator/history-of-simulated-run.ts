@@ -86,6 +86,23 @@ export interface TimeHistory {
   isBoundRequired: boolean
 }
 
+/** What the nodes did in the result protocol. Nodes are host numbers, and subjects are names. */
+export interface ResultHistory {
+  /** The digest of each subject in each share that an honest signer gave. */
+  shares: { signer: number; epoch: number; subject: string; digest: Id }[]
+  /** For each epoch, the number of honest shares that complete those of the Byzantine signers. */
+  honestSharesNeeded: Map<number, number>
+  /** The digest that each running honest node has for a subject at the end of the run. */
+  finalDigests(subject: string): Map<number, Id>
+  /** The number of proofs that honest nodes obtained, and descriptions of the invalid ones. */
+  proofs: number
+  invalidProofs: string[]
+  /** The honest nodes that thought that they had diverged. */
+  diverged: Set<number>
+  /** Descriptions of the requests that failed although enough honest signers could respond. */
+  needlessFailures: string[]
+}
+
 /** Evidence of misbehaviour, with the result of verifying it against the manifest alone. */
 export interface Accusation {
   /**
@@ -143,6 +160,8 @@ export interface History {
   faultFreeLatencyMs: number | null
   /** Absent in a run without a time bound. */
   time?: TimeHistory | undefined
+  /** Absent in a run without result certificates. */
+  results?: ResultHistory | undefined
 }
 
 /**
@@ -150,6 +169,23 @@ export interface History {
  * in one line.
  */
 export interface Violation {
-  id: 'A1' | 'A2' | 'D1' | 'D2' | 'I1' | 'O1' | 'O2' | 'R1' | 'K2' | 'E1' | 'T1' | 'L1' | 'L2' | 'BUG'
+  id:
+    | 'A1'
+    | 'A2'
+    | 'D1'
+    | 'D2'
+    | 'I1'
+    | 'O1'
+    | 'O2'
+    | 'R1'
+    | 'K2'
+    | 'E1'
+    | 'T1'
+    | 'C1'
+    | 'C2'
+    | 'C3'
+    | 'L1'
+    | 'L2'
+    | 'BUG'
   text: string
 }

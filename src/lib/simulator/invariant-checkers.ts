@@ -21,6 +21,7 @@ import {
   predecessorsInValue,
   shortId,
 } from './queries-on-simulation-history.js'
+import { resultViolations } from './result-checker.js'
 import { timeViolations } from './time-checker.js'
 
 /** Returns the invariant violations of a run, or an empty list if all invariants hold. */
@@ -45,6 +46,7 @@ export function findViolations(history: History): Violation[] {
     ...acknowledgedFirstViolations(history, logs),
     ...epochViolations(history),
     ...timeViolations(history),
+    ...(history.results ? resultViolations(history.results) : []),
     ...falseAccusationViolations(history),
     ...progressViolations(history),
     ...limitViolations(history),

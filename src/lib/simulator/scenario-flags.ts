@@ -84,6 +84,11 @@ export const SETTINGS: readonly Setting[] = [
     summary: 'How far the timestamp of a batch may be from the signers’ clocks, in milliseconds; 0 for no check.',
   },
   { name: 'wrongClocks', kind: 'whole', summary: 'Number of signers whose clock is wrong, by 1 ms to 30 years.' },
+  {
+    name: 'results',
+    kind: 'switch',
+    summary: 'Let the nodes request and announce result certificates, and check them.',
+  },
   { name: 'liars', flag: 'byzantine', kind: 'whole', summary: 'Number of Byzantine signers.' },
   {
     name: 'lie',

@@ -103,6 +103,8 @@ export interface Scenario {
   timeBoundMs: number
   /** The number of signers whose wall clock is always wrong, by 1 ms to 30 years. */
   wrongClocks: number
+  /** Whether the nodes request and announce result certificates (protocol/results.md). */
+  results: boolean
   topology: Topology
   tolerance: string
   /** The message delay bound Δ of the synchrony guard. 0 turns the guard off. */
@@ -201,6 +203,7 @@ export const DEFAULT_SCENARIO: Scenario = {
   jumps: 0,
   timeBoundMs: 0,
   wrongClocks: 0,
+  results: false,
   topology: 'tree',
   tolerance: '1/2',
   deltaMs: 0,
@@ -328,6 +331,7 @@ export function validateScenario(
   if (scenario.wrongClocks > n) reject(`${scenario.wrongClocks} wrong clocks are more than the ${n} signers`)
   if (scenario.topology === 'mesh' && scenario.timeBoundMs > 0)
     reject('the mesh topology does not support a time bound')
+  if (scenario.topology === 'mesh' && scenario.results) reject('the mesh topology does not support result certificates')
   if (scenario.liars > n) reject(`${scenario.liars} Byzantine signers are more than the ${n} signers`)
   if (!ATTACK_CHOICES.includes(scenario.lie))
     reject(`“${scenario.lie}” is not an attack strategy; choose one of ${ATTACK_CHOICES.join(', ')}`)

@@ -15,6 +15,7 @@ import { Signer, type SignerOptions } from '../core/signer.js'
 import { Learner } from '../learner/learner.js'
 import type { RecordReader } from '../memory/archived-batch-index.js'
 import type { CompactMemoryOptions } from '../memory/create-memory-efficient-journal-tables.js'
+import type { ResultRules } from '../results/result-rules.js'
 import { MeshSigner } from './all-to-all-comparison-protocol.js'
 import { type ByzantineGroup, chooseByzantineSigners } from './choose-byzantine-signers.js'
 import { longestMs, parseDelay } from './delay-distributions.js'
@@ -49,7 +50,7 @@ export interface RunOptions {
   countBytes?: boolean
   timing?: Partial<Timing>
   /** Protocol rules that a test disables, to show that the checkers notice. */
-  rules?: Partial<Rules>
+  rules?: Partial<Rules & ResultRules>
   /** Wraps a signer, for example to make it Byzantine. */
   wrap?: (signer: SimulatedSigner, index: number) => SimulatedSigner
   /** The signers that `wrap` or `make` turns into Byzantine signers. */
@@ -122,6 +123,7 @@ export function startRun(scenario: Scenario, options: RunOptions = {}): Run {
     byzantineSigners,
     clockErrors,
     unreliableClocks,
+    resultRules: options.rules,
     spy: group.spy,
     countBytes: options.countBytes !== false,
     trace: options.trace,
@@ -253,6 +255,7 @@ export function historyOf(run: Run): History {
     ...world
       .laggingNodes()
       .map(({ signer, batchIds }) => `${hostName(signer, n)} has not executed ${batchIds.map(shortId).join(', ')}`),
+    ...(world.results?.pending ?? []),
   ]
   return {
     n,
@@ -281,6 +284,7 @@ export function historyOf(run: Run): History {
       Math.max(countReconfigurations(scenario), world.latest().epoch),
     faultFreeLatencyMs: null,
     time: timeHistoryOf(run),
+    results: world.results?.history,
   }
 }
 

@@ -137,7 +137,7 @@ function runUntilDone(world: World, deadlineMs: number): string | undefined {
     for (;;) {
       if (world.progress !== seen) {
         seen = world.progress
-        if (world.remainingFaults === 0 && world.isDone) return undefined
+        if (world.remainingFaults === 0 && world.isDone && (world.results?.finish() ?? true)) return undefined
       }
       if (timeline.nextAt > deadlineMs || !timeline.step()) return undefined
     }

@@ -13,10 +13,12 @@ import type { JournalMemory } from '../core/journal/storage-interfaces.js'
 import { isFence } from '../core/model/dependency-keys.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { batchIdOf, decodeMessage, encodeMessage, type Message, messageCodec } from '../core/model/message.js'
+import { isResultMessage } from '../core/model/result-messages.js'
 import { defaultExpiry } from '../core/model/retention.js'
 import { type Batch, type Transaction, transactionId } from '../core/model/transaction.js'
 import { type DurableRecord, decodeRecord, encodeRecord, recordCodec } from '../core/model/write-ahead-log-records.js'
 import type { RecordReader } from '../memory/archived-batch-index.js'
+import type { ResultRules } from '../results/result-rules.js'
 import { drawMs, parseDelay } from './delay-distributions.js'
 import { FaultInjector } from './fault-injector.js'
 import type { Fault } from './fault-planning.js'
@@ -29,6 +31,7 @@ import type { Signers } from './signer-keys.js'
 import { Clients } from './simulated-clients.js'
 import { Host, type SimulatedSigner, type UntimedEvent } from './simulated-machine-running-a-signer.js'
 import { Operators, type PlannedReconfiguration } from './simulated-reconfigurations.js'
+import { SimulatedResults } from './simulated-results.js'
 import { Timeline } from './virtual-clock.js'
 import { Network } from './virtual-network.js'
 import type { PlannedTransaction } from './workload.js'
@@ -64,6 +67,7 @@ export interface WorldOptions {
   unreliableClocks: ReadonlySet<number>
   /** The Byzantine signers. The run does not wait for them to catch up. */
   byzantineSigners: ReadonlySet<number>
+  resultRules: Partial<ResultRules> | undefined
   /** Shows every durable record and every sent message to omniscient attackers. */
   spy: { recorded(signer: number, record: DurableRecord): void; sent(from: number, message: Message): void } | undefined
   trace: ((line: TraceLine) => void) | undefined
@@ -137,6 +141,8 @@ export class World {
   readonly #executedTxs: Set<Id>[]
   readonly faultInjector: FaultInjector
   readonly #operators: Operators
+  /** The result protocol, if the scenario turns it on. */
+  readonly results: SimulatedResults | undefined
   readonly signerIndexes: SignerIndexes
   /** The signers whose state sync is in progress. */
   readonly #syncing = new Set<number>()
@@ -165,6 +171,7 @@ export class World {
     this.faultInjector = this.#makeFaultInjector()
     const all = Array.from({ length: n }, (_, signer) => signer)
     for (const self of all) this.hosts[self]?.boot(all.filter((other) => other !== self))
+    this.results = scenario.results ? this.#makeResults() : undefined
     this.clients = this.#makeClients(plan)
     this.faultInjector.plan(options.faults)
     this.#operators = this.#makeOperators(options.reconfigurations)
@@ -340,12 +347,34 @@ export class World {
         const { manifest } = this.hosts[signer] ?? {}
         if (manifest) this.recorder.onEpochEntered(manifest)
         this.recorder.restarted(signer, this.timeline.now, executed)
+        this.results?.onStarted(this.hosts[signer] as Host)
         this.#executedTxs[signer] = new Set(
           executed.flatMap(({ batch, value }) =>
             value.untimely ? [] : (this.recorder.batches.get(batch.id)?.transactions ?? []),
           ),
         )
       },
+    })
+  }
+
+  #makeResults(): SimulatedResults {
+    const { scenario, signers, crypto, byzantineSigners, resultRules, trace } = this.#options
+    return new SimulatedResults({
+      seed: scenario.seed,
+      timeline: this.timeline,
+      hosts: this.hosts,
+      keys: signers.keys,
+      signerIndexes: this.signerIndexes,
+      bls: crypto.bls,
+      byzantineSigners,
+      rules: resultRules,
+      reaches: (from, to) => this.faultInjector.reaches(from, to),
+      send: (from, to, message) => {
+        trace?.(effectLine(this.timeline.now, from, { type: 'send', to, message }))
+        this.#send(from, to, message)
+      },
+      isFaultFree: () => this.remainingFaults === 0 && (scenario.loss === 0 || !this.#network.lossy),
+      onProgress: () => this.progress++,
     })
   }
 
@@ -429,7 +458,8 @@ export class World {
     const known = this.#hops[to]
     if (batchId !== undefined && known && (known.get(batchId) ?? 0) < hops) known.set(batchId, hops)
     const read = this.#options.scenario.bytes ? decodeMessage(this.#codec, this.#encode(message)) : message
-    this.#deliver(to, { type: 'message', from, message: read })
+    if (isResultMessage(read)) this.results?.receive(from, to, read)
+    else this.#deliver(to, { type: 'message', from, message: read })
   }
 
   #encode(message: Message): Uint8Array {
@@ -444,6 +474,7 @@ export class World {
     if (effect.type === 'persist') {
       if (effect.record.type === 'batch') this.#trackOwnTransactions(signer, effect.record.batch)
       this.recorder.durable(signer, effect.record)
+      if (effect.record.type === 'batch') this.results?.onBatchRecorded(signer, effect.record.batch)
       const signerIndex = this.#signerIndexOf(signer)
       if (signerIndex >= 0) this.#options.spy?.recorded(signerIndex, effect.record)
       this.#options.viewer?.onEffect(signer, effect)
@@ -571,6 +602,7 @@ export class World {
   #executed(signer: number, executed: ExecutedBatch): void {
     const { batch } = executed
     this.recorder.executed(signer, this.timeline.now, executed)
+    this.results?.onExecuted(signer, executed)
     if (batch.initiator === this.#signerIndexOf(signer) && !this.hopsOf.has(batch.id))
       this.hopsOf.set(batch.id, this.#hops[signer]?.get(batch.id) ?? 0)
     if (executed.value.untimely) return

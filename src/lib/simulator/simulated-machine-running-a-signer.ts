@@ -242,6 +242,12 @@ export class Host {
     return !hasLostRecords && !isVerifyingLog && journal.closingReconfiguration === undefined
   }
 
+  /** Whether the host runs an honest signer that may currently sign. */
+  get isVoting(): boolean {
+    const signer = this.#signer
+    return signer instanceof Signer && signer.isInSignerSet && !signer.hasLostRecords && !signer.isVerifyingLog
+  }
+
   /** The batches that this signer has durably executed. */
   get executed(): readonly ExecutedBatch[] {
     return this.#executed
@@ -415,10 +421,13 @@ export class Host {
 
   /** Runs the callback after `ms`, or when the process resumes if it is suspended at that time. */
   #later(ms: number, proceed: () => void): void {
-    this.#ports.timeline.after(ms, () => {
-      if (this.#isPaused) this.#deferred.push(proceed)
-      else proceed()
-    })
+    this.#ports.timeline.after(ms, () => this.whenResumed(proceed))
+  }
+
+  /** Runs the callback at once, or when the process resumes if it is suspended. */
+  whenResumed(proceed: () => void): void {
+    if (this.#isPaused) this.#deferred.push(proceed)
+    else proceed()
   }
 
   #afterWrite(run: () => void): void {
