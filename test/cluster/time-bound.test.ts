@@ -1,7 +1,8 @@
 /** The time bound and the state machine version that a new cluster gets. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { readTimeBound, timeBoundFields } from '../../src/lib/cluster/time-bound.js'
+import { readTimeBound } from '../../src/lib/cli/time-bound-flag.js'
+import { timeBoundFields } from '../../src/lib/cluster/time-bound.js'
 import { newestName } from '../../src/lib/state-machines/state-machine-versions.js'
 
 const fieldsOf = (machine: string, timeBoundMs?: number, distanceMs = 0) =>

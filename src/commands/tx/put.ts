@@ -12,7 +12,7 @@ import { readTypedJson } from '../../lib/state-machines/transaction-file-parser.
 export default class TxPut extends MusigCommand {
   static override summary = 'Create or replace a document.'
   static override description =
-    'Requires a cluster that was started with --machine documents. The transaction’s dependency key is doc:ID. With --new and --seconds the document works as a lock: the client that creates the document holds the lock until the document is deleted or expires, and the document’s version increases with each new holder.'
+    'Requires a cluster that was started with --machine documents. The transaction’s dependency key is doc:ID. With --new and --seconds the document works as a lock: the client that creates the document holds the lock until the document is deleted or expires, and the document’s version increases with each new holder. Rely on a lock only by the rule in docs/documents.md, which subtracts twice the cluster’s time bound from its seconds.'
   static override examples = [
     '<%= config.bin %> tx put doc:1 \'{"title":"first"}\'',
     '<%= config.bin %> tx put doc:1 - --version 1 < document.json',

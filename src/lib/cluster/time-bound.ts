@@ -1,24 +1,11 @@
-/** The time bound of a new cluster: its default, and how users write it (protocol/time.md). */
+/** Chooses a new cluster's time bound, and the state machine version that suits it. */
 import { MusigError } from '../base/errors.js'
-import { excerpt } from '../base/normalize-user-input.js'
-import { readDurationSeconds, timeBoundText } from '../base/time.js'
-import { MAX_TIME_BOUND_MS, type Manifest } from '../core/model/manifest.js'
+import type { Manifest } from '../core/model/manifest.js'
 import { isBuiltInVersion, nameWithoutTimeBound, newestName } from '../state-machines/state-machine-versions.js'
 
-export const DEFAULT_TIME_BOUND_MS = 10_000
+const DEFAULT_TIME_BOUND_MS = 10_000
 /** The default leaves a batch time for this many hops between the two most distant signers. */
 const HOPS = 20
-
-/** Parses a time bound into milliseconds, or 0 for `off`. Throws `BAD_INPUT`. */
-export function readTimeBound(typed: string): number {
-  if (typed.trim().toLowerCase() === 'off') return 0
-  const ms = 1000 * (readDurationSeconds(typed) ?? 0)
-  if (ms > 0 && ms <= MAX_TIME_BOUND_MS) return ms
-  throw new MusigError(
-    'BAD_INPUT',
-    `“${excerpt(typed)}” is not a time bound; give a duration from 1s to ${timeBoundText(MAX_TIME_BOUND_MS)}, such as 10s or 2m, or off`,
-  )
-}
 
 /**
  * Whether an earlier version of a built-in state machine was asked for. That is how a cluster is

@@ -9,7 +9,7 @@ export interface SignerClock {
    * median of the signers' measurements. Null if no signer has measured it.
    */
   clockSkewMs: number | null
-  /** Whether a quorum of clocks has confirmed the signer's cluster time; null if it does not say. */
+  /** Whether a quorum has confirmed the signer's cluster time; null if it does not say. */
   knowsClusterTime: boolean | null
 }
 
