@@ -127,8 +127,7 @@ def hashed(tag, text):
 
 
 def text_of(value):
-    """The canonical JSON of text, whole numbers, null, and lists or objects of these."""
-    if isinstance(value, dict): value = dict(sorted(value.items(), key=lambda item: item[0].encode('utf-16-be')))
+    """The canonical JSON of text, whole numbers, null, lists, and objects with sorted names."""
     return json.dumps(value, ensure_ascii=False, separators=(',', ':'))
 
 
@@ -138,7 +137,7 @@ def receipt_facts(file, cluster):
     tx_id = digest('musig/v1/transaction', cluster, decoded(transaction)).hex()
     batch_id, *numbers = fields(batch, 'batchId epoch initiator sequence receipts')
     require(receipt is None or (isinstance(receipt, str) and isinstance(json.loads(receipt), dict)), 'the receipt is not an object')
-    heights = {key: number(height) for key, height in position.items()}
+    heights = {key: number(height) for key, height in sorted(position.items(), key=lambda item: item[0].encode('utf-16-be'))}
     receipt_fact = text_of(['receipt', batch_id, number(index), tx_id, heights])[:-1] + f",{receipt or 'null'}]"
     if receipt is None: proved = f'transaction {tx_id} is in batch {batch_id}; it has no keys, so its receipt is not proved'
     else: proved = f'transaction {tx_id} was executed at {text_of(heights)} with the receipt {receipt}'

@@ -126,7 +126,7 @@ export class ProofFileFetcher {
   async #get<T>(path: string, order: readonly Endpoint[], accept?: NodeRequest['accept']): Promise<T> {
     const errors: MusigError[] = []
     for (const endpoint of order) {
-      const request = { path, order: [endpoint], accept, timeoutMs: this.#timeoutMs }
+      const request = { path, order: [endpoint], accept, timeoutMs: this.#timeoutMs, needs: 'result-proofs' } as const
       try {
         return (await this.nodes.request({ method: 'GET', ...request })) as T
       } catch (error) {
