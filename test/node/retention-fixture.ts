@@ -35,9 +35,14 @@ export class RetentionCluster {
   }
 
   /** Creates the files of `n` signers. The caller starts them. */
-  static async create(n: number, retentionSeconds: number, deltaMs = 0): Promise<RetentionCluster> {
+  static async create(
+    n: number,
+    retentionSeconds: number,
+    deltaMs = 0,
+    timeBoundMs?: number,
+  ): Promise<RetentionCluster> {
     return new RetentionCluster(
-      await clusterFiles(n, 'retention', undefined, deltaMs, { retentionSeconds, machine: 'append' }),
+      await clusterFiles(n, 'retention', undefined, deltaMs, { retentionSeconds, timeBoundMs, machine: 'append' }),
     )
   }
 
