@@ -31,7 +31,19 @@ const CPU_BOUND = ['base', 'seed', 'oracle', 'state-machines', 'bls', 'inspect',
 /** The process priority of the extra lane, which uses the time while the other lanes wait. */
 const EXTRA_LANE_PRIORITY = 5
 /** The folders of `test:unit`. They test pure code, and need no process or network. */
-const UNIT = ['base', 'bls', 'core', 'inspect', 'learner', 'state-machines', 'memory', 'oracle', 'seed', 'diagnostics']
+const UNIT = [
+  'base',
+  'bls',
+  'core',
+  'inspect',
+  'learner',
+  'state-machines',
+  'memory',
+  'oracle',
+  'seed',
+  'diagnostics',
+  'results',
+]
 
 /** @typedef {{ path: string, name: string, alone: boolean, isUnit: boolean, isCpuBound: boolean, limitMs: number }} TestFile */
 /** @typedef {{ passed: number, failed: number, skipped: number }} Totals */

@@ -38,7 +38,12 @@ function falseAnnouncement(cluster: ResultCluster, signed: number[], claimed = s
   const content = { epoch: 0, subjects: [subject], summaries: [{ size: subtree.size, digest: subtree.digest }] }
   const digest = resultsDigest(manifest, 0, certifiedTree(content.subjects, content.summaries).hash)
   const signature = fake.aggregate(signed.map((signer) => fake.sign(keys[signer]?.bls as Uint8Array, digest)))
-  return { type: 'result-certificate', ...content, signers: bitmapOf(cluster.n, claimed), signature } as ResultMessageOf<'result-certificate'>
+  return {
+    type: 'result-certificate',
+    ...content,
+    signers: bitmapOf(cluster.n, claimed),
+    signature,
+  } as ResultMessageOf<'result-certificate'>
 }
 
 test('a signer asks just enough signers, and verifies one signature', () => {
@@ -85,7 +90,11 @@ test('calls that arrive during a request share the next ones', () => {
 
 test('a subject that too few signers retain does not spoil those that were combined with it', () => {
   const cluster = new ResultCluster(4)
-  const [first, old, fresh] = ['first', 'old', 'fresh'].map((name) => cluster.execute(batchWith(name))) as [Subject, Subject, Subject]
+  const [first, old, fresh] = ['first', 'old', 'fresh'].map((name) => cluster.execute(batchWith(name))) as [
+    Subject,
+    Subject,
+    Subject,
+  ]
   cluster.execute({ subject: old, subtree: 'never' }, [1, 2])
   const calls = [first, old, fresh].map((subject) => cluster.certify(0, subject))
   cluster.run(20)
@@ -144,7 +153,10 @@ test('a signer declines another epoch, and gives no share while it verifies its 
   for (const signer of [0, 1]) cluster.node(signer).isLogVerified = false
   const call = cluster.certify(0, subject)
   cluster.run(10)
-  assert.equal([0, 1, 2, 3].map((signer) => cluster.node(signer).signatures), [0, 0, 1, 1])
+  assert.equal(
+    [0, 1, 2, 3].map((signer) => cluster.node(signer).signatures),
+    [0, 0, 1, 1],
+  )
   cluster.node(1).isLogVerified = true
   cluster.run(RETRY_MS)
   assert.equal(signersIn(call), [1, 2, 3])
@@ -169,7 +181,8 @@ test('a flood of requests gets a bounded number of signatures, and delays no oth
 
 test('a signer keeps few requests for subjects that do not exist, and declines them in the end', () => {
   const cluster = new ResultCluster(4)
-  for (let i = 0; i < 100; i++) cluster.send(3, 1, { type: 'result-request', epoch: 0, subjects: [batchWith(`${i}`).subject] })
+  for (let i = 0; i < 100; i++)
+    cluster.send(3, 1, { type: 'result-request', epoch: 0, subjects: [batchWith(`${i}`).subject] })
   cluster.run(HOP_MS)
   assert.is(cluster.receiversOf('result-share').length, 100 - RESULT_LIMITS.jobsPerSender)
   cluster.run(recoveryTimeoutMs + 1)
@@ -180,7 +193,13 @@ test('an announcement goes to the signers that did not sign, and equal results c
   const cluster = new ResultCluster(5)
   for (const name of ['a', 'b']) cluster.node(0).protocol.audit([cluster.execute(batchWith(name))])
   cluster.run(60_000)
-  assert.equal([cluster.receiversOf('result-request'), cluster.receiversOf('result-certificate')], [[1, 2], [3, 4]])
+  assert.equal(
+    [cluster.receiversOf('result-request'), cluster.receiversOf('result-certificate')],
+    [
+      [1, 2],
+      [3, 4],
+    ],
+  )
   assert.equal([cluster.node(3).verifications, divergedIn(cluster)], [0, []])
 })
 
@@ -201,7 +220,10 @@ for (const wrong of [0, 1, 3])
     assert.is(cluster.certify(wrong, good).outcome, 'diverged')
     const call = cluster.certify(PEER, good)
     cluster.run(10)
-    assert.equal(signersIn(call), [0, 1, 2, 3].filter((signer) => signer !== wrong))
+    assert.equal(
+      signersIn(call),
+      [0, 1, 2, 3].filter((signer) => signer !== wrong),
+    )
   })
 
 test('a signer that executes later than the announcement finds the first key with a wrong value', () => {
@@ -249,7 +271,9 @@ const ATTACKS: Record<keyof ResultRules, (cluster: ResultCluster, rules: Partial
   resultSharesVerified(cluster) {
     const signatures = [undefined, falseAnnouncement(cluster, [1]).signature, new Uint8Array(96)]
     cluster.intercept = ({ from, message }) =>
-      message.type === 'result-share' ? { ...message, signature: signatures[Number(from)] ?? message.signature } : message
+      message.type === 'result-share'
+        ? { ...message, signature: signatures[Number(from)] ?? message.signature }
+        : message
     const subject = cluster.execute(batchWith('a'))
     return [0, 4].some((requester) => {
       const call = cluster.certify(requester, subject)

@@ -48,7 +48,8 @@ const BROKEN_INVARIANTS: [keyof ResultRules, string][] = [
   ['announcedSignersCounted', 'C3'],
 ]
 for (const [rule, id] of BROKEN_INVARIANTS)
-  test(`without “${rule}” the first run breaks ${id}`, () => assert.ok(violationsOf({}, { [rule]: false }).includes(id)))
+  test(`without “${rule}” the first run breaks ${id}`, () =>
+    assert.ok(violationsOf({}, { [rule]: false }).includes(id)))
 
 test('beyond the bounds, contradictory results can be certified', () => {
   const split = { seed: 1, n: 4, liars: 2, lie: 'split', deltaMs: 0, contention: 1, hotKeys: 1, limitMs: 3000 }
