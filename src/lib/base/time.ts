@@ -5,6 +5,8 @@
 import { MusigError } from './errors.js'
 import { excerpt, trimPasted } from './normalize-user-input.js'
 
+/** The greatest `timeBoundMs` that a manifest may have: one day. */
+export const MAX_TIME_BOUND_MS = 86_400_000
 /** A clock that is this far from cluster time is reported as wrong, in milliseconds. */
 export const SKEW_WARNING_MS = 1000
 

@@ -2,8 +2,7 @@
 import { Flags } from '@oclif/core'
 import { MusigError } from '../base/errors.js'
 import { excerpt } from '../base/normalize-user-input.js'
-import { readDurationSeconds, timeBoundText } from '../base/time.js'
-import { MAX_TIME_BOUND_MS } from '../core/model/manifest.js'
+import { MAX_TIME_BOUND_MS, readDurationSeconds, timeBoundText } from '../base/time.js'
 
 /** Parses a time bound into milliseconds, or 0 for `off`. Throws `BAD_INPUT`. */
 export function readTimeBound(typed: string): number {

@@ -29,6 +29,7 @@ import { MusigError } from '../../base/errors.js'
 import { parseFraction } from '../../base/fraction.js'
 import { statementDigest, statementId } from '../../base/hash.js'
 import { MAX_RETENTION_SECONDS } from '../../base/retention-period.js'
+import { MAX_TIME_BOUND_MS } from '../../base/time.js'
 import type { Bls, Crypto } from '../../bls/backend.js'
 import { type MultiSignature, validateMultiSignature } from '../../bls/multi-signature.js'
 import { LIMITS } from './protocol-limits.js'
@@ -40,9 +41,6 @@ import { LIMITS } from './protocol-limits.js'
 const NO_CLUSTER: Id = '00'.repeat(32)
 
 const MINUTE_MS = 60_000
-
-/** The greatest `timeBoundMs` that a manifest may have: one day. */
-export const MAX_TIME_BOUND_MS = 24 * 60 * MINUTE_MS
 
 /**
  * The fraction a/b of the signers that may be Byzantine without breaking safety, where 1/2 ≤ a/b <
