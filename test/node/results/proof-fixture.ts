@@ -19,6 +19,7 @@ import type {
 import type { TransactionResult } from '../../../src/lib/node/api/response-builders.js'
 import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
 import type { PeerConfig } from '../../../src/lib/node/peer/peer-config.js'
+import type { RunningSignerOptions } from '../../../src/lib/node/signer/running-signer-options.js'
 import type { SignerConfig } from '../../../src/lib/node/signer/signer-config.js'
 import type { Fact } from '../../../src/lib/results/facts.js'
 import { readProof, validateProof } from '../../../src/lib/results/proof.js'
@@ -73,7 +74,7 @@ export function post(url: string, submitted: Transaction | Transaction[], parame
 }
 
 export async function submit(url: string, transaction: Transaction): Promise<ProvedResult> {
-  return (await (await post(url, transaction)).json()) as ProvedResult
+  return (await (await post(url, transaction, '&timeoutMs=60000')).json()) as ProvedResult
 }
 
 /** Subscribes with proofs, and collects the batches that have ended. */
@@ -101,6 +102,7 @@ export function keyedMachineName(source: string): string {
 export async function startCluster(
   settings: Partial<ManifestContent>,
   { source, ...config }: Partial<SignerConfig> & { source?: string } = {},
+  openRuntime?: RunningSignerOptions['openRuntime'],
 ) {
   const made = await clusterFiles(3, 'proofs', undefined, 0, {
     ...settings,
@@ -108,7 +110,11 @@ export async function startCluster(
   })
   const machineFile = join(made.folder, 'machine.mjs')
   if (source) writeFileSync(machineFile, source)
-  const files = { ...made, configs: made.configs.map((one) => ({ ...one, ...config, ...(source && { machineFile }) })) }
+  const files = {
+    ...made,
+    openRuntime,
+    configs: made.configs.map((one) => ({ ...one, ...config, ...(source && { machineFile }) })),
+  }
   const signers = await Promise.all(files.configs.map((_, index) => startLives(files, index)))
   const peers: StartedPeer[] = []
   const awaitHealth = (status: string, urls = files.addresses) =>

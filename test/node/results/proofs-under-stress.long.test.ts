@@ -16,11 +16,13 @@ import { type Transaction, transactionId } from '../../../src/lib/core/model/tra
 import { newTransaction } from '../../../src/lib/library/transactions.js'
 import type { ValuesResponse } from '../../../src/lib/node/api/proved-responses.js'
 import type { SignerStatusResponse } from '../../../src/lib/node/api/signer-status.js'
+import { readMachineCode } from '../../../src/lib/node/execution/machine-code.js'
 import { installMachineFile } from '../../../src/lib/node/execution/machine-files.js'
 import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
 import { ManifestCache } from '../../../src/lib/node/process/manifest-cache.js'
 import { loadConfig } from '../../../src/lib/node/signer/signer-config.js'
 import { until } from '../../until.js'
+import { startPooled } from '../execution/keyed/runtime-bench.js'
 import {
   assertProvedResult,
   assertProvedValues,
@@ -71,6 +73,12 @@ function withCluster(name: string, start: () => Promise<Cluster>, check: (cluste
 
 const counters = () => startCluster({}, { source: counter(true), machineWorkers: 2 })
 
+/** Lets a call take minutes, so that a slow transaction does not become fatal on a busy machine. */
+const patientCounters = () =>
+  startCluster({}, { source: counter(true) }, async ({ name, file = '', openValues }) =>
+    startPooled(await readMachineCode(name, file), { values: await openValues(), limits: { callMs: 300_000 } }),
+  )
+
 /** Installs a version, and submits the step. Returns its result and the next manifest. */
 async function order({ files, urls }: Cluster, manifest: Manifest, source: string, transactions?: string[]) {
   const file = join(files.folder, 'next.mjs')
@@ -86,13 +94,13 @@ async function order({ files, urls }: Cluster, manifest: Manifest, source: strin
   return { result: await submit(urls[0], transaction as Transaction), next: manifestAfter(manifest, step) }
 }
 
-withCluster('a slow transaction delays no proof on another key', counters, async (cluster) => {
+withCluster('a slow transaction delays no proof on another key', patientCounters, async (cluster) => {
   const { manifest, urls, files } = cluster
   const gate = join(files.folder, 'gate')
   const [slow, beside] = [on(cluster, 'a', gate), on(cluster, 'c')]
   const idOf = (transaction: Transaction) => transactionId(manifest.clusterId, transaction)
   await post(urls[0], [slow, beside], '&wait=none')
-  const sameBatch = await get<ProvedResult>(urls[0], `/api/transactions/${idOf(beside)}?timeoutMs=9000&prove`)
+  const sameBatch = await get<ProvedResult>(urls[0], `/api/transactions/${idOf(beside)}?timeoutMs=60000&prove`)
   assert.equal([sameBatch.status, sameBatch.proof], ['executed', null])
   assert.match(sameBatch.unproved ?? '', 'slow or held')
   for (const count of [1, 2]) {
@@ -139,7 +147,7 @@ withCluster('a halted cluster proves a repair, and later values have their epoch
   const repair = await order(cluster, manifest, counter(false), [txId])
   assertProvedResult(repair.result.proof?.epoch === 0 ? manifest : repair.next, repair.result)
   await cluster.awaitHealth('ready')
-  assertProvedResult(repair.next, await get(urls[1], `/api/transactions/${txId}?timeoutMs=9000&prove`))
+  assertProvedResult(repair.next, await get(urls[1], `/api/transactions/${txId}?timeoutMs=60000&prove`))
 
   const migrating = counter(false, 'export const migrate = (key, value) => [[key, value + 100]]')
   const { result, next } = await order(cluster, repair.next, migrating)

@@ -40,8 +40,8 @@ export interface NodeResultsOptions {
 const SLOW_BATCH_MS = 250
 /** How long a proof waits for the next epoch after a reconfiguration, in milliseconds. */
 const NEXT_EPOCH_MS = 2_000
-/** A peer audits about this many transactions a second at most, to spare the signers. */
-const PEER_AUDIT_RATE = 1_000
+/** A node audits the receipts of about this many transactions a second at most. */
+const AUDIT_RATE = 1_000
 
 const UNPROVED: Record<CertifyFailure, string> = {
   'not-retained': 'this node or too many signers no longer have these results',
@@ -60,7 +60,7 @@ export class NodeResults implements DriverObserver {
   readonly #subjects: SubjectLookup
   #current: { epoch: number; protocol: ResultProtocol } | undefined
   readonly #epochWaiters = new Set<() => void>()
-  /** The time until which a peer has used up its audits. */
+  /** The time until which this node has used up its rate of audits. */
   #auditedUntil = 0
   #isStopped = false
 
@@ -153,20 +153,20 @@ export class NodeResults implements DriverObserver {
     })
   }
 
-  /** A signer audits its own batches, and a peer as many of all batches as its rate allows. */
+  /**
+   * A signer audits the values of all its own batches. Receipts cost every signer two hashes each,
+   * so their rate is limited. A peer audits any batch, but only within that rate.
+   */
   #audit({ batch }: ExecutedBatch): void {
     const { signer } = this.options
-    if (this.#isStopped || this.divergence.report) return
-    if (signer && batch.initiator !== signer.self()) return
-    if (!signer) {
-      const now = performance.now()
-      if (this.#auditedUntil > now + 1000) return
-      this.#auditedUntil = Math.max(now, this.#auditedUntil) + (1000 * batch.txIds.length) / PEER_AUDIT_RATE
+    if (this.#isStopped || this.divergence.report || (signer && batch.initiator !== signer.self())) return
+    const now = performance.now()
+    const isWithinRate = this.#auditedUntil <= now + 1000
+    if (isWithinRate) {
+      this.#auditedUntil = Math.max(now, this.#auditedUntil) + (1000 * batch.txIds.length) / AUDIT_RATE
+      this.#protocol.audit([{ type: 'receipts', batchId: batch.id }])
     }
-    this.#protocol.audit([
-      { type: 'receipts', batchId: batch.id },
-      { type: 'values', batchId: batch.id },
-    ])
+    if (isWithinRate || signer) this.#protocol.audit([{ type: 'values', batchId: batch.id }])
   }
 
   #newHost(): ResultHost {
