@@ -4,7 +4,7 @@ import { MusigError } from '../lib/base/errors.js'
 import { typedText } from '../lib/base/normalize-user-input.js'
 import { jsonText } from '../lib/base/sanitize-output.js'
 import { clusterFlag, MusigCommand } from '../lib/cli/base-command.js'
-import { fromFlag } from '../lib/cli/transaction-flags.js'
+import { fromFlag, verifyFlag, verifySettingsOf } from '../lib/cli/transaction-flags.js'
 import { withCluster } from '../lib/cluster/open-cluster-client.js'
 import type { Client, NodeRef, ReadResponse } from '../lib/node/client/client.js'
 
@@ -16,7 +16,7 @@ const STALE_WARNING_MS = 3_000
 export default class Query extends MusigCommand {
   static override summary = 'Read from the state machine.'
   static override description =
-    'The value reflects every transaction that was executed before the query, through any signer. If too few signers respond to guarantee that, the command shows the state of one signer and reports how old it may be; with --fresh it fails instead. Paths of the ledger machine: acct:NAME and accounts. Paths of the documents machine: doc:ID, doc:ID,ID,…, docs:PREFIX, version:ID and documents. Paths of the append machine: log:KEY and logs. The exit code is 2 if the path has no value.'
+    'The value reflects every transaction that was executed before the query, through any signer. If too few signers respond to guarantee that, the command shows an earlier state and reports how old it may be; with --fresh it fails instead. More than half of the signers must confirm or prove the value. A value from the node named by --from is verified only if that node can prove it. Paths of the ledger machine: acct:NAME and accounts. Paths of the documents machine: doc:ID, doc:ID,ID,…, docs:PREFIX, version:ID and documents. Paths of the append machine: log:KEY and logs. The exit code is 2 if the path has no value.'
   static override examples = [
     '<%= config.bin %> query acct:alice',
     '<%= config.bin %> query accounts --json',
@@ -33,6 +33,7 @@ export default class Query extends MusigCommand {
         'Require a linearizable read: more than half of the signers, or the node named by --from, must confirm that the value is current.',
     }),
     ...fromFlag,
+    ...verifyFlag,
     ...clusterFlag,
   }
 
@@ -40,13 +41,15 @@ export default class Query extends MusigCommand {
     const { args, flags } = await this.parse(Query)
     const { cluster, from, fresh } = flags
     if (args.path === '') throw new MusigError('BAD_INPUT', 'the path is empty; give one, as in acct:alice')
-    const { path, value, ageMs } = await withCluster({ home: this.home(flags), cluster }, ({ client }) =>
+    const location = { home: this.home(flags), cluster, ...verifySettingsOf(flags) }
+    const { path, value, ageMs, verified, verifiedBy, at } = await withCluster(location, ({ client }) =>
       readAsTyped(args.path, (path) => (fresh ? client.read(path, { from, fresh }) : readLatest(client, path, from))),
     )
     if (ageMs === null || ageMs > STALE_WARNING_MS)
       this.warn(
         `this value may be ${ageMs === null ? 'out of date' : `${Math.round(ageMs / 1000)} s old`}: the node that responded cannot reach enough signers${ageMs === null ? ', or is too old to report the age of its state' : ''}`,
       )
+    if (flags.verify && !verified && !this.jsonEnabled()) this.note('Not verified: this is the report of one node.')
     // Ids that begin with `doc:` are valid, so the path is read as typed. Warn about them, because
     // a doubled prefix otherwise looks like a missing document.
     const [, id] = /^(?:version:|docs:|doc:.*,)doc:([^,]*)/.exec(path) ?? []
@@ -54,13 +57,13 @@ export default class Query extends MusigCommand {
       this.warn(`this path reads the id “doc:${id}”, not “${id}”; for the document with the key doc:${id}, write ${id}`)
     if (typeof value === 'string') for (const line of value.split(/\r?\n/)) this.log(line)
     else this.draw(() => jsonText(value, 2))
-    return { path, value, ageMs }
+    return { path, value, ageMs, verified, ...(verifiedBy && { verifiedBy }), ...(at && { at }) }
   }
 }
 
 /**
- * Tries a linearizable read for a short time, then falls back to the state of a single signer. If
- * the user named a node, reads that node's local state instead.
+ * Tries a linearizable read for a short time, then falls back to a state that may be older. If the
+ * user named a node, reads that node's local state instead.
  */
 async function readLatest(client: Client, path: string, from: NodeRef | undefined): Promise<ReadResponse> {
   if (from !== undefined) return client.read(path, { from })
@@ -68,7 +71,8 @@ async function readLatest(client: Client, path: string, from: NodeRef | undefine
     return await client.read(path, { fresh: true, timeoutMs: FRESH_ATTEMPT_MS })
   } catch (error) {
     if (error instanceof MusigError && (error.code === 'NOT_FOUND' || error.code === 'BAD_INPUT')) throw error
-    return client.read(path)
+    // One signer must not be able to suppress the warning about an old value.
+    return client.read(path, { verifyAge: true })
   }
 }
 

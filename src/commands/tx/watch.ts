@@ -1,14 +1,14 @@
 /** `musig tx watch`: prints every transaction when a signer executes it, until Ctrl-C. */
 import { Flags } from '@oclif/core'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
-import { fromFlag } from '../../lib/cli/transaction-flags.js'
+import { fromFlag, verifyFlag, verifySettingsOf } from '../../lib/cli/transaction-flags.js'
 import { withCluster } from '../../lib/cluster/open-cluster-client.js'
 import { transactionLine } from '../../lib/inspect/format-transaction.js'
 
 export default class TxWatch extends MusigCommand {
   static override summary = 'Watch transactions as they are executed.'
   static override description =
-    'Prints one line for each transaction (with --json, one JSON object) until Ctrl-C or --limit. If the signer stops or is cut off from the others, the command resumes at another signer, unless --from names a node. Every transaction is printed exactly once, or a warning explains why not.'
+    'Prints one line for each transaction (with --json, one JSON object) until Ctrl-C or --limit. If the signer stops or is cut off from the others, the command resumes at another signer, unless --from names a node. Every transaction is printed exactly once, or a warning explains why not. A transaction is printed only after a proof or other signers have confirmed it; otherwise its line ends with “not verified”.'
   static override examples = [
     '<%= config.bin %> tx watch',
     '<%= config.bin %> tx watch --json | jq .path',
@@ -21,6 +21,7 @@ export default class TxWatch extends MusigCommand {
       helpValue: 'CURSOR',
     }),
     ...fromFlag,
+    ...verifyFlag,
     ...clusterFlag,
   }
 
@@ -28,7 +29,7 @@ export default class TxWatch extends MusigCommand {
     const { flags } = await this.parse(TxWatch)
     const { after, cluster, from, limit } = flags
     await this.interruptible((signal) =>
-      withCluster({ home: this.home(flags), cluster }, ({ client }) => {
+      withCluster({ home: this.home(flags), cluster, ...verifySettingsOf(flags) }, ({ client }) => {
         let printed = 0
         return new Promise<void>((resolve, reject) => {
           signal.addEventListener('abort', () => resolve())
@@ -38,7 +39,7 @@ export default class TxWatch extends MusigCommand {
                 if (limit !== undefined && printed >= limit) return
                 printed++
                 if (this.jsonEnabled()) this.logJsonLine(result)
-                else this.log(transactionLine(result))
+                else this.log(`${transactionLine(result)}${flags.verify && !result.verified ? ' · not verified' : ''}`)
                 if (printed === limit) resolve()
               },
               {

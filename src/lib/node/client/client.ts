@@ -23,11 +23,26 @@ import { SignerSelector } from './signer-selection.js'
 import { linearizableRead, plainRead, type ReadResponse } from './state-queries.js'
 import { type ReceivedTransaction, type SubscribeOptions, Subscription } from './subscription.js'
 import { TransactionSender, type TransactionSenderOptions } from './transaction-sender.js'
+import { VerifiedReads } from './verified-reads.js'
 import { lookUpVerified } from './verify-lookups.js'
 import type { ClientResult } from './verify-results.js'
 import { VerifyingSender } from './verifying-sender.js'
 
 export type { ClientOptions, NodeRef, ReadOptions, ReadResponse }
+
+/** Options of `Client.query` and `Client.read`. */
+export interface QueryOptions extends ReadOptions {
+  /**
+   * Makes the read linearizable: the value also reflects everything that was committed before the
+   * call. More than half of the current signers must confirm it, unless `from` names a node.
+   */
+  fresh?: boolean | undefined
+  /**
+   * Makes a client that verifies ask more than half of the signers even if one could prove the
+   * value. A Byzantine signer can then neither return an old value nor understate `ageMs`.
+   */
+  verifyAge?: boolean | undefined
+}
 
 /** Options of `Client.submit` and `Client.submitAll`. */
 export interface SubmitOptions {
@@ -80,6 +95,7 @@ export class Client extends InspectionClient {
   readonly #selector: SignerSelector
   readonly #sender: TransactionSender
   readonly #failover: ReadFailover
+  readonly #reads: VerifiedReads | undefined
   /** Undefined if the client does not verify. */
   readonly #verifier: ResultVerifier | undefined
   #manifest: Promise<Manifest> | undefined
@@ -110,6 +126,7 @@ export class Client extends InspectionClient {
       describeSigners: () => nodes.description,
     }
     const verifier = this.#verifier
+    this.#reads = verifier && new VerifiedReads(nodes, this.#failover, verifier)
     this.#sender = verifier ? new VerifyingSender({ nodes, verifier }, sending) : new TransactionSender(sending)
   }
 
@@ -235,27 +252,25 @@ export class Client extends InspectionClient {
    * Reads the value at a path of the state machine. The value reflects every transaction that this
    * client has already seen, whichever node responds.
    *
-   * With `fresh`, the read is linearizable: the value also reflects everything that was committed
-   * before the call, and more than half of the signers known to the client must return it. Signers
-   * that the cluster file lists as evicted do not count. With `from`, only that node is queried.
+   * A client that verifies returns only a value that one signer has proved, or that more than half
+   * of the signers have returned. With `from`, only that node is asked for the value, which is
+   * verified only if the node can prove it; `read` says whether it was.
    *
-   * Throws `NOT_FOUND` if the path has no value, `TIMED_OUT` if a linearizable read does not
-   * complete in time, and `UNSUPPORTED` if too many nodes are too old to give these guarantees.
+   * Throws `NOT_FOUND` if the path has no value, `TIMED_OUT` or `UNREACHABLE` if too few signers
+   * confirm a value in time, `CHECK_FAILED` if the node named by `from` sends a false response, and
+   * `UNSUPPORTED` if too many nodes are too old to give these guarantees.
    */
-  async query(
-    path: string,
-    { fresh = false, ...options }: ReadOptions & { fresh?: boolean | undefined } = {},
-  ): Promise<unknown> {
-    return (await this.read(path, { fresh, ...options })).value
+  async query(path: string, options: QueryOptions = {}): Promise<unknown> {
+    return (await this.read(path, options)).value
   }
 
-  /** Reads from the state machine like `query`, and also returns how old the value may be. */
+  /** Reads like `query`, and also returns whether the value is verified and how old it may be. */
   async read(
     path: string,
-    { fresh = false, ...options }: ReadOptions & { fresh?: boolean | undefined } = {},
+    { from, timeoutMs = DEFAULT_TIMEOUT_MS, fresh = false, verifyAge = false }: QueryOptions = {},
   ): Promise<ReadResponse> {
-    const { from, timeoutMs = DEFAULT_TIMEOUT_MS } = options
     const query = { path, from, timeoutMs }
+    if (this.#reads) return this.#reads.read({ ...query, fresh, verifyAge })
     return fresh ? linearizableRead(this.#nodes, query) : plainRead(this.#nodes, this.#failover, query)
   }
 
@@ -296,7 +311,9 @@ export class Client extends InspectionClient {
    * transaction and pass it as `after`. If the nodes can no longer serve the cursor, the
    * subscription restarts with new transactions and calls `missed`.
    *
-   * Results are not certified: a Byzantine node that keeps sending can forge or omit transactions.
+   * A client that verifies delivers a transaction only after a proof or other signers have confirmed
+   * it, and leaves a node that forges, omits or reorders transactions. That needs more than half of
+   * the signers. With `from`, it goes on without them, and `verified` says what was confirmed.
    *
    * Throws `BAD_INPUT` if `after` is not a cursor. Throws `UNREACHABLE` if no node accepts the
    * subscription, which includes a cursor that cannot be served when there is no `missed` callback.
@@ -306,7 +323,9 @@ export class Client extends InspectionClient {
     { from, ...options }: Pick<ReadOptions, 'from'> & SubscribeOptions = {},
   ): Promise<() => void> {
     if (this.#nodes.isClosed) throw clientClosedError(false)
-    const subscription = new Subscription(() => this.#nodes.order(from), onTransaction, options)
+    const [nodes, verifier] = [this.#nodes, this.#verifier]
+    const verification = verifier && { nodes, verifier, isPinned: from !== undefined }
+    const subscription = new Subscription(() => nodes.order(from), onTransaction, options, {}, verification)
     this.#subscriptions.add(subscription)
     try {
       await subscription.opened

@@ -14,6 +14,9 @@ export interface Culprit {
   message: string
 }
 
+/** Ends the error of a client that cannot verify. */
+export const OPT_OUT_ADVICE = 'to trust one node instead, use --no-verify or the client option verify: false'
+
 /** How long a culprit is avoided, in milliseconds. */
 const AVOID_MS = 600_000
 /** The same for a node that has stalled, which an honest node may do too. */

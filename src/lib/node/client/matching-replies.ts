@@ -37,6 +37,17 @@ export class MatchingReplies {
   }
 }
 
+/** Returns those endpoints whose replies count: one for each signer of the manifest and address. */
+export function currentSigners(manifest: Manifest, endpoints: readonly Endpoint[]): Endpoint[] {
+  const seen = new Set<string | undefined>()
+  return endpoints.filter((endpoint) => {
+    const { url, publicKey } = endpoint
+    if (!isSignerOf(manifest, endpoint) || seen.has(url.href) || seen.has(publicKey)) return false
+    seen.add(url.href).add(publicKey)
+    return true
+  })
+}
+
 const KEYS = new WeakMap<Manifest, ReadonlySet<string>>()
 
 /** Whether the signer with this public key, in hex, belongs to the manifest. */

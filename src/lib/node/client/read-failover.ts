@@ -72,7 +72,7 @@ export class ReadFailover {
 }
 
 /** Resolves like `promise`, or with undefined after `limitMs`. */
-function within<T>(promise: Promise<T>, limitMs: number): Promise<T | undefined> {
+export function within<T>(promise: Promise<T>, limitMs: number): Promise<T | undefined> {
   return new Promise((resolve) => {
     const timer = setTimeout(() => resolve(undefined), limitMs)
     void promise.then(resolve).finally(() => clearTimeout(timer))

@@ -4,10 +4,18 @@
  * the fact that it was seen remains.
  */
 
-/** A point in the log of a key. Heights are comparable only within an epoch. */
+/** A point in the log of a key. Neither number ever decreases, but each can increase alone. */
 export interface KeyVersion {
   epoch: number
   height: number
+}
+
+/**
+ * A lower limit for a key. Unless it `isExact`, it may come from another key that was forgotten, so
+ * that only a linearizable read can tell whether a lower version is current.
+ */
+export interface Floor extends KeyVersion {
+  isExact: boolean
 }
 
 /** The number of keys in one generation. Two generations are remembered exactly. */
@@ -23,44 +31,42 @@ export class SeenHeights {
 
   constructor(private readonly generationKeys = GENERATION_KEYS) {}
 
-  /**
-   * Compares a proved version of a key with what was seen. `unknown` means that the key may have
-   * been seen at a higher version and forgotten, so that only a linearizable read can tell.
-   */
-  compare(key: string, version: KeyVersion): 'current' | 'older' | 'unknown' {
+  /** Returns the lowest version of a key that a read may accept now, if there is a limit. */
+  floorOf(key: string): Floor | undefined {
     const seen = this.#recent.get(key) ?? this.#older.get(key)
-    if (seen) return isBefore(version, seen) ? 'older' : 'current'
-    const bound = this.#forgotten.get(bucketOf(key))
-    return bound && isBefore(version, bound) ? 'unknown' : 'current'
-  }
-
-  /** Records a proved version unless it may be lower than one that was seen; returns whether it did. */
-  accept(key: string, version: KeyVersion): boolean {
-    if (this.compare(key, version) !== 'current') return false
-    this.record(key, version)
-    return true
+    const { epoch, height } = seen ?? this.#forgotten.get(bucketOf(key)) ?? {}
+    return epoch === undefined || height === undefined ? undefined : { epoch, height, isExact: seen !== undefined }
   }
 
   /** Records a version that is known to be at least as high as any forgotten one of this key. */
   record(key: string, version: KeyVersion): void {
     const seen = this.#recent.get(key) ?? this.#older.get(key)
-    this.#recent.set(key, seen && isBefore(version, seen) ? seen : version)
+    this.#recent.set(key, highest(version, seen))
     if (this.#recent.size < this.generationKeys) return
     for (const [old, last] of this.#older) if (!this.#recent.has(old)) this.#forget(old, last)
     this.#older = this.#recent
     this.#recent = new Map()
   }
 
+  /** Records the position of a verified transaction. Without a proof, its epoch is unknown. */
+  recordPosition(position: Readonly<Record<string, number>>, epoch = 0): void {
+    for (const key in position) this.record(key, { epoch, height: position[key] ?? 0 })
+  }
+
   #forget(key: string, version: KeyVersion): void {
     const bucket = bucketOf(key)
-    const bound = this.#forgotten.get(bucket)
-    if (!bound || isBefore(bound, version)) this.#forgotten.set(bucket, version)
+    this.#forgotten.set(bucket, highest(version, this.#forgotten.get(bucket)))
   }
 }
 
 /** Whether one version of a key precedes another. */
 export function isBefore(a: KeyVersion, b: KeyVersion): boolean {
-  return a.epoch === b.epoch ? a.height < b.height : a.epoch < b.epoch
+  return a.epoch < b.epoch || a.height < b.height
+}
+
+/** Returns a copy, so that the value to which a version belongs is not retained. */
+function highest(a: KeyVersion, b = a): KeyVersion {
+  return { epoch: Math.max(a.epoch, b.epoch), height: Math.max(a.height, b.height) }
 }
 
 /** A cheap hash (FNV-1a). A collision only costs a linearizable read. */

@@ -156,6 +156,7 @@ export class SignerPoll {
     const { txId, receipt, batchId, index, position } = result
     const text = canonicalJson([txId, receipt, batchId, index, position] as Json)
     if (result.verified || this.#results.add(node, text)) this.#verified ??= { ...result, verified: true }
+    if (this.#verified) this.verification.verifier.heights.recordPosition(this.#verified.position)
     this.#count(this.#results.count(text))
     // Honest signers differ in the other fields if some have pruned the batch, or if a transaction
     // without keys is in several batches.

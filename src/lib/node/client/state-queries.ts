@@ -1,7 +1,7 @@
 /**
  * Queries of the state machine: plain reads, which include everything the client has seen, and
  * linearizable reads. Both rely on a parameter that an older node would ignore, so both accept only
- * responses from nodes that have the capability.
+ * responses from nodes that have the capability. `verified-reads.ts` builds on these queries.
  */
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
@@ -17,9 +17,15 @@ export interface ReadResponse {
   /**
    * How old the value may be, in milliseconds: it reflects everything that was committed before
    * that time. Null if the age is unknown, because the responding node may be cut off or too old to
-   * report it.
+   * report it. If one node proved the value, the age is that node's report, which no proof covers.
    */
   ageMs: number | null
+  /** Whether a proof or matching replies show that the state had this value. */
+  verified: boolean
+  /** How the value was verified. Absent if it was not. */
+  verifiedBy?: 'proof' | 'matching-replies'
+  /** The key that the path reads and its position, if they were verified with the value. */
+  at?: { key: string; epoch: number; height: number }
 }
 
 /** A query. `from` is the only node to ask, if it is given. */
@@ -29,7 +35,6 @@ export interface StateQuery {
   timeoutMs: number
 }
 
-/** A value that is at most this many milliseconds old shows that its signer is not cut off. */
 const RECENT_MS = 1_000
 
 /** Reads a value that includes everything the client has seen. */
@@ -46,10 +51,21 @@ export async function plainRead(
     needs: nodes.session.isEmpty ? undefined : 'query-after',
     timeoutMs: Math.round(deadline - performance.now()),
     order: nodes.order(from),
-    isRecent: (document) => ((document as ReadResponse).ageMs ?? Number.POSITIVE_INFINITY) <= RECENT_MS,
+    isRecent: (document) => isRecent(ageIn(document)),
   })) as ReadResponse
-  // Older nodes do not report an age.
-  return { ...response, ageMs: response.ageMs ?? null }
+  const { verifiedBy: _by, at: _at, ...reported } = response
+  return { ...reported, ageMs: ageIn(response), verified: false }
+}
+
+/** Returns the age in a node's response. Older nodes do not report one. */
+export function ageIn(response: object): number | null {
+  const { ageMs } = response as { ageMs?: unknown }
+  return Number.isFinite(ageMs) ? Math.max(0, Number(ageMs)) : null
+}
+
+/** Whether the age of a value shows that its node is not cut off. */
+export function isRecent(ageMs: number | null): boolean {
+  return ageMs !== null && ageMs <= RECENT_MS
 }
 
 /**
@@ -57,7 +73,7 @@ export async function plainRead(
  * waiting for these transactions at a newer signer. If there is none, the read works as it did with
  * those signers: it goes to the signer that responded last.
  */
-async function coverUntracked(nodes: NodeConnections, timeoutMs: number): Promise<void> {
+export async function coverUntracked(nodes: NodeConnections, timeoutMs: number): Promise<void> {
   const { untracked } = nodes.session
   await Promise.all(
     [...untracked].map(async (txId) => {
@@ -86,24 +102,38 @@ export async function linearizableRead(
   nodes: NodeConnections,
   { path, from, timeoutMs }: StateQuery,
 ): Promise<ReadResponse> {
-  const readFrom = async (endpoint: Endpoint, leftMs: number): Promise<ReadResponse | undefined> => {
-    try {
-      const { value, ageMs } = (await nodes.request({
-        method: 'GET',
-        path: `${queryOf(path)}&fresh&timeoutMs=${Math.ceil(leftMs)}`,
-        needs: 'query-fresh',
-        timeoutMs: leftMs,
-        order: [endpoint],
-      })) as ReadResponse
-      return { path, value, ageMs }
-    } catch (error) {
-      if (error instanceof MusigError && error.code === 'NOT_FOUND') return undefined
-      throw error
-    }
+  const readFrom = async (endpoint: Endpoint, leftMs: number) =>
+    (await requestQuery(nodes, endpoint, { path, fresh: true, timeoutMs: leftMs })).value
+  const value = await readMajorityValue(nodes.order(from), readFrom, timeoutMs)
+  if (value === undefined) throw nothingAt(path)
+  return { path, value, ageMs: 0, verified: false }
+}
+
+/** Queries one node. The value is undefined if the node says that the path has none. */
+export async function requestQuery(
+  nodes: NodeConnections,
+  endpoint: Endpoint,
+  { path, fresh, timeoutMs }: { path: string; fresh: boolean; timeoutMs: number },
+): Promise<Pick<ReadResponse, 'value' | 'ageMs'>> {
+  try {
+    const response = (await nodes.request({
+      method: 'GET',
+      path: `${queryOf(path)}${fresh ? `&fresh&timeoutMs=${Math.ceil(timeoutMs)}` : ''}`,
+      needs: fresh ? 'query-fresh' : nodes.session.isEmpty ? undefined : 'query-after',
+      inSession: !fresh,
+      timeoutMs,
+      order: [endpoint],
+    })) as ReadResponse
+    return { value: response.value, ageMs: fresh ? 0 : ageIn(response) }
+  } catch (error) {
+    if (error instanceof MusigError && error.code === 'NOT_FOUND') return { value: undefined, ageMs: null }
+    throw error
   }
-  const response = (await readMajorityValue(nodes.order(from), readFrom, timeoutMs)) as ReadResponse | undefined
-  if (!response) throw new MusigError('NOT_FOUND', `the state machine has nothing at “${excerpt(path)}”`)
-  return response
+}
+
+/** Returns the error for a path that has no value. */
+export function nothingAt(path: string): MusigError {
+  return new MusigError('NOT_FOUND', `the state machine has nothing at “${excerpt(path)}”`)
 }
 
 function queryOf(path: string): string {

@@ -12,13 +12,18 @@ import {
   MAX_PARTIAL_BATCHES,
   readCursor,
 } from '../execution/subscription-cursor.js'
+import { hasKeys } from './verify-results.js'
 
 /** How many of the latest transaction ids are remembered. */
 const MAX_RECENT = 8 * LIMITS.transactionsPerBatch
+/** The number of keys after which the remembered heights are dropped. */
+const MAX_HEIGHTS = 65_536
 const BATCH_ID = /^[0-9a-f]{64}$/
 
 /** A transaction as a subscriber receives it. */
 export interface ReceivedTransaction extends TransactionResult {
+  /** Whether a proof or matching replies confirm the transaction, its position and its receipt. */
+  verified: boolean
   /**
    * An opaque string. Pass it as `after` to resume a subscription after this transaction, at any
    * node. Absent only if the node is too old to issue cursors.
@@ -37,14 +42,19 @@ export class SubscriptionProgress {
    * nodes may attribute a transaction without keys to different batches.
    */
   readonly #recent = new Set<Id>()
+  /** The partly received batches of the cursor that the caller gave. */
+  readonly #savedPartial: ReadonlyMap<string, number>
+  /** The height of the latest delivered transaction on each key, if the stream is verified. */
+  readonly #heights = new Map<string, number>()
 
   /** Throws `BAD_INPUT` if `after` is neither empty nor a cursor. */
   constructor(after = '') {
     this.cursor = after === '' ? undefined : readCursor(after)
+    this.#savedPartial = new Map(this.cursor?.partial)
   }
 
   /**
-   * Processes a message, and returns its transaction unless it has none or the transaction is a
+   * Believes a message, and returns its transaction unless it has none or the transaction is a
    * repeat. Throws if the message is malformed, and then changes nothing.
    */
   receive(message: string): ReceivedTransaction | undefined {
@@ -52,31 +62,83 @@ export class SubscriptionProgress {
     if (typeof result.txId !== 'string' && (result.txId !== undefined || reached === undefined))
       throw new TypeError('the message has neither a transaction nor a cursor')
     const next = reached === undefined ? undefined : readCursor(`${reached}~${history ?? ''}`)
-    const isNew = result.txId !== undefined && this.#record(result, next !== undefined)
+    const isNew = result.txId !== undefined && !this.#isKnown(result, this.cursor?.partial)
+    if (result.txId !== undefined) this.#remember(result)
+    if (next && typeof result.batchId === 'string') this.cursor?.partial.delete(prefixOf(result.batchId))
     // An older node that confirms the watermark does not invalidate the history that goes with it.
     if (next && (next.history !== undefined || next.reached !== this.cursor?.reached))
       this.cursor = { ...next, partial: this.cursor?.partial ?? new Map() }
-    if (!isNew) return undefined
-    const cursor = this.cursor && cursorText(this.cursor)
-    return { ...result, ...(next && { reached: cursor }), ...(cursor && { cursor }) }
+    return isNew ? this.withCursor({ ...result, verified: false }, next !== undefined) : undefined
   }
 
-  /** Records a transaction, and returns whether it is new. */
-  #record({ txId, batchId, index }: TransactionResult, endsBatch: boolean): boolean {
-    let isNew = !this.#recent.has(txId)
-    this.#recent.add(txId)
+  /** Adds the current cursor to a transaction. */
+  withCursor(result: ReceivedTransaction, endsBatch: boolean): ReceivedTransaction {
+    const cursor = this.cursor && cursorText(this.cursor)
+    return cursor ? { ...result, ...(endsBatch && { reached: cursor }), cursor } : result
+  }
+
+  /** Whether the subscriber has received this transaction. */
+  isRepeat(result: TransactionResult): boolean {
+    if (this.#isKnown(result, this.#savedPartial)) return true
+    // A node may skip a transaction without keys, so a later index does not show that it was sent.
+    return hasKeys(result.position) && this.#isKnown(result, this.cursor?.partial)
+  }
+
+  /** Whether this transaction is among the latest that were delivered. */
+  wasDelivered(txId: Id): boolean {
+    return this.#recent.has(txId)
+  }
+
+  /** Whether the cursor may have lost track of batches that were delivered. */
+  get mayHaveForgotten(): boolean {
+    return (this.cursor?.partial.size ?? 0) >= MAX_PARTIAL_BATCHES
+  }
+
+  /** Whether the heights alone show that every earlier batch on the keys was delivered. */
+  isNextOnKeys({ position }: TransactionResult): boolean {
+    if (this.cursor?.partial.size !== 0) return false
+    return Object.entries(position).every(([key, height]) => height === (this.#heights.get(key) ?? 0) + 1)
+  }
+
+  /** Records a verified transaction. `isPlaced` says whether its batch and index are verified. */
+  record(result: TransactionResult, isPlaced: boolean): void {
+    this.#remember(isPlaced ? result : { ...result, index: null })
+    if (this.#heights.size > MAX_HEIGHTS) this.#heights.clear()
+    for (const [key, height] of Object.entries(result.position)) this.#heights.set(key, height)
+  }
+
+  /** Moves to a verified cursor, whose watermark covers these batches. */
+  advance({ reached, history }: Cursor, covered: readonly Id[]): void {
+    const partial = this.cursor?.partial ?? new Map()
+    for (const batchId of covered) partial.delete(prefixOf(batchId))
+    this.cursor = { reached, history, partial }
+  }
+
+  #isKnown(result: TransactionResult, partial: ReadonlyMap<string, number> | undefined): boolean {
+    const place = placeOf(result)
+    return this.#recent.has(result.txId) || (place !== undefined && place.index <= (partial?.get(place.batch) ?? -1))
+  }
+
+  #remember(result: TransactionResult): void {
+    this.#recent.add(result.txId)
     if (this.#recent.size > 2 * MAX_RECENT)
       for (const old of [...this.#recent].slice(0, -MAX_RECENT)) this.#recent.delete(old)
 
-    const partial = this.cursor?.partial
-    if (!partial || typeof batchId !== 'string' || !BATCH_ID.test(batchId)) return isNew
-    if (index === null || !Number.isInteger(index) || index < 0 || index > LIMITS.transactionsPerBatch) return isNew
-    const batch = batchId.slice(0, CURSOR_ID_DIGITS)
-    if (index <= (partial.get(batch) ?? -1)) isNew = false
-    else partial.set(batch, index)
-    if (endsBatch) partial.delete(batch)
+    const [partial, place] = [this.cursor?.partial, placeOf(result)]
+    if (!partial || !place) return
+    partial.set(place.batch, Math.max(place.index, partial.get(place.batch) ?? -1))
     const [oldest] = partial.keys()
     if (oldest !== undefined && partial.size > MAX_PARTIAL_BATCHES) partial.delete(oldest)
-    return isNew
   }
+}
+
+/** Returns where a result lies in a cursor's partly received batches, unless it is malformed. */
+function placeOf({ batchId, index }: TransactionResult): { batch: string; index: number } | undefined {
+  if (typeof batchId !== 'string' || !BATCH_ID.test(batchId)) return undefined
+  if (index === null || !Number.isInteger(index) || index < 0 || index > LIMITS.transactionsPerBatch) return undefined
+  return { batch: prefixOf(batchId), index }
+}
+
+function prefixOf(batchId: Id): string {
+  return batchId.slice(0, CURSOR_ID_DIGITS)
 }

@@ -29,8 +29,9 @@ export interface Disconnection {
    * - `unverified`: the node is too old to check the history of the cursor.
    * - `rejected`: the node rejects the subscription for another reason.
    * - `unavailable`: the node did not respond to the handshake.
+   * - `unconfirmed`: the node sent something that is false, or that the client cannot verify.
    */
-  type: 'ended' | 'pruned' | 'diverged' | 'denied' | 'unverified' | 'rejected' | 'unavailable'
+  type: 'ended' | 'pruned' | 'diverged' | 'denied' | 'unverified' | 'rejected' | 'unavailable' | 'unconfirmed'
   reason: string
 }
 
@@ -39,6 +40,8 @@ export interface SocketOptions {
   cursor: Cursor | undefined
   /** Whether to accept a node that cannot check the history of the cursor. */
   allowUnverified: boolean
+  /** Whether to ask for a proof of each batch. */
+  prove?: boolean
   opened: (isUnverified: boolean) => void
   received: (message: string) => void
   /** Called exactly once, and nothing is reported afterwards. */
@@ -68,14 +71,20 @@ export class SubscriptionSocket {
     this.options.closed({ type, reason: safeReason(reason) })
   }
 
+  /** Stops or resumes reading, so that a fast node cannot fill the client's memory. */
+  setPaused(isPaused: boolean): void {
+    if (isPaused) this.#socket?.pause()
+    else if (this.#socket?.isPaused) this.#socket.resume()
+  }
+
   async #connect(endpoint: Endpoint): Promise<void> {
     // Loaded only when needed, so that other commands start faster.
     const { WebSocket } = await import('ws')
     if (this.#isClosed) return
-    const { cursor, allowUnverified } = this.options
+    const { cursor, allowUnverified, prove } = this.options
     // The history is a separate parameter, because older nodes reject it as a part of `after`.
     const history = cursor?.history === undefined ? '' : `&history=${cursor.history}`
-    const url = new URL(`/api/subscribe?after=${cursor?.reached ?? ''}${history}`, endpoint.url)
+    const url = new URL(`/api/subscribe?after=${cursor?.reached ?? ''}${history}${prove ? '&prove' : ''}`, endpoint.url)
     url.protocol = url.protocol === 'https:' ? 'wss:' : 'ws:'
     const socket = new WebSocket(url, {
       ...(endpoint.oneShotAgent && { agent: endpoint.oneShotAgent }),
@@ -113,7 +122,7 @@ export class SubscriptionSocket {
       })
     clearTimeout(this.#timer)
     this.#timer = setInterval(() => {
-      if (!hasResponded) return this.close(`no response to a ping within ${PING_MS} ms`)
+      if (!hasResponded && !socket.isPaused) return this.close(`no response to a ping within ${PING_MS} ms`)
       hasResponded = false
       socket.ping()
     }, PING_MS)

@@ -3,7 +3,9 @@
  * signers, or withholds transactions. While nothing arrives, the detector asks the other nodes in
  * turn for their watermarks and compares them with the cursor. It needs no help from the node under
  * suspicion, and two nodes must disagree with that node, so one Byzantine signer cannot trigger it.
- * If the subscription has no other node, the detector can only ask the node itself, and warn.
+ * A verified subscription also checks while transactions arrive, because a node may withhold some
+ * batches and send others. If the subscription has no other node, the detector can only ask the
+ * node itself, and warn.
  */
 import { MusigError } from '../../base/errors.js'
 import type { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
@@ -22,6 +24,8 @@ const CUT_OFF_REASONS: ReadonlyMap<unknown, string> = new Map([
 ])
 /** How many checks in a row must find a node cut off, so that a short delay causes no warning. */
 const CUT_OFF_CHECKS = 3
+/** For how many checks a busy subscription may lack a batch that other nodes have executed. */
+const OVERDUE_CHECKS = 3
 
 /** What the detector needs from a subscription. */
 export interface StallOptions {
@@ -31,6 +35,8 @@ export interface StallOptions {
   checkMs: number
   /** Returns the watermark of the subscription's cursor. */
   reached: () => string | undefined
+  /** Whether to check while transactions arrive too. */
+  isWatchful: boolean
   /** Called once per outage if the only node reports that it gets no transactions. */
   cutOff: (problem: MusigError) => void
 }
@@ -60,7 +66,8 @@ export class StallDetector {
    * that stops watching.
    */
   watch(endpoint: Endpoint, leave: (reason: string) => void): () => void {
-    const { endpoints, checkMs } = this.options
+    const { endpoints, checkMs, isWatchful } = this.options
+    const overdue = new OverdueBatches()
     const stop = new AbortController()
     // Subscribers start at different nodes, to spread their requests.
     let turn = Math.floor(Math.random() * endpoints().length)
@@ -72,12 +79,21 @@ export class StallDetector {
       const other = others[turn++ % others.length]
       // With `within`, a signer checks that its links still carry messages.
       const path = other ? '/healthz' : `/healthz?within=${Math.min(API_LIMITS.lookMs, Math.floor(checkMs / 2))}`
-      const health = this.#hasProgressed ? undefined : await healthOf(other ?? endpoint, path, checkMs, stop.signal)
+      const isSkipped = this.#hasProgressed && !(isWatchful && other)
+      const health = isSkipped ? undefined : await healthOf(other ?? endpoint, path, checkMs, stop.signal)
       if (stop.signal.aborted) return
       const theirs = health?.watermark
       if (this.#hasProgressed) {
         this.#witnesses.clear()
         this.#cutOffChecks = 0
+        const own = this.options.reached()
+        if (
+          isWatchful &&
+          other &&
+          own !== undefined &&
+          overdue.count(parseWatermark(own), other, theirs) >= Math.min(2, others.length)
+        )
+          return leave('the node withholds or delays transactions that other nodes have executed')
       } else if (!other && health) this.#recordOwnHealth(endpoint, health.status)
       else if (other && theirs && this.#isWitness(endpoint, theirs)) {
         this.#witnesses.add(other)
@@ -117,6 +133,20 @@ export class StallDetector {
   }
 }
 
+/** Remembers what other nodes have executed, until the subscription has received it. */
+class OverdueBatches {
+  readonly #awaited = new Map<Endpoint, { watermark: ExecutedWatermark; check: number }>()
+  #checks = 0
+
+  /** Records a check. Returns how many nodes have long had a batch that the cursor `own` lacks. */
+  count(own: ExecutedWatermark, other: Endpoint, theirs: ExecutedWatermark | undefined): number {
+    const check = ++this.#checks
+    for (const [node, { watermark }] of this.#awaited) if (own.includes(watermark)) this.#awaited.delete(node)
+    if (theirs && !this.#awaited.has(other)) this.#awaited.set(other, { watermark: theirs, check })
+    return [...this.#awaited.values()].filter((awaited) => check - awaited.check >= OVERDUE_CHECKS).length
+  }
+}
+
 function differ(a: ExecutedWatermark, b: ExecutedWatermark): boolean {
   return isAhead(a, b) || isAhead(b, a)
 }
@@ -128,11 +158,11 @@ interface ReportedHealth {
 }
 
 /** Returns undefined if the node does not send a valid response in time. */
-async function healthOf(
+export async function healthOf(
   { url, agent, oneShotAgent }: Endpoint,
   path: string,
   timeoutMs: number,
-  signal: AbortSignal,
+  signal?: AbortSignal,
 ): Promise<ReportedHealth | undefined> {
   let header: unknown
   try {

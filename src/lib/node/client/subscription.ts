@@ -1,15 +1,17 @@
 /**
  * A client's subscription: connects to one node after another, and resumes from its cursor each
  * time. It tries the nodes in rounds, and judges their rejections only at the end of a round, so no
- * single node can make it give up its cursor.
+ * single node can make it give up its cursor. `verified-stream.ts` verifies what a node sends.
  */
 import { MusigError } from '../../base/errors.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { Unsupported } from '../supported-api-features.js'
+import { OPT_OUT_ADVICE } from './culprits.js'
 import type { Endpoint } from './endpoints.js'
 import { type ReceivedTransaction, SubscriptionProgress } from './subscription-progress.js'
 import { type Disconnection, SubscriptionSocket } from './subscription-socket.js'
 import { StallDetector } from './subscription-stall-detector.js'
+import { type StreamVerification, VerifiedStream } from './verified-stream.js'
 
 export type { ReceivedTransaction }
 
@@ -24,7 +26,11 @@ const TIMING = {
   prunedPatienceMs: 5_000,
   /** How long no node must accept the subscription before a process warning reports it. */
   outagePatienceMs: 5_000,
+  /** How long other signers may take to confirm what a node has sent. */
+  witnessPatienceMs: 4_000,
 }
+/** How long the first batch of a verified connection may take to arrive, in milliseconds. */
+const FIRST_BATCH_MS = 30_000
 /** The maximum number of different reasons that one error lists. */
 const MAX_REASONS = 3
 
@@ -45,8 +51,9 @@ export interface SubscribeOptions {
   /**
    * Called with problems after which the subscription keeps trying: no node accepts it
    * (`UNREACHABLE`), every node rejects its token (`BAD_INPUT`), the node is too old to check the
-   * cursor (`UNSUPPORTED`), or the node that `from` names is cut off (`NO_QUORUM` or
-   * `UNREACHABLE`). By default they become process warnings, the first one only after 5 seconds.
+   * cursor (`UNSUPPORTED`), the node that `from` names is cut off (`NO_QUORUM` or `UNREACHABLE`),
+   * or a node has sent something that cannot be verified (`CHECK_FAILED`). By default they become
+   * process warnings, the first one only after 5 seconds.
    */
   warning?: ((problem: MusigError) => void) | undefined
 }
@@ -59,6 +66,7 @@ export class Subscription {
    */
   readonly opened: Promise<void>
   #settle = { resolve() {}, reject(_: MusigError) {} }
+  readonly #timing: typeof TIMING
   #progress: SubscriptionProgress
   readonly #stalls: StallDetector
   #socket: SubscriptionSocket | undefined
@@ -80,22 +88,28 @@ export class Subscription {
   /** A gap to report once the subscription has restarted, so that the caller can close it. */
   #gap: MusigError | undefined
   #lastWarning: string | undefined
+  /** Set when a node's stream was not verified. Only a delivered transaction then ends an outage. */
+  #isDoubtful = false
 
   /**
    * `candidates` lists the nodes that may serve the subscription. It is a function if they can
-   * change with a reconfiguration. Throws `BAD_INPUT` if `after` is not a cursor.
+   * change with a reconfiguration. Without `verification`, the subscription believes them. Throws
+   * `BAD_INPUT` if `after` is not a cursor.
    */
   constructor(
     private readonly candidates: readonly Endpoint[] | (() => readonly Endpoint[]),
     private readonly onTransaction: (result: ReceivedTransaction) => void,
     private readonly options: SubscribeOptions = {},
-    private readonly timing = TIMING,
+    timing: Partial<typeof TIMING> = {},
+    private readonly verification?: StreamVerification,
   ) {
+    this.#timing = { ...TIMING, ...timing }
     this.#progress = new SubscriptionProgress(options.after)
-    this.#pauseMs = timing.firstPauseMs
+    this.#pauseMs = this.#timing.firstPauseMs
     this.#stalls = new StallDetector({
       endpoints: () => this.#refreshEndpoints(),
-      checkMs: timing.stallCheckMs,
+      checkMs: this.#timing.stallCheckMs,
+      isWatchful: verification !== undefined,
       reached: () => this.#progress.cursor?.reached,
       cutOff: (problem) => this.#notify(options.warning ?? emitWarning, problem),
     })
@@ -128,25 +142,53 @@ export class Subscription {
     if (!endpoint) return this.close()
     this.#endpoints = [...others, endpoint]
     let unwatch = () => {}
-    let messages = 0
+    let [messages, isUnverified] = [0, false]
+    const connectedAt = performance.now()
+    const stream = this.#verifiedStream(endpoint, () => this.#opened(endpoint, isUnverified))
     const socket = new SubscriptionSocket(endpoint, {
       cursor: this.#progress.cursor,
       allowUnverified: this.#allowUnverified,
-      opened: (isUnverified) => {
+      prove: stream !== undefined,
+      opened: (cannotCheckHistory) => {
+        isUnverified = cannotCheckHistory
         unwatch = this.#stalls.watch(endpoint, (reason) => socket.close(reason))
-        this.#opened(endpoint, isUnverified)
+        if (!stream) this.#opened(endpoint, isUnverified)
       },
       received: (message) => {
         // The repeated part of a batch may take long on a slow link, and is not a stall.
-        if (++messages <= LIMITS.transactionsPerBatch) this.#stalls.progressed()
-        this.#receive(message)
+        const isLate = stream && performance.now() - connectedAt > FIRST_BATCH_MS
+        if (++messages <= LIMITS.transactionsPerBatch && !isLate) this.#stalls.progressed()
+        if (stream) stream.receive(message)
+        else this.#receive(message)
       },
       closed: (disconnection) => {
         unwatch()
-        if (!this.#isClosed) this.#disconnected(endpoint, disconnection)
+        stream?.close()
+        // A connection that has not started yet cannot have cost the subscriber anything.
+        const isEarly = stream?.hasStarted === false && disconnection.type === 'ended'
+        if (!this.#isClosed)
+          this.#disconnected(endpoint, isEarly ? { ...disconnection, type: 'rejected' } : disconnection)
       },
     })
     this.#socket = socket
+  }
+
+  /** Returns the verifier of the next connection, unless the subscription believes its nodes. */
+  #verifiedStream(server: Endpoint, started: () => void): VerifiedStream | undefined {
+    return (
+      this.verification &&
+      new VerifiedStream({
+        ...this.verification,
+        server,
+        progress: this.#progress,
+        patienceMs: this.#timing.witnessPatienceMs,
+        started,
+        advanced: () => this.#stalls.progressed(),
+        deliver: (result) => this.#deliver(result),
+        setPaused: (isPaused) => this.#socket?.setPaused(isPaused),
+        failed: (reason) => this.#socket?.close(reason, 'unconfirmed'),
+      })
+    )
   }
 
   #opened(endpoint: Endpoint, isUnverified: boolean): void {
@@ -154,13 +196,18 @@ export class Subscription {
     this.#gap = undefined
     this.#lastNode = endpoint
     this.#allowUnverified = false
-    this.#pauseMs = this.timing.firstPauseMs
-    this.#lastWarning = undefined
-    this.#unservedSince = undefined
+    if (!this.#isDoubtful) this.#endOutage()
     this.#settle.resolve()
     if (gap) this.#notify(this.options.missed ?? this.options.warning ?? emitWarning, gap)
     if (isUnverified)
       this.#warn(new Unsupported('subscribe-history', [endpoint.name], 'a restore from backup would go unnoticed'))
+  }
+
+  #endOutage(): void {
+    this.#pauseMs = this.#timing.firstPauseMs
+    this.#lastWarning = undefined
+    this.#unservedSince = undefined
+    this.#isDoubtful = false
   }
 
   #receive(message: string): void {
@@ -172,6 +219,11 @@ export class Subscription {
     }
     if (!result) return
     this.#stalls.progressed()
+    this.#deliver(result)
+  }
+
+  #deliver(result: ReceivedTransaction): void {
+    if (this.#isDoubtful) this.#endOutage()
     if (this.#round.size > 0) this.#round.clear()
     this.#prunedSince = undefined
     this.#notify(this.onTransaction, result)
@@ -180,14 +232,21 @@ export class Subscription {
   #disconnected(endpoint: Endpoint, disconnection: Disconnection): void {
     if (disconnection.type === 'ended' && !this.#progress.cursor)
       this.#restart(`${endpoint.name} ended the subscription before it issued a cursor`)
+    if (disconnection.type === 'unconfirmed') {
+      this.#isDoubtful = true
+      // A culprit has been reported already, and the failure of the only node is an outage.
+      const isNews = this.#endpoints.length > 1 && !this.verification?.nodes.culprits.has(endpoint)
+      if (this.#lastNode && this.options.warning && isNews)
+        this.#warn(new MusigError('CHECK_FAILED', `the subscription leaves ${endpoint.name}: ${disconnection.reason}`))
+    }
     this.#round.set(endpoint, disconnection)
     this.#refreshEndpoints()
-    let pauseMs = disconnection.type === 'ended' ? this.timing.firstPauseMs : 0
+    let pauseMs = disconnection.type === 'ended' ? this.#timing.firstPauseMs : 0
     if (this.#round.size === this.#endpoints.length) {
       this.#evaluateRound()
       this.#round.clear()
       pauseMs = this.#pauseMs
-      this.#pauseMs = Math.min(this.timing.lastPauseMs, 2 * pauseMs)
+      this.#pauseMs = Math.min(this.#timing.lastPauseMs, 2 * pauseMs)
     }
     if (!this.#isClosed) this.#timer = setTimeout(() => this.#connect(), pauseMs)
   }
@@ -198,8 +257,8 @@ export class Subscription {
       [...this.#round.values()].filter(({ type }) => types.includes(type)).length
     const reasons = describe(this.#round)
     const canRestart = this.#progress.cursor !== undefined && (this.#lastNode ?? this.options.missed) !== undefined
-    // Require two nodes to agree if there are two, because a single node may be Byzantine.
-    const enough = Math.min(2, this.#endpoints.length)
+    // Several nodes must agree if there are several, because some may be Byzantine.
+    const enough = Math.min(this.verification?.verifier.replies().needed ?? 2, this.#endpoints.length)
     const isDiverged = count('diverged') >= enough
     if (!isDiverged && count('unverified') > 0) {
       this.#allowUnverified = true
@@ -209,7 +268,7 @@ export class Subscription {
     if (canRestart && gone >= enough) {
       // A node that does not respond now may be an archive node, and may return soon.
       this.#prunedSince ??= performance.now()
-      const hasWaitedEnough = performance.now() - this.#prunedSince >= this.timing.prunedPatienceMs
+      const hasWaitedEnough = performance.now() - this.#prunedSince >= this.#timing.prunedPatienceMs
       if (!isDiverged && gone < this.#endpoints.length && !hasWaitedEnough) return
       this.#restart(reasons)
       this.#avoidLastNode()
@@ -217,13 +276,16 @@ export class Subscription {
     }
     this.#prunedSince = undefined
     if (count('ended') > 0) return
-    const advice = count('unavailable') === this.#endpoints.length ? '; is the cluster up?' : ''
-    const message = `no node accepts the subscription: ${reasons}${advice}`
+    const isDown = count('unavailable') === this.#endpoints.length
+    const advice = isDown ? '; is the cluster up?' : count('unconfirmed') > 0 ? `; ${OPT_OUT_ADVICE}` : ''
+    const problem =
+      count('unconfirmed') > 0 ? 'no node serves a verified subscription' : 'no node accepts the subscription'
+    const message = `${problem}: ${reasons}${advice}`
     if (this.#lastNode) {
       const code = count('denied') === this.#endpoints.length ? 'BAD_INPUT' : 'UNREACHABLE'
       // A program that did not ask for warnings is not told about a short restart.
       this.#unservedSince ??= performance.now()
-      const isLasting = performance.now() - this.#unservedSince >= this.timing.outagePatienceMs
+      const isLasting = performance.now() - this.#unservedSince >= this.#timing.outagePatienceMs
       if (this.options.warning || isLasting || count('denied') > 0) this.#warn(new MusigError(code, message))
       return
     }
@@ -275,7 +337,7 @@ function emitWarning({ message, code }: MusigError): void {
 function describe(round: ReadonlyMap<Endpoint, Disconnection>): string {
   const byReason = new Map<string, Endpoint[]>()
   // Rejections come first, because they say more than connections that failed.
-  const rank = ({ type }: Disconnection) => (type === 'unavailable' ? 1 : 0)
+  const rank = ({ type }: Disconnection) => (type === 'unconfirmed' ? 0 : type === 'unavailable' ? 2 : 1)
   for (const [endpoint, { reason }] of [...round].sort(([, a], [, b]) => rank(a) - rank(b)))
     byReason.set(reason, [...(byReason.get(reason) ?? []), endpoint])
   const listed = [...byReason].slice(0, MAX_REASONS).map(([reason, [first, ...more]]) => {

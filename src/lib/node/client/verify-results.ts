@@ -70,8 +70,8 @@ function validateResult({ txId, batchId, position, index, status, receipt }: Tra
 }
 
 /**
- * Sets `verified` in those results that the proof of their response covers, and adds their batches
- * to the session. The others need matching replies. Throws `FalseResponse` if the proof is forged.
+ * Sets `verified` in those results that the proof of their response covers, and makes later
+ * reads include them. The others need matching replies. Throws `FalseResponse` for a forged proof.
  */
 export async function verifyResults(
   { nodes, verifier }: Verification,
@@ -88,6 +88,8 @@ export async function verifyResults(
     try {
       await verifier.verify(sender, [...batches.map(batchFactOf), ...receipts], proof, timeoutMs)
       for (const batch of batches) nodes.session.recordProved(batch)
+      const epochs = new Map(batches.map(({ batchId, epoch }) => [batchId, epoch]))
+      for (const { batchId, position } of receipts) verifier.heights.recordPosition(position, epochs.get(batchId))
       // The fact of a transaction without keys does not include its receipt.
       for (const [i, result] of executed.entries()) result.verified = receipts[i]?.position !== NO_POSITION
     } catch (error) {
@@ -102,7 +104,8 @@ export async function verifyResults(
 const NO_POSITION = {}
 const NO_FACT: ReceiptFact = { type: 'receipt', batchId: '', index: 0, txId: '', position: NO_POSITION, receipt: null }
 
-function receiptFactOf({ batchId, index, txId, position, receipt }: ClientResult): ReceiptFact {
+/** Returns the fact that a proof of an executed result must cover. */
+export function receiptFactOf({ batchId, index, txId, position, receipt }: ClientResult): ReceiptFact {
   const isKeyed = hasKeys(position)
   return {
     type: 'receipt',
@@ -114,7 +117,8 @@ function receiptFactOf({ batchId, index, txId, position, receipt }: ClientResult
   }
 }
 
-function batchFactOf({ batchId, epoch, initiator, sequence, receipts }: ProvedBatch): Fact {
+/** Returns the fact that a proof of a batch must cover. */
+export function batchFactOf({ batchId, epoch, initiator, sequence, receipts }: ProvedBatch): Fact {
   return { type: 'batch', batchId, epoch, rootSigner: initiator, sequence, receipts }
 }
 
