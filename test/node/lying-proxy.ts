@@ -1,0 +1,117 @@
+/** A proxy in front of one node's API, with which a test changes what that node tells a client. */
+import { once } from 'node:events'
+import { createServer, type IncomingHttpHeaders, type IncomingMessage, request } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import type { Duplex } from 'node:stream'
+import { buffer } from 'node:stream/consumers'
+import { WebSocket, WebSocketServer } from 'ws'
+
+/** A response of the node, or one that takes its place. */
+export interface ProxiedResponse {
+  status: number
+  headers: IncomingHttpHeaders
+  body: string
+}
+
+/** What a proxy does. Without a field, it passes that kind of traffic on unchanged. */
+export interface Lies {
+  /** Returns the response to a request. `forward` sends the request, or another one, to the node. */
+  respond?: (url: URL, forward: (url?: URL) => Promise<ProxiedResponse>) => Promise<ProxiedResponse>
+  /** Returns the URL at which the proxy subscribes, or the HTTP status with which it rejects. */
+  subscribe?: (url: URL) => URL | number
+  /** Returns the messages to send in place of a message of a subscription. */
+  stream?: (message: string) => string[]
+}
+
+export class LyingProxy {
+  lies: Lies = {}
+  /** The path and parameters of each request and subscription so far. */
+  readonly requests: string[] = []
+  readonly #sockets = new Set<Duplex>()
+  readonly #webSockets = new WebSocketServer({ noServer: true })
+  readonly #headersOf = new WeakMap<IncomingMessage, IncomingHttpHeaders>()
+  readonly #server = createServer((incoming, outgoing) => {
+    this.#respond(incoming).then(
+      ({ status, headers: { 'content-length': _, ...headers }, body }) => outgoing.writeHead(status, headers).end(body),
+      () => outgoing.destroy(),
+    )
+  })
+
+  private constructor(private readonly target: string) {
+    this.#server.on('connection', (socket) => this.#sockets.add(socket.on('close', () => this.#sockets.delete(socket))))
+    this.#server.on('upgrade', (incoming, socket, head) => this.#subscribe(incoming, socket, head))
+    this.#webSockets.on('headers', (lines, incoming) => {
+      for (const [name, value] of Object.entries(this.#headersOf.get(incoming) ?? {}))
+        if (name.startsWith('musig-')) lines.push(`${name}: ${value}`)
+    })
+  }
+
+  /** Starts a proxy on loopback for the node whose API is at `target`. */
+  static async start(target: string): Promise<LyingProxy> {
+    const proxy = new LyingProxy(target)
+    await once(proxy.#server.listen(0, '127.0.0.1'), 'listening')
+    return proxy
+  }
+
+  get url(): string {
+    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`
+  }
+
+  /** Ends all connections, and stops lying. */
+  reset(): void {
+    this.lies = {}
+    this.requests.length = 0
+    for (const socket of this.#sockets) socket.destroy()
+  }
+
+  close(): void {
+    this.reset()
+    this.#server.close()
+  }
+
+  async #respond(incoming: IncomingMessage): Promise<ProxiedResponse> {
+    this.requests.push(incoming.url ?? '')
+    const asked = new URL(incoming.url ?? '', this.target)
+    const content = await buffer(incoming)
+    const forward = async (url = asked): Promise<ProxiedResponse> => {
+      const { method, headers } = incoming
+      const sent = request(url, { method, headers: { ...headers, host: url.host }, agent: false }).end(content)
+      const [response] = (await once(sent, 'response')) as [IncomingMessage]
+      return { status: response.statusCode ?? 0, headers: response.headers, body: String(await buffer(response)) }
+    }
+    return this.lies.respond ? this.lies.respond(asked, forward) : forward()
+  }
+
+  #subscribe(incoming: IncomingMessage, socket: Duplex, head: Buffer): void {
+    this.requests.push(incoming.url ?? '')
+    const asked = new URL(incoming.url ?? '', this.target)
+    const url = this.lies.subscribe?.(asked) ?? asked
+    const reject = (status = 502) => void socket.end(`HTTP/1.1 ${status} Rejected\r\nconnection: close\r\n\r\n`)
+    socket.on('error', () => {})
+    if (typeof url === 'number') return reject(url)
+    const node = new WebSocket(url)
+    socket.on('close', () => node.terminate())
+    node.on('error', () => socket.destroy())
+    node.on('unexpected-response', (_, { statusCode }) => reject(statusCode))
+    node.on('upgrade', ({ headers }) => this.#headersOf.set(incoming, headers))
+    node.on('open', () =>
+      this.#webSockets.handleUpgrade(incoming, socket, head, (client) => {
+        client.on('error', () => {})
+        node.on('close', () => client.close())
+        node.on('message', (data) => {
+          for (const message of this.lies.stream?.(String(data)) ?? [String(data)]) client.send(message)
+        })
+      }),
+    )
+  }
+}
+
+/** Returns a response whose JSON document was changed. */
+export function withDocument<Document>(response: ProxiedResponse, change: (document: Document) => unknown) {
+  return { ...response, body: JSON.stringify(change(JSON.parse(response.body))) }
+}
+
+/** Returns a response that reports an error in place of the node's. */
+export function asError(response: ProxiedResponse, status: number, code: string): ProxiedResponse {
+  return { ...response, status, body: JSON.stringify({ error: { code, message: 'forged', definite: true } }) }
+}
