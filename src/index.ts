@@ -49,7 +49,7 @@ export type {
   SignerStatusResponse,
   SignerStatusResponse as StatusAnswer,
 } from './lib/node/api/signer-status.js'
-export { Client, type SubmitOptions } from './lib/node/client/client.js'
+export { Client, type QueryOptions, type SubmitOptions } from './lib/node/client/client.js'
 export type { ClientOptions, ReadOptions } from './lib/node/client/client-options.js'
 export type { Culprit } from './lib/node/client/culprits.js'
 export type { NodeRef, NodeRef as Member } from './lib/node/client/endpoints.js'

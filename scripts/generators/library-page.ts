@@ -191,6 +191,7 @@ const SECTIONS: readonly Section[] = [
       'ClientResult',
       'SubmittedTransaction',
       'ReadOptions',
+      'QueryOptions',
       'ReadResponse',
       'SubscribeOptions',
       'ReceivedTransaction',

@@ -48,7 +48,7 @@ export async function startProxiedCluster(
     reset,
     /** Writes a document behind the proxies, and waits until all signers have executed that. */
     async put(id: string, content: Json) {
-      const result = await writer.submit(putDocument(manifest, id, content), { to: 1 })
+      const result = await writer.submit(putDocument(manifest, id, content), { to: 1, timeoutMs: 60_000 })
       await Promise.all(addresses.map((_, from) => writer.wait(result.txId, { from })))
       return result
     },

@@ -57,4 +57,11 @@ export interface ValuesResponse extends Partial<ProofFields> {
   /** As in the response to a query. */
   executed: number
   ageMs: number | null
+  /**
+   * The code that answers queries from these values: the name of a built-in state machine,
+   * `default`, or `own` for that of a user's state machine.
+   */
+  queries: string
+  /** The time at which the node would judge an expiry, in Unix milliseconds. */
+  timeMs: number
 }

@@ -46,7 +46,7 @@ export class ReadConsistency {
   constructor(
     executor: Pick<Executor, 'runtime' | 'queue'>,
     awaitOrdered: AwaitCaughtUp,
-    private readonly timeMs = () => Date.now(),
+    readonly timeMs = () => Date.now(),
   ) {
     this.#executor = executor
     this.#awaitOrdered = awaitOrdered

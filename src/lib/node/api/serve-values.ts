@@ -3,6 +3,7 @@ import { performance } from 'node:perf_hooks'
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
+import { keyedBuiltIn } from '../../state-machines/built-in-machines.js'
 import { isStorableKey } from '../../state-machines/stored-values.js'
 import { describeHalt } from '../execution/halt.js'
 import type { KeyValue } from '../results/values-by-height.js'
@@ -16,12 +17,20 @@ export async function readValues(context: RequestContext): Promise<ValuesRespons
   const { node, url } = context
   const keys = keysIn(url)
   const { ageMs, deadline } = await awaitConsistency(context, keys)
-  const read = await readStartedState(node, keys, deadline)
+  const started = await readStartedState(node, keys, deadline)
+  const read = { ...started, queries: queriesOf(node), timeMs: context.reads.timeMs() }
   if (!wantsProof(url)) return { ...read, ageMs }
   const subjects = read.values.map(({ epoch, key, height }) => ({ type: 'value' as const, epoch, key, height }))
   const certificate = await node.state.results.certify(subjects)
   if (typeof certificate === 'string') return { ...read, ageMs, proof: null, unproved: certificate }
   return { ...read, ageMs, proof: certificate.prove(subjects) }
+}
+
+/** While an upgrade or a repair is pending, a client must leave queries to the node. */
+function queriesOf({ state: { executor, manifest } }: ServedNode): string {
+  const { name = manifest.machine, pendingSteps, hasDefaultQueries } = executor.runtime
+  if (pendingSteps) return 'own'
+  return keyedBuiltIn(name) ? name : hasDefaultQueries ? 'default' : 'own'
 }
 
 /** Throws `BAD_INPUT` unless the URL names distinct valid keys, and not too many. */

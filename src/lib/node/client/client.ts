@@ -311,9 +311,9 @@ export class Client extends InspectionClient {
    * transaction and pass it as `after`. If the nodes can no longer serve the cursor, the
    * subscription restarts with new transactions and calls `missed`.
    *
-   * A client that verifies delivers a transaction only after a proof or other signers have confirmed
-   * it, and leaves a node that forges, omits or reorders transactions. That needs more than half of
-   * the signers. With `from`, it goes on without them, and `verified` says what was confirmed.
+   * A client that verifies delivers only what a proof or other signers have confirmed, and leaves a
+   * node that forges, omits or reorders transactions. That needs more than half of the signers.
+   * With `from`, it goes on without them, and `verified` says what was confirmed.
    *
    * Throws `BAD_INPUT` if `after` is not a cursor. Throws `UNREACHABLE` if no node accepts the
    * subscription, which includes a cursor that cannot be served when there is no `missed` callback.

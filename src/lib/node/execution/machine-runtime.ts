@@ -70,6 +70,8 @@ export interface MachineRuntime {
   readonly needsLaterBatches?: boolean
   /** The name of the running version, as in a manifest, if the runtime can switch versions. */
   readonly name?: string
+  /** True if a user's keyed state machine has neither `keysOf` nor `query`. */
+  readonly hasDefaultQueries?: boolean
   /** The number of upgrades and repairs that are ordered and not yet committed. */
   readonly pendingSteps?: number
   /** Returns false for a transaction that was reported as fatal, if a repair has taken it on. */

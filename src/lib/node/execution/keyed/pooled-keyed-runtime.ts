@@ -107,8 +107,12 @@ export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntim
     return this.pool.provides('keysOf') ? this.#callForQuery((group) => group.addKeysOf(path)) : defaultKeysOf(path)
   }
 
+  get hasDefaultQueries(): boolean {
+    return !this.pool.provides('keysOf') && !this.pool.provides('query')
+  }
+
   async query(path: string): Promise<unknown> {
-    if (!this.pool.provides('keysOf') && !this.pool.provides('query'))
+    if (this.hasDefaultQueries)
       return readConsistentEntries(this.state, this.#scheduler, defaultKeysOf(path), startDefaultQuery(path))
     const entries = await readConsistentEntries(this.state, this.#scheduler, await this.keysOf(path), collectEntries())
     return this.#callForQuery((group) => group.addQuery(path, entries))

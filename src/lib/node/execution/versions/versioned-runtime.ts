@@ -63,6 +63,10 @@ export class VersionedRuntime implements MachineRuntime {
     return this.version.name
   }
 
+  get hasDefaultQueries(): boolean {
+    return this.version.runtime.hasDefaultQueries === true
+  }
+
   get pendingSteps(): number {
     return this.#steps.size
   }
