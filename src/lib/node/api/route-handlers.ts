@@ -209,8 +209,7 @@ export async function awaitConsistency(
   const deadline = performance.now() + limitMs
   const after = url.searchParams.get('after')
   if (url.searchParams.has('fresh')) await reads.awaitLinearizable(target, limitMs)
-  else if (after) await reads.awaitSessionToken(after, target, limitMs)
-  else await reads.refreshAge()
+  else await Promise.all([after && reads.awaitSessionToken(after, target, limitMs), reads.refreshAge()])
   return { ageMs: url.searchParams.has('fresh') ? 0 : reads.ageMs, deadline }
 }
 
