@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { toHex, utf8 } from '../../../src/lib/base/bytes.js'
+import { utf8 } from '../../../src/lib/base/bytes.js'
 import type { MusigError } from '../../../src/lib/base/errors.js'
 import { sha256OfText } from '../../../src/lib/base/hash.js'
 import type { ValuesResponse } from '../../../src/lib/node/api/proved-responses.js'
@@ -210,13 +210,13 @@ test('signers without proofs give matching replies, and too few of them give an 
 })
 
 test('a signer cannot choose what a path of a user’s state machine means', async () => {
-  const apply = 'apply({ deps }, state) { state.set(deps[0], "stored"); return { ok: true } }'
+  const apply = 'export function apply({ deps }, state) { state.set(deps[0], "stored"); return { ok: true } }'
   for (const [code, expected, verifiedBy] of [
-    [`export default { ${apply} }`, 'stored', 'proof'],
-    [`export default { ${apply}, query: (_, values) => ({ shaped: values.size }) }`, { shaped: 1 }, 'matching-replies'],
+    [apply, 'stored', 'proof'],
+    [`${apply}; export const query = (_, values) => ({ shaped: values.size })`, { shaped: 1 }, 'matching-replies'],
   ] as const) {
     const machine = keyedName(`sha256:${sha256OfText(code)}`)
-    const own = await startProxiedCluster(`meaning-${toHex(utf8(verifiedBy))}`, { machine }, ({ folder, configs }) => {
+    const own = await startProxiedCluster(verifiedBy, { machine }, ({ folder, configs }) => {
       writeFileSync(join(folder, 'machine.mjs'), code)
       for (const config of configs) config.machineFile = join(folder, 'machine.mjs')
     })
