@@ -231,6 +231,7 @@ const SECTIONS: readonly Section[] = [
       'LimitUsage',
       'SignerSetResponse',
       'MachineStatus',
+      'DivergenceReport',
       'Halt',
       'FatalTransaction',
       'MachineReport',

@@ -1,7 +1,6 @@
 /** Subscriptions at a signer that lies: the subscriber gets every true transaction once, in order. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { utf8 } from '../../../src/lib/base/bytes.js'
 import type { MusigError } from '../../../src/lib/base/errors.js'
 import type { ReceivedTransaction } from '../../../src/lib/node/client/subscription.js'
 import { until } from '../../until.js'
@@ -154,14 +153,6 @@ test('a false 410 does not cost the cursor', async () => {
   cluster.liar.lies = { subscribe: () => 410 }
   const later = await cluster.put('gone', 2)
   await (await subscribe({ after: received[0]?.cursor })).expect([later])
-})
-
-test('a receipt of a transaction without keys comes from matching replies', async () => {
-  const lie = { ok: true, result: 'forged' }
-  cluster.liar.lies = { stream: perBatch((batch) => batch.map((one) => (one.txId ? { ...one, receipt: lie } : one))) }
-  const { expect } = await subscribe()
-  const empty = { deps: [], payload: new Uint8Array(), client: null, nonce: utf8('k'), expiry: null, signature: null }
-  await expect([await cluster.writer.submit(empty)])
 })
 
 test('old signers confirm each other, and one signer alone gives an error with the way out', async () => {

@@ -17,7 +17,7 @@ export type StreamedResult = ClientResult & { batchId: Id; index: number }
 /** A message has a result, ends a batch that has a proof, or only reports a cursor. */
 export interface StreamMessage {
   result?: StreamedResult
-  end?: Pick<EndOfBatch, 'batch' | 'repeated' | 'proof'>
+  end?: Pick<EndOfBatch, 'batch' | 'repeated'> & { proof: unknown }
   /** The cursor that the node claims for the subscriber after this message. */
   claim: Cursor | undefined
 }

@@ -21,6 +21,7 @@ const CUT_OFF_REASONS: ReadonlyMap<unknown, string> = new Map([
   ['left behind', 'lacks batches that the signers have pruned'],
   ['evicted', 'was evicted'],
   ['halted', 'has stopped executing'],
+  ['diverged', 'has diverged'],
 ])
 /** How many checks in a row must find a node cut off, so that a short delay causes no warning. */
 const CUT_OFF_CHECKS = 3
