@@ -31,6 +31,7 @@ const FIELDS = [
   'receipt',
   'latencyMs',
   'phases',
+  'verified',
   'via',
 ]
 const linesOf = (stdout: string) =>
@@ -46,6 +47,7 @@ test('open and transfer print the JSON that scripts rely on, or readable text', 
   assert.match(opened.batchId, /^[0-9a-f]{64}$/)
   assert.equal(opened.position, { 'acct:alice': 1 })
   assert.is(opened.status, 'executed')
+  assert.is(opened.verified, true)
   assert.is(opened.path, 'fast')
   assert.is(opened.ballot, 0)
   assert.is(opened.score, 1)
@@ -61,6 +63,13 @@ test('open and transfer print the JSON that scripts rely on, or readable text', 
   )
   assert.match(stdout, /^receipt +\{"balances":\{"alice":90,"bob":10\}\}$/m)
   assert.is(stderr, '')
+})
+
+test('--no-verify believes one signer, and the result says so', async () => {
+  const { txId, verified } = await cluster.tx(['submit', '--deps', 'unverified', '--no-verify'])
+  assert.is(verified, false)
+  assert.match((await cluster.good(['tx', 'show', txId, '--no-verify'])).stdout, /^verified +no, /m)
+  assert.match((await cluster.good(['tx', 'show', txId])).stdout, /^verified +yes$/m)
 })
 
 test('the cluster’s client key is created on first use, is readable only by its owner, and is never printed', () => {

@@ -17,6 +17,8 @@ const GATEWAY_STATUSES = [502, 503, 504]
 
 export interface CallOptions {
   url: URL
+  /** The node's name, for the error after a timeout. */
+  name?: string
   /** The agent that provides the connection, or false for a new plain connection. */
   agent: Agent | false
   /** The agent that opens a new connection for the retry. Needed for TLS endpoints. */
@@ -91,6 +93,7 @@ export async function call(options: CallOptions): Promise<unknown> {
 
 function callOnce({
   url,
+  name,
   agent,
   method,
   timeoutMs,
@@ -118,8 +121,9 @@ function callOnce({
       }
       read(response, url.host, onPart).then(resolve, (error) => reject(asFailure(error, url, mayHaveArrived)))
     })
+    const node = name === undefined ? url.host : `${name} at ${url.host}`
     const end = () =>
-      sent.destroy(new MusigError('TIMED_OUT', `${url.host} did not respond within ${Math.round(timeoutMs)} ms`))
+      sent.destroy(new MusigError('TIMED_OUT', `${node} did not respond within ${Math.round(timeoutMs)} ms`))
     // After the event loop was blocked, timers fire before pending responses are read.
     // `setImmediate` lets those responses be read first.
     const timer = setTimeout(() => setImmediate(end), timeoutMs)

@@ -243,6 +243,7 @@ export class NodeConnections {
     let headers: IncomingHttpHeaders = {}
     const response = call({
       url: new URL(`${path}${parameters}`, endpoint.url),
+      name: endpoint.name,
       agent: endpoint.agent,
       oneShotAgent: endpoint.oneShotAgent,
       method,
@@ -265,9 +266,10 @@ export class NodeConnections {
   async post(signer: number, { body, wait, timeoutMs, prove, onPart }: SubmitRequest): Promise<unknown> {
     const path = `/api/transactions?wait=${wait}&timeoutMs=${timeoutMs}&packed=parts${prove ? '&prove' : ''}`
     const endpoint = this.endpointOf(signer)
-    const { url, agent, oneShotAgent } = endpoint
+    const { name, url, agent, oneShotAgent } = endpoint
     const response = await call({
       url: new URL(path, url),
+      name,
       agent,
       oneShotAgent,
       method: 'POST',
