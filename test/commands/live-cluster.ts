@@ -22,6 +22,7 @@ export interface TxDocument {
   latencyMs: number
   phases: Record<string, number>
   reason?: string
+  verified: boolean
 }
 
 export class LiveCluster extends Bench {

@@ -22,19 +22,21 @@ import { errorWithoutResult, ownObjection } from './unverified-write-errors.js'
 import { type ClientResult, readResult, type Verification, verifyResults } from './verify-results.js'
 
 /**
- * Another signer is asked when no verified result has arrived for this many milliseconds, or for a
- * quarter of the timeout. While other results do arrive, a transaction waits for half its timeout,
- * because submitting it again would add to the load of a cluster that is merely busy.
+ * Another signer is asked when no result has arrived for a fifth of the timeout, or for this many
+ * milliseconds. While other results do arrive, a transaction waits for half its timeout, because
+ * submitting it again would add to the load of a cluster that is merely busy.
  */
-const PATIENCE_MS = 2_000
+const MAX_PATIENCE_MS = 10_000
 /** The interval at which waiting transactions are looked at, in milliseconds. */
 const SWEEP_MS = 100
 /** The time that a signer has to show that it can commit, and for which that result is reused. */
 const PROBE_MS = 500
 /** A signer that lags this many milliseconds behind another one's result is avoided. */
 const STALL_MS = 1_000
-/** A response may have this many parts and results for each transaction, twice what it needs. */
+/** The most parts and results in a response, for each transaction. An honest one has about four. */
 const MAX_ITEMS_PER_TRANSACTION = 8
+/** Stands for the reply of a signer that was not asked yet. */
+const SKIPPED = new ConnectionFailed('it cannot commit', false)
 
 /** A transaction whose first attempt is in flight or has ended without a final result. */
 interface Write {
@@ -44,6 +46,7 @@ interface Write {
   /** Passes the outcome of the first attempt to the poll, once there is one. */
   toPoll: ((reply: [Reply, Endpoint | undefined]) => void) | undefined
   outcome: Outcome | undefined
+  hasResponse: boolean
 }
 
 export class VerifyingSender extends TransactionSender {
@@ -67,15 +70,23 @@ export class VerifyingSender extends TransactionSender {
     void this.verification.verifier.crypto()
     const first = new PendingTransaction(transaction, options, (outcome, hasResponse, signer) => {
       write.outcome = outcome
+      write.hasResponse = hasResponse
+      if (!(outcome instanceof Error)) this.#lastResultAt = performance.now()
       if (!write.toPoll && isFinal(outcome, options)) {
         this.#unpolled.delete(write)
-        this.#lastResultAt = performance.now()
         return onSettled(outcome, hasResponse, signer)
       }
       if (!write.toPoll) this.#startPoll(write)
       write.toPoll?.([outcome, signer === undefined ? undefined : this.verification.nodes.endpointOf(signer)])
     })
-    const write: Write = { first, timeoutMs: options.timeoutMs, onSettled, toPoll: undefined, outcome: undefined }
+    const write: Write = {
+      first,
+      timeoutMs: options.timeoutMs,
+      onSettled,
+      toPoll: undefined,
+      outcome: undefined,
+      hasResponse: false,
+    }
     this.#unpolled.add(write)
     this.#sweep ??= setTimeout(() => this.#pollOverdue(), SWEEP_MS).unref()
     this.dispatch(first)
@@ -130,7 +141,7 @@ export class VerifyingSender extends TransactionSender {
       write.toPoll = resolve
     })
     this.#poll(write, first).then(
-      (outcome) => write.onSettled(outcome, write.first.wasReceived || !(outcome instanceof Error), undefined),
+      (outcome) => write.onSettled(outcome, write.hasResponse || !(outcome instanceof Error), undefined),
       (bug: Error) => write.onSettled(bug, false, undefined),
     )
   }
@@ -147,7 +158,7 @@ export class VerifyingSender extends TransactionSender {
     let isOver = false
     const ask = async (signer: Endpoint): Promise<Reply> => {
       // While the cluster has no quorum, further copies would only pile up at the signers.
-      if (!first.isDone && !(await this.#canCommit(signer))) throw new ConnectionFailed('it cannot commit', false)
+      if (!first.isDone && !(await this.#canCommit(signer)) && !first.isDone) return SKIPPED
       return new Promise((resolve) => {
         const options = { to: nodes.indexOf(signer), timeoutMs: deadline - performance.now(), wait, again: false }
         const attempt = new PendingTransaction(transaction, { ...options, isPinned: true }, resolve)
@@ -159,11 +170,12 @@ export class VerifyingSender extends TransactionSender {
     const others = nodes.order().filter(({ node }) => node !== first.signer)
     const poll: SignerPoll = new SignerPoll(this.verification, {
       ask,
-      signers: first.isDone ? nodes.culprits.last([...others, nodes.endpointOf(first.signer)]) : others,
+      signers: nodes.culprits.last([...others, nodes.endpointOf(first.signer)]),
       deadline,
       patienceMs: patienceFor(timeoutMs),
       shouldRetry: (reply) =>
-        reply instanceof Error && !(reply instanceof Unauthorized) && (!first.isDone || poll.claimants.length > 0),
+        reply === SKIPPED ||
+        (reply instanceof Error && !(reply instanceof Unauthorized) && (!first.isDone || poll.claimants.length > 0)),
       isEnough: () => admitted() !== undefined,
     })
     const result = (await poll.run(firstReply, deadline - timeoutMs)) ?? admitted()
@@ -215,7 +227,7 @@ function isFinal(reply: Reply, { wait }: Pick<SendOptions, 'wait'>): boolean {
 }
 
 function patienceFor(timeoutMs: number): number {
-  return Math.min(PATIENCE_MS, timeoutMs / 4)
+  return Math.min(MAX_PATIENCE_MS, timeoutMs / 5)
 }
 
 /** Unpacks results of any form, or returns null unless they are at most `limit` packed results. */
