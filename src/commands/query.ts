@@ -1,12 +1,15 @@
 /** `musig query`: reads from the state machine. */
 import { Args, Flags } from '@oclif/core'
 import { MusigError } from '../lib/base/errors.js'
-import { typedText } from '../lib/base/normalize-user-input.js'
+import { excerpt, typedText } from '../lib/base/normalize-user-input.js'
 import { jsonText } from '../lib/base/sanitize-output.js'
 import { clusterFlag, MusigCommand } from '../lib/cli/base-command.js'
+import { fileFlag } from '../lib/cli/path-flags.js'
 import { fromFlag, verifyFlag, verifySettingsOf } from '../lib/cli/transaction-flags.js'
-import { withCluster } from '../lib/cluster/open-cluster-client.js'
+import { type ClusterConnection, withCluster } from '../lib/cluster/open-cluster-client.js'
+import { proveQuery } from '../lib/cluster/prove-query.js'
 import type { Client, NodeRef, ReadResponse } from '../lib/node/client/client.js'
+import { proofFileText } from '../lib/results/proof-file.js'
 
 /** Without `--fresh`, how long a linearizable read is tried before falling back to a plain read. */
 const FRESH_ATTEMPT_MS = 1_000
@@ -23,6 +26,7 @@ export default class Query extends MusigCommand {
     '<%= config.bin %> query acct:alice --fresh',
     '<%= config.bin %> query doc:1 --from 3',
     '<%= config.bin %> query docs:order.',
+    '<%= config.bin %> query acct:alice --proof proof.json && <%= config.bin %> verify proof proof.json',
   ]
   static override args = {
     path: Args.string({ ignoreStdin: true, description: 'The path to read, such as acct:alice.', required: true }),
@@ -31,6 +35,10 @@ export default class Query extends MusigCommand {
     fresh: Flags.boolean({
       description:
         'Require a linearizable read: more than half of the signers, or the node named by --from, must confirm that the value is current.',
+    }),
+    proof: fileFlag({
+      description:
+        'Write a proof of the value to this file, - for stdout. It needs a keyed state machine, and a path that reads named keys; for your own state machine, give the key itself. If the key has no value, the file proves that.',
     }),
     ...fromFlag,
     ...verifyFlag,
@@ -42,6 +50,8 @@ export default class Query extends MusigCommand {
     const { cluster, from, fresh } = flags
     if (args.path === '') throw new MusigError('BAD_INPUT', 'the path is empty; give one, as in acct:alice')
     const location = { home: this.home(flags), cluster, ...verifySettingsOf(flags) }
+    const { proof: file } = flags
+    if (file !== undefined) return withCluster(location, (connection) => this.#prove(connection, args.path, file, from))
     const { path, value, ageMs, verified, verifiedBy, at } = await withCluster(location, ({ client }) =>
       readAsTyped(args.path, (path) => (fresh ? client.read(path, { from, fresh }) : readLatest(client, path, from))),
     )
@@ -55,9 +65,24 @@ export default class Query extends MusigCommand {
     const [, id] = /^(?:version:|docs:|doc:.*,)doc:([^,]*)/.exec(path) ?? []
     if (id !== undefined)
       this.warn(`this path reads the id “doc:${id}”, not “${id}”; for the document with the key doc:${id}, write ${id}`)
+    this.#print(value)
+    return { path, value, ageMs, verified, ...(verifiedBy && { verifiedBy }), ...(at && { at }) }
+  }
+
+  /** Writes the proof of a path to a file, and prints the value that follows from that proof. */
+  async #prove(connection: ClusterConnection, typed: string, file: string, from: NodeRef | undefined): Promise<object> {
+    const path = typedText(typed, 'the path')
+    const { file: proof, value } = await proveQuery(connection, path, from)
+    this.saveDocument('proof', file, proofFileText(proof))
+    if (value === undefined) throw new MusigError('NOT_FOUND', `the state machine has nothing at “${excerpt(path)}”`)
+    if (file !== '-') this.#print(value)
+    const ageMs = from === undefined ? 0 : null
+    return { path, value, ageMs, verified: true, verifiedBy: 'proof', ...(file === '-' && { proof }) }
+  }
+
+  #print(value: unknown): void {
     if (typeof value === 'string') for (const line of value.split(/\r?\n/)) this.log(line)
     else this.draw(() => jsonText(value, 2))
-    return { path, value, ageMs, verified, ...(verifiedBy && { verifiedBy }), ...(at && { at }) }
   }
 }
 

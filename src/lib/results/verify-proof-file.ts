@@ -9,7 +9,7 @@ import type { Crypto } from '../bls/backend.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { followChain } from '../core/model/reconfiguration-chain.js'
 import { transactionId, unsignedTransactionCodec } from '../core/model/transaction.js'
-import type { Fact, ReceiptFact } from './facts.js'
+import type { Fact } from './facts.js'
 import { resultThreshold, validateProof } from './proof.js'
 import type { ProofFile, ReceiptClaim, ValuesClaim } from './proof-file.js'
 
@@ -77,12 +77,10 @@ function provedBy(crypto: Crypto, genesis: Manifest, file: ProofFile): ProofSign
   const { clusterId, proof, reconfigurations } = file
   if (clusterId !== genesis.clusterId) fail('the proof belongs to a different cluster than the manifest')
   const manifest = followChain(crypto, genesis, reconfigurations, proof.epoch)
-  const check = (facts: readonly Fact[]) => {
-    const problem = validateProof(crypto.bls, manifest, proof, facts)
-    if (problem !== undefined) fail(`the proof does not cover what the file states, because ${problem}`)
-  }
+  const problem = validateProof(crypto.bls, manifest, proof, factsOfProofFile(file))
+  if (problem !== undefined) fail(`the proof does not cover what the file states, because ${problem}`)
   return {
-    ...(file.type === 'receipt' ? provedReceipt(clusterId, file, check) : provedValues(file, check)),
+    ...(file.type === 'receipt' ? provedReceipt(file) : provedValues(file)),
     clusterId,
     epoch: proof.epoch,
     signers: setBitsOf(fromHex(proof.signers)),
@@ -92,29 +90,30 @@ function provedBy(crypto: Crypto, genesis: Manifest, file: ProofFile): ProofSign
   }
 }
 
-/** Throws unless the file's proof covers exactly these facts. */
-type CheckFacts = (facts: readonly Fact[]) => void
-
-function provedReceipt(clusterId: Id, claim: ReceiptClaim, check: CheckFacts): ProvedReceipt {
-  const { transaction, index, position } = claim
-  const { batchId, epoch, initiator, sequence, receipts } = claim.batch
-  const txId = transactionId(clusterId, { ...fromJson(unsignedTransactionCodec, transaction), signature: null })
-  const receipt = parse(claim.receipt)
-  const fact: ReceiptFact = { type: 'receipt', batchId, index, txId, position, receipt }
-  check([{ type: 'batch', batchId, epoch, rootSigner: initiator, sequence, receipts }, fact])
-  if (claim.receipt !== (receipt === null ? null : canonicalJson(receipt))) fail('the receipt is not canonical JSON')
-  return { type: 'receipt', txId, transaction, batchId, batchEpoch: epoch, index, position, receipt }
+/** Returns the facts that a file states. Throws `CHECK_FAILED` if its receipt is not JSON. */
+export function factsOfProofFile(file: ProofFile): Fact[] {
+  if (file.type === 'values')
+    return file.values.map(({ text, ...at }) => ({ type: 'value', ...at, valueHash: text && entryHash(at.key, text) }))
+  const { batchId, epoch, initiator, sequence, receipts } = file.batch
+  return [{ type: 'batch', batchId, epoch, rootSigner: initiator, sequence, receipts }, receiptFactOf(file)]
 }
 
-function provedValues({ values }: ValuesClaim, check: CheckFacts): ProvedValues {
+type ReceiptFile = ProofFile & ReceiptClaim
+
+function receiptFactOf({ clusterId, transaction, batch, index, position, receipt }: ReceiptFile) {
+  const txId = transactionId(clusterId, { ...fromJson(unsignedTransactionCodec, transaction), signature: null })
+  return { type: 'receipt', txId, batchId: batch.batchId, index, position, receipt: parse(receipt) } as const
+}
+
+function provedReceipt(file: ReceiptFile): ProvedReceipt {
+  const fact = receiptFactOf(file)
+  const canonical = fact.receipt === null ? null : canonicalJson(fact.receipt)
+  if (file.receipt !== canonical) fail('the receipt is not canonical JSON')
+  return { ...fact, batchEpoch: file.batch.epoch, transaction: file.transaction }
+}
+
+function provedValues({ values }: ValuesClaim): ProvedValues {
   if (new Set(values.map(({ key }) => key)).size < values.length) fail('the file lists a key twice')
-  check(
-    values.map(({ text, ...at }) => ({
-      type: 'value',
-      ...at,
-      valueHash: text === null ? null : entryHash(at.key, text),
-    })),
-  )
   return { type: 'values', values: values.map(({ text, ...at }) => ({ ...at, value: parse(text) })) }
 }
 

@@ -209,7 +209,7 @@ export class Client extends InspectionClient {
    * if none can prove it, for example because its batch was pruned.
    */
   proveTransaction(genesis: Manifest, id: string, options: ReadOptions = {}): Promise<ProofFile> {
-    return new ProofFileFetcher(this.#nodes, genesis, options).ofTransaction(id)
+    return new ProofFileFetcher(this.#nodes, this.#verifier, genesis, options).ofTransaction(id)
   }
 
   /**
@@ -218,7 +218,7 @@ export class Client extends InspectionClient {
    * itself shows only that each key had its value at some height.
    */
   proveValues(genesis: Manifest, keys: readonly string[], options: ReadOptions = {}): Promise<ProofFile> {
-    return new ProofFileFetcher(this.#nodes, genesis, options).ofValues(keys)
+    return new ProofFileFetcher(this.#nodes, this.#verifier, genesis, options).ofValues(keys)
   }
 
   /**

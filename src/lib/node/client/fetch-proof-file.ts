@@ -8,7 +8,7 @@ import { MusigError } from '../../base/errors.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { readProof } from '../../results/proof.js'
 import { makeProofFile, type ProofFile, type ProvedValue, readProofFile } from '../../results/proof-file.js'
-import { type ProofVerdict, verifyProofFile } from '../../results/verify-proof-file.js'
+import { factsOfProofFile, type ProofVerdict, verifyProofFile } from '../../results/verify-proof-file.js'
 import { MAX_KEYS_PER_READ, type ReceiptProofFields, type ValuesResponse } from '../api/proved-responses.js'
 import type { BatchResponse, TransactionResult } from '../api/response-builders.js'
 import type { ReconfigurationsResponse } from '../api/serve-chain-of-reconfigurations.js'
@@ -16,6 +16,7 @@ import { DEFAULT_TIMEOUT_MS, type ReadOptions } from './client-options.js'
 import { Unproved } from './culprits.js'
 import type { Endpoint } from './endpoints.js'
 import type { NodeConnections, NodeRequest } from './node-connections.js'
+import type { ResultVerifier } from './result-verifier.js'
 import { isBefore } from './seen-heights.js'
 
 /** A proof file with its verdict. */
@@ -27,6 +28,7 @@ type VerifiedValues = Verified & { values: readonly ProvedValue[] }
 export class ProofFileFetcher {
   constructor(
     private readonly nodes: NodeConnections,
+    private readonly verifier: ResultVerifier | undefined,
     private readonly genesis: Manifest,
     private readonly options: ReadOptions,
   ) {}
@@ -106,6 +108,8 @@ export class ProofFileFetcher {
     const { loadCrypto } = await import('../keys/select-crypto-backend.js')
     const verdict = verifyProofFile(loadCrypto(), genesis, file)
     if (!verdict.valid) throw this.nodes.culprits.report(sender, verdict.reason)
+    // An auditor accepts the signers of any epoch, but a new proof must come from the current ones.
+    await this.verifier?.verify(sender, factsOfProofFile(file), proof, this.#timeoutMs)
     return { file, verdict }
   }
 
