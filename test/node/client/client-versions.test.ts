@@ -134,7 +134,7 @@ test('the session token is extended to a write that an old signer executed', asy
 test('plain reads keep working if all signers are old, and report an unknown age', async () => {
   const client = await clientOf(OLDEST, OLDEST)
   await client.submit(TRANSACTION)
-  assert.equal(await client.read('a'), { value: 'stale', ageMs: null })
+  assert.equal(await client.read('a'), { value: 'stale', ageMs: null, verified: false })
 })
 
 test('a list by key is not taken from a signer that ignores the key', async () => {
@@ -178,7 +178,7 @@ test('reads leave a signer that is cut off', async () => {
 })
 
 test('a read returns old state, with its age, if the signer is named or no signer can commit', async () => {
-  const old = { value: 'stale', ageMs: 60_000 }
+  const old = { value: 'stale', ageMs: 60_000, verified: false }
   assert.equal(await (await clientOf(CUT_OFF, CURRENT)).read('a', { from: 0 }), old)
   assert.equal(await (await clientOf(CUT_OFF, CUT_OFF)).read('a'), old)
 })

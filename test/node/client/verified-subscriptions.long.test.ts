@@ -1,6 +1,8 @@
-/** A signer that withholds one batch from a subscriber, while it sends all the others. */
+/** Lies to a subscriber that take seconds to expose, or that need a cluster of their own. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { utf8 } from '../../../src/lib/base/bytes.js'
+import type { ReceivedTransaction } from '../../../src/lib/node/client/subscription.js'
 import { until } from '../../until.js'
 import { startProxiedCluster } from './proxied-cluster.js'
 
@@ -23,6 +25,27 @@ test('a withheld batch arrives from another signer, although the stream never pa
     await until('the withheld transaction has arrived', hasArrived, 30_000, 100)
     await until('all transactions have arrived', () => received.length >= written.length)
     assert.equal(received.toSorted(), written.toSorted())
+  } finally {
+    await cluster.stop()
+  }
+})
+
+test('the receipt of a transaction without keys comes from matching replies', async () => {
+  const cluster = await startProxiedCluster('keyless', { machine: 'append/3' })
+  try {
+    cluster.liar.lies.stream = (text) => {
+      const message = JSON.parse(text)
+      return [JSON.stringify(message.txId ? { ...message, receipt: { ok: true, result: 'forged' } } : message)]
+    }
+    const received: ReceivedTransaction[] = []
+    await cluster.connect().client.subscribe((result) => received.push(result))
+    const keyless = { deps: [], payload: utf8('x'), client: null, nonce: utf8('n'), expiry: null, signature: null }
+    const { txId, receipt } = await cluster.writer.submit(keyless)
+    await until('the transaction has arrived', () => received.length > 0)
+    assert.equal(
+      received.map((one) => [one.txId, one.receipt, one.verified]),
+      [[txId, receipt, true]],
+    )
   } finally {
     await cluster.stop()
   }
