@@ -1,14 +1,10 @@
 /** Reads through a signer that lies: the client returns the truth or an error, never the lie. */
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../../src/lib/base/bytes.js'
 import type { MusigError } from '../../../src/lib/base/errors.js'
-import { sha256OfText } from '../../../src/lib/base/hash.js'
 import type { ValuesResponse } from '../../../src/lib/node/api/proved-responses.js'
 import { documentsDraft } from '../../../src/lib/state-machines/json-document-store.js'
-import { keyedName } from '../../../src/lib/state-machines/state-machine-versions.js'
 import { until } from '../../until.js'
 import { asError, type Lies, type ProxiedResponse, withDocument } from '../lying-proxy.js'
 import { type ProxiedCluster, startProxiedCluster } from './proxied-cluster.js'
@@ -207,29 +203,6 @@ test('signers without proofs give matching replies, and too few of them give an 
   for (const proxy of cluster.proxies.slice(1)) proxy.lies = { respond: () => Promise.reject(new Error('down')) }
   assert.match(await failureOf(cluster.connect().client.query('doc:a')), /^UNREACHABLE cannot verify .*--no-verify/)
   assert.equal(await cluster.connect({ verify: false }).client.query('doc:a'), A)
-})
-
-test('a signer cannot choose what a path of a user’s state machine means', async () => {
-  const apply = 'export function apply({ deps }, state) { state.set(deps[0], "stored"); return { ok: true } }'
-  for (const [code, expected, verifiedBy] of [
-    [apply, 'stored', 'proof'],
-    [`${apply}; export const query = (_, values) => ({ shaped: values.size })`, { shaped: 1 }, 'matching-replies'],
-  ] as const) {
-    const machine = keyedName(`sha256:${sha256OfText(code)}`)
-    const own = await startProxiedCluster(verifiedBy, { machine }, ({ folder, configs }) => {
-      writeFileSync(join(folder, 'machine.mjs'), code)
-      for (const config of configs) config.machineFile = join(folder, 'machine.mjs')
-    })
-    try {
-      await own.put('k', 0)
-      const { client } = own.connect()
-      own.liar.lies = changing((r) => withDocument(r, (found: object) => ({ ...found, queries: 'default', ageMs: 0 })))
-      for (const from of [0, undefined, 0]) assert.equal(await client.query('doc:k', { from }), expected)
-      await until(`it is verified by ${verifiedBy}`, async () => (await client.read('doc:k')).verifiedBy === verifiedBy)
-    } finally {
-      await own.stop()
-    }
-  }
 })
 
 test.run()

@@ -1,10 +1,14 @@
-/** Lies to a subscriber that take seconds to expose, or that need a cluster of their own. */
+/** Subscriptions at signers that withhold proofs or batches, or that forge cursors. */
+// time limit: 300 s
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../../src/lib/base/bytes.js'
 import type { ReceivedTransaction } from '../../../src/lib/node/client/subscription.js'
 import { until } from '../../until.js'
 import { startProxiedCluster } from './proxied-cluster.js'
+import { defineSubscriptionTests } from './subscription-forgeries.js'
+
+defineSubscriptionTests(true)
 
 test('a withheld batch arrives from another signer, although the stream never pauses', async () => {
   const cluster = await startProxiedCluster('withheld-batch', { machine: 'documents/5' })
