@@ -139,8 +139,8 @@ test('plain reads keep working if all signers are old, and report an unknown age
 
 test('a list by key is not taken from a signer that ignores the key', async () => {
   const client = await clientOf(OLDEST, CURRENT)
-  assert.equal(await client.list(), [{ txId: 'stale' }])
-  assert.equal(await client.list({ key: 'a' }), [{ txId: 'recent' }])
+  assert.equal(await client.list(), [{ txId: 'stale', verified: false }])
+  assert.equal(await client.list({ key: 'a' }), [{ txId: 'recent', verified: false }])
   assert.match(await failure(client.list({ key: 'a', from: 0 })), /^UNSUPPORTED: signer 0 .*“list-by-key”/)
 })
 
@@ -172,7 +172,7 @@ test('evicted signers do not count, and a running client follows the cluster fil
 test('reads leave a signer that is cut off', async () => {
   assert.is(await (await clientOf(CUT_OFF, CUT_OFF, CURRENT)).query('a'), 'recent')
   assert.is(await (await clientOf({ release: 'current', isCutOff: true }, CURRENT)).query('a'), 'recent')
-  assert.equal(await (await clientOf(CUT_OFF, CURRENT)).list(), [{ txId: 'recent' }])
+  assert.equal(await (await clientOf(CUT_OFF, CURRENT)).list(), [{ txId: 'recent', verified: false }])
   assert.is((await (await clientOf(CUT_OFF, CURRENT)).show(TX_ID)).status, 'executed')
   assert.is((await (await clientOf(CUT_OFF, CURRENT)).wait(TX_ID)).status, 'executed')
 })

@@ -45,7 +45,8 @@ function perBatch(change: (batch: Message[], number: number) => Message[]): NonN
   let [batch, number] = [[] as Message[], 0]
   return (text) => {
     const message = JSON.parse(text)
-    if (!message.txId && !message.batch) return [text]
+    // The first cursor, and a batch of duplicates, pass unchanged.
+    if (!message.txId && batch.length === 0) return [text]
     batch.push(message)
     if (!message.reached) return []
     const changed = change(batch, number++)
