@@ -51,7 +51,9 @@ test('one signer proves a value, and that a key has none', async () => {
   await until('a proof arrives in time', async () => (await client.read('doc:a')).verifiedBy === 'proof')
   for (const proxy of cluster.proxies) proxy.requests.length = 0
   const { ageMs: _, ...read } = await client.read('doc:a', { from: 2 })
-  const { height } = ((await (await fetch(`${cluster.files.addresses[2]}/api/values?key=doc:a`)).json()) as ValuesResponse).values[0] ?? {}
+  const { height } =
+    ((await (await fetch(`${cluster.files.addresses[2]}/api/values?key=doc:a`)).json()) as ValuesResponse).values[0] ??
+    {}
   const at = { key: 'doc:a', epoch: 0, height }
   assert.equal(read, { path: 'doc:a', value: A, verified: true, verifiedBy: 'proof', at })
   assert.equal(await client.query('version:none', { from: 2 }), { id: 'none', version: 0, exists: false })
