@@ -28,12 +28,8 @@ export class MatchingReplies {
 
   /** The number of current signers that have sent this reply. One address counts only once. */
   count(reply: string): number {
-    const manifest = this.current()
-    const agreeing = [...this.#replies].flatMap(([endpoint, text]) =>
-      text === reply && isSignerOf(manifest, endpoint) ? [endpoint] : [],
-    )
-    const distinct = (values: unknown[]) => new Set(values).size
-    return Math.min(distinct(agreeing.map(({ url }) => url.href)), distinct(agreeing.map(({ publicKey }) => publicKey)))
+    const agreeing = [...this.#replies].flatMap(([endpoint, text]) => (text === reply ? [endpoint] : []))
+    return currentSigners(this.current(), agreeing).length
   }
 }
 
@@ -51,7 +47,7 @@ export function currentSigners(manifest: Manifest, endpoints: readonly Endpoint[
 const KEYS = new WeakMap<Manifest, ReadonlySet<string>>()
 
 /** Whether the signer with this public key, in hex, belongs to the manifest. */
-export function isSignerOf(manifest: Manifest, { publicKey }: Pick<Endpoint, 'publicKey'>): boolean {
+function isSignerOf(manifest: Manifest, { publicKey }: Pick<Endpoint, 'publicKey'>): boolean {
   const keys = getOrAdd(KEYS, manifest, () => new Set(manifest.signers.map((signer) => toHex(signer.publicKey))))
   return publicKey !== undefined && keys.has(publicKey)
 }

@@ -143,7 +143,9 @@ export class SignerPoll {
   #onReply(asked: Endpoint | undefined, node: Endpoint | undefined, reply: Reply): void {
     this.#askedAt.delete(asked)
     this.#wake()
-    if (!node) return
+    const earlier = node && this.replies.get(node)
+    // The first request may have failed over to a signer that was asked as well.
+    if (!node || (earlier && isExecuted(earlier) && reply instanceof Error)) return
     this.replies.set(node, reply)
     this.#repliedAt.set(node, performance.now())
     if (isRejection(reply)) {
