@@ -67,7 +67,6 @@ export class Api {
       ...options,
       staleReason: () => options.staleReason?.() ?? results.divergence.refusal,
     })
-    results.divergence.watch((refusal) => this.endWaits(refusal))
     this.#revocations = new Revocations((request) => options.authenticator.recheck?.(request))
     this.#subscribers = new SubscriptionServer({
       state: options.state,
@@ -84,6 +83,7 @@ export class Api {
       },
       failed: (error) => options.log?.(error, '/api/subscribe'),
     })
+    results.divergence.watch((refusal) => this.endWaits(refusal))
     const { server } = options
     server.headersTimeout = API_LIMITS.headersMs
     server.requestTimeout = API_LIMITS.requestMs
