@@ -3,10 +3,12 @@
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../src/lib/base/bytes.js'
-import { transactionId } from '../../src/lib/core/model/transaction.js'
+import { toJson } from '../../src/lib/base/codec.js'
+import { transactionCodec, transactionId } from '../../src/lib/core/model/transaction.js'
 import { newTransaction } from '../../src/lib/library/transactions.js'
-import type { BatchResponse } from '../../src/lib/node/api/response-builders.js'
+import type { BatchResponse, TransactionResult } from '../../src/lib/node/api/response-builders.js'
 import { until } from '../until.js'
+import { TOKEN } from './cluster-fixture.js'
 import { RetentionCluster } from './retention-fixture.js'
 import { peerStatus, startPeer } from './signers-fixture.js'
 
@@ -46,10 +48,15 @@ for (const retentionSeconds of [86_400, 10]) {
   test.after(() => cluster.end())
 
   test('a waiting client gets its result, and a new peer and restarted signers agree', async () => {
-    const { manifest } = cluster.files
+    const { manifest, addresses } = cluster.files
     const transaction = newTransaction(manifest, { deps: ['slow'], payload: utf8('x'), expiresIn: 60 })
     await delay(2 * BOUND_MS)
-    const waiting = cluster.client.submit(transaction, { to: SLOW, timeoutMs: LIMIT_MS })
+    // A `Client` would move on to another signer.
+    const waiting = fetch(new URL(`/api/transactions?timeoutMs=${LIMIT_MS}`, addresses[SLOW]), {
+      method: 'POST',
+      headers: { authorization: `Bearer ${TOKEN}`, 'content-type': 'application/json' },
+      body: JSON.stringify({ transaction: toJson(transactionCodec, transaction) }),
+    })
     const untimely = await awaitUntimely(transactionId(manifest.clusterId, transaction))
     if (retentionSeconds === 10) {
       cluster.startLoad()
@@ -60,7 +67,7 @@ for (const retentionSeconds of [86_400, 10]) {
     try {
       await until('the peer has a state', async () => (await peerStatus(peer)).executed > 1, LIMIT_MS, 200)
       await delay(0)
-      const { batchId, receipt } = await waiting
+      const { batchId, receipt } = (await (await waiting).json()) as TransactionResult
       assert.is.not(batchId, untimely.batchId)
       assert.ok(receipt)
       for (const index of SIGNERS) {
@@ -68,11 +75,13 @@ for (const retentionSeconds of [86_400, 10]) {
         await cluster.start(index)
       }
       const last = await cluster.submit(1, 'slow')
+      let states: string[] = []
       const agree = async () => {
         const all = [...(await Promise.all(SIGNERS.map((index) => cluster.status(index)))), await peerStatus(peer)]
-        return new Set(all.map((one) => one.orderDigest + one.machineDigest + one.transactions)).size === 1
+        states = all.map((one) => `${one.executed} ${one.transactions} ${one.orderDigest} ${one.machineDigest}`)
+        return new Set(states).size === 1
       }
-      await until('all nodes agree', agree, LIMIT_MS, 200)
+      await until(() => `all nodes agree:\n${states.join('\n')}`, agree, LIMIT_MS, 200)
       const timeAt = async (url: string) =>
         ((await (await fetch(new URL(`/api/batches/${last.batchId}`, url))).json()) as BatchResponse).timeMs
       const { timeMs = 0 } = await cluster.client.batch(last.batchId ?? '', { from: 0 })
