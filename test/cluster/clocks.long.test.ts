@@ -122,9 +122,11 @@ test('while a clock jumps, no two clients hold a lock at once by the lock rule',
 test('without a time bound, a signer with a wrong clock sends the client to another signer', async () => {
   await start('off')
   assert.match((await bench.good(['cluster', 'status'])).stdout, /signer 2 is 365d ahead.*no time bound/)
-  const refusal = await submit({ op: 'put', id: 'a', document: 1 }, WRONG, 600).catch((error) => error)
-  assert.is(refusal.code, 'BUSY')
-  assert.match(refusal.message, /clock is 365d ahead/)
+  const payload = allPayload([{ op: 'put', id: 'a', document: 1 }])
+  const transaction = newTransaction(await client.manifest(), { ...payload, expiresIn: 600 })
+  const { via, receipt } = await client.submit(transaction, { to: WRONG, timeoutMs: 60_000 })
+  assert.ok(receipt?.ok)
+  assert.ok(via === 0 || via === 1, `via ${via}`)
 })
 
 const REPORT = '({ ok: true, result: Object.keys(position).includes("timeMs") ? position.timeMs : "absent" })'
