@@ -22,7 +22,6 @@ import {
   unreachableError,
 } from './retry-policy.js'
 import { Session } from './session.js'
-import type { SubmitRequest } from './transaction-sender.js'
 
 export type { NodeRef }
 
@@ -64,6 +63,19 @@ export interface NodeRequest {
   isDownload?: boolean
   /** Abandons the request. */
   signal?: AbortSignal
+}
+
+/**
+ * A request that carries transactions to a signer. `onPart` is called with each part of a streamed
+ * response; a response that is not streamed is returned whole.
+ */
+export interface SubmitRequest {
+  body: Uint8Array
+  wait: 'executed' | 'none'
+  timeoutMs: number
+  /** Whether the signer should prove the results. */
+  prove: boolean
+  onPart: (part: object) => void
 }
 
 /** The signers of a cluster, by index. */

@@ -12,6 +12,7 @@ import { assertDecoded, type Transaction, transactionsCodec } from '../../core/m
 import { type PackedResults, unpackResults } from '../api/encode-transaction-results-compactly.js'
 import type { FailureDetector } from './failure-detector.js'
 import { ConnectionFailed, errorIn, NO_RESPONSE } from './http-call.js'
+import type { SubmitRequest } from './node-connections.js'
 import {
   encodingError,
   MAX_TRANSACTIONS_PER_REQUEST,
@@ -33,19 +34,6 @@ import {
   unreachableError,
 } from './retry-policy.js'
 import type { SignerSelector } from './signer-selection.js'
-
-/**
- * A request that carries transactions to a signer. `onPart` is called with each part of a streamed
- * response; a response that is not streamed is returned whole.
- */
-export interface SubmitRequest {
-  body: Uint8Array
-  wait: 'executed' | 'none'
-  timeoutMs: number
-  /** Whether the signer should prove the results. */
-  prove: boolean
-  onPart: (part: object) => void
-}
 
 type Outcomes = [PendingTransaction, Outcome][]
 
