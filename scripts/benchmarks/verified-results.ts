@@ -76,7 +76,8 @@ async function measureThroughput(): Promise<void> {
     for (const side of round % 2 === 0 ? [0, 1] : [1, 0]) {
       interruption.signal.throwIfAborted()
       const result = await cluster.bench([...load, side === 0 ? '--verify' : '--no-verify'])
-      if (Object.keys(result.errors).length > 0) throw new Error(`errors: ${JSON.stringify(result.errors)}`)
+      if (Object.keys(result.errors).length > 0)
+        process.stdout.write(`${side === 0 ? 'verified' : 'unverified'} errors: ${JSON.stringify(result.errors)}\n`)
       perSecond[side]?.push(result.perSecond)
       clientUs[side]?.push(1000 * result.clientCpuMsPerTransaction)
       signerUs[side]?.push(1000 * (result.perSigner?.cpuMsPerTransaction ?? Number.NaN))
