@@ -68,9 +68,9 @@ test('a node names the first differing transaction, serves no results, and can b
     for (const path of ['healthz', `api/transactions/${txId}`, 'api/query?path=counter', 'api/values?key=counter'])
       for (const url of [signer, peer]) assert.is((await fetch(`${url}/${path}`)).status, 503, path)
     await assertRefusesSubscribers(signer)
-    assert.is((await bench.musig(['tx', 'submit', 'fine', '--deps', 'other', '--to', '0'])).code, 3)
-    // Every batch of this cluster needs the vote of the diverged signer.
-    const later = await submit('fine')
+    assert.is((await fetch(`${signer}/api/transactions`, { method: 'POST' })).status, 503)
+    // The command moves on to another signer, whose batch needs the vote of the diverged one.
+    const later = await submit('fine', '--to', '0')
     assert.equal(later.receipt, { ok: true, result: 3 * round + 3 })
     await until('the peer has executed it', async () => (await statusAt(peer)).transactions === 3 * round + 3)
     assert.is((await statusAt(peer)).sinks[0]?.state, 'stopped')

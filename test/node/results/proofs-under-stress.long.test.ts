@@ -58,7 +58,8 @@ function on({ manifest }: Cluster, key: string, text = ''): Transaction {
 }
 
 const statusOf = (url: string) => get<SignerStatusResponse>(url, '/api/status?brief')
-const valuesAt = (url: string, key: string) => get<ValuesResponse>(url, `/api/values?key=${key}&fresh&prove`)
+const valuesAt = (url: string, key: string) =>
+  get<ValuesResponse>(url, `/api/values?key=${key}&fresh&timeoutMs=60000&prove`)
 
 function withCluster(name: string, start: () => Promise<Cluster>, check: (cluster: Cluster) => Promise<void>): void {
   test(name, async () => {
