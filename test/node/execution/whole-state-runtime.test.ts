@@ -66,6 +66,7 @@ async function nodeOf(code: MachineCode, options: Partial<Runtime.WholeStateOpti
   opened.push(runtime)
   const results = new Map<string, unknown>()
   const fatal = new Map<string, string>()
+  const digestsAtHalts: Uint8Array[] = []
   const commits: { digest: string; state: string | undefined }[] = []
   const started: { batch: BatchTasks; missing: number }[] = []
   const ids = new Map<string, string>()
@@ -101,7 +102,10 @@ async function nodeOf(code: MachineCode, options: Partial<Runtime.WholeStateOpti
         results.set(nameOf(task), receipt.ok ? receipt.result : receipt)
         done()
       },
-      onFatal: (task, reason) => fatal.set(nameOf(task), reason),
+      onFatal(task, reason) {
+        fatal.set(nameOf(task), reason)
+        digestsAtHalts.push(runtime.digest())
+      },
       onBlocked() {},
       defer() {
         entry.missing++
@@ -112,7 +116,7 @@ async function nodeOf(code: MachineCode, options: Partial<Runtime.WholeStateOpti
     started.push(entry)
     runtime.start(batch)
   }
-  return { runtime, failures, fatal, commits, start, idOf, results: () => Object.fromEntries(results) }
+  return { runtime, failures, fatal, digestsAtHalts, commits, start, idOf, results: () => Object.fromEntries(results) }
 }
 
 const messageOf = (work: Promise<unknown>) =>
@@ -152,6 +156,14 @@ test('a replay computes the digest only at its end, and where it halts', async (
   live.start(['a:1', 'a:2', 'a:3'])
   await live.runtime.idle()
   assert.equal(runtime.digest(), live.runtime.digest())
+})
+
+test('a replay knows its digest at the moment when it reports a fatal transaction', async () => {
+  const { runtime, start, digestsAtHalts } = await nodeOf(await codeOf('', EXITS))
+  for (const batch of [['a:1'], ['a:!']]) start(batch, true)
+  await runtime.idle()
+  assert.is(runtime.digest().length, 32)
+  assert.equal(digestsAtHalts, [runtime.digest()])
 })
 
 for (const [how, recovery] of [

@@ -245,8 +245,9 @@ export class WholeStateRuntime implements RepairableRuntime<MachineCode> {
   async #runTurn(turn: Turn): Promise<(() => void) | undefined> {
     const { entry, tasks } = turn
     const { state } = this.#instances
-    if (tasks.length < entry.remaining.length && this.#isAtCommittedState && !this.#digests.current) {
-      // A replay halts here, so this is the last chance to compute the committed state's digest.
+    const mayHalt = tasks.length < entry.remaining.length || this.#suspects.size > 0
+    if (mayHalt && this.#isAtCommittedState && !this.#digests.current) {
+      // A replay skips digests, but a node must know its digest by the time it reports a halt.
       const digest = await state.digest()
       this.#digests = { current: digest, committed: digest }
       return undefined
