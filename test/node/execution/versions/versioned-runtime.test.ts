@@ -36,6 +36,9 @@ test('nodes with any order, lag and restarts reach the prescribed results', asyn
     })
 })
 
+test('a repair that is ordered during a replay does not undo a stored repair', () =>
+  checkSameResults(344000145, { newDisk: (r) => new ModelDisk(r), isKeyed: true, epochs: 8, followers: 3 }))
+
 test('a repair runs the fatal transaction and its dependents on the new file, across a renewal', async () => {
   const [fatal, dependent, indirect, unrelated, later] = [tx('a', 1), tx('ab'), tx('b'), tx('c'), tx('c')]
   const { node, add, versionsOf, assertComplete } = await nodeWith(

@@ -129,8 +129,8 @@ export class VersionedRuntime implements MachineRuntime {
     const { repairable, runtime } = this.version
     if (this.#steps.repairs.length > 0 && repairable) {
       const listed = batch.tasks.filter(({ position }) => this.#steps.repairOf(position.txId))
+      if (listed.length > 0) this.#discardPartialRepairs(listed)
       for (const task of listed) this.#held.set(task.position.txId, { batch, task })
-      if (listed.length > 0) this.#discardPartialRepairs()
       repairable.hold(listed.map(({ position }) => position.txId))
     }
     runtime.start(batch)
@@ -138,10 +138,16 @@ export class VersionedRuntime implements MachineRuntime {
 
   /**
    * A crash can leave the value store between a listed transaction and its repair. The store does
-   * not record which tasks depend on that transaction, so all of them are executed again.
+   * not record which tasks depend on that transaction, so all of them are executed again. Repairs
+   * can overlap, so the first listed task decides for all of them. After that task has its stored
+   * receipt, a repair that was ordered meanwhile counts only for the tasks that it lists.
    */
-  #discardPartialRepairs(): void {
-    if (!this.#steps.repairs.every((repair) => this.#isStored(repair))) this.version.discardStored()
+  #discardPartialRepairs(listed: readonly Task[] = []): void {
+    const repairs =
+      this.#held.size === 0
+        ? this.#steps.repairs
+        : listed.flatMap(({ position }) => this.#steps.repairOf(position.txId) ?? [])
+    if (!repairs.every((repair) => this.#isStored(repair))) this.version.discardStored()
   }
 
   #isStored({ number, task }: PendingStep): boolean {
