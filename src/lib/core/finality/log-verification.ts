@@ -31,8 +31,13 @@ const MAX_MISSING_BATCHES = 64 * 1024
  * Two logs can be compared with a single digest only if they differ by at most this many batches.
  */
 const MAX_LOG_DIFFERENCE = 4096
-/** How much longer a signer may take to send the digest of its logs, per dependency key. */
-const DIGEST_MS_PER_KEY = 0.02
+/**
+ * How much longer a signer may take to send the digest of its logs, per dependency key. This allows
+ * for a busy signer, because the comparison key by key would make it much busier.
+ */
+const DIGEST_MS_PER_KEY = 0.2
+/** The digest of this many keys needs no more time than any other response. */
+const KEYS_WITHOUT_EXTRA_TIME = 10_000
 
 /** The progress of the log comparison with one other signer. */
 interface ComparisonState {
@@ -343,7 +348,7 @@ export class LogVerification {
       const timeoutMs = Math.max(4 * manifest.deltaMs, manifest.timing.hopTimeoutMs)
       for (const [signer, at] of this.#requestTimes) {
         const digestMs = this.#pendingDigestRequests.has(signer)
-          ? Math.floor(DIGEST_MS_PER_KEY * this.#heights.size)
+          ? Math.floor(DIGEST_MS_PER_KEY * Math.max(0, this.#heights.size - KEYS_WITHOUT_EXTRA_TIME))
           : 0
         if (at > this.ctx.now - timeoutMs - digestMs) continue
         this.#requestTimes.delete(signer)

@@ -8,7 +8,8 @@
 import type { Steps } from '../../base/interruptible-computation.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
-const STEPS_PER_SLICE = 12
+/** A message waits for one slice at every hop, so a slice is only a few milliseconds of work. */
+const STEPS_PER_SLICE = 3
 /** The pause after a slice, as a multiple of the slice's duration. */
 const PAUSE_FACTOR = 2
 /** The longest pause, in milliseconds. A suspended process can take any time for a slice. */
