@@ -23,6 +23,7 @@ import { PagedNumbers } from '../../memory/paged-uint32-array.js'
 import { canSnapshot, IDLE_SNAPSHOT_FRACTION, PRUNING_POLL_MS, QUIET_MS } from '../../memory/record-pruning.js'
 import { isCheckpointable } from '../../state-machines/state-machine.js'
 import type { Executor } from '../execution/executor.js'
+import { runInBackground } from './background-task-scheduler.js'
 import { captureCheckpointState, type IndexEntry } from './build-and-restore-checkpoints.js'
 import { MAX_BYTES, type SummaryList } from './checkpoint-files.js'
 import type { ListFile } from './length-prefixed-list.js'
@@ -129,6 +130,7 @@ export class FastRestartCheckpoints {
   /** The size of the last checkpoint in bytes, without the hashes of the per-key logs. */
   #bytes = 0
   #hasEnded = false
+  readonly #ending = new AbortController()
   /**
    * The journal's `logs` object as it was when the startup replay finished. A rollback replaces
    * that object, so `#isDisabled` detects a rollback by comparing the two references.
@@ -216,6 +218,7 @@ export class FastRestartCheckpoints {
    * many transactions.
    */
   async end(records: number): Promise<void> {
+    this.#ending.abort()
     await this.#writing
     this.#beginIfDue(records, Math.min(this.options.work ?? MAX_REPLAY_WORK, MAX_REPLAY_WORK_AFTER_SHUTDOWN))
     this.#hasEnded = true
@@ -274,7 +277,8 @@ export class FastRestartCheckpoints {
     index.put(toCbor(chunkCodec, { names: [], batches: [], later, marks: bytesOf(marks) }))
     // The next checkpoint builds on these entries of the index, even if this one is skipped.
     if (!machine) return
-    const heads = pending.heads instanceof Uint32Array ? pending.heads : await runSteps(pending.heads)
+    const heads =
+      pending.heads instanceof Uint32Array ? pending.heads : await runSteps(pending.heads, this.#ending.signal)
     while (store.durable < records && !this.#hasEnded) await sleep(PRUNING_POLL_MS)
     const point = await store.pointAt(records)
     if (!point) return
@@ -329,12 +333,14 @@ function takeChunk(batches: RecentBatch[]): RecentBatch[] {
   return batches.splice(0, count)
 }
 
-/** Runs steps, and lets the event loop run between them. */
-async function runSteps<T>(steps: Steps<T>): Promise<T> {
-  for (; ; await yieldToEventLoop()) {
-    const step = steps.next()
-    if (step.done) return step.value
-  }
+/** Runs all steps but the first in the process's idle time, or at once after `stop`. */
+async function runSteps<T>(steps: Steps<T>, stop: AbortSignal): Promise<T> {
+  let step = steps.next()
+  if (!step.done)
+    await runInBackground(stop, async (yieldPoint) => {
+      for (; !step.done; step = steps.next()) await yieldPoint()
+    })
+  return step.value as T
 }
 
 function bytesOf(numbers: Uint32Array): Uint8Array {
