@@ -130,7 +130,7 @@ export class Executor {
         this.reached = reached
         this.restored = reached
         this.#heights.restore(logs.captureHeights())
-        this.machine.watch.history?.skip(this.#outcomes.ids(), this.machineDigest)
+        this.machine.watch.history?.skip(history.sumOfIds, this.machineDigest)
       },
     }
   }

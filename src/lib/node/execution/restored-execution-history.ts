@@ -2,7 +2,7 @@
  * Rebuilds the executor's index of applied batches and transaction outcomes from history entries,
  * at a start from a checkpoint and after a garbage collection.
  */
-import type { Id } from '../../base/bytes.js'
+import { fromHex, type Id } from '../../base/bytes.js'
 import type { EntrySummary, HistoryEntry } from '../../core/journal/execution-history-entries.js'
 import { PagedNumbers } from '../../memory/paged-uint32-array.js'
 import type { SpillFile } from '../../memory/spill-file.js'
@@ -17,6 +17,8 @@ export class RestoredHistory {
   readonly starts = new PagedNumbers()
   /** The numbers of batches and transactions that garbage collection has discarded. */
   discarded = { batches: 0, transactions: 0 }
+  /** The XOR of the ids of all transactions in the history. */
+  readonly sumOfIds = new Uint8Array(32)
 
   /** `entryAt` rereads an entry by its zero-based number when one of its outcomes is requested. */
   constructor(
@@ -35,5 +37,12 @@ export class RestoredHistory {
       this.starts.push(this.outcomes.size)
     }
     this.outcomes.restoreEntry(entry)
+    if (entry.type === 'keyless') this.#addToSum(fromHex(entry.txId))
+    else if ('transactions' in entry) this.#addToSum(entry.transactions.txIds)
+  }
+
+  #addToSum(ids: Uint8Array): void {
+    const sum = this.sumOfIds
+    for (let i = 0; i < ids.length; i++) sum[i & 31] = (sum[i & 31] ?? 0) ^ (ids[i] ?? 0)
   }
 }

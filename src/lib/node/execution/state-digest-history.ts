@@ -68,11 +68,11 @@ export class MachineHistory {
   }
 
   /**
-   * Accounts for earlier transactions without listing them. `digest` is the digest of the state
-   * after those transactions.
+   * Starts after earlier transactions without listing them. `sum` is the XOR of their ids, and
+   * `digest` is the digest of the state after them.
    */
-  skip(txIds: Iterable<Id>, digest: Id): void {
-    for (const txId of txIds) add(this.#sum, txId)
+  skip(sum: Uint8Array, digest: Id): void {
+    this.#sum.set(sum)
     this.#before.set(this.#sum)
     this.#entries.length = 0
     this.#dropped = true
