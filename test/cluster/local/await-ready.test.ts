@@ -17,7 +17,8 @@ import { awaitReady } from '../../../src/lib/cluster/local/await-ready.js'
 
 /** Starts a fake signer that reports these statuses in turn, and then repeats the last one. */
 async function answersUntilReady(
-  said: readonly { health: string; undecided: number; executed: number }[],
+  said: readonly { health: string; undecided: number; executed: number; connected?: number[] }[],
+  { n = 1, stallMs = 60_000 } = {},
 ): Promise<number> {
   const home = mkdtempSync(join(tmpdir(), 'musig-ready-'))
   const folder = new ClusterFolder(home, 'default')
@@ -33,29 +34,31 @@ async function answersUntilReady(
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   const signer = { index: 0, url, publicKey, log: '0.log', joinedIn: null, evictedIn: null }
   const record = {
-    signers: [signer],
+    signers: Array.from({ length: n }, (_, index) => ({ ...signer, index })),
     peers: [],
     epochs: [],
-    n: 1,
-    pack: 1,
+    n,
+    pack: n,
     apart: [],
     liars: [],
   } as unknown as ClusterRecord
+  const name = n === 1 ? '0' : `0-${n - 1}`
   const child = spawn(process.execPath, [
     '-e',
     'console.log("started"); setInterval(() => {}, 1000)',
     '--',
     '--pack',
-    join(folder.processesFolder, '0.json'),
+    join(folder.processesFolder, `${name}.json`),
   ])
   try {
     // The signer counts as running only once its command line is visible to other processes.
     await once(child.stdout, 'data')
-    const started = [{ pid: process.pid, name: '0', ended: false, logBegin: 0 }]
+    const started = [{ pid: process.pid, name, ended: false, logBegin: 0 }]
     assert.is(
       await awaitReady(folder, record, {
         started,
-        quorum: 1,
+        quorum: n,
+        stallMs,
         signal: new AbortController().signal,
         onProgress: () => {},
       }),
@@ -97,6 +100,13 @@ test('a signer is ready once a batch is decided, however many others are in flig
 
 test('the start does not wait for a signer that is non-voting for other reasons', async () => {
   assert.is(await answersUntilReady([{ ...ready, health: 'follows', undecided: 3 }]), 1)
+})
+
+test('a new signer without a quorum of links is awaited for as long as it executes the history', async () => {
+  const joining = Array.from({ length: 40 }, (_, executed) => ({ health: 'joining', undecided: 0, executed }))
+  const options = { n: 2, stallMs: 200 }
+  assert.is(await answersUntilReady([...joining, { ...ready, connected: [1] }], options), 42)
+  assert.match(await answersUntilReady(joining.slice(0, 4), options).catch(String), /has made no progress/)
 })
 
 test.run()

@@ -44,8 +44,12 @@ interface StartedSigner {
    * responded.
    */
   links: number
+  /** Whether the signer responded to the latest request. A joining signer restarts by itself. */
+  isResponding: boolean
   /** The number of executed batches in the signer's first response. */
   executed?: number
+  /** The number of batches that the signer has executed while it was joining the signer set. */
+  followed: number
   commits: boolean
 }
 
@@ -81,10 +85,12 @@ export async function awaitReady(
       throwIfEnded(folder, signers)
       const toPoll = new Set([...lacking(all), ...settling()])
       await Promise.all([...toPoll].map((one) => pollSigner(client, record, one)))
-      const unresponsive = signers.flatMap(({ signer, links }) => (links === 0 ? [signer] : []))
+      const unresponsive = signers.flatMap(({ signer, isResponding }) => (isResponding ? [] : [signer]))
       const links = signers.reduce((sum, one) => sum + one.links, 0)
       maxLinks = Math.max(maxLinks, links)
-      stalled.observe(`${maxLinks} ${restoreProgress(folder, unresponsive)}`)
+      // A new signer starts with the genesis manifest, of whose signers few may be left to link to.
+      const followed = signers.reduce((sum, one) => sum + one.followed, 0)
+      stalled.observe(`${maxLinks} ${followed} ${restoreProgress(folder, unresponsive)}`)
       const [late] = lacking(quorum)
       if (late && stalled.hasExpired) {
         const what = `is not ready, and has made no progress for ${stallMs / 1000} s`
@@ -138,7 +144,7 @@ async function signersOf(
   return started.flatMap((process) =>
     (groups.get(process.name) ?? []).map((signer) => {
       const reachable = running.filter((other) => isReachable(faults, signer.index, other.index)).length
-      return { signer, process, reachable, links: 0, commits: false }
+      return { signer, process, reachable, links: 0, isResponding: false, followed: 0, commits: false }
     }),
   )
 }
@@ -154,8 +160,10 @@ function throwIfEnded(folder: ClusterFolder, signers: readonly StartedSigner[]):
 /** Updates a signer's status. */
 async function pollSigner(client: Client, record: ClusterRecord, started: StartedSigner): Promise<void> {
   const status = await statusOf(client, started.signer)
+  started.isResponding = status !== undefined
   if (!status) return
   started.executed ??= status.executed
+  if (status.health === 'joining') started.followed = status.executed
   started.links = isReadyInLaterEpoch(status, record) ? started.reachable : status.connected.length + 1
   started.commits = commits(status, started.executed)
 }
