@@ -51,6 +51,8 @@ export const STALL_MS = 60_000
 export const STATUS_TIMEOUT_MS = 5_000
 const LAST_LINES = 15
 const LINE_BYTES = 1024
+/** The end of the log line about an executed batch. */
+const EXECUTED = '"msg":"executed"'
 const TAIL_BYTES = 256 * 1024
 
 /** Groups the cluster's signers by process name. Evicted signers are omitted. */
@@ -174,12 +176,13 @@ function fatalErrorIn(lines: readonly string[]): string | undefined {
 }
 
 /**
- * Returns the latest store-restore progress lines from the logs of nodes that do not respond yet.
+ * Returns the latest progress lines from the logs of nodes that do not respond, because they are
+ * restoring their stores or executing a long history.
  */
 export function restoreProgress(folder: ClusterFolder, unresponsive: readonly { log: string }[]): string {
   return unresponsive
     .map(({ log }) => tailOf(folder.resolve(log), LINE_BYTES).at(-1) ?? '')
-    .filter((line) => line.includes(RESTORING) || line.includes(LEGACY_RESTORING))
+    .filter((line) => [RESTORING, LEGACY_RESTORING, EXECUTED].some((text) => line.includes(text)))
     .join()
 }
 
