@@ -8,5 +8,7 @@ COPY . .
 FROM node:24-slim
 COPY --from=packages /musig /musig
 RUN ln -s /musig/bin/run.js /usr/local/bin/musig
+# Fewer memory pools in glibc save memory with a large state.
+ENV MALLOC_ARENA_MAX=2
 USER 65534:65534
 ENTRYPOINT ["musig"]

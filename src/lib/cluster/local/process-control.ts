@@ -54,6 +54,8 @@ const SINGLE_SIGNER_FLAGS = ['--max-semi-space-size=8', V8_POOL_FLAG]
  * flight at a time, and would otherwise survive several collections and be copied in each.
  */
 const SHARED_PROCESS_FLAGS = ['--max-semi-space-size=64', V8_POOL_FLAG]
+/** By default, glibc gives each thread a memory pool of its own, and each pool keeps its peak. */
+const MALLOC_ARENAS = '2'
 
 /**
  * Matches the command line of a cluster process, and captures the cluster's folder and the process
@@ -112,6 +114,7 @@ export async function startProcess(folder: ClusterFolder, name: string, log: str
       stdout: descriptor,
       stderr: descriptor,
       cwd: '/',
+      env: { MALLOC_ARENA_MAX: process.env['MALLOC_ARENA_MAX'] ?? MALLOC_ARENAS },
     })
     const { pid } = started
     if (pid === undefined)

@@ -31,9 +31,11 @@ const RECORD_OVERHEAD_BYTES = 128
 const READ = { records: 1000, bytes: 256 * 1024 }
 /** Deleted records are compacted once their files have this size. LevelDB does the rest later. */
 const COMPACTED_BYTES = 16 * 1024 * 1024
+/** The smallest size of a table file that LevelDB allows. It maps each open table into memory. */
+const TABLE_BYTES = 1024 * 1024
 /**
- * This many table files, of 2 MiB each, are verified before the database opens, so that the time of
- * a start does not grow with the state. The others follow with short pauses.
+ * This many table files are verified before the database opens, so that the time of a start does
+ * not grow with the state. The others follow with short pauses.
  */
 const TABLES_VERIFIED_AT_START = 32
 /** The pause before each table in the rest of the first verification, and in all later ones. */
@@ -86,7 +88,8 @@ export class BufferedDatabase {
     try {
       const isVerified = await verifyFirstTables(path)
       // Compression is off, because the verification cannot read compressed tables.
-      level = new ClassicLevel(path, { compression: false, maxOpenFiles: OPEN_FILES, cacheSize: 1024 * 1024 })
+      const sizes = { maxOpenFiles: OPEN_FILES, maxFileSize: TABLE_BYTES, cacheSize: 1024 * 1024 }
+      level = new ClassicLevel(path, { compression: false, ...sizes })
       await level.open()
       const database = new BufferedDatabase(level, options)
       await database.#readHead()
