@@ -47,7 +47,7 @@ test.before(async () => {
   await writeExport('false.jsonl', { digest: '22'.repeat(32) })
   await writeExport('custom.jsonl', { machine: `sha256:${'33'.repeat(32)}` })
   await good(create('made', '--genesis', at('state.jsonl')))
-  await good(create('plain', '--machine', 'ledger/1'))
+  await good(create('plain', '--machine', 'ledger/1', '--time-bound', '10s'))
 })
 test.after(() => bench.remove())
 
