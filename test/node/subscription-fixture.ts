@@ -81,7 +81,15 @@ async function listen(server: Server): Promise<Endpoint> {
     for (const socket of sockets) socket.destroy()
   })
   const url = new URL(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
-  return { name: `node ${url.port}`, url, agent, oneShotAgent: false, readToken: undefined }
+  return {
+    node: Number(url.port),
+    name: `node ${url.port}`,
+    publicKey: undefined,
+    url,
+    agent,
+    oneShotAgent: false,
+    readToken: undefined,
+  }
 }
 
 /** Starts a node that accepts every subscription and runs a script. It claims every capability. */

@@ -102,7 +102,8 @@ export function prepareProofCheck(manifest: Manifest, proof: Proof, facts: reado
 
 /**
  * Returns why a proof from `readProof` does not prove all these facts, or undefined if it does.
- * The manifest must be trusted. Under retention, renewals may lie between its epoch and the proof's.
+ * The manifest must be trusted. Under retention, renewals may lie between its epoch and the
+ * proof's.
  */
 export function validateProof(bls: Bls, manifest: Manifest, proof: Proof, facts: readonly Fact[]): string | undefined {
   const check = prepareProofCheck(manifest, proof, facts)

@@ -19,7 +19,9 @@ export class NodeResults {
     return this.#subtrees.get(name)
   }
 
-  /** Executes a batch. Returns its subjects: the receipts, the values, and the value of each key. */
+  /**
+   * Executes a batch. Returns its subjects: the receipts, the values, and the value of each key.
+   */
   apply(executed: ExecutedBatch): Subject[] {
     const { id: batchId, epoch, initiator: rootSigner, sequence, keys } = executed.batch
     const receipts = receiptsSubtree({ batchId, epoch, rootSigner, sequence }, this.#execute(executed))

@@ -106,7 +106,7 @@ test('a new signer without a quorum of links is awaited for as long as it execut
   const joining = Array.from({ length: 40 }, (_, executed) => ({ health: 'joining', undecided: 0, executed }))
   const options = { n: 2, stallMs: 200 }
   assert.is(await answersUntilReady([...joining, { ...ready, connected: [1] }], options), 42)
-  assert.match(await answersUntilReady(joining.slice(0, 4), options).catch(String), /has made no progress/)
+  assert.match(await answersUntilReady(joining.slice(0, 4), options).then(String, String), /has made no progress/)
 })
 
 test.run()

@@ -176,7 +176,8 @@ export function evictionOf({ epochs }: Journal, publicKey: Uint8Array): number |
  *
  * - `ready`: the signer can commit.
  * - `halted`: the signer votes, but has stopped executing and accepts only reconfigurations.
- * - `diverged`: the signer votes, but serves no results, because its own differ from certified ones.
+ * - `diverged`: the signer votes, but serves no results, because its own differ from certified
+ * ones.
  * - `no quorum`: the signer reaches too few voting signers.
  * - `compares`: the signer has restarted, and signs nothing until it has verified its log.
  * - `follows`: the signer has lost records. It follows the other signers and signs nothing.

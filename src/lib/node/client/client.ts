@@ -101,8 +101,8 @@ export class Client extends InspectionClient {
   #manifest: Promise<Manifest> | undefined
 
   /**
-   * Throws `BAD_INPUT` if an address is malformed or `verify` is set without a trusted manifest, and
-   * `NOT_FOUND` or `BAD_INPUT` if the cluster file cannot be read.
+   * Throws `BAD_INPUT` if an address is malformed or `verify` is set without a trusted manifest,
+   * and `NOT_FOUND` or `BAD_INPUT` if the cluster file cannot be read.
    */
   constructor(options: ClientOptions) {
     const { nodes: found, trusted } = resolveOptions(options)

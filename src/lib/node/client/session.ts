@@ -1,5 +1,6 @@
 /**
- * A client's session: what it has seen from each node, so that a later read at any node includes it.
+ * A client's session: what it has seen from each node, so that a later read at any node includes
+ * it.
  *
  * A node's executed watermark is only that node's claim, so the client sends it to no other node.
  * If a node cannot show that it has everything that the others claimed, the client reads from it

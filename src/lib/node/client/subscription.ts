@@ -88,7 +88,9 @@ export class Subscription {
   /** A gap to report once the subscription has restarted, so that the caller can close it. */
   #gap: MusigError | undefined
   #lastWarning: string | undefined
-  /** Set when a node's stream was not verified. Only a delivered transaction then ends an outage. */
+  /**
+   * Set when a node's stream was not verified. Only a delivered transaction then ends an outage.
+   */
   #isDoubtful = false
 
   /**
