@@ -122,6 +122,9 @@ export const DIRECTED: readonly Search[] = [
 /** Rules that have their own tests. The named file disables the rule and shows why it is needed. */
 export const SHOWN_ELSEWHERE: ReadonlyMap<keyof Rules, string> = new Map([
   ['gossip', 'test/core/evidence/gossip.test.ts'],
+  ['timestampsChecked', 'test/core/time.test.ts'],
+  ['timeNeverDecreases', 'test/core/time.test.ts'],
+  ['untimelyRequeued', 'test/core/time.test.ts'],
   ['levelAsked', 'test/simulator/reads.test.ts'],
   ['measuredWaits', 'test/simulator/overload.test.ts'],
   ['proposedOnce', 'test/core/batching/transaction-queue.test.ts'],
