@@ -143,10 +143,11 @@ test('a failed transaction exits with 1 and its receipt; a rejected transaction 
   const answer = jsonOf(rejected) as unknown as TxDocument
   assert.is(answer.status, 'rejected')
   assert.is(answer.batchId, null)
+  assert.is(answer.verified, true)
   assert.match(answer.reason ?? '', /not JSON/)
   assert.match(
     (await cluster.musig(['tx', 'submit', 'hello'])).stdout,
-    /^Rejected [0-9a-f]{64}\nstatus +invalid, so it was never ordered\nreason +not JSON/,
+    /^Rejected [0-9a-f]{64}\nstatus +invalid, so it was never ordered\nverified +yes\nreason +not JSON/,
   )
 })
 

@@ -4,9 +4,11 @@ import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
+import { fromCbor } from '../../../src/lib/base/codec.js'
 import { ClusterFolder } from '../../../src/lib/cluster/cluster-folder.js'
 import { createCluster } from '../../../src/lib/cluster/local/create-cluster.js'
 import { endpointsOf, obstaclesOf, surveySigners } from '../../../src/lib/cluster/reconfiguration/probe-signers.js'
@@ -19,6 +21,7 @@ import { pollManifest } from '../../../src/lib/cluster/status/find-current-manif
 import { machineWarnings } from '../../../src/lib/cluster/status/state-machine-warnings.js'
 import { type Manifest, manifestToJson, nextEpochManifest } from '../../../src/lib/core/model/manifest.js'
 import { manifestAfter } from '../../../src/lib/core/model/reconfiguration.js'
+import { transactionId, transactionsCodec } from '../../../src/lib/core/model/transaction.js'
 import { Client } from '../../../src/lib/node/client/client.js'
 import { openKeyFile } from '../../../src/lib/node/keys/keystore.js'
 import { signApproval } from '../../../src/lib/node/keys/manifest-approvals.js'
@@ -33,20 +36,24 @@ const DOWN = { manifest: failure('UNREACHABLE'), status: failure('UNREACHABLE'),
 /** The responses of each mock signer that differ from an honest one's, by the end of the path. */
 let overrides: Record<string, unknown>[] = []
 let onSubmit: () => void = () => {}
+let onManifestRequest: () => void = () => {}
 
 const servers = ALL.map((index): Server => {
-  return createServer((request, response) => {
+  return createServer(async (request, response) => {
+    const sent = await buffer(request).catch(() => undefined)
+    if (!sent) return
     const route = request.url?.split('?')[0]?.split('/').at(-1) ?? ''
     if (route === 'transactions') onSubmit()
+    if (route === 'manifest') onManifestRequest()
     const honest: Record<string, unknown> = {
       manifest: manifestToJson(genesis),
       status: statusOf(index),
       healthz: { status: 'ready' },
-      transactions: { results: [{ txId: '00'.repeat(32), status: 'executed', receipt: { ok: true } }] },
+      transactions: route === 'transactions' && { results: idsOf(sent).map(executed) },
     }
     const body = overrides[index]?.[route] ?? honest[route] ?? failure('NOT_FOUND')
     response.setHeader('content-type', 'application/json')
-    request.resume().on('end', () => response.end(typeof body === 'string' ? body : JSON.stringify(body)))
+    response.end(typeof body === 'string' ? body : JSON.stringify(body))
   }).listen(0, '127.0.0.1')
 })
 await Promise.all(servers.map((server) => new Promise((resolve) => server.once('listening', resolve))))
@@ -86,6 +93,16 @@ function statusOf(index: number, other: object = {}): object {
   return { name: `signer-${index}`, publicKey, health: 'ready', epoch: 0, connected, faults: [], ...other }
 }
 
+function idsOf(body: Uint8Array): string[] {
+  const transactions = fromCbor(transactionsCodec, Uint8Array.from(body), body.length)
+  return transactions.map((transaction) => transactionId(genesis.clusterId, transaction))
+}
+
+/** A successful result without a proof, which a client confirms by matching replies. */
+function executed(txId: string): object {
+  return { txId, status: 'executed', batchId: '11'.repeat(32), index: 0, position: {}, receipt: { ok: true } }
+}
+
 function claims(index: number, manifest: Manifest): Record<string, unknown> {
   return { manifest: manifestToJson(manifest), status: statusOf(index, { epoch: manifest.epoch }) }
 }
@@ -101,15 +118,18 @@ async function remoteStatus(): Promise<ClusterStatus> {
   return clusterStatus(folder, { client })
 }
 
-/** Evicts signer 4, and interrupts the command shortly after it has submitted the step. */
+/** Evicts signer 4, and interrupts the command shortly after it has begun to await the epoch. */
 async function evict(): Promise<string> {
   const stop = new AbortController()
-  onSubmit = () => void setTimeout(() => stop.abort(), 300)
+  onSubmit = () => {
+    onManifestRequest = () => void setTimeout(() => stop.abort(), 300)
+  }
   return evictSigner(home, 'default', 4, stop.signal, { force: true }).then(() => 'evicted', String)
 }
 
 test.before.each(async () => {
   overrides = []
+  onSubmit = onManifestRequest = () => {}
   await folder.write(record)
 })
 
@@ -133,6 +153,18 @@ test('an eviction is stored once most signers confirm it, and so is one that was
   assert.is((await evictSigner(home, 'default', 4, new AbortController().signal)).epoch, 1)
   await folder.write(record)
   assert.match(await evict(), /already evicted in epoch 1/)
+})
+
+test('an eviction can be interrupted while every signer gives a false result', async () => {
+  overrides = ALL.map(() => ({ transactions: { results: [executed('00'.repeat(32))] } }))
+  const stop = new AbortController()
+  let submissions = 0
+  onSubmit = () => {
+    if (++submissions > 2 * ALL.length) stop.abort()
+  }
+  const outcome = await evictSigner(home, 'default', 4, stop.signal).then(() => 'evicted', String)
+  assert.match(outcome, /the client was closed .* may have happened/)
+  assert.equal(storedEpochs(), [])
 })
 
 test('the status does not show the manifest of a single signer', async () => {
