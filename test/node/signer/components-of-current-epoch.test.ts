@@ -86,6 +86,7 @@ async function evicting(at: { epoch: number; doing: string }, happens: (epoch: C
   const log = { info() {}, warn() {}, error() {} }
   const key = { publicKey: made.publicKeys[0], secretKey: own?.blsSecretKey, linkSecretKey: own?.linkSecretKey }
   const epoch: CurrentEpoch = new CurrentEpoch({
+    clock: { protocolTimeMs: Date.now(), read: () => ({ isConfirmed: true, ownSkewMs: 0 }) },
     running: {
       config: { self: 0, manifest, key, addresses: async () => new Map() },
       crypto: FAKE,
