@@ -56,6 +56,8 @@ export class PendingTransaction {
   /** Whether a signer has responded to a request with this transaction. */
   wasReceived = false
   tried = NO_SIGNERS
+  /** The signers that have sent a false response about the transaction. */
+  culprits = NO_SIGNERS
   bestError: Error | undefined = undefined
   /** The latest failure at each signer that was tried. */
   failures: Map<number, string> | undefined = undefined

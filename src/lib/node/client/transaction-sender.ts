@@ -10,6 +10,7 @@ import { MusigError } from '../../base/errors.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import { assertDecoded, type Transaction, transactionsCodec } from '../../core/model/transaction.js'
 import { type PackedResults, unpackResults } from '../api/encode-transaction-results-compactly.js'
+import { FalseResponse } from './culprits.js'
 import type { FailureDetector } from './failure-detector.js'
 import { ConnectionFailed, errorIn, NO_RESPONSE } from './http-call.js'
 import type { SubmitRequest } from './node-connections.js'
@@ -186,6 +187,10 @@ export class TransactionSender {
     const isOver = this.#isClosed || (tried.size > 0 && performance.now() >= deadline)
     const at = isOver ? undefined : this.#options.selector.next({ to, tried })
     if (at !== undefined) return this.#enqueue(pending, at)
+    if (pending.culprits.size > 0 && this.#options.signers().every((signer) => pending.culprits.has(signer))) {
+      const message = 'every signer sent a false response; the transaction may have happened'
+      return this.#settle(pending, new MusigError('TIMED_OUT', message))
+    }
     const isTimeLeft = deadline - performance.now() > RETRY_PAUSE_MS
     // If a signer may have admitted the transaction, resubmit it until its outcome is known or its
     // deadline passes. If no signer admitted it, give up and let the caller decide.
@@ -394,6 +399,7 @@ export class TransactionSender {
         continue
       }
       if (mayHaveTakenEffect(error)) pending.again = true
+      if (error instanceof FalseResponse) pending.culprits = new Set([...pending.culprits, at])
       if (errorPriority(error) >= errorPriority(pending.bestError)) pending.bestError = error
       pending.failures = (pending.failures ?? new Map<number, string>()).set(at, error.message)
       const afterMs = error instanceof MusigError ? error.afterMs : undefined
