@@ -5,7 +5,7 @@ import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
-import { WebSocketServer } from 'ws'
+import { WebSocket, WebSocketServer } from 'ws'
 import type { LiveCluster } from './live-cluster.js'
 
 /** Modifies or replaces the response for a path, including error responses. */
@@ -13,7 +13,7 @@ export type Spoil = (path: string, answer: Record<string, unknown>) => object | 
 
 /**
  * Puts falsifying proxies in front of some signers while `run` executes. A subscriber receives the
- * latest transaction.
+ * latest transaction. If it verifies, that has a cursor too, because it would wait for one.
  */
 export async function withLies(
   cluster: LiveCluster,
@@ -52,9 +52,10 @@ export async function withLies(
       const answered = await ask(path, { method, ...body })
       response.writeHead(answered.status, { 'content-type': answered.type }).end(answered.text)
     }).listen(0, '127.0.0.1')
-    new WebSocketServer({ server }).on('connection', async (socket) => {
+    new WebSocketServer({ server }).on('connection', async (socket, { url: path = '' }) => {
       const { transactions } = (await ask('/api/transactions?limit=1')).answer as { transactions: object[] }
-      socket.send(JSON.stringify(transactions[0]))
+      const cursor = path.includes('&prove') ? await presentCursor(url) : {}
+      socket.send(JSON.stringify({ ...transactions[0], ...cursor }))
     })
     servers.push(server)
     await once(server, 'listening')
@@ -67,4 +68,12 @@ export async function withLies(
     for (const server of servers) server.close()
     writeFileSync(file, honest)
   }
+}
+
+/** The first message of a subscription at the signer with this address. */
+async function presentCursor(url: string): Promise<object> {
+  const socket = new WebSocket(new URL('/api/subscribe?after=', url.replace(/^http/, 'ws')))
+  const [message] = await once(socket, 'message')
+  socket.close()
+  return JSON.parse(String(message)) as object
 }

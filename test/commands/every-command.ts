@@ -95,15 +95,20 @@ function checkHarmless({ stdout, stderr }: Outcome, what: string): void {
 }
 
 /**
- * Runs all commands, and returns those that showed some of the text. `txId` is an executed
+ * Runs all commands, and returns those that showed some of the text. `refused` has an entry for
+ * each verifying run, without and with `--json`, whose error named a signer. `txId` is an executed
  * transaction.
  */
-export async function everyCommand(cluster: LiveCluster, txId: string): Promise<string[]> {
+export async function everyCommand(
+  cluster: LiveCluster,
+  txId: string,
+): Promise<{ shown: string[]; refused: string[] }> {
   const { commands } = JSON.parse(
     readFileSync(new URL('../../oclif.manifest.json', import.meta.url), 'utf8'),
   ) as Manifest
   const documents = await documentsOf(cluster, txId)
   const shown = new Set<string>()
+  const refused: string[] = []
   let isChosen: Choice = () => false
   const spoil = (path: string, answer: object) =>
     spoiled(answer, path.replace(/\?.*/, '').replace(/[0-9a-f]{8,}/, 'ID'), isChosen) as object
@@ -125,12 +130,22 @@ export async function everyCommand(cluster: LiveCluster, txId: string): Promise<
                 return cluster.here([...words, ...more, ...Object.keys(args).map(argumentOf)])
               },
             ]
-      for (const run of runs([])) if (await spoilAll(run)) shown.add(id)
-      for (const run of runs(['--json'])) checkHarmless(await run(() => true), id)
+      // Verification would discard most of the hostile text before it reaches the output code.
+      const trusting = 'verify' in flags ? ['--no-verify'] : []
+      for (const run of runs(trusting)) if (await spoilAll(run)) shown.add(id)
+      for (const run of runs([...trusting, '--json'])) checkHarmless(await run(() => true), id)
+      // A command that waited for its timeout would exceed the test's time limit.
+      const patient = 'timeout' in flags ? ['--timeout', '300000'] : []
+      for (const run of 'verify' in flags ? [...runs(patient), ...runs([...patient, '--json'])] : []) {
+        const outcome = await run(() => true)
+        checkHarmless(outcome, id)
+        const error = outcome.stdout + outcome.stderr.replace(/^Warning: .*/gm, '')
+        if (outcome.code !== 0 && /signer \d at \S+ sent a false response/.test(error)) refused.push(id)
+      }
       isChosen = () => false
     }
   })
-  return [...shown]
+  return { shown: [...shown], refused }
 }
 
 /** Input files for the commands that take one. Also plants hostile text in a key and a log line. */

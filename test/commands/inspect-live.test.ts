@@ -111,8 +111,13 @@ test('sig: an invalid aggregate exits with 1, and bisection of the signers’ sh
 })
 
 test('no command passes on control characters from untrusted text', async () => {
-  const shown = await everyCommand(cluster, slow?.txId ?? '')
+  const { shown, refused } = await everyCommand(cluster, slow?.txId ?? '')
   assert.ok(shown.length >= 12, shown.join(', '))
+  // The other verifying commands reject their arguments, or get the same reply from every signer.
+  assert.equal(
+    refused,
+    ['tx:open', 'tx:show', 'tx:transfer', 'tx:watch'].flatMap((id) => [id, id]),
+  )
 })
 
 test('after an eviction an earlier batch is shown with its own signer set, and each signer is queried and named by its number', async () => {
