@@ -131,7 +131,7 @@ function assertProved({ proved, name }: ProvedManifest): void {
  *
  * @example
  * const verdict = verifyProof(genesis, JSON.parse(text))
- * if (verdict.valid && verdict.type === 'receipt') console.log(verdict.txId, verdict.receipt)
+ * if (verdict.valid && verdict.type === 'receipt') receipts.set(verdict.txId, verdict.receipt)
  */
 export function verifyProof(
   genesis: ProvedManifest,

@@ -23,6 +23,7 @@ const TEXT_FIELDS = new Set([
   'deps',
   'role',
   'signedBy',
+  'key',
   'keys',
   'receipt',
   'receipts',
