@@ -155,9 +155,12 @@ test('an eviction is stored once most signers confirm it, and so is one that was
   assert.match(await evict(), /already evicted in epoch 1/)
 })
 
-test('an eviction can be interrupted while every signer gives a false result', async () => {
+test('an eviction ends if every signer gives a false result, and can be interrupted if most do', async () => {
   overrides = ALL.map(() => ({ transactions: { results: [executed('00'.repeat(32))] } }))
   const stop = new AbortController()
+  const ended = await evictSigner(home, 'default', 4, stop.signal).then(() => 'evicted', String)
+  assert.match(ended, /every signer sent a false response; the transaction may have happened/)
+  overrides[0] = { transactions: failure('UNREACHABLE') }
   let submissions = 0
   onSubmit = () => {
     if (++submissions > 2 * ALL.length) stop.abort()
