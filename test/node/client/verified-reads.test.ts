@@ -50,12 +50,13 @@ test('one signer proves a value, and that a key has none', async () => {
   const { client } = cluster.connect()
   await until('a proof arrives in time', async () => (await client.read('doc:a')).verifiedBy === 'proof')
   for (const proxy of cluster.proxies) proxy.requests.length = 0
-  const { ageMs: _, ...read } = await client.read('doc:a', { from: 2 })
+  const { ageMs: _, executed, ...read } = await client.read('doc:a', { from: 2 })
   const { height } =
     ((await (await fetch(`${cluster.files.addresses[2]}/api/values?key=doc:a`)).json()) as ValuesResponse).values[0] ??
     {}
   const at = { key: 'doc:a', epoch: 0, height }
   assert.equal(read, { path: 'doc:a', value: A, verified: true, verifiedBy: 'proof', at })
+  assert.ok(Number(executed) > 0)
   assert.equal(await client.query('version:none', { from: 2 }), { id: 'none', version: 0, exists: false })
   assert.match(await failureOf(client.query('doc:none', { from: 2 })), /^NOT_FOUND .*nothing at “doc:none”/)
   assert.equal([cluster.proxies[0]?.requests, cluster.proxies[1]?.requests], [[], []])

@@ -21,6 +21,8 @@ export interface AgreedKey {
   value?: unknown
   /** The age that each of these signers reported. */
   ages: ReadonlyMap<Endpoint, number | null>
+  /** The number of executed batches that the first of these signers reported. */
+  executed: number | undefined
 }
 
 /** A read of the path that reads `key`. `needed` of the `signers` must agree. */
@@ -42,7 +44,7 @@ export async function readKeyFromSigners(
   /** The first reply of each signer already includes everything that the read must include. */
   const firstReplies = new Map<Endpoint, KeyReply>()
   const proved: KeyValue[] = []
-  const readFrom = async (endpoint: Endpoint, leftMs: number): Promise<Omit<AgreedKey, 'ages'>> => {
+  const readFrom = async (endpoint: Endpoint, leftMs: number): Promise<Omit<AgreedKey, 'ages' | 'executed'>> => {
     const first = firstReplies.get(endpoint)
     const prove = first !== undefined && firstReplies.size >= needed
     const reply = await requestKey(nodes, verifier, endpoint, { key, fresh, prove, timeoutMs: leftMs })
@@ -63,5 +65,6 @@ export async function readKeyFromSigners(
   for (const [endpoint, { stored }] of firstReplies)
     if (stored.epoch === epoch && stored.height === height && stored.text !== text)
       nodes.culprits.report(endpoint, `${needed} signers have another value of “${excerpt(key)}” at height ${height}`)
-  return { ...agreed, ages }
+  const [agreeing] = ages.keys()
+  return { ...agreed, ages, executed: agreeing && firstReplies.get(agreeing)?.executed }
 }

@@ -11,7 +11,7 @@ import { FalseResponse, Unproved } from './culprits.js'
 import type { Endpoint } from './endpoints.js'
 import type { NodeConnections } from './node-connections.js'
 import type { ResultVerifier } from './result-verifier.js'
-import { ageIn } from './state-queries.js'
+import { ageIn, executedIn } from './state-queries.js'
 
 /** What one node says about a key. Only `stored` can be proved. */
 export interface KeyReply {
@@ -22,6 +22,7 @@ export interface KeyReply {
   /** The node's cluster time, if it has one. */
   timeMs: number | undefined
   ageMs: number | null
+  executed: number | undefined
 }
 
 /** A request for the value of a key. */
@@ -72,6 +73,7 @@ export async function requestKey(
     queries: typeof queries === 'string' ? queries : 'own',
     timeMs: Number.isFinite(timeMs) ? Number(timeMs) : undefined,
     ageMs: fresh ? 0 : ageIn(response),
+    executed: executedIn(response),
   }
 }
 

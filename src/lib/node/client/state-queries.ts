@@ -20,6 +20,8 @@ export interface ReadResponse {
    * report it. If one node proved the value, the age is that node's report, which no proof covers.
    */
   ageMs: number | null
+  /** The number of batches that a responding node had executed, by its own unverified report. */
+  executed?: number | undefined
   /** Whether a proof or matching replies show that the state had this value. */
   verified: boolean
   /** How the value was verified. Absent if it was not. */
@@ -61,6 +63,12 @@ export async function plainRead(
 export function ageIn(response: object): number | null {
   const { ageMs } = response as { ageMs?: unknown }
   return Number.isFinite(ageMs) ? Math.max(0, Number(ageMs)) : null
+}
+
+/** Returns the number of executed batches in a node's response, if it has one. */
+export function executedIn(response: object): number | undefined {
+  const { executed } = response as { executed?: unknown }
+  return Number.isSafeInteger(executed) ? Number(executed) : undefined
 }
 
 /** Whether the age of a value shows that its node is not cut off. */
@@ -114,7 +122,7 @@ export async function requestQuery(
   nodes: NodeConnections,
   endpoint: Endpoint,
   { path, fresh, timeoutMs }: { path: string; fresh: boolean; timeoutMs: number },
-): Promise<Pick<ReadResponse, 'value' | 'ageMs'>> {
+): Promise<Pick<ReadResponse, 'value' | 'ageMs' | 'executed'>> {
   try {
     const response = (await nodes.request({
       method: 'GET',
@@ -124,7 +132,7 @@ export async function requestQuery(
       timeoutMs,
       order: [endpoint],
     })) as ReadResponse
-    return { value: response.value, ageMs: fresh ? 0 : ageIn(response) }
+    return { value: response.value, ageMs: fresh ? 0 : ageIn(response), executed: executedIn(response) }
   } catch (error) {
     if (error instanceof MusigError && error.code === 'NOT_FOUND') return { value: undefined, ageMs: null }
     throw error

@@ -114,8 +114,9 @@ export class VerifiedReads {
       // After a restore from a backup, honest signers also have older values than were seen.
       if (first && reply?.isReplay && !isBelow(agreed.stored, keyRead.floor))
         this.nodes.culprits.report(first, `its value of “${excerpt(keyRead.key)}” is older than one that was seen`)
-      const { stored, value, ageMs } = agreed
-      return { path: read.path, value, ageMs, verified: true, verifiedBy: 'matching-replies', at: positionOf(stored) }
+      const { stored, value, ageMs, executed } = agreed
+      const at = positionOf(stored)
+      return { path: read.path, value, ageMs, executed, verified: true, verifiedBy: 'matching-replies', at }
     } catch (error) {
       if (proved) return proved
       throw await this.#explain(error, read)
@@ -162,7 +163,10 @@ export class VerifiedReads {
   }
 
   /** Returns the answer that follows from one node's reply alone, or undefined if none does. */
-  #answerFrom({ stored, isProved, ageMs }: KeyReply, { path, key, floor }: KeyRead): ReadResponse | undefined {
+  #answerFrom(
+    { stored, isProved, ageMs, executed }: KeyReply,
+    { path, key, floor }: KeyRead,
+  ): ReadResponse | undefined {
     const { epoch, queries } = this.#meaning
     if (!isProved || isBelow(stored, floor) || stored.epoch < epoch || keyOfPath(queries, path) !== key)
       return undefined
@@ -170,7 +174,7 @@ export class VerifiedReads {
     if (dependsOnTime(queries, path, stored.text)) return undefined
     this.verifier.heights.record(key, stored)
     const value = answerOf(queries, path, stored.text)
-    return { path, value, ageMs, verified: true, verifiedBy: 'proof', at: positionOf(stored) }
+    return { path, value, ageMs, executed, verified: true, verifiedBy: 'proof', at: positionOf(stored) }
   }
 
   /** Reads a key from several signers. Returns undefined if the path needs a query instead. */
@@ -200,18 +204,22 @@ export class VerifiedReads {
 
   async #readMatching({ path, fresh, leftMs }: Read): Promise<ReadResponse> {
     const { signers, needed } = this.#quorum()
-    const firstAges = new Map<Endpoint, number | null>()
+    const firstReplies = new Map<Endpoint, Pick<ReadResponse, 'ageMs' | 'executed'>>()
     const readFrom = async (endpoint: Endpoint, timeoutMs: number) => {
-      const { value, ageMs } = await requestQuery(this.nodes, endpoint, { path, fresh, timeoutMs })
-      if (!firstAges.has(endpoint)) firstAges.set(endpoint, ageMs)
+      const { value, ...reported } = await requestQuery(this.nodes, endpoint, { path, fresh, timeoutMs })
+      if (!firstReplies.has(endpoint)) firstReplies.set(endpoint, reported)
       return value
     }
     let ageMs: number | null = null
+    let executed: number | undefined
     const onAgreed = (agreeing: readonly Endpoint[]) => {
-      ageMs = this.#recordAges(new Map(agreeing.map((endpoint) => [endpoint, firstAges.get(endpoint) ?? null])))
+      ageMs = this.#recordAges(
+        new Map(agreeing.map((endpoint) => [endpoint, firstReplies.get(endpoint)?.ageMs ?? null])),
+      )
+      executed = agreeing[0] && firstReplies.get(agreeing[0])?.executed
     }
     const value = await readMajorityValue(signers, readFrom, leftMs(), { needed, onAgreed })
-    return { path, value, ageMs, verified: true, verifiedBy: 'matching-replies' }
+    return { path, value, ageMs, executed, verified: true, verifiedBy: 'matching-replies' }
   }
 
   /**
