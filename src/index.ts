@@ -74,6 +74,7 @@ export { type LoadedCrypto, loadCrypto } from './lib/node/keys/select-crypto-bac
 export type { LinkProblem } from './lib/node/links/link-failure-reasons.js'
 export type { LinkFault } from './lib/node/links/link-fault-injection.js'
 export type { LimitUsage } from './lib/node/process/capacity-limit-warnings.js'
+export type { ClockStatus } from './lib/node/process/cluster-time.js'
 export type { Suspicion } from './lib/node/process/suspected-signers.js'
 export type { DivergenceReport } from './lib/node/results/divergence-state.js'
 export type { SinkState, SinkStatus } from './lib/node/sinks/deliver-transactions-to-sink.js'

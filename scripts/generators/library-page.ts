@@ -202,6 +202,7 @@ const SECTIONS: readonly Section[] = [
       'NodeStatus',
       'Brief',
       'SignerStatusResponse',
+      'ClockStatus',
       'StateRecoveryProgress',
       'Health',
       'PeerStatusResponse',

@@ -74,6 +74,7 @@ function readable(text: string, module: string): string {
     )
     .replace(/Uint8Array<ArrayBufferLike>/g, 'Uint8Array')
     .replace(/^ +#private;\n/m, '')
+    .replace(/^ +protected constructor.*\n/m, '')
     .replace(/\{ [^{}]*? \}(\??): /g, 'options$1: ')
     .replace(/^ +/gm, (spaces) => ' '.repeat(Math.ceil(spaces.length / 2)))
     .replace(/;$/gm, '')

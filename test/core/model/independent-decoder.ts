@@ -40,8 +40,13 @@ export function plainOf(value: unknown, field = ''): Plain {
   if (typeof value === 'string') return TEXT_FIELDS.has(field) ? value : unhex(value)
   if (Array.isArray(value)) return value.map((item) => plainOf(item, field))
   if (typeof value === 'object' && value !== null)
-    return new Map(Object.entries(value).map(([name, item]) => [name, plainOf(item, name)]))
+    return new Map(Object.entries(value).map(([name, item]) => [name, plainOf(item, kindOf(name, value))]))
   return value as Plain
+}
+
+/** The field `key` is a dependency key, except in a node's identity, which has a `role`. */
+function kindOf(field: string, parent: object): string {
+  return field === 'key' && 'role' in parent ? 'linkKey' : field
 }
 
 /** SHA-256(tag ‖ 0 ‖ clusterId ‖ CBOR). */
