@@ -40,7 +40,7 @@ async function statusAt(url: string): Promise<NodeStatus & { health: string }> {
 }
 
 test('a node names the first differing transaction, serves no results, and can be recovered', async () => {
-  const [cause, sink] = [bench.file('cause', ''), bench.file('sink.jsonl', '')]
+  const [cause, sink] = [bench.file('cause', ''), join(bench.folder, 'sink.jsonl')]
   const file = bench.file('machine.mjs', machine(cause))
   await bench.good(['cluster', 'up', '-n', '4', '--peers', '1', '--machine', file, '--sink', `jsonl:${sink}`])
   const { signers, peers } = await clusterStatus()
@@ -49,7 +49,8 @@ test('a node names the first differing transaction, serves no results, and can b
 
   for (const [round, what] of ['receipt', 'value'].entries()) {
     writeFileSync(cause, `${(await statusAt(signer)).pid} ${(await statusAt(peer)).pid}`)
-    await submit('fine', '--to', '1')
+    const fine = await submit('fine', '--to', '1')
+    await until('the sink works', () => readFileSync(sink, 'utf8').includes(fine.txId))
     const { txId } = await submit(what, '--to', '1')
     for (const url of [signer, peer]) {
       await until('the transaction is named', async () => (await statusAt(url)).machine.divergence?.txId === txId)

@@ -36,8 +36,9 @@ async function up(quirk: string, ...more: string[]): Promise<void> {
   await bench.good(['cluster', 'up', '-n', '4', ...more, '--machine', bench.file('machine.js', machine(quirk))])
 }
 
+/** Receipts on which no majority agrees cannot be verified. */
 async function submit(text: string): Promise<string> {
-  const { stdout } = await bench.musig(['tx', 'submit', text, '--deps', 'list', '--json'])
+  const { stdout } = await bench.musig(['tx', 'submit', text, '--deps', 'list', '--json', '--no-verify'])
   return JSON.parse(stdout).txId
 }
 
