@@ -274,9 +274,11 @@ test('finding the neighbours of a batch reads none of them from the store', () =
 test('an INQUIRE about many batches with many keys costs hardly more than one about a single batch', () => {
   const { batchOn, tell } = talkative()
   const items = Array.from({ length: 64 }, () => ({ batchId: batchOn(MANY_KEYS), rank: 0 }))
-  const took = costOf(() => {
+  const inquire = () => {
     for (let i = 0; i < 20; i++) tell(3, { type: 'inquire', items })
-  })
+  }
+  // Compilation and garbage collection can multiply the cost of a single attempt.
+  const took = Math.min(...Array.from({ length: 5 }, () => costOf(inquire)))
   assert.ok(took < 300, `${took} ms of processor time`)
 })
 
