@@ -11,7 +11,7 @@ import { type Attack, type AttackContext, rewriteMessages } from './byzantine-si
 
 const TEN_YEARS_MS = 10 * 365 * 86_400_000
 
-/** Returns a function that falsifies the wall clock of events, anew for each submission. */
+/** Returns a function that falsifies the wall clock of events, again for each submission. */
 export function falseClock({ timeBoundMs = 10_000 }: Manifest, random: SeededRandom): (event: Event) => Event {
   // Errors close to the bound split the votes of the honest signers.
   const drawErrorMs = () =>
