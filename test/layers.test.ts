@@ -155,6 +155,7 @@ const CORE_LAYERS: readonly string[] = [
   'round',
   'recovery',
   'batching',
+  'fair',
   'evidence',
   'state-loss',
   'membership',

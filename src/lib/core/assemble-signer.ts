@@ -6,6 +6,7 @@
 
 import { BatchProposer } from './batching/batch-proposer.js'
 import { Gossip } from './evidence/gossip.js'
+import { FairProposer } from './fair/fair-proposer.js'
 import { Certificates } from './finality/handle-incoming-certificates.js'
 import { LogVerification } from './finality/log-verification.js'
 import { SynchronyGuard } from './finality/synchrony-guard.js'
@@ -60,6 +61,8 @@ export interface Components {
   stateRecoveryResponder: StateRecoveryResponder
   peerService: PeerService
   proposer: BatchProposer
+  /** Absent unless the cluster has fair order. */
+  fairProposer: FairProposer | undefined
   epochCloser: EpochCloser
   renewal: AutomaticRenewal
   epochTransition: EpochTransition
@@ -96,6 +99,7 @@ export function createComponents(
   const stateRecoveryResponder = new StateRecoveryResponder(ctx, gossip, rounds, coordinator)
   const peerService = new PeerService(ctx, certificates)
   const proposer = new BatchProposer(ctx, admission, voter, rounds)
+  const fairProposer = ctx.manifest.order === 'fair' ? new FairProposer(ctx, proposer) : undefined
   const epochCloser = new EpochCloser(ctx, fenceConditions, voter, certificates)
   const epochTransition = new EpochTransition(ctx, guard, onLogDiverged)
   const crossEpochMessages = new CrossEpochMessages(ctx, admission, certificates, notices, logSync, epochTransition)
@@ -130,6 +134,7 @@ export function createComponents(
       for (const component of [voter, guard, certificates]) component.onBatchesExecuted(ids)
       peerService.onBatchesExecuted(executed)
       readBarrier.onBatchesExecuted(ids)
+      fairProposer?.onBatchesExecuted(executed)
       if (ids.includes(ctx.journal.closingReconfiguration ?? '')) epochTransition.announceReconfiguration()
     },
   }
@@ -151,6 +156,7 @@ export function createComponents(
     stateRecoveryResponder,
     peerService,
     proposer,
+    fairProposer,
     epochCloser,
     renewal: new AutomaticRenewal(ctx, proposer),
     epochTransition,

@@ -32,8 +32,16 @@ export type Event =
   /**
    * Submits transactions from clients. Each gets a `reply` effect with its request id. `limitMs`
    * is how long the clients wait; a transaction that would execute later gets the reply `busy`.
+   * With fair order, `isSentToAll` says that the signer need not relay the transactions at once.
    */
-  | { type: 'submit'; now: number; requests: readonly TransactionRequest[]; time: number; limitMs?: number | undefined }
+  | {
+      type: 'submit'
+      now: number
+      requests: readonly TransactionRequest[]
+      time: number
+      limitMs?: number | undefined
+      isSentToAll?: boolean | undefined
+    }
   /**
    * No client waits for these transactions any longer. Those not yet in a batch are dropped and
    * listed in a `withdrawn` effect.
@@ -164,6 +172,11 @@ export interface ExecutedBatch {
    * never decreases on a key. Absent if the manifest has no `timeBoundMs`.
    */
   timeMs?: number | undefined
+  /**
+   * With fair order, the execution time of each transaction (protocol/fair-order.md, *Time*). None
+   * is later than `timeMs`.
+   */
+  timesMs?: readonly number[] | undefined
   /**
    * Set if the key logs restart after this batch, a reconfiguration: the new height of all keys.
    */

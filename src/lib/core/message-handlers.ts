@@ -33,6 +33,7 @@ export function createHandlers(ctx: SignerContext, components: Components): Hand
   const { rounds, ballots, coordinator, certificates, notices, logVerification, epochTransition } = components
   const { stateRecoveryResponder, stateRecovery, attestations, logSync, adaptiveTimeouts, readBarrier, proposer } =
     components
+  const { fairProposer } = components
   return {
     propose: (from, message) => rounds.onPropose(from, message),
     vote: (from, message) => rounds.onVote(from, message),
@@ -94,6 +95,11 @@ export function createHandlers(ctx: SignerContext, components: Components): Hand
     'renewal-approval': (from, message) => components.renewal.onApproval(from, message),
     executed: (from, message) => components.epochCloser.onReport(from, message),
     closed: (from, message) => components.epochCloser.onClosed(from, message),
+    'report-request': (from, message) => fairProposer?.reporter.onReportRequest(from, message),
+    report: (from, message) => fairProposer?.collector.onReport(from, message),
+    'bodies-request': (from, message) => fairProposer?.reporter.onBodiesRequest(from, message),
+    bodies: (from, message) => fairProposer?.collector.onBodies(from, message),
+    relay: (from, message) => fairProposer?.onRelay(from, message),
     // The evidence component (`gossip.ts`) inspects every message after its handler has run, and
     // processes these three message types at that point. They need no handler here.
     heard: ignored,

@@ -63,6 +63,13 @@ export class NodeContext {
     return Math.min(Math.max(0, this.#clock.timeMs + Math.floor(this.now - this.#clock.at)), MAX_TIME_MS)
   }
 
+  /**
+   * The wall clock in whole Unix microseconds. Only the time since the last reading is that fine.
+   */
+  get timeUs(): number {
+    return Math.max(0, Math.floor(1000 * (this.#clock.timeMs + this.now - this.#clock.at)))
+  }
+
   /** The wall clock in whole Unix seconds. */
   get time(): number {
     return Math.floor(this.timeMs / 1000)

@@ -195,6 +195,12 @@ export const ALL_RULES = {
   timeNeverDecreases: true,
   /** A root signer proposes the transactions of its untimely batch again. */
   untimelyRequeued: true,
+  /** With fair order, a signer admits a batch only if it follows its arrival reports. */
+  fairOrderChecked: true,
+  /** The watermark is the time up to which a quorum has reported, and not just a majority. */
+  watermarkOfQuorum: true,
+  /** The time of a transaction is that at which a majority had it, and not the first signer. */
+  majorityTime: true,
   /** Timeouts grow with the measured response times of other signers. */
   measuredWaits: true,
   /** A queued transaction is not proposed while it is in another signer's batch. */

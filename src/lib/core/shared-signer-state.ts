@@ -10,10 +10,12 @@ import type { KnownBatch } from './journal/batch-state.js'
 import { type Tree, treeOf } from './model/aggregation-tree.js'
 import { type Certificate, isOrderDecodable, type Order, signOrder } from './model/certificate.js'
 import { isReconfiguration } from './model/dependency-keys.js'
+import { type FairThresholds, fairThresholdsOf } from './model/fair-order.js'
 import { type Manifest, publicKeysOf } from './model/manifest.js'
 import type { Message } from './model/message.js'
 import { LIMITS } from './model/protocol-limits.js'
 import { signerIndexOf, validateReconfiguration } from './model/reconfiguration.js'
+import { validateRetentionInBatch } from './model/retention.js'
 import { valueDigest } from './model/signed-statement-digests.js'
 import { type Batch, type Transaction, validateClientSignature } from './model/transaction.js'
 import type { ExecutingRecord } from './model/write-ahead-log-records.js'
@@ -62,6 +64,18 @@ export interface SignerOptions extends NodeContextOptions {
    * messages and responds to requests, but signs nothing.
    */
   hasLostRecords?: boolean
+  /** With fair order: the transactions that the signer held when the previous epoch ended. */
+  arrivals?: readonly CarriedArrival[] | undefined
+}
+
+/**
+ * A transaction with its arrival time in Unix microseconds, and the quota that it counts toward.
+ */
+export interface CarriedArrival {
+  txId: Id
+  transaction: Transaction
+  timeUs: number
+  source: number
 }
 
 /** The events in a batch's lifecycle about which several components must be notified. */
@@ -275,6 +289,11 @@ export class SignerContext extends NodeContext {
     else super.send(to, message)
   }
 
+  override sendImmediately(to: number, message: Message): void {
+    if (to === this.self) this.#toSelf.push(message)
+    else super.sendImmediately(to, message)
+  }
+
   sendAll(message: Message): void {
     for (let signer = 0; signer < this.manifest.n; signer++) this.send(signer, message)
   }
@@ -353,6 +372,20 @@ export class SignerContext extends NodeContext {
    */
   coordinatorOf(batch: Pick<Batch, 'id' | 'initiator'>, ballot: number): number {
     return this.treeOf(batch).permutation[ballot % this.manifest.n] ?? 0
+  }
+
+  /** The thresholds of fair order. Only a test that disables a rule gets weaker ones. */
+  get fairThresholds(): FairThresholds {
+    const { quorum, majority } = fairThresholdsOf(this.manifest)
+    return {
+      quorum: this.rules.watermarkOfQuorum ? quorum : majority,
+      majority: this.rules.majorityTime ? majority : 1,
+    }
+  }
+
+  /** Whether retention allows a transaction in a batch of the current epoch. */
+  fitsEpoch(transaction: Transaction): boolean {
+    return validateRetentionInBatch(this.manifest, this.journal.epochs.renewedAt, transaction) === undefined
   }
 
   /**

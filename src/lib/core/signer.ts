@@ -15,7 +15,7 @@ import { createHandlers, type Handlers, NON_SIGNER_MESSAGE_TYPES } from './messa
 import type { Certificate } from './model/certificate.js'
 import { batchIdOf, type Message } from './model/message.js'
 import type { DurableRecord } from './model/write-ahead-log-records.js'
-import { SignerContext, type SignerOptions } from './shared-signer-state.js'
+import { type CarriedArrival, SignerContext, type SignerOptions } from './shared-signer-state.js'
 import { detectLossFromCertificate } from './state-loss/loss-detection.js'
 import type { StateRecoveryProgress } from './state-loss/state-recovery.js'
 
@@ -73,6 +73,11 @@ export class Signer implements Steppable {
    */
   get isVerifyingLog(): boolean {
     return this.#ctx.isVerifyingLog
+  }
+
+  /** With fair order: the unexecuted transactions, for the signer of the next epoch. */
+  get arrivals(): CarriedArrival[] {
+    return [...(this.components.fairProposer?.pool.arrivals ?? [])]
   }
 
   /** The other signers to which this signer is connected. */
@@ -174,18 +179,20 @@ export class Signer implements Steppable {
   #beginEpoch(): void {
     this.#isStopped = true
     this.#ctx.effect({ type: 'persist', record: { type: 'epoch' } })
-    this.#ctx.effect({ type: 'next-epoch', transactions: this.components.proposer.waiting })
+    const transactions = [...this.components.proposer.waiting, ...this.arrivals.map(({ transaction }) => transaction)]
+    this.#ctx.effect({ type: 'next-epoch', transactions })
   }
 
   #handleEvent(event: Event): void {
-    const { proposer, readBarrier, peerService } = this.components
+    const { proposer, fairProposer, readBarrier, peerService } = this.components
     switch (event.type) {
       case 'start':
         this.#ctx.setClock(event.time ?? 0)
         return this.#start()
       case 'submit':
         this.#ctx.setClock(event.time)
-        proposer.submit(event.requests, event.limitMs)
+        if (fairProposer) fairProposer.submit(event.requests, event.isSentToAll)
+        else proposer.submit(event.requests, event.limitMs)
         return this.components.renewal.hurry()
       case 'withdraw':
         return proposer.withdraw(event.txIds)
@@ -256,6 +263,7 @@ export class Signer implements Steppable {
     this.#resumeUndecided()
     logSync.start()
     stateRecovery.begin()
+    this.components.fairProposer?.start()
     this.components.renewal.poll()
   }
 

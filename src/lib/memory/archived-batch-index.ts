@@ -10,7 +10,7 @@ import { invariant } from '../base/errors.js'
 import { type BatchHead, type BatchStateRecord, batchIdIn, type KnownBatch } from '../core/journal/batch-state.js'
 import { emptyView } from '../core/model/arrival-view.js'
 import type { Certificate } from '../core/model/certificate.js'
-import { LIMITS } from '../core/model/protocol-limits.js'
+import { LIMITS, MAX_BATCH_BYTES } from '../core/model/protocol-limits.js'
 import { type BatchSummary, undecodedBatch } from '../core/model/transaction.js'
 import { recordCodecWith } from '../core/model/write-ahead-log-records.js'
 import type { CacheCapacity } from './batch-cache.js'
@@ -30,7 +30,7 @@ export interface RecordReader {
 }
 
 /** A record codec that leaves the batch encoded, because its transactions are rarely needed. */
-const recordCodec = recordCodecWith(bytes({ max: LIMITS.batchBytes }))
+const recordCodec = recordCodecWith(bytes({ max: MAX_BATCH_BYTES }))
 
 /**
  * The archive keeps four numbers per batch: three record numbers and a header. Most batches have at

@@ -9,16 +9,14 @@
  */
 import type { Id } from '../../base/bytes.js'
 import type { ExecutedBatch, TransactionRequest } from '../events-and-effects.js'
-import { validateVersion1Limits } from '../journal/legacy-reconfiguration-limits.js'
 import { timestampAt } from '../model/batch-time.js'
-import { isReconfiguration, isVersion1Reconfiguration } from '../model/dependency-keys.js'
-import { isFutureReconfiguration } from '../model/reconfiguration.js'
-import { validateRetentionInBatch, validateRetentionOnSubmission } from '../model/retention.js'
+import { isReconfiguration } from '../model/dependency-keys.js'
 import { type Batch, makeBatch, type Transaction, transactionId } from '../model/transaction.js'
 import type { Rounds } from '../round/aggregation-tree-rounds.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import type { BatchAdmission } from '../voting/batch-admission.js'
 import type { Voter } from '../voting/voter.js'
+import { refusalOf, type SubmitResult } from './check-submission.js'
 import { LoadShedder, windowOf } from './load-shedding.js'
 import { TransactionQueue } from './transaction-queue.js'
 import { selectNextBatch } from './transaction-selection.js'
@@ -52,14 +50,12 @@ const PAUSE_COOLDOWN_FACTOR = 20
 /** How many of the latest untimely batches a restarted signer searches for its own. */
 const MAX_UNTIMELY_BATCHES_RESUMED = 64
 
-/**
- * The immediate response to a submitted transaction. See the `reply` effect in
- * `events-and-effects.ts`.
- */
-type SubmitResult =
-  | { status: 'taken' | 'known' }
-  | { status: 'rejected'; reason: string }
-  | { status: 'busy'; reason: string; afterMs?: number }
+/** The content of a batch. Only a cluster with fair order gives it reports and their time. */
+export interface BatchContent {
+  transactions: Transaction[]
+  timeMs?: number
+  reports?: Uint8Array
+}
 
 export class BatchProposer {
   readonly #queue: TransactionQueue
@@ -134,7 +130,7 @@ export class BatchProposer {
 
   #enqueue(txId: Id, transaction: Transaction): void {
     this.#queue.add(txId, transaction)
-    if (!this.#fitsEpoch(transaction)) this.awaitsRenewal = true
+    if (!this.ctx.fitsEpoch(transaction)) this.awaitsRenewal = true
     if (!isReconfiguration(transaction.deps) || !this.ctx.rules.pauses) return
     // Ask all signers to pause. A reconfiguration conflicts with every batch, so with concurrent
     // proposals it would take seconds and delay all later batches.
@@ -142,30 +138,12 @@ export class BatchProposer {
     this.#pause()
   }
 
-  #fitsEpoch(transaction: Transaction): boolean {
-    const { manifest, journal } = this.ctx
-    return validateRetentionInBatch(manifest, journal.epochs.renewedAt, transaction) === undefined
-  }
-
   #checkSubmission(txId: Id, transaction: Transaction, limitMs: number): SubmitResult {
-    const { manifest, journal, options, isInSignerSet, hasLostRecords, time } = this.ctx
     // Check for duplicates first, because an executed reconfiguration would no longer pass
     // validation.
-    if (this.#queue.has(txId) || journal.hasExecuted(txId)) return { status: 'known' }
-    const busy = (reason: string): SubmitResult => ({ status: 'busy', reason })
-    if (isFutureReconfiguration(manifest, transaction))
-      return busy(`this signer is still in epoch ${manifest.epoch}; submit to a signer that has reached a later epoch`)
-    const { expiry } = transaction
-    const problem =
-      (expiry !== null && expiry < Math.max(time, journal.epochs.renewedAt) ? 'past its expiry' : undefined) ??
-      options.objection?.(transaction) ??
-      this.ctx.validateTransaction(transaction) ??
-      validateRetentionOnSubmission(manifest, journal.epochs.renewedAt, transaction, time) ??
-      (isVersion1Reconfiguration(transaction.deps) ? validateVersion1Limits(journal) : undefined)
-    if (problem !== undefined) return { status: 'rejected', reason: problem }
-    if (!isInSignerSet) return busy(`this node is not a signer in epoch ${manifest.epoch}; submit to a node that is`)
-    if (hasLostRecords)
-      return busy('this signer has lost part of its records and only follows the others; submit to another signer')
+    if (this.#queue.has(txId) || this.ctx.journal.hasExecuted(txId)) return { status: 'known' }
+    const refusal = refusalOf(this.ctx, transaction)
+    if (refusal) return refusal
     const overload = this.#loadShedder.checkOverload(limitMs)
     return overload ? { status: 'busy', ...overload } : { status: 'taken' }
   }
@@ -213,10 +191,14 @@ export class BatchProposer {
     this.#proposeIfDue(this.#inFlight.size === 0)
   }
 
-  /** Requeues the transactions of this signer's batches that an earlier epoch left unexecuted. */
+  /**
+   * Requeues the transactions of this signer's batches that an earlier epoch left unexecuted. With
+   * fair order, they are still in the arrival pools of the signers.
+   */
   #requeueAbandoned(): void {
-    for (const { batch } of this.ctx.journal.abandonedBatches())
-      if (this.#isOwn(batch))
+    const { journal, manifest } = this.ctx
+    for (const { batch } of journal.abandonedBatches())
+      if (this.#isOwn(batch) && (manifest.order !== 'fair' || isReconfiguration(batch.keys)))
         for (const [txId, transaction] of this.#stillToPropose(batch)) this.#queue.add(txId, transaction)
   }
 
@@ -245,7 +227,7 @@ export class BatchProposer {
           !this.#queue.has(txId) &&
           !this.ctx.journal.hasExecuted(txId) &&
           this.ctx.validateTransaction(transaction) === undefined &&
-          this.#fitsEpoch(transaction),
+          this.ctx.fitsEpoch(transaction),
       ),
     )
   }
@@ -326,7 +308,7 @@ export class BatchProposer {
       // If some transactions were left out because they need a batch of their own, propose that
       // batch immediately after this batch.
       proposeNow = isDue || isSplit
-      this.#propose(taken)
+      this.propose({ transactions: taken })
     }
   }
 
@@ -337,6 +319,12 @@ export class BatchProposer {
   get isEpochEnding(): boolean {
     const { fences, closingReconfiguration } = this.ctx.journal
     return fences.length > 0 || closingReconfiguration !== undefined
+  }
+
+  /** Whether this signer may propose a batch other than a reconfiguration now. */
+  get mayPropose(): boolean {
+    const hasRoom = this.#undecided.size < windowOf(this.ctx.manifest)
+    return hasRoom && !this.#isPaused && !this.ctx.isNonVoting && !this.isEpochEnding
   }
 
   get #isPaused(): boolean {
@@ -357,7 +345,7 @@ export class BatchProposer {
     if (now < until && (now < propagatedAt || journal.undecided.size > 0))
       return timers.set('change', until, () => this.#proposeIfDue(true))
     this.#queue.remove(new Set([reconfiguration]))
-    this.#propose([reconfiguration.transaction])
+    this.propose({ transactions: [reconfiguration.transaction] })
   }
 
   /**
@@ -371,7 +359,7 @@ export class BatchProposer {
     const slow = rules.holdBack ? this.voter.slowPathKeys() : new Set<string>()
     const { proposable: present, later } = this.#queue.proposable()
     if (later !== undefined) timers.set('elsewhere', later, () => this.#proposeIfDue(this.#inFlight.size === 0))
-    const fitting = this.awaitsRenewal ? present.filter(({ transaction }) => this.#fitsEpoch(transaction)) : present
+    const fitting = this.awaitsRenewal ? present.filter(({ transaction }) => this.ctx.fitsEpoch(transaction)) : present
     const { taken, held, isSplit } = selectNextBatch(fitting, batchSize, {
       isHeld: (key, since) => slow.has(key) && now < since + recoveryTimeoutMs,
       isContested: (key) => journal.isContested(key, self),
@@ -382,14 +370,15 @@ export class BatchProposer {
     return { taken: [...taken].map(({ transaction }) => transaction), isSplit }
   }
 
-  #propose(transactions: Transaction[]): void {
-    const { crypto, manifest, journal, self, options, now, timeMs } = this.ctx
+  /** Signs a batch and starts its round. */
+  propose({ timeMs = this.ctx.timeMs, ...content }: BatchContent): void {
+    const { crypto, manifest, journal, self, options, now } = this.ctx
     const body = {
       epoch: manifest.epoch,
       initiator: self,
       sequence: journal.nextSequence(self),
       ...timestampAt(manifest, timeMs),
-      transactions,
+      ...content,
     }
     const batch = makeBatch(crypto.ed25519, manifest.clusterId, options.linkSecretKey, body, { isRead: true })
     this.#undecided.set(batch.id, now)

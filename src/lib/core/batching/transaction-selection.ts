@@ -103,7 +103,7 @@ function contestedAmong(waiting: readonly QueuedTransaction[], { isContested }: 
  * Returns the longest prefix of these transactions that fits into a batch. The first transaction is
  * always included.
  */
-function prefixThatFits(waiting: readonly QueuedTransaction[], maxCount: number): Set<QueuedTransaction> {
+export function prefixThatFits(waiting: readonly QueuedTransaction[], maxCount: number): Set<QueuedTransaction> {
   const taken = new Set<QueuedTransaction>()
   const keys = new Set<string>()
   let [bytes, keyBytes] = [0, 0]
@@ -123,4 +123,17 @@ function prefixThatFits(waiting: readonly QueuedTransaction[], maxCount: number)
     for (const key of added) keys.add(key)
   }
   return taken
+}
+
+/**
+ * Whether transactions use at least a quarter of one of the limits that `prefixThatFits` applies.
+ */
+export function isQuarterFull(transactions: readonly Transaction[], maxCount: number): boolean {
+  if (4 * transactions.length >= maxCount) return true
+  const keys = [...new Set(transactions.flatMap(({ deps }) => deps))]
+  return (
+    4 * keys.length >= LIMITS.keysPerBatch ||
+    4 * keys.reduce((sum, key) => sum + utf8Length(key), 0) >= LIMITS.keyBytesPerBatch ||
+    4 * transactions.reduce((sum, transaction) => sum + sizeOf(transaction), 0) >= LIMITS.batchBytes / 2
+  )
 }

@@ -21,7 +21,7 @@ import type { DurableRecord } from '../model/write-ahead-log-records.js'
 import { KeyLogs } from '../ordering/dependency-key-logs.js'
 import { ExecutedBatchesDigest } from '../ordering/digest-of-executed-batches.js'
 import { ExecutionScheduler, type WaitingFor } from '../ordering/execution-scheduler.js'
-import { executionTimeOf, ownTimeOf } from '../ordering/execution-time.js'
+import { executionTimeOf, ownTimeOf, transactionTimesOf } from '../ordering/execution-time.js'
 import { PendingBatches } from '../ordering/pending-batches.js'
 import { ALL_RULES, type Rules } from '../rules-that-tests-can-disable.js'
 import { applyToBatch, type BatchStateRecord, batchIdIn, type KnownBatch } from './batch-state.js'
@@ -697,6 +697,7 @@ export class Journal {
     this.batches.onBatchExecuted(batch)
     const executed: ExecutedBatch = { batch, heights, ...committed, skipped }
     if (time.timeMs !== undefined) executed.timeMs = time.timeMs
+    if (this.manifest.order === 'fair') executed.timesMs = transactionTimesOf(executed, this.manifest, this.logs)
     const restarts = isReconfiguration(batch.keys) && this.epochs.restartsLogsAfter(batchId)
     return restarts ? { ...executed, restartHeight: position + 1 } : executed
   }

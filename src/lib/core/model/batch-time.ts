@@ -7,7 +7,7 @@ import { isReconfiguration } from './dependency-keys.js'
 import type { Manifest } from './manifest.js'
 import type { Batch } from './transaction.js'
 
-type TimeBound = Pick<Manifest, 'timeBoundMs'>
+type TimeBound = Pick<Manifest, 'timeBoundMs' | 'order'>
 type Timestamp = Pick<Batch, 'time' | 'ms'>
 
 /** Returns the timestamp fields of a batch that is proposed at this time, in Unix milliseconds. */
@@ -34,9 +34,17 @@ export function canBeUntimely(keys: readonly string[]): boolean {
   return keys.length > 0 && !isReconfiguration(keys)
 }
 
+/**
+ * Whether signers compare timestamps with their clocks. With fair order they need not, because the
+ * arrival reports determine the timestamp.
+ */
+export function checksTimestamps({ timeBoundMs, order }: TimeBound): boolean {
+  return timeBoundMs !== undefined && order !== 'fair'
+}
+
 /** Whether signers check the timestamp of a batch with these keys. */
-export function isTimestampChecked({ timeBoundMs }: TimeBound, keys: readonly string[]): boolean {
-  return timeBoundMs !== undefined && canBeUntimely(keys)
+export function isTimestampChecked(manifest: TimeBound, keys: readonly string[]): boolean {
+  return checksTimestamps(manifest) && canBeUntimely(keys)
 }
 
 /** Whether a batch's timestamp needs no check, or is within the time bound of a clock. */

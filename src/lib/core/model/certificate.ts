@@ -22,6 +22,7 @@ import { getOrAdd } from '../../base/collections.js'
 import { sha256Id, statementId } from '../../base/hash.js'
 import type { Crypto } from '../../bls/backend.js'
 import type { RequiredHeight } from './arrival-view.js'
+import { checksTimestamps } from './batch-time.js'
 import type { History } from './dependency-key-log-interface.js'
 import { isFence } from './dependency-keys.js'
 import { type Manifest, validateSignatures } from './manifest.js'
@@ -265,7 +266,7 @@ export function certificateDigest(certificate: Certificate): Id {
  * reason if the set is invalid, otherwise undefined.
  */
 export function validateVoteSet(crypto: Crypto, manifest: Manifest, batchId: Id, votes: VoteSet): string | undefined {
-  if (manifest.timeBoundMs === undefined && votes.entries.some(({ view }) => view.untimely))
+  if (!checksTimestamps(manifest) && votes.entries.some(({ view }) => view.untimely))
     return 'a verdict on a timestamp in a cluster without a time bound'
   return validateSignatures(crypto, manifest, multiSignatureOf(manifest, batchId, votes))
 }

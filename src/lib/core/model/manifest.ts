@@ -153,6 +153,11 @@ const optionalFields = {
    */
   timeBoundMs: uint(MAX_TIME_BOUND_MS),
   /**
+   * Orders transactions by the time at which a majority received them (protocol/fair-order.md).
+   * Without this field, each root signer chooses the transactions of its batches.
+   */
+  order: oneOf(['fair']),
+  /**
    * The state from which the cluster starts (protocol/execution.md, *Genesis state*): its digest,
    * and the checksum of its export. Without this field, the cluster starts from the empty state.
    */
@@ -199,6 +204,7 @@ export type SignerEntry = Decoded<typeof signerCodec>
 export type ManifestContent = Decoded<typeof requiredFieldsCodec> & {
   retentionSeconds?: number | undefined
   timeBoundMs?: number | undefined
+  order?: 'fair' | undefined
   genesisState?: { digest: Id; checksum: Id } | undefined
   succeeds?: { clusterId: Id; manifest: Id } | undefined
 }
@@ -350,6 +356,7 @@ function deriveManifest(content: ManifestContent): Manifest {
     )
   checkOptionalCount('retentionSeconds', content.retentionSeconds, MAX_RETENTION_SECONDS)
   checkOptionalCount('timeBoundMs', content.timeBoundMs, MAX_TIME_BOUND_MS)
+  checkFairOrder(content)
   const identityCodec = objectWith(
     { ...sharedSettingFields, ...identityFields },
     optionalFields,
@@ -363,6 +370,19 @@ function deriveManifest(content: ManifestContent): Manifest {
     clusterId: content.succeeds?.clusterId ?? manifestId,
     manifestId,
   }
+}
+
+function checkFairOrder({ order, timeBoundMs, signers }: ManifestContent): void {
+  if (order === undefined) return
+  if (order !== 'fair')
+    throw new MusigError('BAD_INPUT', `the manifest’s order is ${quoted(order)}; give "fair", or leave the field out`)
+  if (timeBoundMs === undefined)
+    throw new MusigError('BAD_INPUT', 'fair order needs the signers to agree on the time; give a time bound too')
+  if (signers.length > LIMITS.fairSigners)
+    throw new MusigError(
+      'BAD_INPUT',
+      `fair order allows at most ${LIMITS.fairSigners} signers, not ${signers.length}; use fewer, or the default order`,
+    )
 }
 
 function checkOptionalCount(field: string, value: number | undefined, max: number): void {

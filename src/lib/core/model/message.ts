@@ -27,6 +27,7 @@ import { closingCertificateCodec, executedSetFields } from './epoch-closing-cert
 import { evidenceCodec } from './evidence.js'
 import { signedStatementCodec, statementDigestsCodec } from './evidence-gossip-messages.js'
 import { watermarkCodec } from './executed-batches-watermark.js'
+import { fairOrderMessages } from './fair-order-messages.js'
 import type { Manifest } from './manifest.js'
 import { LIMITS } from './protocol-limits.js'
 import { resultRequests, resultResponses } from './result-messages.js'
@@ -132,6 +133,7 @@ function variants(clusterId: Id) {
   return {
     ...peerRequests,
     ...resultResponses,
+    ...fairOrderMessages,
     /**
      * Phase 1a, sent down the aggregation tree: a new batch and its proposer's own vote
      * (`reference`). The other signers encode their votes to match that vote where possible, so

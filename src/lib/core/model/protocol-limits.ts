@@ -19,8 +19,19 @@ export const LIMITS = {
   keyBytesPerBatch: 24 * 1024,
   /** Maximum number of transactions in a batch. */
   transactionsPerBatch: 1024,
-  /** Maximum size of an encoded batch, in bytes. */
+  /** Maximum size of an encoded batch without its arrival reports, in bytes. */
   batchBytes: 1024 * 1024,
+  /** Maximum number of signers in a cluster with fair order. */
+  fairSigners: 128,
+  /**
+   * Limits on the arrival reports of a cluster with fair order: the transactions that one report
+   * lists, those that all reports of a batch list together, and the size of a batch's reports.
+   */
+  arrivalsPerReport: 4096,
+  arrivalsPerBatch: 50_000,
+  reportsBytes: 2 * 1024 * 1024,
+  /** The approximate size at which a signer stops relaying transactions until some are executed. */
+  relayBytes: 512 * 1024,
   /** Maximum size of an encoded arrival view, in bytes. */
   viewBytes: 64 * 1024,
   /** Maximum number of batch ids listed in an arrival view. */
@@ -153,3 +164,6 @@ export const LIMITS = {
   /** Maximum approximate size of the transactions queued at one signer, in bytes. */
   waitingBytes: 64 * 1024 * 1024,
 } as const
+
+/** Maximum size of an encoded batch with its arrival reports, in bytes. */
+export const MAX_BATCH_BYTES = LIMITS.batchBytes + LIMITS.reportsBytes

@@ -28,7 +28,7 @@ import { MusigError } from '../../base/errors.js'
 import { statementId } from '../../base/hash.js'
 import type { Ed25519 } from '../../bls/backend.js'
 import { EPOCH_KEY, isReconfiguration } from './dependency-keys.js'
-import { LIMITS } from './protocol-limits.js'
+import { LIMITS, MAX_BATCH_BYTES } from './protocol-limits.js'
 
 const key = checked(text(LIMITS.keyBytes, 1), (value, path) => {
   if (value.normalize('NFC') !== value) rejectValue(path, 'a dependency key that is not in NFC')
@@ -168,8 +168,12 @@ const batchContent = {
   time: uint(2 ** 40),
   transactions: list(transactionCodec, LIMITS.transactionsPerBatch),
 }
-/** In a cluster with a time bound, the milliseconds to add to `time` (protocol/time.md). */
-const optionalContent = { ms: uint(999) }
+const optionalContent = {
+  /** In a cluster with a time bound, the milliseconds to add to `time` (protocol/time.md). */
+  ms: uint(999),
+  /** In a cluster with fair order, the encoded arrival reports (protocol/fair-order.md). */
+  reports: bytes({ max: LIMITS.reportsBytes }),
+}
 const SIGNATURE_BYTES = 64
 const batchCodec = object({ ...batchContent, signature: bytes(SIGNATURE_BYTES) }, optionalContent)
 const undecodedCodec = object(
@@ -181,7 +185,7 @@ const undecodedCodec = object(
  * A decoded batch together with its encoded bytes. Calling `rest()` frees the decoded transactions
  * and their ids to save memory; they are then decoded again when accessed.
  */
-export interface Batch extends Decoded<typeof batchCodec> {
+export interface Batch extends Omit<Decoded<typeof batchCodec>, 'reports'> {
   /** The digest of the batch's content, including the signatures of its transactions. */
   id: Id
   /** The sorted union of the dependency keys of the batch's transactions. */
@@ -337,7 +341,9 @@ export function decodeBatch(clusterId: Id, encoded: Uint8Array): Batch {
   // must not free decoded transactions that another still uses.
   if (known) return new LazyBatch(clusterId, known, { transactions: known.transactions, txIds: known.txIds })
   // The batch retains its encoding, so the decoded fields can share that memory.
-  const decoded = fromCbor(batchCodec, encoded, LIMITS.batchBytes, 'batch', { shares: true })
+  const decoded = fromCbor(batchCodec, encoded, MAX_BATCH_BYTES, 'batch', { shares: true })
+  if (encoded.length - (decoded.reports?.length ?? 0) > LIMITS.batchBytes)
+    rejectValue('batch', `more than ${LIMITS.batchBytes} bytes`)
   if (decoded.transactions.length === 0) rejectValue('batch.transactions', 'empty')
   const keys = unionOfKeys(decoded.transactions)
   if (keys.includes(EPOCH_KEY) && decoded.transactions.length > 1)
@@ -360,10 +366,15 @@ export function decodeBatch(clusterId: Id, encoded: Uint8Array): Batch {
  */
 export function undecodedBatch(clusterId: Id, encoded: Uint8Array, known: Pick<Batch, 'id' | 'keys'>): Batch {
   return new LazyBatch(clusterId, {
-    ...fromCbor(undecodedCodec, encoded, LIMITS.batchBytes, 'batch'),
+    ...fromCbor(undecodedCodec, encoded, MAX_BATCH_BYTES, 'batch'),
     ...known,
     bytes: encoded,
   })
+}
+
+/** Returns the encoded arrival reports of a batch, which share its memory, if it has any. */
+export function encodedReportsOf(batch: Batch): Uint8Array | undefined {
+  return fromCbor(undecodedCodec, batch.bytes, MAX_BATCH_BYTES, 'batch', { shares: true }).reports
 }
 
 const UNSIGNED_FIELD_COUNT = Object.keys(unsignedTransactionFields).length
@@ -424,7 +435,7 @@ function readTransactionIds(clusterId: Id, reader: CborReader): Id[] {
 /** Returns the codec for a batch embedded in a message or record as a byte string. */
 export function encodedBatchCodec(clusterId: Id): Codec<Batch> {
   return mapped(
-    bytes({ max: LIMITS.batchBytes }),
+    bytes({ max: MAX_BATCH_BYTES }),
     (encoded) => decodeBatch(clusterId, encoded),
     (batch) => batch.bytes,
   )

@@ -3,7 +3,10 @@
  * depends only on the batch, its decided value and the batches before it on its keys, so it is the
  * same at all nodes.
  */
+import type { ExecutedBatch } from '../events-and-effects.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
+import { fairThresholdsOf, majorityTimesMsOf } from '../model/fair-order.js'
+import type { Manifest } from '../model/manifest.js'
 import type { Value } from '../model/vote-tally.js'
 import type { KeyLogs, LoggedTime } from './dependency-key-logs.js'
 
@@ -27,6 +30,24 @@ export function executionTimeOf({ keys, value, timestampMs }: TimestampedBatch, 
     if (previous !== undefined) timeMs = Math.max(timeMs, logs.timeMsOf(previous) ?? 0)
   }
   return value.untimely ? { timeMs, untimely: true } : { timeMs }
+}
+
+/**
+ * Returns the execution time of each transaction of an executed batch with arrival reports: its
+ * majority time, unless an earlier batch on one of the batch's keys has a later time.
+ */
+export function transactionTimesOf(
+  { batch, heights, timeMs = 0 }: ExecutedBatch,
+  manifest: Manifest,
+  logs: KeyLogs,
+): number[] | undefined {
+  let earliestMs = logs.epochStartTimeMs
+  for (const [key, height] of heights) {
+    const previous = height > 1 ? logs.batchAt(key, height - 1) : undefined
+    if (previous !== undefined) earliestMs = Math.max(earliestMs, logs.timeMsOf(previous) ?? 0)
+  }
+  const majorityTimesMs = majorityTimesMsOf(batch, fairThresholdsOf(manifest))
+  return majorityTimesMs?.map((majorityMs) => Math.min(Math.max(majorityMs, earliestMs), timeMs))
 }
 
 /** For tests only: the execution time without the rule that it never decreases. */

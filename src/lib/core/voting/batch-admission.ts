@@ -7,6 +7,7 @@ import { dropOldest, getOrAdd } from '../../base/collections.js'
 import { heightBytesOf } from '../model/arrival-view.js'
 import { validateTimestamp } from '../model/batch-time.js'
 import { isVersion1Reconfiguration } from '../model/dependency-keys.js'
+import { validateFairOrder } from '../model/fair-order.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import { validateRetentionInBatch } from '../model/retention.js'
 import { type Batch, isSignedBatch } from '../model/transaction.js'
@@ -129,7 +130,7 @@ export class BatchAdmission {
   }
 
   #validateBatch(batch: Batch): string | undefined {
-    const { manifest, journal, rules } = this.ctx
+    const { crypto, manifest, journal, rules, fairThresholds } = this.ctx
     if (batch.epoch !== manifest.epoch) return `epoch ${batch.epoch}`
     for (const transaction of batch.transactions) {
       const problem =
@@ -137,7 +138,10 @@ export class BatchAdmission {
         (rules.expiriesBounded ? validateRetentionInBatch(manifest, journal.epochs.renewedAt, transaction) : undefined)
       if (problem !== undefined) return problem
     }
-    return validateTimestamp(manifest, batch)
+    return (
+      validateTimestamp(manifest, batch) ??
+      (rules.fairOrderChecked ? validateFairOrder(crypto.ed25519, manifest, batch, fairThresholds) : undefined)
+    )
   }
 
   /**

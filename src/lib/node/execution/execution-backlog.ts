@@ -11,6 +11,7 @@ interface Entry {
   batchId: Id
   skipped: ExecutedBatch['skipped']
   timeMs: number | undefined
+  timesMs: ExecutedBatch['timesMs']
   restartHeight: number | undefined
   isReplay: boolean
 }
@@ -27,11 +28,12 @@ export class ExecutionBacklog {
     return this.#incoming.length + this.#outgoing.length
   }
 
-  add({ batch, skipped, timeMs, restartHeight }: ExecutedBatch, isReplay: boolean): void {
+  add({ batch, skipped, timeMs, timesMs, restartHeight }: ExecutedBatch, isReplay: boolean): void {
     this.#incoming.push({
       batchId: batch.id,
       skipped: skipped.size > 0 ? skipped : NONE_SKIPPED,
       timeMs,
+      timesMs,
       restartHeight,
       isReplay,
     })
@@ -48,8 +50,8 @@ export class ExecutionBacklog {
     const known = heights && journal.get(entry.batchId)
     if (!entry || !heights || !known?.committed) return undefined
     this.#outgoing.pop()
-    const { skipped, timeMs, restartHeight, isReplay } = entry
-    const executed = { batch: known.batch, heights, ...known.committed, skipped, timeMs }
+    const { skipped, timeMs, timesMs, restartHeight, isReplay } = entry
+    const executed = { batch: known.batch, heights, ...known.committed, skipped, timeMs, ...(timesMs && { timesMs }) }
     return { executed: restartHeight === undefined ? executed : { ...executed, restartHeight }, isReplay }
   }
 }

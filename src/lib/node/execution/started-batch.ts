@@ -40,12 +40,13 @@ export class StartedBatch implements BatchTasks {
     readonly isReplay: boolean,
     private readonly onChange: (batch: StartedBatch) => void = () => {},
   ) {
-    const { batch, heights, skipped, timeMs, restartHeight } = executed
+    const { batch, heights, skipped, timesMs, restartHeight } = executed
     const { id: batchId, transactions, txIds } = batch
-    const time = timeMs === undefined ? batch.time : Math.floor(timeMs / 1000)
     this.batchId = batchId
     this.outcomes = new Array(transactions.length).fill(undefined)
     for (const [index, transaction] of transactions.entries()) {
+      const timeMs = timesMs?.[index] ?? executed.timeMs
+      const time = timeMs === undefined ? batch.time : Math.floor(timeMs / 1000)
       const position = withTimeMs({ batchId, index, heights, txId: txIds[index] ?? '', time }, timeMs)
       const task = { transaction, position }
       const skip = skipped.get(index)

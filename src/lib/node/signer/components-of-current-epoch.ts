@@ -366,12 +366,13 @@ export class CurrentEpoch {
     await transport.stop()
     // Do not `await` until the next transport exists, because a signer that dials in between would
     // get no response.
-    const { journal, hasLostRecords, isVerifyingLog } = this.#signer
+    const { journal, hasLostRecords, isVerifyingLog, arrivals } = this.#signer
     journal.apply({ type: 'epoch' })
     this.#options.onEpochEntered()
     this.#signer = new Signer({
       ...this.#signerOptions(hasLostRecords && !journal.isRecoveringState, journal),
       isToCompare: isVerifyingLog,
+      arrivals,
     })
     this.#steppable = this.#signer
     this.open(server, addresses)
