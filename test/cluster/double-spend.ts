@@ -1,11 +1,15 @@
 /**
  * Test fixture: a cluster whose last signers try to fork the order, and a double spend through one
- * of them and one honest signer. It uses only commands, as a user would.
+ * of them and one honest signer. It attacks with commands only, as a user would.
  */
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.js'
+import type { NodeStatus } from '../../src/lib/node/api/node-status.js'
+import { BufferedDatabase } from '../../src/lib/node/store/buffered-database.js'
+import { valuesPath } from '../../src/lib/node/store/store-folder.js'
+import { type Head, textIn, valuePrefix } from '../../src/lib/node/store/value-store-format.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 import { jsonOf } from '../commands/musig.js'
 import { until } from '../until.js'
@@ -15,6 +19,12 @@ import { until } from '../until.js'
  * a recovery.
  */
 export const PATIENCE_MS = 240_000
+
+/** How often `fork` repeats the double spend. */
+const ATTEMPTS = 4
+
+/** Three transactions open the accounts, and two spend the money. */
+const TRANSACTIONS_PER_SPEND = 5
 
 export class DoubleSpend extends LiveCluster {
   #n = 0
@@ -62,12 +72,66 @@ export class DoubleSpend extends LiveCluster {
     ])
     // A user could not type the second command before the Byzantine signers have shown the first
     // transfer to half of the others.
-    await until('signer 0 knows of it', async () => (await this.musig(['tx', 'show', txId, '--from', '0'])).code === 0)
+    await until('signer 0 knows of it', async () => (await this.here(['tx', 'show', txId, '--from', '0'])).code === 0)
     await this.good(['tx', 'transfer', name, `${name}-b`, '100', '--to', '0', '--wait', 'none'])
     return name
   }
 
-  /** The balance of an account at each honest signer. */
+  /**
+   * Spends money twice until the honest signers have executed the transfers in different orders,
+   * and returns the account's name. On a busy machine, the second transfer can arrive after the
+   * Byzantine signers have given up the first one.
+   */
+  async fork(): Promise<string> {
+    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+      const name = await this.spend()
+      const hasExecutedAll = async ({ url }: { url: string }) => {
+        const { transactions } = (await (await fetch(`${url}/api/status?brief`)).json()) as NodeStatus
+        return transactions >= TRANSACTIONS_PER_SPEND * this.#spent
+      }
+      let isForked = false
+      const isSettled = async () => {
+        const before = this.#honest((await this.status()).status.signers)
+        if ((await Promise.all(before.map(hasExecutedAll))).includes(false)) return false
+        const { signers, orders } = (await this.status()).status
+        const digests = new Set(this.#honest(signers).map(({ executedDigest }) => executedDigest))
+        isForked = orders.length > 0
+        return digests.size === 1 && !digests.has(null)
+      }
+      await until('the honest signers have executed the same batches', isSettled, PATIENCE_MS, 100)
+      if (isForked) return name
+    }
+    throw new Error(`the honest signers agree after ${ATTEMPTS} double spends`)
+  }
+
+  #honest<T>(signers: readonly T[]): T[] {
+    return signers.slice(0, this.#n - this.liars.length)
+  }
+
+  /**
+   * Stops the cluster, and returns for each account the balance that each honest signer has stored.
+   * After a fork, a signer may find at any moment that it has diverged, and then refuses queries.
+   */
+  async storedBalances(...accounts: string[]): Promise<number[][]> {
+    await this.good(['cluster', 'down'])
+    const balances = accounts.map((): number[] => [])
+    for (let signer = 0; signer < this.#n - this.liars.length; signer++) {
+      const folder = join(this.home, 'clusters', 'default', 'signers', String(signer), 'store')
+      const store = await BufferedDatabase.open(valuesPath(folder), {
+        failed: (error) => assert.unreachable(error.message),
+      })
+      try {
+        const prefix = valuePrefix((JSON.parse(store.head) as Head).values)
+        for (const [i, account] of accounts.entries())
+          balances[i]?.push(JSON.parse(textIn(store.get(`${prefix}acct:${account}`) ?? '')).balance)
+      } finally {
+        await store.close()
+      }
+    }
+    return balances
+  }
+
+  /** The balance of an account at each honest signer. It requires that they have not forked. */
   async balances(account: string): Promise<unknown[]> {
     const client = this.client()
     try {

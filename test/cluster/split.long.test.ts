@@ -22,21 +22,17 @@ test('without the guard, the honest signers split evenly on who gets the money, 
   const cluster = new DoubleSpend()
   try {
     await cluster.begin(31, 15, 0)
-    const purse = await cluster.spend()
-    await until('the order diverges', async () => (await cluster.status()).code === 1, PATIENCE_MS)
-    await until(
-      'all have executed both',
-      async () => new Set((await cluster.balances(purse)).values()).size === 1,
-      PATIENCE_MS,
-    )
-    const given = [await cluster.balances(`${purse}-a`), await cluster.balances(`${purse}-b`)]
+    const purse = await cluster.fork()
+    assert.is((await cluster.status()).code, 1)
+    await until('all fifteen are named', async () => (await cluster.guilty()).length >= 15)
+    assert.equal(await cluster.guilty(), cluster.liars)
+    const [left, ...given] = await cluster.storedBalances(purse, `${purse}-a`, `${purse}-b`)
+    assert.equal(new Set(left), new Set([0]))
     assert.equal(new Set(given[0]), new Set([100, 0]))
     assert.equal(
       given[1],
-      given[0]?.map((balance) => 100 - Number(balance)),
+      given[0]?.map((balance) => 100 - balance),
     )
-    await until('all fifteen are named', async () => (await cluster.guilty()).length >= 15)
-    assert.equal(await cluster.guilty(), cluster.liars)
   } finally {
     await cluster.end()
   }
