@@ -21,9 +21,20 @@ import { type RunResult, simulate } from '../../lib/simulator/simulate.js'
  * defaults.
  */
 const FIXED_SETTINGS = SETTINGS.filter(({ name }) =>
-  ['n', 'txs', 'tolerance', 'deltaMs', 'liars', 'lie', 'peers', 'confirm', 'limitMs', 'regions', 'regionMs'].includes(
-    name,
-  ),
+  [
+    'n',
+    'txs',
+    'order',
+    'tolerance',
+    'deltaMs',
+    'liars',
+    'lie',
+    'peers',
+    'confirm',
+    'limitMs',
+    'regions',
+    'regionMs',
+  ].includes(name),
 )
 
 /**

@@ -144,7 +144,7 @@ export class FaultInjector {
 
   /** Restarts a signer in the next epoch. Its clients keep waiting for its responses. */
   nextEpoch(signer: number): void {
-    this.#options.hosts[signer]?.crash()
+    this.#options.hosts[signer]?.endEpoch()
     this.#disconnect(signer)
     this.#start(signer)
   }

@@ -1,7 +1,7 @@
 /**
  * Describes the scenario settings as command-line flags, in the order in which the help lists them.
  */
-import { DEFAULT_SCENARIO, RECONFIGURATION_VERSIONS, type Scenario, TOPOLOGIES, TREES } from './scenario.js'
+import { DEFAULT_SCENARIO, ORDERS, RECONFIGURATION_VERSIONS, type Scenario, TOPOLOGIES, TREES } from './scenario.js'
 
 /**
  * The flag of one setting. A `whole` or `number` is not negative, and a `share` is a fraction from
@@ -82,6 +82,13 @@ export const SETTINGS: readonly Setting[] = [
     name: 'timeBoundMs',
     kind: 'whole',
     summary: 'How far the timestamp of a batch may be from the signers’ clocks, in milliseconds; 0 for no check.',
+  },
+  {
+    name: 'order',
+    kind: 'choice',
+    choices: ORDERS,
+    summary:
+      'With “fair”, transactions are executed in the order in which a majority received them, and the time bound is 10 s unless you give one.',
   },
   { name: 'wrongClocks', kind: 'whole', summary: 'Number of signers whose clock is wrong, by 1 ms to 30 years.' },
   {

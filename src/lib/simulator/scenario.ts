@@ -25,6 +25,10 @@ export type Topology = (typeof TOPOLOGIES)[number]
 export const TREES = ['regional', 'random'] as const
 /** The valid values of `Scenario.reconfigurationVersion`. */
 export const RECONFIGURATION_VERSIONS = ['1', '2', 'mixed'] as const
+/** The valid values of `Scenario.order`. */
+export const ORDERS = ['default', 'fair'] as const
+/** The time bound of a run with fair order that gives none, which is that of a real cluster. */
+const FAIR_TIME_BOUND_MS = 10_000
 /** The size in bytes of a transaction in a bundle. */
 export const BUNDLED_BYTES = 128
 const MAX_BUNDLE = LIMITS.payloadBytes / BUNDLED_BYTES
@@ -101,6 +105,8 @@ export interface Scenario {
   jumps: number
   /** The manifest's time bound (protocol/time.md). With 0, nobody checks timestamps. */
   timeBoundMs: number
+  /** How transactions are ordered (protocol/fair-order.md). `fair` implies a time bound. */
+  order: 'default' | 'fair'
   /** The number of signers whose wall clock is always wrong, by 1 ms to 30 years. */
   wrongClocks: number
   /** Whether the nodes request and announce result certificates (protocol/results.md). */
@@ -202,6 +208,7 @@ export const DEFAULT_SCENARIO: Scenario = {
   pauseMs: 10_000,
   jumps: 0,
   timeBoundMs: 0,
+  order: 'default',
   wrongClocks: 0,
   results: false,
   topology: 'tree',
@@ -328,6 +335,7 @@ export function validateScenario(
   if (scenario.snapshotEvery > 0 && scenario.peers > 0)
     reject('--snapshot-every cannot be combined with --peers, because simulated peers need the unpruned history')
   validateReconfigurations(scenario, reject)
+  validateOrder(scenario, reject)
   if (scenario.wrongClocks > n) reject(`${scenario.wrongClocks} wrong clocks are more than the ${n} signers`)
   if (scenario.topology === 'mesh' && scenario.timeBoundMs > 0)
     reject('the mesh topology does not support a time bound')
@@ -339,6 +347,22 @@ export function validateScenario(
   parseDelay(scenario.disk)
   parseDelay(scenario.signing)
   parseTolerance(scenario.tolerance)
+}
+
+/** Returns the scenario with the time bound that fair order implies. */
+export function withImpliedTimeBound(scenario: Scenario): Scenario {
+  const isImplied = scenario.order === 'fair' && scenario.timeBoundMs === 0
+  return isImplied ? { ...scenario, timeBoundMs: FAIR_TIME_BOUND_MS } : scenario
+}
+
+function validateOrder({ order, topology, n, admits }: Scenario, reject: (text: string) => never): void {
+  if (!ORDERS.includes(order)) reject(`order is “${order}”; choose one of ${ORDERS.join(', ')}`)
+  if (order !== 'fair') return
+  if (topology === 'mesh') reject('the mesh topology does not support fair order; use the tree or star topology')
+  if (n + admits > LIMITS.fairSigners)
+    reject(
+      `fair order allows at most ${LIMITS.fairSigners} signers, not ${n + admits}; use fewer, or the default order`,
+    )
 }
 
 /** Returns the number of reconfigurations that the operators of a run carry out. */

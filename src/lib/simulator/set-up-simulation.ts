@@ -13,7 +13,6 @@ import { boundsOf, type Manifest, parseTolerance, type Timing } from '../core/mo
 import type { Rules } from '../core/rules-that-tests-can-disable.js'
 import { Signer, type SignerOptions } from '../core/signer.js'
 import { Learner } from '../learner/learner.js'
-import type { RecordReader } from '../memory/archived-batch-index.js'
 import type { CompactMemoryOptions } from '../memory/create-memory-efficient-journal-tables.js'
 import type { ResultRules } from '../results/result-rules.js'
 import { MeshSigner } from './all-to-all-comparison-protocol.js'
@@ -28,10 +27,16 @@ import { memoizeCrypto } from './memoized-crypto.js'
 import { checkTransaction } from './order-sensitive-state-machine.js'
 import { hostName, shortId } from './queries-on-simulation-history.js'
 import { WIDE_AREA_TIMING } from './region-latencies.js'
-import { countNewSigners, countReconfigurations, type Scenario, validateScenario } from './scenario.js'
+import {
+  countNewSigners,
+  countReconfigurations,
+  type Scenario,
+  validateScenario,
+  withImpliedTimeBound,
+} from './scenario.js'
 import { getSigners, type Signers } from './signer-keys.js'
 import { type RunObserver, START_UNIX_SECONDS, World } from './simulated-cluster.js'
-import type { SimulatedSigner } from './simulated-machine-running-a-signer.js'
+import type { SimulatedSigner, StartingState } from './simulated-machine-running-a-signer.js'
 import { planReconfigurations } from './simulated-reconfigurations.js'
 import { planWorkload } from './workload.js'
 import { planWrongClocks, unreliableClocksOf } from './wrong-clocks.js'
@@ -90,7 +95,8 @@ export interface Run {
 }
 
 /** Plans a run and starts it. Throws `BAD_INPUT` if the scenario is invalid. */
-export function startRun(scenario: Scenario, options: RunOptions = {}): Run {
+export function startRun(settings: Scenario, options: RunOptions = {}): Run {
+  const scenario = withImpliedTimeBound(settings)
   const { faults: given = [] } = options
   validateScenario(scenario, boundsOf(Math.max(1, scenario.n), parseTolerance(scenario.tolerance)))
   const crypto = memoizeCrypto(options.crypto ?? FAKE)
@@ -117,8 +123,7 @@ export function startRun(scenario: Scenario, options: RunOptions = {}): Run {
     plan,
     faults,
     reconfigurations: planReconfigurations(scenario, new SeededRandom(`changes/${scenario.seed}`), byzantineSigners),
-    make: (self, counted, records, hasLostRecords) =>
-      makeSigner(scenario, options, signers, { self, crypto: counted, records, hasLostRecords }, group),
+    make: (self, counted, start) => makeSigner(scenario, options, signers, { self, crypto: counted, ...start }, group),
     memory: options.memory ?? plainMemory,
     byzantineSigners,
     clockErrors,
@@ -148,6 +153,7 @@ function signersFor(scenario: Scenario, { crypto, timing }: RunOptions): Signers
     spare: countNewSigners(scenario),
     retentionSeconds: scenario.retentionSeconds,
     timeBoundMs: scenario.timeBoundMs,
+    order: scenario.order,
   })
 }
 
@@ -158,12 +164,7 @@ function makeSigner(
   scenario: Scenario,
   options: RunOptions,
   { manifest, keys }: Signers,
-  {
-    self,
-    crypto,
-    records,
-    hasLostRecords,
-  }: { self: number; crypto: Crypto; records: RecordReader; hasLostRecords: boolean },
+  { self, crypto, records, hasLostRecords, arrivals }: { self: number; crypto: Crypto } & StartingState,
   group: ByzantineGroup,
 ): SimulatedSigner {
   const makeMemory = options.memory ?? plainMemory
@@ -179,6 +180,7 @@ function makeSigner(
     linkSecretKey: link,
     check: checkTransaction,
     hasLostRecords,
+    arrivals,
     rules: options.rules ?? {},
     // A Byzantine signer does not read batches back from disk, because its records may not match
     // its state, and because it may run several signer instances.

@@ -43,6 +43,7 @@ export interface SignersOptions {
   retentionSeconds?: number
   /** The time bound. Default: 0, for none. */
   timeBoundMs?: number
+  order?: Scenario['order']
 }
 
 /**
@@ -82,6 +83,7 @@ function makeSigners(
     spare = 0,
     retentionSeconds = 0,
     timeBoundMs = 0,
+    order,
   }: SignersOptions,
 ): Signers {
   const random = new SeededRandom('simulated signers')
@@ -101,6 +103,7 @@ function makeSigners(
     window,
     ...(retentionSeconds > 0 && { retentionSeconds }),
     ...(timeBoundMs > 0 && { timeBoundMs }),
+    ...(order === 'fair' && { order }),
     timing: { ...LOCAL_TIMING, ...timing },
     signers: keys.map(({ bls, link }, i) =>
       signerEntry(crypto, bls, link, `signer-${i}`, regions[i % Math.max(1, regions.length)] ?? ''),

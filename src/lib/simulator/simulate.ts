@@ -100,7 +100,10 @@ export function simulateWithPlainMemory(scenario: Scenario, options: RunOptions 
   history.isFaultFree =
     isFaultFree(run.scenario) && byzantineSigners.size === 0 && manifest.deltaMs === 0 && options.wrap === undefined
   history.faultFreeLatencyMs =
-    group.isConfined && isFaultFree({ ...run.scenario, liars: 0 }) && options.wrap === undefined
+    group.isConfined &&
+    scenario.order !== 'fair' &&
+    isFaultFree({ ...run.scenario, liars: 0 }) &&
+    options.wrap === undefined
       ? faultFreeLatencyBound(scenario, manifest)
       : null
   if (bug === undefined) settle(world, options.settleMs ?? SETTLE_MS)

@@ -17,7 +17,6 @@ import { isResultMessage } from '../core/model/result-messages.js'
 import { defaultExpiry } from '../core/model/retention.js'
 import { type Batch, type Transaction, transactionId } from '../core/model/transaction.js'
 import { type DurableRecord, decodeRecord, encodeRecord, recordCodec } from '../core/model/write-ahead-log-records.js'
-import type { RecordReader } from '../memory/archived-batch-index.js'
 import type { ResultRules } from '../results/result-rules.js'
 import { drawMs, parseDelay } from './delay-distributions.js'
 import { FaultInjector } from './fault-injector.js'
@@ -29,7 +28,12 @@ import { distanceMs } from './region-latencies.js'
 import type { Scenario } from './scenario.js'
 import type { Signers } from './signer-keys.js'
 import { Clients } from './simulated-clients.js'
-import { Host, type SimulatedSigner, type UntimedEvent } from './simulated-machine-running-a-signer.js'
+import {
+  Host,
+  type SimulatedSigner,
+  type StartingState,
+  type UntimedEvent,
+} from './simulated-machine-running-a-signer.js'
 import { Operators, type PlannedReconfiguration } from './simulated-reconfigurations.js'
 import { SimulatedResults } from './simulated-results.js'
 import { Timeline } from './virtual-clock.js'
@@ -57,7 +61,7 @@ export interface WorldOptions {
   /**
    * Creates the signer or peer of a host. `crypto` counts the operations that the node performs.
    */
-  make(self: number, crypto: Crypto, records: RecordReader, hasLostRecords: boolean): SimulatedSigner
+  make(self: number, crypto: Crypto, start: StartingState): SimulatedSigner
   /** Creates the in-memory data structures of a journal. */
   memory(): JournalMemory
   countBytes: boolean
@@ -134,6 +138,7 @@ export class World {
   readonly #network: Network<Packet>
   readonly #random: SeededRandom
   readonly #signingRandom: SeededRandom
+  readonly #clientDelayRandom: SeededRandom
   readonly #codec
   readonly #recordCodec
   readonly #encoded = new WeakMap<Message, Uint8Array>()
@@ -159,6 +164,7 @@ export class World {
     this.#options = options
     this.#random = new SeededRandom(`world/${scenario.seed}`)
     this.#signingRandom = new SeededRandom(`signing/${scenario.seed}`)
+    this.#clientDelayRandom = new SeededRandom(`client delays/${scenario.seed}`)
     this.#codec = messageCodec(clusterId)
     this.#recordCodec = recordCodec(clusterId)
     this.signerIndexes = new SignerIndexes(signers.publicKeys, scenario.peers)
@@ -286,7 +292,7 @@ export class World {
       manifest: this.#options.signers.manifest,
       signerIndexes: this.signerIndexes,
       snapshotEvery: scenario.snapshotEvery,
-      make: (records, hasLostRecords) => make(index, counted, records, hasLostRecords),
+      make: (start) => make(index, counted, start),
       memory: () => this.#options.memory(),
       writeMs: () => drawMs(disk, this.#random),
       clockOffsetMs: () => this.#random.upTo(1 << 20),
@@ -401,9 +407,28 @@ export class World {
     return new Operators(ports, reconfigurations)
   }
 
-  #submit(signer: number, requestId: number, transaction: Transaction): void {
+  #submit(signer: number, requestId: number, transaction: Transaction, isSentToAll = false): void {
     const time = this.#wallClock((this.hosts[signer]?.jumpedMs ?? 0) + (this.#options.clockErrors.get(signer) ?? 0))
-    this.#deliver(signer, { type: 'submit', requests: [{ requestId, transaction }], time })
+    this.#deliver(signer, {
+      type: 'submit',
+      requests: [{ requestId, transaction }],
+      time,
+      ...(isSentToAll && { isSentToAll }),
+    })
+  }
+
+  /**
+   * Sends a client's transaction to the signer at which the client waits. With fair order, the
+   * other signers get copies, and each copy is as long on its way as a message between signers.
+   */
+  #submitAsClient(signer: number, requestId: number, { transaction, isSentToOne }: PlannedTransaction): void {
+    const { scenario, signers } = this.#options
+    if (scenario.order !== 'fair') return this.#submit(signer, requestId, transaction)
+    const delay = parseDelay(scenario.delay)
+    for (const to of isSentToOne ? [signer] : signers.keys.keys())
+      this.timeline.after(drawMs(delay, this.#clientDelayRandom), () =>
+        this.#submit(to, to === signer ? requestId : 0, transaction, !isSentToOne),
+      )
   }
 
   /**
@@ -442,7 +467,7 @@ export class World {
         upSigners: () => this.hosts.filter((host) => host.isUp && this.#isSigner(host.index)).map((host) => host.index),
         isUp: (signer) => this.hosts[signer]?.isUp === true,
         hasExecuted: (signer, txId) => this.#executedTxs[signer]?.has(txId) === true,
-        submit: (signer, requestId, { transaction }) => this.#submit(signer, requestId, transaction),
+        submit: (signer, requestId, planned) => this.#submitAsClient(signer, requestId, planned),
         withExpiry: (planned) => this.#withExpiry(planned),
       },
       plan,

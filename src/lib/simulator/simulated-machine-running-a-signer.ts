@@ -11,6 +11,7 @@ import { encodeSnapshot, snapshotAfterStateSync, summarizeBatch } from '../core/
 import type { JournalMemory } from '../core/journal/storage-interfaces.js'
 import type { Manifest } from '../core/model/manifest.js'
 import type { DurableRecord } from '../core/model/write-ahead-log-records.js'
+import type { CarriedArrival } from '../core/shared-signer-state.js'
 import { Signer } from '../core/signer.js'
 import type { RecordReader } from '../memory/archived-batch-index.js'
 import {
@@ -29,8 +30,17 @@ import { type DiskSnapshot, type TornWrite, VirtualDisk } from './virtual-disk.j
 export interface SimulatedSigner extends Steppable {
   /** The node's journal. Absent if the node does not support reconfiguration. */
   readonly journal?: Journal
+  /** With fair order: the transactions that the next epoch's signer takes over. */
+  readonly arrivals?: readonly CarriedArrival[]
   /** Replays the records before the `start` event, and returns the executed batches in order. */
   restore(records: Iterable<DurableRecord>): ExecutedBatch[]
+}
+
+/** What a new signer gets from the signer that ran before it on the same host. */
+export interface StartingState {
+  records: RecordReader
+  hasLostRecords: boolean
+  arrivals: readonly CarriedArrival[] | undefined
 }
 
 /** An event without its timestamp, which the host adds from its own clock. */
@@ -42,7 +52,7 @@ export interface HostPorts {
   /** The genesis manifest. */
   manifest: Manifest
   signerIndexes: SignerIndexes
-  make(records: RecordReader, hasLostRecords: boolean): SimulatedSigner
+  make(start: StartingState): SimulatedSigner
   /** Creates the in-memory data structures of a journal. */
   memory(): JournalMemory
   /** Samples the duration of a disk write. */
@@ -125,6 +135,8 @@ export class Host {
   #manifest: Manifest
   /** Whether the signer has lost records and its operator has not yet accepted the loss. */
   #hasLostRecords = false
+  /** The arrivals of the epoch that has just ended, until the next epoch's signer has them. */
+  #arrivals: readonly CarriedArrival[] | undefined
   /** The number of times that a snapshot replaced records. */
   prunings = 0
   /** The number of times that the signer garbage-collected its history. */
@@ -216,7 +228,12 @@ export class Host {
   }
 
   #make(base?: DiskSnapshot): SimulatedSigner {
-    const signer = this.#ports.make(this.#disk, this.#hasLostRecords)
+    const signer = this.#ports.make({
+      records: this.#disk,
+      hasLostRecords: this.#hasLostRecords,
+      arrivals: this.#arrivals,
+    })
+    this.#arrivals = undefined
     this.#signer = signer
     if (base && signer instanceof Signer)
       signer.restoreSnapshot([...(base.before ?? []), ...base.history], base.journal)
@@ -325,6 +342,12 @@ export class Host {
     this.#tickAt = Number.POSITIVE_INFINITY
     this.#tickNumber++
     this.#disk.crash(torn)
+  }
+
+  /** Stops the signer at the end of its epoch. Unlike a crash, this keeps its arrivals. */
+  endEpoch(): void {
+    this.#arrivals = this.#signer?.arrivals
+    this.crash()
   }
 
   /** Suspends the process. Events are queued, and are handled in order after `resume`. */

@@ -18,7 +18,12 @@ export interface PlannedTransaction {
   after: number | null
   /** The signer to which the client first submits the transaction. */
   signer: number
+  /** With fair order: the client sends to that signer alone, which must relay the transaction. */
+  isSentToOne?: boolean
 }
+
+/** With fair order, one transaction in this many is sent to a single signer. */
+const SENT_TO_ONE_EVERY = 6
 
 /** Plans the transactions of a run, sorted by submission time. */
 export function planWorkload(scenario: Scenario, clusterId: Id, random: SeededRandom): PlannedTransaction[] {
@@ -35,7 +40,14 @@ export function planWorkload(scenario: Scenario, clusterId: Id, random: SeededRa
     }
     // Some clients wait for an earlier response before they submit, which tests real-time order.
     const after = i > 0 && random.upTo(4) === 0 ? random.upTo(i - 1) : null
-    return { transaction, txId: transactionId(clusterId, transaction), atMs, after, signer: random.upTo(n - 1) }
+    const planned = {
+      transaction,
+      txId: transactionId(clusterId, transaction),
+      atMs,
+      after,
+      signer: random.upTo(n - 1),
+    }
+    return scenario.order === 'fair' ? { ...planned, isSentToOne: random.upTo(SENT_TO_ONE_EVERY - 1) === 0 } : planned
   })
 }
 
