@@ -72,10 +72,10 @@ export type Event =
 
 /**
  * The reason why a signer is suspected: it responded late, sent invalid data, has too many
- * undecided batches, reports a different history than other signers, or uses its key in two
- * processes (which the link layer detects).
+ * undecided batches, reports a different history than other signers, uses its key in two processes
+ * (which the link layer detects), or reports arrival times far from those of the majority.
  */
-export type SuspicionKind = 'late' | 'invalid' | 'flood' | 'other-history' | 'two-processes'
+export type SuspicionKind = 'late' | 'invalid' | 'flood' | 'other-history' | 'two-processes' | 'outlier'
 
 /**
  * An action that the driver must carry out. Effects take place in order, except that messages need

@@ -8,6 +8,7 @@ import { type MultiSignature, signedParts, validateMultiSignature } from '../bls
 import type { Event, ExecutedBatch } from './events-and-effects.js'
 import type { KnownBatch } from './journal/batch-state.js'
 import { type Tree, treeOf } from './model/aggregation-tree.js'
+import type { ReportObserver } from './model/arrival-report.js'
 import { type Certificate, isOrderDecodable, type Order, signOrder } from './model/certificate.js'
 import { isReconfiguration } from './model/dependency-keys.js'
 import { type FairThresholds, fairThresholdsOf } from './model/fair-order.js'
@@ -157,13 +158,15 @@ export interface LogSyncUpcalls {
   catchUpFrom(signer: number): void
 }
 
-/** The methods of evidence collection that the acceptor calls. */
+/** The methods of evidence collection that lower layers call. */
 export interface EvidenceUpcalls {
   /**
    * Reports a signed ORDER message whose proposed value does not follow from the votes or promises
    * in that message.
    */
   onInvalidOrder(order: Order): void
+  /** Compares a valid arrival report of the current epoch with earlier ones of its signer. */
+  readonly onReport: ReportObserver
 }
 
 /**

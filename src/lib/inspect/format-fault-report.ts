@@ -80,7 +80,10 @@ function provedLines({ kind, signers, batchIds, reason, since, heldBy, file }: P
       ` · ${kind}`,
       ['faint', ` · since ${timeText(since)}`],
     ],
-    ...indented(`${reason}; batches ${batchIds.map((id) => shortId(id, 12)).join(', ')}`, width),
+    ...indented(
+      batchIds.length === 0 ? reason : `${reason}; batches ${batchIds.map((id) => shortId(id, 12)).join(', ')}`,
+      width,
+    ),
     ...indented(`held by ${heldBy.join(', ')} as ${file}`, width),
   ]
 }

@@ -116,6 +116,8 @@ const ADVICE: Readonly<Record<FaultKind, (at: string, signer: number) => string>
   absent: (at) => `the signer is not participating: check its state (musig cluster status${at}) and its log`,
   'two-processes': () => 'stop one of the two processes, and find out who else has the key',
   clock: (at) => `synchronize the clock of its host with NTP; musig cluster status${at} shows how far off it is`,
+  outlier: (at) =>
+    `clients reach the signer much earlier or later than the others, its clock is wrong, or it reports false times: check musig cluster status${at}, and compare its times with musig inspect order BATCH${at}`,
   slander: () => 'the signer makes false accusations, or its store is damaged: check its evidence folder',
   flood: () =>
     'the signer proposes more batches than its window allows: it is flooding the cluster, or one of its clients is faulty',

@@ -76,12 +76,13 @@ export function evidenceText(verdict: EvidenceVerdict, manifest: Manifest, optio
   // State the epoch, because commands use the genesis numbering, and in a later epoch the same
   // index may belong to another signer.
   const ofEpoch = manifest.epoch > 0 ? ` of epoch ${manifest.epoch}` : ''
+  const batches = batchIds.map((id) => shortId(id, 16)).join(' ')
   return printLines(
     [
       [['good', 'Valid'], `: ${kind}, by signer${signers.length === 1 ? '' : 's'} ${signerRanges(signers)}${ofEpoch}`],
       [['faint', 'who      '], names],
       [['faint', 'what     '], reason],
-      [['faint', 'batches  '], batchIds.map((id) => shortId(id, 16)).join(' ')],
+      ...(batches === '' ? [] : [[['faint', 'batches  '], batches] as const]),
     ],
     options,
   )

@@ -315,4 +315,5 @@ const EVIDENCE_DESCRIPTIONS: Record<EvidenceKind, string> = {
   'double-order': 'it proposed two different orders for one transaction',
   'false-order': 'it proposed an order that does not follow from the votes',
   'double-batch': 'it proposed two batches with the same sequence number',
+  'double-report': 'it signed two arrival reports with the same sequence number',
 }

@@ -4,6 +4,7 @@ import { toHex, utf8 } from '../../../src/lib/base/bytes.js'
 import type { Crypto } from '../../../src/lib/bls/backend.js'
 import { mergeMultiSignatures, singleSignature } from '../../../src/lib/bls/multi-signature.js'
 import { treeOf } from '../../../src/lib/core/model/aggregation-tree.js'
+import { signReport, statementOf } from '../../../src/lib/core/model/arrival-report.js'
 import type { ArrivalView } from '../../../src/lib/core/model/arrival-view.js'
 import { proofOfOrderDigest, signOrder } from '../../../src/lib/core/model/certificate.js'
 import type { Evidence } from '../../../src/lib/core/model/evidence.js'
@@ -127,6 +128,22 @@ export class Liars {
     }
   }
 
+  /** Signs an empty arrival report that ends at `upToUs`. */
+  report(signer: number, upToUs: number, { run = new Uint8Array(8), sequence = 0 } = {}) {
+    const report = { signer, run, sequence, upToUs, txIds: [], timesUs: [] }
+    return signReport(this.crypto.ed25519, this.manifest, this.#keys(signer).link, report)
+  }
+
+  #doubleReport(signer: number): Evidence {
+    const halfOf = (upToUs: number) => {
+      const report = this.report(signer, upToUs)
+      return { content: statementOf(this.manifest, report).content, signature: report.signature }
+    }
+    const [one, other] = [halfOf(1), halfOf(2)]
+    const [first, second] = one.content < other.content ? [one, other] : [other, one]
+    return { type: 'double-report', signer, run: new Uint8Array(8), sequence: 0, first, second }
+  }
+
   /** Returns one proof of every kind, with the signers that it proves faulty. */
   samples(): { evidence: Evidence; guilty: number[] }[] {
     const a = this.batch(0, ['k', 'l'], 0, 'a')
@@ -216,6 +233,7 @@ export class Liars {
         evidence: { type: 'double-batch', first: a.id < twin.id ? a : twin, second: a.id < twin.id ? twin : a },
         guilty: [0],
       },
+      { evidence: this.#doubleReport(2), guilty: [2] },
     ]
   }
 }

@@ -6,6 +6,7 @@
  */
 import { setBitsOf } from '../../base/bitmap.js'
 import type { Id } from '../../base/bytes.js'
+import type { ReportObserver } from '../model/arrival-report.js'
 import type { ArrivalView } from '../model/arrival-view.js'
 import { type Order, stripOrder } from '../model/certificate.js'
 import { areInCanonicalOrder, commonSigners, type Evidence } from '../model/evidence.js'
@@ -16,15 +17,19 @@ import type { EvidenceUpcalls, SignerContext } from '../shared-signer-state.js'
 import type { EvidenceVerifier } from './evidence-verifier.js'
 import { signedStatementsIn } from './extract-signed-statements.js'
 import { findContradictions, findContradictoryVotes } from './find-contradictory-statements.js'
+import { SeenReports } from './seen-reports.js'
 import { isCovered, type Observation, ObservationCache } from './signed-statement-cache.js'
 import { type Statement, statementsIn } from './statement-parsing.js'
 
 /** The maximum number of signed statements examined per message. */
 const MAX_STATEMENTS_PER_MESSAGE = 256
+/** The number of each signer's latest arrival reports with which a new one is compared. */
+const REPORTS_PER_SIGNER = 128
 
 export class EquivocationDetector implements EvidenceUpcalls {
   /** The cache of observed statements. Other components must not modify it. */
   readonly memory: ObservationCache
+  readonly #reports = new SeenReports(REPORTS_PER_SIGNER)
 
   /** The callback receives the id of each batch about which a new statement was observed. */
   constructor(
@@ -72,6 +77,12 @@ export class EquivocationDetector implements EvidenceUpcalls {
     const coordinator = this.ctx.coordinatorOf(batch, order.ballot)
     if (!this.verifier.isAlreadyReported('false-order', [order.batchId], [coordinator]))
       this.verifier.verifyAndReport({ type: 'false-order', batch, order: stripOrder(order) })
+  }
+
+  readonly onReport: ReportObserver = (statement, signature) => {
+    const evidence = this.#reports.add(statement, signature)
+    if (evidence && !this.verifier.isAlreadyReported(evidence.type, [], [evidence.signer]))
+      this.verifier.verifyAndReport(evidence)
   }
 
   #observeBatch(from: number, batch: Batch): void {

@@ -15,6 +15,7 @@ import type { MessageOf } from '../model/message.js'
 import { type Transaction, transactionId } from '../model/transaction.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import { type Arrival, ArrivalPool, CLIENTS, isOver } from './arrival-pool.js'
+import { OutlierDetector } from './outlier-detector.js'
 import { Relay } from './relay.js'
 import { ReportCollector } from './report-collector.js'
 import { Reporter } from './reporter.js'
@@ -32,6 +33,7 @@ export class FairProposer {
   readonly reporter: Reporter
   readonly collector: ReportCollector
   readonly #relay: Relay
+  readonly #outliers: OutlierDetector
   /**
    * The executed batch with the latest timestamp, which does not depend on the local order of
    * execution. Its root signer builds the next batch.
@@ -51,6 +53,7 @@ export class FairProposer {
     this.reporter = new Reporter(ctx, this.pool)
     this.collector = new ReportCollector(ctx, this.pool, (content) => this.#onAttemptEnded(content))
     this.#relay = new Relay(ctx, this.pool)
+    this.#outliers = new OutlierDetector(ctx)
   }
 
   /** Takes over the previous epoch's transactions with their arrival times. */
@@ -112,6 +115,7 @@ export class FairProposer {
       if (isQuarterFull(applied, batchSize)) this.#largeBatchAt = now
     }
     this.reporter.onBatchesExecuted()
+    if (executed[0]) this.#outliers.onBatchExecuted(executed[0])
     this.#relay.flush()
     this.#onPoolChanged()
   }

@@ -52,12 +52,13 @@ export class ReportCollector {
   }
 
   onReport(from: number, message: MessageOf<'report'>): void {
-    const { crypto, manifest, timers, now, self, connected, fairThresholds } = this.ctx
+    const { crypto, manifest, timers, now, self, connected, fairThresholds, upcalls } = this.ctx
     const [attempt, { report }] = [this.#attemptOf(message), message]
     if (!attempt || attempt.fetch || attempt.responded.has(from)) return
     attempt.responded.add(from)
     if (report.signer !== from) return this.ctx.suspect(from, `it sent the report of signer ${report.signer}`)
-    const problem = from === self ? undefined : validateReport(crypto.ed25519, manifest, report)
+    const problem =
+      from === self ? undefined : validateReport(crypto.ed25519, manifest, report, upcalls.detector.onReport)
     if (problem !== undefined) return this.ctx.suspect(from, problem)
     attempt.reports.push(report)
     if (attempt.reports.length < fairThresholds.quorum) return

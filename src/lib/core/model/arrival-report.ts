@@ -60,7 +60,8 @@ const contentFields = {
 }
 const contentCodec = object(contentFields)
 
-const numberFields = {
+/** The fields that number a report. An honest signer uses each number once in an epoch. */
+export const reportNumberFields = {
   signer: uint(LIMITS.signers),
   /** Distinguishes the starts of a signer, because `sequence` begins at 0 with each start. */
   run: bytes(RUN_BYTES),
@@ -68,14 +69,15 @@ const numberFields = {
 }
 
 /** The fields that a report's signature covers. `content` is the digest of the other fields. */
-export const reportStatementFields = { epoch: epochCodec, ...numberFields, content: id }
-const statementCodec = object(reportStatementFields)
+const statementCodec = object({ epoch: epochCodec, ...reportNumberFields, content: id })
 
-export const reportCodec = object({ ...numberFields, ...contentFields, signature: linkSignatureCodec })
+export const reportCodec = object({ ...reportNumberFields, ...contentFields, signature: linkSignatureCodec })
 
 export type ArrivalReport = Decoded<typeof reportCodec>
 export type ReportStatement = Decoded<typeof statementCodec>
 type UnsignedReport = Omit<ArrivalReport, 'signature'>
+/** Receives the signed part of a valid report, so that the report need not be hashed again. */
+export type ReportObserver = (statement: ReportStatement, signature: Uint8Array) => void
 
 /** Returns the number of transactions that a report may list. All n reports then fit one batch. */
 export function arrivalsPerReport(n: number): number {
@@ -104,7 +106,12 @@ export function signReport(
 }
 
 /** Returns the reason why a report is invalid in the manifest's epoch, or undefined. */
-export function validateReport(ed25519: Ed25519, manifest: Manifest, report: ArrivalReport): string | undefined {
+export function validateReport(
+  ed25519: Ed25519,
+  manifest: Manifest,
+  report: ArrivalReport,
+  observe?: ReportObserver,
+): string | undefined {
   const { signer, txIds, timesUs, upToUs, signature } = report
   const linkKey = manifest.signers[signer]?.linkKey
   if (!linkKey) return `a report of signer ${signer}, which does not exist`
@@ -114,6 +121,9 @@ export function validateReport(ed25519: Ed25519, manifest: Manifest, report: Arr
   if (txIds.length > limit) return `${name} lists more than ${limit} transactions`
   if (!timesUs.every((time, i) => time > (timesUs[i - 1] ?? -1) && time <= upToUs))
     return `${name} has times that do not increase, or that are later than its end`
-  const digest = reportDigest(manifest.clusterId, statementOf(manifest, report))
-  return ed25519.verify(linkKey, digest, signature) ? undefined : `${name} has an invalid signature`
+  const statement = statementOf(manifest, report)
+  if (!ed25519.verify(linkKey, reportDigest(manifest.clusterId, statement), signature))
+    return `${name} has an invalid signature`
+  observe?.(statement, signature)
+  return undefined
 }

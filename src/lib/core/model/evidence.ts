@@ -9,6 +9,7 @@ import { compareBytes, compareText, type Id } from '../../base/bytes.js'
 import { type Codec, type Decoded, id, list, object, tagged, toCbor, uint } from '../../base/codec.js'
 import type { Crypto } from '../../bls/backend.js'
 import { treeOf } from './aggregation-tree.js'
+import { reportDigest, reportNumberFields } from './arrival-report.js'
 import type { ArrivalView } from './arrival-view.js'
 import {
   acceptsCodec,
@@ -22,7 +23,14 @@ import type { Manifest } from './manifest.js'
 import { validatePromiseSignatures } from './promise-validation.js'
 import { LIMITS } from './protocol-limits.js'
 import { proveOrderInvalid } from './prove-order-is-invalid.js'
-import { ballotCodec, bitmapCodec, blsSignatureCodec, promiseFields, voteDigest } from './signed-statement-digests.js'
+import {
+  ballotCodec,
+  bitmapCodec,
+  blsSignatureCodec,
+  linkSignatureCodec,
+  promiseFields,
+  voteDigest,
+} from './signed-statement-digests.js'
 import { type Batch, encodedBatchCodec, isSignedBatch } from './transaction.js'
 import { type VoteSet, voteSetCodec } from './vote-set.js'
 
@@ -35,6 +43,7 @@ export const promisesCodec = object({
 
 function variants(batch: Codec<Batch>) {
   const voted = object({ batch, votes: voteSetCodec })
+  const report = object({ content: id, signature: linkSignatureCodec })
   return {
     /** One signer voted with two different arrival views for the same batch. */
     'double-vote': object({ batchId: id, first: voteSetCodec, second: voteSetCodec }),
@@ -68,6 +77,8 @@ function variants(batch: Codec<Batch>) {
     'false-order': object({ batch, order: orderCodec }),
     /** One root signer signed two batches with the same sequence number. */
     'double-batch': object({ first: batch, second: batch }),
+    /** One signer signed two different arrival reports with the same run and sequence number. */
+    'double-report': object({ ...reportNumberFields, first: report, second: report }),
   }
 }
 
@@ -290,6 +301,16 @@ const VERIFIERS: {
       [first.id, second.id],
       `gave two batches the sequence number ${first.sequence}`,
     )
+  },
+  'double-report'({ ed25519 }, { clusterId, epoch, signers }, { signer, run, sequence, first, second }) {
+    if (first.content >= second.content)
+      return invalidVerdict('its two reports are identical or not in canonical order')
+    const linkKey = signers[signer]?.linkKey
+    const wrong = validateBoth(first, second, 'report', ({ content, signature }) => {
+      const digest = reportDigest(clusterId, { epoch, signer, run, sequence, content })
+      return linkKey && ed25519.verify(linkKey, digest, signature) ? undefined : `it is not signed by signer ${signer}`
+    })
+    return wrong ?? provablyFaulty([signer], [], `gave two arrival reports the sequence number ${sequence}`)
   },
 }
 

@@ -7,7 +7,7 @@ import type { Id } from '../../base/bytes.js'
 import { fromCbor, list, toCbor } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import type { Ed25519 } from '../../bls/backend.js'
-import { type ArrivalReport, reportCodec, validateReport } from './arrival-report.js'
+import { type ArrivalReport, type ReportObserver, reportCodec, validateReport } from './arrival-report.js'
 import { timestampMsOf } from './batch-time.js'
 import { isReconfiguration } from './dependency-keys.js'
 import type { Manifest } from './manifest.js'
@@ -114,6 +114,7 @@ export function validateFairOrder(
   manifest: Manifest,
   batch: Batch,
   thresholds = fairThresholdsOf(manifest),
+  observe?: ReportObserver,
 ): string | undefined {
   let reports: ArrivalReport[] | undefined
   try {
@@ -128,7 +129,7 @@ export function validateFairOrder(
     return `${reports?.length ?? 0} arrival reports, fewer than the quorum of ${thresholds.quorum}`
   for (const [i, report] of reports.entries()) {
     if (report.signer <= (reports[i - 1]?.signer ?? -1)) return 'arrival reports that are not sorted and unique'
-    const problem = validateReport(ed25519, manifest, report)
+    const problem = validateReport(ed25519, manifest, report, observe)
     if (problem !== undefined) return problem
   }
   const { txIds } = batch

@@ -130,7 +130,7 @@ export class BatchAdmission {
   }
 
   #validateBatch(batch: Batch): string | undefined {
-    const { crypto, manifest, journal, rules, fairThresholds } = this.ctx
+    const { crypto, manifest, journal, rules, fairThresholds, upcalls } = this.ctx
     if (batch.epoch !== manifest.epoch) return `epoch ${batch.epoch}`
     for (const transaction of batch.transactions) {
       const problem =
@@ -140,7 +140,9 @@ export class BatchAdmission {
     }
     return (
       validateTimestamp(manifest, batch) ??
-      (rules.fairOrderChecked ? validateFairOrder(crypto.ed25519, manifest, batch, fairThresholds) : undefined)
+      (rules.fairOrderChecked
+        ? validateFairOrder(crypto.ed25519, manifest, batch, fairThresholds, upcalls.detector.onReport)
+        : undefined)
     )
   }
 
