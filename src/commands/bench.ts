@@ -14,6 +14,7 @@ import { rampSvg } from '../lib/bench/saturation-chart-svg.js'
 import { withTemporaryCluster } from '../lib/bench/temporary-cluster.js'
 import { clusterFlag, MusigCommand } from '../lib/cli/base-command.js'
 import { shareFlag } from '../lib/cli/flags-from-settings.js'
+import { orderFlag } from '../lib/cli/order-flag.js'
 import { fileFlag } from '../lib/cli/path-flags.js'
 import { verifyFlag } from '../lib/cli/transaction-flags.js'
 import { writeOutput } from '../lib/cli/write-output-file.js'
@@ -46,6 +47,7 @@ export default class Bench extends MusigCommand {
     '<%= config.bin %> bench --cluster default --rate 200 --svg latency.svg',
     '<%= config.bin %> bench -n 4 --machine documents --seconds 30 --json',
     '<%= config.bin %> bench -n 7 --batch-size 1 --clients 32',
+    '<%= config.bin %> bench -n 4 --order fair',
     '<%= config.bin %> bench -n 4 --ramp --seconds 5 --svg ramp.svg',
   ]
   static override flags = {
@@ -83,6 +85,11 @@ export default class Bench extends MusigCommand {
       min: 1,
       max: DEFAULTS.batchSize,
       helpValue: 'K',
+      dependsOn: ['count'],
+    }),
+    order: orderFlag({
+      description:
+        'How the temporary cluster orders transactions. In a fair cluster, the benchmark sends each request to all signers, as clients do (default: default).',
       dependsOn: ['count'],
     }),
     seconds: number({
@@ -187,6 +194,7 @@ export default class Bench extends MusigCommand {
         n: flags.count,
         machine: flags.machine,
         pack: flags.pack,
+        order: flags.order,
         deltaMs: flags.delta,
         batchSize: flags['batch-size'],
       }

@@ -5,6 +5,7 @@ import { shellWord } from '../lib/base/errors.js'
 import type { LockedKey } from '../lib/base/passphrase.js'
 import { MusigCommand } from '../lib/cli/base-command.js'
 import { keysFlag, passphraseFlag } from '../lib/cli/keyring-flag.js'
+import { orderFlag } from '../lib/cli/order-flag.js'
 import { promptForPassphrase } from '../lib/cli/passphrase-prompt.js'
 import { fileFlag, folderFlag } from '../lib/cli/path-flags.js'
 import { retentionFlag } from '../lib/cli/retention-flag.js'
@@ -16,7 +17,7 @@ import {
   GENESIS_IN_POD,
 } from '../lib/cluster/deployment/write-deployment.js'
 import type { PassphraseFile } from '../lib/cluster/deployment/write-manifest-and-secrets.js'
-import { retentionLine, timeBoundLine } from '../lib/inspect/format-manifest.js'
+import { FAIR_ORDER_LINE, retentionLine, timeBoundLine } from '../lib/inspect/format-manifest.js'
 import { Keyring } from '../lib/node/keys/keyring.js'
 import { loadCrypto } from '../lib/node/keys/select-crypto-backend.js'
 import { readPrivateBytes } from '../lib/node/system/files-with-owner-only-permissions.js'
@@ -73,6 +74,10 @@ export default class Deploy extends MusigCommand {
       description:
         'The time bound that the manifest must have, such as 10s, or off. Nothing is written if it has another. “musig manifest create” sets the bound.',
     }),
+    order: orderFlag({
+      description:
+        'The order that the manifest must have. Nothing is written if it has the other one. “musig manifest create” sets the order.',
+    }),
     archive: Flags.string({
       description:
         'The key name of a signer that keeps its whole history despite the retention period (systemd only). Repeat the flag for several signers.',
@@ -112,6 +117,7 @@ export default class Deploy extends MusigCommand {
       genesis: flags.genesis,
       retentionSeconds: flags.retention,
       timeBoundMs: flags['time-bound'],
+      order: flags.order,
       namespace: flags.namespace,
       archive: flags.archive,
       machineFiles: flags['machine-file'],
@@ -122,6 +128,7 @@ export default class Deploy extends MusigCommand {
       deployment.signers.map(({ index, name, key }) => [index, name, key]),
     )
     this.log(timeBoundLine(deployment.timeBoundMs ?? undefined))
+    if (deployment.order === 'fair') this.log(FAIR_ORDER_LINE)
     if (deployment.retentionSeconds !== null) this.log(retentionLine(deployment.retentionSeconds))
     else if (flags.retention === undefined)
       this.warn(

@@ -20,7 +20,7 @@ import { orderWarnings } from '../../lib/cluster/status/order-divergence.js'
 import { divergedWarnings, machineWarnings } from '../../lib/cluster/status/state-machine-warnings.js'
 import { nonVotingWarnings } from '../../lib/cluster/status/warn-about-non-participating-nodes.js'
 import { boundsText } from '../../lib/inspect/format-fault-bounds.js'
-import { retentionLine } from '../../lib/inspect/format-manifest.js'
+import { FAIR_ORDER_LINE, retentionLine } from '../../lib/inspect/format-manifest.js'
 import { count } from '../../lib/inspect/terminal-formatting.js'
 import type { SinkStatus } from '../../lib/node/sinks/deliver-transactions-to-sink.js'
 
@@ -128,6 +128,7 @@ The exit code is 1 if fewer than a quorum of signers are ready, if honest signer
     this.log(`${running} of ${status.n} signers run, ${status.quorum} are a quorum`)
     for (const line of wrap(boundsText(status), textOptions().width)) this.log(line)
     if (status.retentionSeconds !== null) this.log(retentionLine(status.retentionSeconds))
+    if (status.order === 'fair') this.log(FAIR_ORDER_LINE)
     for (const line of networkLines(status.network)) this.log(line)
     const byzantine = status.signers.filter(({ lie: strategy }) => strategy !== null)
     if (byzantine.length > 0)

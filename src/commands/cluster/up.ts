@@ -12,6 +12,7 @@ import { PROCESS_ATTACK_NAMES } from '../../lib/byzantine/forgery-catalog.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import type { Plan, PlannedEvent } from '../../lib/cli/cluster-scenario-file.js'
 import { machineWorkersFlag } from '../../lib/cli/machine-workers-flag.js'
+import { orderFlag } from '../../lib/cli/order-flag.js'
 import { signersFlag } from '../../lib/cli/parse-node-names.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { retentionFlag } from '../../lib/cli/retention-flag.js'
@@ -34,6 +35,7 @@ import { nonVotingWarnings } from '../../lib/cluster/status/warn-about-non-parti
 import { exampleSubmitCommand } from '../../lib/cluster/submission/suggest-command-for-first-transaction.js'
 import { LIMITS } from '../../lib/core/model/protocol-limits.js'
 import { boundsText } from '../../lib/inspect/format-fault-bounds.js'
+import { FAIR_ORDER_LINE } from '../../lib/inspect/format-manifest.js'
 import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 import { MAX_SNAPSHOT_EVERY } from '../../lib/node/process/common-signer-and-cluster-settings.js'
 import { MACHINE_NAMES } from '../../lib/state-machines/built-in-machines.js'
@@ -49,6 +51,7 @@ export default class ClusterUp extends MusigCommand {
     '<%= config.bin %> cluster up -n 9 --tree regional --regions eu,us,asia',
     '<%= config.bin %> cluster up --cluster counters --machine dist/machine.js',
     '<%= config.bin %> cluster up --cluster fork --genesis state.jsonl',
+    '<%= config.bin %> cluster up --cluster market --order fair',
     '<%= config.bin %> cluster up -n 7 --seed 1 --json',
     '<%= config.bin %> cluster up -n 5 --peers 2 --confirm 2',
     '<%= config.bin %> cluster up -n 7 --byzantine 3:equivocate,5:withhold --cluster attacked',
@@ -145,6 +148,7 @@ export default class ClusterUp extends MusigCommand {
         'How long signers keep history before they discard it by themselves, such as 30s, 12h or 7d. Every transaction then needs an expiry, which this package’s clients add (default: off).',
     }),
     'time-bound': timeBoundFlag(),
+    order: orderFlag(),
     archive: signersFlag({
       description: 'The signers that keep their whole history although the others prune, as in 0,3 (default: none).',
       helpValue: 'I,J',
@@ -188,6 +192,7 @@ export default class ClusterUp extends MusigCommand {
       snapshotEvery: flags['snapshot-every'],
       retentionSeconds: flags.retention,
       timeBoundMs: flags['time-bound'],
+      order: flags.order,
       archive: flags.archive,
       seed,
       basePort: flags['base-port'],
@@ -340,6 +345,7 @@ export default class ClusterUp extends MusigCommand {
       `Cluster “${name}” is ${what}: ${n} ${n === 1 ? 'signer' : 'signers'}, quorum ${status.quorum}, ${portsOf(signers.map(({ url }) => url))}.`,
     )
     this.log(`${boundsText(status)}.`)
+    if (status.order === 'fair') this.log(`${FAIR_ORDER_LINE}.`)
     const processes = processGroups(record).size
     if (record.pack > 1 && processes < n)
       this.log(

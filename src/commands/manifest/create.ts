@@ -4,6 +4,7 @@ import { Args, Flags } from '@oclif/core'
 import { MusigError } from '../../lib/base/errors.js'
 import { retentionText } from '../../lib/base/retention-period.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
+import { orderFlag } from '../../lib/cli/order-flag.js'
 import { fileFlag, folderFlag, pathOf } from '../../lib/cli/path-flags.js'
 import { retentionFlag } from '../../lib/cli/retention-flag.js'
 import { machineOf } from '../../lib/cli/state-machine-flag.js'
@@ -15,6 +16,7 @@ import {
   writeGenesisFiles,
 } from '../../lib/cluster/deployment/genesis-manifest.js'
 import { DEFAULTS } from '../../lib/cluster/local/start-cluster.js'
+import { orderModeOf } from '../../lib/cluster/order-mode.js'
 import { LIMITS } from '../../lib/core/model/protocol-limits.js'
 import { manifestLines, signerRows } from '../../lib/inspect/format-manifest.js'
 import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
@@ -83,6 +85,7 @@ export default class ManifestCreate extends MusigCommand {
       description: `How long signers keep history before they discard it by themselves, such as 12h or 7d. Every transaction then needs an expiry, which this package’s clients add. With off, the files grow until operators intervene (default: ${retentionText(DEFAULT_RETENTION_SECONDS)}).`,
     }),
     'time-bound': timeBoundFlag(),
+    order: orderFlag(),
     out: folderFlag({ description: 'The folder for manifest.json and addresses.json.', default: '.' }),
   }
 
@@ -110,6 +113,7 @@ export default class ManifestCreate extends MusigCommand {
         deltaMs,
         retentionSeconds,
         timeBoundMs,
+        order: flags.order,
       },
       founders,
     )
@@ -135,6 +139,7 @@ export default class ManifestCreate extends MusigCommand {
       deltaMs: manifest.deltaMs,
       retentionSeconds: manifest.retentionSeconds ?? null,
       timeBoundMs: manifest.timeBoundMs ?? null,
+      order: orderModeOf(manifest),
       timing,
       files,
     }

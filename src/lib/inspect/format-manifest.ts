@@ -6,6 +6,9 @@ import { timeBoundText } from '../base/time.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { boundsText } from './format-fault-bounds.js'
 
+/** States what fair order means for a cluster's transactions. */
+export const FAIR_ORDER_LINE = 'Fair order: transactions are ordered by when a majority of the signers received them'
+
 /** Summarizes a manifest: its identity, signer count, fault bounds, state machine and timing. */
 export function manifestLines(manifest: Manifest): string[] {
   const { name, clusterId, epoch, n, quorum, machine, tree, timing, test, genesisState } = manifest
@@ -21,6 +24,7 @@ export function manifestLines(manifest: Manifest): string[] {
     `If a batch makes no progress for ${timing.recoveryTimeoutMs} ms, another signer takes it over`,
     retentionLine(manifest.retentionSeconds),
     timeBoundLine(manifest.timeBoundMs),
+    ...(manifest.order === 'fair' ? [FAIR_ORDER_LINE] : []),
     ...(test ? ['This is a test cluster: it allows Byzantine signers and injected link faults'] : []),
   ]
 }

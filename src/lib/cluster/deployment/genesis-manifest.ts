@@ -21,6 +21,7 @@ import { copyPrivateFile } from '../../node/system/files-with-owner-only-permiss
 import { newestName } from '../../state-machines/state-machine-versions.js'
 import { writeJson } from '../cluster-folder.js'
 import { deltaFor, timingFor, WINDOW } from '../default-timeouts.js'
+import { type OrderMode, orderField } from '../order-mode.js'
 import { genesisFields, prepareGenesis } from '../state-export/import-state.js'
 import { timeBoundFields } from '../time-bound.js'
 
@@ -45,6 +46,8 @@ export interface GenesisSettings {
   retentionSeconds: number
   /** The time bound in milliseconds; 0: none; undefined: the default. */
   timeBoundMs?: number | undefined
+  /** How transactions are ordered; undefined: the default order. */
+  order?: OrderMode | undefined
 }
 
 /** The retention period of a deployed cluster by default (operating/retention.md): one day. */
@@ -121,13 +124,15 @@ export async function makeGenesisManifest(
   const tolerance = parseTolerance(settings.tolerance)
   const chosen = machineFile === undefined ? newestName(machine) : await checkMachineFile(machineFile)
   const genesis = genesisFile === undefined ? undefined : genesisFields(await prepareGenesis(genesisFile, settings))
+  const timeFields = timeBoundFields(settings, genesis?.machine ?? chosen, genesis !== undefined)
   return makeManifest({
     name,
     epoch: 0,
     tolerance,
     deltaMs: settings.deltaMs ?? deltaFor(distanceMs),
     ...genesis,
-    ...timeBoundFields(settings, genesis?.machine ?? chosen, genesis !== undefined),
+    ...timeFields,
+    ...orderField(settings, timeFields),
     test: false,
     tree: { strategy: tree, fanout },
     window: WINDOW,

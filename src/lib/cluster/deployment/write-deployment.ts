@@ -24,6 +24,7 @@ import { requireGenesisManifest } from '../../node/signer/signer-config.js'
 import { linkUrl } from '../../node/system/address-validation.js'
 import { makePrivateFolder, writePrivateFile } from '../../node/system/files-with-owner-only-permissions.js'
 import { isMachineFile, parseMachineName } from '../../state-machines/state-machine-versions.js'
+import { type OrderMode, orderModeOf } from '../order-mode.js'
 import { verifyExportFile } from '../state-export/verify-export.js'
 import {
   API_PORT,
@@ -56,6 +57,8 @@ export interface DeployOptions
   retentionSeconds?: number | undefined
   /** The time bound that the manifest must have, in milliseconds; 0: none; undefined: any. */
   timeBoundMs?: number | undefined
+  /** The order that the manifest must have; undefined: any. */
+  order?: OrderMode | undefined
   /** The path of the genesis state, if it is not beside the manifest. */
   genesis?: string | undefined
   /** The files of the manifest's state machine and of its upgrades and repairs. */
@@ -81,6 +84,8 @@ export interface Deployment {
   retentionSeconds: number | null
   /** The manifest's time bound in milliseconds; null if it has none. */
   timeBoundMs: number | null
+  /** How the cluster orders transactions. */
+  order: OrderMode
   /** Whether the folder holds a genesis state. */
   hasGenesisState: boolean
 }
@@ -116,6 +121,7 @@ export async function deploy({ engine, out, ...options }: DeployOptions): Promis
   requireGenesisManifest(manifest, options.manifest)
   checkRetention(manifest, options.manifest, options.retentionSeconds)
   checkTimeBound(manifest, options.manifest, options.timeBoundMs)
+  checkOrder(manifest, options.manifest, options.order)
   if (options.approvals !== undefined) await checkGenesisApproved(manifest, options.approvals, options.crypto.bls)
   const { machineFiles = [] } = options
   await checkMachineFiles(manifest, machineFiles, engine)
@@ -162,6 +168,7 @@ export async function deploy({ engine, out, ...options }: DeployOptions): Promis
     mayBeAway: manifest.n - manifest.quorum,
     retentionSeconds: manifest.retentionSeconds ?? null,
     timeBoundMs: manifest.timeBoundMs ?? null,
+    order: orderModeOf(manifest),
     hasGenesisState: genesisFile !== undefined,
   }
 }
@@ -225,6 +232,15 @@ function checkTimeBound(manifest: Manifest, file: string, requested: number | un
   throw new MusigError(
     'BAD_INPUT',
     `${file} has the time bound ${agreed}, not ${wanted}, and a cluster keeps the bound that it was created with; for a new cluster, use: musig manifest create --time-bound ${wanted}`,
+  )
+}
+
+/** Throws `BAD_INPUT` if the manifest has another order than the requested one. */
+function checkOrder(manifest: Manifest, file: string, requested: OrderMode | undefined): void {
+  if (requested === undefined || requested === orderModeOf(manifest)) return
+  throw new MusigError(
+    'BAD_INPUT',
+    `${file} has the ${orderModeOf(manifest)} order, not the ${requested} one, and a cluster keeps the order that it was created with; for a new cluster, use: musig manifest create --order ${requested}`,
   )
 }
 

@@ -10,6 +10,7 @@ import { machineFileName } from '../../node/execution/state-machine-loader.js'
 import { loadCrypto } from '../../node/keys/select-crypto-backend.js'
 import { isBuiltInVersion, parseMachineName } from '../../state-machines/state-machine-versions.js'
 import { type ClusterRecord, clusterFlagSuffix } from '../cluster-folder.js'
+import { orderModeOf } from '../order-mode.js'
 import { checkSeed, type RequestedSettings } from './create-cluster.js'
 
 /**
@@ -38,6 +39,7 @@ export function checkImmutableSettings(wanted: RequestedSettings, record: Cluste
       wanted.timeBoundMs === undefined ? undefined : timeBoundText(wanted.timeBoundMs),
       timeBoundText(manifest.timeBoundMs),
     ],
+    ['--order', wanted.order, orderModeOf(manifest)],
     ['--base-port', wanted.basePort, portOf(record.signers[0]?.url ?? '')],
     [
       '--regions',

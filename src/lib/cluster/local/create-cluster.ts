@@ -33,6 +33,7 @@ import { isMachineFile, newestName, parseMachineName } from '../../state-machine
 import type { ClusterFolder, ClusterRecord, SignerRecord } from '../cluster-folder.js'
 import { clusterFlagSuffix, writeJson } from '../cluster-folder.js'
 import { timingFor, WINDOW } from '../default-timeouts.js'
+import { type OrderMode, orderField } from '../order-mode.js'
 import { type Genesis, genesisFields } from '../state-export/import-state.js'
 import { timeBoundFields } from '../time-bound.js'
 import { type ByzantineGroup, logOf, type RequestedByzantineGroup } from './configure-byzantine-signers.js'
@@ -72,6 +73,8 @@ export interface ClusterSettings {
   retentionSeconds: number
   /** The time bound in milliseconds; 0: none; undefined: the default. */
   timeBoundMs?: number | undefined
+  /** How transactions are ordered; undefined: the default order. */
+  order?: OrderMode | undefined
   /** The seed of all keys; undefined: random keys. */
   seed: string | undefined
 }
@@ -195,13 +198,15 @@ function manifestOf(
 ): Manifest {
   const { n, machine, tree, fanout, deltaMs, regions, distanceMs, genesis } = settings
   const chosen = isMachineFile(machine) ? machine : newestName(machine)
+  const timeFields = timeBoundFields(settings, genesis?.machine ?? chosen, genesis !== undefined)
   return makeManifest({
     name,
     epoch: 0,
     tolerance,
     deltaMs,
     ...(genesis && genesisFields(genesis)),
-    ...timeBoundFields(settings, genesis?.machine ?? chosen, genesis !== undefined),
+    ...timeFields,
+    ...orderField(settings, timeFields),
     // Unencrypted keys on one machine protect nothing, so the cluster is marked as a test cluster.
     test: true,
     tree: { strategy: tree, fanout },

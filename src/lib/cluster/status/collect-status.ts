@@ -30,6 +30,7 @@ import { type NetworkState, networkOf } from '../local/inject-network-faults.js'
 import { peerProcessName, peerStatusOf } from '../local/launch-peers.js'
 import { STATUS_TIMEOUT_MS } from '../local/launch-signers.js'
 import { isPaused, processesOf } from '../local/process-control.js'
+import { type OrderMode, orderModeOf } from '../order-mode.js'
 import { isRemoteCluster } from '../remote-cluster.js'
 import { findLimitWarnings, type NodeLimitWarning, readLimits } from './capacity-limit-reports.js'
 import { medianSkewMs, type SignerClock } from './clock-skew.js'
@@ -116,6 +117,8 @@ export interface ClusterStatus {
   retentionSeconds: number | null
   /** The time bound in milliseconds; null if the cluster has none. */
   timeBoundMs: number | null
+  /** How the cluster orders transactions. */
+  order: OrderMode
   n: number
   quorum: number
   crashBound: number
@@ -256,6 +259,7 @@ async function collectStatus(
     epoch: manifest.epoch,
     retentionSeconds: manifest.retentionSeconds ?? null,
     timeBoundMs: manifest.timeBoundMs ?? null,
+    order: orderModeOf(manifest),
     ...bounds,
     ready,
     halted,

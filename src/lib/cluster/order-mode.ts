@@ -1,0 +1,31 @@
+/** Chooses how a new cluster orders transactions (protocol/fair-order.md). */
+import { MusigError } from '../base/errors.js'
+import type { Manifest } from '../core/model/manifest.js'
+
+/** The values of `--order`. */
+export const ORDER_MODES = ['default', 'fair'] as const
+
+/** How a cluster orders transactions. */
+export type OrderMode = (typeof ORDER_MODES)[number]
+
+/** Returns the mode of a cluster. The manifest of a default cluster has no field for it. */
+export function orderModeOf({ order }: Pick<Manifest, 'order'>): OrderMode {
+  return order ?? 'default'
+}
+
+/**
+ * Returns the field `order` of a new manifest. `timeBoundMs` is the bound that the manifest gets.
+ * Throws `BAD_INPUT` if fair order is chosen without a time bound.
+ */
+export function orderField(
+  chosen: { order?: OrderMode | undefined; timeBoundMs?: number | undefined; machine?: string | undefined },
+  { timeBoundMs }: Pick<Manifest, 'timeBoundMs'>,
+): Pick<Manifest, 'order'> {
+  if (chosen.order !== 'fair') return {}
+  if (timeBoundMs !== undefined) return { order: 'fair' }
+  const remedy =
+    chosen.timeBoundMs === 0
+      ? 'leave out --time-bound off'
+      : `--machine ${chosen.machine} has none by default, so add --time-bound 10s`
+  throw new MusigError('BAD_INPUT', `--order fair needs a time bound, because it compares arrival times; ${remedy}`)
+}
