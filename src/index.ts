@@ -53,6 +53,7 @@ export { Client, type QueryOptions, type SubmitOptions } from './lib/node/client
 export type { ClientOptions, ReadOptions } from './lib/node/client/client-options.js'
 export type { Culprit } from './lib/node/client/culprits.js'
 export type { NodeRef, NodeRef as Member } from './lib/node/client/endpoints.js'
+export type { BatchRange, ExportedOrder } from './lib/node/client/fetch-order-file.js'
 export { InspectionClient } from './lib/node/client/inspection-client.js'
 export type { SubmittedTransaction, SubmittedTransaction as Submitted } from './lib/node/client/pending-transaction.js'
 export type { ReadResponse, ReadResponse as ReadAnswer } from './lib/node/client/state-queries.js'

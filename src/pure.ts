@@ -20,6 +20,7 @@ export {
   type Timing,
   type Tolerance,
 } from './lib/core/model/manifest.js'
+export type { OrderFile } from './lib/core/model/order-file.js'
 export type { Batch, Transaction } from './lib/core/model/transaction.js'
 export type {
   BatchDescription,
@@ -30,6 +31,7 @@ export type {
 export { drawTreeSvg } from './lib/inspect/aggregation-tree-svg.js'
 export { drawOrderSvg } from './lib/inspect/batch-order-diagram-svg.js'
 export type { DescribedBatch } from './lib/inspect/build-diagram-data.js'
+export type { OrderDoubt } from './lib/inspect/check-order-of-batches.js'
 export type {
   AskedBatch,
   NodeState,
@@ -46,6 +48,13 @@ export type {
 } from './lib/inspect/diagram-data.js'
 export type { CertificateVerdict } from './lib/inspect/verify-certificate.js'
 export type { EvidenceVerdict } from './lib/inspect/verify-evidence.js'
+export type {
+  OrderedBatch,
+  OrderedTransaction,
+  OrderVerdict,
+  ProvedOrder,
+  ReportEvidence,
+} from './lib/inspect/verify-order.js'
 export type { SignatureVerdict } from './lib/inspect/verify-signature.js'
 export {
   type Arrivals,
@@ -74,6 +83,7 @@ export {
   signatureClaim,
   verifyCertificate,
   verifyEvidence,
+  verifyOrder,
   verifyProof,
   verifySignature,
 } from './lib/library/offline-verification.js'

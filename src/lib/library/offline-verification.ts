@@ -1,7 +1,7 @@
 /**
- * Library functions that verify manifests, proof files, certificates, evidence and multi-signatures
- * offline, using only the manifest. They take JSON and return verdicts. The rules are implemented
- * in `core/`, `results/` and `inspect/`.
+ * Library functions that verify manifests, proof files, order files, certificates, evidence and
+ * multi-signatures offline, using only the manifest. They take JSON and return verdicts. The rules
+ * are implemented in `core/`, `results/` and `inspect/`.
  */
 import { setBitsOf } from '../base/bitmap.js'
 import { fromHex, toHex } from '../base/bytes.js'
@@ -11,6 +11,7 @@ import type { MultiSignature } from '../bls/multi-signature.js'
 import { noble, nobleEd25519 } from '../bls/noble-backend.js'
 import type { Certificate } from '../core/model/certificate.js'
 import { loadManifest as loadProved, type Manifest, publicKeysOf } from '../core/model/manifest.js'
+import { readOrderFile } from '../core/model/order-file.js'
 import { manifestOfEpoch } from '../core/model/reconfiguration.js'
 import { acceptDigest, valueDigest } from '../core/model/signed-statement-digests.js'
 import { type Batch, decodeBatch } from '../core/model/transaction.js'
@@ -21,6 +22,7 @@ import {
   verifyCertificate as verifyCertificateFile,
 } from '../inspect/verify-certificate.js'
 import { type EvidenceVerdict, verifyEvidenceFile } from '../inspect/verify-evidence.js'
+import { type OrderVerdict, verifyOrderFile } from '../inspect/verify-order.js'
 import { readClaim, type SignatureVerdict, verifyClaim } from '../inspect/verify-signature.js'
 import { readProofFile } from '../results/proof-file.js'
 import { type ProofVerdict, verifyProofFile } from '../results/verify-proof-file.js'
@@ -140,6 +142,27 @@ export function verifyProof(
 ): ProofVerdict {
   assertProved(genesis)
   return verifyProofFile(crypto, genesis, readProofFile(proofFile, 'the document'))
+}
+
+/**
+ * Derives the order of transactions from the signed arrival reports in an order file, and verifies
+ * that the decided batches follow it. Accepts the `file` from `Client.exportOrder`, and the file
+ * that `musig tx export` writes. A valid file may omit batches; `doubts` lists the signs of that.
+ *
+ * Throws `BAD_INPUT` or `BAD_ENCODING` if the input is not an order file, and `BAD_INPUT` if the
+ * manifest is not of epoch 0, has no fair order, or did not come from `loadManifest`.
+ *
+ * @example
+ * const verdict = verifyOrder(genesis, JSON.parse(text))
+ * const transactions = verdict.valid ? verdict.batches.flatMap((batch) => batch.transactions) : []
+ */
+export function verifyOrder(
+  genesis: ProvedManifest,
+  orderFile: unknown,
+  { crypto = nobleCrypto }: CryptoOptions = {},
+): OrderVerdict {
+  assertProved(genesis)
+  return verifyOrderFile(crypto, genesis, readOrderFile(orderFile, 'the document'))
 }
 
 /**

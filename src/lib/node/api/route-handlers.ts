@@ -118,7 +118,7 @@ export function batchHandler(read: (state: NodeState, batchId: Id) => object): H
 }
 
 /** Finds a batch by a prefix of its id, or by a prefix of the id of one of its transactions. */
-function findBatchId({ journal, executor }: NodeState, typed: string): Id {
+export function findBatchId({ journal, executor }: NodeState, typed: string): Id {
   const prefix = idPrefix(unescaped(typed), 'batch or transaction')
   try {
     return findId(candidateBatchIds(journal, prefix), prefix, 'batch')

@@ -20,6 +20,7 @@ import {
 } from './route-handlers.js'
 import { listReconfigurations } from './serve-chain-of-reconfigurations.js'
 import { descriptionResponse, groupResponse, timelineResponse } from './serve-data-for-batch-diagrams.js'
+import { listExecutedBatches } from './serve-executed-batches.js'
 import { readValues } from './serve-values.js'
 
 /** A route of the API. */
@@ -95,6 +96,12 @@ export const ROUTES: readonly Route[] = [
     handler: 'websocket',
     servesResults: true,
     needsCurrentState: true,
+  },
+  {
+    method: 'GET',
+    path: '/api/batches',
+    summary: 'List a range of executed batches, oldest first.',
+    handler: json(({ node, url }) => listExecutedBatches(node.state, url)),
   },
   {
     method: 'GET',

@@ -14,6 +14,7 @@ import type { ExportedState } from '../execution/state-export-format.js'
 import type { LinkFault } from '../links/link-fault-injection.js'
 import { DEFAULT_TIMEOUT_MS, type ReadOptions } from './client-options.js'
 import { downloadState } from './download-state.js'
+import { type BatchRange, type ExportedOrder, fetchOrderFile } from './fetch-order-file.js'
 import type { NodeConnections } from './node-connections.js'
 
 /**
@@ -91,6 +92,15 @@ export class InspectionClient {
    */
   exportState(options: ReadOptions & { signal?: AbortSignal | undefined } = {}): Promise<ExportedState> {
     return downloadState(this.#nodes, options)
+  }
+
+  /**
+   * Returns a range of executed batches of a cluster with fair order, as a file for `verifyOrder`.
+   * Throws `NOT_FOUND` if an end of the range is unknown or pruned, or if the range is empty, and
+   * `BAD_INPUT` if it has more than 1,000 batches or 64 MiB.
+   */
+  exportOrder(range: BatchRange = {}, options: ReadOptions = {}): Promise<ExportedOrder> {
+    return fetchOrderFile(this.#nodes, range, options)
   }
 
   /** Returns the status of a signer. */
