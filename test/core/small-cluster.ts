@@ -133,6 +133,7 @@ export class SmallCluster {
       timing = {},
       window = 4,
       timeBoundMs = 0,
+      order,
       crypto = FAKE,
     } = options
     this.#options = options
@@ -145,6 +146,7 @@ export class SmallCluster {
       timing,
       window,
       timeBoundMs,
+      ...(order && { order }),
     })
     this.manifest = manifest
     this.keys = keys
