@@ -75,6 +75,7 @@ import { fastValue, slowValue, tallyOf, type Value, valueCodec } from '../../src
 import { KeyLogs } from '../../src/lib/core/ordering/dependency-key-logs.js'
 import { type DecidedBatch, rankedOrder } from '../../src/lib/core/ordering/ranked-pairs.js'
 import { framed } from '../../src/lib/learner/snapshot-parser.js'
+import { fairOrderVectors } from './fair-order-vectors.js'
 import { changeVectors, closingVectors, evidenceVectors, handshakeVectors } from './rare-message-vectors.js'
 import { resultVectors } from './result-vectors.js'
 
@@ -497,6 +498,7 @@ export function protocolVectors(crypto: Crypto) {
   const changes = changeVectors(crypto, { manifest, keys }, newcomer, 1)
   const closing = closingVectors(crypto, { manifest, keys }, ids, other.id)
   const results = resultVectors(crypto, { manifest, keys }, batch)
+  const fairOrder = fairOrderVectors(crypto, { manifest, keys })
   const samples: { readonly [T in Message['type']]: readonly MessageOf<T>[] } = {
     propose: [{ type: 'propose', batch, reference: without }],
     vote: [
@@ -682,6 +684,7 @@ export function protocolVectors(crypto: Crypto) {
       },
     ],
     ...results.messages,
+    ...fairOrder.messages,
   }
   const codec = messageCodec(clusterId)
   const counted = (name: string, votes: VoteSet) => {
@@ -769,6 +772,7 @@ export function protocolVectors(crypto: Crypto) {
     fences: changeVectors(crypto, { manifest, keys }, newcomer, 2),
     closing: closing.json,
     results: results.json,
+    fairOrder: fairOrder.json,
     evidence: evidenceVectors(crypto, { manifest, keys }),
   }
 }

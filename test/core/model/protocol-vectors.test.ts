@@ -13,8 +13,10 @@ import { sha256 } from '../../../src/lib/base/hash.js'
 import type { Bls, SignedBy } from '../../../src/lib/bls/backend.js'
 import { noble, nobleEd25519 } from '../../../src/lib/bls/noble-backend.js'
 import { validateCertificate } from '../../../src/lib/core/model/certificate.js'
+import { validateFairOrder } from '../../../src/lib/core/model/fair-order.js'
 import { loadManifest, readManifest } from '../../../src/lib/core/model/manifest.js'
 import { decodeMessage, encodeMessage, messageCodec } from '../../../src/lib/core/model/message.js'
+import { decodeBatch } from '../../../src/lib/core/model/transaction.js'
 import { verifyEvidenceFile } from '../../../src/lib/inspect/verify-evidence.js'
 import { blst } from '../../../src/lib/node/keys/blst-backend.js'
 import { nodeEd25519 } from '../../../src/lib/node/keys/ed25519.js'
@@ -315,7 +317,7 @@ test('the orders of the vectors are signed by the coordinator over value and pro
 test('the vectors have messages of every type, which give the same bytes after decoding', () => {
   const codec = messageCodec(clusterId)
   const types = new Set(vectors.messages.map(({ type }) => type))
-  assert.is(types.size, 54)
+  assert.is(types.size, 59)
   for (const { type, json: message, cbor } of vectors.messages as unknown as {
     type: string
     json: Json
@@ -326,6 +328,21 @@ test('the vectors have messages of every type, which give the same bytes after d
     assert.is(decoded.type, type)
     assert.is(hex(encodeMessage(codec, decoded)), cbor)
   }
+})
+
+test('the arrival reports have the signatures of the vectors, and give the order of the example', () => {
+  const { manifest, clusterId: fairId, reports, watermarkUs, order, batch } = vectors.fairOrder
+  const linkKeys = itemsOf((manifest as Json).signers).map(({ linkKey }) => unhex(linkKey as string))
+  for (const { signer, run, sequence, upToUs, txIds, timesUs, signature } of itemsOf(reports)) {
+    const content = statement('arrivals', fairId, { upToUs, txIds, timesUs })
+    const digest = statement('report', fairId, { epoch: 0, signer, run, sequence, content })
+    assert.ok(nobleEd25519.verify(linkKeys[Number(signer)] as Uint8Array, unhex(digest), unhex(signature as string)))
+  }
+  const sinceStartMs = (timeUs: number) => timeUs / 1000 - 1_800_000_000_000
+  assert.equal([watermarkUs, ...order.map(({ timeUs }) => timeUs)].map(sinceStartMs), [40, 16, 21])
+  const fields = decodeCbor(unhex(batch.cbor), 1 << 20) as Map<string, Uint8Array>
+  assert.is(hex(fields.get('reports') as Uint8Array), hex(encodeCbor(plainOf(reports))))
+  assert.is(validateFairOrder(nobleEd25519, readManifest(manifest), decodeBatch(fairId, unhex(batch.cbor))), undefined)
 })
 
 test('the handshake has the bytes and signatures of the vectors, and a real one signs the same statement', () => {
