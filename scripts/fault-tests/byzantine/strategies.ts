@@ -57,6 +57,7 @@ export const MEASURED_STRATEGIES: Readonly<Record<string, StrategyTraits>> = {
   flood: { provable: 'if a signer receives two of its batches with one sequence number' },
   'obstruct-closing': { provable: 'if it copies a reconfiguration under a sequence number that it uses again' },
   'false-time': { provable: 'if it proposes a verdict that does not follow from the votes' },
+  'front-run': { provable: 'no' },
   twin: { provable: 'if the two instances sign different statements' },
   collude: { provable: 'if the additional strategy is provable' },
   split: {

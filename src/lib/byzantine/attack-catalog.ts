@@ -18,6 +18,7 @@ import {
 import type { Collusion } from './collusion.js'
 import { falseClock } from './false-time-attack.js'
 import { SMALL_FLOOD } from './flood-attack.js'
+import { FRONT_RUN, FrontRunner } from './front-run-attack.js'
 import { Split } from './split-order-attack.js'
 import { TWIN, Twins } from './twins-attack.js'
 
@@ -32,12 +33,18 @@ export const SPLIT = 'split'
 export const GROUP_ATTACKS: readonly string[] = [COLLUDE, SPLIT]
 
 /** The name of an attack that one signer carries out alone. */
-export type SoloAttackName = Strategy | typeof TWIN
+export type SoloAttackName = Strategy | typeof FRONT_RUN | typeof TWIN
 /** The name of any attack strategy. */
 export type AttackName = SoloAttackName | typeof COLLUDE | typeof SPLIT
 
 /** The names of all attack strategies, as users type them. */
-export const ATTACK_NAMES: readonly AttackName[] = [...(Object.keys(STRATEGIES) as Strategy[]), TWIN, COLLUDE, SPLIT]
+export const ATTACK_NAMES: readonly AttackName[] = [
+  ...(Object.keys(STRATEGIES) as Strategy[]),
+  FRONT_RUN,
+  TWIN,
+  COLLUDE,
+  SPLIT,
+]
 
 /** A one-line description of each attack strategy, for help texts and tables. */
 export const ATTACK_DESCRIPTIONS: Readonly<Record<AttackName, string>> = {
@@ -65,6 +72,7 @@ export const ATTACK_DESCRIPTIONS: Readonly<Record<AttackName, string>> = {
   flood: 'proposes many new keys, batches without keys and conflicting batches, also during its eviction',
   'obstruct-closing': 'sends false reports and certificates when an epoch ends, and copies the reconfiguration',
   'false-time': 'gives its batches false timestamps, and misjudges the timestamps of others',
+  'front-run': 'copies each transaction that it sees, and tries to have its copy executed first',
   twin: 'runs as two signers with the same key',
   collude: 'colludes to hand out certificates selectively, misleads peers, and follows one more strategy',
   split: 'withholds its batches; if enough signers do so, honest signers disagree on the order',
@@ -127,7 +135,8 @@ export function makeByzantine(signer: Signer, options: SignerOptions, attackOpti
     return attacks.reduce((rewritten, one) => one(event, rewritten), effects)
   }
   const rewriteEvent = strategy === 'false-time' ? falseClock(options.manifest, attackOptions.random) : undefined
-  return new ByzantineSigner(twin ? new Twins(signer, twin) : signer, attack, rewriteEvent)
+  const wrapped = twin ? new Twins(signer, twin) : strategy === FRONT_RUN ? new FrontRunner(signer, options) : signer
+  return new ByzantineSigner(wrapped, attack, rewriteEvent)
 }
 
 function buildAttacks(
@@ -166,7 +175,9 @@ function buildAttacks(
     },
   }
   const attacks =
-    strategy === TWIN ? [] : [strategy instanceof Split ? strategy.join(tools) : STRATEGIES[strategy](tools)]
+    strategy === TWIN || strategy === FRONT_RUN
+      ? []
+      : [strategy instanceof Split ? strategy.join(tools) : STRATEGIES[strategy](tools)]
   if (misleadsPeers && strategy !== 'mislead-peers') attacks.push(STRATEGIES['mislead-peers'](tools))
   if (conspiracy && listens) attacks.push(conspiracy.listen())
   if (conspiracy) attacks.push(conspiracy.join(tools))
