@@ -322,6 +322,15 @@ export class SmallCluster {
     this.#happen(signer, { type: 'submit', now: this.now, requests, time, limitMs })
   }
 
+  /** Submits transactions to these signers as a client does that says it sends them to all. */
+  broadcast(transactions: readonly Transaction[], signers: Iterable<number> = this.signers.keys()): string[] {
+    for (const signer of signers) {
+      const requests = transactions.map((transaction) => ({ requestId: ++this.#number, transaction }))
+      this.#happen(signer, { type: 'submit', now: this.now, requests, time: 0, isSentToAll: true })
+    }
+    return transactions.map((transaction) => transactionId(this.manifest.clusterId, transaction))
+  }
+
   /**
    * Tells a signer that no client waits for these transactions any more. Returns the transactions
    * that the signer drops.

@@ -1,0 +1,153 @@
+/** Signers with fair order make progress whichever of them a client reaches, and whoever fails. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { toHex } from '../../../src/lib/base/bytes.js'
+import { hasOutcome } from '../../../src/lib/core/events-and-effects.js'
+import { relayWindowOf } from '../../../src/lib/core/fair/arrival-pool.js'
+import { arrivalsPerReport, signReport } from '../../../src/lib/core/model/arrival-report.js'
+import { FAKE, HOP_MS, SmallCluster, type SmallClusterOptions, START_MS } from '../small-cluster.js'
+
+const FAIR_MESSAGES = ['report-request', 'report', 'bodies-request', 'bodies', 'relay']
+const RECOVERY_MS = 5000
+
+function fairCluster(more: Partial<SmallClusterOptions> = {}) {
+  const cluster = new SmallCluster({ n: 7, timeBoundMs: 10_000, order: 'fair', ...more })
+  const orderAt = (signer: number) =>
+    (cluster.executed[signer] ?? []).flatMap(({ batch, skipped }) =>
+      batch.txIds.filter((_, index) => hasOutcome(skipped.get(index))),
+    )
+  const make = (count: number) => Array.from({ length: count }, () => cluster.transaction(['book']))
+  /** Returns how long it takes until signer 3 has executed these transactions. */
+  const waitFor = (txIds: string[]) => {
+    const [since, { journal }] = [cluster.now, cluster.signers[3] as NonNullable<(typeof cluster.signers)[3]>]
+    assert.ok(cluster.runUntil(() => txIds.every((txId) => journal.hasExecuted(txId))))
+    return cluster.now - since
+  }
+  const poolOf = (signer: number) => cluster.signers[signer]?.arrivals ?? []
+  return { cluster, orderAt, make, waitFor, poolOf }
+}
+
+test('transactions are executed in arrival order with their majority times, and then nothing is sent', () => {
+  const { cluster, orderAt, make, waitFor } = fairCluster()
+  const [late, early] = [make(1), make(1)]
+  const startMs = START_MS + cluster.now
+  const lateIds = cluster.broadcast(late, [0, 1])
+  cluster.run(1)
+  const earlyIds = cluster.broadcast(early)
+  cluster.run(3)
+  cluster.broadcast(late, [2, 3, 4, 5, 6])
+  waitFor(lateIds)
+  cluster.run(100)
+  for (const signer of cluster.signers.keys()) assert.equal(orderAt(signer), [...earlyIds, ...lateIds])
+  assert.equal(cluster.executed[3]?.[0]?.timesMs, [startMs + 1, startMs + 4])
+  assert.equal(cluster.sentOf('relay'), [])
+  cluster.forget()
+  cluster.run(30_000)
+  assert.not.ok(cluster.sent.some(({ message }) => FAIR_MESSAGES.includes(message.type)))
+})
+
+test('a transaction that reaches one signer is relayed, later if its client claims to reach all', () => {
+  const { cluster, make, waitFor } = fairCluster()
+  const alone = waitFor([cluster.submit(5, cluster.transaction(['book']))])
+  const claimed = waitFor(cluster.broadcast(make(1), [5]))
+  assert.ok(alone < claimed && claimed < RECOVERY_MS / 5, `${alone} and ${claimed} virtual ms`)
+})
+
+test('a root fetches the transactions that it lacks, also past a signer that withholds them', () => {
+  const { cluster, orderAt, make, waitFor } = fairCluster()
+  const withheld = new Set<number>()
+  cluster.delay = ({ from, message }) => {
+    // Only signer 0 can become root, so no other signer hides a failure by taking over.
+    if (message.type === 'report-request' && from > 0) return undefined
+    if (message.type === 'bodies' && withheld.size === 0) withheld.add(from)
+    return message.type === 'relay' || (message.type === 'bodies' && withheld.has(from)) ? undefined : HOP_MS
+  }
+  const txIds = [...cluster.broadcast(make(3), [1, 2, 3, 4, 5, 6]), ...cluster.broadcast(make(1))]
+  waitFor(txIds)
+  assert.equal(orderAt(3), txIds)
+  assert.is(withheld.size, 1)
+})
+
+test('the next signer takes over at once from a crashed root, and in time from a silent one', () => {
+  const crashed = fairCluster()
+  crashed.cluster.crash(0)
+  assert.ok(crashed.waitFor(crashed.cluster.broadcast(crashed.make(1))) < RECOVERY_MS / 5)
+
+  const { cluster, make, waitFor } = fairCluster()
+  cluster.delay = ({ from, message }) => (from === 0 && message.type === 'report-request' ? undefined : HOP_MS)
+  const first = waitFor(cluster.broadcast(make(1)))
+  assert.ok(first > RECOVERY_MS / 5 && first < RECOVERY_MS, `${first} virtual ms`)
+  assert.ok(waitFor(cluster.broadcast(make(1))) < RECOVERY_MS / 5, 'the new root goes on')
+  assert.equal(new Set(cluster.executed[3]?.map(({ batch }) => batch.initiator)), new Set([1]))
+})
+
+test('a quick report that holds the watermark back does not exclude a slow honest signer', () => {
+  const { cluster, make, waitFor } = fairCluster()
+  cluster.delay = ({ from, message }) => {
+    if (message.type === 'report-request' && from > 0) return undefined
+    if (message.type !== 'report') return HOP_MS
+    if (from !== 6) return from === 5 ? 20 * HOP_MS : HOP_MS
+    const empty = { ...message.report, upToUs: 0, txIds: [], timesUs: [] }
+    message.report = signReport(FAKE.ed25519, cluster.manifest, cluster.keys[6]?.link ?? new Uint8Array(), empty)
+    return HOP_MS
+  }
+  waitFor(cluster.broadcast(make(1)))
+})
+
+test('signers whose pools are full of different transactions execute them all', () => {
+  const { cluster, make, waitFor, poolOf } = fairCluster({ n: 4 })
+  for (const signer of cluster.signers.keys()) cluster.broadcast(make(2100), [signer])
+  const replies = cluster.done.flatMap(({ effect }) => (effect.type === 'reply' ? [effect] : []))
+  const taken = replies.filter(({ status }) => status === 'taken').map(({ txId }) => txId)
+  assert.equal([taken.length, replies.filter(({ status }) => status === 'busy').length], [4 * 2048, 4 * 52])
+  waitFor(taken)
+  cluster.run(100)
+  assert.equal([0, 1, 2, 3].flatMap(poolOf), [])
+})
+
+test('a signer that floods another with relays fills only its own quota', () => {
+  const { cluster, make, poolOf } = fairCluster()
+  for (let i = 0; i < 5; i++) cluster.inject(6, 1, { type: 'relay', transactions: make(1000) })
+  assert.is(poolOf(1).length, 2 * relayWindowOf(7).count)
+  cluster.inject(5, 1, { type: 'relay', transactions: make(1) })
+  cluster.broadcast(make(1), [1])
+  assert.is(poolOf(1).length, 2 * relayWindowOf(7).count + 2)
+  for (let n = 1; n <= 128; n++) assert.ok(2 * n * relayWindowOf(n).count < arrivalsPerReport(n), `${n} signers`)
+})
+
+test('a relayed transaction that no batch may contain is not held', () => {
+  const { cluster, poolOf } = fairCluster({ check: ({ payload }) => (payload.length > 0 ? 'not empty' : undefined) })
+  cluster.inject(6, 1, { type: 'relay', transactions: [cluster.transaction(['book'], 'invalid')] })
+  cluster.inject(6, 1, { type: 'relay', transactions: [cluster.transaction(['musig:epoch'])] })
+  assert.equal(poolOf(1), [])
+})
+
+test('a clock that was years ahead moves no time, and counts again once it is corrected', () => {
+  const { cluster, make, waitFor, poolOf } = fairCluster()
+  cluster.clockErrorsMs.set(0, 1e12)
+  const startMs = START_MS + cluster.now
+  waitFor(cluster.broadcast(make(1)))
+  assert.equal(cluster.executed[3]?.[0]?.timesMs, [startMs])
+  cluster.run(100)
+  cluster.clockErrorsMs.delete(0)
+  cluster.broadcast(make(1), [0])
+  assert.is(Math.floor((poolOf(0)[0]?.timeUs ?? 0) / 1000), START_MS + cluster.now)
+})
+
+test('a restarted signer derives the same times, and numbers its reports in a new run', () => {
+  const { cluster, make, waitFor } = fairCluster()
+  waitFor(cluster.broadcast(make(2)))
+  cluster.run(100)
+  const { timesMs } = cluster.executed[2]?.[0] ?? {}
+  assert.is(timesMs?.length, 2)
+  const replayed = new SmallCluster({ n: 7, timeBoundMs: 10_000, order: 'fair' }).signers[2]
+  assert.equal(replayed?.restore(cluster.records[2] ?? [])[0]?.timesMs, timesMs)
+  cluster.crash(2)
+  cluster.restart(2)
+  waitFor(cluster.broadcast(make(1)))
+  const numbers = cluster.sentOf('report').filter(({ from }) => from === 2)
+  const named = numbers.map(({ message: { report } }) => `${toHex(report.run)} ${report.sequence}`)
+  assert.ok(named.filter((name) => name.endsWith(' 0')).length === 2 && new Set(named).size === named.length)
+})
+
+test.run()
