@@ -12,7 +12,7 @@ import { type Manifest, readManifest } from '../../src/lib/core/model/manifest.j
 import { manifestAfter } from '../../src/lib/core/model/reconfiguration.js'
 import { MAX_SUBJECTS, type Subject } from '../../src/lib/core/model/result-messages.js'
 import { blst } from '../../src/lib/node/keys/blst-backend.js'
-import type { Fact } from '../../src/lib/results/facts.js'
+import { type Fact, leafHash, leafHashes } from '../../src/lib/results/facts.js'
 import { PROOF_LIMITS, readProof, resultsDigest, resultThreshold, validateProof } from '../../src/lib/results/proof.js'
 import { ResultCertificate } from '../../src/lib/results/result-certificate.js'
 import { certifiedTree, type Subtree, valueSubtree } from '../../src/lib/results/subjects.js'
@@ -98,6 +98,20 @@ test('the order of a receipt’s fields does not matter, and a fact may be liste
   const [signers, batch] = [signersOf(4), batchWith('a', [{ a: 1, b: 2 }])]
   const fact = { ...batch.subtree.facts[1], receipt: { result: { b: 2, a: 1 }, ok: true } } as Fact
   assert.ok(isValid(signers.manifest, certify(signers, [batch]).prove([fact, fact]), [fact, fact]))
+})
+
+test('a list of facts has the leaves of its single facts, whatever they share or contain', () => {
+  const shared = { result: { b: [1], a: '"\n\ud800' }, ok: true }
+  const facts = ['a', 'b'].flatMap((name): Fact[] => {
+    const [batch, first] = batchWith(name).subtree.facts as [Fact, Fact]
+    const changes = [
+      ...[shared, shared, null, { ok: false }, shared].map((receipt) => ({ receipt })),
+      ...[{}, { z: 1, 10: 2, 9: 3, '"': 4 }, JSON.parse('{"__proto__":5}')].map((position) => ({ position })),
+      ...['0', '0,"'].flatMap((text) => [{ index: text }, { txId: text }, { batchId: text }]),
+    ]
+    return [batch, ...changes.map((change) => ({ ...first, ...change }) as Fact)]
+  })
+  assert.equal(leafHashes(facts), facts.map(leafHash))
 })
 
 test('a number that JSON would write as null does not pass for null', () => {

@@ -53,6 +53,28 @@ export function leafHash(fact: Fact): Id {
   return sha256OfText(`musig/v1/fact\0${canonicalJson(fieldsOf(fact) as Json)}`)
 }
 
+/**
+ * Returns the `leafHash` of each fact. Most of the time of a hash goes into its text, so this
+ * reuses the text of a batch id or a receipt that the previous fact has too.
+ */
+export function leafHashes(facts: readonly Fact[]): Id[] {
+  const [batchText, receiptText] = [reusingLastText(), reusingLastText()]
+  return facts.map((fact) => {
+    if (fact.type !== 'receipt') return leafHash(fact)
+    const { batchId, index, txId, position, receipt } = fact
+    const own = `${JSON.stringify(index)},${JSON.stringify(txId)},${canonicalJson(position)}`
+    return sha256OfText(`musig/v1/fact\0["receipt",${batchText(batchId)},${own},${receiptText(receipt)}]`)
+  })
+}
+
+function reusingLastText(): (value: unknown) => string {
+  let last: { value: unknown; text: string } | undefined
+  return (value) => {
+    if (!last || last.value !== value) last = { value, text: canonicalJson(value as Json) }
+    return last.text
+  }
+}
+
 function fieldsOf(fact: Fact): unknown[] {
   switch (fact.type) {
     case 'batch':
@@ -80,5 +102,9 @@ export function isHashedExactly(fact: Fact): boolean {
 function isExactJson(value: unknown, depth: number): boolean {
   if (typeof value === 'number') return Number.isFinite(value) && !Object.is(value, -0)
   if (typeof value !== 'object') return typeof value === 'string' || typeof value === 'boolean'
-  return value === null || (depth > 0 && Object.values(value).every((item) => isExactJson(item, depth - 1)))
+  if (value === null) return true
+  if (depth === 0) return false
+  if (Array.isArray(value)) return value.every((item) => isExactJson(item, depth - 1))
+  // `Object.values` takes more than twice as long for a position, which is a dictionary in V8.
+  return Object.keys(value).every((key) => isExactJson((value as Record<string, unknown>)[key], depth - 1))
 }

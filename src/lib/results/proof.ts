@@ -12,7 +12,7 @@ import { type Manifest, publicKeysOf } from '../core/model/manifest.js'
 import { operatorBaseOf } from '../core/model/reconfiguration.js'
 import { bitmapCodec, blsSignatureCodec, epochCodec } from '../core/model/signed-statement-digests.js'
 import { type PrunedTree, pairHash } from './fact-tree.js'
-import { type Fact, isHashedExactly, leafHash } from './facts.js'
+import { type Fact, isHashedExactly, leafHashes } from './facts.js'
 
 /** The limits of a proof's tree. An honest node's tree is at most 20 pairs deep. */
 export const PROOF_LIMITS = { depth: 32, pairs: 2 ** 19 } as const
@@ -93,7 +93,7 @@ export function prepareProofCheck(manifest: Manifest, proof: Proof, facts: reado
   const problem = validateResultSigners(manifest, signers)
   if (problem) return problem
   if (!facts.every(isHashedExactly)) return 'a fact is not plain JSON, or is nested too deeply'
-  const root = rootOf(proof.tree, facts.map(leafHash))
+  const root = rootOf(proof.tree, leafHashes(facts))
   if (root === undefined) return 'its tree does not consist of the paths to exactly these facts'
   const entries = [{ message: resultsDigest(manifest, proof.epoch, root), signers }]
   const signature = fromHex(proof.signature)

@@ -6,7 +6,7 @@ import type { Id } from '../base/bytes.js'
 import { sha256OfText } from '../base/hash.js'
 import type { Subject, SubjectSummary, Write } from '../core/model/result-messages.js'
 import { type FactTree, joinTrees, leafOf, NO_FACTS } from './fact-tree.js'
-import { type BatchFact, type Fact, leafHash, type ReceiptFact, type ValueFact } from './facts.js'
+import { type BatchFact, type Fact, leafHashes, type ReceiptFact, type ValueFact } from './facts.js'
 
 /** The results of one subject. */
 export interface Subtree extends SubjectSummary {
@@ -40,7 +40,7 @@ export function writesSubtree(writes: readonly Write[]): Subtree {
 }
 
 function subtreeOf(facts: readonly Fact[]): Subtree {
-  const tree = joinTrees(facts.map((fact) => leafOf(leafHash(fact))))
+  const tree = joinTrees(leafHashes(facts).map(leafOf))
   return { size: facts.length, digest: tree.hash, facts, tree }
 }
 

@@ -135,7 +135,9 @@ export function hasKeys(position: object): boolean {
 }
 
 function hasOnly(table: unknown, isValid: (value: unknown) => boolean): boolean {
-  return typeof table === 'object' && table !== null && !Array.isArray(table) && Object.values(table).every(isValid)
+  if (typeof table !== 'object' || table === null || Array.isArray(table)) return false
+  for (const key in table) if (!isValid((table as Record<string, unknown>)[key])) return false
+  return true
 }
 
 function isId(value: unknown): boolean {
