@@ -20,6 +20,8 @@ export interface Execution {
   timeMs?: number | undefined
   /** Transactions that were applied, in order. */
   applied: Id[]
+  /** With fair order, the time that the node reported for each transaction of the batch. */
+  timesMs?: readonly number[] | undefined
   /** Two nodes have equal order digests exactly if all their key logs are equal. */
   orderDigest: Id
   machineDigest: Id
@@ -84,6 +86,32 @@ export interface TimeHistory {
   firstArrivals: ReadonlyMap<Id, number>
   /** Whether so few clocks were unreliable that the protocol guarantees the bound. */
   isBoundRequired: boolean
+}
+
+/** A period in which a signer held a transaction that it had accepted. */
+export interface Holding {
+  /** The signer held the transaction whenever its clock showed this Unix time or a later one. */
+  fromMs: number
+  /** The virtual time of the restart at which the signer lost the transaction, or infinity. */
+  lostAt: number
+}
+
+/** The transactions that reached one honest signer in a run with fair order. */
+export interface SignerArrivals {
+  /** The lowest reading of the signer's clock since it first received each transaction. */
+  receivedMs: Map<Id, number>
+  holdings: Map<Id, Holding[]>
+}
+
+/** What the checkers need to know about a run with fair order. Signers are host numbers. */
+export interface FairOrderHistory {
+  signers: ReadonlyMap<number, SignerArrivals>
+  /** The signers of each epoch. */
+  signerSets: Map<number, number[]>
+  /** When a current honest signer last relayed transactions, or requested reports or bodies. */
+  lastRequestAt: number
+  /** False if the honest signers went on doing so after all work was complete. */
+  isIdle: boolean
 }
 
 /** What the nodes did in the result protocol. Nodes are host numbers, and subjects are names. */
@@ -160,6 +188,8 @@ export interface History {
   faultFreeLatencyMs: number | null
   /** Absent in a run without a time bound. */
   time?: TimeHistory | undefined
+  /** Absent in a run without fair order. */
+  fairOrder?: FairOrderHistory | undefined
   /** Absent in a run without result certificates. */
   results?: ResultHistory | undefined
 }
@@ -181,6 +211,7 @@ export interface Violation {
     | 'K2'
     | 'E1'
     | 'T1'
+    | 'F1'
     | 'C1'
     | 'C2'
     | 'C3'

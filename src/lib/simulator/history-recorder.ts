@@ -135,7 +135,7 @@ export class Recorder {
   executed(
     signer: number,
     at: number,
-    { batch, heights, certificate, value, skipped, timeMs }: ExecutedBatch,
+    { batch, heights, certificate, value, skipped, timeMs, timesMs }: ExecutedBatch,
   ): Execution {
     this.#recordBatch(batch)
     const state = this.#states[signer] ?? new ExecutionState()
@@ -156,6 +156,7 @@ export class Recorder {
       value,
       timeMs,
       applied,
+      timesMs,
       orderDigest: state.orderDigest,
       machineDigest,
     }

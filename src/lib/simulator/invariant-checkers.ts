@@ -8,6 +8,7 @@ import type { Id } from '../base/bytes.js'
 import { getOrAdd } from '../base/collections.js'
 import { valueDigest } from '../core/model/signed-statement-digests.js'
 import { epochViolations } from './epoch-boundary-checker.js'
+import { fairOrderViolations } from './fair-order-checker.js'
 import type { Execution, History, SignerHistory, Violation } from './history-of-simulated-run.js'
 import { orderViolations } from './order-checker.js'
 import { limitViolations } from './performance-bounds-checker.js'
@@ -46,6 +47,7 @@ export function findViolations(history: History): Violation[] {
     ...acknowledgedFirstViolations(history, logs),
     ...epochViolations(history),
     ...timeViolations(history),
+    ...fairOrderViolations(history),
     ...(history.results ? resultViolations(history.results) : []),
     ...falseAccusationViolations(history),
     ...progressViolations(history),

@@ -22,6 +22,11 @@ const FAULT_FREE_MESSAGES = 8
  */
 const RECOVERY_MESSAGES = 4
 
+/** With fair order: the hops of a submission, a relay, and two requests for reports. */
+const FAIR_ORDER_HOPS = 6
+/** With fair order: a number of transactions that one batch can always take. */
+const FAIR_BATCH_SIZE = 100
+
 /** Whether a scenario has no faults and uses the tree topology. */
 export function isFaultFree({
   crashes,
@@ -70,7 +75,9 @@ export function isFaultFree({
 /**
  * Returns an upper bound on the latency of one batch without faults: five passes through the tree
  * including disk writes, plus the waits of the root signer and the synchrony guard. Returns null if
- * delays are unbounded, or if the scenario models CPU time or bandwidth.
+ * delays are unbounded, or if the scenario models CPU time or bandwidth. With fair order, a
+ * transaction also waits for relays, reports and earlier batches, whatever their keys, so there is
+ * no such bound with Byzantine signers.
  */
 export function faultFreeLatencyBound(scenario: Scenario, { n, timing, deltaMs }: Manifest): number | null {
   const { delay, disk, regions, regionMs, wideArea, bandwidth, signMs, verifyMs, messageMs } = scenario
@@ -78,9 +85,12 @@ export function faultFreeLatencyBound(scenario: Scenario, { n, timing, deltaMs }
   const hopMs = longestMs(parseDelay(delay)) + 2 * longestMs(parseDelay(disk)) + (regions > 1 ? farMs : 0)
   const isFree = signMs + verifyMs + messageMs + bandwidth === 0
   if (!isFree || hopMs === Number.POSITIVE_INFINITY) return null
-  return (
+  const batchMs =
     (5 * Math.ceil(Math.log2(Math.max(2, n))) + 2) * hopMs + timing.orderWaitMs + timing.catchUpWaitMs + 3 * deltaMs
-  )
+  if (scenario.order !== 'fair') return batchMs
+  return scenario.liars > 0
+    ? null
+    : (batchMs + FAIR_ORDER_HOPS * hopMs) * (1 + Math.ceil(scenario.txs / FAIR_BATCH_SIZE))
 }
 
 /** Returns the violations of the message bound (L2) and of the latency bound (part of L1). */

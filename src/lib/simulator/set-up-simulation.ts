@@ -89,6 +89,8 @@ export interface Run {
   readonly byzantineSigners: ReadonlySet<number>
   /** The hosts that are Byzantine, or whose clock is wrong at some time. */
   readonly unreliableClocks: ReadonlySet<number>
+  /** The hosts whose clock is wrong for the whole run. */
+  readonly wrongClocks: ReadonlySet<number>
   readonly group: ByzantineGroup
   /** The time at which the last planned fault ends. */
   readonly overMs: number
@@ -137,7 +139,19 @@ export function startRun(settings: Scenario, options: RunOptions = {}): Run {
   const overMs = faultsEndMs(scenario, faults)
   world.timeline.at(overMs, () => world.endMessageLoss())
   const whole = { ...scenario, restarts: scenario.restarts + scenario.losses + given.length }
-  return { world, crypto, manifest, scenario: whole, faults, byzantineSigners, unreliableClocks, group, overMs }
+  const wrongClocks = new Set(clockErrors.keys())
+  return {
+    world,
+    crypto,
+    manifest,
+    scenario: whole,
+    faults,
+    byzantineSigners,
+    unreliableClocks,
+    wrongClocks,
+    group,
+    overMs,
+  }
 }
 
 function signersFor(scenario: Scenario, { crypto, timing }: RunOptions): Signers {
@@ -212,19 +226,26 @@ export function signersNeededForProgress(
 }
 
 /** Counts the signers of an epoch that are Byzantine, or whose clock is wrong at some time. */
-function countUnreliableClocks({ world, unreliableClocks }: Run, manifest: Manifest): number {
-  return manifest.signers.filter((_, index) => unreliableClocks.has(world.signerIndexes.hostOf(manifest, index))).length
+function countUnreliableClocks(run: Run, manifest: Manifest): number {
+  return countSignersAmong(run.unreliableClocks, run, manifest)
+}
+
+function countSignersAmong(hosts: ReadonlySet<number>, { world }: Run, manifest: Manifest): number {
+  return manifest.signers.filter((_, index) => hosts.has(world.signerIndexes.hostOf(manifest, index))).length
 }
 
 /**
  * Whether the clocks of an epoch allow progress. Too many unreliable clocks can make every batch
  * untimely, and a garbage-collection epoch needs the approval of a quorum with correct clocks.
+ * Fair order needs the reports of such a quorum, and a clock that jumps only delays it.
  */
 export function doClocksAllowProgress(run: Run, manifest: Manifest): boolean {
-  const { timeBoundMs, retentionSeconds, wrongClocks, crashes } = run.scenario
+  const { timeBoundMs, retentionSeconds, wrongClocks, crashes, order } = run.scenario
   const unreliable = countUnreliableClocks(run, manifest)
   if (retentionSeconds > 0 && wrongClocks > 0 && unreliable + crashes > manifest.crashBound) return false
-  return timeBoundMs === 0 || unreliable <= manifest.inclusion
+  if (order !== 'fair') return timeBoundMs === 0 || unreliable <= manifest.inclusion
+  const wrong = countSignersAmong(new Set([...run.wrongClocks, ...run.byzantineSigners]), run, manifest)
+  return wrongClocks === 0 || wrong + crashes <= manifest.crashBound
 }
 
 function timeHistoryOf(run: Run): TimeHistory | undefined {
@@ -286,6 +307,7 @@ export function historyOf(run: Run): History {
       Math.max(countReconfigurations(scenario), world.latest().epoch),
     faultFreeLatencyMs: null,
     time: timeHistoryOf(run),
+    fairOrder: world.arrivalRecorder?.history,
     results: world.results?.history,
   }
 }

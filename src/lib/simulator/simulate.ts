@@ -91,19 +91,15 @@ export function simulate(scenario: Scenario, options: RunOptions = {}): RunResul
 export function simulateWithPlainMemory(scenario: Scenario, options: RunOptions = {}): RunResult {
   const run = startRun(scenario, options)
   const { world, crypto, manifest, faults, byzantineSigners, group, overMs } = run
-  const bug = runUntilDone(
-    world,
-    overMs + (isProgressRequired(run) ? scenario.limitMs : Math.min(scenario.limitMs, MAX_MS_WITHOUT_QUORUM)),
-  )
+  const limitMs = isProgressRequired(run) ? scenario.limitMs : Math.min(scenario.limitMs, MAX_MS_WITHOUT_QUORUM)
+  let bug = runUntilDone(world, overMs + limitMs)
   const virtualMs = world.timeline.now
+  if (isProgressRequired(run)) bug ??= runUntilIdle(run, virtualMs + limitMs)
   const history = historyOf(run)
   history.isFaultFree =
     isFaultFree(run.scenario) && byzantineSigners.size === 0 && manifest.deltaMs === 0 && options.wrap === undefined
   history.faultFreeLatencyMs =
-    group.isConfined &&
-    scenario.order !== 'fair' &&
-    isFaultFree({ ...run.scenario, liars: 0 }) &&
-    options.wrap === undefined
+    group.isConfined && isFaultFree({ ...run.scenario, liars: 0 }) && options.wrap === undefined
       ? faultFreeLatencyBound(scenario, manifest)
       : null
   if (bug === undefined) settle(world, options.settleMs ?? SETTLE_MS)
@@ -133,12 +129,12 @@ function isProgressRequired(run: Run): boolean {
  * Advances the simulation until all work is complete or `deadlineMs` is reached. Returns a
  * description of the error if a signer throws one.
  */
-function runUntilDone(world: World, deadlineMs: number): string | undefined {
+function runUntilDone(world: World, deadlineMs: number, earliestMs = 0): string | undefined {
   const { timeline } = world
   let seen = -1
   try {
     for (;;) {
-      if (world.progress !== seen) {
+      if (world.progress !== seen && timeline.nextAt >= earliestMs) {
         seen = world.progress
         if (world.remainingFaults === 0 && world.isDone && (world.results?.finish() ?? true)) return undefined
       }
@@ -147,6 +143,24 @@ function runUntilDone(world: World, deadlineMs: number): string | undefined {
   } catch (error) {
     return `at ${timeline.now} ms: ${error instanceof Error ? (error.stack ?? error.message).split('\n').slice(0, 4).join(' ') : String(error)}`
   }
+}
+
+/**
+ * Continues a completed run with fair order until the signers have stopped relaying transactions
+ * and requesting reports, which they do only when their arrival pools are empty. Returns a
+ * description of the error if a signer throws one.
+ */
+function runUntilIdle({ world, manifest }: Run, deadlineMs: number): string | undefined {
+  const history = world.arrivalRecorder?.history
+  // A signer with an unexecuted transaction relays it again after each hop timeout.
+  const silenceMs = 1.25 * manifest.timing.hopTimeoutMs
+  while (history && world.isDone && world.timeline.nextAt < history.lastRequestAt + silenceMs) {
+    history.isIdle = history.lastRequestAt < deadlineMs
+    if (!history.isIdle) break
+    const bug = runUntilDone(world, deadlineMs + 2 * silenceMs, history.lastRequestAt + silenceMs)
+    if (bug !== undefined) return bug
+  }
+  return undefined
 }
 
 function settle({ timeline }: World, ms: number): void {

@@ -18,6 +18,7 @@ import { defaultExpiry } from '../core/model/retention.js'
 import { type Batch, type Transaction, transactionId } from '../core/model/transaction.js'
 import { type DurableRecord, decodeRecord, encodeRecord, recordCodec } from '../core/model/write-ahead-log-records.js'
 import type { ResultRules } from '../results/result-rules.js'
+import { ArrivalRecorder } from './arrival-recorder.js'
 import { drawMs, parseDelay } from './delay-distributions.js'
 import { FaultInjector } from './fault-injector.js'
 import type { Fault } from './fault-planning.js'
@@ -125,6 +126,8 @@ export class World {
   readonly timeline = new Timeline()
   readonly hosts: Host[]
   readonly recorder: Recorder
+  /** Absent unless the run has fair order. */
+  readonly arrivalRecorder: ArrivalRecorder | undefined
   readonly clients: Clients
   readonly costs: Costs[]
   /** The number of messages that signers exchanged about each batch. */
@@ -169,6 +172,10 @@ export class World {
     this.#recordCodec = recordCodec(clusterId)
     this.signerIndexes = new SignerIndexes(signers.publicKeys, scenario.peers)
     this.recorder = new Recorder(hosts, scenario.peers, signers.manifest, this.signerIndexes)
+    this.arrivalRecorder =
+      scenario.order === 'fair'
+        ? new ArrivalRecorder(this.timeline, this.signerIndexes, options.byzantineSigners)
+        : undefined
     this.costs = Array.from({ length: ends }, () => ({ messages: 0, bytes: 0, workMs: 0, ...zeroCryptoCounts() }))
     this.#hops = Array.from({ length: ends }, () => new Map())
     this.#executedTxs = Array.from({ length: ends }, () => new Set())
@@ -306,7 +313,10 @@ export class World {
         return ms
       },
       onEvent: (event) => this.#options.trace?.(eventLine(this.timeline.now, index, event)),
-      onStep: (effects) => this.#noteArrivals(index, effects),
+      onStep: (event, effects) => {
+        this.#noteArrivals(index, effects)
+        if (this.#isSigner(index)) this.arrivalRecorder?.onStep(this.hosts[index] as Host, event, effects)
+      },
       keepsRecord: () => this.faultInjector.keepsRecord(index),
       released: (effect) => this.#releasedAt(index, effect),
       carryOut: (effect, respond) => {
@@ -459,6 +469,14 @@ export class World {
     for (const txId of txIds) if (!this.clients.transactions.has(txId)) this.clients.track(txId, keys)
   }
 
+  /** With fair order, a Byzantine signer submits its own transactions by relaying them. */
+  #trackRelayed(transactions: readonly Transaction[]): void {
+    for (const transaction of transactions) {
+      const txId = transactionId(this.#options.signers.manifest.clusterId, transaction)
+      if (!this.clients.transactions.has(txId)) this.clients.track(txId, transaction.deps)
+    }
+  }
+
   #makeClients(plan: readonly PlannedTransaction[]): Clients {
     return new Clients(
       {
@@ -590,6 +608,7 @@ export class World {
 
   #nextEpoch(signer: number, transactions: readonly Transaction[]): void {
     if (this.hosts[signer]?.isUp !== true) return
+    this.arrivalRecorder?.onEpochEnded(signer)
     this.faultInjector.nextEpoch(signer)
     for (const transaction of transactions) this.#submit(signer, 0, transaction)
   }
@@ -599,6 +618,7 @@ export class World {
     // Byzantine signers never prune. If the other signers prune, they pretend to have pruned too.
     const hides = scenario.snapshotEvery > 0 && byzantineSigners.has(from) && original.type === 'page'
     const message = hides ? { ...original, pruned: original.executed } : original
+    if (message.type === 'relay' && byzantineSigners.has(from)) this.#trackRelayed(message.transactions)
     const signerIndex = this.#signerIndexOf(from)
     if (signerIndex >= 0) this.#options.spy?.sent(signerIndex, message)
     this.recorder.sent(from, message, { epoch: this.#manifestOf(from).epoch, signerIndex })

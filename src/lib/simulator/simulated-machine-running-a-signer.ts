@@ -65,8 +65,8 @@ export interface HostPorts {
   /** Returns the CPU time of a step that received and sent this many messages. */
   costMs(messages: number): number
   onEvent(event: Event): void
-  /** Called with the effects of each step, before any of them is released. */
-  onStep(effects: readonly Effect[]): void
+  /** Called with each step, before any of its effects is released. */
+  onStep(event: Event, effects: readonly Effect[]): void
   /** Whether the next record becomes durable. If not, the signer crashes just before writing it. */
   keepsRecord(): boolean
   /**
@@ -397,7 +397,7 @@ export class Host {
       const effects = this.#signer
         .step(signerIndexes.toSignerIndexes(this.#manifest, event))
         .map((effect) => signerIndexes.toHostNumbers(this.#manifest, effect))
-      this.#ports.onStep(effects)
+      this.#ports.onStep(event, effects)
       this.#pruneIfDue(effects.reduce((count, effect) => count + (effect.type === 'persist' ? 1 : 0), 0))
       if (this.needsStateSync) this.#ports.onStateSyncNeeded()
       const sends = effects.reduce((count, effect) => count + (effect.type === 'send' ? 1 : 0), 0)
