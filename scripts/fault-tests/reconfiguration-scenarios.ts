@@ -59,7 +59,7 @@ export function reconfigurationRun(seed: number): { scenario: Scenario; rules: P
 }
 
 /** Returns the fault bounds that hold for every size from `smallest` to `largest`. */
-function lowestBounds(smallest: number, largest: number) {
+export function lowestBounds(smallest: number, largest: number) {
   const tolerance = parseTolerance(DEFAULT_SCENARIO.tolerance)
   const all = Array.from({ length: largest - smallest + 1 }, (_, i) => boundsOf(smallest + i, tolerance))
   return {

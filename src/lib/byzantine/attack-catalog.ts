@@ -19,6 +19,7 @@ import type { Collusion } from './collusion.js'
 import { falseClock } from './false-time-attack.js'
 import { SMALL_FLOOD } from './flood-attack.js'
 import { FRONT_RUN, FrontRunner } from './front-run-attack.js'
+import { OutOfTurnRoot } from './out-of-turn-root.js'
 import { Split } from './split-order-attack.js'
 import { TWIN, Twins } from './twins-attack.js'
 
@@ -72,19 +73,44 @@ export const ATTACK_DESCRIPTIONS: Readonly<Record<AttackName, string>> = {
   flood: 'proposes many new keys, batches without keys and conflicting batches, also during its eviction',
   'obstruct-closing': 'sends false reports and certificates when an epoch ends, and copies the reconfiguration',
   'false-time': 'gives its batches false timestamps, and misjudges the timestamps of others',
+  'false-reports': 'with fair order, sends false arrival reports, withholds transactions and floods with relays',
+  'unfair-root': 'with fair order, builds batches from the worst reports, and reorders or omits transactions',
+  'censor-client': 'with fair order, keeps the transactions of one client out of its reports and batches',
   'front-run': 'copies each transaction that it sees, and tries to have its copy executed first',
   twin: 'runs as two signers with the same key',
   collude: 'colludes to hand out certificates selectively, misleads peers, and follows one more strategy',
   split: 'withholds its batches; if enough signers do so, honest signers disagree on the order',
 }
 
-const NOT_DRAWN: readonly Strategy[] = ['mislead-peers', 'replay-any', 'flood', 'obstruct-closing', 'false-time']
+/** The strategies that have an effect only in a cluster with fair order. */
+export const FAIR_ORDER_ATTACKS: readonly Strategy[] = ['false-reports', 'unfair-root', 'censor-client']
+
+const NOT_DRAWN: readonly Strategy[] = [
+  'mislead-peers',
+  'replay-any',
+  'flood',
+  'obstruct-closing',
+  'false-time',
+  ...FAIR_ORDER_ATTACKS,
+]
 
 /**
  * The attack strategies from which the name `any` draws at random. A change of this list would
  * change the run of every stored seed.
  */
 export const RANDOM_ATTACKS = (Object.keys(STRATEGIES) as Strategy[]).filter((name) => !NOT_DRAWN.includes(name))
+
+/** The strategies that attack as a root signer, or need batches that conflict with each other. */
+const NEED_OWN_BATCHES: readonly unknown[] = [
+  'equivocate',
+  'flip',
+  'two-faced-initiator',
+  'half-proposal',
+  'two-faced-root',
+  'withheld-certificate',
+  'certificate-to-one',
+  'unjustified-order',
+] satisfies Strategy[]
 
 /** Validates the name of an attack strategy. Throws `BAD_INPUT` with the list of valid names. */
 export function parseAttackName(name: string): AttackName {
@@ -178,6 +204,10 @@ function buildAttacks(
     strategy === TWIN || strategy === FRONT_RUN
       ? []
       : [strategy instanceof Split ? strategy.join(tools) : STRATEGIES[strategy](tools)]
+  if (journal.manifest.order === 'fair' && NEED_OWN_BATCHES.includes(strategy)) {
+    const root = new OutOfTurnRoot(tools)
+    attacks.unshift((event, effects) => [...effects, ...root.step(event, effects)])
+  }
   if (misleadsPeers && strategy !== 'mislead-peers') attacks.push(STRATEGIES['mislead-peers'](tools))
   if (conspiracy && listens) attacks.push(conspiracy.listen())
   if (conspiracy) attacks.push(conspiracy.join(tools))

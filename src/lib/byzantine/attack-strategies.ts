@@ -23,11 +23,14 @@ import {
   rewriteMessages,
   signedVote,
 } from './byzantine-signer.js'
+import { repeatedBatch } from './fabricate-batches.js'
+import { falseReports } from './false-report-attack.js'
 import { misleadPeers } from './false-response-attack.js'
 import { falseVerdict } from './false-time-attack.js'
 import { flood } from './flood-attack.js'
 import { obstructClosing } from './obstruct-epoch-change-attack.js'
 import { replayAny } from './replay-attack.js'
+import { censorClient, unfairRoot } from './unfair-root-attack.js'
 
 /** Attack strategy: sends no messages. */
 function silent(): Attack {
@@ -151,13 +154,15 @@ function equivocatingRootSigner(tools: AttackContext): Attack {
     let twin = twins.get(batch.id)
     if (!twin) {
       const { epoch, initiator, sequence, time, transactions } = batch
-      twin = makeBatch(tools.crypto.ed25519, tools.manifest.clusterId, tools.linkSecretKey, {
-        epoch,
-        initiator,
-        sequence,
-        time: time + 1,
-        transactions,
-      })
+      twin =
+        repeatedBatch(tools, batch, sequence) ??
+        makeBatch(tools.crypto.ed25519, tools.manifest.clusterId, tools.linkSecretKey, {
+          epoch,
+          initiator,
+          sequence,
+          time: time + 1,
+          transactions,
+        })
       twins.set(batch.id, twin)
     }
     return twin
@@ -361,6 +366,9 @@ export const STRATEGIES = {
   flood,
   'obstruct-closing': obstructClosing,
   'false-time': falseVerdict,
+  'false-reports': falseReports,
+  'unfair-root': unfairRoot,
+  'censor-client': censorClient,
 } as const satisfies Record<string, (tools: AttackContext) => Attack>
 
 /** The name of an attack strategy in `STRATEGIES`. */

@@ -1,10 +1,14 @@
 /**
  * Builds the batches that a Byzantine signer proposes although no client has submitted their
- * transactions. `flood-attack.ts` and `obstruct-epoch-change-attack.ts` use them.
+ * transactions. `flood-attack.ts` and `obstruct-epoch-change-attack.ts` use them. With fair order,
+ * a valid batch needs arrival reports, so the signer repeats another batch with its reports.
  */
-import { compareText } from '../base/bytes.js'
+import { compareText, type Id } from '../base/bytes.js'
 import type { Effect, Event } from '../core/events-and-effects.js'
+import { type ArrivalReport, MAX_TIME_US, RUN_BYTES, signReport } from '../core/model/arrival-report.js'
+import { timestampAt, timestampMsOf } from '../core/model/batch-time.js'
 import { isReconfiguration } from '../core/model/dependency-keys.js'
+import { encodeReports, reportsOf } from '../core/model/fair-order.js'
 import { latestExpiry } from '../core/model/retention.js'
 import { type Batch, makeBatch, type Transaction } from '../core/model/transaction.js'
 import type { AttackContext } from './byzantine-signer.js'
@@ -28,14 +32,71 @@ export function recentKeys({ journal }: AttackContext): string[] {
   return ['contended', ...keyLists.flatMap((keys) => (isReconfiguration(keys) ? [] : keys.slice(0, 1)))]
 }
 
-/** Signs a batch. Its timestamp is random, so two calls with equal arguments give two batches. */
-export function ownBatch(
-  { crypto, manifest, linkSecretKey, self, random }: AttackContext,
-  transactions: readonly Transaction[],
-  sequence: number,
-): Batch {
+/**
+ * Signs a batch. Its timestamp is random, so two calls with equal arguments give two batches. With
+ * fair order, it repeats the latest batch instead, if there is one.
+ */
+export function ownBatch(tools: AttackContext, transactions: readonly Transaction[], sequence: number): Batch {
+  const { crypto, manifest, linkSecretKey, self, random } = tools
+  const latest = manifest.order === 'fair' && !isReconfiguration(transactions[0]?.deps ?? []) && latestBatch(tools)
+  const repeated = latest && repeatedBatch(tools, latest, sequence)
+  if (repeated) return repeated
   const body = { epoch: manifest.epoch, initiator: self, sequence, time: random.upTo(2 ** 30) }
   return makeBatch(crypto.ed25519, manifest.clusterId, linkSecretKey, { ...body, transactions: [...transactions] })
+}
+
+/** Returns a batch of this epoch that is undecided, or else the one that was executed last. */
+export function latestBatch({ journal, manifest }: AttackContext): Batch | undefined {
+  return [...journal.undecided, ...journal.logs.from(Math.max(0, journal.logs.count - 1))]
+    .flatMap((batchId) => journal.get(batchId)?.batch ?? [])
+    .find(({ epoch, keys }) => epoch === manifest.epoch && !isReconfiguration(keys))
+}
+
+/**
+ * Signs a new batch with the transactions of a batch that has arrival reports. Only the number of
+ * the signer's own report differs, so the new batch is valid too.
+ */
+export function repeatedBatch(tools: AttackContext, batch: Batch, sequence: number): Batch | undefined {
+  const all = reportsOf(batch)
+  if (!all) return undefined
+  const own = all.find(({ signer }) => signer === tools.self) ?? { txIds: [], timesUs: [], upToUs: 0 }
+  const reports = [...all.filter(({ signer }) => signer !== tools.self), ownReport(tools, own)]
+  return batchWithReports(tools, { transactions: batch.transactions, reports, timeMs: timestampMsOf(batch) }, sequence)
+}
+
+/** Signs a batch of a cluster with fair order. */
+export function batchWithReports(
+  { crypto, manifest, linkSecretKey, self }: AttackContext,
+  { transactions, reports, timeMs }: { transactions: Transaction[]; reports: readonly ArrivalReport[]; timeMs: number },
+  sequence: number,
+): Batch {
+  const header = { epoch: manifest.epoch, initiator: self, sequence, ...timestampAt(manifest, timeMs) }
+  const body = { ...header, transactions, reports: encodeReports(reports) }
+  return makeBatch(crypto.ed25519, manifest.clusterId, linkSecretKey, body)
+}
+
+/** Signs a report in which these transactions have the earliest times, and no other ever arrives. */
+export function earliestReport(tools: AttackContext, txIds: readonly Id[]): ArrivalReport {
+  return ownReport(tools, { txIds: [...txIds], timesUs: txIds.map((_, i) => i), upToUs: MAX_TIME_US })
+}
+
+/** Signs a report as the first one of a new run, so that it contradicts no other report. */
+function ownReport(
+  { crypto, manifest, linkSecretKey, self, random }: AttackContext,
+  { txIds, timesUs, upToUs }: Pick<ArrivalReport, 'txIds' | 'timesUs' | 'upToUs'>,
+): ArrivalReport {
+  const report = { signer: self, run: random.bytes(RUN_BYTES), sequence: 0, txIds, timesUs, upToUs }
+  return signReport(crypto.ed25519, manifest, linkSecretKey, report)
+}
+
+/** With fair order: relays transactions to the chosen signers. */
+export function relayTo(
+  { manifest, self }: AttackContext,
+  transactions: Transaction[],
+  isChosen = () => true,
+): Effect[] {
+  const receivers = [...manifest.signers.keys()].filter((to) => to !== self && isChosen())
+  return receivers.map((to) => ({ type: 'send', to, message: { type: 'relay', transactions } }))
 }
 
 /** Shows a batch to one random signer and then ignores it, so that only recovery can decide it. */

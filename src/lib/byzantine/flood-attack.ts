@@ -2,7 +2,8 @@
  * The flood attack: a Byzantine signer tries to make its own eviction impossible. It proposes
  * batches with new keys, without keys and with contended keys, some of them with a repeated or a
  * skipped sequence number. It ignores the pause before a reconfiguration, and floods on after a
- * fence has arrived (protocol/epochs.md).
+ * fence has arrived (protocol/epochs.md). With fair order, it relays its transactions, and its own
+ * batches repeat those of others.
  */
 import { toHex } from '../base/bytes.js'
 import type { Effect } from '../core/events-and-effects.js'
@@ -12,10 +13,12 @@ import type { Attack, AttackContext, FloodSize } from './byzantine-signer.js'
 import {
   emptyTransaction,
   isEpochEndNear,
+  latestBatch,
   mayPropose,
   ownBatch,
   proposeToOne,
   recentKeys,
+  relayTo,
 } from './fabricate-batches.js'
 
 const KINDS = ['newKeys', 'keyless', 'conflicting'] as const
@@ -61,7 +64,10 @@ export function flood(tools: AttackContext): Attack {
     if (kind === undefined) return effects
     // Each misnumbered batch causes a timeout, so the many batches without keys are left in order.
     const isMisnumbered = (isClosing || kind !== 'keyless') && random.upTo(3) === 0
-    return [...effects, ...propose(tools, transactionsOf(tools, kind), isMisnumbered, event.now)]
+    const transactions = transactionsOf(tools, kind)
+    const isFair = tools.manifest.order === 'fair'
+    const batches = isFair && !latestBatch(tools) ? [] : propose(tools, transactions, isMisnumbered, event.now)
+    return [...effects, ...(isFair ? relayTo(tools, transactions) : []), ...batches]
   }
 }
 

@@ -3,7 +3,14 @@
  * are implemented in `byzantine/`.
  */
 import { SeededRandom } from '../base/prng.js'
-import { COLLUDE, makeByzantine, RANDOM_ATTACKS, type SoloAttackName, SPLIT } from '../byzantine/attack-catalog.js'
+import {
+  COLLUDE,
+  FAIR_ORDER_ATTACKS,
+  makeByzantine,
+  RANDOM_ATTACKS,
+  type SoloAttackName,
+  SPLIT,
+} from '../byzantine/attack-catalog.js'
 import type { FloodSize } from '../byzantine/byzantine-signer.js'
 import { Collusion } from '../byzantine/collusion.js'
 import { Split } from '../byzantine/split-order-attack.js'
@@ -41,7 +48,7 @@ const CONFINED_ATTACKS: ReadonlySet<SoloAttackName> = new Set([
 
 /** Chooses the Byzantine signers of a run and an attack strategy for each. */
 export function chooseByzantineSigners(
-  { seed, n, liars: count, lie: strategy, peers, timeBoundMs }: Scenario,
+  { seed, n, liars: count, lie: strategy, peers, timeBoundMs, order }: Scenario,
   floodSize?: FloodSize,
 ): ByzantineGroup {
   const random = new SeededRandom(`liars/${seed}`)
@@ -57,7 +64,8 @@ export function chooseByzantineSigners(
     ),
   )
   // The twins attack and the replay attack each replace the chosen strategy one time in eight,
-  // and with a time bound, `false-time` does so one time in four.
+  // and with a time bound, `false-time` does so one time in four. With fair order, an attack on
+  // fair order does so every other time.
   // (`mislead-peers` is added to any strategy if the run has peers.)
   const rare = new SeededRandom(`rare lies/${seed}`)
   if (strategy === 'any')
@@ -65,6 +73,7 @@ export function chooseByzantineSigners(
       const drawn = rare.upTo(7)
       if (drawn < 2) names.set(self, drawn === 0 ? TWIN : 'replay-any')
       else if (drawn < 4 && timeBoundMs > 0) names.set(self, 'false-time')
+      if (order === 'fair' && rare.upTo(1) === 0) names.set(self, rare.pick(FAIR_ORDER_ATTACKS))
     }
   // Sent messages are kept across epochs, so that an attacker can replay them in a later epoch.
   const sentMessages = new Map<number, Message[]>([...byzantineSigners].map((self) => [self, []]))

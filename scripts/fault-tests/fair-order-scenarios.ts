@@ -1,0 +1,59 @@
+/**
+ * Derives a simulated run with fair order from a seed. The Byzantine signers stay within the bound
+ * of the consensus, and within q − k, in every signer set that the run can reach.
+ */
+import { SeededRandom } from '../../src/lib/base/prng.js'
+import { boundsOf, parseTolerance } from '../../src/lib/core/model/manifest.js'
+import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
+import { scenarioForSeed } from '../../src/lib/simulator/seed-sweep.js'
+import { lowestBounds, reconfigurationRun } from './reconfiguration-scenarios.js'
+
+/** The cost of a run grows with n², so small clusters are drawn more often. */
+const SIZE_WEIGHTS = { 4: 50, 5: 150, 6: 150, 7: 100, 8: 20, 9: 12, 10: 5, 11: 3, 12: 3, 13: 5, 16: 1, 21: 1 }
+const SIZES = Object.entries(SIZE_WEIGHTS).flatMap(([n, weight]) => Array<number>(weight).fill(Number(n)))
+const ATTACKS = ['unfair-root', 'unfair-root', 'false-reports', 'censor-client', 'front-run', 'any', 'any', 'collude']
+/** The time limit of a run that need not make progress. */
+const HALTING_LIMIT_MS = 3000
+
+export function fairOrderRun(seed: number): ReturnType<typeof reconfigurationRun> {
+  const random = new SeededRandom(`fair order sweep/${seed}`)
+  const one = (share: number) => random.fraction() < share
+  const { scenario: base, rules } = one(0.15)
+    ? reconfigurationRun(seed)
+    : { scenario: singleEpochScenario(seed, random), rules: { pauses: true } }
+  const scenario: Scenario = { ...base, order: 'fair', timeBoundMs: random.pick([300, 2000, 10_000]) }
+  const [smallest, largest] = [base.n - base.evicts, base.n + base.admits]
+  for (let n = smallest; n <= largest; n++) scenario.liars = Math.min(scenario.liars, fairBoundOf(n))
+  if (scenario.liars > 0 && (base.lie === 'any' || one(0.5))) scenario.lie = random.pick(ATTACKS)
+  // Progress needs the reports of a quorum of honest signers with correct clocks.
+  const spare = lowestBounds(smallest, largest).crashes - scenario.liars - base.crashes - base.losses
+  if (base.retentionSeconds === 0 && one(0.03))
+    Object.assign(scenario, { wrongClocks: base.n - 1 - random.upTo(2), limitMs: HALTING_LIMIT_MS })
+  else if (base.jumps === 0 && one(0.5)) scenario.wrongClocks = Math.max(0, spare)
+  return { scenario, rules }
+}
+
+/** Returns q − k, the number of Byzantine signers with which pairs can still be promised. */
+function fairBoundOf(n: number): number {
+  return boundsOf(n, parseTolerance(DEFAULT_SCENARIO.tolerance)).quorum - (Math.floor(n / 2) + 1)
+}
+
+function singleEpochScenario(seed: number, random: SeededRandom): Scenario {
+  const one = (share: number) => random.fraction() < share
+  const n = random.pick(SIZES)
+  const deltaMs = one(n === 5 ? 0.5 : 0.15) ? 50 : 0
+  const bounds = lowestBounds(n, n)
+  const safeBound = Math.min(deltaMs > 0 ? bounds.sync : bounds.async, fairBoundOf(n))
+  // With more than n − q Byzantine signers, a run must be safe but need not make progress.
+  const mayHalt = safeBound > bounds.crashes && one(0.3)
+  const liars = mayHalt ? safeBound : one(0.7) ? Math.min(safeBound, bounds.crashes) : 0
+  const base = { ...DEFAULT_SCENARIO, n, deltaMs, liars, txs: 6 + random.upTo(6), signing: one(0.1) ? '0-3' : '0' }
+  const scenario = scenarioForSeed({ base, crashes: bounds.crashes }, seed)
+  scenario.windowMs = random.pick([20, 60, 150, 400])
+  if (mayHalt) return { ...scenario, liars, crashes: 0, restarts: 0, limitMs: HALTING_LIMIT_MS }
+  const extra = random.fraction()
+  if (extra < 0.08) return { ...scenario, peers: 1, confirm: deltaMs > 0 ? bounds.sync + 1 : random.upTo(2) }
+  if (extra < 0.11 && n < 8) return { ...scenario, snapshotEvery: 1 + random.upTo(1), windowMs: 25_000 }
+  if (extra < 0.14 && n < 8) return { ...scenario, retentionSeconds: 3, windowMs: 5000, jumps: 0 }
+  return scenario
+}
