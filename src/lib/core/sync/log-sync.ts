@@ -9,8 +9,9 @@
  */
 
 import type { Id } from '../../base/bytes.js'
+import type { Manifest } from '../model/manifest.js'
 import type { MessageOf } from '../model/message.js'
-import { LIMITS } from '../model/protocol-limits.js'
+import { LIMITS, MAX_BATCH_BYTES } from '../model/protocol-limits.js'
 import type { NodeContext } from '../node-context.js'
 import type { LogSyncUpcalls } from '../shared-signer-state.js'
 import { LogPages, MAX_PAGES_PER_RESPONSE } from './serve-log-pages.js'
@@ -26,7 +27,10 @@ const STALL_TIMEOUTS = 4
  * The number of batches requested per message, chosen so that the response is never truncated even
  * if every batch has the maximum size.
  */
-const IDS_PER_FETCH = Math.floor(LIMITS.messageBytes / LIMITS.batchBytes)
+function idsPerFetchOf({ order }: Manifest): number {
+  return Math.floor(LIMITS.messageBytes / (order === 'fair' ? MAX_BATCH_BYTES : LIMITS.batchBytes))
+}
+
 /**
  * Limits on the batches that were requested and have not arrived: their total size, estimated from
  * earlier batches, and their number.
@@ -302,14 +306,14 @@ export class LogSync implements LogSyncUpcalls {
   /** Requests as many missing batches as the in-flight limits allow. */
   #requestBatches({ signer, missing, unrequested, requested }: LogScan): void {
     const { logs } = this.ctx.journal
+    const idsPerFetch = idsPerFetchOf(this.ctx.manifest)
     // Without a sample yet, estimate the batch size from the most recently executed batches.
-    if (this.#sizeSample.count === 0)
-      for (const batchId of logs.from(logs.count - IDS_PER_FETCH)) this.#measure(batchId)
+    if (this.#sizeSample.count === 0) for (const batchId of logs.from(logs.count - idsPerFetch)) this.#measure(batchId)
     const { count, bytes } = this.#sizeSample
     const fitting = count === 0 ? 0 : Math.floor((MAX_BYTES_IN_FLIGHT * count) / bytes)
-    const limit = Math.min(MAX_BATCHES_IN_FLIGHT, Math.max(IDS_PER_FETCH, fitting))
-    while (unrequested.length > 0 && requested.size + IDS_PER_FETCH <= limit) {
-      const ids = unrequested.splice(0, IDS_PER_FETCH).filter((batchId) => missing.has(batchId))
+    const limit = Math.min(MAX_BATCHES_IN_FLIGHT, Math.max(idsPerFetch, fitting))
+    while (unrequested.length > 0 && requested.size + idsPerFetch <= limit) {
+      const ids = unrequested.splice(0, idsPerFetch).filter((batchId) => missing.has(batchId))
       for (const batchId of ids) requested.add(batchId)
       if (ids.length > 0) this.ctx.sendImmediately(signer, { type: 'fetch', ids })
     }
