@@ -87,6 +87,7 @@ async function listen(server: Server): Promise<Endpoint> {
     publicKey: undefined,
     url,
     agent,
+    copyAgent: agent,
     oneShotAgent: false,
     readToken: undefined,
   }

@@ -37,7 +37,7 @@ export function verifySettingsOf({ verify }: { verify: boolean }) {
 export const sendFlags = {
   to: toFlag({
     description:
-      'The number of the signer to submit to, or “any” to use all signers in turn. If that signer cannot commit, the command tries another. By default, all clients submit to the same signer at any given time, so that conflicting transactions share a batch.',
+      'The number of the signer to submit to, or “any” to use all signers in turn. If that signer cannot commit, the command tries another. By default, all clients submit to the same signer at any given time, so that conflicting transactions share a batch. In a cluster with fair order, a transaction goes to all signers unless you give a number; that signer then relays it, and could front-run it.',
     helpValue: 'I|any',
   }),
   as: Flags.string({

@@ -153,7 +153,7 @@ export class Driver {
    * how long their clients will wait. Rejects with `STORE_FAILED` or `INTERNAL` if the driver has
    * failed, or `UNREACHABLE` if it was stopped; some transactions may still have been accepted.
    */
-  submit(transactions: readonly Transaction[], limitMs?: number): Promise<Reply[]> {
+  submit(transactions: readonly Transaction[], limitMs?: number, isSentToAll?: boolean): Promise<Reply[]> {
     return new Promise((resolve, reject) => {
       if (this.#failure || this.#stopped || !this.#started) {
         reject(this.#failure ?? new MusigError('UNREACHABLE', 'this signer is not running'))
@@ -168,7 +168,7 @@ export class Driver {
         resolve,
         reject,
       })
-      this.#step({ type: 'submit', now: this.#now(), requests, time: this.#time(), limitMs })
+      this.#step({ type: 'submit', now: this.#now(), requests, time: this.#time(), limitMs, isSentToAll })
     })
   }
 

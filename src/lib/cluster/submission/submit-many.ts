@@ -147,7 +147,8 @@ class RetryingSubmitter {
   async submit(transaction: Transaction, turn: number): Promise<Omit<SubmitOutcome, 'line'>> {
     const { wait, timeoutMs, signal } = this.#options
     const to = this.#signerAt(turn)
-    const txId = transactionId(this.#connection.manifest.clusterId, transaction)
+    const { manifest } = this.#connection
+    const txId = transactionId(manifest.clusterId, transaction)
     let last: MusigError | undefined
     for (
       let waitMs = timeoutMs * FIRST_TIMEOUT_FRACTION;
@@ -159,7 +160,8 @@ class RetryingSubmitter {
       try {
         const again = last !== undefined && !last.definite
         const result = await submitSigned(this.#connection, transaction, {
-          to: last ? this.#signerAt(turn) : to,
+          // With fair order, naming a signer would keep the client from sending to all.
+          to: manifest.order === 'fair' ? this.#options.to : last ? this.#signerAt(turn) : to,
           wait,
           timeoutMs: waitMs,
           again,

@@ -16,6 +16,7 @@ import {
 } from '../../core/model/transaction.js'
 import { checkFaults, type LinkFault, linkFaultsCodec, requireTestCluster } from '../links/link-fault-injection.js'
 import type { Reply } from '../real-time-protocol-driver.js'
+import { acceptCopies } from './accept-copies.js'
 import { proveResults, wantsProof } from './add-proofs.js'
 import { refusalsOf } from './admit-transactions.js'
 import type { Authenticator } from './authentication.js'
@@ -32,7 +33,7 @@ export interface SignerWriteHandlerOptions {
   state: SignerStatusSource
   authenticator: Authenticator
   /** Submits transactions to the signer, and resolves with one reply for each. */
-  submit: (transactions: readonly Transaction[], limitMs?: number) => Promise<Reply[]>
+  submit: (transactions: readonly Transaction[], limitMs?: number, isSentToAll?: boolean) => Promise<Reply[]>
   /**
    * Removes transactions from the signer's queue unless they are already in a batch. Returns the
    * ids of the removed transactions.
@@ -60,6 +61,8 @@ interface WaitMode {
   timeoutMs: number
   /** Whether executed results wait for their proofs too. */
   forProof: boolean
+  /** Whether the client sends the transactions to the other signers too, so that none is relayed. */
+  isSentToAll: boolean
 }
 
 export class SignerWriteHandler implements WriteHandler {
@@ -141,11 +144,9 @@ export class SignerWriteHandler implements WriteHandler {
         awaitExecution,
       )
     if (!('transaction' in body)) rejectValue('body', '“transaction” is missing')
-    const [response] = await this.#submitAndWait(
-      [fromJson(transactionCodec, body.transaction, 'transaction')],
-      parseWaitMode(url),
-      awaitExecution,
-    )
+    const transactions = [fromJson(transactionCodec, body.transaction, 'transaction')]
+    if (url.searchParams.has('copy')) return this.#submitAll(transactions, request, url, awaitExecution)
+    const [response] = await this.#submitAndWait(transactions, parseWaitMode(url), awaitExecution)
     invariant(response, 'one transaction must have exactly one response')
     return { ...response, document: { ...response.document, ...(await this.#proofOf([response.document], url)) } }
   }
@@ -161,6 +162,8 @@ export class SignerWriteHandler implements WriteHandler {
     awaitExecution: AwaitExecution,
   ): Promise<JsonResponse | StreamedResponse> {
     this.#options.authenticator.count?.(request, transactions.length)
+    if (url.searchParams.has('copy'))
+      return acceptCopies(this.#state, transactions, (admitted) => this.#options.submit(admitted, undefined, true))
     if (url.searchParams.get('packed') === STREAMED)
       return { parts: (write) => this.#submitAndStream(transactions, parseWaitMode(url), awaitExecution, write) }
     const responses = await this.#submitAndWait(transactions, parseWaitMode(url), awaitExecution)
@@ -175,10 +178,10 @@ export class SignerWriteHandler implements WriteHandler {
    */
   async #submitAndWait(
     transactions: readonly Transaction[],
-    { forExecution, timeoutMs }: WaitMode,
+    { forExecution, timeoutMs, isSentToAll }: WaitMode,
     awaitExecution: AwaitExecution,
   ): Promise<JsonResponse[]> {
-    const submitted = await this.#submitToSigner(transactions, forExecution ? timeoutMs : undefined)
+    const submitted = await this.#submitToSigner(transactions, forExecution ? timeoutMs : undefined, isSentToAll)
     const admitted = submitted.filter(({ error }) => error === undefined).map(({ txId }) => txId)
     const results = forExecution ? await awaitExecution(admitted, timeoutMs) : this.#currentResults(admitted)
     return submitted.map(({ txId, error }) => {
@@ -197,11 +200,11 @@ export class SignerWriteHandler implements WriteHandler {
    */
   async #submitAndStream(
     transactions: readonly Transaction[],
-    { forExecution, timeoutMs, forProof }: WaitMode,
+    { forExecution, timeoutMs, forProof, isSentToAll }: WaitMode,
     awaitExecution: AwaitExecution,
     write: (part: StreamedResults) => void,
   ): Promise<void> {
-    const submitted = await this.#submitToSigner(transactions, forExecution ? timeoutMs : undefined)
+    const submitted = await this.#submitToSigner(transactions, forExecution ? timeoutMs : undefined, isSentToAll)
     const parts = new PartWriter(write, forProof ? this.#state.results : undefined)
     /**
      * Each id maps to a list of indexes, because a request may contain the same transaction twice.
@@ -249,6 +252,7 @@ export class SignerWriteHandler implements WriteHandler {
   async #submitToSigner(
     transactions: readonly Transaction[],
     limitMs: number | undefined,
+    isSentToAll: boolean,
   ): Promise<{ txId: Id; error?: Error }[]> {
     const { executor, manifest } = this.#state
     const now = performance.now()
@@ -258,7 +262,7 @@ export class SignerWriteHandler implements WriteHandler {
       for (const [index, txId] of txIds.entries())
         if (!refusals.has(index)) executor.waiting.submit(txId, now, !limitMs)
       const admitted = refusals.size === 0 ? transactions : transactions.filter((_, index) => !refusals.has(index))
-      const replies = (await this.#options.submit(admitted, limitMs)).values()
+      const replies = (await this.#options.submit(admitted, limitMs, isSentToAll)).values()
       return txIds.map((txId, index) => {
         const error = refusals.get(index)
         return error ? { txId, error } : this.recordReply(replies.next().value as Reply)
@@ -301,7 +305,7 @@ export class SignerWriteHandler implements WriteHandler {
   }
 }
 
-/** Parses the parameters `wait`, `timeoutMs` and `prove`. Throws `BAD_INPUT` if one is invalid. */
+/** Parses `wait`, `timeoutMs`, `prove` and `sentToAll`. Throws `BAD_INPUT` if one is invalid. */
 function parseWaitMode(url: URL): WaitMode {
   const wait = url.searchParams.get('wait') ?? 'executed'
   if (wait !== 'executed' && wait !== 'none')
@@ -310,5 +314,6 @@ function parseWaitMode(url: URL): WaitMode {
     forExecution: wait === 'executed',
     timeoutMs: wholeNumber(url, 'timeoutMs', DEFAULT_WAIT_MS, API_LIMITS.waitMs),
     forProof: wantsProof(url),
+    isSentToAll: url.searchParams.has('sentToAll'),
   }
 }

@@ -35,6 +35,8 @@ export interface NodeStatus {
   uptimeMs: number
   n: number
   quorum: number
+  /** Present only in a cluster with fair order. */
+  order?: 'fair'
   /** The indexes of the signers to which the node has a link. */
   connected: number[]
   /** Why links to signers are missing. Nodes of earlier releases do not report it. */
@@ -112,6 +114,7 @@ export function nodeStatusOf(
     uptimeMs: Math.round(performance.now() - state.startedAt),
     n: manifest.n,
     quorum: manifest.quorum,
+    ...(manifest.order && { order: manifest.order }),
     connected: [...connected].sort((a, b) => a - b),
     linkProblems: state.linkProblems(),
     beyondReach: beyondReach ?? null,

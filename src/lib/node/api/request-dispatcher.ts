@@ -15,6 +15,7 @@ import { capabilityHeaders } from '../supported-api-features.js'
 import { systemCode } from '../system/files-with-owner-only-permissions.js'
 import { type Authenticator, isCorsPreflight } from './authentication.js'
 import { ExecutionWaits, type WaitOptions } from './await-transaction-execution.js'
+import { FAIR_ORDER_HEADER, formatFairOrderHeader } from './fair-order-header.js'
 import { type AwaitCaughtUp, ReadConsistency } from './read-consistency.js'
 import { API_LIMITS, errorResponse, HttpError, REACHED_HEADER, sendJson, sendParts } from './request-validation.js'
 import type { HandlerResponse, ServedNode } from './route-handlers.js'
@@ -127,6 +128,7 @@ export class Api {
     try {
       const { authenticator, state } = this.options
       for (const [name, value] of Object.entries(capabilityHeaders(state.version))) response.setHeader(name, value)
+      if (state.manifest.order === 'fair') response.setHeader(FAIR_ORDER_HEADER, formatFairOrderHeader(state.manifest))
       // Error responses need the CORS headers too, or a web page could not read the error.
       for (const [name, value] of Object.entries(authenticator.headersFor?.(request) ?? {}))
         response.setHeader(name, value)

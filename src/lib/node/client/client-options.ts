@@ -52,6 +52,8 @@ interface ResolvedOptions {
   nodes: NodeConnectionsOptions
   /** Returns the latest manifest that the user trusts. Undefined if the client does not verify. */
   trusted: (() => Manifest) | undefined
+  /** Like `trusted`, but also for a client that does not verify. */
+  given: (() => Manifest) | undefined
 }
 
 /** Reads the cluster file, if there is one. Throws the errors of the `Client` constructor. */
@@ -71,6 +73,6 @@ export function resolveOptions(options: ClientOptions): ResolvedOptions {
   const first = manifest ?? file?.content.manifest
   if (!first && verify)
     throw new MusigError('BAD_INPUT', 'a client cannot verify without a trusted manifest; give the option “manifest”')
-  if (!first || verify === false) return { nodes, trusted: undefined }
-  return { nodes, trusted: () => manifest ?? file?.content.manifest ?? first }
+  const given = first && (() => manifest ?? file?.content.manifest ?? first)
+  return { nodes, given, trusted: verify === false ? undefined : given }
 }

@@ -11,6 +11,7 @@ import type { Transaction } from '../../core/model/transaction.js'
 import type { ProofFile } from '../../results/proof-file.js'
 import type { TransactionResult } from '../api/response-builders.js'
 import { type ClientOptions, DEFAULT_TIMEOUT_MS, type ReadOptions, resolveOptions } from './client-options.js'
+import { CopySender } from './copy-sender.js'
 import { FailureDetector } from './failure-detector.js'
 import { ProofFileFetcher } from './fetch-proof-file.js'
 import { InspectionClient } from './inspection-client.js'
@@ -51,6 +52,9 @@ export interface SubmitOptions {
    * The client uses another signer if this one is unreachable or cannot commit. By default all
    * clients use the same signer and switch to another one every ten seconds, so that conflicting
    * transactions meet in one batch, which is many times faster.
+   *
+   * In a cluster with fair order, the client sends each transaction to all signers, unless you give
+   * an index. That signer then relays the transaction, and could front-run it.
    */
   to?: number | 'any' | undefined
   /** How long to wait for execution, in milliseconds; 10,000 by default. */
@@ -105,7 +109,7 @@ export class Client extends InspectionClient {
    * and `NOT_FOUND` or `BAD_INPUT` if the cluster file cannot be read.
    */
   constructor(options: ClientOptions) {
-    const { nodes: found, trusted } = resolveOptions(options)
+    const { nodes: found, trusted, given } = resolveOptions(options)
     const nodes = new NodeConnections(found)
     super(nodes)
     this.#verifier = trusted && new ResultVerifier(nodes, trusted)
@@ -120,6 +124,11 @@ export class Client extends InspectionClient {
       failureDetector: new FailureDetector(canCommit),
       checkSigner: (signer) => nodes.endpointOf(signer),
       post: (signer, request) => nodes.post(signer, request),
+      copies: new CopySender({
+        signers,
+        rules: () => this.#verifier?.manifest ?? given?.() ?? nodes.reportedRules,
+        post: (signer, request) => nodes.postCopies(signer, request),
+      }),
       // Read next from a signer that the client selected itself, because that signer has executed
       // the write. A signer that the caller named is not reported here, because it may be cut off.
       onExecuted: (signer) => nodes.prefer(signer),

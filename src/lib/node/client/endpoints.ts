@@ -19,6 +19,8 @@ export interface Endpoint {
   url: URL
   /** The agent that keeps connections alive for later calls. */
   agent: Agent
+  /** A second such agent for copies of transactions, which must not queue behind other calls. */
+  copyAgent: Agent
   /** The agent that opens a new connection for each call, or false for a plain connection. */
   oneShotAgent: Agent | false
   /** The token to send with reads. Undefined for a local node, which needs none. */
@@ -50,12 +52,12 @@ export function createEndpoints(
   { linkKeys, publicKeys, token, connections }: ConnectionOptions,
 ): Endpoint[] {
   const keepAliveOptions = { keepAlive: true, maxSockets: connections }
-  const plain = new Agent(keepAliveOptions)
+  const plain = { agent: new Agent(keepAliveOptions), copyAgent: new Agent({ keepAlive: true }) }
   return addresses.map((address, i) => {
     const name = `${kind} ${i}`
     const url = apiUrl(address, `the address of ${name}`)
     const identity = { node: kind === 'signer' ? i : { peer: i }, name, publicKey: publicKeys?.[i], url }
-    if (url.protocol !== 'https:') return { ...identity, agent: plain, oneShotAgent: false, readToken: undefined }
+    if (url.protocol !== 'https:') return { ...identity, ...plain, oneShotAgent: false, readToken: undefined }
     const linkKey = linkKeys?.[i]
     if (!linkKey)
       throw new MusigError(
@@ -63,6 +65,12 @@ export function createEndpoints(
         `cannot authenticate the remote ${name} (${url.origin}), because its link key is unknown; give the cluster’s manifest`,
       )
     const agentWith = (options: object) => new LinkAgent(url, undefined, linkKey, HANDSHAKE_MS, options)
-    return { ...identity, agent: agentWith(keepAliveOptions), oneShotAgent: agentWith({}), readToken: token }
+    return {
+      ...identity,
+      agent: agentWith(keepAliveOptions),
+      copyAgent: agentWith({ keepAlive: true, isBackground: true }),
+      oneShotAgent: agentWith({}),
+      readToken: token,
+    }
   })
 }

@@ -11,6 +11,7 @@ import { describeConnectionFailure } from '../system/connection-failure.js'
 
 /** The size limit of a response. The largest responses are certificates of large clusters. */
 const MAX_RESPONSE_BYTES = 64 * 1024 * 1024
+const MAX_BACKGROUND_RESPONSE_BYTES = 64 * 1024
 const LINE_END = 0x0a
 /** The statuses with which a proxy reports that it got no response from the node. */
 const GATEWAY_STATUSES = [502, 503, 504]
@@ -39,6 +40,10 @@ export interface CallOptions {
    * then ends with the headers.
    */
   isDownload?: boolean | undefined
+  /** Called when the connection is ready. The request leaves when the result resolves. */
+  whenConnected?: (() => Promise<void>) | undefined
+  /** Whether nobody needs the response, so that it must be small and the process may exit first. */
+  isBackground?: boolean | undefined
 }
 
 /** The reason that is reported when a node does not respond in time. */
@@ -102,6 +107,8 @@ function callOnce({
   onHeaders,
   onPart,
   isDownload,
+  whenConnected,
+  isBackground,
   signal,
 }: CallOptions): Promise<unknown> {
   const isCbor = body instanceof Uint8Array
@@ -119,7 +126,8 @@ function callOnce({
         clearTimeout(timer)
         return resolve(response)
       }
-      read(response, url.host, onPart).then(resolve, (error) => reject(asFailure(error, url, mayHaveArrived)))
+      const maxBytes = isBackground ? MAX_BACKGROUND_RESPONSE_BYTES : MAX_RESPONSE_BYTES
+      read(response, url.host, onPart, maxBytes).then(resolve, (error) => reject(asFailure(error, url, mayHaveArrived)))
     })
     const node = name === undefined ? url.host : `${name} at ${url.host}`
     const end = () =>
@@ -127,9 +135,12 @@ function callOnce({
     // After the event loop was blocked, timers fire before pending responses are read.
     // `setImmediate` lets those responses be read first.
     const timer = setTimeout(() => setImmediate(end), timeoutMs)
+    if (isBackground) timer.unref()
     sent.on('socket', (socket) => {
+      if (isBackground) socket.unref()
       const begin = () => {
         mayHaveArrived = true
+        void whenConnected?.().then(() => sent.end(content))
       }
       // On a keep-alive connection the request is sent immediately.
       if (socket.connecting) socket.once('connect', begin)
@@ -137,18 +148,22 @@ function callOnce({
     })
     sent.on('error', (error) => reject(asFailure(error, url, mayHaveArrived, sent.reusedSocket)))
     sent.on('close', () => clearTimeout(timer))
-    sent.end(content)
+    if (!whenConnected) sent.end(content)
   })
 }
 
-async function read(response: IncomingMessage, host: string, onPart: CallOptions['onPart']): Promise<unknown> {
+async function read(
+  response: IncomingMessage,
+  host: string,
+  onPart: CallOptions['onPart'],
+  maxBytes: number,
+): Promise<unknown> {
   if (onPart && response.headers['content-type'] === PARTS_TYPE) return readParts(response, onPart)
   const chunks: Uint8Array[] = []
   let length = 0
   for await (const chunk of response as AsyncIterable<Uint8Array>) {
     length += chunk.length
-    if (length > MAX_RESPONSE_BYTES)
-      throw new MusigError('BAD_ENCODING', `the node's response is larger than ${MAX_RESPONSE_BYTES} bytes`)
+    if (length > maxBytes) throw new MusigError('BAD_ENCODING', `the node's response is larger than ${maxBytes} bytes`)
     chunks.push(chunk)
   }
   // Node.js itself sends 408 for a request that was not read in time, so the signer never saw it.

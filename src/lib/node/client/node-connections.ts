@@ -6,12 +6,13 @@ import { setMaxListeners } from 'node:events'
 import type { IncomingHttpHeaders } from 'node:http'
 import { MusigError } from '../../base/errors.js'
 import type { PackedResults } from '../api/encode-transaction-results-compactly.js'
+import { type OrderRules, readFairOrderHeader } from '../api/fair-order-header.js'
 import { REACHED_HEADER } from '../api/request-validation.js'
 import { type Capability, capabilitiesOf, Unsupported } from '../supported-api-features.js'
 import { type Culprit, Culprits } from './culprits.js'
 import { createEndpoints, type Endpoint, type NodeRef } from './endpoints.js'
 import { FailureDetector } from './failure-detector.js'
-import { ConnectionFailed, call, NO_RESPONSE } from './http-call.js'
+import { type CallOptions, ConnectionFailed, call, NO_RESPONSE } from './http-call.js'
 import {
   clientClosedError,
   differentReasons,
@@ -37,6 +38,8 @@ const PROBE_INTERVAL_MS = 3_000
  */
 const GRACE_MS = 1_000
 const HEALTH_GRACE_MS = 100
+/** How long a signer may take to answer a request with copies, in milliseconds. */
+const COPY_TIMEOUT_MS = 5_000
 
 /** A request, and the nodes to which it may be sent. */
 export interface NodeRequest {
@@ -75,8 +78,13 @@ export interface SubmitRequest {
   timeoutMs: number
   /** Whether the signer should prove the results. */
   prove: boolean
+  /** Whether all other signers get copies, so that this one need not relay the transactions. */
+  isSentToAll?: boolean | undefined
   onPart: (part: object) => void
 }
+
+/** A request with copies of transactions, in a cluster with fair order. */
+export type CopyRequest = Pick<CallOptions, 'whenConnected'> & { body: Uint8Array }
 
 /** The signers of a cluster, by index. */
 interface SignerList {
@@ -115,6 +123,8 @@ export class NodeConnections {
   readonly culprits: Culprits
   /** The index of the signer that responded last. It is tried first. */
   #current = 0
+  /** What a node of a cluster with fair order has said about it. Nothing proves this. */
+  reportedRules: OrderRules | undefined
 
   /** Throws `BAD_INPUT` if an address is malformed. */
   constructor(options: NodeConnectionsOptions) {
@@ -187,7 +197,8 @@ export class NodeConnections {
   close(): void {
     this.#closing.abort()
     this.#failureDetector.close()
-    for (const { agent } of [...this.#signers, ...this.#peers]) agent.destroy()
+    for (const { agent, copyAgent } of [...this.#signers, ...this.#peers])
+      for (const one of [agent, copyAgent]) one.destroy()
   }
 
   /** Sends a request to one node after another, until a node responds or the timeout expires. */
@@ -265,7 +276,7 @@ export class NodeConnections {
       token: method === 'POST' ? this.#token : endpoint.readToken,
       onHeaders: (received) => {
         headers = received
-        this.session.recordClaim(endpoint, headers[REACHED_HEADER])
+        this.#onHeaders(endpoint, headers)
       },
       signal,
     })
@@ -275,8 +286,9 @@ export class NodeConnections {
   }
 
   /** Sends one request with transactions to a signer. */
-  async post(signer: number, { body, wait, timeoutMs, prove, onPart }: SubmitRequest): Promise<unknown> {
-    const path = `/api/transactions?wait=${wait}&timeoutMs=${timeoutMs}&packed=parts${prove ? '&prove' : ''}`
+  async post(signer: number, { body, wait, timeoutMs, prove, isSentToAll, onPart }: SubmitRequest): Promise<unknown> {
+    const flags = `${prove ? '&prove' : ''}${isSentToAll ? '&sentToAll' : ''}`
+    const path = `/api/transactions?wait=${wait}&timeoutMs=${timeoutMs}&packed=parts${flags}`
     const endpoint = this.endpointOf(signer)
     const { name, url, agent, oneShotAgent } = endpoint
     const response = await call({
@@ -288,7 +300,7 @@ export class NodeConnections {
       timeoutMs: timeoutMs + GRACE_MS,
       body,
       token: this.#token,
-      onHeaders: (headers) => this.session.recordClaim(endpoint, headers[REACHED_HEADER]),
+      onHeaders: (headers) => this.#onHeaders(endpoint, headers),
       onPart: (part) => {
         if ('reached' in part) this.session.recordClaim(endpoint, part.reached)
         onPart(part)
@@ -297,6 +309,28 @@ export class NodeConnections {
     // Only signers that issue no session tokens ignore `packed=parts`.
     if (response) this.session.recordUntracked(response as PackedResults)
     return response
+  }
+
+  /** Sends one request with copies of transactions to a signer. */
+  postCopies(signer: number, request: CopyRequest): Promise<unknown> {
+    const { name, url, copyAgent } = this.endpointOf(signer)
+    return call({
+      ...request,
+      url: new URL('/api/transactions?copy', url),
+      name,
+      agent: copyAgent,
+      oneShotAgent: copyAgent,
+      method: 'POST',
+      timeoutMs: COPY_TIMEOUT_MS,
+      token: this.#token,
+      isBackground: true,
+      signal: this.#closing.signal,
+    })
+  }
+
+  #onHeaders(endpoint: Endpoint, headers: IncomingHttpHeaders): void {
+    this.session.recordClaim(endpoint, headers[REACHED_HEADER])
+    this.reportedRules = readFairOrderHeader(headers) ?? this.reportedRules
   }
 
   /**

@@ -38,6 +38,17 @@ const DEADLINE_TOLERANCE = 0.1
  */
 export type OnSettled = (outcome: Outcome, hasResponse: boolean, signer: number | undefined) => void
 
+/** The progress of the copies of one request, in a cluster with fair order. */
+export interface SentCopies {
+  /** Whether the client knows all signers. */
+  isToAll: boolean
+  /** Resolves when the copies have left, so that the request itself may follow. */
+  left: Promise<void>
+  /** Resolves when half of the copies are answered or have failed, and (below) when all are. */
+  acknowledged: Promise<void>
+  answered: Promise<void>
+}
+
 /**
  * A transaction in flight. The object is kept small, because a client may create tens of thousands
  * each second.
@@ -48,8 +59,10 @@ export class PendingTransaction {
   readonly wait: SendOptions['wait']
   readonly deadline: number
   readonly onSettled: OnSettled
-  /** Whether a signer may already have admitted the transaction. */
-  again: boolean
+  #again: boolean
+  /** The number of copies that signers may hold, in a cluster with fair order. */
+  copies = 0
+  lastCopies: SentCopies | undefined = undefined
   isPinned: boolean
   /** The signer for which the transaction was last queued. */
   signer = 0
@@ -74,9 +87,18 @@ export class PendingTransaction {
     this.to = to
     this.wait = wait
     this.deadline = performance.now() + timeoutMs
-    this.again = again
+    this.#again = again
     this.isPinned = isPinned
     this.onSettled = onSettled
+  }
+
+  /** Whether a signer may already have admitted the transaction, or a copy of it. */
+  get again(): boolean {
+    return this.#again || this.copies > 0
+  }
+
+  set again(again: boolean) {
+    this.#again = again
   }
 }
 
@@ -92,6 +114,14 @@ export function encodingError(transaction: Transaction): MusigError | undefined 
     if (error instanceof MusigError) return error
     throw error
   }
+}
+
+/** Returns the body of a request with these transactions. */
+export function encodeRequest(request: readonly PendingTransaction[]): Uint8Array {
+  return toCbor(
+    transactionsCodec,
+    request.map(({ transaction }) => transaction),
+  )
 }
 
 /** Removes and returns as many of the oldest queued transactions as may share one request. */

@@ -3,18 +3,20 @@
  * their signer is in flight are combined into the next request, and each still gets its own result.
  * If a signer cannot commit and another signer can, the same transaction is sent there too; it is
  * executed only once. `signer-selection.ts` selects the signer, and `pending-transaction.ts`
- * decides which transactions share a request.
+ * decides which transactions share a request. With fair order, `copy-sender.ts` sends each request
+ * to the other signers first.
  */
-import { toCbor } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
-import { assertDecoded, type Transaction, transactionsCodec } from '../../core/model/transaction.js'
+import { assertDecoded, type Transaction } from '../../core/model/transaction.js'
 import { type PackedResults, unpackResults } from '../api/encode-transaction-results-compactly.js'
+import type { CopySender } from './copy-sender.js'
 import { FalseResponse } from './culprits.js'
 import type { FailureDetector } from './failure-detector.js'
 import { ConnectionFailed, errorIn, NO_RESPONSE } from './http-call.js'
 import type { SubmitRequest } from './node-connections.js'
 import {
+  encodeRequest,
   encodingError,
   MAX_TRANSACTIONS_PER_REQUEST,
   NO_SIGNERS,
@@ -74,6 +76,8 @@ const MAX_BACKOFF_MS = 1_000
 const PROBE_LATENCY_FACTOR = 4
 const MIN_PROBE_INTERVAL_MS = 300
 const MAX_PROBE_INTERVAL_MS = 3_000
+/** How long a definite error waits for the other signers to refuse their copies too. */
+const MAX_REFUSAL_WAIT_MS = 500
 /** The weight of the latest response in the moving average of the latency. */
 const LATENCY_SMOOTHING = 0.1
 
@@ -88,6 +92,7 @@ export interface TransactionSenderOptions {
    * Sends a request. Resolves with the response, or with undefined if the response was streamed.
    */
   post: (signer: number, request: SubmitRequest) => Promise<unknown>
+  copies?: CopySender | undefined
   /** Called with a signer that returned results for transactions whose caller did not name it. */
   onExecuted: (signer: number) => void
   /** Returns a description of the signers, for error messages. */
@@ -210,7 +215,7 @@ export class TransactionSender {
     const queue = this.#queues[at]
     const { busy } = queue
     pending.signer = at
-    if (busy && busy.until > performance.now() && busy.freeAt > pending.deadline)
+    if (busy && busy.until > performance.now() && busy.freeAt > pending.deadline && !this.#awaitsCopies(pending))
       return this.#settle(pending, errorForCaller(busy.error, pending.again, true), false, at)
     queue.transactions.push(pending)
     if (queue.isDue) return
@@ -239,20 +244,30 @@ export class TransactionSender {
         at,
         takeNextRequest(queue.transactions, limit).filter(({ isDone }) => !isDone),
       )
+    // A signer must not be able to keep transactions from the others by saying that it is busy.
+    const held = backoffMs > 0 ? queue.transactions.filter((pending) => this.#awaitsCopies(pending)) : []
+    while (held.length > 0) {
+      const request = takeNextRequest(held, limit)
+      this.#options.copies?.send(request, at, encodeRequest(request))
+    }
     clearTimeout(queue.timer)
     const laterMs = Math.max(MAX_QUEUE_DELAY_MS, backoffMs)
     queue.timer = queue.transactions.length > 0 ? setTimeout(() => this.#flush(at, true), laterMs) : undefined
+  }
+
+  /** Whether a transaction is to be copied, and has not been yet. */
+  #awaitsCopies(pending: PendingTransaction): boolean {
+    return !pending.lastCopies && !pending.isDone && this.#options.copies?.select([pending]).length === 1
   }
 
   async #send(at: number, transactions: readonly PendingTransaction[]): Promise<void> {
     const [first] = transactions
     const queue = this.#queues[at]
     if (!first || !queue) return
-    const { selector, failureDetector, post } = this.#options
+    const { selector, failureDetector, post, copies } = this.#options
     const { wait, deadline } = first
-    const timeoutMs = Math.max(1, Math.round(deadline - performance.now()))
     const sentAt = performance.now()
-    let isUnacknowledged = true
+    let [isUnacknowledged, isFirstPart, isPacedByCopies] = [true, true, false]
     queue.unacknowledged++
     for (const pending of transactions) pending.request = transactions
     const acknowledge = () => {
@@ -274,10 +289,11 @@ export class TransactionSender {
       )
     }
     const onPart = (part: object) => {
-      if (!isUnacknowledged)
+      if (!isFirstPart)
         this.#averageLatencyMs += LATENCY_SMOOTHING * (performance.now() - sentAt - this.#averageLatencyMs)
+      isFirstPart = false
       receive(part)
-      acknowledge()
+      if (!isPacedByCopies) acknowledge()
     }
     const others = this.#options.signers().filter((signer) => signer !== at)
     const waiting = failureDetector.wait(
@@ -290,13 +306,22 @@ export class TransactionSender {
       this.#onRequestFailed(at, transactions, new ConnectionFailed('the signer cannot commit', true))
     })
     try {
+      const body = encodeRequest(transactions)
+      const copied = copies?.select(transactions) ?? []
+      const isWhole = copied.length === transactions.length
+      const sent = copied.length > 0 ? copies?.send(copied, at, isWhole ? body : encodeRequest(copied)) : undefined
+      if (sent) {
+        // The other signers set the pace, so that this one cannot hold the next request back.
+        isPacedByCopies = true
+        void sent.acknowledged.then(acknowledge)
+        await sent.left
+        if (this.#isClosed) return
+      }
       const response = await post(at, {
-        body: toCbor(
-          transactionsCodec,
-          transactions.map(({ transaction }) => transaction),
-        ),
+        body,
         wait,
-        timeoutMs,
+        timeoutMs: Math.max(1, Math.round(deadline - performance.now())),
+        isSentToAll: isWhole && sent?.isToAll,
         // A proof would not cover the receipt of a transaction without keys.
         prove: this.verifies && transactions.some(({ transaction }) => transaction.deps.length > 0),
         onPart,
@@ -368,6 +393,22 @@ export class TransactionSender {
    * the signer responded about these particular transactions.
    */
   #retryOrSettle(at: number, unsettled: readonly PendingTransaction[], error: Error, hasResponse = false): void {
+    // The error stays definite only if the copies are refused too, which is known moments later.
+    const answers = new Set(unsettled.flatMap(({ copies, lastCopies }) => (copies > 0 && lastCopies?.answered) || []))
+    if (answers.size === 0 || mayHaveTakenEffect(error)) return this.#handleError(at, unsettled, error, hasResponse)
+    for (const pending of unsettled) pending.request = undefined
+    const proceed = () => {
+      clearTimeout(timer)
+      if (answers.size === 0) return
+      answers.clear()
+      const open = unsettled.filter(({ isDone }) => !isDone)
+      this.#handleError(at, open, error, hasResponse)
+    }
+    const timer = setTimeout(proceed, MAX_REFUSAL_WAIT_MS)
+    void Promise.all(answers).then(proceed)
+  }
+
+  #handleError(at: number, unsettled: readonly PendingTransaction[], error: Error, hasResponse: boolean): void {
     // One undecodable transaction makes the whole request fail, so split the request to isolate it.
     const isSplit =
       error instanceof MusigError &&
@@ -408,8 +449,10 @@ export class TransactionSender {
       if (isLate) this.#enqueue(pending, at)
       else {
         // Do not fail over from a signer that is merely busy. The other signers share its load, and
-        // would process the same transactions in more batches.
-        if (afterMs === undefined) pending.tried = new Set([...pending.tried, at])
+        // would process the same transactions in more batches. That does not apply if they hold
+        // copies, because they then have the result too.
+        if (afterMs === undefined || this.#options.copies?.isSpread(pending))
+          pending.tried = new Set([...pending.tried, at])
         this.#tryNextSigner(pending)
       }
     }

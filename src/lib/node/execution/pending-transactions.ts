@@ -3,6 +3,7 @@
  * transactions that clients submitted, and the most recently rejected transactions.
  */
 import type { Id } from '../../base/bytes.js'
+import type { ArrivalPool } from '../../core/fair/arrival-pool.js'
 import type { Batch } from '../../core/model/transaction.js'
 import { notifyWaiters, type TrackedTransaction, TransactionWaiters } from './clients-waiting-for-transactions.js'
 
@@ -19,6 +20,8 @@ export class PendingTransactions {
   readonly #batches = new Map<Id, { txIds: readonly Id[]; lookup?: ReadonlySet<Id> }>()
   readonly #waiters = new TransactionWaiters()
   readonly #rejected = new Map<Id, string>()
+  /** With fair order, a signer also holds copies and relayed transactions, which only this lists. */
+  arrivalPool: () => ArrivalPool | undefined = () => undefined
 
   /** `isOrdered` covers the transactions of batches that wait in the execution backlog. */
   constructor(isExecuted: (txId: Id) => boolean, isOrdered: (txId: Id) => boolean = () => false) {
@@ -102,7 +105,10 @@ export class PendingTransactions {
    * batch or its batch waits in the execution backlog, or undefined if it is not pending.
    */
   batchOf(txId: Id): Id | null | undefined {
-    const isPending = () => this.#waiters.isSubmitted(txId) || (this.#isOrdered(txId) && !this.#isExecuted(txId))
+    const isPending = () =>
+      this.#waiters.isSubmitted(txId) ||
+      this.arrivalPool()?.get(txId) !== undefined ||
+      (this.#isOrdered(txId) && !this.#isExecuted(txId))
     return this.#batchWith(txId) ?? (isPending() ? null : undefined)
   }
 
@@ -131,6 +137,7 @@ export class PendingTransactions {
       [...this.#batches.values()].flatMap(({ txIds }) => txIds).filter((txId) => !this.#isExecuted(txId)),
     )
     for (const txId of this.#waiters.submitted()) waiting.add(txId)
+    for (const { txId } of this.arrivalPool()?.arrivals ?? []) waiting.add(txId)
     return waiting
   }
 

@@ -120,16 +120,18 @@ export class LinkAgent extends Agent {
   readonly #isApiClient: boolean
   readonly #linkKey: Uint8Array
   readonly #limitMs: number
+  readonly #isBackground: boolean
 
   /**
    * `linkSecretKey` is the caller's own key; it is undefined for API clients, which present none.
+   * With `isBackground`, a handshake does not keep the process alive.
    */
   constructor(
     url: URL,
     linkSecretKey: Uint8Array | undefined,
     linkKey: Uint8Array,
     limitMs: number,
-    options: AgentOptions = {},
+    { isBackground = false, ...options }: AgentOptions & { isBackground?: boolean } = {},
   ) {
     super(options)
     this.#url = url
@@ -138,6 +140,7 @@ export class LinkAgent extends Agent {
     this.#isApiClient = linkSecretKey === undefined
     this.#linkKey = linkKey
     this.#limitMs = limitMs
+    this.#isBackground = isBackground
   }
 
   override createConnection(
@@ -183,6 +186,7 @@ export class LinkAgent extends Agent {
           new Error(`timeout: no ${socket.connecting ? 'connection' : 'TLS handshake'} within ${this.#limitMs} ms`),
         )
       const timer = setTimeout(timedOut, this.#limitMs)
+      if (this.#isBackground) for (const handle of [socket, timer]) handle.unref()
       socket.on('error', failed)
       socket.on('close', closed)
       socket.once('secureConnect', () => {

@@ -11,6 +11,7 @@ import { invariant, MusigError } from '../../base/errors.js'
 import type { CorruptibleSigner } from '../../byzantine/byzantine-signer.js'
 import { isForgery } from '../../byzantine/forgery-catalog.js'
 import type { ExecutedBatch } from '../../core/events-and-effects.js'
+import type { ArrivalPool } from '../../core/fair/arrival-pool.js'
 import type { Journal } from '../../core/journal/journal.js'
 import type { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
 import type { Manifest } from '../../core/model/manifest.js'
@@ -116,6 +117,11 @@ export class CurrentEpoch {
     return this.#signer.components.rounds
   }
 
+  /** With fair order: the unexecuted transactions that this signer holds. */
+  get arrivalPool(): ArrivalPool | undefined {
+    return this.#signer.components.fairProposer?.pool
+  }
+
   get connected(): ReadonlySet<number> {
     return this.#steppable.connected
   }
@@ -190,14 +196,14 @@ export class CurrentEpoch {
   }
 
   /** Submits the transactions of one request. Waits if an epoch transition is in progress. */
-  async submit(transactions: readonly Transaction[], limitMs?: number): Promise<Reply[]> {
+  async submit(transactions: readonly Transaction[], limitMs?: number, isSentToAll?: boolean): Promise<Reply[]> {
     for (;;) {
       await this.#transition
       if (this.#follower)
         throw new MusigError('UNREACHABLE', 'this signer is still catching up on earlier epochs; use another signer')
       const { driver } = this
       try {
-        const replies = await driver.submit(transactions, limitMs)
+        const replies = await driver.submit(transactions, limitMs, isSentToAll)
         return doubtRejections(replies, transactions, this.manifest, this.#options.clock)
       } catch (error) {
         await this.#transition

@@ -44,14 +44,15 @@ export function openApi(
           config.access === undefined ? undefined : new TokenRegistry(config.access, (why) => log.warn(why)),
         )
       : localAuthenticator(config.token)
+  state.executor.waiting.arrivalPool = () => epoch.arrivalPool
   const writes = new SignerWriteHandler({
     state,
     authenticator: callers,
-    submit: async (transactions, limitMs) => {
+    submit: async (transactions, limitMs, isSentToAll) => {
       await signingThread?.verifyClients(
         transactions.flatMap((transaction) => clientSignatureOf(config.manifest.clusterId, transaction) ?? []),
       )
-      return epoch.submit(transactions, limitMs)
+      return epoch.submit(transactions, limitMs, isSentToAll)
     },
     withdraw: (txIds) => epoch.withdraw(txIds),
     respondingSigners: () => epoch.transport.responsiveSigners(PROBE_TIMEOUT_MS),
