@@ -24,6 +24,7 @@ test('fifty transactions of a batch need as many requests for the batch as one t
         epoch: 0,
         initiator: 0,
         keys: [],
+        bytes: '',
         ownVote: null,
         promised: 0,
         accepted: null,
@@ -35,7 +36,7 @@ test('fifty transactions of a batch need as many requests for the batch as one t
     const asking: ReportSource = {
       manifestOf: () => manifest,
       numberOf: (_, index) => index,
-      client: { batch, group: unknown, certificate: unknown, timeline: unknown },
+      client: { batch, group: unknown, certificate: unknown, timeline: unknown, show: unknown },
       everyone: (all, ask) => Promise.all(all.signers.map((_, from) => ask({ from, timeoutMs: 1 }))),
       rootView: unknown,
     }
@@ -49,7 +50,12 @@ test('fifty transactions of a batch need as many requests for the batch as one t
       receipt: null,
     } as unknown as TransactionData
     const results = Array.from({ length: count }, (_, i) => ({ ...pending, txId: String(i).padStart(64, '0') }))
-    const { transactions } = await fetchReport(asking, { bls: fake, now: () => 0 }, results, undefined)
+    const { transactions } = await fetchReport(
+      asking,
+      { bls: fake, ed25519: nobleEd25519, now: () => 0 },
+      results,
+      undefined,
+    )
     assert.is(transactions.length, count)
     assert.match(transactions[count - 1]?.why.sentence ?? '', /vote|quorum/i)
     return asked

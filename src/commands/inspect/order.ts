@@ -1,31 +1,41 @@
 /**
  * `musig inspect order`: shows how the order of conflicting batches was derived, either from a
- * running cluster or offline from a file of votes.
+ * running cluster or offline from a file of votes. With fair order, it shows the arrival times of a
+ * transaction.
  */
 import { Args } from '@oclif/core'
 import { MusigError } from '../../lib/base/errors.js'
 import { idPrefix } from '../../lib/base/normalize-user-input.js'
+import { wrap } from '../../lib/base/terminal-width.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { readJsonInput } from '../../lib/cli/read-input.js'
+import { textOptions } from '../../lib/cli/terminal-output.js'
 import { fromFlag } from '../../lib/cli/transaction-flags.js'
 import { writeOutput } from '../../lib/cli/write-output-file.js'
-import { withCluster } from '../../lib/cluster/open-cluster-client.js'
+import { type ClusterConnection, withCluster } from '../../lib/cluster/open-cluster-client.js'
+import { type ArrivalTimes, NO_REPORTS } from '../../lib/inspect/arrival-times.js'
+import { drawArrivalsSvg } from '../../lib/inspect/arrival-times-svg.js'
 import { drawOrderSvg } from '../../lib/inspect/batch-order-diagram-svg.js'
 import type { OrderData } from '../../lib/inspect/diagram-data.js'
 import { numberLines } from '../../lib/inspect/explain-signer-numbers-in-diagrams.js'
+import { ArrivalTimesFetcher } from '../../lib/inspect/fetch-arrival-times.js'
 import { fetchOrder } from '../../lib/inspect/fetch-batch-diagrams.js'
+import { drawArrivalsText } from '../../lib/inspect/format-arrival-times.js'
 import { drawOrderText } from '../../lib/inspect/format-order-diagram.js'
 import { explainOrderText } from '../../lib/inspect/format-order-tables.js'
+import type { TransactionData } from '../../lib/inspect/format-transaction.js'
 import { deriveFromVotes } from '../../lib/inspect/parse-votes-file.js'
-import { requestedBatch } from '../../lib/inspect/terminal-formatting.js'
+import { requestedBatch, shortId } from '../../lib/inspect/terminal-formatting.js'
+import type { Client, NodeRef } from '../../lib/node/client/client.js'
 import { signerQueries } from '../../lib/node/client/query-all-nodes.js'
+import { nodeEd25519 } from '../../lib/node/keys/ed25519.js'
 
 export default class InspectOrder extends MusigCommand {
   static override summary =
     'Explain the order of conflicting batches: arrival order at each signer, ordering scores, predecessors and a line diagram.'
   static override description =
-    'Shows a batch (given by its id or the id of a transaction in it) and the nearby batches that share its keys. With --votes, derives the order of up to 2,000 batches offline from a file: {"n":5,"tolerance":"1/2","batches":{"T1":["acct:a"],…},"arrivals":[["T1","T3"],…]} with one arrival list for each signer, or "votes":{"T1":[{"signer":0,"before":["T3"]},…]} instead of arrivals.'
+    'Shows a batch (given by its id or the id of a transaction in it) and the nearby batches that share its keys. On a cluster with fair order, the id of a transaction shows when each signer received that transaction and its neighbours instead. With --votes, derives the order of up to 2,000 batches offline from a file: {"n":5,"tolerance":"1/2","batches":{"T1":["acct:a"],…},"arrivals":[["T1","T3"],…]} with one arrival list for each signer, or "votes":{"T1":[{"signer":0,"before":["T3"]},…]} instead of arrivals.'
   static override examples = [
     '<%= config.bin %> inspect order 3f2a91',
     '<%= config.bin %> inspect order 3f2a91 --svg order.svg',
@@ -46,30 +56,56 @@ export default class InspectOrder extends MusigCommand {
     const { votes, svg, cluster, from } = flags
     if ((args.id === undefined) === (votes === undefined))
       throw new MusigError('BAD_INPUT', 'give the id of a batch or transaction, or --votes FILE')
-    const notes: string[] = []
-    const data: OrderData =
+    const { data, notes, arrivalTimes }: Fetched =
       votes === undefined
-        ? await withCluster({ home: this.home(flags), cluster }, async ({ client, numbering }) => {
-            const id = idPrefix(args.id ?? '', 'batch or transaction')
-            const batch = await client.timeline(id, { from })
-            notes.push(...numberLines(numbering, batch.epoch))
-            for (const note of notes) this.warn(note)
-            return fetchOrder(signerQueries(client, numbering), batch.batchId, from, requestedBatch(batch.batchId, id))
-          })
-        : deriveFromVotes(await readJsonInput(votes))
+        ? await withCluster({ home: this.home(flags), cluster }, (connection) =>
+            fetchFrom(connection, idPrefix(args.id ?? '', 'batch or transaction'), from),
+          )
+        : { data: deriveFromVotes(await readJsonInput(votes)), notes: [] }
+    for (const note of notes) this.warn(note)
+    if (arrivalTimes === null) this.note(NO_REPORTS)
     if (svg === '-' && this.jsonEnabled())
       throw new MusigError(
         'BAD_INPUT',
         'the diagram and --json cannot both go to stdout; give a file name for the diagram',
       )
     if (svg !== undefined) {
-      writeOutput(svg, drawOrderSvg(data, notes))
+      writeOutput(svg, arrivalTimes ? drawArrivalsSvg(arrivalTimes, notes) : drawOrderSvg(data, notes))
       if (svg !== '-') this.note(`The line diagram is in ${svg}`)
+    } else if (arrivalTimes) {
+      const { width } = textOptions()
+      this.draw((options) => drawArrivalsText(arrivalTimes, [], options))
+      const batch = `musig inspect order ${shortId(arrivalTimes.transaction.batchId)} shows the votes on its batch.`
+      for (const line of ['', ...arrivalTimes.sentences, batch].flatMap((one) => wrap(one, width))) this.log(line)
     } else if (!this.jsonEnabled()) {
       this.draw((options) => drawOrderText(data, options))
       this.log()
       this.draw((options) => explainOrderText(data, options))
     }
-    return data
+    return { ...data, arrivalTimes }
   }
+}
+
+/** What the command shows. `arrivalTimes` is set for a transaction of a cluster with fair order. */
+interface Fetched {
+  data: OrderData
+  notes: string[]
+  arrivalTimes?: ArrivalTimes | null | undefined
+}
+
+async function fetchFrom({ client, numbering }: ClusterConnection, id: string, from?: NodeRef): Promise<Fetched> {
+  const source = signerQueries(client, numbering)
+  const transaction = numbering.manifestOf().order === 'fair' ? await findTransaction(client, id, from) : undefined
+  const arrivalTimes = transaction && (await new ArrivalTimesFetcher(source, nodeEd25519, from).fetch(transaction))
+  const { batchId, epoch } = await client.timeline(id, { from })
+  const data = await fetchOrder(source, batchId, from, requestedBatch(batchId, id))
+  return { data, notes: numberLines(numbering, epoch), arrivalTimes }
+}
+
+/** Returns undefined if no transaction has this id, which may then be the id of a batch. */
+function findTransaction(client: Client, id: string, from?: NodeRef): Promise<TransactionData | undefined> {
+  return client.show(id, { from }).catch((error: unknown) => {
+    if (error instanceof MusigError && error.code === 'NOT_FOUND') return undefined
+    throw error
+  })
 }

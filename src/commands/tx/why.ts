@@ -6,13 +6,17 @@ import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { textOptions } from '../../lib/cli/terminal-output.js'
 import { fromFlag } from '../../lib/cli/transaction-flags.js'
 import { withCluster } from '../../lib/cluster/open-cluster-client.js'
+import { numberLines } from '../../lib/inspect/explain-signer-numbers-in-diagrams.js'
+import { ArrivalTimesFetcher } from '../../lib/inspect/fetch-arrival-times.js'
 import { explainTransaction, fetchBatchFacts } from '../../lib/inspect/fetch-batch-diagrams.js'
+import { drawArrivalsText } from '../../lib/inspect/format-arrival-times.js'
 import { signerQueries } from '../../lib/node/client/query-all-nodes.js'
+import { nodeEd25519 } from '../../lib/node/keys/ed25519.js'
 
 export default class TxWhy extends MusigCommand {
   static override summary = 'Explain why a transaction is not executed yet, or why it has its position in the order.'
   static override description =
-    'Prints a one-sentence explanation, then the details: which signers have not voted or accepted, which signers do not respond, which ballot (attempt to decide) is in progress and which signer coordinates it, and what a committed transaction is waiting for. For an executed transaction, it explains why the batch was ordered before or after the nearest conflicting batches.'
+    'Prints a one-sentence explanation, then the details: which signers have not voted or accepted, which signers do not respond, which ballot (attempt to decide) is in progress and which signer coordinates it, and what a committed transaction is waiting for. For an executed transaction, it explains why the batch was ordered before or after the nearest conflicting batches. On a cluster with fair order, it explains why the transaction came before or after its neighbours, and draws when each signer received them.'
   static override examples = ['<%= config.bin %> tx why 3f2a91', '<%= config.bin %> tx why 3f2a91 --json']
   static override args = {
     id: Args.string({
@@ -27,19 +31,30 @@ export default class TxWhy extends MusigCommand {
     const { args, flags } = await this.parse(TxWhy)
     const id = idPrefix(args.id, 'transaction')
     const { cluster, from } = flags
-    const { result, why } = await withCluster({ home: this.home(flags), cluster }, async ({ client, numbering }) => {
-      const result = await client.show(id, { from })
-      return {
-        result,
-        why: explainTransaction(await fetchBatchFacts(signerQueries(client, numbering), result, from), result),
-      }
-    })
+    const { result, why, arrivalTimes, notes } = await withCluster(
+      { home: this.home(flags), cluster },
+      async ({ client, numbering }) => {
+        const result = await client.show(id, { from })
+        const source = signerQueries(client, numbering)
+        const arrivalTimes = await new ArrivalTimesFetcher(source, nodeEd25519, from).fetch(result)
+        return {
+          result,
+          why: explainTransaction(await fetchBatchFacts(source, result, from), result, arrivalTimes),
+          arrivalTimes,
+          notes: arrivalTimes ? numberLines(numbering, arrivalTimes.epoch) : [],
+        }
+      },
+    )
     const { width } = textOptions()
     // Continuation lines of a detail are indented further than its first line.
     const details = why.details.flatMap((detail) =>
       wrap(detail, width - 4).map((line, i) => `${i === 0 ? '  ' : '    '}${line}`),
     )
     for (const line of [...wrap(why.sentence, width), ...details]) this.log(line)
-    return { txId: result.txId, batchId: result.batchId, status: result.status, ...why }
+    if (arrivalTimes) {
+      this.log()
+      this.draw((options) => drawArrivalsText(arrivalTimes, notes, options))
+    }
+    return { txId: result.txId, batchId: result.batchId, status: result.status, ...why, arrivalTimes }
   }
 }

@@ -212,7 +212,8 @@ export class ClusterInspector {
     const { client, numbering } = this.#connection
     const signers = signerQueries(client, numbering)
     const source = { ...signers, rootView: (batchId: string) => describeAtRoot(signers, batchId, from) }
-    return fetchReport(source, { bls: this.#crypto.bls, now: () => performance.now() }, results, from)
+    const { bls, ed25519 } = this.#crypto
+    return fetchReport(source, { bls, ed25519, now: () => performance.now() }, results, from)
   }
 
   /**

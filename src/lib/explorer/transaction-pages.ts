@@ -4,10 +4,12 @@
  */
 
 import { jsonText } from '../base/sanitize-output.js'
+import type { ArrivalTimes } from '../inspect/arrival-times.js'
 import { batchSection, transactionSection } from '../inspect/cluster-report-html.js'
 import type { ReportData } from '../inspect/cluster-report-types.js'
 import { TRANSACTION_COLUMNS, type TransactionData, transactionRow } from '../inspect/format-transaction.js'
 import { escapeText, link, paragraph, section, table } from '../inspect/html-builders.js'
+import { shortId } from '../inspect/terminal-formatting.js'
 import { element } from '../inspect/xml-elements.js'
 import type { TransactionResult } from '../node/api/response-builders.js'
 import { encoded, explorerPage } from './page-layout.js'
@@ -67,6 +69,7 @@ export function transactionPage(
         return transactionSection(
           one,
           keys.length === 0 ? '' : element('p', {}, 'Logs of its keys: ', keys.map(keyLink).join(' · ')),
+          neighbourLinks(one.arrivals?.times),
           ...checks(one.data),
         )
       }),
@@ -74,6 +77,15 @@ export function transactionPage(
     ],
     { isLive: !isOver },
   )
+}
+
+/** Renders links to the transactions before and after one that has arrival times. */
+function neighbourLinks(times: ArrivalTimes | undefined): string {
+  const links = (['before', 'after'] as const).flatMap((side) => {
+    const txId = times?.[side]?.txId
+    return txId === undefined ? [] : [`${link(`/tx/${txId}`, shortId(txId))} ${side} it`]
+  })
+  return links.length === 0 ? '' : element('p', {}, 'Its neighbours: ', links.join(' · '))
 }
 
 /** Renders the checks of an executed transaction's receipt and of a decided batch's certificate. */

@@ -10,19 +10,12 @@ import {
   type OrderRank,
   type OrderView,
 } from './diagram-data.js'
+import type { DiagramLine, LineDiagram } from './line-diagram.js'
 import { count, shortIds } from './terminal-formatting.js'
 
-/**
- * One batch in an order diagram. `line` is its index in the final order, with undecided batches
- * last. `name` is its label, and `letter` replaces the label where space is short.
- */
-export interface OrderLine {
+/** One batch in an order diagram. Undecided batches come last. */
+export interface OrderLine extends DiagramLine {
   readonly batch: OrderBatch
-  readonly line: number
-  readonly name: string
-  readonly letter: string
-  /** Whether this is the batch that the user requested. */
-  readonly isRequested: boolean
 }
 
 /**
@@ -69,6 +62,25 @@ export function layOutOrder(data: OrderData): OrderLayout {
     lines: [...new Set(list)].flatMap((id) => lineOf.get(id) ?? []),
   }))
   return { lines, hidden: ids.length - lines.length, columns, nameOf }
+}
+
+/** Returns the line diagram of these signers' arrival orders, with one level for each position. */
+export function positionDiagram({ lines }: OrderLayout, signers: readonly ArrivalColumn[]): LineDiagram {
+  const levels = Math.max(1, ...signers.map((column) => column.lines.length))
+  return {
+    caption: 'arrival position, first at the bottom',
+    lines,
+    columns: signers.map(({ signer, lines: arrived }) => ({
+      signer,
+      points: arrived.map((line, level) => ({
+        line,
+        level,
+        tip: `signer ${signer}: ${line.name} arrived at position ${level + 1}`,
+      })),
+    })),
+    ticks: Array.from({ length: levels }, (_, level) => ({ level, label: String(level + 1) })),
+    levels,
+  }
 }
 
 /**

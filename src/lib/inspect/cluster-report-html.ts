@@ -4,6 +4,8 @@
  */
 import { timeText } from '../base/time.js'
 import { drawTreeSvg } from './aggregation-tree-svg.js'
+import { ARRIVALS_CHECKED, arrivalsFacts, arrivalsTable } from './arrival-times-layout.js'
+import { drawArrivalLinesSvg } from './arrival-times-svg.js'
 import { drawOrderCountsSvg, drawOrderLinesSvg } from './batch-order-diagram-svg.js'
 import type { ReportBatch, ReportData, ReportStatus, ReportTransaction } from './cluster-report-types.js'
 import type { OrderData } from './diagram-data.js'
@@ -100,7 +102,10 @@ function batchLink(batchId: string | null, batches: readonly ReportBatch[]): str
 }
 
 /** Renders the section on one transaction. `more` is extra markup to append to the section. */
-export function transactionSection({ data, why, content }: ReportTransaction, ...more: readonly string[]): string {
+export function transactionSection(
+  { data, why, content, arrivals }: ReportTransaction,
+  ...more: readonly string[]
+): string {
   const all = [
     ['transaction', data.txId],
     ...transactionFacts(data),
@@ -119,6 +124,19 @@ export function transactionSection({ data, why, content }: ReportTransaction, ..
     element('dl', {}, ...facts),
     ...(content ? contentParts(content) : [paragraph('The payload is not available.', 'faint')]),
     ...more,
+    arrivals ? arrivalsFigure(arrivals) : '',
+  )
+}
+
+/** Renders the line diagram of arrival times, and a collapsed table of the exact times. */
+function arrivalsFigure({ times, numbers }: NonNullable<ReportTransaction['arrivals']>): string {
+  const { head, rows } = arrivalsTable(times)
+  return figure(
+    'Arrival: when each signer received the transaction',
+    drawArrivalLinesSvg(times, numbers),
+    list('ul', arrivalsFacts(times)) +
+      element('details', {}, element('summary', {}, 'Exact times; * completed a majority'), table(head, rows)) +
+      paragraph(ARRIVALS_CHECKED, 'faint'),
   )
 }
 

@@ -8,6 +8,7 @@ import { fromJson } from '../base/codec.js'
 import { MusigError } from '../base/errors.js'
 import { cut } from '../base/terminal-width.js'
 import { transactionCodec } from '../core/model/transaction.js'
+import type { ArrivalTimes } from './arrival-times.js'
 import { DIAGRAM_LIMITS } from './diagram-data.js'
 import type { BatchDiagrams } from './fetch-batch-diagrams.js'
 import type { TransactionData } from './format-transaction.js'
@@ -19,6 +20,8 @@ export interface ReportTransaction {
   readonly data: TransactionData
   readonly why: Pick<Explanation, 'sentence' | 'details'>
   readonly content: TransactionContent | undefined
+  /** With fair order, the arrival times and the notes on the numbers of the signers. */
+  readonly arrivals?: { readonly times: ArrivalTimes; readonly numbers: readonly string[] }
 }
 
 /**

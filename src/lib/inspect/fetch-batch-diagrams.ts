@@ -4,10 +4,11 @@
  */
 import { fromJson } from '../base/codec.js'
 import { certificateCodec } from '../core/model/certificate.js'
-import { isFence } from '../core/model/dependency-keys.js'
+import { isFence, isReconfiguration } from '../core/model/dependency-keys.js'
 import type { Manifest } from '../core/model/manifest.js'
 import type { BatchDescription } from '../diagnostics/batch-description.js'
 import { phase3MsOf } from '../diagnostics/batch-timeline.js'
+import { type ArrivalTimes, NO_REPORTS } from './arrival-times.js'
 import { type DescribedBatch, orderDataOf, treeDataOf } from './build-diagram-data.js'
 import { buildTimeline, type TimelineReport } from './build-timeline.js'
 import type { OrderData, TimelineData, TreeData } from './diagram-data.js'
@@ -40,6 +41,7 @@ interface BatchResponse {
   readonly epoch: number
   readonly initiator: number
   readonly keys: readonly string[]
+  readonly bytes: string
   readonly ownVote: { readonly signature: string } | null
   readonly promised: number
   readonly accepted: unknown
@@ -60,6 +62,7 @@ export interface BatchSource extends Numbering {
     group(id: string, from: From): Promise<{ batches: readonly (DescribedBatch & { readonly epoch: number })[] }>
     certificate(id: string, from: From): Promise<{ certificate: unknown }>
     batch(id: string, from: From & { timeoutMs?: number }): Promise<BatchResponse>
+    show(id: string, from: From & { timeoutMs?: number }): Promise<unknown>
     timeline(id: string, from: From & { timeoutMs?: number }): Promise<TimelineReport>
   }
   everyone<T>(
@@ -191,18 +194,23 @@ export type BatchFacts = Pick<
 /** Fetches the facts about a transaction's batch. Pass `order` if it is already known. */
 export async function fetchBatchFacts(
   source: BatchSource,
-  { batchId, status }: TransactionData,
+  { txId, batchId, status }: TransactionData,
   from: From['from'],
   order?: OrderData,
 ): Promise<BatchFacts> {
   const { client, everyone } = source
   const batch = batchId === null ? undefined : await client.batch(batchId, { from })
   const manifest = source.manifestOf(batch?.epoch)
-  const signers = await everyone(manifest, async (one) =>
-    batchId === null ? undefined : toSignerProgress(await client.batch(batchId, one)),
-  )
+  const signers = await everyone(manifest, async (one) => {
+    if (batchId !== null) return toSignerProgress(await client.batch(batchId, one))
+    // With fair order, no batch is made without a quorum, so it matters which signers respond.
+    if (manifest.order === 'fair' && status === 'pending') await client.show(txId, one)
+    return undefined
+  })
+  // The arrival times explain the neighbours of a transaction that has reports.
+  const hasReports = manifest.order === 'fair' && !isReconfiguration(batch?.keys ?? [])
   const neighbours =
-    batchId === null || status !== 'executed'
+    batchId === null || status !== 'executed' || hasReports
       ? []
       : sentencesAbout(order ?? (await fetchOrder(source, batchId, from)), batchId)
   const { initiator = null, waitingFor = null } = batch ?? {}
@@ -215,12 +223,18 @@ export async function fetchBatchFacts(
   return { manifest, numbers, initiator, waitingFor, waitsForFence: isFence(awaited?.keys ?? []), neighbours, signers }
 }
 
-/** Explains a transaction's position in the order, or why it has not been executed yet. */
+/**
+ * Explains a transaction's position in the order, or why it has not been executed yet. With fair
+ * order, `arrivalTimes` is null if the transaction has no reports.
+ */
 export function explainTransaction(
   batchFacts: BatchFacts,
   { batchId, status, reason, path, ballot, votes, position }: TransactionData,
+  arrivalTimes?: ArrivalTimes | null,
 ): Explanation {
-  return explainPosition({ ...batchFacts, batchId, status, reason, path, ballot, votes, position })
+  const ofReports = arrivalTimes === null ? [NO_REPORTS] : (arrivalTimes?.sentences ?? [])
+  const neighbours = [...ofReports, ...batchFacts.neighbours]
+  return explainPosition({ ...batchFacts, neighbours, batchId, status, reason, path, ballot, votes, position })
 }
 
 /** Extracts a signer's progress on a batch from its response. */

@@ -4,6 +4,7 @@
  * `fetch-batch-diagrams.ts`.
  */
 import { MusigError } from '../base/errors.js'
+import type { Ed25519 } from '../bls/backend.js'
 import {
   contentOf,
   type ReportBatch,
@@ -13,6 +14,8 @@ import {
   type TransactionContent,
 } from './cluster-report-types.js'
 import { type AskedBatch, DIAGRAM_LIMITS, type OrderData } from './diagram-data.js'
+import { numberLines } from './explain-signer-numbers-in-diagrams.js'
+import { ArrivalTimesFetcher } from './fetch-arrival-times.js'
 import {
   type BatchFacts,
   type BatchInEpoch,
@@ -42,7 +45,7 @@ export interface ReportSource extends BatchSource {
  */
 export async function fetchReport(
   source: ReportSource,
-  verifier: Omit<VerificationContext, 'manifest'>,
+  verifier: Omit<VerificationContext, 'manifest'> & { readonly ed25519: Ed25519 },
   results: readonly TransactionData[],
   from: From,
 ): Promise<Pick<ReportData, 'transactions' | 'batches'>> {
@@ -70,17 +73,21 @@ export async function fetchReport(
   }
   const transactions: ReportTransaction[] = []
   const batchFacts = new Map<string | null, BatchFacts | string>()
+  const arrivalTimes = new ArrivalTimesFetcher(source, verifier.ed25519, from)
   for (const data of results) {
     const { batchId } = data
     const pictures = batches.find((batch) => batch.batchId === batchId)?.pictures
     const order = typeof pictures === 'string' ? undefined : pictures?.order
     const known = batchFacts.get(batchId) ?? (await orReason(() => fetchBatchFacts(source, data, from, order)))
     batchFacts.set(batchId, known)
-    const why = typeof known === 'string' ? known : explainTransaction(known, data)
+    const times = await orReason(() => arrivalTimes.fetch(data))
+    const why =
+      typeof times === 'string' ? times : typeof known === 'string' ? known : explainTransaction(known, data, times)
     transactions.push({
       data,
       why: typeof why === 'string' ? { sentence: why, details: [] } : why,
       content: contents.get(data.txId),
+      ...(times && typeof times !== 'string' && { arrivals: { times, numbers: numberLines(source, times.epoch) } }),
     })
   }
   return { transactions, batches }

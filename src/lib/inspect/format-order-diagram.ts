@@ -15,11 +15,13 @@ import {
   type OrderLine,
   orderNotes,
   orderTitle,
+  positionDiagram,
 } from './batch-order-diagram-layout.js'
 import { DIAGRAM_LIMITS, type OrderData } from './diagram-data.js'
+import { grid, gridWidth, legend, lineColor } from './format-line-diagram.js'
+import type { DiagramLine } from './line-diagram.js'
 import { count, type Line, type Piece, printLines } from './terminal-formatting.js'
 
-const GUTTER = 6
 /** The maximum width of a batch name that fits into a cell, in columns. */
 const SHORT_NAME = 4
 
@@ -45,68 +47,15 @@ export function markOf({ lines }: OrderLayout, line: OrderLine): string {
   return lines.every(({ name }) => columns(name) <= SHORT_NAME) ? line.name : line.letter
 }
 
-/** Returns the ANSI colour code of a batch. */
-export function lineColor({ line }: OrderLine): number {
-  return 31 + (line % 6)
-}
-
 function diagram(shape: OrderLayout, signers: readonly ArrivalColumn[], width: number): Line[] {
   const widest = Math.max(0, ...shape.lines.map(({ name }) => columns(name)))
-  const fits = (cell: number) => GUTTER + signers.length * cell <= width
+  const positions = positionDiagram(shape, signers)
+  const fits = (cell: number) => gridWidth(positions, cell) <= width
   const named = widest <= SHORT_NAME && fits(widest + 1)
   const cell = named ? Math.max(widest + 1, 3) : fits(3) ? 3 : 2
   if (!fits(cell)) return summary(shape, signers, width)
-  const label = named ? (line: OrderLine) => line.name : (line: OrderLine) => line.letter
-  return [...grid(signers, cell, label), ...(named ? [] : [[], ...key(shape, width)])]
-}
-
-function grid(signers: readonly ArrivalColumn[], cell: number, label: (line: OrderLine) => string): Line[] {
-  const height = Math.max(1, ...signers.map(({ lines }) => lines.length))
-  const rows = Array.from({ length: height }, (_, i): Line => {
-    const position = height - i
-    const cells = signers.map(({ lines }): Piece => {
-      const line = lines[position - 1]
-      return line ? [lineColor(line), pad(label(line), cell, 'right')] : ['faint', pad('·', cell, 'right')]
-    })
-    return [['faint', `${pad(String(position), 4, 'right')} │`], ...cells]
-  })
-  return [
-    [['faint', 'arrival position, first at the bottom']],
-    ...rows,
-    [['faint', `     └${'─'.repeat(signers.length * cell + 1)}`]],
-    ...axis(signers, cell),
-  ]
-}
-
-/**
- * Draws the signer numbers under the grid. Digits are stacked vertically if the cells are too
- * narrow.
- */
-function axis(signers: readonly ArrivalColumn[], cell: number): Line[] {
-  const digits = String(signers.length - 1).length
-  const start = ' '.repeat(GUTTER)
-  if (digits < cell)
-    return [[['faint', `${start}${signers.map(({ signer }) => pad(String(signer), cell, 'right')).join('')}  signer`]]]
-  return Array.from({ length: digits }, (_, row): Line => {
-    const cells = signers.map(({ signer }) => pad(String(signer).padStart(digits)[row] ?? '', cell, 'right'))
-    return [['faint', `${start}${cells.join('')}${row === digits - 1 ? '  signer' : ''}`]]
-  })
-}
-
-/**
- * Draws the legend that maps letters to batches, in the final order, with several entries per line.
- */
-function key(shape: OrderLayout, width: number): Line[] {
-  const widest = Math.max(...shape.lines.map(({ name }) => columns(name))) + 5
-  const perLine = Math.max(1, Math.floor(width / widest))
-  const lines: Line[] = []
-  for (let i = 0; i < shape.lines.length; i += perLine)
-    lines.push(
-      shape.lines
-        .slice(i, i + perLine)
-        .flatMap((line): Piece[] => [[lineColor(line), line.letter], pad(` ${line.name}`, widest - 1)]),
-    )
-  return lines
+  const label = named ? (line: DiagramLine) => line.name : (line: DiagramLine) => line.letter
+  return [...grid(positions, cell, label), ...(named ? [] : [[], ...legend(shape.lines, width)])]
 }
 
 function summary(shape: OrderLayout, signers: readonly ArrivalColumn[], width: number): Line[] {
@@ -129,7 +78,7 @@ function summary(shape: OrderLayout, signers: readonly ArrivalColumn[], width: n
     [],
     ...positionCounts(shape, signers),
     [],
-    ...key(shape, width),
+    ...legend(shape.lines, width),
   ]
 }
 

@@ -16,7 +16,8 @@ import {
   scoreVotes,
 } from './batch-order-diagram-layout.js'
 import { DIAGRAM_LIMITS, type OrderBatch, type OrderData } from './diagram-data.js'
-import { lineColor, markOf } from './format-order-diagram.js'
+import { lineColor } from './format-line-diagram.js'
+import { markOf } from './format-order-diagram.js'
 import { signerRanges } from './multi-signature-diagram-layout.js'
 import { orderSentences } from './order-explanations.js'
 import { bar, count, type Line, type Piece, printLines } from './terminal-formatting.js'

@@ -1,8 +1,8 @@
 /**
- * Assigns a colour, dash pattern and marker to each batch's line, consistently across all parts of
- * an order diagram.
+ * Assigns a colour, dash pattern and marker to each line, consistently across all parts of an
+ * order diagram.
  */
-import type { OrderLine } from './batch-order-diagram-layout.js'
+import type { DiagramLine } from './line-diagram.js'
 import { DASHES, type Ink, mark, polyline, SHAPES, type Shape, text } from './svg-primitives.js'
 
 /** One part of a diagram: its SVG elements, its width and its bottom edge. */
@@ -12,23 +12,23 @@ export interface Part {
   readonly bottom: number
 }
 
-/** The colour of a batch's line. */
-export function lineColorOf({ line }: OrderLine): Ink {
+/** The colour of a line. */
+export function lineColorOf({ line }: DiagramLine): Ink {
   return `line${line % 7}`
 }
 
-/** The marker shape of a batch's line. */
-export function shapeOf({ line }: OrderLine): Shape {
+/** The marker shape of a line. */
+export function shapeOf({ line }: DiagramLine): Shape {
   return SHAPES[line % SHAPES.length] ?? 'disc'
 }
 
-/** The dash pattern of a batch's line. */
-export function dashOf({ line }: OrderLine): string | undefined {
+/** The dash pattern of a line. */
+export function dashOf({ line }: DiagramLine): string | undefined {
   return DASHES[line % DASHES.length]
 }
 
-/** Draws a legend sample: a short segment of a batch's line with its marker. */
-export function sample(line: OrderLine, x: number, y: number): string {
+/** Draws a legend sample: a short segment of a line with its marker. */
+export function sample(line: DiagramLine, x: number, y: number): string {
   const dash = { 'stroke-width': 2, 'stroke-dasharray': dashOf(line) }
   return (
     polyline(
@@ -42,7 +42,7 @@ export function sample(line: OrderLine, x: number, y: number): string {
   )
 }
 
-/** Draws a batch's name next to its marker, vertically centred on `y`. */
-export function nameOf(line: OrderLine, x: number, y: number): string {
+/** Draws a line's name next to its marker, vertically centred on `y`. */
+export function nameOf(line: DiagramLine, x: number, y: number): string {
   return text(x, y + 4, line.name, { strong: true, tone: lineColorOf(line) })
 }

@@ -4,6 +4,7 @@
  */
 
 import { treeOf } from '../core/model/aggregation-tree.js'
+import { fairThresholdsOf } from '../core/model/fair-order.js'
 import type { Manifest } from '../core/model/manifest.js'
 
 /** One signer's reported progress on a batch. */
@@ -31,7 +32,7 @@ export interface ExplanationFacts {
   waitingFor: { batchId: string } | { key: string; height: number } | null
   /** Whether `waitingFor` names a fence, which may be the transaction's own batch. */
   waitsForFence?: boolean
-  /** For an executed transaction, one sentence on each of the nearest conflicting batches. */
+  /** For an executed transaction, one sentence on each of its neighbours in the order. */
   neighbours: readonly string[]
   /**
    * Each signer's progress: null if the signer does not respond, and undefined if it does not have
@@ -86,8 +87,7 @@ function sentenceOf(
   const root = numberOf(facts, facts.initiator ?? 0)
   if (status === 'rejected')
     return `The transaction was rejected as invalid and was not ordered: ${facts.reason ?? 'no reason was given'}.`
-  if (facts.batchId === null)
-    return 'The transaction is queued at the signer that received it, and waits for that signer’s next batch.'
+  if (facts.batchId === null) return sentenceWithoutBatch(facts, unresponsive)
   if (status === 'executed') {
     const position = Object.entries(facts.position)
       .map(([key, height]) => `${key} ${height}`)
@@ -100,7 +100,7 @@ function sentenceOf(
       return `${where}. Its batch was decided on the fast path: ${votes ?? 'a quorum'} of ${manifest.n} signers voted, and a quorum agrees on every pair.`
     if ((ballot ?? 0) > 0)
       return `${where}. Its batch was decided in ballot ${ballot}, coordinated by signer ${coordinator}, because root signer ${root} did not finish in time.`
-    const orTime = manifest.timeBoundMs === undefined ? '' : ', or about its timestamp'
+    const orTime = manifest.timeBoundMs === undefined || manifest.order === 'fair' ? '' : ', or about its timestamp'
     return `${where}. Its batch needed one more round (phase 3), because the votes disagree about which batches arrived earlier${orTime}.`
   }
   if (waitingFor && 'batchId' in waitingFor) {
@@ -114,14 +114,26 @@ function sentenceOf(
   if (waitingFor)
     return `The transaction is committed and waits until key ${waitingFor.key} is executed up to height ${waitingFor.height}.`
   if (status === 'committed') return 'The transaction is committed and about to be executed.'
-  const reachable = manifest.n - unresponsive.length
-  if (reachable < manifest.quorum)
-    return `No quorum: ${reachable} of the ${manifest.quorum} required signers respond; unresponsive: ${unresponsive.join(', ')}.`
+  if (manifest.n - unresponsive.length < manifest.quorum) return noQuorumSentence(manifest, unresponsive)
   if ((ballot ?? 0) > 0)
     return `Signer ${coordinator} is coordinating ballot ${ballot}, because root signer ${root} did not finish in time.`
   if (manifest.n - unresponsive.length - notVoted.length < manifest.quorum)
     return `The batch waits for votes: ${notVoted.length} responding signers have not voted yet (${notVoted.join(', ')}).`
   return 'Enough signers have voted; they are agreeing on the batch’s predecessors.'
+}
+
+function sentenceWithoutBatch({ manifest, status }: ExplanationFacts, unresponsive: readonly number[]): string {
+  if (manifest.order !== 'fair')
+    return 'The transaction is queued at the signer that received it, and waits for that signer’s next batch.'
+  if (status === 'executed')
+    return 'The transaction was executed, but this node knows it only from a snapshot, without its arrival reports.'
+  if (manifest.n - unresponsive.length < manifest.quorum) return noQuorumSentence(manifest, unresponsive)
+  const { quorum, majority } = fairThresholdsOf(manifest)
+  return `The transaction is not in a batch yet. It waits until the reports of ${quorum} signers show that a majority (${majority} of ${manifest.n}) has received it, and for the transactions that a majority received earlier.`
+}
+
+function noQuorumSentence({ n, quorum }: Manifest, unresponsive: readonly number[]): string {
+  return `No quorum: ${n - unresponsive.length} of the ${quorum} required signers respond; unresponsive: ${unresponsive.join(', ')}.`
 }
 
 function detailsOf(

@@ -84,6 +84,8 @@ export interface BatchResponse {
   /** The encoded batch in hex, from which the batch id is computed. */
   bytes: string
   transactions: { txId: Id; transaction: unknown }[]
+  /** With fair order, the indexes of the transactions that another batch has executed. */
+  duplicates?: number[]
   status: BatchStatus
   position: Record<string, number>
   path: 'fast' | 'slow' | null
@@ -305,6 +307,7 @@ export function batchResponse(state: NodeState, batchId: Id): BatchResponse {
       txId: batch.txIds[i] ?? '',
       transaction: toJson(transactionCodec, transaction),
     })),
+    ...(manifest.order === 'fair' && { duplicates: duplicatesIn(state, known) }),
     status: statusOf(journal, known),
     position: positionOf(journal, batchId),
     ...decisionOf(state, known),
@@ -319,6 +322,13 @@ export function batchResponse(state: NodeState, batchId: Id): BatchResponse {
     phases: times?.phases ?? {},
     totalMs: times?.totalMs ?? null,
   }
+}
+
+function duplicatesIn({ executor }: NodeState, { batch }: KnownBatch): number[] {
+  return batch.txIds.flatMap((txId, index) => {
+    const outcome = executor.outcome(txId)
+    return outcome && outcome.batchId !== batch.id ? [index] : []
+  })
 }
 
 /**
