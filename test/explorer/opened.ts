@@ -25,6 +25,11 @@ export class OpenedExplorer {
   async start(): Promise<void> {
     await this.cluster.up('ledger')
     await this.cluster.quarrel()
+    await this.listen()
+  }
+
+  /** Starts the explorer of a cluster that is already running. */
+  async listen(): Promise<void> {
     this.#explorer = new Explorer({ home: this.cluster.home, cluster: 'default' }, loadCrypto())
     this.#opened = await this.#explorer.listen()
   }

@@ -92,4 +92,18 @@ test('a committed fence, and a batch that is ordered after one, do not wait for 
   assert.match(sentenceFor('cd'.repeat(32)), /after the reconfiguration in batch cdcdcdcd.*proposed again/)
 })
 
+test('with fair order, no explanation speaks of a signer’s own queue or of a vote on the timestamp', () => {
+  const timed = { ...manifest, timeBoundMs: 10_000 }
+  const fair = { ...timed, order: 'fair' } as const
+  const sentenceOf = (change: Partial<ExplanationFacts>) =>
+    explainPosition(facts({ manifest: fair, ...change })).sentence
+  const slow = { status: 'executed', path: 'slow', ballot: 0, position: { k: 1 } } as const
+  assert.match(sentenceOf({ ...slow, manifest: timed }), /timestamp/)
+  assert.not.match(sentenceOf(slow), /timestamp/)
+  const waiting = { batchId: null, initiator: null }
+  assert.match(sentenceOf(waiting), /not in a batch yet.* majority \(4 of 7\)/)
+  assert.match(sentenceOf({ ...waiting, signers: [...Array(4).fill(undefined), null, null, null] }), /^No quorum: 4 /)
+  assert.match(sentenceOf({ ...waiting, status: 'executed' }), /only from a snapshot/)
+})
+
 test.run()

@@ -1,7 +1,7 @@
 /**
  * Chooses the time axis of a diagram of arrival times. The axis omits long stretches in which
- * nothing arrived, so neighbours may be hours apart, and the times of Byzantine signers cannot
- * stretch it.
+ * nothing arrived, so neighbours may be hours apart, and absurd times of Byzantine signers
+ * cannot stretch it.
  */
 import { type ArrivalTimes, type TransactionArrivals, transactionsOf } from './arrival-times.js'
 import { roundUpToNiceNumber } from './axis-svg.js'

@@ -8,7 +8,7 @@ import { type Band, timeAxisOf } from './arrival-time-axis.js'
 import { type ArrivalTimes, durationText, namesOf, transactionsOf } from './arrival-times.js'
 import type { DiagramLine, DiagramPoint, DiagramTick, LineDiagram } from './line-diagram.js'
 import { signerRanges } from './multi-signature-diagram-layout.js'
-import { count } from './terminal-formatting.js'
+import { count, shortId } from './terminal-formatting.js'
 
 /** An arrival, as an offset from the majority time of the requested transaction. */
 type Arrival = Omit<DiagramPoint, 'level'> & { readonly offsetUs: number }
@@ -53,7 +53,7 @@ export function arrivalsDiagram(data: ArrivalTimes, scale: 'continuous' | 'rows'
   )
   const axis = (scale === 'rows' ? rowLevels : continuousLevels)(timeAxisOf(data), watermarkUs - originUs, arrivals)
   return {
-    caption: 'arrival time, first at the bottom',
+    caption: `arrival time${scale === 'rows' ? ', rounded up' : ''}, first at the bottom`,
     lines,
     columns: arrivals.map((column, signer) => ({
       signer,
@@ -161,8 +161,9 @@ export function arrivalsTable(data: ArrivalTimes): { head: string[]; rows: strin
 
 /** Returns the sentences that say what the diagram shows about the requested transaction. */
 export function arrivalsFacts(data: ArrivalTimes): string[] {
-  const { txId, majorityTimeUs, majoritySigner, watermarkUs, arrivalsUs, reportedUpToUs } = data.transaction
-  const name = namesOf(data)(txId)
+  const { txId, batchId, majorityTimeUs, majoritySigner, watermarkUs, arrivalsUs, reportedUpToUs } = data.transaction
+  const nameOf = namesOf(data)
+  const name = nameOf(txId)
   const signersWhere = (holds: (signer: number) => boolean) => [...arrivalsUs.keys()].filter(holds)
   const listed = (what: string, signers: readonly number[]) =>
     signers.length === 0 ? [] : [`${what} ${signers.length === 1 ? 'signer' : 'signers'} ${signerRanges(signers)}.`]
@@ -177,6 +178,11 @@ export function arrivalsFacts(data: ArrivalTimes): string[] {
       `${name} is not listed by`,
       signersWhere((signer) => reportedUpToUs[signer] !== null && arrivalsUs[signer] === null),
     ),
+    ...transactionsOf(data)
+      .filter((one) => one.batchId !== batchId)
+      .map(
+        (one) => `The times of ${nameOf(one.txId)} come from the reports in its own batch, ${shortId(one.batchId)}.`,
+      ),
   ]
 }
 

@@ -21,7 +21,10 @@ export function drawArrivalLinesSvg(data: ArrivalTimes, notes: readonly string[]
   return svgDocument({
     title,
     description: [...data.sentences, ...arrivalsFacts(data)].join(' '),
-    notes: ['A ring marks the arrival that completed a majority. A dotted line stands for omitted time.', ...notes],
+    notes: [
+      ...notes,
+      'A ring marks the arrival that completed a majority. A grey dotted line stands for omitted time.',
+    ],
     width: Math.max(width, MARGIN + textWidth(title, 15)) + MARGIN,
     height: bottom + MARGIN,
     body: [text(MARGIN, 28, title, { size: 15, strong: true }), ...body],

@@ -26,7 +26,11 @@ export function drawArrivalsText(data: ArrivalTimes, notes: readonly string[], o
   const chart =
     cell === undefined ? [] : [...grid(diagram, cell, ({ letter }) => letter), [], ...legend(diagram.lines, width), []]
   const wrapped = (sentences: readonly string[]) => sentences.flatMap((sentence) => wrap(sentence, width))
-  const faint = ['* marks the arrival that completed a majority.', ...notes, ARRIVALS_CHECKED]
+  const faint = [
+    '* marks the arrival that completed a majority, and ┊ stands for omitted time.',
+    ...notes,
+    ARRIVALS_CHECKED,
+  ]
   return printLines(
     [
       [['strong', arrivalsTitle(data)]],
