@@ -20,8 +20,9 @@ export interface Position {
    */
   time?: number
   /**
-   * The execution time of the batch in Unix milliseconds. It is the same at all nodes and never
-   * decreases on a key. Absent in a cluster whose manifest has no `timeBoundMs`.
+   * The execution time of the batch in Unix milliseconds, or with fair order that of the
+   * transaction. It is the same at all nodes and never decreases on a key. Absent in a cluster
+   * whose manifest has no `timeBoundMs`.
    */
   timeMs?: number
 }
