@@ -34,7 +34,7 @@ export function fairOrderVectors(
   const microseconds = (ms: number) => 1000 * (START_MS + ms)
   const reports = REPORTED.map(([end, arrivals], signer) =>
     signReport(ed25519, manifest, linkOf(signer), {
-      ...{ signer, run: new Uint8Array(8).fill(signer), sequence: 3, upToUs: microseconds(end) },
+      ...{ signer, run: new Uint8Array(8).fill(signer), sequence: 3, root: 1, upToUs: microseconds(end) },
       txIds: Object.keys(arrivals).map((name) => transactionId(clusterId, transactionOf(name))),
       timesUs: Object.values(arrivals).map(microseconds),
     }),

@@ -105,6 +105,7 @@ export class SignedOrder {
     const reports = signers.keys.slice(0, manifest.n).map(({ link }, signer) =>
       signReport(crypto.ed25519, manifest, link, {
         signer,
+        root,
         run: new Uint8Array(8),
         sequence: signer === 3 ? (reportNumber ?? number) : number,
         upToUs: startUs + 500,

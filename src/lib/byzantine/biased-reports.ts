@@ -146,7 +146,7 @@ export class BiasedReports {
     return undefined
   }
 
-  #falseReport(now: number): ArrivalReport {
+  #falseReport(now: number, root = this.signer.self): ArrivalReport {
     const { crypto, linkSecretKey } = this.options
     const upToUs = this.pool.nextTimeUs()
     const txIds = [...this.pool.arrivals]
@@ -155,7 +155,7 @@ export class BiasedReports {
     // Each start numbers its reports apart, because two reports with one number would be evidence.
     this.#run ??= digestOf(utf8(`front-run ${upToUs} ${now}`)).subarray(0, RUN_BYTES)
     const numbered = { signer: this.signer.self, run: this.#run, sequence: this.#sequence++ }
-    const report = { ...numbered, upToUs, txIds, timesUs: txIds.map((_, i) => i) }
+    const report = { ...numbered, root, upToUs, txIds, timesUs: txIds.map((_, i) => i) }
     return signReport(crypto.ed25519, this.signer.journal.manifest, linkSecretKey, report)
   }
 }

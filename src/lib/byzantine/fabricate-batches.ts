@@ -75,7 +75,9 @@ export function batchWithReports(
   return makeBatch(crypto.ed25519, manifest.clusterId, linkSecretKey, body)
 }
 
-/** Signs a report in which these transactions have the earliest times, and no other ever arrives. */
+/**
+ * Signs a report in which these transactions have the earliest times, and no other ever arrives.
+ */
 export function earliestReport(tools: AttackContext, txIds: readonly Id[]): ArrivalReport {
   return ownReport(tools, { txIds: [...txIds], timesUs: txIds.map((_, i) => i), upToUs: MAX_TIME_US })
 }
@@ -85,7 +87,7 @@ function ownReport(
   { crypto, manifest, linkSecretKey, self, random }: AttackContext,
   { txIds, timesUs, upToUs }: Pick<ArrivalReport, 'txIds' | 'timesUs' | 'upToUs'>,
 ): ArrivalReport {
-  const report = { signer: self, run: random.bytes(RUN_BYTES), sequence: 0, txIds, timesUs, upToUs }
+  const report = { signer: self, run: random.bytes(RUN_BYTES), sequence: 0, root: self, txIds, timesUs, upToUs }
   return signReport(crypto.ed25519, manifest, linkSecretKey, report)
 }
 

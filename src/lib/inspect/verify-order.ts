@@ -156,7 +156,9 @@ function verifyBatch(
   }
 }
 
-/** Returns an observer of one epoch's reports that adds the contradictions among them to `found`. */
+/**
+ * Returns an observer of one epoch's reports that adds the contradictions among them to `found`.
+ */
 function evidenceCollector({ clusterId, epoch }: Manifest, found: ReportEvidence[]): ReportObserver {
   const seen = new SeenReports(ORDER_FILE_LIMITS.batches)
   return (statement, signature) => {

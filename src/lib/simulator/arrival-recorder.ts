@@ -20,7 +20,9 @@ interface SignerState extends SignerArrivals {
   highestClockMs: number
   /** The transactions that the signer holds now. */
   held: Map<Id, { holding: Holding; expiry: number | null }>
-  /** Whether the signer has ended its epoch or rolled back, and ignores events until it restarts. */
+  /**
+   * Whether the signer has ended its epoch or rolled back, and ignores events until it restarts.
+   */
   isStopped: boolean
   /** Whether the next start begins an epoch, which loses no transactions. */
   keepsArrivals: boolean

@@ -24,7 +24,9 @@ export interface PromisedPair {
   isRace: boolean
 }
 
-/** Returns the violations of invariant F1 in a run, and of the rule that idle signers are silent. */
+/**
+ * Returns the violations of invariant F1 in a run, and of the rule that idle signers are silent.
+ */
 export function fairOrderViolations(history: History): Violation[] {
   if (!history.fairOrder) return []
   const pairs = promisedPairsOf(history)

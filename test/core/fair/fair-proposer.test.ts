@@ -4,14 +4,23 @@ import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { hasOutcome } from '../../../src/lib/core/events-and-effects.js'
 import { relayWindowOf } from '../../../src/lib/core/fair/arrival-pool.js'
+import { ownerOfTurn } from '../../../src/lib/core/fair/turns.js'
 import { arrivalsPerReport, signReport } from '../../../src/lib/core/model/arrival-report.js'
 import { FAKE, HOP_MS, SmallCluster, type SmallClusterOptions, START_MS } from '../small-cluster.js'
 
 const FAIR_MESSAGES = ['report-request', 'report', 'bodies-request', 'bodies', 'relay']
 const RECOVERY_MS = 5000
+const TURN_MS = 2 * RECOVERY_MS
 
 function fairCluster(more: Partial<SmallClusterOptions> = {}) {
   const cluster = new SmallCluster({ n: 7, timeBoundMs: 10_000, order: 'fair', ...more })
+  /** Advances to shortly after the start of a signer's next turn. */
+  const runToTurnOf = (signer: number) => {
+    do cluster.run(TURN_MS - (cluster.now % TURN_MS) + 1000)
+    while (ownerOfTurn(cluster.manifest, START_MS + cluster.now) !== signer)
+    cluster.forget()
+  }
+  runToTurnOf(0)
   const orderAt = (signer: number) =>
     (cluster.executed[signer] ?? []).flatMap(({ batch, skipped }) =>
       batch.txIds.filter((_, index) => hasOutcome(skipped.get(index))),
@@ -24,7 +33,7 @@ function fairCluster(more: Partial<SmallClusterOptions> = {}) {
     return cluster.now - since
   }
   const poolOf = (signer: number) => cluster.signers[signer]?.arrivals ?? []
-  return { cluster, orderAt, make, waitFor, poolOf }
+  return { cluster, orderAt, make, waitFor, poolOf, runToTurnOf }
 }
 
 test('transactions are executed in arrival order with their majority times, and then nothing is sent', () => {
@@ -79,6 +88,33 @@ test('the next signer takes over at once from a crashed root, and in time from a
   assert.ok(first > RECOVERY_MS / 5 && first < RECOVERY_MS, `${first} virtual ms`)
   assert.ok(waitFor(cluster.broadcast(make(1))) < RECOVERY_MS / 5, 'the new root goes on')
   assert.equal(new Set(cluster.executed[3]?.map(({ batch }) => batch.initiator)), new Set([1]))
+})
+
+test('the root changes with each turn, without delay', () => {
+  const { cluster, make, waitFor } = fairCluster()
+  for (let ms = 0; ms < 3 * TURN_MS; ms += 250) {
+    const waitedMs = waitFor(cluster.broadcast(make(1)))
+    assert.ok(waitedMs < 250, `${waitedMs} virtual ms`)
+    cluster.run(250 - waitedMs)
+  }
+  const roots = cluster.executed[3]?.map(({ batch }) => batch.initiator) ?? []
+  assert.equal(roots, roots.toSorted())
+  assert.equal([...new Set(roots)], [0, 1, 2, 3])
+})
+
+test('a signer that is out of turn gets no report about a transaction until its takeover is due', () => {
+  const { cluster, make, runToTurnOf } = fairCluster()
+  const listsAny = () => cluster.sentOf('report').some(({ to, message }) => to === 6 && message.report.txIds.length > 0)
+  const ask = () => cluster.inject(6, 2, { type: 'report-request', epoch: 0, attempt: 1, after: null })
+  cluster.broadcast(make(1))
+  ask()
+  cluster.run(1000)
+  assert.not.ok(listsAny())
+  runToTurnOf(0)
+  cluster.delay = ({ message }) => (message.type === 'report-request' ? undefined : HOP_MS)
+  cluster.broadcast(make(1))
+  ask()
+  assert.ok(cluster.runUntil(listsAny, RECOVERY_MS))
 })
 
 test('a quick report that holds the watermark back does not exclude a slow honest signer', () => {

@@ -130,7 +130,7 @@ export class Liars {
 
   /** Signs an empty arrival report that ends at `upToUs`. */
   report(signer: number, upToUs: number, { run = new Uint8Array(8), sequence = 0 } = {}) {
-    const report = { signer, run, sequence, upToUs, txIds: [], timesUs: [] }
+    const report = { signer, run, sequence, root: 0, upToUs, txIds: [], timesUs: [] }
     return signReport(this.crypto.ed25519, this.manifest, this.#keys(signer).link, report)
   }
 

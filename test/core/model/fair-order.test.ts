@@ -27,7 +27,12 @@ const transaction = (name: string, payload = utf8(name)) => ({
 const idOf = (name: string) => transactionId(manifest.clusterId, transaction(name))
 
 function report(signer: number, upToUs: number, arrivals: [string, number][], under = manifest): ArrivalReport {
-  const content = { upToUs, txIds: arrivals.map(([name]) => idOf(name)), timesUs: arrivals.map(([, time]) => time) }
+  const content = {
+    root: 0,
+    upToUs,
+    txIds: arrivals.map(([name]) => idOf(name)),
+    timesUs: arrivals.map(([, time]) => time),
+  }
   return signReport(FAKE.ed25519, under, linkOf(signer), { signer, run: new Uint8Array(8), sequence: 0, ...content })
 }
 
@@ -61,6 +66,7 @@ test('a batch needs the valid reports of a quorum of this epoch', () => {
   assert.match(verdict(['T'], undefined) ?? '', '0 arrival reports')
   assert.match(verdict(['T'], encodeReports(ALL.slice(1))) ?? '', '3 arrival reports, fewer than the quorum of 4')
   assert.match(verdict(['T'], utf8('junk')) ?? '', /./)
+  assert.match(withLast({ ...honest(3), root: 1 }), 'is for another root signer')
   assert.match(withLast(honest(2)), 'not sorted and unique')
   assert.match(withLast({ ...honest(3), signer: 4 }), 'does not exist')
   assert.match(withLast(report(3, 9000, [], { ...manifest, epoch: 1 })), 'invalid signature')

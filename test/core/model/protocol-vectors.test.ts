@@ -333,8 +333,8 @@ test('the vectors have messages of every type, which give the same bytes after d
 test('the arrival reports have the signatures of the vectors, and give the order of the example', () => {
   const { manifest, clusterId: fairId, reports, watermarkUs, order, batch } = vectors.fairOrder
   const linkKeys = itemsOf((manifest as Json).signers).map(({ linkKey }) => unhex(linkKey as string))
-  for (const { signer, run, sequence, upToUs, txIds, timesUs, signature } of itemsOf(reports)) {
-    const content = statement('arrivals', fairId, { upToUs, txIds, timesUs })
+  for (const { signer, run, sequence, root, upToUs, txIds, timesUs, signature } of itemsOf(reports)) {
+    const content = statement('arrivals', fairId, { root, upToUs, txIds, timesUs })
     const digest = statement('report', fairId, { epoch: 0, signer, run, sequence, content })
     assert.ok(nobleEd25519.verify(linkKeys[Number(signer)] as Uint8Array, unhex(digest), unhex(signature as string)))
   }

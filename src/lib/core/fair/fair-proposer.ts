@@ -1,15 +1,12 @@
 /**
- * Accepts the transactions of a cluster with fair order, and decides when this signer builds a
- * batch (protocol/fair-order.md, *Whose turn it is*). Every signer holds every transaction, so one
- * root signer is enough: the root of the latest batch goes on, and the others take over one after
- * the other if their transactions wait. Concurrent batches waste work, but are safe.
+ * Accepts the transactions of a cluster with fair order, relays those that are overdue, and starts
+ * a batch when it is this signer's turn (protocol/fair-order.md). Every signer holds every
+ * transaction, so one root signer is enough. Concurrent batches waste work, but are safe.
  */
 import type { Id } from '../../base/bytes.js'
 import type { BatchContent, BatchProposer } from '../batching/batch-proposer.js'
 import { refusalOf, type SubmitResult } from '../batching/check-submission.js'
-import { isQuarterFull } from '../batching/transaction-selection.js'
 import type { ExecutedBatch, TransactionRequest } from '../events-and-effects.js'
-import { timestampMsOf } from '../model/batch-time.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
 import type { MessageOf } from '../model/message.js'
 import { type Transaction, transactionId } from '../model/transaction.js'
@@ -19,14 +16,10 @@ import { OutlierDetector } from './outlier-detector.js'
 import { Relay } from './relay.js'
 import { ReportCollector } from './report-collector.js'
 import { Reporter } from './reporter.js'
+import { Turns } from './turns.js'
 
-/**
- * Fractions of the recovery timeout. A transaction that has waited for the first is relayed. The
- * other signers take over between the second and the third.
- */
+/** A transaction is overdue after this fraction of the recovery timeout. */
 const RELAY_AFTER = 1 / 50
-const FIRST_TAKEOVER = 1 / 5
-const LAST_TAKEOVER = 3 / 5
 
 export class FairProposer {
   readonly pool: ArrivalPool
@@ -34,14 +27,9 @@ export class FairProposer {
   readonly collector: ReportCollector
   readonly #relay: Relay
   readonly #outliers: OutlierDetector
-  /**
-   * The executed batch with the latest timestamp, which does not depend on the local order of
-   * execution. Its root signer builds the next batch.
-   */
-  #latest: { batchId: Id; root: number; timeMs: number } | undefined
-  /** When a batch was last executed, and when a large one was. */
+  readonly #turns: Turns
+  /** When a transaction was last executed. */
   #executedAt = Number.NEGATIVE_INFINITY
-  #largeBatchAt = Number.NEGATIVE_INFINITY
   /** The back-off after attempts that yielded no batch. */
   #retry = { at: Number.NEGATIVE_INFINITY, delayMs: 0 }
 
@@ -50,7 +38,8 @@ export class FairProposer {
     private readonly proposer: BatchProposer,
   ) {
     this.pool = new ArrivalPool(ctx)
-    this.reporter = new Reporter(ctx, this.pool)
+    this.#turns = new Turns(ctx)
+    this.reporter = new Reporter(ctx, this.pool, this.#turns)
     this.collector = new ReportCollector(ctx, this.pool, (content) => this.#onAttemptEnded(content))
     this.#relay = new Relay(ctx, this.pool)
     this.#outliers = new OutlierDetector(ctx)
@@ -103,16 +92,12 @@ export class FairProposer {
   }
 
   onBatchesExecuted(executed: readonly ExecutedBatch[]): void {
-    const { now, batchSize } = this.ctx
-    for (const { batch, skipped } of executed) {
+    for (const one of executed) {
+      const { batch, skipped } = one
       if (isReconfiguration(batch.keys)) continue
       for (const txId of batch.txIds) this.pool.delete(txId)
-      const [latest, timeMs] = [this.#latest, timestampMsOf(batch)]
-      if (!latest || timeMs > latest.timeMs || (timeMs === latest.timeMs && batch.id > latest.batchId))
-        this.#latest = { batchId: batch.id, root: batch.initiator, timeMs }
-      const applied = skipped.size === 0 ? batch.transactions : batch.transactions.filter((_, i) => !skipped.has(i))
-      if (applied.length > 0) this.#executedAt = now
-      if (isQuarterFull(applied, batchSize)) this.#largeBatchAt = now
+      if (skipped.size < batch.txIds.length) this.#executedAt = this.ctx.now
+      this.#turns.onBatchExecuted(one)
     }
     this.reporter.onBatchesExecuted()
     if (executed[0]) this.#outliers.onBatchExecuted(executed[0])
@@ -127,7 +112,7 @@ export class FairProposer {
 
   /** Starts an attempt if it is this signer's turn. While the pool is empty, no timer runs. */
   poll(): void {
-    const { timers, now, manifest, connected } = this.ctx
+    const { timers, now, manifest, connected, self } = this.ctx
     const { oldest } = this.pool
     if (!oldest) {
       for (const name of ['fair turn', 'overdue']) timers.clear(name)
@@ -135,28 +120,13 @@ export class FairProposer {
     }
     timers.setIfEarlier('overdue', now + this.#relayAfterMs, () => this.#relayOverdue())
     if (this.collector.isActive || !this.proposer.mayPropose || connected.size + 1 < manifest.quorum) return
-    const dueAt = Math.max(this.#retry.at, this.#turnAt(oldest))
-    if (now < dueAt) timers.setIfEarlier('fair turn', dueAt, () => this.poll())
-    else if (!this.#awaitsBatch(oldest)) this.collector.start(this.#latest?.batchId ?? null)
+    const dueAt = Math.max(this.#retry.at, this.#turns.proposesAt(self, oldest.since))
+    if (now < dueAt) timers.setIfEarlier('fair turn', Math.min(dueAt, this.#turns.nextTurnAt), () => this.poll())
+    else if (!this.#awaitsBatch(oldest)) this.collector.start(this.#turns.latest?.batchId ?? null)
   }
 
   get #relayAfterMs(): number {
     return RELAY_AFTER * this.ctx.manifest.timing.recoveryTimeoutMs
-  }
-
-  /**
-   * Returns when this signer builds a batch for its oldest transaction. A large batch shows that
-   * the root works through a backlog. Small ones do not count, or a root could trickle them out.
-   */
-  #turnAt({ since }: Arrival): number {
-    const { manifest, self, connected } = this.ctx
-    const { n, epoch, timing } = manifest
-    let ahead = 0
-    for (let signer = this.#latest?.root ?? epoch % n; signer !== self; signer = (signer + 1) % n)
-      if (connected.has(signer)) ahead++
-    if (ahead === 0) return since
-    const fraction = FIRST_TAKEOVER + ((LAST_TAKEOVER - FIRST_TAKEOVER) * (ahead - 1)) / n
-    return Math.max(since, this.#largeBatchAt) + fraction * timing.recoveryTimeoutMs
   }
 
   /** Whether an unexecuted batch is this signer's own, or has the transaction already. */
@@ -173,7 +143,7 @@ export class FairProposer {
     const { now, journal } = this.ctx
     const waitMs = this.#relayAfterMs
     const isStalled = now >= this.#executedAt + waitMs && journal.undecided.size === 0
-    const overtakenUs = 1000 * ((this.#latest?.timeMs ?? 0) - waitMs)
+    const overtakenUs = 1000 * ((this.#turns.latest?.timeMs ?? 0) - waitMs)
     for (const { txId, timeUs, since } of this.pool.arrivals) {
       if (timeUs >= overtakenUs && !(isStalled && now >= since + waitMs)) break
       this.#relay.add(txId)

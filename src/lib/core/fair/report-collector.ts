@@ -56,7 +56,8 @@ export class ReportCollector {
     const [attempt, { report }] = [this.#attemptOf(message), message]
     if (!attempt || attempt.fetch || attempt.responded.has(from)) return
     attempt.responded.add(from)
-    if (report.signer !== from) return this.ctx.suspect(from, `it sent the report of signer ${report.signer}`)
+    if (report.signer !== from || report.root !== self)
+      return this.ctx.suspect(from, `it sent a report of signer ${report.signer} for signer ${report.root}`)
     const problem =
       from === self ? undefined : validateReport(crypto.ed25519, manifest, report, upcalls.detector.onReport)
     if (problem !== undefined) return this.ctx.suspect(from, problem)

@@ -10,6 +10,7 @@ import type { MessageOf } from '../model/message.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import type { ArrivalPool } from './arrival-pool.js'
+import type { Turns } from './turns.js'
 
 /** The shortest interval between two responses of one kind to one signer. */
 const MIN_INTERVAL_MS = 1
@@ -23,6 +24,7 @@ export class Reporter {
   constructor(
     private readonly ctx: SignerContext,
     private readonly pool: ArrivalPool,
+    private readonly turns: Turns,
   ) {}
 
   onReportRequest(from: number, request: MessageOf<'report-request'>): void {
@@ -34,7 +36,8 @@ export class Reporter {
   }
 
   onBatchesExecuted(): void {
-    for (const [from, { after }] of this.#requests) if (after && this.ctx.journal.isExecuted(after)) this.#respond(from)
+    for (const [from, { after }] of this.#requests)
+      if (after === null || this.ctx.journal.isExecuted(after)) this.#respond(from)
   }
 
   onBodiesRequest(from: number, { epoch, attempt, txIds }: MessageOf<'bodies-request'>): void {
@@ -45,18 +48,22 @@ export class Reporter {
   }
 
   #respond(to: number): void {
-    const { timers, now, isNonVoting } = this.ctx
+    const { timers, now, self, isNonVoting } = this.ctx
     const request = this.#requests.get(to)
     if (!request) return
+    // A report that lists nothing gives a root no choice.
+    const { oldest } = this.pool
+    const dueAt = oldest && to !== self ? this.turns.reportsAt(to, oldest.since) : now
+    if (now < dueAt) return timers.set(`report ${to}`, Math.min(dueAt, this.turns.nextTurnAt), () => this.#respond(to))
     if (!this.ctx.passesRateLimit('report', to, MIN_INTERVAL_MS))
       return timers.set(`report ${to}`, now + MIN_INTERVAL_MS, () => this.#respond(to))
     this.#requests.delete(to)
     timers.clear(`report ${to}`)
     const { epoch, attempt } = request
-    if (!isNonVoting) this.ctx.sendImmediately(to, { type: 'report', epoch, attempt, report: this.#nextReport() })
+    if (!isNonVoting) this.ctx.sendImmediately(to, { type: 'report', epoch, attempt, report: this.#nextReport(to) })
   }
 
-  #nextReport(): MessageOf<'report'>['report'] {
+  #nextReport(root: number): MessageOf<'report'>['report'] {
     const { crypto, manifest, options, self, now } = this.ctx
     const [txIds, timesUs]: [Id[], number[]] = [[], []]
     let upToUs = this.pool.nextTimeUs()
@@ -72,7 +79,7 @@ export class Reporter {
     }
     // Two starts of a signer never have the same readings of both of its clocks.
     this.#run ??= sha256(utf8(`${this.ctx.timeUs} ${now}`)).subarray(0, RUN_BYTES)
-    const report = { signer: self, run: this.#run, sequence: this.#sequence++, upToUs, txIds, timesUs }
+    const report = { signer: self, run: this.#run, sequence: this.#sequence++, root, upToUs, txIds, timesUs }
     return signReport(crypto.ed25519, manifest, options.linkSecretKey, report)
   }
 }

@@ -52,6 +52,8 @@ const timeColumn: Codec<number[]> = mapped(
 )
 
 const contentFields = {
+  /** The only root signer that may put the report into a batch. */
+  root: uint(LIMITS.signers),
   /** The report lists every unexecuted transaction that arrived until this time. */
   upToUs: uint(MAX_TIME_US),
   /** The transactions in arrival order, and their arrival times in Unix microseconds. */

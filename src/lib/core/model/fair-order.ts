@@ -129,6 +129,7 @@ export function validateFairOrder(
     return `${reports?.length ?? 0} arrival reports, fewer than the quorum of ${thresholds.quorum}`
   for (const [i, report] of reports.entries()) {
     if (report.signer <= (reports[i - 1]?.signer ?? -1)) return 'arrival reports that are not sorted and unique'
+    if (report.root !== batch.initiator) return `the report of signer ${report.signer} is for another root signer`
     const problem = validateReport(ed25519, manifest, report, observe)
     if (problem !== undefined) return problem
   }

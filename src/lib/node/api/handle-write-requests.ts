@@ -61,7 +61,9 @@ interface WaitMode {
   timeoutMs: number
   /** Whether executed results wait for their proofs too. */
   forProof: boolean
-  /** Whether the client sends the transactions to the other signers too, so that none is relayed. */
+  /**
+   * Whether the client sends the transactions to the other signers too, so that none is relayed.
+   */
   isSentToAll: boolean
 }
 

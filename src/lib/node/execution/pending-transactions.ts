@@ -20,7 +20,9 @@ export class PendingTransactions {
   readonly #batches = new Map<Id, { txIds: readonly Id[]; lookup?: ReadonlySet<Id> }>()
   readonly #waiters = new TransactionWaiters()
   readonly #rejected = new Map<Id, string>()
-  /** With fair order, a signer also holds copies and relayed transactions, which only this lists. */
+  /**
+   * With fair order, a signer also holds copies and relayed transactions, which only this lists.
+   */
   arrivalPool: () => ArrivalPool | undefined = () => undefined
 
   /** `isOrdered` covers the transactions of batches that wait in the execution backlog. */
