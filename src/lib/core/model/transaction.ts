@@ -21,6 +21,7 @@ import {
   skippedValue,
   text,
   toCbor,
+  toCborTransient,
   uint,
 } from '../../base/codec.js'
 import { dropOldest } from '../../base/collections.js'
@@ -104,7 +105,7 @@ export function assertDecoded({ payload }: Transaction): void {
 export function transactionId(clusterId: Id, transaction: Transaction): Id {
   const known = knownIds.get(transaction)
   if (known?.clusterId === clusterId) return known.id
-  const id = statementId(TRANSACTION_TAG, clusterId, toCbor(unsignedTransactionCodec, transaction))
+  const id = statementId(TRANSACTION_TAG, clusterId, toCborTransient(unsignedTransactionCodec, transaction))
   knownIds.set(transaction, { clusterId, id })
   return id
 }
