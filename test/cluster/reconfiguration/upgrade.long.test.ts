@@ -1,42 +1,20 @@
 // time limit: 900 s
-/**
- * A cluster of release 2db75db7 is upgraded signer by signer, and reconfigured on the way. The test
- * builds that release from the git history, unless MUSIG_OLD_RELEASE names a built copy.
- */
-import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdirSync, symlinkSync } from 'node:fs'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+/** A cluster of release 2db75db7 is upgraded signer by signer, and reconfigured on the way. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { DocumentLoad, fillDocuments } from '../../../scripts/benchmarks/reconfiguration-pause/document-load.js'
 import type { SignerSetChange } from '../../../src/lib/cluster/reconfiguration/reconfigure-local-cluster.js'
 import { Client } from '../../../src/lib/node/client/client.js'
 import { jsonOf } from '../../commands/musig.js'
-import { skipped } from '../../skip.js'
+import { hasOldRelease, OLD_RELEASE, startOldCluster } from '../../old-release.js'
 import { until } from '../../until.js'
 import { bench, cluster } from '../reconfiguration-fixture.js'
 
-const RELEASE = '2db75db7'
 const KEYS = 100_000
-const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
-const given = process.env['MUSIG_OLD_RELEASE']
-
-function buildRelease(): string {
-  const folder = join(bench.folder, RELEASE)
-  mkdirSync(folder)
-  execFileSync('git', ['archive', '--output', `${folder}.tar`, RELEASE], { cwd: ROOT })
-  execFileSync('tar', ['xf', `${folder}.tar`, '-C', folder])
-  symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'))
-  execFileSync('npm', ['run', 'build'], { cwd: folder })
-  return folder
-}
 
 async function upgradeAndEvict(): Promise<void> {
-  const bin = join(given ?? buildRelease(), 'bin', 'run.js')
-  const up = ['cluster', 'up', '-n', '6', '--pack', '1', '--peers', '1', '--machine', 'documents']
-  execFileSync(process.execPath, [bin, ...up], { env: { ...process.env, MUSIG_HOME: bench.home }, stdio: 'pipe' })
-  const client = new Client({ clusterFile: join(bench.home, 'clusters', 'default', 'cluster.json') })
+  const clusterFile = startOldCluster(bench, ['-n', '6', '--pack', '1', '--peers', '1', '--machine', 'documents'])
+  const client = new Client({ clusterFile })
   const manifest = await client.manifest()
   const load = new DocumentLoad(client, manifest)
   async function upgrade(...nodes: string[]): Promise<void> {
@@ -90,11 +68,10 @@ test.after(async () => {
   bench.remove()
 })
 
-if (given !== undefined || spawnSync('git', ['cat-file', '-e', RELEASE], { cwd: ROOT }).status === 0)
+if (hasOldRelease(1))
   test(
-    `a cluster of ${RELEASE} with ${KEYS} documents names the nodes to upgrade, and then evicts a signer`,
+    `a cluster of ${OLD_RELEASE} with ${KEYS} documents names the nodes to upgrade, and then evicts a signer`,
     upgradeAndEvict,
   )
-else skipped(1, `release ${RELEASE} is not in the git history, and MUSIG_OLD_RELEASE is not set`)
 
 test.run()
