@@ -31,6 +31,12 @@ const COLLUDING_TWO = { n: 5, txs: 5, liars: 2, lie: 'collude', deltaMs: 50 }
 /** Two signers lose their records during a stream of transactions on one key. */
 const LOSING_TWO = { crashes: 0, losses: 2, contention: 1, hotKeys: 1 }
 
+/** Transactions on one key whose copies reach the signers at very different times. */
+const RACING = {
+  ...{ crashes: 0, restarts: 0, loss: 0, cuts: 0, slow: 0, partitions: 0 },
+  ...{ order: 'fair', contention: 1, hotKeys: 1, delay: 'exp:30', windowMs: 150 },
+} as const
+
 /** Found by running the seeds of a sweep from 1 on. */
 export const PLANTED: readonly Planted[] = [
   {
@@ -80,6 +86,15 @@ export const PLANTED: readonly Planted[] = [
     base: { n: 8, txs: 8, limitMs: 20_000 },
     change: { contention: 1, hotKeys: 1 },
   },
+  {
+    rule: 'fairOrderChecked',
+    seed: 5,
+    breaks: 'F1',
+    base: { n: 6, txs: 8, liars: 1, lie: 'unfair-root' },
+    change: RACING,
+  },
+  { rule: 'watermarkOfQuorum', seed: 2, breaks: 'F1', base: { n: 5, txs: 12 }, change: RACING },
+  { rule: 'majorityTime', seed: 1, breaks: 'F1', base: { n: 4, txs: 8 }, change: RACING },
 ]
 
 const ONE_KEY = { change: { contention: 1, hotKeys: 1 } }

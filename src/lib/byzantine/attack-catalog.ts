@@ -110,6 +110,8 @@ const NEED_OWN_BATCHES: readonly unknown[] = [
   'withheld-certificate',
   'certificate-to-one',
   'unjustified-order',
+  'flood',
+  'obstruct-closing',
 ] satisfies Strategy[]
 
 /** Validates the name of an attack strategy. Throws `BAD_INPUT` with the list of valid names. */

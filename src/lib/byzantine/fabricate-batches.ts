@@ -1,7 +1,7 @@
 /**
  * Builds the batches that a Byzantine signer proposes although no client has submitted their
  * transactions. `flood-attack.ts` and `obstruct-epoch-change-attack.ts` use them. With fair order,
- * a valid batch needs arrival reports, so the signer repeats another batch with its reports.
+ * a valid batch needs arrival reports, so the signer repeats an earlier batch of its own.
  */
 import { compareText, type Id } from '../base/bytes.js'
 import type { Effect, Event } from '../core/events-and-effects.js'
@@ -10,8 +10,10 @@ import { timestampAt, timestampMsOf } from '../core/model/batch-time.js'
 import { isReconfiguration } from '../core/model/dependency-keys.js'
 import { encodeReports, reportsOf } from '../core/model/fair-order.js'
 import { latestExpiry } from '../core/model/retention.js'
-import { type Batch, makeBatch, type Transaction } from '../core/model/transaction.js'
+import { type Batch, encodedReportsOf, makeBatch, type Transaction } from '../core/model/transaction.js'
 import type { AttackContext } from './byzantine-signer.js'
+
+const SEARCHED_BATCHES = 8
 
 /** Returns a new transaction without a payload. */
 export function emptyTransaction({ random, manifest, journal }: AttackContext, keys: readonly string[]): Transaction {
@@ -34,22 +36,24 @@ export function recentKeys({ journal }: AttackContext): string[] {
 
 /**
  * Signs a batch. Its timestamp is random, so two calls with equal arguments give two batches. With
- * fair order, it repeats the latest batch instead, if there is one.
+ * fair order, it repeats an earlier batch instead, if there is one.
  */
 export function ownBatch(tools: AttackContext, transactions: readonly Transaction[], sequence: number): Batch {
   const { crypto, manifest, linkSecretKey, self, random } = tools
-  const latest = manifest.order === 'fair' && !isReconfiguration(transactions[0]?.deps ?? []) && latestBatch(tools)
+  const latest =
+    manifest.order === 'fair' && !isReconfiguration(transactions[0]?.deps ?? []) && ownBatchWithReports(tools)
   const repeated = latest && repeatedBatch(tools, latest, sequence)
   if (repeated) return repeated
   const body = { epoch: manifest.epoch, initiator: self, sequence, time: random.upTo(2 ** 30) }
   return makeBatch(crypto.ed25519, manifest.clusterId, linkSecretKey, { ...body, transactions: [...transactions] })
 }
 
-/** Returns a batch of this epoch that is undecided, or else the one that was executed last. */
-export function latestBatch({ journal, manifest }: AttackContext): Batch | undefined {
-  return [...journal.undecided, ...journal.logs.from(Math.max(0, journal.logs.count - 1))]
-    .flatMap((batchId) => journal.get(batchId)?.batch ?? [])
-    .find(({ epoch, keys }) => epoch === manifest.epoch && !isReconfiguration(keys))
+/** Returns one of the signer's latest batches that has arrival reports, which are valid only for it. */
+export function ownBatchWithReports({ journal, manifest, self }: AttackContext): Batch | undefined {
+  const next = journal.nextSequence(self)
+  return Array.from({ length: Math.min(next, SEARCHED_BATCHES) }, (_, i) => journal.bySequence(self, next - 1 - i))
+    .flatMap((batchId) => journal.get(batchId ?? '')?.batch ?? [])
+    .find((batch) => batch.epoch === manifest.epoch && encodedReportsOf(batch) !== undefined)
 }
 
 /**

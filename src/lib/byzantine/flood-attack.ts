@@ -3,7 +3,7 @@
  * batches with new keys, without keys and with contended keys, some of them with a repeated or a
  * skipped sequence number. It ignores the pause before a reconfiguration, and floods on after a
  * fence has arrived (protocol/epochs.md). With fair order, it relays its transactions, and its own
- * batches repeat those of others.
+ * batches repeat an earlier one.
  */
 import { toHex } from '../base/bytes.js'
 import type { Effect } from '../core/events-and-effects.js'
@@ -13,9 +13,9 @@ import type { Attack, AttackContext, FloodSize } from './byzantine-signer.js'
 import {
   emptyTransaction,
   isEpochEndNear,
-  latestBatch,
   mayPropose,
   ownBatch,
+  ownBatchWithReports,
   proposeToOne,
   recentKeys,
   relayTo,
@@ -66,7 +66,7 @@ export function flood(tools: AttackContext): Attack {
     const isMisnumbered = (isClosing || kind !== 'keyless') && random.upTo(3) === 0
     const transactions = transactionsOf(tools, kind)
     const isFair = tools.manifest.order === 'fair'
-    const batches = isFair && !latestBatch(tools) ? [] : propose(tools, transactions, isMisnumbered, event.now)
+    const batches = isFair && !ownBatchWithReports(tools) ? [] : propose(tools, transactions, isMisnumbered, event.now)
     return [...effects, ...(isFair ? relayTo(tools, transactions) : []), ...batches]
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Lets a Byzantine signer build batches of a cluster with fair order when it is not its turn, from
- * the reports and transactions of its choice. `unfair-root-attack.ts` makes unfair choices. The
- * other strategies need it too, because they could otherwise rarely attack as a root signer.
+ * Lets a Byzantine signer ask for arrival reports at any time, and build a batch from the reports
+ * and transactions of its choice whenever a quorum responds. `unfair-root-attack.ts` makes unfair
+ * choices. Other strategies use it to get batches that conflict with those of honest root signers.
  */
 import type { Id } from '../base/bytes.js'
 import { dropOldest } from '../base/collections.js'
