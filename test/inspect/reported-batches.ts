@@ -63,7 +63,7 @@ export class ReportingCluster {
       const arrivals = Object.entries(times).sort(([, a], [, b]) => a - b)
       const txIds = arrivals.map(([name]) => this.idOf(name))
       for (const [i, [name]] of arrivals.entries()) names.set(txIds[i] ?? '', name)
-      const content = { upToUs: START_US + end, txIds, timesUs: arrivals.map(([, us]) => START_US + us) }
+      const content = { root: 0, upToUs: START_US + end, txIds, timesUs: arrivals.map(([, us]) => START_US + us) }
       return [
         signReport(ed25519, manifest, this.#keyOf(signer), { signer, run: new Uint8Array(8), sequence: 0, ...content }),
       ]

@@ -14,6 +14,7 @@ import { textOptions } from '../../lib/cli/terminal-output.js'
 import { fromFlag } from '../../lib/cli/transaction-flags.js'
 import { writeOutput } from '../../lib/cli/write-output-file.js'
 import { type ClusterConnection, withCluster } from '../../lib/cluster/open-cluster-client.js'
+import { isReconfiguration } from '../../lib/core/model/dependency-keys.js'
 import { type ArrivalTimes, NO_REPORTS } from '../../lib/inspect/arrival-times.js'
 import { drawArrivalsSvg } from '../../lib/inspect/arrival-times-svg.js'
 import { drawOrderSvg } from '../../lib/inspect/batch-order-diagram-svg.js'
@@ -56,14 +57,13 @@ export default class InspectOrder extends MusigCommand {
     const { votes, svg, cluster, from } = flags
     if ((args.id === undefined) === (votes === undefined))
       throw new MusigError('BAD_INPUT', 'give the id of a batch or transaction, or --votes FILE')
-    const { data, notes, arrivalTimes }: Fetched =
+    const { data, notes, arrivalTimes, hint }: Fetched =
       votes === undefined
         ? await withCluster({ home: this.home(flags), cluster }, (connection) =>
             fetchFrom(connection, idPrefix(args.id ?? '', 'batch or transaction'), from),
           )
         : { data: deriveFromVotes(await readJsonInput(votes)), notes: [] }
     for (const note of notes) this.warn(note)
-    if (arrivalTimes === null) this.note(NO_REPORTS)
     if (svg === '-' && this.jsonEnabled())
       throw new MusigError(
         'BAD_INPUT',
@@ -81,6 +81,7 @@ export default class InspectOrder extends MusigCommand {
       this.draw((options) => drawOrderText(data, options))
       this.log()
       this.draw((options) => explainOrderText(data, options))
+      if (hint !== undefined) this.note(hint)
     }
     return { ...data, arrivalTimes }
   }
@@ -91,15 +92,24 @@ interface Fetched {
   data: OrderData
   notes: string[]
   arrivalTimes?: ArrivalTimes | null | undefined
+  hint?: string
 }
 
 async function fetchFrom({ client, numbering }: ClusterConnection, id: string, from?: NodeRef): Promise<Fetched> {
   const source = signerQueries(client, numbering)
-  const transaction = numbering.manifestOf().order === 'fair' ? await findTransaction(client, id, from) : undefined
+  const isFair = numbering.manifestOf().order === 'fair'
+  const transaction = isFair ? await findTransaction(client, id, from) : undefined
   const arrivalTimes = transaction && (await new ArrivalTimesFetcher(source, nodeEd25519, from).fetch(transaction))
   const { batchId, epoch } = await client.timeline(id, { from })
   const data = await fetchOrder(source, batchId, from, requestedBatch(batchId, id))
-  return { data, notes: numberLines(numbering, epoch), arrivalTimes }
+  return { data, notes: numberLines(numbering, epoch), arrivalTimes, ...(isFair && { hint: hintAbout(data, batchId) }) }
+}
+
+/** Says where to find the arrival times of a batch that has fair order. */
+function hintAbout({ batches }: OrderData, batchId: string): string {
+  const { keys = [], transactions } = batches.find(({ id }) => id === batchId) ?? {}
+  if (isReconfiguration(keys)) return NO_REPORTS
+  return `musig inspect order ${shortId(transactions?.first ?? 'TRANSACTION')} shows when each signer received the batch’s first transaction.`
 }
 
 /** Returns undefined if no transaction has this id, which may then be the id of a batch. */

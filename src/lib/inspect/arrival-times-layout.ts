@@ -18,9 +18,9 @@ interface Levels extends Pick<LineDiagram, 'ticks' | 'levels'> {
   levelOf(arrival: Arrival, column: readonly Arrival[]): number
 }
 
-/** Returns the title of the text and SVG diagrams. */
+/** Returns the title of the text and SVG diagrams. It is short enough for the screen of a phone. */
 export function arrivalsTitle(data: ArrivalTimes): string {
-  return `Arrival of ${namesOf(data)(data.transaction.txId)} · ${count(data.n, 'signer')} · majority ${data.majority}`
+  return `Arrival of ${namesOf(data)(data.transaction.txId)} at ${count(data.n, 'signer')}`
 }
 
 /** Returns the lines of the transactions, in their order. The requested one is marked with ▸. */
@@ -168,7 +168,7 @@ export function arrivalsFacts(data: ArrivalTimes): string[] {
   const listed = (what: string, signers: readonly number[]) =>
     signers.length === 0 ? [] : [`${what} ${signers.length === 1 ? 'signer' : 'signers'} ${signerRanges(signers)}.`]
   return [
-    `Signer ${majoritySigner} completed the majority for ${name} at ${timeText(millisecondsOf({ timeUs: majorityTimeUs }), 'ms')}. All times count from then.`,
+    `Signer ${majoritySigner} completed the majority of ${data.majority} for ${name} at ${timeText(millisecondsOf({ timeUs: majorityTimeUs }), 'ms')}. All times count from then.`,
     `${data.quorum} signers had reported up to the watermark, ${offsetText(watermarkUs - majorityTimeUs)}. Later arrivals do not count in this batch.`,
     ...listed(
       'The batch has no report (×) from',
@@ -188,4 +188,4 @@ export function arrivalsFacts(data: ArrivalTimes): string[] {
 
 /** Says what was checked before a diagram was drawn, and what was not. */
 export const ARRIVALS_CHECKED =
-  'Checked: the signatures of the reports, and that they give the order within each batch. Not checked: that the batches were decided, and their order; see musig verify order.'
+  'These times are from reports whose signatures, and whose order within each batch, were checked. That the batches were decided in this order is the word of one node; see musig verify order.'

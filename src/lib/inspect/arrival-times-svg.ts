@@ -16,7 +16,7 @@ export function drawArrivalsSvg(data: ArrivalTimes, notes: readonly string[] = [
 /** Draws only the line diagram and `notes`, for pages that show the explanations as text. */
 export function drawArrivalLinesSvg(data: ArrivalTimes, notes: readonly string[] = []): string {
   const title = arrivalsTitle(data)
-  const step = Math.max(8, Math.min(48, Math.floor(900 / data.n)))
+  const step = Math.max(8, Math.min(28, Math.floor(900 / data.n)))
   const { body, width, bottom } = drawLines(arrivalsDiagram(data, 'continuous'), step, RISE)
   return svgDocument({
     title,
