@@ -2,11 +2,8 @@
 import { MusigError } from '../base/errors.js'
 import type { Manifest } from '../core/model/manifest.js'
 
-/** The values of `--order`. */
-export const ORDER_MODES = ['default', 'fair'] as const
-
 /** How a cluster orders transactions. */
-export type OrderMode = (typeof ORDER_MODES)[number]
+export type OrderMode = 'default' | 'fair'
 
 /** Returns the mode of a cluster. The manifest of a default cluster has no field for it. */
 export function orderModeOf({ order }: Pick<Manifest, 'order'>): OrderMode {
