@@ -1,6 +1,7 @@
 /** Tests the result protocol in simulated runs, and that its checkers notice a removed rule. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { resultRun } from '../../scripts/fault-tests/result-scenarios.js'
 import type { ResultRules } from '../../src/lib/results/result-rules.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { simulate } from '../../src/lib/simulator/simulate.js'
@@ -54,6 +55,11 @@ for (const [rule, id] of BROKEN_INVARIANTS)
 test('beyond the bounds, contradictory results can be certified', () => {
   const split = { seed: 1, n: 4, liars: 2, lie: 'split', deltaMs: 0, contention: 1, hotKeys: 1, limitMs: 3000 }
   assert.ok(violationsOf(split).includes('C1'))
+})
+
+test('a batch that only one signer has executed does not hold up the proofs of other batches', () => {
+  const { scenario, rules } = resultRun(8547)
+  assert.equal(simulate(scenario, { rules, countBytes: false }).violations, [])
 })
 
 test.run()

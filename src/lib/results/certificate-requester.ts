@@ -140,13 +140,13 @@ export class CertificateRequester {
   readonly #isReachable = (signer: number): boolean =>
     this.ctx.host.isConnected(signer) || this.ctx.host.now() < this.#startedAt + this.ctx.manifest.timing.hopTimeoutMs
 
-  #scheduleRetry(request: Request): void {
+  #scheduleRetry(request: Request, tries = 1): void {
     const { host, manifest } = this.ctx
     const cancel = host.setTimer(manifest.timing.hopTimeoutMs / TRIES_PER_HOP_TIMEOUT, () => {
       if (request.calls.every(({ deadline }) => host.now() >= deadline)) return this.#fail(request, 'too-few-signers')
-      if (this.#split(request)) return
+      if (this.#split(request) || (tries >= TRIES_PER_HOP_TIMEOUT && this.#halve(request))) return
       request.isOverdue = true
-      this.#scheduleRetry(request)
+      this.#scheduleRetry(request, tries + 1)
       request.collector.retry()
       this.#advance(request)
       this.#startRequests()
@@ -192,6 +192,20 @@ export class CertificateRequester {
     )
     const isDisputed = ({ subjects }: Call) => [...subjects.keys()].some((name) => disputed.has(name))
     const parts = [calls.filter((call) => !isDisputed(call)), calls.filter(isDisputed)]
+    return this.#replace(request, parts)
+  }
+
+  /**
+   * Requests the two halves of the calls separately, if there is room. A signer gives no share
+   * while it lacks one subject, which would otherwise hold up all others. Returns whether it did.
+   */
+  #halve(request: Request): boolean {
+    const { calls } = request
+    if (request.collector.certified || this.#requests.size >= RESULT_LIMITS.requestsInFlight / 2) return false
+    return this.#replace(request, [calls.slice(0, calls.length >> 1), calls.slice(calls.length >> 1)])
+  }
+
+  #replace(request: Request, parts: readonly Call[][]): boolean {
     if (parts.some((part) => part.length === 0)) return false
     this.#end(request)
     for (const part of parts) this.#start(part)
