@@ -90,6 +90,20 @@ test('the next signer takes over at once from a crashed root, and in time from a
   assert.equal(new Set(cluster.executed[3]?.map(({ batch }) => batch.initiator)), new Set([1]))
 })
 
+test('a root that stalls its batch delays a transaction by less than the recovery timeout, and loses its turn', () => {
+  const { cluster, make, waitFor } = fairCluster()
+  cluster.delay = ({ to, message }) => (to === 0 && message.type === 'vote' ? undefined : HOP_MS)
+  const stalled = waitFor(cluster.broadcast(make(1)))
+  assert.ok(stalled > 1000 && stalled < RECOVERY_MS / 2, `${stalled} virtual ms`)
+  cluster.delay = () => HOP_MS
+  cluster.run(100)
+  assert.ok(waitFor(cluster.broadcast(make(1))) < 1000)
+  assert.equal(
+    cluster.executed[3]?.map(({ batch }) => batch.initiator),
+    [0, 1],
+  )
+})
+
 test('the root changes with each turn, without delay', () => {
   const { cluster, make, waitFor } = fairCluster()
   for (let ms = 0; ms < 3 * TURN_MS; ms += 250) {

@@ -33,17 +33,19 @@ export function ownerOfTurn(manifest: Rotation, timeMs: number): number {
 export class Turns {
   /**
    * The executed batch with the latest timestamp, which does not depend on the local order of
-   * execution.
+   * execution. `root` is its root signer, or the next signer if others had to finish the batch.
    */
   latest: { batchId: Id; root: number; timeMs: number } | undefined
   #largeBatchAt = Number.NEGATIVE_INFINITY
 
   constructor(private readonly ctx: SignerContext) {}
 
-  onBatchExecuted({ batch, skipped }: ExecutedBatch): void {
+  onBatchExecuted({ batch, skipped, certificate }: ExecutedBatch): void {
+    const wasRecovered = certificate.type === 'slow' && certificate.ballot > 0
+    const root = (batch.initiator + Number(wasRecovered)) % this.ctx.manifest.n
     const [{ latest }, timeMs] = [this, timestampMsOf(batch)]
     if (!latest || timeMs > latest.timeMs || (timeMs === latest.timeMs && batch.id > latest.batchId))
-      this.latest = { batchId: batch.id, root: batch.initiator, timeMs }
+      this.latest = { batchId: batch.id, root, timeMs }
     const applied = skipped.size === 0 ? batch.transactions : batch.transactions.filter((_, i) => !skipped.has(i))
     if (isQuarterFull(applied, this.ctx.batchSize)) this.#largeBatchAt = this.ctx.now
   }

@@ -111,6 +111,9 @@ export class Ballots implements BallotUpcalls {
       2 ** Math.min(attempts, 4),
     )
     if (attempts === 0 && this.#isLikelyToFail(batchId)) this.shortenTimeout(batchId, QUICK_RETRY_HOPS)
+    // With fair order, every later transaction waits for this batch, so a root could censor by
+    // stalling it.
+    if (attempts === 0 && manifest.order === 'fair') this.shortenTimeout(batchId)
   }
 
   /**
