@@ -42,8 +42,10 @@ export function transactionTimesOf(
   logs: KeyLogs,
 ): number[] | undefined {
   let earliestMs = logs.epochStartTimeMs
+  // Under retention, `heights` also count the batches before the key logs restarted.
+  const { offset } = logs.segmentAt(logs.positionOf(batch.id) ?? 0)
   for (const [key, height] of heights) {
-    const previous = height > 1 ? logs.batchAt(key, height - 1) : undefined
+    const previous = height - offset > 1 ? logs.batchAt(key, height - offset - 1) : undefined
     if (previous !== undefined) earliestMs = Math.max(earliestMs, logs.timeMsOf(previous) ?? 0)
   }
   const majorityTimesMs = majorityTimesMsOf(batch, fairThresholdsOf(manifest))
