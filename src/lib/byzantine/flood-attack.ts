@@ -47,6 +47,7 @@ export function flood(tools: AttackContext): Attack {
   const left = { ...floodSize }
   // Not every state machine accepts a transaction without keys.
   const kinds = KINDS.filter((kind) => kind !== 'keyless' || tools.check(emptyTransaction(tools, [])) === undefined)
+  const isFair = tools.manifest.order === 'fair'
   let isClosing = false
   const nextKind = (): Kind | undefined => {
     if (isClosing) return left.whileClosing-- > 0 ? random.pick(kinds) : undefined
@@ -60,13 +61,15 @@ export function flood(tools: AttackContext): Attack {
   }
   return (event, effects) => {
     isClosing ||= isEpochEndNear(tools, event)
-    const kind = mayPropose(tools, event) ? nextKind() : undefined
+    // Until the signer has a batch that it can repeat, it saves most of the flood for later.
+    const canOnlyRelay = isFair && !ownBatchWithReports(tools)
+    const isDue = mayPropose(tools, event) && (!canOnlyRelay || isClosing || event.type === 'submit')
+    const kind = isDue ? nextKind() : undefined
     if (kind === undefined) return effects
     // Each misnumbered batch causes a timeout, so the many batches without keys are left in order.
     const isMisnumbered = (isClosing || kind !== 'keyless') && random.upTo(3) === 0
     const transactions = transactionsOf(tools, kind)
-    const isFair = tools.manifest.order === 'fair'
-    const batches = isFair && !ownBatchWithReports(tools) ? [] : propose(tools, transactions, isMisnumbered, event.now)
+    const batches = canOnlyRelay ? [] : propose(tools, transactions, isMisnumbered, event.now)
     return [...effects, ...(isFair ? relayTo(tools, transactions) : []), ...batches]
   }
 }
