@@ -192,13 +192,6 @@ const REGRESSIONS: [wrong: string, scenario: Partial<Scenario>][] = [
       ...{ losses: 1, partitions: 2, deltaMs: 50 },
     },
   ],
-  [
-    'with fair order, the time of a transaction went backwards on a key after the key logs had restarted',
-    {
-      ...{ seed: 484, n: 6, txs: 8, windowMs: 5000, hotKeys: 1, delay: 'exp:8', partitions: 2, pauses: 2, liars: 1 },
-      ...{ order: 'fair', timeBoundMs: 300, retentionSeconds: 3, reconfigurationVersion: '2' },
-    },
-  ],
 ]
 
 for (const [wrong, change] of REGRESSIONS) {

@@ -3,6 +3,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../../src/lib/base/bytes.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
+import type { ExecutedBatch } from '../../../src/lib/core/events-and-effects.js'
 import { type ArrivalReport, arrivalsPerReport, signReport } from '../../../src/lib/core/model/arrival-report.js'
 import { timestampAt } from '../../../src/lib/core/model/batch-time.js'
 import {
@@ -14,6 +15,8 @@ import {
 import { boundsOf, makeManifest } from '../../../src/lib/core/model/manifest.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { decodeBatch, makeBatch, transactionId } from '../../../src/lib/core/model/transaction.js'
+import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
+import { transactionTimesOf } from '../../../src/lib/core/ordering/execution-time.js'
 import { getSigners } from '../../../src/lib/simulator/signer-keys.js'
 import { FAKE } from '../small-cluster.js'
 
@@ -173,5 +176,17 @@ test('no choice of reports breaks a promised pair, and the bound is tight', () =
   }
   assert.ok(hostileReports(7, 1).broken > 0)
 })
+
+for (const restarts of [false, true])
+  test(`a transaction is not earlier than the previous batch on its key (key logs restart: ${restarts})`, () => {
+    const body = { epoch: 0, initiator: 0, sequence: 0, ...timestampAt(manifest, 1), reports: encodeReports(ALL) }
+    const batch = makeBatch(FAKE.ed25519, manifest.clusterId, linkOf(0), { ...body, transactions: [transaction('T')] })
+    const logs = new KeyLogs(manifest.clusterId, undefined, { restartsLogsAfter: () => restarts })
+    logs.append(idOf('reconfiguration'), ['musig:epoch'], { timeMs: 0 })
+    logs.append(idOf('previous'), batch.keys, { timeMs: 7 })
+    logs.append(batch.id, batch.keys, { timeMs: 7 })
+    const executed = { batch, heights: logs.heightsOf(batch.id), timeMs: 7 } as ExecutedBatch
+    assert.equal(transactionTimesOf(executed, manifest, logs), [7])
+  })
 
 test.run()
