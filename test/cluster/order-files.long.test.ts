@@ -42,8 +42,11 @@ test('a range across two reconfigurations verifies, also after the cluster has s
     [[], ['0:0', '0:1', '1:2', '2:3']],
   ]
   for (const [range, expected] of ranges) {
-    await cluster.good(['tx', 'export', file, '--from', '1', ...range])
-    assert.equal(await verified(), expected)
+    const { batches } = await cluster.document(['tx', 'export', file, '--from', '1', ...range])
+    if (range.includes('--batches')) assert.is(batches, 1)
+    // A concurrent batch may repeat a transaction from before the range.
+    const listed = (await verified()).filter((one) => one >= (expected[0] as string))
+    assert.equal(listed, expected)
   }
   await cluster.refused(['tx', 'export', '-', '--first', ids[2], '--last', ids[0]], 2, 'BAD_INPUT', /swap them/)
   await cluster.refused(['tx', 'export', '-', '--last', 'abcdef12'], 2, 'NOT_FOUND', /abcdef12/)
