@@ -63,6 +63,8 @@ export class BiasedReports {
   #attempts = 0
   /** Whether the previous attempt found no way to win. Its reports may have been too early. */
   #isSecondAttempt = false
+  /** The other attackers, as their reports reveal. The lowest index builds the batches. */
+  readonly #accomplices = new Set<number>()
   #latestBatchId: Id | null = null
   #run: Uint8Array | undefined
   #sequence = 0
@@ -87,6 +89,7 @@ export class BiasedReports {
     if (message.type === 'report-request')
       return [sendAtOnce(from, { type: 'report', epoch, attempt, report: this.#falseReport(now) })]
     const { report } = message
+    if (report.timesUs[0] === 0) this.#accomplices.add(from)
     if (attempt === this.#attempts && validateReport(this.options.crypto.ed25519, manifest, report) === undefined)
       this.#attempt?.reports.set(report.signer, report)
     return []
@@ -109,9 +112,10 @@ export class BiasedReports {
     return [...connected].map((to) => sendAtOnce(to, request))
   }
 
-  /** Whether the signer may propose, and all of its own batches are executed. */
+  /** Whether this attacker builds the batches, may propose, and has none that is unexecuted. */
   get #mayPropose(): boolean {
-    const { journal, self, components } = this.signer
+    const { journal, self, connected, components } = this.signer
+    if ([...this.#accomplices].some((other) => other < self && connected.has(other))) return false
     const unexecuted = [...journal.undecided, ...journal.waiting.keys()]
     return components.proposer.mayPropose && unexecuted.every((id) => journal.get(id)?.batch.initiator !== self)
   }
