@@ -42,4 +42,23 @@ test('a transaction that was submitted twice is executed once, and the list mark
   )
 })
 
+test('the same attack overtakes the victim T1 on a default cluster, and fails on a fair one', () => {
+  const orderIn = (name: string) =>
+    learnt(name)
+      .at(-1)
+      ?.viewModel?.logs.map(({ logs }) => logs)
+  assert.equal(orderIn('front-run'), [[{ key: 'book', batches: ['T2', 'T1'] }]])
+  assert.equal(orderIn('fair-order'), [[{ key: 'book', batches: ['T1+T2'] }]])
+})
+
+test('the lesson on fair order shows the arrivals and the majority times to which it points', () => {
+  const [, , proposed, executed] = learnt('fair-order').map(({ viewModel }) => viewModel)
+  assert.equal(
+    proposed?.signers.map(({ labels }) => labels?.saw),
+    ['', 'T1 T2', 'T2 T1', 'T1 T2', 'T1 T2', 'T1 T2', 'T1 T2'],
+  )
+  assert.match(executed?.why ?? '', 'T1 comes before T2 because a majority (4 of 7 signers) had it 7 ms earlier')
+  assert.ok(executed?.lines.some(({ text }) => text.endsWith('a majority had T1 at 58 ms, and T2 at 65 ms.')))
+})
+
 test.run()

@@ -2,6 +2,11 @@
 export const EVENT_TEXTS = {
   taken: (signer: number, name: string) =>
     `Signer ${signer} receives ${name}, becomes its root signer, and sends it down its tree.`,
+  relayed: (signer: number, name: string) => `Signer ${signer} relays ${name} to all other signers.`,
+  askedForReports: (signer: number) =>
+    `Signer ${signer} asks all signers for a signed report of when each transaction arrived.`,
+  built: (signer: number, name: string, reports: number, times: readonly string[]) =>
+    `Signer ${signer} proposes ${name} with ${reports} arrival reports. They show that a majority had ${times.join(', and ')}.`,
   votes: (name: string) =>
     `The signers vote: each signs the list of conflicting transactions that it received before ${name}. The votes are aggregated on their way to the root signer.`,
   ordered: (signer: number, name: string, ballot: number) =>

@@ -49,6 +49,8 @@ const isExecuted = (count: number) =>
 const isOrdered = (session: Session): boolean => batchesOf(session).some(({ phase }) => phase === '3a')
 const isProvablyFaulty = (signer: number) => (session: Session) => session.watcher.provablyFaulty.has(signer)
 
+const FRONT_RUN_ACTIONS = 'do=0/lie/0/front-run;50/submit/0/book/buy%20ten%20shares'
+
 export const LESSONS: readonly Lesson[] = [
   {
     name: 'one',
@@ -291,6 +293,72 @@ export const LESSONS: readonly Lesson[] = [
         says: [
           'All honest signers agree on the order, although three of the seven signers are Byzantine. They also hold evidence against the attackers.',
           'What does the guard cost? It adds no delay on the fast path, and 2Δ when phase 3 is needed. Its protection holds only while messages really arrive within Δ.',
+        ],
+      },
+    ],
+  },
+  {
+    name: 'front-run',
+    title: 'Front-running',
+    run: `seed=1&n=7&${FRONT_RUN_ACTIONS}`,
+    steps: [
+      {
+        says: [
+          'An order book offers ten shares at 100, and ten more at 110. Alice is about to submit T1: “buy ten shares”. It is the turn of signer 0 to receive the clients’ transactions, and signer 0 is Byzantine.',
+        ],
+      },
+      {
+        when: first(1, ({ held }) => held.size >= 1),
+        says: [
+          'Signer 0 has read T1, and has made T2: the same order under its own name. It proposes T2 first, and T1 after it. This attack is called front-running.',
+          'Continue, and watch the discs: signer 0 sends both straight to all signers.',
+        ],
+      },
+      {
+        when: isVotedByAll(2),
+        says: [
+          'The label below each signer shows that it saw T2 before T1, and it has honestly voted so. No other signer knows that Alice came first.',
+        ],
+      },
+      {
+        when: isExecuted(2),
+        says: [
+          'Look at “The order”: T2 comes before T1. The attacker gets the shares at 100, and Alice pays 110. Yet everything under “What must always hold” still holds, and there is no evidence: in the default mode, a root signer chooses what it proposes.',
+          'The next lesson shows the same attack on a cluster with fair order.',
+        ],
+      },
+    ],
+  },
+  {
+    name: 'fair-order',
+    title: 'Front-running, fair order',
+    run: `seed=1&n=7&order=fair&${FRONT_RUN_ACTIONS}`,
+    showsWhy: true,
+    steps: [
+      {
+        says: [
+          'The same order book, the same order T1 and the same attacker, but this cluster has fair order. Alice’s client sends T1 to all seven signers, and each notes when it arrives.',
+        ],
+      },
+      {
+        when: ({ watcher }) => watcher.hasOccurred('relay'),
+        says: [
+          'T1 has reached signer 0, which at once relays its copy T2 to all signers (the hollow triangles that point down). But T2 needs one more hop than T1, which is already on its way.',
+          'Signer 0 is also the root signer. To build a batch, it must ask the signers for signed reports of their arrival times (the hollow triangles that point up).',
+        ],
+      },
+      {
+        when: first(1, ({ held }) => held.size >= 1),
+        says: [
+          'The label below each honest signer shows its arrival order: only signer 2 got T2 first. A batch must carry the reports of a quorum, six of seven, and list its transactions by the time at which a majority had them.',
+          'Signer 0 cheats: its own report omits T1 and backdates T2, and it has looked for a report to leave out. But every choice puts T1 first, and the signers would reject any other order.',
+        ],
+      },
+      {
+        when: isExecuted(1),
+        says: [
+          'Every log has the batch T1+T2, in this order, so Alice gets the shares at 100. Look at “Why this order”, which draws the signed arrival times: despite the lie of signer 0, a majority had T1 7 ms before T2.',
+          'Fair order follows arrival times, so an attacker with a much faster network than Alice’s would still win. So would a signer to which Alice sent the only copy.',
         ],
       },
     ],

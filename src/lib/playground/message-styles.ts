@@ -36,6 +36,20 @@ export const MESSAGE_STYLES: readonly MessageStyle[] = [
     types: ['timeout', 'prepare', 'promise'],
   },
   {
+    name: 'a signer relays a transaction to all others',
+    phase: 'fair order',
+    shape: 'open-down',
+    tone: 'line0',
+    types: ['relay'],
+  },
+  {
+    name: 'the root signer asks for arrival reports, and gets them',
+    phase: 'fair order',
+    shape: 'open-up',
+    tone: 'line3',
+    types: ['report-request', 'report'],
+  },
+  {
     name: 'check for conflicting decisions',
     phase: 'guard',
     shape: 'plus',
@@ -54,7 +68,7 @@ export const MESSAGE_STYLES: readonly MessageStyle[] = [
     phase: '',
     shape: 'box',
     tone: 'faint',
-    types: ['fetch', 'fetch-sequence', 'have', 'ask', 'shares', 'recall', 'recalled'],
+    types: ['fetch', 'fetch-sequence', 'have', 'ask', 'shares', 'recall', 'recalled', 'bodies-request', 'bodies'],
   },
   {
     name: 'signed statements and evidence of faults',

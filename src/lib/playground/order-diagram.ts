@@ -1,6 +1,9 @@
 /** Draws the diagram that explains an order, from one signer's state and with display names. */
 import type { Id } from '../base/bytes.js'
+import { type Batch, encodedReportsOf } from '../core/model/transaction.js'
 import { describeBatch, neighboursOf } from '../diagnostics/batch-description.js'
+import { explainArrivals, ReportedBatch } from '../inspect/arrival-times.js'
+import { drawArrivalLinesSvg } from '../inspect/arrival-times-svg.js'
 import { drawOrderSvg } from '../inspect/batch-order-diagram-svg.js'
 import { orderDataOf } from '../inspect/build-diagram-data.js'
 import type { OrderData } from '../inspect/diagram-data.js'
@@ -9,7 +12,7 @@ import type { Session } from './interactive-session.js'
 
 /**
  * Draws a batch and its conflicting batches from the state of an honest signer that has committed
- * the batch. Returns undefined if there is no such signer.
+ * the batch, or with fair order the arrival times. Returns undefined if there is no such signer.
  */
 export function drawOrderDiagram(session: Session, batchId: Id): string | undefined {
   const { run, watcher } = session
@@ -18,6 +21,7 @@ export function drawOrderDiagram(session: Session, batchId: Id): string | undefi
   )?.[1]
   const known = signer?.journal.get(batchId)
   if (!signer || !known) return undefined
+  if (encodedReportsOf(known.batch)) return drawArrivals(session, known.batch)
   const { journal, components: parts } = signer
   const group = neighboursOf(journal, known)
   const described = group.flatMap((id) => {
@@ -26,6 +30,23 @@ export function drawOrderDiagram(session: Session, batchId: Id): string | undefi
   })
   const data = orderDataOf(described, journal.manifest)
   return wide(drawOrderSvg({ ...renamed(data, (id) => watcher.names.batch(id)), asked: undefined, n: run.manifest.n }))
+}
+
+/** Draws when each signer received the first three transactions of a batch with fair order. */
+function drawArrivals({ run, watcher }: Session, batch: Batch): string {
+  const manifest = run.world.recorder.manifests.get(batch.epoch) ?? run.manifest
+  const reported = new ReportedBatch(run.crypto.ed25519, manifest, batch)
+  const named = (index: number) => {
+    const arrivals = reported.arrivalsOf(index)
+    return { ...arrivals, txId: watcher.names.transaction(arrivals.txId) }
+  }
+  const { length } = batch.txIds
+  const neighbourhood =
+    length > 2
+      ? { before: named(0), transaction: named(1), after: named(2) }
+      : { before: null, transaction: named(0), after: length > 1 ? named(1) : null }
+  const data = explainArrivals(manifest, neighbourhood)
+  return wide(drawArrivalLinesSvg(data, data.sentences))
 }
 
 function renamed(data: OrderData, nameOf: (id: string) => string): OrderData {

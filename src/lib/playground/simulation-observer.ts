@@ -7,11 +7,13 @@ import type { Id } from '../base/bytes.js'
 import { ATTACK_DESCRIPTIONS, type AttackName } from '../byzantine/attack-catalog.js'
 import type { Effect } from '../core/events-and-effects.js'
 import type { Evidence, EvidenceKind } from '../core/model/evidence.js'
+import { fairOrderOf, fairThresholdsOf, millisecondsOf, reportsOf } from '../core/model/fair-order.js'
 import { batchIdOf, type Message } from '../core/model/message.js'
+import { type Batch, transactionId } from '../core/model/transaction.js'
 import type { DurableRecord } from '../core/model/write-ahead-log-records.js'
 import type { Accusation } from '../simulator/history-of-simulated-run.js'
 import { type Run, verifyAccusation } from '../simulator/set-up-simulation.js'
-import type { MessageInFlight, RunObserver } from '../simulator/simulated-cluster.js'
+import { type MessageInFlight, type RunObserver, START_UNIX_SECONDS } from '../simulator/simulated-cluster.js'
 import { EVENT_TEXTS } from './event-descriptions.js'
 import { styleIndexOf } from './message-styles.js'
 import { DisplayNames } from './short-names-for-transactions.js'
@@ -138,6 +140,29 @@ export class Watcher implements RunObserver {
     const batchId = batchIdOf(flight.message)
     this.#flights.push({ ...flight, mark, batchId })
     if (batchId !== undefined) this.#trackPhase(flight.from, flight.leavesAt, batchId, flight.message)
+    else this.#logFairOrderMessage(flight)
+  }
+
+  /** Logs the first relay of each transaction, and each round of requests for reports. */
+  #logFairOrderMessage({ from, leavesAt, message }: MessageInFlight): void {
+    if (message.type === 'report-request')
+      this.#logOnce(`reports ${from} ${leavesAt}`, leavesAt, EVENT_TEXTS.askedForReports(from))
+    if (message.type !== 'relay' || !this.#run) return
+    for (const transaction of message.transactions) {
+      const txId = transactionId(this.#run.manifest.clusterId, transaction)
+      this.#logOnce(`relay ${txId}`, leavesAt, EVENT_TEXTS.relayed(from, this.names.transaction(txId)))
+    }
+  }
+
+  /** Describes a new batch. With fair order, the text gives the majority times. */
+  #describeProposal(host: number, batch: Batch): string {
+    const name = this.names.batch(batch.id)
+    const [reports, manifest] = [reportsOf(batch), this.#run?.world.recorder.manifests.get(batch.epoch)]
+    if (!reports || !manifest) return EVENT_TEXTS.taken(host, name)
+    const times = fairOrderOf(reports, fairThresholdsOf(manifest))
+      .slice(0, batch.txIds.length)
+      .map((one) => `${this.names.transaction(one.txId)} at ${millisecondsOf(one) - 1000 * START_UNIX_SECONDS} ms`)
+    return EVENT_TEXTS.built(host, name, reports.length, times)
   }
 
   onEffect(host: number, effect: Effect): void {
@@ -208,7 +233,7 @@ export class Watcher implements RunObserver {
       case 'batch': {
         const progress = this.#progressOf(record.batch.id)
         if (progress.held.size === 0)
-          this.#logOnce(`1a ${record.batch.id}`, atMs, EVENT_TEXTS.taken(host, this.names.batch(record.batch.id)), '1a')
+          this.#logOnce(`1a ${record.batch.id}`, atMs, this.#describeProposal(host, record.batch), '1a')
         progress.held.add(host)
         return
       }

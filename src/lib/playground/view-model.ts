@@ -167,7 +167,12 @@ function labelsOf({ run, watcher }: Session, signer: number): Pick<SignerViewMod
   if (signers.length > MAX_LABELLED || batches.size > MAX_LABELS) return {}
   // Use non-breaking spaces, so that lines break only between names.
   const list = (ids: readonly Id[]) => ids.map((id) => watcher.names.batch(id).replaceAll(' ', '\u00a0')).join(' ')
-  return { labels: { saw: list(arrivals), log: list(appliedIn(executed)) } }
+  // With fair order, the arrival of transactions counts instead of the arrival of batches.
+  const { arrivalRecorder } = run.world
+  const received = [...(arrivalRecorder?.history.signers.get(signer)?.receivedMs.keys() ?? [])]
+  if (received.length > MAX_LABELS) return {}
+  const saw = arrivalRecorder ? received.map((txId) => watcher.names.transaction(txId)).join(' ') : list(arrivals)
+  return { labels: { saw, log: list(appliedIn(executed)) } }
 }
 
 function stageOf(progress: BatchProgress | undefined, signer: number): BatchStage {

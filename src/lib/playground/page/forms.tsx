@@ -85,6 +85,7 @@ export function Settings({ playback, shown }: { playback: Playback; shown: Displ
         ...scattered,
         ...Object.fromEntries(changed),
         topology: given.get('topology') === 'star' ? 'star' : 'tree',
+        order: given.get('order') === 'fair' ? 'fair' : 'default',
       },
     })
   }
@@ -103,6 +104,13 @@ export function Settings({ playback, shown }: { playback: Playback; shown: Displ
           <select name="topology" defaultValue={scenario.topology}>
             <option value="tree">tree</option>
             <option value="star">star</option>
+          </select>
+        </label>
+        <label>
+          <span>order</span>
+          <select name="order" defaultValue={scenario.order}>
+            <option value="default">default</option>
+            <option value="fair">fair</option>
           </select>
         </label>
         <button type="submit">Start a new run</button>

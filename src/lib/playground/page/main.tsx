@@ -48,8 +48,11 @@ function App() {
   if (!shown) return <p role="status">{error ?? 'Starting the signers …'}</p>
   const { viewModel } = shown
   const isRecorded = shown.recorded !== undefined
+  // The diagram of arrival times is tall and narrow, so it fits beside the signers.
+  const isFair = shown.scenario.order === 'fair'
+  const diagram = <OrderDiagram playback={playback} picture={viewModel} />
   return (
-    <main>
+    <main class={isFair ? 'fair' : ''}>
       <header>
         <h1>{shown.recorded === undefined ? 'Play with MuSig Paxos' : `Recorded: ${shown.recorded}`}</h1>
         {!isRecorded && <Lessons playback={playback} shown={shown} />}
@@ -71,7 +74,7 @@ function App() {
         <Stage playback={playback} viewModel={viewModel} arrangement={arrangement} />
         <Controls playback={playback} />
         {!isRecorded && <SubmitForm playback={playback} shown={shown} />}
-        <OrderDiagram playback={playback} picture={viewModel} />
+        {!isFair && diagram}
         <Legend />
         {!isRecorded && <Settings playback={playback} shown={shown} />}
       </div>
@@ -81,6 +84,7 @@ function App() {
       <div class="right">
         {!isRecorded && <Checks picture={viewModel} />}
         {!isRecorded && <SignerPanel playback={playback} viewModel={viewModel} />}
+        {isFair && diagram}
         <Batches playback={playback} viewModel={viewModel} />
         <Logs picture={viewModel} />
       </div>
