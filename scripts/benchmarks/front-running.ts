@@ -3,57 +3,63 @@
  * on a default and on a fair cluster (docs/performance.md, *Front-running*).
  *
  *   node --import tsx scripts/benchmarks/front-running.ts [-n 7,31] [--races 500] [--seed 1]
- *   node --import tsx scripts/benchmarks/front-running.ts --processes [--races 100]
+ *   node --import tsx scripts/benchmarks/front-running.ts --processes
  *
- * The first command uses the simulator. The second needs a build, and runs seven processes.
+ * The first command uses the simulator. The second needs a build, and runs seven processes
+ * for five minutes.
  */
 import { parseArgs } from 'node:util'
 import { boundsOf } from '../../src/lib/core/model/manifest.js'
 import { RacingProcesses } from './front-running/process-races.js'
-import { type RaceOptions, simulateRaces } from './front-running/simulated-races.js'
+import { type RaceOptions, type RaceResults, simulateRaces } from './front-running/simulated-races.js'
 
 const { values } = parseArgs({
   options: {
     n: { type: 'string', short: 'n', default: '7,31' },
-    /** The number of races in the main row. The other rows get a fraction of it. */
+    /** The number of simulated races in the main row. Other rows get a fraction of it. */
     races: { type: 'string' },
     seed: { type: 'string', default: '1' },
     processes: { type: 'boolean', default: false },
   },
 })
 
-interface Row extends Pick<RaceOptions, 'order' | 'receivers' | 'attackerHopMs' | 'skewMs'> {
+interface Row extends Omit<RaceOptions, 'n' | 'attackers' | 'races' | 'seed'> {
   label: string
-  /** The row's number of races, as a fraction of that of the main row. */
-  share: number
+  /** The row's number of simulated races, as a fraction of that of the main row. Default: 0.1. */
+  share?: number
+  /** How long the row runs on real processes, if it does. Seven turns take 70 seconds. */
+  seconds?: number
 }
 
+const TO_ALL = { order: 'fair', receivers: 'all' } as const
 const ROWS: readonly Row[] = [
-  { order: 'default', receivers: 'byzantine', share: 0.1, label: 'a Byzantine signer' },
-  { order: 'default', receivers: 'honest', share: 0.2, label: 'an honest signer' },
-  { order: 'default', receivers: 'all', share: 0.1, label: 'all signers' },
-  { order: 'fair', receivers: 'all', share: 1, label: 'all signers, as Client does' },
-  { order: 'fair', receivers: 'honest', share: 0.2, label: 'an honest signer alone, which relays it' },
-  { order: 'fair', receivers: 'byzantine', share: 0.1, label: 'a Byzantine signer alone' },
-  { order: 'fair', receivers: 'all', share: 0.1, attackerHopMs: 1, label: 'all signers; attackers have 1 ms hops' },
-  { order: 'fair', receivers: 'all', share: 0.2, skewMs: 2, label: 'all signers; clocks are off by up to 2 ms' },
-  { order: 'fair', receivers: 'all', share: 0.2, skewMs: 10, label: 'all signers; clocks are off by up to 10 ms' },
+  { ...TO_ALL, share: 1, seconds: 140, label: 'all signers, as Client does' },
+  { ...TO_ALL, share: 0.3, isInAttackersTurns: true, label: 'all signers; only in the turns of attackers' },
+  { order: 'fair', receivers: 'honest', share: 0.2, seconds: 70, label: 'one honest signer, which relays it' },
+  { order: 'fair', receivers: 'byzantine', seconds: 15, label: 'one Byzantine signer' },
+  { ...TO_ALL, attackerHopMs: 1, label: 'all signers; attackers have 1 ms hops' },
+  { ...TO_ALL, share: 0.2, skewMs: 10, label: 'all signers; clocks are off by up to 10 ms' },
+  { order: 'default', receivers: 'byzantine', seconds: 15, label: 'one Byzantine signer' },
+  { order: 'default', receivers: 'honest', seconds: 30, label: 'one honest signer' },
+  { order: 'default', receivers: 'all', label: 'all signers' },
 ]
 
-function printRow(n: number, { order, label }: Row, rivalFirst: number, races: number, remark = ''): void {
+function printRow(n: number, row: Row, results: Pick<RaceResults, 'races' | 'rivalFirst'>, remark = ''): void {
+  const { rivalFirst, races } = results
   const figure = `${rivalFirst} of ${races} (${((100 * rivalFirst) / races).toFixed(1)} %)`
-  process.stdout.write(`n = ${n}, ${order}, the victim sends to ${label}: rival first in ${figure}${remark}\n`)
+  process.stdout.write(`n = ${n}, ${row.order}, sent to ${row.label}: rival first in ${figure}${remark}\n`)
 }
 
 function raceInSimulator(n: number): void {
   // As many attackers as the cluster tolerates without a timing assumption: 1 of 7, and 4 of 31.
   const attackers = Math.max(1, boundsOf(n, { a: 1, b: 2 }).asyncByzantineBound)
-  const mainRaces = Number(values.races ?? (n <= 7 ? 1000 : 200))
+  const mainRaces = Number(values.races ?? (n <= 7 ? 500 : 300))
   for (const row of ROWS) {
-    const races = Math.ceil(row.share * mainRaces)
+    // Each signer gets the same number of turns.
+    const races = n * Math.ceil(((row.share ?? 0.1) * mainRaces) / n)
     const results = simulateRaces({ ...row, n, attackers, races, seed: Number(values.seed) })
     const remark = `; first batch by an attacker: ${results.attackerWasRoot}; suspicions and evidence: ${results.reported}`
-    printRow(n, row, results.rivalFirst, races, remark)
+    printRow(n, row, results, remark)
   }
 }
 
@@ -61,12 +67,8 @@ async function raceOnProcesses(order: Row['order'], signal: AbortSignal): Promis
   const cluster = new RacingProcesses(Number(values.seed), signal)
   try {
     await cluster.start(order)
-    // On a default cluster, Client cannot send to all signers.
-    const rows = ROWS.filter((row) => row.order === order && (order === 'fair' || row.receivers !== 'all'))
-    for (const row of rows.filter(({ attackerHopMs, skewMs }) => attackerHopMs === undefined && skewMs === undefined)) {
-      const races = Math.ceil(Math.min(1, 2 * row.share) * Number(values.races ?? 150))
-      printRow(cluster.n, row, await cluster.countRivalFirst(row.receivers, races), races)
-    }
+    for (const row of ROWS)
+      if (row.order === order && row.seconds) printRow(cluster.n, row, await cluster.race(row.receivers, row.seconds))
   } finally {
     await cluster.stop()
   }

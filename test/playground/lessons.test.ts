@@ -55,10 +55,10 @@ test('the lesson on fair order shows the arrivals and the majority times to whic
   const [, , proposed, executed] = learnt('fair-order').map(({ viewModel }) => viewModel)
   assert.equal(
     proposed?.signers.map(({ labels }) => labels?.saw),
-    ['', 'T1 T2', 'T2 T1', 'T1 T2', 'T1 T2', 'T1 T2', 'T1 T2'],
+    ['T1 T2', 'T1 T2', '', 'T1 T2', 'T1 T2', 'T2 T1', 'T1 T2'],
   )
-  assert.match(executed?.why ?? '', 'T1 comes before T2 because a majority (4 of 7 signers) had it 7 ms earlier')
-  assert.ok(executed?.lines.some(({ text }) => text.endsWith('a majority had T1 at 58 ms, and T2 at 65 ms.')))
+  assert.match(executed?.why ?? '', 'T1 comes before T2 because a majority (4 of 7 signers) had it 6 ms earlier')
+  assert.ok(executed?.lines.some(({ text }) => text.endsWith('a majority had T1 at 61 ms, and T2 at 67 ms.')))
 })
 
 test.run()

@@ -11,7 +11,7 @@ import { fairOrderOf } from '../../src/lib/core/model/fair-order.js'
 import { DEFAULT_SCENARIO } from '../../src/lib/simulator/scenario.js'
 import { simulate } from '../../src/lib/simulator/simulate.js'
 
-const race = (options: Pick<RaceOptions, 'order' | 'receivers' | 'races' | 'attackerHopMs'>) =>
+const race = (options: Pick<RaceOptions, 'order' | 'receivers' | 'races' | 'attackerHopMs' | 'isInAttackersTurns'>) =>
   simulateRaces({ n: 7, attackers: 1, seed: 1, ...options })
 
 test('on a default cluster, the signer that receives a transaction always overtakes it unnoticed', () => {
@@ -23,10 +23,14 @@ test('on a default cluster, an attacker also overtakes some batches of honest si
   assert.ok(race({ order: 'default', receivers: 'honest', races: 10 }).rivalFirst > 0)
 })
 
-test('on a fair cluster, the rival wins at most 5 % of the races, although the attacker is the root', () => {
-  const { rivalFirst, attackerWasRoot } = race({ order: 'fair', receivers: 'all', races: 20 })
-  assert.ok(rivalFirst <= 1, `the rival won ${rivalFirst} of 20 races`)
-  assert.ok(attackerWasRoot >= 15, `the attacker built only ${attackerWasRoot} of 20 batches`)
+test('on a fair cluster, the rival wins at most 5 % of the races, and the attacker is root only in its turn', () => {
+  const { rivalFirst, attackerWasRoot } = race({ order: 'fair', receivers: 'all', races: 21 })
+  assert.ok(rivalFirst <= 1, `the rival won ${rivalFirst} of 21 races`)
+  assert.is(attackerWasRoot, 3)
+})
+
+test('in its own turns, the attacker builds every batch', () => {
+  assert.is(race({ order: 'fair', receivers: 'all', races: 3, isInAttackersTurns: true }).attackerWasRoot, 3)
 })
 
 test('fair order does not stop an attacker that has a faster network, or the only copy', () => {

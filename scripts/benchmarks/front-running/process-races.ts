@@ -15,12 +15,12 @@ import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { FRONT_RUN } from '../../../src/lib/byzantine/front-run-attack.js'
 import { readToken } from '../../../src/lib/node/client/read-cluster-addresses.js'
 import { TemporaryCluster } from '../../fault-tests/chaos/temporary-cluster.js'
-import { MAX_HOP_MS, MIN_HOP_MS, type RaceOptions, type Receivers } from './simulated-races.js'
+import { MAX_HOP_MS, MIN_HOP_MS, type RaceOptions, type RaceResults, type Receivers } from './simulated-races.js'
 
 const ATTACKER = 0
 /** A link fault has a fixed delay, so the delays are drawn again after this many races. */
 const RACES_PER_DRAW = 10
-const WARM_UP_RACES = 10
+const WARM_UP_SECONDS = 5
 const PAUSE_MS = 100
 const TIMEOUT_MS = 60_000
 
@@ -49,18 +49,18 @@ export class RacingProcesses {
     const addresses = await Promise.all(record.signers.map(({ url }, signer) => this.#startProxy(new URL(url), signer)))
     const token = readToken(folder.resolve(record.tokenFile))
     this.#victim = new Client({ addresses, token, manifest: folder.manifest(record), verify: false })
-    await this.countRivalFirst(order === 'fair' ? 'all' : 'honest', WARM_UP_RACES)
+    await this.race(order === 'fair' ? 'all' : 'honest', WARM_UP_SECONDS)
   }
 
-  /** Runs races, and returns in how many of them the rival was executed first. */
-  async countRivalFirst(receivers: Receivers, races: number): Promise<number> {
-    let count = 0
-    for (let race = 0; race < races; race++) {
-      if (race % RACES_PER_DRAW === 0) await this.#drawLinkDelays()
+  /** Runs one race after the other for this long. */
+  async race(receivers: Receivers, seconds: number): Promise<Pick<RaceResults, 'races' | 'rivalFirst'>> {
+    const results = { races: 0, rivalFirst: 0 }
+    for (const end = performance.now() + 1000 * seconds; performance.now() < end; results.races++) {
+      if (results.races % RACES_PER_DRAW === 0) await this.#drawLinkDelays()
       const honest = ATTACKER + 1 + this.#random.upTo(this.n - 2)
-      if (await this.#isRivalFirst({ all: undefined, honest, byzantine: ATTACKER }[receivers])) count++
+      if (await this.#isRivalFirst({ all: undefined, honest, byzantine: ATTACKER }[receivers])) results.rivalFirst++
     }
-    return count
+    return results
   }
 
   async stop(): Promise<void> {

@@ -1,14 +1,17 @@
 /**
  * Runs races between a victim's transaction and the rival of the attack `front-run` in the
- * simulator. The races follow each other in one cluster, each on a key of its own.
+ * simulator. The races follow each other in one cluster, each on a key of its own and in the
+ * next turn of a root signer.
  */
 import { type Id, utf8 } from '../../../src/lib/base/bytes.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { FRONT_RUN } from '../../../src/lib/byzantine/front-run-attack.js'
 import type { Effect } from '../../../src/lib/core/events-and-effects.js'
+import { ownerOfTurn, turnLengthMs } from '../../../src/lib/core/fair/turns.js'
 import { type Transaction, transactionId } from '../../../src/lib/core/model/transaction.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../../src/lib/simulator/scenario.js'
 import { type Run, startRun } from '../../../src/lib/simulator/set-up-simulation.js'
+import { START_UNIX_SECONDS } from '../../../src/lib/simulator/simulated-cluster.js'
 import type { SimulatedSigner } from '../../../src/lib/simulator/simulated-machine-running-a-signer.js'
 
 /** The signers to which the victim sends its transaction. */
@@ -21,6 +24,8 @@ export interface RaceOptions {
   receivers: Receivers
   races: number
   seed: number
+  /** With fair order: whether the races take place only in the turns of the attackers. */
+  isInAttackersTurns?: boolean
   /** The duration of every hop to or from an attacker. Default: the same as for all others. */
   attackerHopMs?: number
   /** Each clock is wrong by up to this much, and is set again for each race. Default: 0. */
@@ -39,7 +44,7 @@ export interface RaceResults {
 
 /** Every hop takes between these durations, also the hop from the victim. */
 export const [MIN_HOP_MS, MAX_HOP_MS] = [5, 15]
-const PAUSE_MS = 300
+const HOUR_MS = 3_600_000
 const TIME_LIMIT_MS = 60_000
 
 /** Throws if a victim or its rival is not executed. */
@@ -67,7 +72,7 @@ class RacingCluster {
       {
         countBytes: false,
         // Periodic log comparisons would dominate the run, and no message is lost.
-        timing: { syncIntervalMs: TIME_LIMIT_MS },
+        timing: { syncIntervalMs: HOUR_MS },
         viewer: { sent: () => {}, onEffect: (host, effect) => this.#observe(host, effect) },
         wrap: (signer, index) => this.#withAttackersNetwork(signer, index),
       },
@@ -79,7 +84,9 @@ class RacingCluster {
   race(key: string): void {
     const { world, manifest } = this.#run
     const { timeline, hosts } = world
-    const { skewMs = 0 } = this.options
+    const { skewMs = 0, isInAttackersTurns = false } = this.options
+    do this.#waitForNextTurn()
+    while (isInAttackersTurns && !this.#attackers.includes(ownerOfTurn(manifest, this.#clockMs)))
     for (const host of hosts) host.jumpedMs = skewMs * (2 * this.#random.fraction() - 1)
     const nonce = this.#random.bytes(16)
     const victim = { deps: [key], payload: utf8('buy'), client: null, nonce, expiry: null, signature: null }
@@ -92,7 +99,17 @@ class RacingCluster {
     this.results.races++
     if (first.txId !== transactionId(manifest.clusterId, victim)) this.results.rivalFirst++
     if (this.#attackers.includes(first.root)) this.results.attackerWasRoot++
-    const end = timeline.now + PAUSE_MS
+  }
+
+  get #clockMs(): number {
+    return 1000 * START_UNIX_SECONDS + this.#run.world.timeline.now
+  }
+
+  /** Runs the cluster until the middle of the next turn. */
+  #waitForNextTurn(): void {
+    const { timeline } = this.#run.world
+    const turnMs = turnLengthMs(this.#run.manifest)
+    const end = Math.round(timeline.now + 1.5 * turnMs - (this.#clockMs % turnMs))
     timeline.at(end, () => {})
     while (timeline.nextAt <= end) timeline.step()
   }

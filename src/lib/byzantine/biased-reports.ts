@@ -1,7 +1,7 @@
 /**
  * The part of the attack `front-run` that is specific to fair order (protocol/fair-order.md). The
- * attacker's reports give rivals the earliest possible times, and omit victims. The attacker also
- * builds batches out of turn, from the quorum of reports that is best for the oldest rival.
+ * attacker's reports give rivals the earliest possible times, and omit victims. It asks for reports
+ * whether or not it has the turn, and builds batches from those that are best for the oldest rival.
  */
 import { type Id, utf8 } from '../base/bytes.js'
 import { digestOf } from '../base/hash.js'
@@ -61,10 +61,8 @@ export class BiasedReports {
   /** The reports that the current attempt to build a batch has collected, by signer. */
   #attempt: { reports: Map<number, ArrivalReport>; until: number } | undefined
   #attempts = 0
-  /** Whether the previous attempt found no way to win. Its reports may have been too early. */
-  #isSecondAttempt = false
-  /** The other attackers, as their reports reveal. The lowest index builds the batches. */
-  readonly #accomplices = new Set<number>()
+  /** The rival for which a second attempt was made, because the first may have been too early. */
+  #retriedRivalId: Id | undefined
   #latestBatchId: Id | null = null
   #run: Uint8Array | undefined
   #sequence = 0
@@ -87,9 +85,8 @@ export class BiasedReports {
     const { epoch, attempt } = message
     if (epoch !== manifest.epoch) return []
     if (message.type === 'report-request')
-      return [sendAtOnce(from, { type: 'report', epoch, attempt, report: this.#falseReport(now) })]
+      return [sendAtOnce(from, { type: 'report', epoch, attempt, report: this.#falseReport(now, from) })]
     const { report } = message
-    if (report.timesUs[0] === 0) this.#accomplices.add(from)
     if (attempt === this.#attempts && validateReport(this.options.crypto.ed25519, manifest, report) === undefined)
       this.#attempt?.reports.set(report.signer, report)
     return []
@@ -112,10 +109,9 @@ export class BiasedReports {
     return [...connected].map((to) => sendAtOnce(to, request))
   }
 
-  /** Whether this attacker builds the batches, may propose, and has none that is unexecuted. */
+  /** Whether the signer may propose, and all of its own batches are executed. */
   get #mayPropose(): boolean {
-    const { journal, self, connected, components } = this.signer
-    if ([...this.#accomplices].some((other) => other < self && connected.has(other))) return false
+    const { journal, self, components } = this.signer
     const unexecuted = [...journal.undecided, ...journal.waiting.keys()]
     return components.proposer.mayPropose && unexecuted.every((id) => journal.get(id)?.batch.initiator !== self)
   }
@@ -125,9 +121,11 @@ export class BiasedReports {
     const thresholds = fairThresholdsOf(journal.manifest)
     const race = this.#oldestRace()
     const favourable = race && reportsThatFavour(race, all, thresholds)
-    this.#isSecondAttempt = race !== undefined && !favourable && !this.#isSecondAttempt
-    if (this.#isSecondAttempt) return
-    // A lost race gets a batch too, because the root of the latest batch builds the next one.
+    if (race && !favourable && race.rivalId !== this.#retriedRivalId) {
+      this.#retriedRivalId = race.rivalId
+      return
+    }
+    // A lost race gets a batch too, or another signer would take over the turn.
     const reports = favourable ?? all
     const order = fairOrderOf(reports, thresholds)
     const held: Arrival[] = []

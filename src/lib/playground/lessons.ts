@@ -49,7 +49,7 @@ const isExecuted = (count: number) =>
 const isOrdered = (session: Session): boolean => batchesOf(session).some(({ phase }) => phase === '3a')
 const isProvablyFaulty = (signer: number) => (session: Session) => session.watcher.provablyFaulty.has(signer)
 
-const FRONT_RUN_ACTIONS = 'do=0/lie/0/front-run;50/submit/0/book/buy%20ten%20shares'
+const FRONT_RUN_ACTIONS = 'do=0/lie/2/front-run;50/submit/2/book/buy%20ten%20shares'
 
 export const LESSONS: readonly Lesson[] = [
   {
@@ -304,14 +304,14 @@ export const LESSONS: readonly Lesson[] = [
     steps: [
       {
         says: [
-          'An order book offers ten shares at 100, and ten more at 110. Alice is about to submit T1: “buy ten shares”. It is the turn of signer 0 to receive the clients’ transactions, and signer 0 is Byzantine.',
+          'An order book offers ten shares at 100, and ten more at 110. Alice is about to submit T1: “buy ten shares”. It is the turn of signer 2 to receive the clients’ transactions, and signer 2 is Byzantine.',
         ],
       },
       {
         when: first(1, ({ held }) => held.size >= 1),
         says: [
-          'Signer 0 has read T1, and has made T2: the same order under its own name. It proposes T2 first, and T1 after it. This attack is called front-running.',
-          'Continue, and watch the discs: signer 0 sends both straight to all signers.',
+          'Signer 2 has read T1, and has made T2: the same order under its own name. It proposes T2 first, and T1 after it. This attack is called front-running.',
+          'Continue, and watch the discs: signer 2 sends both straight to all signers.',
         ],
       },
       {
@@ -332,7 +332,7 @@ export const LESSONS: readonly Lesson[] = [
   {
     name: 'fair-order',
     title: 'Front-running, fair order',
-    run: `seed=1&n=7&order=fair&${FRONT_RUN_ACTIONS}`,
+    run: `seed=4&n=7&order=fair&${FRONT_RUN_ACTIONS}`,
     showsWhy: true,
     steps: [
       {
@@ -343,21 +343,21 @@ export const LESSONS: readonly Lesson[] = [
       {
         when: ({ watcher }) => watcher.hasOccurred('relay'),
         says: [
-          'T1 has reached signer 0, which at once relays its copy T2 to all signers (the hollow triangles that point down). But T2 needs one more hop than T1, which is already on its way.',
-          'Signer 0 is also the root signer. To build a batch, it must ask the signers for signed reports of their arrival times (the hollow triangles that point up).',
+          'T1 has reached signer 2, which at once relays its copy T2 to all signers. But T2 needs one more hop than T1, which is already on its way.',
+          'Signer 2 also has the turn to build batches. For that, it must ask the signers for signed reports of their arrival times. Continue, and watch the hollow triangles: T2 points down, and the requests and reports point up.',
         ],
       },
       {
         when: first(1, ({ held }) => held.size >= 1),
         says: [
-          'The label below each honest signer shows its arrival order: only signer 2 got T2 first. A batch must carry the reports of a quorum, six of seven, and list its transactions by the time at which a majority had them.',
-          'Signer 0 cheats: its own report omits T1 and backdates T2, and it has looked for a report to leave out. But every choice puts T1 first, and the signers would reject any other order.',
+          'The label below each honest signer shows its arrival order: only signer 5 got T2 first. A batch must carry the reports of a quorum, six of seven, and list its transactions by the time at which a majority had them.',
+          'Signer 2 cheats: its own report omits T1 and backdates T2, and it has looked for a report to leave out. But every choice puts T1 first, and the signers would reject any other order.',
         ],
       },
       {
         when: isExecuted(1),
         says: [
-          'Every log has the batch T1+T2, in this order, so Alice gets the shares at 100. Look at “Why this order”, which draws the signed arrival times: despite the lie of signer 0, a majority had T1 7 ms before T2.',
+          'Every log has the batch T1+T2, in this order, so Alice gets the shares at 100. Look at “Why this order”, which draws the signed arrival times: despite the lie of signer 2, a majority had T1 about 6 ms earlier than T2.',
           'Fair order follows arrival times, so an attacker with a much faster network than Alice’s would still win. So would a signer to which Alice sent the only copy.',
         ],
       },
