@@ -26,8 +26,11 @@ export async function proveResults(
 ): Promise<ReceiptProofFields | undefined> {
   const receipts: FactAddress[] = []
   const batchIds = new Set<Id>()
-  for (const { batchId, index } of documents.filter(isExecuted)) {
-    if (batchId === null || index === null) return unproved('this node no longer has the batch of a transaction')
+  for (const { batchId, index, ballot } of documents.filter(isExecuted)) {
+    // The result from a pruned batch has no ballot. Its position covers all keys of the batch, so a
+    // certificate that is still cached would not prove it.
+    if (batchId === null || index === null || ballot === null)
+      return unproved('this node no longer has the batch of a transaction')
     receipts.push({ type: 'receipt', batchId, index })
     batchIds.add(batchId)
   }
