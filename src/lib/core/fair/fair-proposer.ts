@@ -75,10 +75,10 @@ export class FairProposer {
 
   #checkSubmission(txId: Id, transaction: Transaction): SubmitResult {
     if (this.pool.get(txId) || this.ctx.journal.hasExecuted(txId)) return { status: 'known' }
-    const refusal = refusalOf(this.ctx, transaction)
-    if (refusal) return refusal
-    if (this.pool.hasRoom(CLIENTS)) return { status: 'taken' }
-    return { status: 'busy', reason: 'it holds as many transactions as one arrival report can list' }
+    if (this.pool.hasRoom(CLIENTS)) return refusalOf(this.ctx, transaction) ?? { status: 'taken' }
+    // The delay keeps the client from trying the other signers, whose pools are as full.
+    const reason = 'it holds as many transactions as one arrival report can list'
+    return { status: 'busy', reason, afterMs: Math.ceil(this.#relayAfterMs) }
   }
 
   #add(txId: Id, transaction: Transaction, source: number, timeUs?: number): void {
