@@ -68,6 +68,15 @@ test('batches are labelled by the content of their first transactions, if it is 
   )
 })
 
+test('batches that begin with the same transaction are told apart by their ids', () => {
+  const seed = seedOrder()
+  const batches = seed.batches.map((batch) => ({
+    ...batch,
+    transactions: { first: (batch.id === 'T4' ? 'b' : 'a').repeat(64), count: 2 },
+  }))
+  assert.match(drawOrderText({ ...seed, batches }, PLAIN), /A a{8}\+1 in T1 +B a{8}\+1 in T3 +C b{8}\+1$/m)
+})
+
 test('the original design’s example is explained: votes, pairs, scores, predecessors, components, order', () => {
   const expected = `
 Votes  arrival position at each signer; · means no vote

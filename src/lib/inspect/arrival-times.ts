@@ -147,9 +147,9 @@ const LONG_UNITS = [
   { name: 's', seconds: 1, from: 100 },
 ]
 
-/** Formats microseconds exactly up to 100 ms, and with one decimal place above that. */
+/** Formats microseconds exactly up to a second, and with one decimal place above that. */
 export function durationText(us: number): string {
   const unit = LONG_UNITS.find(({ from }) => us >= 1e6 * from)
   if (unit) return `${Number((us / 1e6 / unit.seconds).toFixed(1))} ${unit.name}`
-  return `${Number((us / 1000).toFixed(us < 100_000 ? 3 : 1))} ms`
+  return `${Number((us / 1000).toFixed(us < 1e6 ? 3 : 1))} ms`
 }

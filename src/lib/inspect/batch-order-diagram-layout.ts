@@ -11,7 +11,7 @@ import {
   type OrderView,
 } from './diagram-data.js'
 import type { DiagramLine, LineDiagram } from './line-diagram.js'
-import { count, shortIds } from './terminal-formatting.js'
+import { count, shortId, shortIds } from './terminal-formatting.js'
 
 /** One batch in an order diagram. Undecided batches come last. */
 export interface OrderLine extends DiagramLine {
@@ -86,7 +86,7 @@ export function positionDiagram({ lines }: OrderLayout, signers: readonly Arriva
 /**
  * Labels each batch with its first transaction, if known: by a payload summary, or else by the
  * transaction id. `3f2a91cd+2` means that the batch has two more transactions. The requested batch
- * is marked with ▸.
+ * is marked with ▸. Batches that begin with the same transaction also get their own ids.
  */
 function namesOf({ batches, asked: requested }: OrderData, ids: readonly string[]): (id: string) => string {
   const contents = new Map(batches.map(({ id, transactions }) => [id, transactions]))
@@ -95,11 +95,15 @@ function namesOf({ batches, asked: requested }: OrderData, ids: readonly string[
   const short = shortIds(ids.map(knownAs))
   const summaryOf = (id: string) => contents.get(id)?.says
   const isUnique = (id: string) => ids.every((other) => other === id || summaryOf(other) !== summaryOf(id))
+  const uses = new Map<string, number>()
+  for (const id of ids) uses.set(knownAs(id), (uses.get(knownAs(id)) ?? 0) + 1)
+  const sharesFirst = (id: string) => (uses.get(knownAs(id)) ?? 0) > 1
   return (id) => {
     const others = (contents.get(id)?.count ?? 1) - 1
     const words = summaryOf(id)
     const name = words === undefined ? short(knownAs(id)) : isUnique(id) ? words : `${words} (${short(knownAs(id))})`
-    return `${requested?.batchId === id ? '▸' : ''}${name}${others > 0 ? `+${others}` : ''}`
+    const where = sharesFirst(id) ? ` in ${shortId(id)}` : ''
+    return `${requested?.batchId === id ? '▸' : ''}${name}${others > 0 ? `+${others}` : ''}${where}`
   }
 }
 

@@ -239,7 +239,8 @@ export function transactionResponse(
  * batch. With `before`, returns only transactions executed before that one, and throws `BAD_INPUT`
  * if that transaction was not executed on the key.
  */
-export function latestOnKey({ executor, journal }: NodeState, key: string, limit: number, before?: Id): Id[] {
+export function latestOnKey(state: NodeState, key: string, limit: number, before?: Id): Id[] {
+  const { manifest, executor, journal } = state
   const last = before === undefined ? undefined : executor.outcome(before)
   const top = last ? journal.logs.heightsOf(last.batchId ?? '')?.get(key) : executor.heightOf(key)
   if (top === undefined)
@@ -256,7 +257,9 @@ export function latestOnKey({ executor, journal }: NodeState, key: string, limit
     for (let i = end - 1; i >= 0; i--) {
       if (latest.length >= limit) return latest
       const txId = batch.txIds[i]
-      if (txId !== undefined && batch.transactions[i]?.deps.includes(key)) latest.push(txId)
+      if (txId === undefined || !batch.transactions[i]?.deps.includes(key)) continue
+      // With fair order, concurrent root signers put the same transactions into their batches.
+      if (manifest.order !== 'fair' || !isDuplicate(state, txId, batchId)) latest.push(txId)
     }
   }
   return latest
@@ -324,11 +327,14 @@ export function batchResponse(state: NodeState, batchId: Id): BatchResponse {
   }
 }
 
-function duplicatesIn({ executor }: NodeState, { batch }: KnownBatch): number[] {
-  return batch.txIds.flatMap((txId, index) => {
-    const outcome = executor.outcome(txId)
-    return outcome && outcome.batchId !== batch.id ? [index] : []
-  })
+function duplicatesIn(state: NodeState, { batch }: KnownBatch): number[] {
+  return batch.txIds.flatMap((txId, index) => (isDuplicate(state, txId, batch.id) ? [index] : []))
+}
+
+/** Whether a batch other than this one has executed the transaction. */
+function isDuplicate({ executor }: NodeState, txId: Id, batchId: Id): boolean {
+  const outcome = executor.outcome(txId)
+  return outcome !== undefined && outcome.batchId !== batchId
 }
 
 /**
