@@ -55,7 +55,7 @@ if (chromiumPath === undefined) {
       await page.goto(`${explorer.url}tx/${txIds[1]}`)
       await page.getByRole('img', { name: /^Arrival of / }).waitFor()
       await page.getByText(/^Exact times/).click()
-      await page.getByRole('cell', { name: /^watermark / }).waitFor()
+      await page.getByRole('cell', { name: /^watermark\s/ }).waitFor()
       assert.equal(await complaints(page), [])
       assert.equal(await crowding(page), [])
       await page.getByText('Its neighbours').getByRole('link').last().click()

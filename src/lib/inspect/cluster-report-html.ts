@@ -131,11 +131,12 @@ export function transactionSection(
 /** Renders the line diagram of arrival times, and a collapsed table of the exact times. */
 function arrivalsFigure({ times, numbers }: NonNullable<ReportTransaction['arrivals']>): string {
   const { head, rows } = arrivalsTable(times)
+  const cells = rows.map((row) => row.map((text) => ({ markup: escapeText(text).replaceAll(' ', '\u00a0') })))
   return figure(
     'Arrival: when each signer received the transaction',
     drawArrivalLinesSvg(times, numbers),
     list('ul', arrivalsFacts(times)) +
-      element('details', {}, element('summary', {}, 'Exact times; * completed a majority'), table(head, rows)) +
+      element('details', {}, element('summary', {}, 'Exact times; * completed a majority'), table(head, cells)) +
       paragraph(ARRIVALS_CHECKED, 'faint'),
   )
 }
