@@ -58,6 +58,16 @@ test('a manifest has a time bound of ten seconds by default, which deploy checks
   await bench.refused(deploy, 2, 'BAD_INPUT', /has the time bound 10s, not 2s/)
 })
 
+test('a manifest has fair order on request, which needs a time bound and which deploy checks', async () => {
+  const out = (name: string) => ['--out', join(bench.home, name)]
+  assert.match((await create(...far, '--order', 'fair', ...out('fair'))).stdout, /^Fair order: /m)
+  const unbounded = await create(...far, '--order', 'fair', '--time-bound', 'off', ...out('no'))
+  assert.match(unbounded.stderr, /--order fair needs a time bound/)
+  const files = ['manifest', 'addresses'].flatMap((name) => [`--${name}`, join(bench.home, 'fair', `${name}.json`)])
+  const deploy = ['deploy', 'systemd', '--keys', keys, ...files, ...out('no'), '--order', 'default']
+  await bench.refused(deploy, 2, 'BAD_INPUT', /has the fair order, not the default one/)
+})
+
 test('a manifest has a retention period of one day by default, which deploy checks', async () => {
   const deploy = (name: string, out: string, ...more: string[]) => [
     ...['deploy', 'systemd', '--keys', keys, '--out', join(bench.home, out), ...more],

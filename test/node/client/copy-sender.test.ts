@@ -160,6 +160,14 @@ test('a hung signer gets a bounded number of requests, and later only unfinished
   sender.close()
 })
 
+test('while most signers are slow, the fast ones get no transaction earlier than they do', async () => {
+  const { submit, receiversOf } = scripted({ holds: (signer) => signer === 1 || NEVER })
+  for (let nonce = 0; nonce < 2 * MAX_COPIES_IN_FLIGHT; nonce++) {
+    await submit(nonce)
+    assert.equal(receiversOf(nonce).sort(), SIGNERS)
+  }
+})
+
 test('an error is definite only if every copy was refused too', async () => {
   const expired = { code: 'REJECTED', message: 'past its expiry', definite: true }
   const late = (isHeld: boolean) => nextTurn().then(() => isHeld)

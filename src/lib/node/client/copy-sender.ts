@@ -21,6 +21,11 @@ import { mayHaveTakenEffect } from './retry-policy.js'
 
 /** The most unanswered requests with copies to one signer. Further copies are combined. */
 export const MAX_COPIES_IN_FLIGHT = 16
+/**
+ * The limit while more signers have reached the first one than a quorum can do without. Otherwise
+ * only the signers that respond fastest, which may be Byzantine, would get the copies in time.
+ */
+const MAX_COPIES_WHILE_MOST_ARE_SLOW = 128
 /** The longest wait for a quorum of connections, in milliseconds and as a share of the timeout. */
 const MAX_CONNECT_WAIT_MS = 1_000
 const MAX_CONNECT_WAIT_SHARE = 1 / 4
@@ -72,13 +77,16 @@ export class CopySender {
     const [first] = transactions
     const rules = this.options.rules()
     if (!first || !rules) return undefined
+    const spare = rules.n - rules.quorum
+    const slow = others.filter((signer) => this.#outboxOf(signer).inFlight >= MAX_COPIES_IN_FLIGHT)
+    const limit = slow.length > spare ? MAX_COPIES_WHILE_MOST_ARE_SLOW : MAX_COPIES_IN_FLIGHT
     const free: number[] = []
     for (const signer of others) {
       const outbox = this.#outboxOf(signer)
-      if (outbox.inFlight < MAX_COPIES_IN_FLIGHT) free.push(signer)
+      if (outbox.inFlight < limit) free.push(signer)
       else outbox.backlog = [...outbox.backlog.filter(({ isDone }) => !isDone), ...transactions]
     }
-    const connected = new Countdown(Math.min(free.length, others.length - (rules.n - rules.quorum)))
+    const connected = new Countdown(Math.min(free.length, others.length - spare))
     const acknowledged = new Countdown(Math.min(free.length, Math.ceil(others.length / 2)))
     const answered = new Countdown(free.length)
     const waitMs = Math.min(MAX_CONNECT_WAIT_MS, MAX_CONNECT_WAIT_SHARE * (first.deadline - performance.now()))
