@@ -182,6 +182,7 @@ for (const restarts of [false, true])
     const body = { epoch: 0, initiator: 0, sequence: 0, ...timestampAt(manifest, 1), reports: encodeReports(ALL) }
     const batch = makeBatch(FAKE.ed25519, manifest.clusterId, linkOf(0), { ...body, transactions: [transaction('T')] })
     const logs = new KeyLogs(manifest.clusterId, undefined, { restartsLogsAfter: () => restarts })
+    logs.append(idOf('of the first epoch'), batch.keys, { timeMs: 0 })
     logs.append(idOf('reconfiguration'), ['musig:epoch'], { timeMs: 0 })
     logs.append(idOf('previous'), batch.keys, { timeMs: 7 })
     logs.append(batch.id, batch.keys, { timeMs: 7 })
