@@ -7,27 +7,34 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { concat, fromHex, toHex, utf8 } from '../../src/lib/base/bytes.js'
 import { decodeCbor, encodeCbor, type Plain } from '../../src/lib/base/cbor.js'
+import { countSteps } from '../count-steps.js'
 import { freshSeed } from '../fresh-seed.js'
 
 const seed = freshSeed()
 console.log(`cbor: seed ${seed}`)
 
-/** Asserts that these bytes are rejected quickly with `BAD_ENCODING`. */
+/** Asserts that the steps of `decode` are at most linear in the size of its input. */
+function assertLinear(bytes: Uint8Array, why: string, decode: () => void): void {
+  const steps = countSteps(decode)
+  assert.ok(steps < 2000 + 40 * bytes.length, `${why}: ${steps} steps for ${bytes.length} bytes`)
+}
+
+/** Asserts that these bytes are rejected with `BAD_ENCODING`, and with little work. */
 function refused(bytes: Uint8Array, why: string): void {
-  const start = performance.now()
+  assertLinear(bytes, why, () => assertRejected(bytes, why))
+}
+
+function assertRejected(bytes: Uint8Array, why: string): void {
+  let error: (Error & { code?: unknown }) | undefined
   try {
     decodeCbor(bytes, 10_000_000)
-  } catch (error) {
-    assert.is((error as Error).name, 'MusigError', `${why}: ${String(error)}`)
-    assert.is((error as { code?: unknown }).code, 'BAD_ENCODING', why)
-    assert.ok(
-      (error as Error).message.length < 300,
-      `${why}: an error of ${(error as Error).message.length} characters`,
-    )
-    assert.ok(performance.now() - start < 2000, `${why}: ${performance.now() - start} ms`)
-    return
+  } catch (thrown) {
+    error = thrown as Error
   }
-  assert.unreachable(`accepted: ${why}`)
+  assert.ok(error, `accepted: ${why}`)
+  assert.is(error.name, 'MusigError', `${why}: ${String(error)}`)
+  assert.is(error.code, 'BAD_ENCODING', why)
+  assert.ok(error.message.length < 300, `${why}: an error of ${error.message.length} characters`)
 }
 
 const plain: fc.Arbitrary<Plain> = fc.letrec<{ value: Plain }>((tie) => ({
@@ -194,8 +201,8 @@ const MALFORMED: [string, string][] = [
 for (const [why, hex] of MALFORMED) {
   test(`rejected: ${why}`, () => {
     refused(fromHex(hex), why)
-    refused(concat(Uint8Array.of(0x81), fromHex(hex)), `${why}, in a list`)
-    refused(concat(fromHex('a16161'), fromHex(hex)), `${why}, in a map`)
+    assertRejected(concat(Uint8Array.of(0x81), fromHex(hex)), `${why}, in a list`)
+    assertRejected(concat(fromHex('a16161'), fromHex(hex)), `${why}, in a map`)
   })
 }
 
@@ -234,14 +241,12 @@ test('`__proto__` and similar names are ordinary keys', () => {
   }
 })
 
-test('work is bounded by the input size: a megabyte of worst-case input is decoded or rejected within seconds', () => {
+test('work is bounded by the input size: a megabyte of worst-case input is decoded or rejected in linear steps', () => {
   const keys = new Map<string, Plain>(Array.from({ length: 60_000 }, (_, i) => [`key ${i}`, i]))
-  const start = process.cpuUsage()
-  decodeCbor(encodeCbor(keys), 10_000_000)
-  decodeCbor(encodeCbor(Array.from({ length: 300_000 }, () => [])), 10_000_000)
+  for (const bytes of [encodeCbor(keys), encodeCbor(Array.from({ length: 300_000 }, () => []))]) {
+    assertLinear(bytes, 'many items', () => decodeCbor(bytes, 10_000_000))
+  }
   refused(concat(Uint8Array.of(0x9a, 0, 0x10, 0, 0), new Uint8Array(1_000_000).fill(0xf6)), 'almost a million nulls')
-  const { user, system } = process.cpuUsage(start)
-  assert.ok(user + system < 6_000_000, `${(user + system) / 1000} ms of CPU`)
 })
 
 test('random bytes, and valid bytes with a flipped bit, are rejected or encode to themselves (fuzz)', () => {
@@ -270,8 +275,8 @@ test('random bytes, and valid bytes with a flipped bit, are rejected or encode t
       const at = bit % (copy.length * 8)
       copy[at >>> 3] = (copy[at >>> 3] ?? 0) ^ (1 << (at & 7))
       accepted += Number(check(copy))
-      refused(bytes.subarray(0, cut % bytes.length), 'truncated')
-      refused(concat(bytes, Uint8Array.of(0)), 'trailing')
+      assertRejected(bytes.subarray(0, cut % bytes.length), 'truncated')
+      assertRejected(concat(bytes, Uint8Array.of(0)), 'trailing')
     }),
     { seed, numRuns: 1500 },
   )

@@ -262,11 +262,18 @@ test('all bytes that do not match the codec are rejected (fuzz)', () => {
 })
 
 test('a million hostile items are rejected before they are examined', () => {
-  const start = performance.now()
-  const codec = object({ predecessors: list(id, 256) })
+  let examined = 0
+  const counting: typeof id = {
+    ...id,
+    decode: (...args) => {
+      examined++
+      return id.decode(...args)
+    },
+  }
+  const codec = object({ predecessors: list(counting, 256) })
   const many = new Map<string, Plain>([['predecessors', Array.from({ length: 1_000_000 }, () => 0)]])
   assert.throws(() => fromCbor(codec, encodeCbor(many), 10_000_000), /1000000 items, at most 256/)
-  assert.ok(performance.now() - start < 6000, `${performance.now() - start} ms`)
+  assert.is(examined, 0)
 })
 
 test.run()

@@ -6,6 +6,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { fake, fakeEd25519 } from '../../src/lib/bls/fake-signatures.js'
 import { noble, nobleEd25519 } from '../../src/lib/bls/noble-backend.js'
+import { countSteps } from '../count-steps.js'
 import { blsCompliance, ed25519Compliance, messageOf, secretKeys } from './compliance.js'
 
 blsCompliance(test, fake)
@@ -42,14 +43,9 @@ test('all zeros, the fake backend’s infinity, is neither a key nor a signature
   assert.not.ok(fake.isSignature(signature.fill(0, 0, 16)))
 })
 
-test('signing and verifying take microseconds', () => {
-  const start = performance.now()
-  for (let i = 0; i < 20_000; i++) {
-    message[0] = i
-    fake.sign(secret, message)
-  }
-  const microseconds = ((performance.now() - start) * 1000) / 20_000
-  assert.ok(microseconds < 50, `${microseconds} µs for one signature`)
+test('a signature takes only a few steps', () => {
+  const steps = countSteps(() => fake.sign(secret, message))
+  assert.ok(steps < 100, `${steps} steps`)
 })
 
 test.run()

@@ -16,6 +16,7 @@ import { voteDigest } from '../../src/lib/core/model/signed-statement-digests.js
 import { type Batch, makeBatch } from '../../src/lib/core/model/transaction.js'
 import { type VoteSet, voteSetOf } from '../../src/lib/core/model/vote-set.js'
 import { neighboursOf } from '../../src/lib/diagnostics/batch-description.js'
+import { countSteps } from '../count-steps.js'
 import { heldMb, newId, newIds } from '../memory/held-memory.js'
 import { FAKE, HOP_MS, SmallCluster } from './small-cluster.js'
 
@@ -118,12 +119,12 @@ test('only a few orders are kept that refer to history which no signer has', () 
 
 test('with the guard on, a certificate with a vote from before a key’s whole history stops no signer', () => {
   const cluster = new SmallCluster({ n: 7, deltaMs: 50 })
-  withPast(cluster, 60_000)
+  withPast(cluster, 10_000)
   const { batch, votes } = votedWith(cluster, emptyView())
-  const begun = process.cpuUsage()
-  cluster.inject(6, 0, { type: 'certificate', certificate: { type: 'fast', epoch: 0, batchId: batch.id, votes } })
-  const { user } = process.cpuUsage(begun)
-  assert.ok(user < 5e6, `${user / 1e6} s of processor time`)
+  const steps = countSteps(() =>
+    cluster.inject(6, 0, { type: 'certificate', certificate: { type: 'fast', epoch: 0, batchId: batch.id, votes } }),
+  )
+  assert.ok(steps < 5_000_000, `${steps} steps`)
 })
 
 test('a certificate with a vote from before a key’s whole history is invalid, and stops no signer', () => {
@@ -172,12 +173,12 @@ test('batches that two Byzantine signers forward endlessly are not all checked a
   const { id } = cluster.propose(1, ['other'])
   assert.ok(cluster.runUntil(() => cluster.signers[1]?.journal.isExecuted(id) === true))
   const known = cluster.signers[1]?.journal.get(id)
-  const begun = process.cpuUsage()
-  if (known?.committed)
-    cluster.inject(1, 0, { type: 'have', batch: known.batch, certificate: known.committed.certificate })
-  const { user } = process.cpuUsage(begun)
+  const steps = countSteps(() => {
+    if (known?.committed)
+      cluster.inject(1, 0, { type: 'have', batch: known.batch, certificate: known.committed.certificate })
+  })
   assert.ok(cluster.signers[0]?.journal.isExecuted(id))
-  assert.ok(user < 200_000, `${user / 1000} ms of processor time`)
+  assert.ok(steps < 20_000, `${steps} steps`)
 })
 
 /**
@@ -216,13 +217,6 @@ function talkative() {
   return { cluster, tell, batchOn, vote, told }
 }
 
-/** The processor time of `work`, in milliseconds. */
-function costOf(work: () => void): number {
-  const begun = process.cpuUsage()
-  work()
-  return process.cpuUsage(begun).user / 1000
-}
-
 const MANY_KEYS = Array.from({ length: 1024 }, (_, key) => `k${key}`)
 
 test('of hundreds of different votes for one batch, only as many are checked as are needed to prove the fault', () => {
@@ -231,10 +225,10 @@ test('of hundreds of different votes for one batch, only as many are checked as 
   for (const batchId of batches) told(batchId, [vote(batchId, [])])
   const [batchId = ''] = batches
   const votes = Array.from({ length: 1024 }, () => vote(batchId, [newId()]))
-  const took = costOf(() => {
+  const steps = countSteps(() => {
     for (let at = 0; at < votes.length; at += 256) told(batchId, votes.slice(at, at + 256))
   })
-  assert.ok(took < 300, `${took} ms of processor time`)
+  assert.ok(steps < 400_000, `${steps} steps`)
 })
 
 test('a HEARD about batches that conflict with very many others is answered at once', () => {
@@ -253,8 +247,10 @@ test('a HEARD about batches that conflict with very many others is answered at o
     view,
     signers: bitmapOf(7, [3]),
   }))
-  const took = costOf(() => tell(4, { type: 'heard', items: Array.from({ length: 16 }, () => ({ batchId, said })) }))
-  assert.ok(took < 300, `${took} ms of processor time`)
+  const steps = countSteps(() =>
+    tell(4, { type: 'heard', items: Array.from({ length: 16 }, () => ({ batchId, said })) }),
+  )
+  assert.ok(steps < 700_000, `${steps} steps`)
 })
 
 test('finding the neighbours of a batch reads none of them from the store', () => {
@@ -274,12 +270,8 @@ test('finding the neighbours of a batch reads none of them from the store', () =
 test('an INQUIRE about many batches with many keys costs hardly more than one about a single batch', () => {
   const { batchOn, tell } = talkative()
   const items = Array.from({ length: 64 }, () => ({ batchId: batchOn(MANY_KEYS), rank: 0 }))
-  const inquire = () => {
-    for (let i = 0; i < 20; i++) tell(3, { type: 'inquire', items })
-  }
-  // Compilation and garbage collection can multiply the cost of a single attempt.
-  const took = Math.min(...Array.from({ length: 5 }, () => costOf(inquire)))
-  assert.ok(took < 300, `${took} ms of processor time`)
+  const steps = countSteps(() => tell(3, { type: 'inquire', items }))
+  assert.ok(steps < 10 * items.length * MANY_KEYS.length, `${steps} steps`)
 })
 
 test.run()

@@ -20,6 +20,7 @@ import {
 import { orderMessageDigest, promiseDigest, voteDigest } from '../../src/lib/core/model/signed-statement-digests.js'
 import { makeBatch, type Transaction } from '../../src/lib/core/model/transaction.js'
 import { Signer } from '../../src/lib/core/signer.js'
+import { countSteps } from '../count-steps.js'
 import { heldMb, newId, newIds } from '../memory/held-memory.js'
 import { Attack } from './attack.js'
 import { batchOf, FAKE, HOP_MS, SmallCluster } from './small-cluster.js'
@@ -272,13 +273,6 @@ test('remembered views take no more memory than those of ordinary batches', () =
   assert.ok(grown < 45, `${grown} MB`)
 })
 
-/** Returns a time limit: the time that honest work of the same size takes on this machine. */
-function asLongAs(work: () => void): number {
-  const began = performance.now()
-  work()
-  return performance.now() - began
-}
-
 test('a vote set with one signer in thousands of entries costs next to nothing', () => {
   const cluster = new SmallCluster({ n: 7, delay: () => undefined })
   const [batchId, signers, postponed] = [newId(), bitmapOf(7, [3]), bitmapOf(7, [])]
@@ -297,11 +291,11 @@ test('a vote set with one signer in thousands of entries costs next to nothing',
   })
   const message: Message = { type: 'shares', batchId, votes: [2, 3002, 6002].map(setOf), accepts: [] }
   let shares: Message | undefined
-  const reading = asLongAs(() => {
+  const reading = countSteps(() => {
     shares = read(cluster, message)
   })
-  const taking = asLongAs(() => shares && cluster.inject(3, 1, shares))
-  assert.ok(taking < 20 * reading, `${taking} ms, and ${reading} ms to write and read it`)
+  const taking = countSteps(() => shares && cluster.inject(3, 1, shares))
+  assert.ok(taking < reading, `${taking} steps, and ${reading} to write and read it`)
 })
 
 test('an INQUIRE that lists one batch a thousand times gets one response about that batch', () => {
@@ -315,11 +309,11 @@ test('an INQUIRE that lists one batch a thousand times gets one response about t
     offer(cluster, 3, 1, { type: 'have', batch, certificate: null })
     batchId = batch.id
   }
-  const once = asLongAs(() => cluster.inject(3, 1, { type: 'inquire', items: [{ batchId, rank: 0 }] }))
-  const often = asLongAs(() =>
+  const once = countSteps(() => cluster.inject(3, 1, { type: 'inquire', items: [{ batchId, rank: 0 }] }))
+  const often = countSteps(() =>
     cluster.inject(3, 1, { type: 'inquire', items: Array.from({ length: 1024 }, () => ({ batchId, rank: 0 })) }),
   )
-  assert.ok(often < 50 * once + 20, `${often} ms, and ${once} ms for one`)
+  assert.ok(often < 50 * once + 20, `${often} steps, and ${once} for one`)
 })
 
 test('the guard holds if a response contains data that the signer cannot interpret yet', () => {
@@ -565,13 +559,13 @@ test('a HEARD that requests the same signed statements a thousand times costs as
   cluster.run(1000)
   offer(cluster, 3, 1, heard(1))
   cluster.run(1000)
-  const once = asLongAs(() => offer(cluster, 3, 1, heard(1)))
+  const once = countSteps(() => offer(cluster, 3, 1, heard(1)))
   cluster.run(1000)
-  const often = asLongAs(() => offer(cluster, 3, 1, heard(1024)))
-  assert.ok(often < 20 * once + 100, `${often} ms, and ${once} ms for one line`)
+  const often = countSteps(() => offer(cluster, 3, 1, heard(1024)))
+  assert.ok(often < 20 * once + 100, `${often} steps, and ${once} for one line`)
 })
 
-test('a proof with the maximum number of predecessors takes no longer to verify than to decode', () => {
+test('a proof with the maximum number of predecessors is hardly more work to verify than to decode', () => {
   const cluster = new SmallCluster({ n: 4 })
   const { id: batchId } = cluster.propose(3, ['a'])
   cluster.settle(batchId)
@@ -584,11 +578,11 @@ test('a proof with the maximum number of predecessors takes no longer to verify 
   const order = signOrder(FAKE, cluster.manifest, cluster.keys[3]?.link ?? NO_KEY, { batchId, ballot: 0, value, proof })
   const message: Message = { type: 'proof', evidence: { type: 'false-order', batch: known.batch, order } }
   let came: Message | undefined
-  const reading = asLongAs(() => {
+  const reading = countSteps(() => {
     came = read(cluster, message)
   })
-  const judging = asLongAs(() => came && cluster.inject(3, 1, came))
-  assert.ok(judging < 10 * reading, `${judging} ms, and ${reading} ms to write and read it`)
+  const judging = countSteps(() => came && cluster.inject(3, 1, came))
+  assert.ok(judging < 10 * reading, `${judging} steps, and ${reading} to write and read it`)
 })
 
 test('FINALS that list one batch a thousand times cause it to be checked once', () => {
@@ -623,9 +617,9 @@ test('FINALS that list one batch a thousand times cause it to be checked once', 
     type: 'finals',
     items: Array.from({ length }, () => ({ batchId, valueDigest: newId() })),
   })
-  const once = asLongAs(() => offer(cluster, 3, 1, finals(1)))
-  const often = asLongAs(() => offer(cluster, 3, 1, finals(1024)))
-  assert.ok(often < 50 * once + 20, `${often} ms, and ${once} ms for one`)
+  const once = countSteps(() => offer(cluster, 3, 1, finals(1)))
+  const often = countSteps(() => offer(cluster, 3, 1, finals(1024)))
+  assert.ok(often < 50 * once + 20, `${often} steps, and ${once} for one`)
 })
 
 test('batches with an invalid reconfiguration cost no more than other rejected batches', () => {
@@ -636,11 +630,11 @@ test('batches with an invalid reconfiguration cost no more than other rejected b
     Array.from({ length: 200 }, (_, sequence) => batchBy(cluster, 3, sequence, cluster.transaction([key])))
   const [bad, changes] = [refused('bad'), refused('musig:epoch')]
   const give = (batches: typeof bad) =>
-    asLongAs(() => {
+    countSteps(() => {
       for (const batch of batches) cluster.inject(3, 1, { type: 'have', batch, certificate: null })
     })
   const [ordinary, change] = [give(bad), give(changes)]
-  assert.ok(change < 10 * ordinary + 100, `${change} ms, and ${ordinary} ms for others`)
+  assert.ok(change < 10 * ordinary + 100, `${change} steps, and ${ordinary} for others`)
 })
 
 test('nonexistent batches are requested less and less often', () => {

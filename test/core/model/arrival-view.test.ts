@@ -21,6 +21,7 @@ import {
 import { EPOCH_KEY } from '../../../src/lib/core/model/dependency-keys.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
+import { countSteps } from '../../count-steps.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { isCode } from '../refusal.js'
 import { hex, u32 } from './independent-decoder.js'
@@ -214,11 +215,12 @@ test('a hostile reference with huge heights or hundreds of thousands of ids cost
       ['pending', ids as never],
     ]),
   )
-  const start = performance.now()
-  assert.equal(rebaseView(own, ['a'], new Map([['a', 4_294_967_295]]), logs), own)
-  isCode(() => fromCbor(viewCodec, many, LIMITS.messageBytes), 'BAD_ENCODING')
-  isCode(() => fromCbor(viewCodec, new Uint8Array(LIMITS.messageBytes + 1), LIMITS.messageBytes), 'BAD_ENCODING')
-  assert.ok(performance.now() - start < 20_000)
+  const steps = countSteps(() => {
+    assert.equal(rebaseView(own, ['a'], new Map([['a', 4_294_967_295]]), logs), own)
+    isCode(() => fromCbor(viewCodec, many, LIMITS.messageBytes), 'BAD_ENCODING')
+    isCode(() => fromCbor(viewCodec, new Uint8Array(LIMITS.messageBytes + 1), LIMITS.messageBytes), 'BAD_ENCODING')
+  })
+  assert.ok(steps < 2 * many.length, `${steps} steps`)
 })
 
 test.run()

@@ -11,6 +11,7 @@ import { decodeCbor, encodeCbor, type Plain } from '../../../src/lib/base/cbor.j
 import { MusigError } from '../../../src/lib/base/errors.js'
 import { decodeMessage, encodeMessage, type Message, messageCodec } from '../../../src/lib/core/model/message.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
+import { countSteps } from '../../count-steps.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { isCode } from '../refusal.js'
 import { hex, unhex } from './independent-decoder.js'
@@ -118,7 +119,7 @@ test('a message with a missing field is rejected', () => {
   }
 })
 
-test('huge or deeply nested messages are rejected in bounded time', () => {
+test('huge or deeply nested messages are rejected in a bounded number of steps', () => {
   const many = Array.from({ length: 200_000 }, (_, i) =>
     Uint8Array.from({ length: 32 }, (_, at) => (at < 4 ? (i >>> (8 * (3 - at))) & 255 : 0)),
   )
@@ -137,9 +138,8 @@ test('huge or deeply nested messages are rejected in bounded time', () => {
     Uint8Array.of(0x20),
   ]
   for (const frame of hostile) {
-    const start = performance.now()
-    isCode(() => read(frame), 'BAD_ENCODING')
-    assert.ok(performance.now() - start < 20_000, `${frame.length} bytes took ${performance.now() - start} ms`)
+    const steps = countSteps(() => isCode(() => read(frame), 'BAD_ENCODING'))
+    assert.ok(steps < 2000 + frame.length, `${frame.length} bytes took ${steps} steps`)
   }
 })
 

@@ -28,6 +28,7 @@ import {
   valueCodec,
 } from '../../../src/lib/core/model/vote-tally.js'
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
+import { countSteps } from '../../count-steps.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { isCode } from '../refusal.js'
 import { hex, u32 } from './independent-decoder.js'
@@ -70,14 +71,15 @@ test('a vote that reaches above the reader’s history is not counted, and the k
 })
 
 test('a vote that claims four billion batches costs nothing', () => {
-  const start = performance.now()
-  assert.equal(
-    tallyOf(['k'], [{ view: { heights: new Map([['k', 4_294_967_295]]), pending: [] }, count: 1 }], past(4)),
-    {
-      behindOn: { key: 'k', height: 4_294_967_295 },
-    },
-  )
-  assert.ok(performance.now() - start < 500)
+  const steps = countSteps(() => {
+    assert.equal(
+      tallyOf(['k'], [{ view: { heights: new Map([['k', 4_294_967_295]]), pending: [] }, count: 1 }], past(4)),
+      {
+        behindOn: { key: 'k', height: 4_294_967_295 },
+      },
+    )
+  })
+  assert.ok(steps < 1000, `${steps} steps`)
 })
 
 test('fast, hopeless and score are right for every vote that may still come', () => {

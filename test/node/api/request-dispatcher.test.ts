@@ -468,10 +468,16 @@ test('link fault injection needs the token and an existing link, and shows in th
 })
 
 test('connections that send nothing, or send headers very slowly, are closed after the timeout', async () => {
-  const { port } = new URL(signer.url)
-  const begun = Date.now()
+  const { port, host } = new URL(signer.url)
+  // This connection has sent its headers, so only the longer timeout for whole requests ends it.
+  const earlier = connect(Number(port), '127.0.0.1')
+    .on('error', () => {})
+    .resume()
+  earlier.write(
+    `POST /api/transactions HTTP/1.1\r\nHost: ${host}\r\nAuthorization: Bearer ${TOKEN}\r\nContent-Type: application/json\r\nContent-Length: 9\r\n\r\n`,
+  )
   const closedAfter = (first: string, drip: boolean) =>
-    new Promise<number>((resolve) => {
+    new Promise<void>((resolve) => {
       const socket = connect(Number(port), '127.0.0.1')
       socket.write(first)
       const timer = drip ? setInterval(() => socket.write('x'), 200) : undefined
@@ -479,15 +485,16 @@ test('connections that send nothing, or send headers very slowly, are closed aft
       socket.resume()
       socket.on('close', () => {
         clearInterval(timer)
-        resolve(Date.now() - begun)
+        resolve()
       })
     })
-  const times = await Promise.all([
+  await Promise.all([
     closedAfter('', false),
     closedAfter('GET / HTTP/1.1\r\n', false),
     closedAfter('GET / HTTP/1.1\r\nX: ', true),
   ])
-  for (const time of times) assert.ok(time < API_LIMITS.headersMs + 2 * API_LIMITS.lookMs + 1000, `${time} ms`)
+  assert.equal([earlier.bytesRead, earlier.destroyed], [0, false])
+  earlier.destroy()
 })
 
 test('sequential requests on a connection are served, and pipelined requests close it', async () => {

@@ -133,10 +133,11 @@ test('a request is not retried once its response has started', () =>
 test('the timeout covers both attempts together', () =>
   withServer([good, (request) => setTimeout(() => request.socket.destroy(), 400), silent], async ({ post, heard }) => {
     await post()
-    const begun = performance.now()
-    assert.is(await failureOf(post(600)), 'TIMED_OUT')
+    const error = await post(3000).catch((error: unknown) => error)
+    assert.is(await failureOf(Promise.reject(error)), 'TIMED_OUT')
     assert.is(heard.length, 3)
-    assert.ok(performance.now() - begun < 900, `it took ${performance.now() - begun} ms`)
+    // The error states the time that was left for the second attempt.
+    assert.ok(Number(/within (\d+) ms/.exec(String(error))?.[1]) <= 2610, String(error))
   }))
 
 test.run()

@@ -40,12 +40,11 @@ test('a read succeeds although the value changes during the read', async () => {
 })
 
 test('the read fails if too few signers respond or too few agree', async () => {
-  const begun = performance.now()
-  await readMajorityValue([0, 1, 2, 3], (place) => (place < 2 ? gone() : Promise.resolve(1)), 5000).then(
+  // A read that waited for this timeout would exceed the time limit of the test.
+  await readMajorityValue([0, 1, 2, 3], (place) => (place < 2 ? gone() : Promise.resolve(1)), 3_600_000).then(
     () => assert.unreachable(),
     (error) => assert.is(error.code, 'UNREACHABLE'),
   )
-  assert.ok(performance.now() - begun < 2000, 'at once')
   await readMajorityValue([0, 1, 2, 3], async (place) => place % 2, 100).then(
     () => assert.unreachable(),
     (error) => assert.match(error.message, /fewer than 3 of 4 signers returned the same value within 100 ms/),

@@ -206,9 +206,9 @@ test('the cost of decryption is checked before decryption starts', async () => {
   const file = JSON.parse(keyFileText(await encryptKey(newKey(), PASSPHRASE, { kdf: QUICK })))
   const withKdf = (name: string, params: object) => () => {
     const kdf = { function: name, message: '', params: { dklen: 32, salt: 'aa'.repeat(32), ...params } }
+    // The parser has no passphrase, so it cannot have started to decrypt.
     return parseKeyFile(JSON.stringify({ ...file, crypto: { ...file.crypto, kdf } }), 'f')
   }
-  const started = Date.now()
   await refusal(withKdf('scrypt', { n: 2 ** 30, r: 8, p: 1 }), 'BAD_INPUT', /bytes of memory/)
   await refusal(withKdf('scrypt', { n: 2 ** 18, r: 2 ** 20, p: 1 }), 'BAD_INPUT', /bytes of memory/)
   await refusal(withKdf('scrypt', { n: 2 ** 18, r: 8, p: 9 }), 'BAD_INPUT', /too much work/)
@@ -231,7 +231,6 @@ test('the cost of decryption is checked before decryption starts', async () => {
   await refusal(withKdf('pbkdf2', { c: 10_000_001, prf: 'hmac-sha256' }), 'BAD_INPUT', /10000001 rounds/)
   await refusal(withKdf('pbkdf2', { c: 0, prf: 'hmac-sha256' }), 'BAD_INPUT', /0 rounds/)
   await refusal(withKdf('argon2', {}), 'BAD_INPUT', /“argon2”, neither pbkdf2 nor scrypt/)
-  assert.ok(Date.now() - started < 500)
 })
 
 test('malformed key files are rejected, and never quoted', async () => {

@@ -19,7 +19,15 @@ import { frame, listen, listenTls, startMesh, startNode, stopAll, type TestNode,
 
 const test = suite('links of peers')
 const cluster = testCluster(3)
-const timing = { handshakeMs: 2000, probeMs: 150, pingMs: 100, deadMs: 4000, backOffFirstMs: 20, backOffLastMs: 100 }
+/** No test here waits for a timeout, and a busy machine must not cause one. */
+const timing = {
+  handshakeMs: 60_000,
+  probeMs: 150,
+  pingMs: 100,
+  deadMs: 60_000,
+  backOffFirstMs: 20,
+  backOffLastMs: 100,
+}
 const nobody = 'http://127.0.0.1:1'
 const following: PeerTransport[] = []
 
@@ -248,17 +256,15 @@ test('a peer that does not read gets no responses and is disconnected when its q
   send(slow, frame('before'))
   await until('the first question', () => texts(node, 3).length === 1)
   const feed = new Uint8Array(1024 * 1024)
-  for (let i = 0; i < 30 && !node.links.includes('-3'); i++) {
+  const received = () => quick.messages.reduce((sum, { length }) => sum + length, 0)
+  for (let i = 0; i < 60 && !node.links.includes('-3'); i++) {
     for (const peerNumber of [3, 4]) node.transport.send(peerNumber, feed)
-    if (i === 4) send(slow, frame('unanswered'))
-    await sleep(20)
+    if (i === 10) send(slow, frame('unanswered'))
+    await until('the quick one has read it', () => received() >= (i + 1) * feed.length)
   }
   assert.ok(node.links.includes('-3'), 'cut off')
   assert.equal(texts(node, 3), ['before'])
-  await until(
-    'the quick one has it',
-    () => quick.messages.reduce((sum, { length }) => sum + length, 0) >= 17 * feed.length,
-  )
+  assert.ok(received() >= 17 * feed.length)
   assert.not.ok(node.links.includes('-4'))
   assert.is(node.transport.metrics.droppedFull, 0, 'of what is for signers nothing was dropped')
 })

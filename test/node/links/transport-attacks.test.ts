@@ -125,7 +125,8 @@ test('text, garbage or a message before the welcome closes the connection', asyn
 })
 
 test('a large first frame closes the connection before it is read', async () => {
-  const handshakeMs = 10_000
+  // A connection that ended only by this timeout would exceed the time limit of the test.
+  const handshakeMs = 3_600_000
   const { node, address } = await target({ timing: { ...timing, handshakeMs } })
   for (const send of [
     (webSocket: WebSocket) => webSocket.send(new Uint8Array(100_000)),
@@ -137,10 +138,8 @@ test('a large first frame closes the connection before it is read', async () => 
     },
   ]) {
     const attacker = await attack(address)
-    const started = performance.now()
     send(attacker.webSocket)
     assert.match(await attacker.ended, /^1006/)
-    assert.ok(performance.now() - started < handshakeMs / 2, 'at once, not by time-out')
   }
   assert.is(node.transport.metrics.refused, 3)
 })
@@ -149,12 +148,10 @@ test('a caller that sends no hello, or sends it byte by byte, is disconnected af
   const { node, address } = await target()
   const silent = await attack(address)
   const slow = await attack(address)
-  const started = performance.now()
-  slow.webSocket.ping()
-  const [one, two] = await Promise.all([silent.ended, slow.ended])
-  const took = performance.now() - started
+  // If activity extended the timeout, this connection would never end.
+  const pinging = setInterval(() => slow.webSocket.ping(), timing.handshakeMs / 3)
+  const [one, two] = await Promise.all([silent.ended, slow.ended]).finally(() => clearInterval(pinging))
   assert.match(`${one}${two}`, /1006.*1006/)
-  assert.ok(took < 2 * timing.handshakeMs, `${took} ms`)
   assert.is(node.transport.metrics.refused, 2)
 })
 
