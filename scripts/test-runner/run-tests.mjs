@@ -30,6 +30,8 @@ const FIRST = ['cluster', 'commands', 'node', 'library', 'hostile', 'bench']
 const CPU_BOUND = ['base', 'seed', 'oracle', 'state-machines', 'bls', 'inspect', 'core', 'simulator']
 /** The process priority of the extra lane, which uses the time while the other lanes wait. */
 const EXTRA_LANE_PRIORITY = 5
+/** At that priority a process gets a third of the usual processor time, so its limit grows. */
+const EXTRA_LANE_SLOWDOWN = 3
 /** The folders of `test:unit`. They test pure code, and need no process or network. */
 const UNIT = [
   'base',
@@ -93,7 +95,8 @@ function startRank(name) {
  * @returns {Promise<Totals>} */
 async function runFile(/** @type {TestFile} */ file, /** @type {number | undefined} */ priority) {
   const started = Date.now()
-  const { report, output, problems } = await runProcess(file.path, file.limitMs, priority)
+  const limitMs = file.limitMs * (priority === undefined ? 1 : EXTRA_LANE_SLOWDOWN)
+  const { report, output, problems } = await runProcess(file.path, limitMs, priority)
   const announced = [...output.matchAll(/^SKIPPED (\d+): (.*)$/gm)]
   const skipped = (report?.skipped ?? 0) + announced.reduce((sum, [, count]) => sum + Number(count), 0)
   for (const { title, ms } of report?.times ?? []) times.push({ file: file.name, title, ms })

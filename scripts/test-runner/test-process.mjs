@@ -6,10 +6,11 @@ import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { SourceMap } from 'node:module'
 import { setPriority } from 'node:os'
-import { join, relative } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { bundleTests } from '../build/bundle.mjs'
 import { root } from '../build/ready.mjs'
 
@@ -80,6 +81,21 @@ async function killLeftovers(/** @type {number} */ group, /** @type {string} */ 
   return left.map(({ command }) => command)
 }
 
+/**
+ * Replaces the positions in bundles by those in the sources. With `--enable-source-maps`, every test
+ * process would instead parse all its source maps when it starts.
+ */
+function withSourcePositions(/** @type {string} */ text) {
+  return text.replace(/(file:\/\/\S+?\.mjs):(\d+):(\d+)/g, (position, url, line, column) => {
+    if (!url.startsWith(pathToFileURL(BUNDLES).href)) return position
+    const path = `${fileURLToPath(url)}.map`
+    if (!existsSync(path)) return position
+    const entry = new SourceMap(JSON.parse(readFileSync(path, 'utf8'))).findEntry(line - 1, column - 1)
+    if (!('originalSource' in entry)) return position
+    return `${join(dirname(path), entry.originalSource)}:${entry.originalLine + 1}:${entry.originalColumn + 1}`
+  })
+}
+
 /** @param {string} file */
 const nameOf = (file) => relative(root, file).replace(/\.m?ts$/, '')
 
@@ -116,7 +132,7 @@ export async function runProcess(
     FORCE_COLOR: '0',
     NODE_OPTIONS: '',
   }
-  const args = ['--enable-source-maps', fileURLToPath(new URL('./test-file.mjs', import.meta.url)), bundle]
+  const args = [fileURLToPath(new URL('./test-file.mjs', import.meta.url)), bundle]
   const child = spawn(process.execPath, args, {
     cwd: root,
     env: environment,
@@ -164,5 +180,6 @@ export async function runProcess(
     problems.push(`the process ended with ${signal ?? `exit code ${code}`} before it reported`)
   else if (problems.length === 0 && code !== 0)
     problems.push(`the process ended with ${signal ?? `exit code ${code}`} after it reported`)
-  return { report, output, problems }
+  if (report) report.problems = report.problems.map(withSourcePositions)
+  return { report, output: withSourcePositions(output), problems }
 }

@@ -200,11 +200,18 @@ const MALFORMED: [string, string][] = [
 
 for (const [why, hex] of MALFORMED) {
   test(`rejected: ${why}`, () => {
-    refused(fromHex(hex), why)
+    assertRejected(fromHex(hex), why)
     assertRejected(concat(Uint8Array.of(0x81), fromHex(hex)), `${why}, in a list`)
     assertRejected(concat(fromHex('a16161'), fromHex(hex)), `${why}, in a map`)
   })
 }
+
+test('malformed input takes few steps, whatever lengths it claims', () => {
+  const inputs = MALFORMED.map(([why, hex]) => [fromHex(hex), why] as const)
+  assertLinear(concat(...inputs.map(([bytes]) => bytes)), 'all together', () => {
+    for (const [bytes, why] of inputs) assertRejected(bytes, why)
+  })
+})
 
 test('a byte order mark in front of text in another alphabet is rejected as well', () => {
   refused(fromHex('65efbbbfc3bc'), 'byte order mark')

@@ -6,6 +6,7 @@ import { BenchWorkload } from '../../src/lib/bench/benchmark-workload.js'
 import { type Transaction, transactionId, validateClientSignature } from '../../src/lib/core/model/transaction.js'
 import { nodeEd25519 } from '../../src/lib/node/keys/ed25519.js'
 import { machineByName } from '../../src/lib/state-machines/built-in-machines.js'
+import { isLongRun, longTest } from '../long-run.js'
 
 const CLUSTER_ID = 'ab'.repeat(32)
 const settings = (more: Partial<BenchSettings> = {}): BenchSettings => ({
@@ -45,7 +46,9 @@ for (const name of ['ledger', 'documents'])
       assert.ok(receipt.ok, JSON.stringify(receipt))
     }
     of.setupTransactions().forEach(apply)
-    made(of, 1500).reverse().forEach(apply)
+    made(of, isLongRun ? 1500 : 300)
+      .reverse()
+      .forEach(apply)
   })
 
 test('a conflict-free key is not reused within thousands of transactions', () => {
@@ -60,7 +63,7 @@ test('conflict-free keys are not shared when many clients have requests in fligh
   assert.is(new Set(keys).size, keys.length)
 })
 
-test('conflict-free keys are not shared within one second on a fast cluster', () => {
+longTest('conflict-free keys are not shared within one second on a fast cluster', () => {
   const keys = made(traffic('append'), 30_000).flatMap(({ deps }) => deps)
   assert.is(new Set(keys).size, keys.length)
 })

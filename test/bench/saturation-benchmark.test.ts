@@ -11,6 +11,7 @@ import { RAMP_HEAD, rampRows, rampSentences } from '../../src/lib/bench/format-s
 import { findKnee, type RampResult, type RampStep, ramp } from '../../src/lib/bench/saturation-benchmark.js'
 import { rampSvg } from '../../src/lib/bench/saturation-chart-svg.js'
 import { LiveCluster } from '../commands/live-cluster.js'
+import { longTest } from '../long-run.js'
 
 const cluster = new LiveCluster()
 test.after(() => cluster.end())
@@ -129,7 +130,7 @@ test('the diagram is well-formed for any result', async () => {
   assert.match(svg, /2100 per second: 2070 per second, p99 32 ms/)
 })
 
-test('a run on a cluster has steps, a knee, and an open loop at 70 % of the knee', async () => {
+longTest('a run on a cluster has steps, a knee, and an open loop at 70 % of the knee', async () => {
   await cluster.up('documents')
   const settings = { ...BENCH_DEFAULTS, seconds: 0.2, warmUp: 0.1, entries: 4, seed: 'ramp' }
   const { steps, knee, loaded } = await ramp(

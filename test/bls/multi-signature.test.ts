@@ -29,6 +29,7 @@ import {
 import { noble } from '../../src/lib/bls/noble-backend.js'
 import { blst } from '../../src/lib/node/keys/blst-backend.js'
 import { freshSeed } from '../fresh-seed.js'
+import { isLongRun } from '../long-run.js'
 import { flipped, messageOf, secretKeys } from './compliance.js'
 
 const N = 13
@@ -65,7 +66,7 @@ function counting(bls: Bls): Bls & { checks: () => number } {
   }
 }
 
-for (const bls of [fake, blst, noble]) {
+for (const bls of isLongRun ? [fake, blst, noble] : [fake, blst]) {
   const publicKeys = publicKeysOf(bls)
 
   test(`${bls.name}: shares of one or several messages merge into a multi-signature that verifies`, () => {

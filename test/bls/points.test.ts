@@ -13,6 +13,7 @@ import { SeededRandom } from '../../src/lib/base/prng.js'
 import { noble } from '../../src/lib/bls/noble-backend.js'
 import { blst } from '../../src/lib/node/keys/blst-backend.js'
 import { freshSeed } from '../fresh-seed.js'
+import { isLongRun } from '../long-run.js'
 import { flipped, messageOf, secretKeys } from './compliance.js'
 
 const G1 = bls12_381.G1.Point
@@ -197,7 +198,7 @@ test('noble and blst make the same keys and signatures and give the same verdict
         assert.is(noble.isPublicKey(flipped(made, bit % 384)), blst.isPublicKey(flipped(made, bit % 384)))
       },
     ),
-    { seed, numRuns: 12 },
+    { seed, numRuns: isLongRun ? 12 : 3 },
   )
 })
 

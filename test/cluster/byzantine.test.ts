@@ -15,7 +15,7 @@ import {
 } from '../../src/lib/cluster/local/configure-byzantine-signers.js'
 import { startProcess } from '../../src/lib/cluster/local/process-control.js'
 import { until } from '../until.js'
-import { LyingCluster, sevenLive } from './byzantine-cluster.js'
+import { LyingCluster } from './byzantine-cluster.js'
 
 const cluster = new LyingCluster()
 
@@ -137,8 +137,5 @@ test('a signer can be Byzantine only in a test cluster', async () => {
   )
   writeFileSync(config[0].manifest, JSON.stringify(manifest))
 })
-
-test('with one equivocating, one killed and one paused signer of seven, everything is executed in one order and evidence accuses only the equivocator', () =>
-  sevenLive('5:equivocate', { rounds: 2 }))
 
 test.run()

@@ -6,7 +6,15 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { freshSeed } from '../fresh-seed.js'
 import { goodChaos, runChaos } from './run-chaos.js'
+
+test('after a few seconds of kill -9 and pauses, nothing is lost, there is one order, and the cluster is live', async () => {
+  const seed = String(freshSeed(1_000_000))
+  console.log(`chaos seed ${seed}`)
+  const summary = await goodChaos(['--minutes', '0.1', '-n', '4', '--seed', seed])
+  assert.ok(Number(summary['certificatesChecked']) > 0)
+})
 
 test('all invariants hold through five minutes of kill -9 and pauses', async () => {
   const seed = String(Math.floor(Math.random() * 1_000_000))

@@ -16,6 +16,7 @@ import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.
 import { Client } from '../../src/lib/node/client/client.js'
 import { processStartTime, takeLock } from '../../src/lib/node/system/lock-file.js'
 import { Bench, BIN, jsonOf, type Outcome } from '../commands/musig.js'
+import { longTest } from '../long-run.js'
 import { until } from '../until.js'
 
 const bench = new Bench()
@@ -226,21 +227,24 @@ test('rm --dry-run reports and changes nothing; down --purge removes everything'
   await refused(['down'], 2, 'NOT_FOUND', /there is no cluster/)
 })
 
-test('leftovers are cleaned up: processes whose folder was deleted, and the remains of an interrupted removal', async () => {
-  const status = done(await cluster('up', '-n', '1', '--cluster', 'gone')) as unknown as ClusterStatus
-  rmSync(clusterFolder('gone'), { recursive: true })
-  await refused(['up', '--cluster', 'gone'], 2, 'BAD_INPUT', /stop them with: musig cluster rm --cluster gone$/)
-  assert.is(done(await cluster('rm', '--cluster', 'gone'))['stopped'], 1)
-  assert.not.ok(runs(status.signers[0]?.pid ?? null))
-  const others = clusterFolder('.gone.by.0123456789ab.new')
-  for (const folder of [clusterFolder('.gone.0123456789ab.new'), others]) mkdirSync(folder)
-  done(await cluster('rm', '--cluster', 'gone'))
-  assert.equal(readdirSync(join(bench.home, 'clusters')), ['.gone.by.0123456789ab.new'])
-  rmSync(others, { recursive: true })
-  await refused(['rm', '--cluster', 'gone'], 2, 'NOT_FOUND', /there is no cluster “gone”/)
-})
+longTest(
+  'leftovers are cleaned up: processes whose folder was deleted, and the remains of an interrupted removal',
+  async () => {
+    const status = done(await cluster('up', '-n', '1', '--cluster', 'gone')) as unknown as ClusterStatus
+    rmSync(clusterFolder('gone'), { recursive: true })
+    await refused(['up', '--cluster', 'gone'], 2, 'BAD_INPUT', /stop them with: musig cluster rm --cluster gone$/)
+    assert.is(done(await cluster('rm', '--cluster', 'gone'))['stopped'], 1)
+    assert.not.ok(runs(status.signers[0]?.pid ?? null))
+    const others = clusterFolder('.gone.by.0123456789ab.new')
+    for (const folder of [clusterFolder('.gone.0123456789ab.new'), others]) mkdirSync(folder)
+    done(await cluster('rm', '--cluster', 'gone'))
+    assert.equal(readdirSync(join(bench.home, 'clusters')), ['.gone.by.0123456789ab.new'])
+    rmSync(others, { recursive: true })
+    await refused(['rm', '--cluster', 'gone'], 2, 'NOT_FOUND', /there is no cluster “gone”/)
+  },
+)
 
-test('several signers in each process; a seed gives the same cluster again', async () => {
+longTest('several signers in each process; a seed gives the same cluster again', async () => {
   const up = done(
     await cluster('up', '-n', '5', '--pack', '3', '--seed', 'a seed', '--regions', 'eu,us', '--tree', 'regional'),
   ) as unknown as ClusterStatus
@@ -261,7 +265,7 @@ test('several signers in each process; a seed gives the same cluster again', asy
   done(await cluster('rm'))
 })
 
-test('Ctrl-C during the start leaves no process and no folder', async () => {
+longTest('Ctrl-C during the start leaves no process and no folder', async () => {
   const child = spawn(process.execPath, [BIN, 'cluster', 'up', '-n', '5'], {
     env: { ...process.env, MUSIG_HOME: bench.home },
     stdio: ['ignore', 'ignore', 'pipe'],

@@ -11,6 +11,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.js'
 import { LiveCluster } from '../commands/live-cluster.js'
+import { longTest } from '../long-run.js'
 import { until } from '../until.js'
 
 const MODULE = `
@@ -103,7 +104,7 @@ test('no cluster is created from a file that is not a state machine', async () =
   assert.not.ok(existsSync(join(bench.home, 'clusters/default')))
 })
 
-test('killing a signer ends its subprocesses, and killed subprocesses are replaced with their state', async () => {
+longTest('killing a signer ends its subprocesses, and killed subprocesses are replaced with their state', async () => {
   await cluster('up', '-n', '5', '--machine', program)
   const copy = join(bench.home, 'clusters/default/machine/obeys')
   assert.ok(existsSync(copy))
@@ -136,24 +137,27 @@ test('killing a signer ends its subprocesses, and killed subprocesses are replac
   )
 })
 
-test('a transaction that crashes the subprocess halts the signers, also after a restart, and gets no receipt', async () => {
-  const { code, stdout } = await submit('die loudly', '--to', '0', '--timeout', '5000')
-  assert.is.not(code, 0)
-  assert.not.match(stdout, /"receipt"/)
-  const fatalOf = async () => (await status()).signers.map(({ machine }) => machine?.fatal?.[0])
-  await until('the halt of all signers', async () => (await fatalOf()).every((fatal) => fatal !== undefined))
-  const [fatal] = await fatalOf()
-  assert.match(
-    fatal?.reason ?? '',
-    `was terminated by SIGTERM; last stderr output: the last words (during apply of transaction ${fatal?.txId})`,
-  )
-  assert.match(readFileSync(logOf(0), 'utf8'), /"machine":"the last words"/)
-  await cluster('kill', '0')
-  await bench.musig(['cluster', 'restart', '0'])
-  await until('the halt of signer 0', async () => (await fatalOf())[0]?.txId === fatal?.txId)
-  assert.is(new Set((await status()).signers.map(({ machineDigest }) => machineDigest)).size, 1)
-  const copy = join(bench.home, 'clusters/default/machine/obeys')
-  await until('no leftover subprocesses', () => running(`node ${copy}`).length === 10)
-})
+longTest(
+  'a transaction that crashes the subprocess halts the signers, also after a restart, and gets no receipt',
+  async () => {
+    const { code, stdout } = await submit('die loudly', '--to', '0', '--timeout', '5000')
+    assert.is.not(code, 0)
+    assert.not.match(stdout, /"receipt"/)
+    const fatalOf = async () => (await status()).signers.map(({ machine }) => machine?.fatal?.[0])
+    await until('the halt of all signers', async () => (await fatalOf()).every((fatal) => fatal !== undefined))
+    const [fatal] = await fatalOf()
+    assert.match(
+      fatal?.reason ?? '',
+      `was terminated by SIGTERM; last stderr output: the last words (during apply of transaction ${fatal?.txId})`,
+    )
+    assert.match(readFileSync(logOf(0), 'utf8'), /"machine":"the last words"/)
+    await cluster('kill', '0')
+    await bench.musig(['cluster', 'restart', '0'])
+    await until('the halt of signer 0', async () => (await fatalOf())[0]?.txId === fatal?.txId)
+    assert.is(new Set((await status()).signers.map(({ machineDigest }) => machineDigest)).size, 1)
+    const copy = join(bench.home, 'clusters/default/machine/obeys')
+    await until('no leftover subprocesses', () => running(`node ${copy}`).length === 10)
+  },
+)
 
 test.run()

@@ -16,6 +16,7 @@ import { Client } from '../../src/lib/node/client/client.js'
 import { nodeEd25519 } from '../../src/lib/node/keys/ed25519.js'
 import { openPayload, transferPayload } from '../../src/lib/state-machines/ledger.js'
 import { Bench, endedWell, jsonOf } from '../commands/musig.js'
+import { longTest } from '../long-run.js'
 import { until } from '../until.js'
 
 const bench = new Bench()
@@ -99,7 +100,7 @@ test('all signers killed at once under load and started again: nothing acknowled
   client.close()
 })
 
-test('with n − q signers dead everything commits, on the fast path too', async () => {
+longTest('with n − q signers dead everything commits, on the fast path too', async () => {
   await cluster('up', '-n', '5', '--pack', '1', '--cluster', 'some')
   const client = clientOf('some')
   clusterId = (await client.manifest()).clusterId
@@ -112,7 +113,7 @@ test('with n − q signers dead everything commits, on the fast path too', async
   client.close()
 })
 
-test('of two concurrent conflicting transfers one succeeds, and all signers give the same receipts', async () => {
+longTest('of two concurrent conflicting transfers one succeeds, and all signers give the same receipts', async () => {
   await cluster('up', '-n', '4', '--cluster', 'rivals')
   const client = clientOf('rivals')
   clusterId = (await client.manifest()).clusterId
@@ -131,7 +132,7 @@ test('of two concurrent conflicting transfers one succeeds, and all signers give
   client.close()
 })
 
-test('a root killed between phases: another coordinator finishes, and tx why says so', async () => {
+longTest('a root killed between phases: another coordinator finishes, and tx why says so', async () => {
   const status = (await cluster('up', '-n', '5', '--pack', '1', '--cluster', 'root')) as unknown as ClusterStatus
   const client = clientOf('root')
   clusterId = (await client.manifest()).clusterId

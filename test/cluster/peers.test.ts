@@ -12,6 +12,7 @@ import * as assert from 'uvu/assert'
 import type { ClusterRecord } from '../../src/lib/cluster/cluster-folder.js'
 import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.js'
 import { LiveCluster } from '../commands/live-cluster.js'
+import { longTest } from '../long-run.js'
 import { until } from '../until.js'
 
 const BIN = fileURLToPath(new URL('../../bin/run.js', import.meta.url))
@@ -158,7 +159,7 @@ test('peers can be added to an existing cluster, but not removed', async () => {
   await cluster.refused(['cluster', 'up', '--confirm', '3'], 2, 'BAD_INPUT', /already exists with --confirm 2, not 3/)
 })
 
-test('down stops the peers, and up restarts them with their data', async () => {
+longTest('down stops the peers, and up restarts them with their data', async () => {
   const down = await cluster.document(['cluster', 'down'])
   assert.is(down['stopped'], 7)
   assert.equal(await states(), ['down', 'down'])

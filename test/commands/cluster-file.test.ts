@@ -9,6 +9,7 @@ import type { CheckResult } from '../../src/lib/bench/run-load-with-faults.js'
 import { AcknowledgedTransactions, checkDurability } from '../../src/lib/bench/run-load-with-faults.js'
 import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.js'
 import type { TransactionResult } from '../../src/lib/node/api/response-builders.js'
+import { longTest } from '../long-run.js'
 import { LiveCluster } from './live-cluster.js'
 import { jsonOf } from './musig.js'
 
@@ -56,7 +57,7 @@ distance: {near: {far: 10}}
 load: {seconds: 4, clients: 4, conflicts: 0.5}
 `
 
-test('the checks pass although a signer dies and another is cut off for a while', async () => {
+longTest('the checks pass although a signer dies and another is cut off for a while', async () => {
   const text = `${FILE}at:\n  1: kill 3\n  2: [partition 1, heal]\n  3: restart 3\nhold: {executed: 20, errors: 0}`
   const { held, network } = (await cluster.document(up(text))) as unknown as ClusterStatus & { held: CheckResult[] }
   assert.equal(

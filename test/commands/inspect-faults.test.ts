@@ -8,6 +8,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { type SignerData, signerText } from '../../src/lib/inspect/format-signer-report.js'
 import type { FaultsData } from '../../src/lib/inspect/merge-fault-reports.js'
+import { longTest } from '../long-run.js'
 import { until } from '../until.js'
 import { LiveCluster } from './live-cluster.js'
 import { jsonOf } from './musig.js'
@@ -103,7 +104,7 @@ test('signer: shows keys, votes, latencies, its share in the others’ certifica
   await cluster.refused(['inspect', 'signer', '4'], 2, 'BAD_INPUT', /no signer 4/)
 })
 
-test('evidence survives a restart of its signer and is reported again', async () => {
+longTest('evidence survives a restart of its signer and is reported again', async () => {
   await cluster.good(['cluster', 'restart', '0'])
   assert.ok(existsSync(manifest()))
   const client = cluster.client()

@@ -8,6 +8,8 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { TimelineData, TreeData } from '../../src/lib/inspect/diagram-data.js'
 import type { SignerData } from '../../src/lib/inspect/format-signer-report.js'
+import { longTest } from '../long-run.js'
+import { until } from '../until.js'
 import { type Spoil, withLies } from './byzantine-apis.js'
 import { everyCommand, PLANT } from './every-command.js'
 import { LiveCluster, type TxDocument } from './live-cluster.js'
@@ -17,8 +19,23 @@ let slow: TxDocument | undefined
 test.before(async () => {
   await cluster.up('ledger', ['--regions', PLANT])
   slow = (await cluster.quarrel()).slow[0]
+  await untilExecuted(slow?.txId ?? '', [0, 1, 2, 3])
 })
 test.after(() => cluster.end())
+
+/** A command returns once some signers have executed a transaction, and the others may lag. */
+async function untilExecuted(txId: string, signers: readonly number[]): Promise<void> {
+  const client = cluster.client()
+  try {
+    for (const from of signers)
+      await until(
+        `signer ${from} has executed it`,
+        async () => (await client.show(txId, { from })).status === 'executed',
+      )
+  } finally {
+    client.close()
+  }
+}
 
 const slowId = () => slow?.batchId ?? ''
 
@@ -110,7 +127,7 @@ test('sig: an invalid aggregate exits with 1, and bisection of the signers’ sh
   )
 })
 
-test('no command passes on control characters from untrusted text', async () => {
+longTest('no command passes on control characters from untrusted text', async () => {
   const { shown, refused } = await everyCommand(cluster, slow?.txId ?? '')
   assert.ok(shown.length >= 12, shown.join(', '))
   // The other verifying commands reject their arguments, or get the same reply from every signer.
@@ -144,6 +161,7 @@ test('after an eviction an earlier batch is shown with its own signer set, and e
   assert.is((await cluster.tx(['show', slow?.txId ?? ''])).score, slow?.score)
 
   const { txId } = await cluster.tx(['open', 'later', '--to', '3'])
+  await untilExecuted(txId, [1, 2, 3])
   const timeline = (await cluster.document(['inspect', 'timeline', txId])) as unknown as TimelineData
   assert.equal(timeline.signers.map(({ name, telling }) => [name, telling]).sort(), [
     ['signer-1', 'told'],

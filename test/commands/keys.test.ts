@@ -13,6 +13,7 @@ import { derivePath, mnemonicSeed, signerPath } from '../../src/lib/node/keys/ke
 import { publicKeyFile, readPublicKey } from '../../src/lib/node/keys/keyring.js'
 import { encryptKey, keyFileText, type OpenKey, openKeyFile, openSecret } from '../../src/lib/node/keys/keystore.js'
 import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
+import { longTest } from '../long-run.js'
 import { Bench, jsonOf, type Outcome } from './musig.js'
 
 const crypto = loadCrypto()
@@ -22,7 +23,7 @@ const passphraseFile = bench.file('passphrase', `${PASSPHRASE}\n`)
 const MNEMONIC = 'abandon abandon abandon abandon abandon abandon abandon abandon abandon abandon abandon about'
 test.after(() => bench.remove())
 
-test('a passphrase can be read from stdin', async () => {
+longTest('a passphrase can be read from stdin', async () => {
   const args = ['keys', 'gen', '--name', 'piped', '--out', join(bench.folder, 'piped'), '--passphrase-file', '-']
   assert.match((await bench.process(args, { input: 'short\n' })).stderr, /the passphrase is too short/)
   const { code, stderr } = await bench.process(args, { input: `${PASSPHRASE}\r\nmore` })
@@ -390,7 +391,7 @@ test('import: wrong passphrases, damaged files and excessive costs are rejected;
   ])
 })
 
-test('a keystore and a mnemonic can be read from stdin', async () => {
+longTest('a keystore and a mnemonic can be read from stdin', async () => {
   const key = openSecret('signer', fromHex('0000000000000000000000000000000000000000000000000000000000000539'), crypto)
   const folder = join(bench.folder, 'from-stdin')
   const imported = await bench.process(

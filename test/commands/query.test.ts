@@ -2,6 +2,7 @@
 import { setTimeout } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { longTest } from '../long-run.js'
 import { LiveCluster } from './live-cluster.js'
 
 const cluster = new LiveCluster()
@@ -45,44 +46,50 @@ test('a document can be read from stdin, and any text can be displayed', async (
   assert.equal(JSON.parse(stdout), { id: '2', version: 1, document: [1, 2] })
 })
 
-test('long numbers are stored exactly or rejected with their value, can be written back as read, and survive a start from snapshots', async () => {
-  await cluster.tx(['submit', '{"op":"put","id":"n","document":{"ns":1.797919510532109e+18}}', '--deps', 'doc:n'])
-  const { document } = (await cluster.document(['query', 'doc:n']))['value'] as { document: object }
-  assert.equal(document, { ns: 1797919510532109000 })
-  const { batchId } = await cluster.tx(['put', 'doc:n', JSON.stringify(document)])
-  const line = { deps: ['doc:m'], payload: { op: 'put', id: 'm', document } }
-  await cluster.good(['tx', 'submit', '--batch', '-'], JSON.stringify(line))
-  await cluster.refused(
-    ['tx', 'put', 'n', '[1.234567890123456789]'],
-    2,
-    'BAD_INPUT',
-    /the number 1.234567890123456789, which cannot be kept exactly/,
-  )
-  const rejected = await cluster.musig([
-    'tx',
-    'submit',
-    '{"op":"put","id":"n","document":1.234567890123456789}',
-    '--deps',
-    'doc:n',
-  ])
-  assert.is(rejected.code, 1)
-  assert.match(rejected.stdout, /reason +the number 1.234567890123456789 cannot be kept exactly; write it as text/)
-  const client = cluster.client()
-  const isKept = () =>
-    client.batch(batchId).then(
-      () => true,
-      () => false,
+longTest(
+  'long numbers are stored exactly or rejected with their value, can be written back as read, and survive a start from snapshots',
+  async () => {
+    await cluster.tx(['submit', '{"op":"put","id":"n","document":{"ns":1.797919510532109e+18}}', '--deps', 'doc:n'])
+    const { document } = (await cluster.document(['query', 'doc:n']))['value'] as { document: object }
+    assert.equal(document, { ns: 1797919510532109000 })
+    const { batchId } = await cluster.tx(['put', 'doc:n', JSON.stringify(document)])
+    const line = { deps: ['doc:m'], payload: { op: 'put', id: 'm', document } }
+    await cluster.good(['tx', 'submit', '--batch', '-'], JSON.stringify(line))
+    await cluster.refused(
+      ['tx', 'put', 'n', '[1.234567890123456789]'],
+      2,
+      'BAD_INPUT',
+      /the number 1.234567890123456789, which cannot be kept exactly/,
     )
-  for (const until = Date.now() + 30_000; await isKept(); await setTimeout(100)) {
-    assert.ok(Date.now() < until, 'it was never pruned')
-    await cluster.tx(['put', 'doc:3', '1'])
-  }
-  client.close()
-  await cluster.good(['cluster', 'down'])
-  await cluster.good(['cluster', 'up'])
-  for (const id of ['n', 'm'])
-    assert.equal(((await cluster.document(['query', `doc:${id}`]))['value'] as { document: object }).document, document)
-})
+    const rejected = await cluster.musig([
+      'tx',
+      'submit',
+      '{"op":"put","id":"n","document":1.234567890123456789}',
+      '--deps',
+      'doc:n',
+    ])
+    assert.is(rejected.code, 1)
+    assert.match(rejected.stdout, /reason +the number 1.234567890123456789 cannot be kept exactly; write it as text/)
+    const client = cluster.client()
+    const isKept = () =>
+      client.batch(batchId).then(
+        () => true,
+        () => false,
+      )
+    for (const until = Date.now() + 30_000; await isKept(); await setTimeout(100)) {
+      assert.ok(Date.now() < until, 'it was never pruned')
+      await cluster.tx(['put', 'doc:3', '1'])
+    }
+    client.close()
+    await cluster.good(['cluster', 'down'])
+    await cluster.good(['cluster', 'up'])
+    for (const id of ['n', 'm'])
+      assert.equal(
+        ((await cluster.document(['query', `doc:${id}`]))['value'] as { document: object }).document,
+        document,
+      )
+  },
+)
 
 test('names and documents are accepted however they were typed or saved', async () => {
   const saved = Buffer.from('\ufeff{"title":"für Zoë"}\r\n', 'utf16le')

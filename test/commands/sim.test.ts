@@ -7,6 +7,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { longTest } from '../long-run.js'
 import { Bench, jsonOf } from './musig.js'
 
 const bench = new Bench()
@@ -35,12 +36,12 @@ test('run: prints text output, and shows the random seed that it chose', async (
   assert.match(stdout, /^ms of work +/m)
 })
 
-test('run: real signatures', async () => {
+longTest('run: real signatures', async () => {
   const { code, stdout } = await bench.musig(['sim', 'run', '--seed', '1', '-n', '4', '--txs', '1', '--bls', 'blst'])
   assert.is(code, 0, stdout)
 })
 
-test('real signatures: the command and the trace of a run repeat it', async () => {
+longTest('real signatures: the command and the trace of a run repeat it', async () => {
   const file = join(bench.folder, 'real.jsonl')
   const run = jsonOf(
     await bench.musig(['sim', 'run', '--seed', '7', '-n', '5', '--bls', 'blst', '--trace', file, '--json']),
@@ -128,7 +129,7 @@ test('sweep: the counts add up, and one or two processes give the same result', 
   )
 })
 
-test('sweep: a run that is stuck is shown with the command that repeats it, and both exit with 1', async () => {
+longTest('sweep: a run that is stuck is shown with the command that repeats it, and both exit with 1', async () => {
   // No time is left after the last fault, so a transaction lost at that point is never executed in
   // time.
   const { code, stdout } = await bench.musig(['sim', 'sweep', '--seeds', '12', '--workers', '1', '--limit-ms', '0'])
@@ -173,7 +174,7 @@ for (const [args, says] of REFUSED) {
   })
 }
 
-test('sweep: Ctrl-C stops the sweep and its processes, with a one-word message', async () => {
+longTest('sweep: Ctrl-C stops the sweep and its processes, with a one-word message', async () => {
   const args = ['sim', 'sweep', '--seeds', '100000', '--workers', '2']
   const stopped = await bench.process(args, { stopAt: /runs of/ })
   assert.is(stopped.code, 130)

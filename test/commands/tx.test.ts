@@ -9,6 +9,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import TxSubmit from '../../src/commands/tx/submit.js'
 import { findId } from '../../src/lib/node/api/response-builders.js'
+import { longTest } from '../long-run.js'
 import { LiveCluster, type TxDocument } from './live-cluster.js'
 import { behindLosers } from './lossy-proxy.js'
 import { jsonOf } from './musig.js'
@@ -98,7 +99,7 @@ test('tx submit with keys and no payload orders an empty transaction, which chan
   assert.match(piped.stderr, /the payload is empty/)
 })
 
-test('a cluster with the first ledger version still needs a payload', async () => {
+longTest('a cluster with the first ledger version still needs a payload', async () => {
   const old = ['--cluster', 'old']
   await cluster.good(['cluster', 'up', '-n', '1', '--machine', 'ledger/1', ...old])
   try {
@@ -275,7 +276,7 @@ test('--batch: errors come first with their line numbers, however many lines suc
   assert.not.ok(existsSync(rest))
 })
 
-test('--batch: lost transactions are resubmitted, and none is executed twice', async () => {
+longTest('--batch: lost transactions are resubmitted, and none is executed twice', async () => {
   const end = await behindLosers(cluster.home, 'losing')
   await cluster.tx(['open', 'purse', '1000'])
   await cluster.tx(['open', 'till', '0'])
@@ -373,7 +374,7 @@ test('a timeout gives exit code 3, says that the outcome is unknown, and prints 
   assert.unreachable('never executed')
 })
 
-test('--batch: Ctrl-C stops sending, and unsent transactions are reported only as not sent', async () => {
+longTest('--batch: Ctrl-C stops sending, and unsent transactions are reported only as not sent', async () => {
   const input = Array.from({ length: 5000 }, (_, i) => `{"op":"open","account":"many${i}","amount":1}`).join('\n')
   const { code, stdout, stderr } = await cluster.process(['tx', 'submit', '--batch', '-', '--json'], {
     input,

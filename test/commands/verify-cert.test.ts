@@ -9,6 +9,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { makeManifest, manifestToJson, readManifest } from '../../src/lib/core/model/manifest.js'
 import type { CertificateResponse } from '../../src/lib/node/api/response-builders.js'
+import { longTest } from '../long-run.js'
 import { LiveCluster } from './live-cluster.js'
 import { jsonOf } from './musig.js'
 
@@ -178,7 +179,7 @@ test('malformed certificates and manifests: exit 2, one line', async () => {
   assert.is(missing.code, 2)
 })
 
-test('after a reconfiguration the verdict names the epoch by which signers are numbered', async () => {
+longTest('after a reconfiguration the verdict names the epoch by which signers are numbered', async () => {
   const small = ['--cluster', 'small']
   await cluster.good(['cluster', 'up', '-n', '2', '--pack', '2', ...small])
   try {

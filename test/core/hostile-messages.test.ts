@@ -22,6 +22,7 @@ import {
 import { makeBatch } from '../../src/lib/core/model/transaction.js'
 import { decodeRecord, encodeRecord, recordCodec } from '../../src/lib/core/model/write-ahead-log-records.js'
 import { freshSeed } from '../fresh-seed.js'
+import { isLongRun } from '../long-run.js'
 import { FAKE, SmallCluster } from './small-cluster.js'
 
 const seed = Number(process.env.MUSIG_TEST_SEED ?? freshSeed())
@@ -378,7 +379,7 @@ test('an order can be encoded even if its promises have justifications of the ma
   for (const record of cluster.records[sent.to] ?? []) encodeRecord(recordCodec(cluster.manifest.clusterId), record)
 })
 
-for (const n of [5, 7])
+for (const n of isLongRun ? [5, 7] : [5])
   for (const isOnlyLiar of [true, false]) {
     test(`n = ${n}, hundreds of mutated messages ${isOnlyLiar ? 'from one Byzantine signer' : 'in every signer’s name'}: no signer throws, loses state or contradicts itself`, () => {
       const attacks = run(n, isOnlyLiar)

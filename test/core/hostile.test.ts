@@ -10,6 +10,7 @@ import { emptyView } from '../../src/lib/core/model/arrival-view.js'
 import type { Message } from '../../src/lib/core/model/message.js'
 import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
 import { type Batch, makeBatch } from '../../src/lib/core/model/transaction.js'
+import { longTest } from '../long-run.js'
 import { FAKE, HOP_MS, SmallCluster } from './small-cluster.js'
 
 const ID = 'ab'.repeat(32)
@@ -143,20 +144,23 @@ test('clients are told to retry later when their transactions exceed the queue l
   assert.ok(reply?.type === 'reply' && reply.status === 'busy')
 })
 
-test('a reference that reaches back to the beginning does not make a signer write a record that it cannot read', () => {
-  const cluster = new SmallCluster({ n: 2 })
-  const count = LIMITS.pendingPerView + 5
-  for (let i = 0; i < count; i++) assert.ok(cluster.settle(cluster.propose(1, ['k']).id))
-  assert.is(cluster.signers[1]?.journal.logs.heightOf('k'), count)
-  cluster.delay = () => undefined
-  const batch = batchOf(cluster, 0)
-  cluster.inject(0, 1, { type: 'propose', batch, reference: emptyView() })
-  const vote = cluster.recordsOf(1, 'vote').at(-1)
-  assert.is(vote?.batchId, batch.id)
-  assert.ok((vote?.view.pending.length ?? 0) <= LIMITS.pendingPerView)
-  cluster.crash(1)
-  cluster.restart(1)
-  assert.is(cluster.signers[1]?.journal.logs.heightOf('k'), count)
-})
+longTest(
+  'a reference that reaches back to the beginning does not make a signer write a record that it cannot read',
+  () => {
+    const cluster = new SmallCluster({ n: 2 })
+    const count = LIMITS.pendingPerView + 5
+    for (let i = 0; i < count; i++) assert.ok(cluster.settle(cluster.propose(1, ['k']).id))
+    assert.is(cluster.signers[1]?.journal.logs.heightOf('k'), count)
+    cluster.delay = () => undefined
+    const batch = batchOf(cluster, 0)
+    cluster.inject(0, 1, { type: 'propose', batch, reference: emptyView() })
+    const vote = cluster.recordsOf(1, 'vote').at(-1)
+    assert.is(vote?.batchId, batch.id)
+    assert.ok((vote?.view.pending.length ?? 0) <= LIMITS.pendingPerView)
+    cluster.crash(1)
+    cluster.restart(1)
+    assert.is(cluster.signers[1]?.journal.logs.heightOf('k'), count)
+  },
+)
 
 test.run()

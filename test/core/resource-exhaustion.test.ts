@@ -17,6 +17,7 @@ import { type Batch, makeBatch } from '../../src/lib/core/model/transaction.js'
 import { type VoteSet, voteSetOf } from '../../src/lib/core/model/vote-set.js'
 import { neighboursOf } from '../../src/lib/diagnostics/batch-description.js'
 import { countSteps } from '../count-steps.js'
+import { isLongRun, longTest } from '../long-run.js'
 import { heldMb, newId, newIds } from '../memory/held-memory.js'
 import { FAKE, HOP_MS, SmallCluster } from './small-cluster.js'
 
@@ -80,7 +81,7 @@ test('only one vote is kept of a signer that votes repeatedly', () => {
   assert.is(cluster.signers[0]?.components.rounds.get(id)?.views.size, 2)
 })
 
-test('of the values that a signer reports as final, one is kept for each batch', () => {
+longTest('of the values that a signer reports as final, one is kept for each batch', () => {
   const cluster = new SmallCluster({ n: 31, deltaMs: 50 })
   cluster.run(1000)
   cluster.forget()
@@ -97,7 +98,7 @@ test('of the values that a signer reports as final, one is kept for each batch',
   assert.ok(grown < 10, `${grown} MB`)
 })
 
-test('only a few orders are kept that refer to history which no signer has', () => {
+longTest('only a few orders are kept that refer to history which no signer has', () => {
   const cluster = new SmallCluster({ n: 4, delay: () => undefined })
   const { batch, votes } = votedWith(cluster, { heights: new Map([['k', 1000]]), pending: [] })
   const before = heldMb()
@@ -119,12 +120,13 @@ test('only a few orders are kept that refer to history which no signer has', () 
 
 test('with the guard on, a certificate with a vote from before a key’s whole history stops no signer', () => {
   const cluster = new SmallCluster({ n: 7, deltaMs: 50 })
-  withPast(cluster, 10_000)
+  const length = isLongRun ? 60_000 : 10_000
+  withPast(cluster, length)
   const { batch, votes } = votedWith(cluster, emptyView())
   const steps = countSteps(() =>
     cluster.inject(6, 0, { type: 'certificate', certificate: { type: 'fast', epoch: 0, batchId: batch.id, votes } }),
   )
-  assert.ok(steps < 5_000_000, `${steps} steps`)
+  assert.ok(steps < 500 * length, `${steps} steps`)
 })
 
 test('a certificate with a vote from before a key’s whole history is invalid, and stops no signer', () => {

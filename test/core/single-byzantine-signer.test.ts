@@ -21,6 +21,7 @@ import { orderMessageDigest, promiseDigest, voteDigest } from '../../src/lib/cor
 import { makeBatch, type Transaction } from '../../src/lib/core/model/transaction.js'
 import { Signer } from '../../src/lib/core/signer.js'
 import { countSteps } from '../count-steps.js'
+import { longTest } from '../long-run.js'
 import { heldMb, newId, newIds } from '../memory/held-memory.js'
 import { Attack } from './attack.js'
 import { batchOf, FAKE, HOP_MS, SmallCluster } from './small-cluster.js'
@@ -203,19 +204,25 @@ test('a batch of transactions left over from an epoch also carries the time of i
   assert.equal(times, [1_700_003_600])
 })
 
-test('a Byzantine signer’s reconfiguration blocks nothing, although there are too many keys for a reconfiguration', () => {
-  const cluster = new SmallCluster({ n: 4 })
-  executeOn(LIMITS.keysPerChange + 1024, cluster)
-  cluster.delay = ({ message }) => (read(cluster, message) ? HOP_MS : undefined)
-  const batch = batchBy(cluster, 3, 0, evicting(cluster))
-  for (const to of [0, 1, 2]) offer(cluster, 3, to, { type: 'have', batch, certificate: null })
-  cluster.run(10_000)
-  const { id } = cluster.propose(0, ['other'])
-  const isDone = cluster.runUntil(() => [0, 1, 2].every((one) => cluster.signers[one]?.journal.isExecuted(id)), 300_000)
-  cluster.crash(1)
-  assert.not.throws(() => cluster.restart(1))
-  assert.ok(isDone)
-})
+longTest(
+  'a Byzantine signer’s reconfiguration blocks nothing, although there are too many keys for a reconfiguration',
+  () => {
+    const cluster = new SmallCluster({ n: 4 })
+    executeOn(LIMITS.keysPerChange + 1024, cluster)
+    cluster.delay = ({ message }) => (read(cluster, message) ? HOP_MS : undefined)
+    const batch = batchBy(cluster, 3, 0, evicting(cluster))
+    for (const to of [0, 1, 2]) offer(cluster, 3, to, { type: 'have', batch, certificate: null })
+    cluster.run(10_000)
+    const { id } = cluster.propose(0, ['other'])
+    const isDone = cluster.runUntil(
+      () => [0, 1, 2].every((one) => cluster.signers[one]?.journal.isExecuted(id)),
+      300_000,
+    )
+    cluster.crash(1)
+    assert.not.throws(() => cluster.restart(1))
+    assert.ok(isDone)
+  },
+)
 
 test('the round state of a batch that its root signer did not sign is discarded', () => {
   const cluster = new SmallCluster({ n: 4 })
@@ -227,7 +234,7 @@ test('the round state of a batch that its root signer did not sign is discarded'
   assert.is(batches.filter(({ id }) => cluster.signers[1]?.components.rounds.get(id)).length, 0)
 })
 
-test('only a limited number of orders of unknown batches is kept', () => {
+longTest('only a limited number of orders of unknown batches is kept', () => {
   const cluster = new SmallCluster({ n: 4, delay: () => undefined })
   const before = heldMb()
   for (let i = 0; i < 20; i++) {
@@ -244,7 +251,7 @@ test('only a limited number of orders of unknown batches is kept', () => {
   assert.ok(grown < 45, `${grown} MB`)
 })
 
-test('the blockers of promises count towards the limit on remembered statements', () => {
+longTest('the blockers of promises count towards the limit on remembered statements', () => {
   const cluster = new SmallCluster({ n: 4, delay: () => undefined })
   const before = heldMb()
   const signers = bitmapOf(4, [3])
@@ -258,7 +265,7 @@ test('the blockers of promises count towards the limit on remembered statements'
   assert.ok(grown < 60, `${grown} MB`)
 })
 
-test('remembered views take no more memory than those of ordinary batches', () => {
+longTest('remembered views take no more memory than those of ordinary batches', () => {
   const cluster = new SmallCluster({ n: 4 })
   const before = heldMb()
   for (let i = 0; i < 24; i++) {
@@ -454,82 +461,89 @@ test('a signed statement about a batch of an earlier epoch, whose root signer ha
   assert.not.throws(() => message && signer.step({ type: 'message', now: HOUR_MS, from: 3, message }))
 })
 
-test('a vote that reaches far back on many keys produces no order that its root signer cannot decode again, and blocks no key', () => {
-  const cluster = new SmallCluster({ n: 5 })
-  const keys = Array.from({ length: 40 }, (_, key) => `k${key}`)
-  const past = Array.from({ length: 40_000 }, (_, i) => ({
-    type: 'batch' as const,
-    id: newId(),
-    initiator: 0,
-    isFast: true,
-    keys: [keys[i % 40] ?? ''],
-    transactions: { txIds: new Uint8Array() },
-  }))
-  const journal = encodeSnapshot(
-    cluster.manifest.clusterId,
-    snapshotAfterStateSync({ records: 0, executed: past.length, changes: [] }),
-  )
-  // Signer 4 claims that it has executed nothing.
-  for (const one of [0, 1, 2, 3]) cluster.bases[one] = { records: 0, history: past, journal }
-  for (const one of [0, 1, 2, 3, 4]) cluster.crash(one)
-  for (const one of [0, 1, 2, 3, 4]) cluster.restart(one)
-  cluster.run(1000)
-  let [a, b] = ['', '']
-  cluster.delay = ({ to, message }) => {
-    if (!read(cluster, message)) return undefined
-    if (message.type !== 'propose') return HOP_MS
-    const isFirst = message.batch.id === a
-    return isFirst === (to === 2) ? HOP_MS : 2 * HOP_MS
-  }
-  const own = (one: number) =>
-    cluster.recordsOf(one, 'batch').find(({ batch }) => batch.initiator === one)?.batch.id ?? ''
-  cluster.submit(0, cluster.transaction(keys))
-  a = own(0)
-  cluster.submit(1, cluster.transaction(keys))
-  b = own(1)
-  const isDone = cluster.runUntil(
-    () => [0, 1, 2, 3].every((one) => [a, b].every((id) => cluster.signers[one]?.journal.isExecuted(id))),
-    300_000,
-  )
-  cluster.crash(0)
-  assert.not.throws(() => cluster.restart(0))
-  assert.ok(isDone)
-})
+longTest(
+  'a vote that reaches far back on many keys produces no order that its root signer cannot decode again, and blocks no key',
+  () => {
+    const cluster = new SmallCluster({ n: 5 })
+    const keys = Array.from({ length: 40 }, (_, key) => `k${key}`)
+    const past = Array.from({ length: 40_000 }, (_, i) => ({
+      type: 'batch' as const,
+      id: newId(),
+      initiator: 0,
+      isFast: true,
+      keys: [keys[i % 40] ?? ''],
+      transactions: { txIds: new Uint8Array() },
+    }))
+    const journal = encodeSnapshot(
+      cluster.manifest.clusterId,
+      snapshotAfterStateSync({ records: 0, executed: past.length, changes: [] }),
+    )
+    // Signer 4 claims that it has executed nothing.
+    for (const one of [0, 1, 2, 3]) cluster.bases[one] = { records: 0, history: past, journal }
+    for (const one of [0, 1, 2, 3, 4]) cluster.crash(one)
+    for (const one of [0, 1, 2, 3, 4]) cluster.restart(one)
+    cluster.run(1000)
+    let [a, b] = ['', '']
+    cluster.delay = ({ to, message }) => {
+      if (!read(cluster, message)) return undefined
+      if (message.type !== 'propose') return HOP_MS
+      const isFirst = message.batch.id === a
+      return isFirst === (to === 2) ? HOP_MS : 2 * HOP_MS
+    }
+    const own = (one: number) =>
+      cluster.recordsOf(one, 'batch').find(({ batch }) => batch.initiator === one)?.batch.id ?? ''
+    cluster.submit(0, cluster.transaction(keys))
+    a = own(0)
+    cluster.submit(1, cluster.transaction(keys))
+    b = own(1)
+    const isDone = cluster.runUntil(
+      () => [0, 1, 2, 3].every((one) => [a, b].every((id) => cluster.signers[one]?.journal.isExecuted(id))),
+      300_000,
+    )
+    cluster.crash(0)
+    assert.not.throws(() => cluster.restart(0))
+    assert.ok(isDone)
+  },
+)
 
-test('a reconfiguration blocks nothing if some signers have executed too much for a reconfiguration, and others have not', () => {
-  const cluster = new SmallCluster({ n: 7 })
-  executeOn(24 * 1024, cluster)
-  const honest = [0, 1, 2, 3, 4, 5]
-  // A batch on one more key, which signers 3 to 5 learn of a little later.
-  cluster.delay = ({ from, to, message }) => {
-    if (from === 6 || !read(cluster, message)) return undefined
-    return message.type === 'certificate' && to >= 3 ? 300 : HOP_MS
-  }
-  const { id: last } = cluster.propose(0, ['one more'])
-  assert.ok(
-    cluster.runUntil(
-      () =>
-        cluster.signers[0]?.journal.isExecuted(last) === true && cluster.signers[1]?.journal.isExecuted(last) === true,
-    ),
-  )
-  const change = batchBy(cluster, 6, 0, evicting(cluster))
-  for (const to of honest) offer(cluster, 6, to, { type: 'have', batch: change, certificate: null })
-  cluster.run(10_000)
-  cluster.delay = ({ from, message }) => (from === 6 || !read(cluster, message) ? undefined : HOP_MS)
-  // The cluster makes progress with or without the reconfiguration.
-  const txId = cluster.submit(0, cluster.transaction(['other']))
-  const goesOn = ({ journal }: Signer) => journal.isExecuted(change.id) || journal.hasExecuted(txId)
-  const isDone = cluster.runUntil(
-    () => honest.every((one) => cluster.signers[one] && goesOn(cluster.signers[one])),
-    600_000,
-  )
-  assert.ok(
-    isDone,
-    `holding the change: ${honest.filter((one) => cluster.signers[one]?.journal.hasArrived(change.id))}`,
-  )
-})
+longTest(
+  'a reconfiguration blocks nothing if some signers have executed too much for a reconfiguration, and others have not',
+  () => {
+    const cluster = new SmallCluster({ n: 7 })
+    executeOn(24 * 1024, cluster)
+    const honest = [0, 1, 2, 3, 4, 5]
+    // A batch on one more key, which signers 3 to 5 learn of a little later.
+    cluster.delay = ({ from, to, message }) => {
+      if (from === 6 || !read(cluster, message)) return undefined
+      return message.type === 'certificate' && to >= 3 ? 300 : HOP_MS
+    }
+    const { id: last } = cluster.propose(0, ['one more'])
+    assert.ok(
+      cluster.runUntil(
+        () =>
+          cluster.signers[0]?.journal.isExecuted(last) === true &&
+          cluster.signers[1]?.journal.isExecuted(last) === true,
+      ),
+    )
+    const change = batchBy(cluster, 6, 0, evicting(cluster))
+    for (const to of honest) offer(cluster, 6, to, { type: 'have', batch: change, certificate: null })
+    cluster.run(10_000)
+    cluster.delay = ({ from, message }) => (from === 6 || !read(cluster, message) ? undefined : HOP_MS)
+    // The cluster makes progress with or without the reconfiguration.
+    const txId = cluster.submit(0, cluster.transaction(['other']))
+    const goesOn = ({ journal }: Signer) => journal.isExecuted(change.id) || journal.hasExecuted(txId)
+    const isDone = cluster.runUntil(
+      () => honest.every((one) => cluster.signers[one] && goesOn(cluster.signers[one])),
+      600_000,
+    )
+    assert.ok(
+      isDone,
+      `holding the change: ${honest.filter((one) => cluster.signers[one]?.journal.hasArrived(change.id))}`,
+    )
+  },
+)
 
-test('a HEARD that requests the same signed statements a thousand times costs as much as one request', () => {
+longTest('a HEARD that requests the same signed statements a thousand times costs as much as one request', () => {
   const cluster = new SmallCluster({ n: 4 })
   const { id: batchId } = cluster.propose(0, ['a'])
   cluster.settle(batchId)
@@ -565,7 +579,7 @@ test('a HEARD that requests the same signed statements a thousand times costs as
   assert.ok(often < 20 * once + 100, `${often} steps, and ${once} for one line`)
 })
 
-test('a proof with the maximum number of predecessors is hardly more work to verify than to decode', () => {
+longTest('a proof with the maximum number of predecessors is hardly more work to verify than to decode', () => {
   const cluster = new SmallCluster({ n: 4 })
   const { id: batchId } = cluster.propose(3, ['a'])
   cluster.settle(batchId)
@@ -622,7 +636,7 @@ test('FINALS that list one batch a thousand times cause it to be checked once', 
   assert.ok(often < 50 * once + 20, `${often} steps, and ${once} for one`)
 })
 
-test('batches with an invalid reconfiguration cost no more than other rejected batches', () => {
+longTest('batches with an invalid reconfiguration cost no more than other rejected batches', () => {
   const cluster = new SmallCluster({ n: 4, check: ({ deps }) => (deps[0] === 'bad' ? 'bad' : undefined) })
   executeOn(20 * 1024, cluster)
   cluster.delay = () => undefined
@@ -648,7 +662,7 @@ test('nonexistent batches are requested less and less often', () => {
   assert.ok(asked < 1000, `${asked} questions in the last ten minutes`)
 })
 
-test('the heights in a NOTICE of an unknown batch are not kept', () => {
+longTest('the heights in a NOTICE of an unknown batch are not kept', () => {
   const cluster = new SmallCluster({ n: 4, deltaMs: 50 })
   cluster.run(1000)
   cluster.delay = () => undefined
@@ -675,27 +689,30 @@ test('the heights in a NOTICE of an unknown batch are not kept', () => {
   assert.ok(grown < 32, `${grown} MB`)
 })
 
-test('a NOTICE that claims an empty history causes no more batches to be read from disk than the response needs', () => {
-  const cluster = new SmallCluster({ n: 2, deltaMs: 50 })
-  cluster.run(1000)
-  for (let i = 0; i < 300; i++) assert.ok(cluster.settle(cluster.propose(0, ['k']).id))
-  cluster.delay = () => undefined
-  const batch = batchBy(cluster, 1, 0, cluster.transaction(['k']))
-  offer(cluster, 1, 0, { type: 'have', batch, certificate: null })
-  const [valueDigest, proofDigest] = [newId(), newId()]
-  const signature = FAKE.ed25519.sign(
-    cluster.keys[1]?.link ?? NO_KEY,
-    orderMessageDigest(cluster.manifest, batch.id, 0, valueDigest, proofDigest),
-  )
-  cluster.forget()
-  cluster.reads = 0
-  const round = { type: 'order' as const, valueDigest, proofDigest, signature }
-  offer(cluster, 1, 0, { type: 'notice', batchId: batch.id, ballot: 0, heights: new Map(), round })
-  const answers = cluster.sentOf('certificate').length
-  assert.is(answers, 128)
-  // Three records are read per batch: its body, the signer's own vote and the certificate.
-  assert.ok(cluster.reads <= 3 * answers, `${cluster.reads} records read`)
-})
+longTest(
+  'a NOTICE that claims an empty history causes no more batches to be read from disk than the response needs',
+  () => {
+    const cluster = new SmallCluster({ n: 2, deltaMs: 50 })
+    cluster.run(1000)
+    for (let i = 0; i < 300; i++) assert.ok(cluster.settle(cluster.propose(0, ['k']).id))
+    cluster.delay = () => undefined
+    const batch = batchBy(cluster, 1, 0, cluster.transaction(['k']))
+    offer(cluster, 1, 0, { type: 'have', batch, certificate: null })
+    const [valueDigest, proofDigest] = [newId(), newId()]
+    const signature = FAKE.ed25519.sign(
+      cluster.keys[1]?.link ?? NO_KEY,
+      orderMessageDigest(cluster.manifest, batch.id, 0, valueDigest, proofDigest),
+    )
+    cluster.forget()
+    cluster.reads = 0
+    const round = { type: 'order' as const, valueDigest, proofDigest, signature }
+    offer(cluster, 1, 0, { type: 'notice', batchId: batch.id, ballot: 0, heights: new Map(), round })
+    const answers = cluster.sentOf('certificate').length
+    assert.is(answers, 128)
+    // Three records are read per batch: its body, the signer's own vote and the certificate.
+    assert.ok(cluster.reads <= 3 * answers, `${cluster.reads} records read`)
+  },
+)
 
 test('a sequence number above 32 bits is not mistaken for one that was used', () => {
   const cluster = new SmallCluster({ n: 4 })
@@ -713,7 +730,7 @@ test('a sequence number above 32 bits is not mistaken for one that was used', ()
   assert.is(journal()?.nextSequence(3), 2 ** 32 + 1)
 })
 
-test('a reference that lists other keys is neither kept nor forwarded', () => {
+longTest('a reference that lists other keys is neither kept nor forwarded', () => {
   const cluster = new SmallCluster({ n: 4 })
   cluster.delay = () => undefined
   const before = heldMb()

@@ -17,6 +17,7 @@ import type { TransactionResult } from '../../src/lib/node/api/response-builders
 import { HARMFUL, HOSTILE } from '../inspect/hostile.js'
 import { chromiumPath, withChromium } from '../library/chromium.js'
 import { crowding } from '../library/crowding.js'
+import { longTest } from '../long-run.js'
 import { skipped } from '../skip.js'
 
 const ID = 'ab'.repeat(32)
@@ -124,7 +125,7 @@ test('if no node responds, the page makes no claim about transactions and faults
   assert.not.match(silent, /Proved: nothing|Suspected: nobody/)
 })
 
-test('a diagram of many signers stays legible', async () => {
+longTest('a diagram of many signers stays legible', async () => {
   if (chromiumPath === undefined) return skipped(1, 'no chromium on this machine (apt-get install chromium)')
   const body = [text(20, 40, 'signer-126', { size: 10 })]
   await withChromium(async (browser) => {
@@ -137,7 +138,7 @@ test('a diagram of many signers stays legible', async () => {
   })
 })
 
-test('on a laptop every column of the latest transactions is visible, however long their keys are', async () => {
+longTest('on a laptop every column of the latest transactions is visible, however long their keys are', async () => {
   if (chromiumPath === undefined) return skipped(1, 'no chromium on this machine (apt-get install chromium)')
   await withChromium(async (browser) => {
     const opened = await browser.newPage()
@@ -151,7 +152,7 @@ test('on a laptop every column of the latest transactions is visible, however lo
   })
 })
 
-test('a number follows its name, also if the name is written from right to left', async () => {
+longTest('a number follows its name, also if the name is written from right to left', async () => {
   if (chromiumPath === undefined) return skipped(1, 'no chromium on this machine (apt-get install chromium)')
   const name = 'חשבון-חיסכון'
   const body = [text(20, 40, `${name} 73`, { size: 12 })]
@@ -178,7 +179,7 @@ test('a number follows its name, also if the name is written from right to left'
   })
 })
 
-test('no text is clipped or covered, however long it is', async () => {
+longTest('no text is clipped or covered, however long it is', async () => {
   if (chromiumPath === undefined) return skipped(1, 'no chromium on this machine (apt-get install chromium)')
   await withChromium(async (browser) => {
     const opened = await browser.newPage()

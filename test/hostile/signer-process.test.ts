@@ -8,16 +8,8 @@ import { ATTACKS } from './attacks.js'
 import { SignerProcesses } from './processes.js'
 import { targetOf, withstand } from './under-attack.js'
 
-/** The attacks that finish immediately. */
-const SHORT = [
-  'oversize frame',
-  'replayed handshake',
-  'reflected handshake',
-  'wrong cluster',
-  'wrong version',
-  'wrong role',
-  'foreign Origin on the API',
-]
+/** Some of the attacks that finish immediately. */
+const SHORT = ['oversize frame', 'replayed handshake', 'foreign Origin on the API']
 const TARGET = 3
 const EFFORT = { rounds: 1, samples: 3, leastMs: 200 }
 

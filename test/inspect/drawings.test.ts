@@ -13,12 +13,13 @@ import { drawSignatureText } from '../../src/lib/inspect/format-multi-signature.
 import { drawOrderText } from '../../src/lib/inspect/format-order-diagram.js'
 import { explainOrderText } from '../../src/lib/inspect/format-order-tables.js'
 import { drawSignatureSvg } from '../../src/lib/inspect/multi-signature-diagram-svg.js'
+import { isLongRun } from '../long-run.js'
 import { HARMFUL, HOSTILE } from './hostile.js'
 import { crossedOut, overlaps, readSvg } from './read-svg.js'
 import { orderOf, sampleOrder, sampleSignature, sampleTree, seedOrder } from './sample-data.js'
 
 const SIZES = [1, 5, 31, 127]
-const SEEDS = [1, 2, 3]
+const SEEDS = isLongRun ? [1, 2, 3] : [1]
 
 function* everyDrawing(): Generator<[name: string, svg: string]> {
   for (const n of SIZES) {

@@ -19,6 +19,7 @@ import type { TransactionData } from '../../src/lib/inspect/format-transaction.j
 import type { FaultsData } from '../../src/lib/inspect/merge-fault-reports.js'
 import type { BatchSignature } from '../../src/lib/inspect/verify-batch-signatures.js'
 import { chromiumPath, withChromium } from '../library/chromium.js'
+import { longTest } from '../long-run.js'
 import { skipped } from '../skip.js'
 import { HARMFUL, HOSTILE } from './hostile.js'
 import { orderOf, sampleOrder, sampleSignature, sampleTree } from './sample-data.js'
@@ -302,28 +303,31 @@ test('untrusted keys, names, payloads, reasons and ids stay text', () => {
   assert.ok(read(reportHtml(hostile('two\nlines'))).text.includes('two\nlines'), 'line breaks stay')
 })
 
-test('in a browser with scripts enabled, a hostile report runs nothing and requests nothing, and its diagrams have room', async () => {
-  if (chromiumPath === undefined) return skipped(1, 'there is no browser here')
-  const folder = mkdtempSync(join(tmpdir(), 'musig-report-'))
-  await withChromium(async (browser) => {
-    for (const [i, evil] of MORE.entries()) {
-      const file = join(folder, `${i}.html`)
-      writeFileSync(file, reportHtml(hostile(evil)))
-      const page = await browser.newPage()
-      const seen: string[] = []
-      page.on('dialog', (dialog) => {
-        seen.push(dialog.message())
-        void dialog.dismiss()
-      })
-      page.on('request', (request) => seen.push(request.url()))
-      await page.goto(pathToFileURL(file).href)
-      assert.equal(seen, [pathToFileURL(file).href], evil)
-      assert.is(await page.locator('svg').count(), 5, evil)
-      assert.is(await page.locator('script, img, iframe').count(), 0, evil)
-      await page.close()
-    }
-  }).finally(() => rmSync(folder, { recursive: true, force: true }))
-})
+longTest(
+  'in a browser with scripts enabled, a hostile report runs nothing and requests nothing, and its diagrams have room',
+  async () => {
+    if (chromiumPath === undefined) return skipped(1, 'there is no browser here')
+    const folder = mkdtempSync(join(tmpdir(), 'musig-report-'))
+    await withChromium(async (browser) => {
+      for (const [i, evil] of MORE.entries()) {
+        const file = join(folder, `${i}.html`)
+        writeFileSync(file, reportHtml(hostile(evil)))
+        const page = await browser.newPage()
+        const seen: string[] = []
+        page.on('dialog', (dialog) => {
+          seen.push(dialog.message())
+          void dialog.dismiss()
+        })
+        page.on('request', (request) => seen.push(request.url()))
+        await page.goto(pathToFileURL(file).href)
+        assert.equal(seen, [pathToFileURL(file).href], evil)
+        assert.is(await page.locator('svg').count(), 5, evil)
+        assert.is(await page.locator('script, img, iframe').count(), 0, evil)
+        await page.close()
+      }
+    }).finally(() => rmSync(folder, { recursive: true, force: true }))
+  },
+)
 
 test('a long payload is truncated with a count, a binary payload is shown in hex, and a malformed document yields no content', () => {
   const [first] = report().transactions

@@ -11,14 +11,17 @@ import { drawOrderSvg } from '../../src/lib/inspect/batch-order-diagram-svg.js'
 import { drawSignatureSvg } from '../../src/lib/inspect/multi-signature-diagram-svg.js'
 import { orderSentences } from '../../src/lib/inspect/order-explanations.js'
 import { drawTimelineSvg } from '../../src/lib/inspect/timeline-svg.js'
+import { isLongRun } from '../long-run.js'
 import { crossedOut, overlaps, readSvg } from './read-svg.js'
 import { simulatedRun } from './simulated.js'
 
-for (const [n, txs] of [
+const SIZES = [
   [5, 5],
   [31, 8],
   [127, 5],
-] as const) {
+] as const
+
+for (const [n, txs] of isLongRun ? SIZES : SIZES.slice(0, 1)) {
   test(`${n} signers, ${txs} batches on one key: tree, order, signatures and timeline without labels on top of each other`, () => {
     const { order, tree, signatures, timeline } = simulatedRun(n, txs)
     assert.ok(

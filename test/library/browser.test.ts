@@ -9,6 +9,7 @@ import { type BuildOptions, build } from 'esbuild'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import * as pure from '../../src/pure.js'
+import { longTest } from '../long-run.js'
 import { skipped } from '../skip.js'
 import { chromiumPath, withChromium } from './chromium.js'
 import { INPUT } from './documents.js'
@@ -89,7 +90,7 @@ if (chromiumPath === undefined) {
     'no chromium on this machine: the pure entry was bundled for a browser and not run in one (apt-get install chromium)',
   )
 } else {
-  test('the library gives the same results in a browser as in Node, and its diagrams render', async () => {
+  longTest('the library gives the same results in a browser as in Node, and its diagrams render', async () => {
     const program = fileURLToPath(new URL('everything.ts', import.meta.url))
     const source = `export * from 'musig-paxos/pure'\nexport { everything } from ${JSON.stringify(program)}`
     const code = await bundle(source, { format: 'iife', globalName: 'library' })

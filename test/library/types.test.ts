@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import * as library from '../../src/index.js'
+import { isLongRun } from '../long-run.js'
 import { Project } from './packed.js'
 
 const TSC = fileURLToPath(new URL('../../node_modules/typescript/bin/tsc', import.meta.url))
@@ -91,7 +92,7 @@ async function typeCheck(file: string, options: object): Promise<string> {
   return stdout + stderr
 }
 
-for (const resolution of RESOLUTIONS) {
+for (const resolution of isLongRun ? RESOLUTIONS : RESOLUTIONS.slice(1, 2)) {
   test(`types of musig-paxos/pure, ${resolution.moduleResolution}, without Node's and the browser's`, async () => {
     project.write('pure.ts', PURE)
     assert.is(await typeCheck('pure.ts', { ...resolution, lib: ['es2023'], types: [], skipLibCheck: false }), '')

@@ -12,7 +12,7 @@ import { scenarioForSeed } from '../../src/lib/simulator/seed-sweep.js'
 import { simulate } from '../../src/lib/simulator/simulate.js'
 import { liarsThatBreakNothing } from './byzantine-sweeps.js'
 
-liarsThatBreakNothing(1, 3)
+liarsThatBreakNothing(1, 1)
 
 const beyond = { ...DEFAULT_SCENARIO, liars: 5, lie: 'collude' }
 

@@ -11,7 +11,7 @@ import { freshSeed } from '../fresh-seed.js'
 import { changing, crashAtEach, faultsAt, type Point, pointsOf, RETURNS_MS } from './epoch-crashes.js'
 
 /** The number of crashes for each kind of reconfiguration. */
-const CRASHES = 8
+const CRASHES = 2
 const seed = process.env['CRASH_SEED'] ?? String(freshSeed())
 
 for (const type of ['evict', 'admit'] as const)

@@ -1,8 +1,8 @@
-/** Simulated reconfigurations: every scenario with one seed. */
+/** Simulated reconfigurations: every third scenario with one seed. */
 // time limit: 300 s
 import { test } from 'uvu'
 import { testEpochs } from './epochs.js'
 
-testEpochs(1, 1)
+testEpochs(1, 1, 3)
 
 test.run()

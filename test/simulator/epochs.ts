@@ -47,9 +47,9 @@ function run(scenario: Partial<Scenario>, seed: number, rules: Partial<Rules> = 
   return simulate({ ...DEFAULT_SCENARIO, ...LOAD, ...scenario, seed }, { countBytes: false, rules })
 }
 
-/** Runs every scenario with this many seeds, starting at `first`. */
-export function testEpochs(first: number, seeds: number): void {
-  for (const [name, scenario] of STORIES) {
+/** Runs every `step`th scenario with this many seeds, starting at `first`. */
+export function testEpochs(first: number, seeds: number, step = 1): void {
+  for (const [name, scenario] of STORIES.filter((_, i) => i % step === 0)) {
     test(`${name}: seeds ${first} to ${first + seeds - 1}`, () => {
       for (let seed = first; seed < first + seeds; seed++) {
         const { verdict, violations, command } = run(scenario, seed)

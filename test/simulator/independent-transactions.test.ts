@@ -6,6 +6,7 @@ import type { Effect } from '../../src/lib/core/events-and-effects.js'
 import { type Transaction, transactionId } from '../../src/lib/core/model/transaction.js'
 import { DEFAULT_SCENARIO } from '../../src/lib/simulator/scenario.js'
 import { type RunOptions, startRun } from '../../src/lib/simulator/set-up-simulation.js'
+import { isLongRun } from '../long-run.js'
 
 const [STALLED_ROOT, BUSY_ROOT] = [0, 1]
 const [STALLED_KEYS, ALL_KEYS] = [100, 1000]
@@ -64,7 +65,7 @@ function runBesideStalledBatch(seed: number): { key: number; latencyMs: number }
 }
 
 // With these seeds, a batch of the busy root is in flight when the stalled batch arrives.
-for (const seed of [1, 3])
+for (const seed of isLongRun ? [1, 3] : [1])
   test(`a stalled batch delays fewer than 5 % of the transactions on other keys (seed ${seed})`, () => {
     const all = runBesideStalledBatch(seed)
     const isDelayed = ({ latencyMs }: { latencyMs: number }) => latencyMs > DELAYED_MS

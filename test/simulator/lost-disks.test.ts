@@ -12,7 +12,8 @@ import { begins, KINDS, run } from './lost-disks.js'
 /** The maximum number of seeds to try, because a run may need no snapshot. */
 const SEEDS = 20
 
-for (const [name, more] of KINDS)
+// `lost-disks.long.test.ts` runs all kinds.
+for (const [name, more] of KINDS.slice(0, 1))
   test(name, () => {
     const first = freshSeed(100_000)
     let seed = first

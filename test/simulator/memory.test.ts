@@ -9,6 +9,7 @@ import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenari
 import { scenarioForSeed } from '../../src/lib/simulator/seed-sweep.js'
 import { type RunOptions, simulate, simulateWithPlainMemory } from '../../src/lib/simulator/simulate.js'
 import { freshSeed } from '../fresh-seed.js'
+import { isLongRun } from '../long-run.js'
 
 const seed = freshSeed()
 console.log(`memory: seed ${seed}`)
@@ -27,7 +28,7 @@ function told(run: typeof simulate, scenario: Scenario): object {
   return { result: run(scenario, options), trace: hash.digest('hex') }
 }
 
-for (const [name, settings] of STORIES)
+for (const [name, settings] of isLongRun ? STORIES : STORIES.slice(0, 2))
   test(name, () => {
     const base = { ...DEFAULT_SCENARIO, n: 5, ...settings }
     const scenario = settings.renews

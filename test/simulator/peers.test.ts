@@ -10,6 +10,7 @@ import type { History } from '../../src/lib/simulator/history-of-simulated-run.j
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { scenarioForSeed } from '../../src/lib/simulator/seed-sweep.js'
 import { simulate } from '../../src/lib/simulator/simulate.js'
+import { isLongRun } from '../long-run.js'
 
 const SEEDS = 5
 
@@ -40,7 +41,7 @@ const BASES: [what: string, base: Partial<Scenario>][] = [
   ['f_s liars that see everything, confirmed', { liars: 3, lie: 'collude', deltaMs: 50, confirm: 4 }],
 ]
 
-for (const [what, base] of BASES)
+for (const [what, base] of isLongRun ? BASES : BASES.filter((_, i) => i === 0 || i === 3))
   test(`peers follow: ${what}`, () => {
     const { failures, histories } = sweep(base)
     assert.equal(failures, [])

@@ -17,7 +17,8 @@ test('a restart from a snapshot executes batches in the same order as before', (
   assert.ok(pruned(316, {}))
 })
 
-for (const [name, more] of KINDS)
+// `pruning.long.test.ts` runs all kinds.
+for (const [name, more] of KINDS.slice(0, 1))
   test(`${name}: no invariant is violated, at a fresh seed at which something was pruned`, () => {
     const first = freshSeed(100_000)
     let seed = first

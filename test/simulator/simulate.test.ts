@@ -14,6 +14,7 @@ import { flagOf, SETTINGS, scenarioFrom } from '../../src/lib/simulator/scenario
 import { SweepAggregator } from '../../src/lib/simulator/seed-sweep.js'
 import { type RunOptions, type RunResult, simulate } from '../../src/lib/simulator/simulate.js'
 import type { SimulatedSigner } from '../../src/lib/simulator/simulated-machine-running-a-signer.js'
+import { longTest } from '../long-run.js'
 import { refusesSettings } from './refused.js'
 
 const hard: Partial<Scenario> = {
@@ -92,7 +93,7 @@ test('one signer alone works', () => {
   assert.is(simulate({ ...DEFAULT_SCENARIO, n: 1 }).verdict, 'ok')
 })
 
-test('real signatures give the same order as fake ones', () => {
+longTest('real signatures give the same order as fake ones', () => {
   const scenario: Scenario = { ...DEFAULT_SCENARIO, n: 4, txs: 2, contention: 1, seed: 9 }
   const order = (options: RunOptions) => {
     const lines: unknown[] = []
@@ -102,7 +103,7 @@ test('real signatures give the same order as fake ones', () => {
   assert.equal(order({ crypto: { bls: noble, ed25519: nobleEd25519 } }), order({}))
 })
 
-test('everything commits when n − q signers, including roots, crash permanently', () => {
+longTest('everything commits when n − q signers, including roots, crash permanently', () => {
   for (const [n, crashes] of [
     [7, 1],
     [9, 2],
@@ -127,7 +128,7 @@ test('all signers crash and come back', () => {
   }
 })
 
-test('clients fail over when their signer crashes, and a transaction sent twice is executed once', () => {
+longTest('clients fail over when their signer crashes, and a transaction sent twice is executed once', () => {
   let retried = 0
   for (let seed = 0; seed < 15; seed++) {
     const submits = new Map<string, number>()

@@ -7,6 +7,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { isReconfiguration } from '../../../src/lib/core/model/dependency-keys.js'
+import { longTest } from '../../long-run.js'
 import { conflict } from '../../seed/conflict.js'
 import { eviction } from '../membership/eviction.js'
 import { HOP_MS, SmallCluster } from '../small-cluster.js'
@@ -115,7 +116,7 @@ test('transactions wait for a stalled batch for at most four times the latency o
   assert.equal(sizes(cluster), [1, 1, 1])
 })
 
-test('a root signer has no more undecided batches than other signers admit, whatever its window', () => {
+longTest('a root signer has no more undecided batches than other signers admit, whatever its window', () => {
   // The trees are deep, so some signers learn of a decision only after the next batches arrive.
   const cluster = new SmallCluster({ n: 15, window: 1024, batchSize: 1 })
   const keys = Array.from({ length: 300 }, (_, i) => `${i}`)

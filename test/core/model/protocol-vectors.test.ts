@@ -21,6 +21,7 @@ import { verifyEvidenceFile } from '../../../src/lib/inspect/verify-evidence.js'
 import { blst } from '../../../src/lib/node/keys/blst-backend.js'
 import { nodeEd25519 } from '../../../src/lib/node/keys/ed25519.js'
 import { AcceptorHandshake, DiallerHandshake, signerIdentity } from '../../../src/lib/node/links/handshake.js'
+import { longTest } from '../../long-run.js'
 import {
   having,
   hex,
@@ -74,8 +75,11 @@ function voteParts(batchId: string, votes: Json): { digest: string; bitmap: stri
   return parts
 }
 
-test('both implementations of signatures make exactly the vectors in the file', () => {
+longTest('noble makes exactly the vectors in the file', () => {
   assert.equal(JSON.parse(JSON.stringify(protocolVectors({ bls: noble, ed25519: nobleEd25519 }))), vectors)
+})
+
+test('blst makes exactly the vectors in the file', () => {
   assert.equal(JSON.parse(JSON.stringify(protocolVectors({ bls: blst, ed25519: nodeEd25519 }))), vectors)
 })
 

@@ -6,9 +6,10 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
+import { isLongRun } from '../../long-run.js'
 import { SmallCluster } from '../small-cluster.js'
 
-const RUNS = 10
+const RUNS = isLongRun ? 10 : 3
 const SOON_MS = 1_000
 
 /**

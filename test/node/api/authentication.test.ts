@@ -19,6 +19,7 @@ import { ROUTES } from '../../../src/lib/node/api/routes.js'
 import { addToken, type KnownToken, removeToken } from '../../../src/lib/node/api/token-file.js'
 import type { RunningSigner } from '../../../src/lib/node/signer/running-signer.js'
 import { chromiumPath, withChromium } from '../../library/chromium.js'
+import { longTest } from '../../long-run.js'
 import { skipped } from '../../skip.js'
 import { until } from '../../until.js'
 import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
@@ -243,18 +244,20 @@ else {
 
   if (chromiumPath === undefined) skipped(1, 'no chromium on this machine (apt-get install chromium)')
   else
-    test('a page of an allowed origin submits, reads and subscribes in a browser; another one learns nothing', async () => {
-      const pages = createServer((_, response) =>
-        response.setHeader('content-type', 'text/html').end('<title>page</title>'),
-      )
-      await new Promise<void>((resolve) => pages.listen(0, '127.0.0.1', resolve))
-      const { port } = pages.address() as AddressInfo
-      const origin = `http://127.0.0.1:${port}`
-      const token = await give('browser', { origins: [origin] })
-      await until('it is known', async () => (await ask('GET', '/', { token, origin })).status === 200, 10_000)
-      const transaction = toJson(transactionCodec, putDocument(files.manifest, 'page', { by: 'a page' }))
-      const api = `localhost:${new URL(url).port}`
-      const work = `(async () => {
+    longTest(
+      'a page of an allowed origin submits, reads and subscribes in a browser; another one learns nothing',
+      async () => {
+        const pages = createServer((_, response) =>
+          response.setHeader('content-type', 'text/html').end('<title>page</title>'),
+        )
+        await new Promise<void>((resolve) => pages.listen(0, '127.0.0.1', resolve))
+        const { port } = pages.address() as AddressInfo
+        const origin = `http://127.0.0.1:${port}`
+        const token = await give('browser', { origins: [origin] })
+        await until('it is known', async () => (await ask('GET', '/', { token, origin })).status === 200, 10_000)
+        const transaction = toJson(transactionCodec, putDocument(files.manifest, 'page', { by: 'a page' }))
+        const api = `localhost:${new URL(url).port}`
+        const work = `(async () => {
         const headers = { authorization: 'Bearer ${token}', 'content-type': 'application/json' }
         const socket = new WebSocket('wss://${api}/api/subscribe', ['musig', 'bearer.${token}'])
         const heard = new Promise((resolve) => { socket.onmessage = ({ data }) => resolve(JSON.parse(data).txId) })
@@ -264,29 +267,30 @@ else {
         const read = await fetch('https://${api}/api/query?path=doc:page', { headers })
         return { status, isHeard: (await heard) === txId, value: (await read.json()).value.document, reached: read.headers.has('musig-reached') }
       })()`
-      try {
-        await withChromium(
-          async (browser) => {
-            const page = await browser.newPage()
-            await page.goto(origin)
-            assert.equal(await page.evaluate(work), {
-              status: 'executed',
-              isHeard: true,
-              value: { by: 'a page' },
-              reached: true,
-            })
-            await page.goto(`http://localhost:${port}`)
-            const refused = await page.evaluate(work).catch(String)
-            assert.match(String(refused), /no subscription/)
-            const unread = await page.evaluate(`fetch('https://${api}/healthz').then(() => 'read', String)`)
-            assert.match(String(unread), /Failed to fetch/)
-          },
-          { offline: false, flags: ['--ignore-certificate-errors'] },
-        )
-      } finally {
-        pages.close()
-      }
-    })
+        try {
+          await withChromium(
+            async (browser) => {
+              const page = await browser.newPage()
+              await page.goto(origin)
+              assert.equal(await page.evaluate(work), {
+                status: 'executed',
+                isHeard: true,
+                value: { by: 'a page' },
+                reached: true,
+              })
+              await page.goto(`http://localhost:${port}`)
+              const refused = await page.evaluate(work).catch(String)
+              assert.match(String(refused), /no subscription/)
+              const unread = await page.evaluate(`fetch('https://${api}/healthz').then(() => 'read', String)`)
+              assert.match(String(unread), /Failed to fetch/)
+            },
+            { offline: false, flags: ['--ignore-certificate-errors'] },
+          )
+        } finally {
+          pages.close()
+        }
+      },
+    )
 }
 
 test.run()

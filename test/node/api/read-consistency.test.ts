@@ -8,6 +8,7 @@ import { type Access, findLinearizabilityViolations } from '../../../scripts/fau
 import { Client } from '../../../src/lib/node/client/client.js'
 import type { ReceivedTransaction } from '../../../src/lib/node/client/subscription.js'
 import type { RunningSigner } from '../../../src/lib/node/signer/running-signer.js'
+import { longTest } from '../../long-run.js'
 import { until } from '../../until.js'
 import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
 import { startSigner } from '../signers-fixture.js'
@@ -60,7 +61,7 @@ test('a session token that names batches which no node has does not block a read
   assert.is((await fetch(`${url}nonsense`)).status, 400)
 })
 
-test('a subscriber receives each transaction once across changes of signer and of program', async () => {
+longTest('a subscriber receives each transaction once across changes of signer and of program', async () => {
   const heard: ReceivedTransaction[] = []
   let end = await client.subscribe((result) => heard.push(result))
   const sent: string[] = []

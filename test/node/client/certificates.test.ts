@@ -13,6 +13,7 @@ import type { MessageOf } from '../../../src/lib/core/model/message.js'
 import { Learner } from '../../../src/lib/learner/learner.js'
 import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
 import { SmallCluster } from '../../core/small-cluster.js'
+import { longTest } from '../../long-run.js'
 
 const N = 4
 const blst = loadCrypto('blst')
@@ -59,7 +60,7 @@ test('blst and noble verify every certificate of a run', () => {
 })
 
 for (const type of ['fast', 'slow'] as const)
-  test(`every flipped bit is detected: ${type}`, () => {
+  longTest(`every flipped bit is detected: ${type}`, () => {
     const { certificate } = one(type)
     let read = 0
     for (const bit of bitsOf(certificate)) {

@@ -58,7 +58,7 @@ test('no client waits for signer 0 while it is cut off, whichever signer receive
   )
   const fresh = new Client({ addresses: files.addresses, token: TOKEN })
   // A client that waited for this timeout would exceed the time limit of the test.
-  const timeoutMs = 3_600_000
+  const timeoutMs = 240_000
   const results = await Promise.all(
     EVERYONE.map((i) =>
       fresh.submit(putDocument(files.manifest, `cut${i}`, { i }), { to: i % 2 ? undefined : 0, timeoutMs }),

@@ -17,6 +17,7 @@ import { MACHINE_LIMITS, type MachineLimits } from '../../../src/lib/node/execut
 import { positionOf, transactionOf } from '../../../src/lib/state-machines/compliance-test-harness.js'
 import type { Receipt } from '../../../src/lib/state-machines/state-machine.js'
 import { bundled } from '../../bundled-scripts.js'
+import { isLongRun, longTest } from '../../long-run.js'
 import { until } from '../../until.js'
 
 /** Use the built modules, because each thread would transpile the sources again. */
@@ -107,7 +108,7 @@ test('every call arrives with its arguments, and its response is returned', asyn
   assert.equal(failures, [])
 })
 
-test('a payload of the largest size and a state of some megabytes fit', async () => {
+longTest('a payload of the largest size and a state of some megabytes fit', async () => {
   const { machine } = await started()
   const large = 'x'.repeat(256 * 1024)
   for (let i = 0; i < 8; i++) assert.ok(apply(machine, large).ok)
@@ -133,7 +134,7 @@ const MISBEHAVIOUR: [text: string, message: RegExp][] = [
   ['closes stdout', /closed its output|ended with/],
 ]
 
-for (const [text, message] of MISBEHAVIOUR)
+for (const [text, message] of isLongRun ? MISBEHAVIOUR : MISBEHAVIOUR.slice(0, 4))
   test(`${text}: the subprocess is terminated, all later calls fail, and the owner is notified once`, async () => {
     const { machine, failures, file } = await started()
     assert.ok(apply(machine, 'fine').ok)
@@ -304,7 +305,7 @@ for (const text of ['hang', 'idle'])
     )
   })
 
-test('a parent that was suspended for longer than the response timeout continues with the response', async () => {
+longTest('a parent that was suspended for longer than the response timeout continues with the response', async () => {
   const { child, printed } = await parentOf(copy(), 'late')
   child.kill('SIGSTOP')
   await new Promise((resolve) => setTimeout(resolve, 3000))

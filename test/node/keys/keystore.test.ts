@@ -59,6 +59,7 @@ import {
   readPrivateFile,
   writePrivateFile,
 } from '../../../src/lib/node/system/files-with-owner-only-permissions.js'
+import { longTest } from '../../long-run.js'
 import { skipped } from '../../skip.js'
 
 const crypto = loadCrypto()
@@ -161,7 +162,7 @@ test('an encrypted key decrypts only with the right passphrase, and the file rev
   }
 })
 
-test('new keystores use scrypt with 2^18 rounds, and their own salt and iv', async () => {
+longTest('new keystores use scrypt with 2^18 rounds, and their own salt and iv', async () => {
   const key = newKey()
   const [a, b] = await encryptKeys([{ key }, { key }], PASSPHRASE)
   assert.ok(a?.type === 'encrypted' && b?.type === 'encrypted')

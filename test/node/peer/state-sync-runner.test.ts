@@ -11,6 +11,7 @@ import { transactionId } from '../../../src/lib/core/model/transaction.js'
 import { Client } from '../../../src/lib/node/client/client.js'
 import type { NodeSupervisor } from '../../../src/lib/node/process/node-supervisor.js'
 import type { RunningSigner } from '../../../src/lib/node/signer/running-signer.js'
+import { longTestOf } from '../../long-run.js'
 import { until } from '../../until.js'
 import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
 import { peerStatus, type StartedPeer, startLives, startPeer, startSigner } from '../signers-fixture.js'
@@ -18,6 +19,7 @@ import { peerStatus, type StartedPeer, startLives, startPeer, startSigner } from
 const N = 5
 const EVERY = 10
 const test = suite('state sync of peers')
+const longTest = longTestOf(test)
 
 let files: ClusterFiles
 let client: Client
@@ -113,30 +115,33 @@ test('after a restart the peer continues from its store, with or without the fla
   }
 })
 
-test('a signer that lost its store also uses state sync: it follows, and signs again once the loss is accepted', async () => {
-  const said = async () => client.status({ from: LOST }).catch(() => undefined)
-  await signers.pop()?.stop()
-  rmSync(files.configs[LOST]?.store ?? '', { recursive: true })
-  const follower = await startLives(files, LOST)
-  const isLevel = async () => (await said())?.orderDigest === (await client.status({ from: 0 })).orderDigest
-  await until('it has what the others have', isLevel, 60_000)
-  assert.is((await said())?.health, 'follows')
-  await follower.end()
+longTest(
+  'a signer that lost its store also uses state sync: it follows, and signs again once the loss is accepted',
+  async () => {
+    const said = async () => client.status({ from: LOST }).catch(() => undefined)
+    await signers.pop()?.stop()
+    rmSync(files.configs[LOST]?.store ?? '', { recursive: true })
+    const follower = await startLives(files, LOST)
+    const isLevel = async () => (await said())?.orderDigest === (await client.status({ from: 0 })).orderDigest
+    await until('it has what the others have', isLevel, 60_000)
+    assert.is((await said())?.health, 'follows')
+    await follower.end()
 
-  lives = await startLives(files, LOST, true)
-  await until('it signs again', async () => (await said())?.health === 'ready', 60_000)
-  for (let i = 0; i < 5; i++) await put(LOST)
-  await until('it has what the others have', isLevel, 60_000)
-  const pruned = (await said())?.pruned ?? 0
-  for (let i = 0; i < 500 && ((await said())?.pruned ?? 0) <= pruned; i++) await put(i % N)
-  assert.ok(((await said())?.pruned ?? 0) > pruned, 'and prunes')
-  await lives.end()
-  lives = await startLives(files, LOST)
-  await until('it is who it was', async () => (await said())?.health === 'ready' && isLevel(), 60_000)
-  await put(LOST)
-})
+    lives = await startLives(files, LOST, true)
+    await until('it signs again', async () => (await said())?.health === 'ready', 60_000)
+    for (let i = 0; i < 5; i++) await put(LOST)
+    await until('it has what the others have', isLevel, 60_000)
+    const pruned = (await said())?.pruned ?? 0
+    for (let i = 0; i < 500 && ((await said())?.pruned ?? 0) <= pruned; i++) await put(i % N)
+    assert.ok(((await said())?.pruned ?? 0) > pruned, 'and prunes')
+    await lives.end()
+    lives = await startLives(files, LOST)
+    await until('it is who it was', async () => (await said())?.health === 'ready' && isLevel(), 60_000)
+    await put(LOST)
+  },
+)
 
-test('a signer that also lost its rollback-protection file returns as soon as the loss is accepted', async () => {
+longTest('a signer that also lost its rollback-protection file returns as soon as the loss is accepted', async () => {
   await lives?.end()
   const { key = '', store = '' } = files.configs[LOST] ?? {}
   rmSync(store, { recursive: true })
@@ -147,7 +152,7 @@ test('a signer that also lost its rollback-protection file returns as soon as th
   await put(LOST)
 })
 
-test('state sync also works with confirm', async () => {
+longTest('state sync also works with confirm', async () => {
   const peer = await start('confirming', { fromSnapshot: true, confirm: 4 })
   await level(peer)
   await put(3)

@@ -22,11 +22,13 @@ import { JsonlSink } from '../../../src/lib/node/sinks/jsonl-sink.js'
 import { UNSYNCED_BYTES } from '../../../src/lib/node/sinks/repair-truncated-jsonl-file.js'
 import type { SinkRecord } from '../../../src/lib/node/sinks/sink-interface.js'
 import { processStartTime, takeLock } from '../../../src/lib/node/system/lock-file.js'
+import { longTestOf } from '../../long-run.js'
 import { until } from '../../until.js'
 import { batchOf, CLUSTER_ID, history, reordered, TestNode, transaction } from './history.js'
 import { assertFollows, caughtUp, feedOf, sinkCompliance } from './sink-compliance.js'
 
 const test = suite('jsonl')
+const longTest = longTestOf(test)
 const CLUSTER = { clusterId: CLUSTER_ID, cluster: 'test' }
 
 const folder = mkdtempSync(join(tmpdir(), 'musig-jsonl-'))
@@ -134,7 +136,7 @@ test('a file that another node filled in a different order is compared with the 
   assert.is(new Set(held.map(({ txId }) => txId)).size, 22)
 })
 
-test('the sink recovers from a file torn at any byte of its last group', async () => {
+longTest('the sink recovers from a file torn at any byte of its last group', async () => {
   const path = fresh()
   const random = new SeededRandom('torn')
   const node = new TestNode().execute(history(3, 2, random))
@@ -181,34 +183,37 @@ test('a torn end may hold anything: zeros, half a line, whole lines behind a hol
   }
 })
 
-test('the end is found in a large file, behind a line larger than what is read at once, and lines are written in groups', async () => {
-  const path = fresh()
-  const node = new TestNode()
-  for (let i = 0; i < 30; i++) node.execute([batchOf([transaction(['k'], new Uint8Array(256 * 1024).fill(i))])])
-  await fed(path, node)
-  const { size } = statSync(path)
-  assert.ok(size > 3 * UNSYNCED_BYTES)
-  const whole = readFileSync(path)
-  truncateSync(path, size - 300_000)
-  await fed(path, node)
-  assert.ok(readFileSync(path).equals(whole))
-  const receipt = { ok: true as const, result: 'x'.repeat(3 * UNSYNCED_BYTES) }
-  const huge = new TestNode()
-  const apply = huge.executor.machine.apply.bind(huge.executor.machine)
-  huge.executor.machine.apply = (...args) => {
-    apply(...args)
-    return receipt
-  }
-  huge.execute(history(3, 1, new SeededRandom('huge')))
-  const other = fresh()
-  await fed(other, huge)
-  const all = readFileSync(other)
-  for (const torn of [1, UNSYNCED_BYTES, 3 * UNSYNCED_BYTES]) {
-    truncateSync(other, all.length - torn)
+longTest(
+  'the end is found in a large file, behind a line larger than what is read at once, and lines are written in groups',
+  async () => {
+    const path = fresh()
+    const node = new TestNode()
+    for (let i = 0; i < 30; i++) node.execute([batchOf([transaction(['k'], new Uint8Array(256 * 1024).fill(i))])])
+    await fed(path, node)
+    const { size } = statSync(path)
+    assert.ok(size > 3 * UNSYNCED_BYTES)
+    const whole = readFileSync(path)
+    truncateSync(path, size - 300_000)
+    await fed(path, node)
+    assert.ok(readFileSync(path).equals(whole))
+    const receipt = { ok: true as const, result: 'x'.repeat(3 * UNSYNCED_BYTES) }
+    const huge = new TestNode()
+    const apply = huge.executor.machine.apply.bind(huge.executor.machine)
+    huge.executor.machine.apply = (...args) => {
+      apply(...args)
+      return receipt
+    }
+    huge.execute(history(3, 1, new SeededRandom('huge')))
+    const other = fresh()
     await fed(other, huge)
-    assert.ok(readFileSync(other).equals(all), `${torn} bytes are missing`)
-  }
-})
+    const all = readFileSync(other)
+    for (const torn of [1, UNSYNCED_BYTES, 3 * UNSYNCED_BYTES]) {
+      truncateSync(other, all.length - torn)
+      await fed(other, huge)
+      assert.ok(readFileSync(other).equals(all), `${torn} bytes are missing`)
+    }
+  },
+)
 
 async function refusal(path: string, node: TestNode): Promise<string> {
   const before = readFileSync(path)
@@ -392,7 +397,7 @@ if (process.platform === 'linux')
     assertFollows(read(path), node)
   })
 
-test('an unterminated tail longer than any valid line is rejected without being read completely', async () => {
+longTest('an unterminated tail longer than any valid line is rejected without being read completely', async () => {
   const path = fresh()
   const node = new TestNode().execute(history(3, 2, new SeededRandom('zeros')))
   await fed(path, node)
@@ -406,7 +411,7 @@ test('an unterminated tail longer than any valid line is rejected without being 
   await fed(path, node)
 })
 
-test('only one of several contenders takes over the lock of a dead process', async () => {
+longTest('only one of several contenders takes over the lock of a dead process', async () => {
   const path = `${fresh()}.lock`
   for (let run = 0; run < 10; run++) {
     writeFileSync(path, JSON.stringify({ pid: 2 ** 22 + 1, begun: '5' }), { mode: 0o600 })

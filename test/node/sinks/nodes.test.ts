@@ -12,6 +12,7 @@ import { Client } from '../../../src/lib/node/client/client.js'
 import type { RunningSigner } from '../../../src/lib/node/signer/running-signer.js'
 import type { SinkStatus } from '../../../src/lib/node/sinks/deliver-transactions-to-sink.js'
 import type { SinkRecord } from '../../../src/lib/node/sinks/sink-interface.js'
+import { longTestOf } from '../../long-run.js'
 import { until } from '../../until.js'
 import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
 import { startSigner } from '../signers-fixture.js'
@@ -21,6 +22,7 @@ import { assertExact, assertWhole, recordsOf, type ToldBatch, toldBatch } from '
 const N = 5
 const EVERY = 10
 const test = suite('sinks of nodes')
+const longTest = longTestOf(test)
 
 let files: ClusterFiles
 let client: Client
@@ -126,85 +128,94 @@ test('a restarted signer resumes at the positions of its sinks', async () => {
   assert.is(receiver.deliveries.flatMap(({ records }) => records).length, submitted, 'nothing came twice')
 })
 
-test('batches are pruned only once a sink has received them, and an empty sink is rejected after that', async () => {
-  const pruned = async (index: number) => (await client.status({ from: index })).pruned
-  await until(
-    'others prune',
-    async () => {
-      await work(EVERY)
-      return (await pruned(3)) > 2 * EVERY
-    },
-    120_000,
-  )
-  const { state, lastError, position } = await sinkOf(2)
-  assert.equal([state, position], ['failing', null])
-  assert.match(lastError ?? '', /EISDIR/)
-  assert.is(await pruned(2), 0)
-  rmdirSync(pathOf('two.jsonl'))
-  await until('it has all', () => read('two.jsonl').length === submitted, 60_000)
-  await until(
-    'it prunes',
-    async () => {
-      await work(EVERY)
-      return (await pruned(2)) > EVERY
-    },
-    120_000,
-  )
-  await until('it has all', () => read('two.jsonl').length === submitted, 60_000)
-  assertWhole(read('two.jsonl'), submitted)
-  await stop(2)
-  await start(2, [`jsonl:${pathOf('two.jsonl')}`, `jsonl:${pathOf('new.jsonl')},name=new`])
-  await work(3)
-  await until('behind what was pruned it goes on', () => read('two.jsonl').length === submitted, 60_000)
-  assertWhole(read('two.jsonl'), submitted)
-  let refused: SinkStatus | undefined
-  await until('the empty one stops', async () => {
-    refused = (await client.status({ from: 2 })).sinks[1]
-    return refused?.state === 'stopped'
-  })
-  assert.match(
-    refused?.lastError ?? '',
-    /the sink lacks transaction 0, which is pruned here: fill the sink first from an archive node/,
-  )
-})
-
-test('a transaction submitted to two signers appears once, and its second batch accounts for the skipped height', async () => {
-  const transaction = putDocument(files.manifest, 'twice', { i: 0 })
-  const cut = (self: number) =>
-    signers.flatMap((_, signer) => (signer === self ? [] : [{ signer, cut: true, delayMs: 0, lossPerMille: 0 }]))
-  // Neither signer receives the other's batch before it has proposed its own.
-  for (let i = 0; i < N; i++) await client.setFaults(i, cut(i))
-  const batchIds: string[] = []
-  for (const signer of [0, 1]) {
-    const { txId } = await client.submit(transaction, { to: signer, wait: 'none' })
-    batchIds.push((await client.show(txId, { from: signer })).batchId ?? '')
-  }
-  // While one signer is down, the batches that this test inspects are not pruned.
-  const away = N - 1
-  for (let i = 0; i < away; i++)
-    await client.setFaults(
-      i,
-      cut(i).filter(({ signer }) => signer === away),
+longTest(
+  'batches are pruned only once a sink has received them, and an empty sink is rejected after that',
+  async () => {
+    const pruned = async (index: number) => (await client.status({ from: index })).pruned
+    await until(
+      'others prune',
+      async () => {
+        await work(EVERY)
+        return (await pruned(3)) > 2 * EVERY
+      },
+      120_000,
     )
-  let both: ToldBatch[] = []
-  await until('both are executed', async () => {
-    both = await Promise.all(batchIds.map((id) => toldBatch(client, id, 0)))
-    return both.every(({ position }) => position['doc:twice'] !== undefined)
-  })
-  const { batchId } = await client.submit(putDocument(files.manifest, 'twice', { i: 1 }), { to: 0, timeoutMs: 60_000 })
-  const batches = [...both, await toldBatch(client, batchId ?? '', 0)]
-  for (let i = 0; i < N; i++) await client.setFaults(i, [])
-  submitted += 2
-  await until('the file has all', () => read('zero.jsonl').length === submitted)
-  const records = read('zero.jsonl').filter(({ keys }) => keys.includes('doc:twice'))
-  assert.equal(
-    records.map(({ position }) => position['doc:twice']),
-    [1, 3],
-  )
-  assert.is(new Set(batches.map((batch) => batch.batchId)).size, 3)
-  assert.is(assertExact(renumbered(records), batches, 2), 1)
-  assertWhole(read('zero.jsonl'), submitted, 1)
-})
+    const { state, lastError, position } = await sinkOf(2)
+    assert.equal([state, position], ['failing', null])
+    assert.match(lastError ?? '', /EISDIR/)
+    assert.is(await pruned(2), 0)
+    rmdirSync(pathOf('two.jsonl'))
+    await until('it has all', () => read('two.jsonl').length === submitted, 60_000)
+    await until(
+      'it prunes',
+      async () => {
+        await work(EVERY)
+        return (await pruned(2)) > EVERY
+      },
+      120_000,
+    )
+    await until('it has all', () => read('two.jsonl').length === submitted, 60_000)
+    assertWhole(read('two.jsonl'), submitted)
+    await stop(2)
+    await start(2, [`jsonl:${pathOf('two.jsonl')}`, `jsonl:${pathOf('new.jsonl')},name=new`])
+    await work(3)
+    await until('behind what was pruned it goes on', () => read('two.jsonl').length === submitted, 60_000)
+    assertWhole(read('two.jsonl'), submitted)
+    let refused: SinkStatus | undefined
+    await until('the empty one stops', async () => {
+      refused = (await client.status({ from: 2 })).sinks[1]
+      return refused?.state === 'stopped'
+    })
+    assert.match(
+      refused?.lastError ?? '',
+      /the sink lacks transaction 0, which is pruned here: fill the sink first from an archive node/,
+    )
+  },
+)
+
+longTest(
+  'a transaction submitted to two signers appears once, and its second batch accounts for the skipped height',
+  async () => {
+    const transaction = putDocument(files.manifest, 'twice', { i: 0 })
+    const cut = (self: number) =>
+      signers.flatMap((_, signer) => (signer === self ? [] : [{ signer, cut: true, delayMs: 0, lossPerMille: 0 }]))
+    // Neither signer receives the other's batch before it has proposed its own.
+    for (let i = 0; i < N; i++) await client.setFaults(i, cut(i))
+    const batchIds: string[] = []
+    for (const signer of [0, 1]) {
+      const { txId } = await client.submit(transaction, { to: signer, wait: 'none' })
+      batchIds.push((await client.show(txId, { from: signer })).batchId ?? '')
+    }
+    // While one signer is down, the batches that this test inspects are not pruned.
+    const away = N - 1
+    for (let i = 0; i < away; i++)
+      await client.setFaults(
+        i,
+        cut(i).filter(({ signer }) => signer === away),
+      )
+    let both: ToldBatch[] = []
+    await until('both are executed', async () => {
+      both = await Promise.all(batchIds.map((id) => toldBatch(client, id, 0)))
+      return both.every(({ position }) => position['doc:twice'] !== undefined)
+    })
+    const { batchId } = await client.submit(putDocument(files.manifest, 'twice', { i: 1 }), {
+      to: 0,
+      timeoutMs: 60_000,
+    })
+    const batches = [...both, await toldBatch(client, batchId ?? '', 0)]
+    for (let i = 0; i < N; i++) await client.setFaults(i, [])
+    submitted += 2
+    await until('the file has all', () => read('zero.jsonl').length === submitted)
+    const records = read('zero.jsonl').filter(({ keys }) => keys.includes('doc:twice'))
+    assert.equal(
+      records.map(({ position }) => position['doc:twice']),
+      [1, 3],
+    )
+    assert.is(new Set(batches.map((batch) => batch.batchId)).size, 3)
+    assert.is(assertExact(renumbered(records), batches, 2), 1)
+    assertWhole(read('zero.jsonl'), submitted, 1)
+  },
+)
 
 test('invalid sinks prevent a signer from starting, with a one-line error', async () => {
   const config = files.configs[4]

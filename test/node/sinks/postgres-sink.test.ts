@@ -12,6 +12,7 @@ import { SeededRandom } from '../../../src/lib/base/prng.js'
 import type { SinkStatus } from '../../../src/lib/node/sinks/deliver-transactions-to-sink.js'
 import { PostgresSink } from '../../../src/lib/node/sinks/postgres-sink.js'
 import { readSinks } from '../../../src/lib/node/sinks/sink-flag-parser.js'
+import { longTestOf } from '../../long-run.js'
 import { skipped } from '../../skip.js'
 import { until } from '../../until.js'
 import { batchOf, CLUSTER_ID, history, TestNode, transaction } from './history.js'
@@ -21,6 +22,7 @@ import { noServer, PostgresServer } from './postgres-server.js'
 import { assertFollows, caughtUp, feedOf, hasAll, type ReadBack, sinkCompliance } from './sink-compliance.js'
 
 const test = suite('postgres')
+const longTest = longTestOf(test)
 const reason = noServer()
 let server: PostgresServer
 const folder = mkdtempSync(join(tmpdir(), 'musig-test-'))
@@ -286,31 +288,34 @@ test('user and database settings do not reduce durability, and a dead connection
   assert.equal(await server.query(`SELECT * FROM ${prefix}_seen`), [{ commit: 'on', idle: '60' }])
 })
 
-test('with a read-only database the status reports the error, nothing is partly written, and all rows arrive once it is writable', async () => {
-  const random = new SeededRandom('read-only')
-  const prefix = fresh()
-  const node = new TestNode().execute(history(5, 2, random))
-  const told: (string | null)[] = []
-  const feed = feedOf(sinkAt(prefix), node, ({ lastError }) => told.push(lastError))
-  await caughtUp(feed)
-  // A session keeps the settings that it started with.
-  const cut = () =>
-    server.query(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'musig ${prefix}'`)
-  await server.query('ALTER ROLE musig SET default_transaction_read_only TO on')
-  await cut()
-  try {
-    node.execute(history(5, 2, random))
-    await until('it says so', () => told.includes('cannot execute INSERT in a read-only transaction'))
-    assert.is(feed.deliveredCount, 5)
-    assert.is((await read(prefix)).length, 5)
-  } finally {
-    await server.query('BEGIN READ WRITE; ALTER ROLE musig RESET default_transaction_read_only; COMMIT')
-  }
-  await cut()
-  await caughtUp(feed)
-  await feed.stop(2000)
-  assertFollows(await read(prefix), node)
-})
+longTest(
+  'with a read-only database the status reports the error, nothing is partly written, and all rows arrive once it is writable',
+  async () => {
+    const random = new SeededRandom('read-only')
+    const prefix = fresh()
+    const node = new TestNode().execute(history(5, 2, random))
+    const told: (string | null)[] = []
+    const feed = feedOf(sinkAt(prefix), node, ({ lastError }) => told.push(lastError))
+    await caughtUp(feed)
+    // A session keeps the settings that it started with.
+    const cut = () =>
+      server.query(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'musig ${prefix}'`)
+    await server.query('ALTER ROLE musig SET default_transaction_read_only TO on')
+    await cut()
+    try {
+      node.execute(history(5, 2, random))
+      await until('it says so', () => told.includes('cannot execute INSERT in a read-only transaction'))
+      assert.is(feed.deliveredCount, 5)
+      assert.is((await read(prefix)).length, 5)
+    } finally {
+      await server.query('BEGIN READ WRITE; ALTER ROLE musig RESET default_transaction_read_only; COMMIT')
+    }
+    await cut()
+    await caughtUp(feed)
+    await feed.stop(2000)
+    assertFollows(await read(prefix), node)
+  },
+)
 
 /** Connects over TLS with `parameters`. Returns the error, or whether the session was encrypted. */
 async function overTls(host: string, parameters: string, node: TestNode): Promise<string | boolean | undefined> {
@@ -333,64 +338,70 @@ async function overTls(host: string, parameters: string, node: TestNode): Promis
 }
 
 if (hasOpenssl()) {
-  test('TLS: a server is trusted only if its certificate names it and is from the given authority; other servers receive nothing', async () => {
-    const node = new TestNode().execute(history(3, 2, new SeededRandom('tls')))
-    assert.is(await overTls('127.0.0.1', 'sslmode=require', node), 'The server does not support SSL connections')
-    const [own, other] = [new OwnAuthority(), new OwnAuthority()]
-    try {
-      await server.useTls(own.certify('DNS:localhost'))
-      const full = (root: string) => `sslmode=verify-full&sslrootcert=${root}`
-      assert.is(await overTls('localhost', full(own.root), node), true)
-      assert.match(
-        String(await overTls('localhost', full(other.root), node)),
-        /unable to verify the first certificate|self-signed certificate/,
-      )
-      assert.match(
-        String(await overTls('localhost', 'sslmode=verify-full', node)),
-        /unable to verify the first certificate|self-signed certificate/,
-      )
-      assert.match(
-        String(await overTls('127.0.0.1', full(own.root), node)),
-        /IP: 127\.0\.0\.1 is not in the cert's list/,
-      )
-      assert.is(await overTls('127.0.0.1', 'sslmode=require', node), true)
-      await server.useTls(own.certify('IP:127.0.0.1'))
-      assert.is(await overTls('127.0.0.1', full(own.root), node), true)
-      assert.match(String(await overTls('localhost', full(own.root), node)), /Host: localhost\. is not/)
-      assert.is(await overTls('localhost', 'sslmode=disable', node), false)
-    } finally {
-      own.remove()
-      other.remove()
-    }
-  })
+  longTest(
+    'TLS: a server is trusted only if its certificate names it and is from the given authority; other servers receive nothing',
+    async () => {
+      const node = new TestNode().execute(history(3, 2, new SeededRandom('tls')))
+      assert.is(await overTls('127.0.0.1', 'sslmode=require', node), 'The server does not support SSL connections')
+      const [own, other] = [new OwnAuthority(), new OwnAuthority()]
+      try {
+        await server.useTls(own.certify('DNS:localhost'))
+        const full = (root: string) => `sslmode=verify-full&sslrootcert=${root}`
+        assert.is(await overTls('localhost', full(own.root), node), true)
+        assert.match(
+          String(await overTls('localhost', full(other.root), node)),
+          /unable to verify the first certificate|self-signed certificate/,
+        )
+        assert.match(
+          String(await overTls('localhost', 'sslmode=verify-full', node)),
+          /unable to verify the first certificate|self-signed certificate/,
+        )
+        assert.match(
+          String(await overTls('127.0.0.1', full(own.root), node)),
+          /IP: 127\.0\.0\.1 is not in the cert's list/,
+        )
+        assert.is(await overTls('127.0.0.1', 'sslmode=require', node), true)
+        await server.useTls(own.certify('IP:127.0.0.1'))
+        assert.is(await overTls('127.0.0.1', full(own.root), node), true)
+        assert.match(String(await overTls('localhost', full(own.root), node)), /Host: localhost\. is not/)
+        assert.is(await overTls('localhost', 'sslmode=disable', node), false)
+      } finally {
+        own.remove()
+        other.remove()
+      }
+    },
+  )
 } else skipped(1, 'there is no openssl on this machine')
 
-test('if the server stops, crashes or hangs, the status reports it, and all rows arrive once it is back', async () => {
-  const random = new SeededRandom('outage')
-  const prefix = fresh()
-  const node = new TestNode().execute(history(5, 2, random))
-  const told: SinkStatus[] = []
-  const feed = feedOf(sinkAt(prefix), node, (status) => told.push(status))
-  await caughtUp(feed)
-  for (const mode of ['immediate', 'kill', 'fast'] as const) {
-    await server.stop(mode)
-    await until('an idle sink notices', () => feed.status.state === 'failing')
-    node.execute(history(5, 2, random))
-    assert.is(feed.status.behind, 5)
-    await server.up()
+longTest(
+  'if the server stops, crashes or hangs, the status reports it, and all rows arrive once it is back',
+  async () => {
+    const random = new SeededRandom('outage')
+    const prefix = fresh()
+    const node = new TestNode().execute(history(5, 2, random))
+    const told: SinkStatus[] = []
+    const feed = feedOf(sinkAt(prefix), node, (status) => told.push(status))
     await caughtUp(feed)
-  }
-  server.pause('SIGSTOP')
-  node.execute(history(5, 2, random))
-  await new Promise((resolve) => setTimeout(resolve, 200))
-  server.pause('SIGCONT')
-  await caughtUp(feed)
-  await feed.stop(2000)
-  assertFollows(await read(prefix), node)
-  assert.ok(told.every(({ lastError }) => !lastError?.includes('undefined')))
-})
+    for (const mode of ['immediate', 'kill', 'fast'] as const) {
+      await server.stop(mode)
+      await until('an idle sink notices', () => feed.status.state === 'failing')
+      node.execute(history(5, 2, random))
+      assert.is(feed.status.behind, 5)
+      await server.up()
+      await caughtUp(feed)
+    }
+    server.pause('SIGSTOP')
+    node.execute(history(5, 2, random))
+    await new Promise((resolve) => setTimeout(resolve, 200))
+    server.pause('SIGCONT')
+    await caughtUp(feed)
+    await feed.stop(2000)
+    assertFollows(await read(prefix), node)
+    assert.ok(told.every(({ lastError }) => !lastError?.includes('undefined')))
+  },
+)
 
-test('a statement that waits for the lock of another session does not prevent the sink from stopping', async () => {
+longTest('a statement that waits for the lock of another session does not prevent the sink from stopping', async () => {
   const random = new SeededRandom('lock')
   const prefix = fresh()
   const node = new TestNode().execute(history(5, 2, random))
@@ -413,7 +424,7 @@ test('a statement that waits for the lock of another session does not prevent th
   assertFollows(await read(prefix), node)
 })
 
-test('with a slow row trigger the sink writes smaller groups, and eventually all rows', async () => {
+longTest('with a slow row trigger the sink writes smaller groups, and eventually all rows', async () => {
   const prefix = fresh()
   await fed(prefix, new TestNode())
   await server.query(
@@ -466,7 +477,7 @@ test('a user that may write to the tables but not create tables can feed them', 
 })
 
 if (noBouncer === undefined) {
-  test('behind PgBouncer in session mode the sink is fed, and its lock holds until the sink stops', async () => {
+  longTest('behind PgBouncer in session mode the sink is fed, and its lock holds until the sink stops', async () => {
     const bouncer = await PgBouncer.start(server.port)
     try {
       const prefix = fresh()

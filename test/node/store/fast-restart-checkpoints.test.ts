@@ -34,6 +34,7 @@ import { MixingMachine } from '../../../src/lib/simulator/order-sensitive-state-
 import { comparable } from '../../comparable.js'
 import { SmallCluster } from '../../core/small-cluster.js'
 import { freshSeed } from '../../fresh-seed.js'
+import { isLongRun, longTest } from '../../long-run.js'
 import { loaded } from '../execution/loaded-machine.js'
 import { type Life, live } from './store-lifecycle.js'
 
@@ -115,7 +116,7 @@ function busyCluster(seed: number, deltaMs: number): SmallCluster {
 const FIXED_SEED = 4
 
 for (const deltaMs of [0, 50]) {
-  for (const seed of [FIXED_SEED, freshSeed(1_000_000)]) {
+  for (const seed of isLongRun ? [FIXED_SEED, freshSeed(1_000_000)] : [FIXED_SEED]) {
     test(`a signer that resumes from a checkpoint has the same state, with Δ ${deltaMs}, seed ${seed}`, async () => {
       const cluster = busyCluster(seed, deltaMs)
       const records = cluster.records[0] ?? []
@@ -146,7 +147,7 @@ for (const deltaMs of [0, 50]) {
   }
 }
 
-for (const every of [0, 4])
+for (const every of isLongRun ? [0, 4] : [4])
   test(`checkpoints describe a prefix while execution lags, and none is taken while forbidden: every ${every}`, async () => {
     const cluster = busyCluster(FIXED_SEED, 0)
     const records = cluster.records[0] ?? []
@@ -312,7 +313,7 @@ test('a signer that has to roll back part of its order while running writes no m
   assert.equal(readFileSync(join(folder, 'checkpoint')), before)
 })
 
-test('a signer that will write no more checkpoints retains no data for them', async () => {
+longTest('a signer that will write no more checkpoints retains no data for them', async () => {
   for (const why of ['let back in after a loss', 'it has ended']) {
     const journal = {
       hasRejoined: why === 'let back in after a loss',

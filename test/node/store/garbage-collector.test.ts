@@ -15,6 +15,7 @@ import { stateSyncEntryFilter } from '../../../src/lib/node/store/history-after-
 import { change } from '../../core/membership/eviction.js'
 import { SmallCluster } from '../../core/small-cluster.js'
 import { freshSeed } from '../../fresh-seed.js'
+import { isLongRun } from '../../long-run.js'
 import { until } from '../../until.js'
 import { type Life, live } from './store-lifecycle.js'
 
@@ -84,7 +85,7 @@ async function settle(life: Life): Promise<void> {
   })
 }
 
-for (const seed of [1, freshSeed(1_000_000)])
+for (const seed of isLongRun ? [1, freshSeed(1_000_000)] : [1])
   test(`a signer that garbage-collects and stops at any moment responds like an archive node, seed ${seed}`, async () => {
     const random = new SeededRandom(seed)
     const { cluster, records, lasting } = renewedCluster(random)

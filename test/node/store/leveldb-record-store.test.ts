@@ -15,10 +15,12 @@ import { fromHex, toHex } from '../../../src/lib/base/bytes.js'
 import type { MusigError } from '../../../src/lib/base/errors.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { openStore, type StoreIdentity } from '../../../src/lib/node/store/leveldb-record-store.js'
+import { longTestOf } from '../../long-run.js'
 import { memoryDisk, memoryStore } from './memory-store.js'
 import { record, rejects, storeCompliance, text } from './store-compliance.js'
 
 const test = suite('store')
+const longTest = longTestOf(test)
 const folders: string[] = []
 const identity: StoreIdentity = { clusterId: 'ab'.repeat(32), publicKey: new Uint8Array(48).fill(7) }
 
@@ -273,7 +275,7 @@ class Loader {
 const loader = new Loader()
 test.after(() => loader.end())
 
-test('a flipped bit or a truncation anywhere on disk is either detected or harmless', async () => {
+longTest('a flipped bit or a truncation anywhere on disk is either detected or harmless', async () => {
   const seed = Number(process.env['MUSIG_TEST_SEED'] ?? Date.now())
   console.log(`seed ${seed}`)
   const random = new SeededRandom(seed)
@@ -384,16 +386,19 @@ test('a disk timeout fails the append and all appends queued behind it', async (
   await again.close()
 })
 
-test('a process that was suspended for longer than the disk timeout continues, because the disk responded in time', async () => {
-  const store = await openStore(await freshFolder(), identity, { appendTimeoutMs: 200 })
-  await store.load()
-  const underWay = store.append([record('a')])
-  await new Promise((resolve) => setImmediate(resolve))
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 500)
-  await underWay
-  await store.append([record('b')])
-  await store.close()
-})
+longTest(
+  'a process that was suspended for longer than the disk timeout continues, because the disk responded in time',
+  async () => {
+    const store = await openStore(await freshFolder(), identity, { appendTimeoutMs: 200 })
+    await store.load()
+    const underWay = store.append([record('a')])
+    await new Promise((resolve) => setImmediate(resolve))
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 500)
+    await underWay
+    await store.append([record('b')])
+    await store.close()
+  },
+)
 
 test('memory: after a failed append all further ones fail', async () => {
   const disk = memoryDisk()

@@ -12,10 +12,12 @@ import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { openStore } from '../../../src/lib/node/store/leveldb-record-store.js'
 import { bundled } from '../../bundled-scripts.js'
+import { longTestOf } from '../../long-run.js'
 import { rejects } from './store-compliance.js'
 import { WRITER_GROUP, WRITER_IDENTITY, writerRecord } from './store-writer-records.js'
 
 const test = suite('store under crashes')
+const longTest = longTestOf(test)
 const folders: string[] = []
 const WRITER = await bundled(new URL('store-writer.ts', import.meta.url))
 
@@ -99,7 +101,7 @@ test('kill -9 during appends loses nothing acknowledged and leaves whole groups'
   assert.ok(before > 0)
 })
 
-test('kill -9 while records are pruned leaves a store that starts, with all that was acknowledged', async () => {
+longTest('kill -9 while records are pruned leaves a store that starts, with all that was acknowledged', async () => {
   const seed = Date.now()
   const random = new SeededRandom(seed)
   const folder = await freshFolder()

@@ -19,9 +19,11 @@ import {
   type SignerStore,
   type StoreIdentity,
 } from '../../../src/lib/node/store/leveldb-record-store.js'
+import { isLongRun, longTestOf } from '../../long-run.js'
 import { record, rejects, text } from './store-compliance.js'
 
 const test = suite('store, pruned')
+const longTest = longTestOf(test)
 const folders: string[] = []
 const identity: StoreIdentity = { clusterId: 'ab'.repeat(32), publicKey: new Uint8Array(48).fill(7) }
 
@@ -299,7 +301,7 @@ test('the rollback-protection file still detects a lost or restored store, and o
   assert.match((await lost()) ?? '', /is empty, and this key has a history of 100 records/)
 })
 
-for (const before of [0, 20])
+for (const before of isLongRun ? [0, 20] : [20])
   test(`a process that dies anywhere in the write leaves all of it or nothing, with ${before} records pruned before`, async () => {
     const folder = await freshFolder()
     const store = await openStore(folder, identity)
@@ -371,7 +373,7 @@ test('a disk that hangs while a base is written fails the store, which can still
   }
 })
 
-test('records are released from memory after they are read', async () => {
+longTest('records are released from memory after they are read', async () => {
   const store = await openStore(await pruned(), identity)
   const records = new WeakRef(await store.read())
   await new Promise((resolve) => setImmediate(resolve))
@@ -381,7 +383,7 @@ test('records are released from memory after they are read', async () => {
   await store.close()
 })
 
-test('appends do not wait for a large base', async () => {
+longTest('appends do not wait for a large base', async () => {
   const folder = await freshFolder()
   const store = await openStore(folder, identity)
   await store.load()
@@ -422,31 +424,34 @@ test('pruned records that a dying process did not delete are deleted after the r
   assert.equal(left, [])
 })
 
-test('large amounts of space are reclaimed in steps, so closing the store does not wait for all of them', async () => {
-  const folder = await freshFolder()
-  const store = await openStore(folder, identity)
-  await store.load()
-  await append(store, 0, 500, 100_000)
-  const { compactRange } = ClassicLevel.prototype
-  const parts: number[] = []
-  ClassicLevel.prototype.compactRange = async function (
-    this: ClassicLevel<Uint8Array, Uint8Array>,
-    from: Uint8Array,
-    end: Uint8Array,
-  ) {
-    parts.push(await this.approximateSize(from, end))
-    return compactRange.call(this, from, end, {})
-  } as typeof compactRange
-  try {
-    await prune(store, 490)
-    await store.close()
-  } finally {
-    ClassicLevel.prototype.compactRange = compactRange
-  }
-  assert.ok(parts.length > 2 && Math.max(...parts) < 20_000_000, `parts of ${parts}`)
-})
+longTest(
+  'large amounts of space are reclaimed in steps, so closing the store does not wait for all of them',
+  async () => {
+    const folder = await freshFolder()
+    const store = await openStore(folder, identity)
+    await store.load()
+    await append(store, 0, 500, 100_000)
+    const { compactRange } = ClassicLevel.prototype
+    const parts: number[] = []
+    ClassicLevel.prototype.compactRange = async function (
+      this: ClassicLevel<Uint8Array, Uint8Array>,
+      from: Uint8Array,
+      end: Uint8Array,
+    ) {
+      parts.push(await this.approximateSize(from, end))
+      return compactRange.call(this, from, end, {})
+    } as typeof compactRange
+    try {
+      await prune(store, 490)
+      await store.close()
+    } finally {
+      ClassicLevel.prototype.compactRange = compactRange
+    }
+    assert.ok(parts.length > 2 && Math.max(...parts) < 20_000_000, `parts of ${parts}`)
+  },
+)
 
-test('the space of pruned records is reclaimed', async () => {
+longTest('the space of pruned records is reclaimed', async () => {
   const folder = await freshFolder()
   const store = await openStore(folder, identity)
   await store.load()

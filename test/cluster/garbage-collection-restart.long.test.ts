@@ -1,4 +1,4 @@
-// time limit: 200 s
+// time limit: 600 s
 /**
  * A garbage-collection epoch with real processes. Expired transactions are removed from disk and
  * memory, transactions that could be resubmitted are kept, and none is executed twice.
@@ -89,9 +89,12 @@ test('garbage collection removes expired transactions and keeps the others, also
   await cluster('kill', '1', '--cluster', NAME)
   rmSync(join(bench.home, 'clusters', NAME, 'signers', '1', 'store'), { recursive: true })
   await cluster('restart', '1', '--accept-lost-history', '--cluster', NAME)
+  // The admission needs all four votes, and waits only briefly for a signer that is recovering.
+  const allSign = async () => (await ready(NAME)).signers.every(({ state }) => state === 'ready')
+  await until('signer 1 signs again', allSign, 90_000)
   assert.is((await cluster<SignerSetChange>('admit', '--cluster', NAME)).n, COUNT + 1)
   await cluster('up', '--peers', '1', '--cluster', NAME)
-  await until('all sign again', async () => (await ready(NAME)).signers.every(({ state }) => state === 'ready'), 90_000)
+  await until('all sign again', allSign, 90_000)
   await same()
   assert.equal((await client.submit(transaction('a'))).position, { a: 4 })
   await until('all have executed the same', async () => {

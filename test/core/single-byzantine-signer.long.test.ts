@@ -1,0 +1,3 @@
+// time limit: 600 s
+/** Runs `single-byzantine-signer.test.ts` in full (see `long-run.ts`). */
+await import('./single-byzantine-signer.test.js')

@@ -1,0 +1,3 @@
+// time limit: 600 s
+/** Runs `read-consistency.test.ts` in full (see `long-run.ts`). */
+await import('./read-consistency.test.js')

@@ -1,0 +1,3 @@
+// time limit: 600 s
+/** Runs `store-crash.test.ts` in full (see `long-run.ts`). */
+await import('./store-crash.test.js')
