@@ -30,20 +30,14 @@ for (const lie of ATTACK_NAMES)
     assert.is(verdict, 'ok', command)
   })
 
-// In one run with 13 signers, six take over at once, and the wait exceeds the timeout by 9 %.
-for (const [n, timeouts] of [
-  [6, 1],
-  [7, 1],
-  [13, 1.1],
-  [31, 1],
-] as const)
-  test(`a root of ${n} signers delays a censored client by less than ${timeouts} × the recovery timeout`, () => {
+for (const n of [6, 7, 13, 31])
+  test(`a root of ${n} signers delays a censored client by less than the recovery timeout`, () => {
     const runs = [1, 2, 3, 4, 5].map((seed) => censoredRun({ n, seed }))
     const longestMs = Math.max(...runs.flatMap(({ latenciesMs }) => latenciesMs))
     console.log(`n = ${n}: the censored client waited for at most ${Math.round(longestMs)} ms`)
     for (const { violations, recoveryTimeoutMs } of runs) {
       assert.equal(violations, [])
-      assert.ok(longestMs < timeouts * recoveryTimeoutMs)
+      assert.ok(longestMs < recoveryTimeoutMs)
     }
   })
 

@@ -48,7 +48,9 @@ export function ownBatch(tools: AttackContext, transactions: readonly Transactio
   return makeBatch(crypto.ed25519, manifest.clusterId, linkSecretKey, { ...body, transactions: [...transactions] })
 }
 
-/** Returns one of the signer's latest batches that has arrival reports, which are valid only for it. */
+/**
+ * Returns one of the signer's latest batches that has arrival reports, which are valid only for it.
+ */
 export function ownBatchWithReports({ journal, manifest, self }: AttackContext): Batch | undefined {
   const next = journal.nextSequence(self)
   return Array.from({ length: Math.min(next, SEARCHED_BATCHES) }, (_, i) => journal.bySequence(self, next - 1 - i))

@@ -23,7 +23,9 @@ function labelWidth({ ticks }: LineDiagram): number {
   return Math.max(4, ...ticks.map(({ label }) => columns(label)))
 }
 
-/** Draws the grid. A highlighted point has a `*` before it, and an absent signer's cells are `×`. */
+/**
+ * Draws the grid. A highlighted point has a `*` before it, and an absent signer's cells are `×`.
+ */
 export function grid(diagram: LineDiagram, cell: number, label: (line: DiagramLine) => string): Line[] {
   const gutter = labelWidth(diagram)
   const rows = Array.from({ length: diagram.levels }, (_, i): Line => {

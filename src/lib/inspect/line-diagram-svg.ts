@@ -24,7 +24,9 @@ export interface Scales {
   readonly y: (level: number) => number
 }
 
-/** Draws a diagram whose columns are `step` pixels wide, and whose levels are `rise` pixels high. */
+/**
+ * Draws a diagram whose columns are `step` pixels wide, and whose levels are `rise` pixels high.
+ */
 export function drawLines(diagram: LineDiagram, step: number, rise: number): Part & { scales: Scales } {
   const { caption, lines, columns, ticks, levels } = diagram
   const left = Math.max(LEFT, ...ticks.map(({ label }) => Math.ceil(textWidth(label, 11)) + 28))

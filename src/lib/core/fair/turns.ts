@@ -36,7 +36,9 @@ export class Turns {
    * execution. `root` is its root signer, or the next signer if others had to finish the batch.
    */
   latest: { batchId: Id; root: number; timeMs: number } | undefined
+  /** When a large batch was last executed, and when `latest.root` last changed. */
   #largeBatchAt = Number.NEGATIVE_INFINITY
+  #rootChangedAt = Number.NEGATIVE_INFINITY
 
   constructor(private readonly ctx: SignerContext) {}
 
@@ -46,6 +48,7 @@ export class Turns {
     const [{ latest }, timeMs] = [this, timestampMsOf(batch)]
     if (!latest || timeMs > latest.timeMs || (timeMs === latest.timeMs && batch.id > latest.batchId))
       this.latest = { batchId: batch.id, root, timeMs }
+    if (this.latest?.root !== latest?.root) this.#rootChangedAt = this.ctx.now
     const applied = skipped.size === 0 ? batch.transactions : batch.transactions.filter((_, i) => !skipped.has(i))
     if (isQuarterFull(applied, this.ctx.batchSize)) this.#largeBatchAt = this.ctx.now
   }
@@ -67,11 +70,16 @@ export class Turns {
     for (let other = this.#rootAt(timeMs); other !== signer; other = (other + 1) % manifest.n)
       if (other === self || connected.has(other)) ahead++
     if (ahead === 0) return since
-    const wait = FIRST_TAKEOVER + ((LAST_TAKEOVER - FIRST_TAKEOVER) * (ahead - 1)) / manifest.n
-    return Math.max(since, this.#largeBatchAt) + wait * manifest.timing.recoveryTimeoutMs
+    const { recoveryTimeoutMs } = manifest.timing
+    const overdueAt = Math.max(since, this.#largeBatchAt) + FIRST_TAKEOVER * recoveryTimeoutMs
+    // After a takeover, all signers have waited long, and would otherwise propose at once.
+    const firstAt = Math.max(overdueAt, this.#rootChangedAt + this.#toleranceMs)
+    return firstAt + ((LAST_TAKEOVER - FIRST_TAKEOVER) * recoveryTimeoutMs * (ahead - 1)) / manifest.n
   }
 
-  /** Returns when this signer gives a report to another, if its oldest transaction waits so long. */
+  /**
+   * Returns when this signer gives a report to another, if its oldest transaction waits so long.
+   */
   reportsAt(signer: number, since: number): number {
     const [{ timeMs }, toleranceMs] = [this.ctx, this.#toleranceMs]
     const times = [timeMs - toleranceMs, timeMs, timeMs + toleranceMs].map((at) => this.proposesAt(signer, since, at))
