@@ -32,10 +32,10 @@ const COLLUDING_TWO = { n: 5, txs: 5, liars: 2, lie: 'collude', deltaMs: 50 }
 const LOSING_TWO = { crashes: 0, losses: 2, contention: 1, hotKeys: 1 }
 
 /** Transactions on one key whose copies reach the signers at very different times. */
-const RACING = {
+const RACING: Partial<Scenario> = {
   ...{ crashes: 0, restarts: 0, loss: 0, cuts: 0, slow: 0, partitions: 0 },
   ...{ order: 'fair', contention: 1, hotKeys: 1, delay: 'exp:30', windowMs: 150 },
-} as const
+}
 
 /** Found by running the seeds of a sweep from 1 on. */
 export const PLANTED: readonly Planted[] = [
