@@ -14,6 +14,8 @@ const explorer = new OpenedExplorer()
 const { cluster } = explorer
 /** Three transactions on one key, each in a batch of its own. */
 const txIds: string[] = []
+/** The first transactions of a cluster can be slow on a busy machine. */
+const PATIENT = ['--timeout', '60000']
 
 test.before(async () => {
   await cluster.up('ledger', ['--order', 'fair'])
@@ -22,8 +24,8 @@ test.before(async () => {
     ['transfer', 'left', 'right', '1'],
     ['transfer', 'left', 'right', '2'],
   ]) {
-    if (txIds.length === 1) await cluster.tx(['open', 'right', '10'])
-    txIds.push((await cluster.tx(args)).txId)
+    if (txIds.length === 1) await cluster.tx(['open', 'right', '10', ...PATIENT])
+    txIds.push((await cluster.tx([...args, ...PATIENT])).txId)
   }
   await explorer.listen()
 })
