@@ -14,7 +14,9 @@ import { TransactionSender } from '../../../src/lib/node/client/transaction-send
 import { until } from '../../until.js'
 
 const SIGNERS = [0, 1, 2, 3, 4]
-const NEVER = new Promise<never>(() => {})
+/** Ends only after all tests, so that no request keeps the process alive. */
+const NEVER = new Promise<never>((_, reject) => test.after(() => reject(new Error('the tests are over'))))
+NEVER.catch(() => {})
 const BUSY = { code: 'BUSY', message: 'later', definite: true }
 
 interface Script {
