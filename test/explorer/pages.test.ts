@@ -60,6 +60,7 @@ function overview(evil: string): Overview {
       limitWarnings: [],
       retentionSeconds: null,
       timeBoundMs: null,
+      order: 'default',
       machine: { name: evil, compared: [], majority: [], differing: [] },
       network: { partition: [[0], [1]], links: [] },
     },
