@@ -1,6 +1,7 @@
 /** Simulated runs with fair order. `planted.test.ts` removes its rules. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { fairOrderRun } from '../../scripts/fault-tests/fair-order-scenarios.js'
 import { fairOrderMessages } from '../../src/lib/core/model/fair-order-messages.js'
 import { Signer } from '../../src/lib/core/signer.js'
 import { promisedPairsOf } from '../../src/lib/simulator/fair-order-checker.js'
@@ -35,6 +36,11 @@ test('a run implies a time bound, relays and promises pairs, and then sends noth
     sent.filter(({ at }) => at > virtualMs),
     [],
   )
+})
+
+test('a batch has the same times if it is executed in one step with the reconfiguration after it', () => {
+  const { scenario, rules } = fairOrderRun(6530)
+  assert.equal(simulate(scenario, { rules, countBytes: false }).violations, [])
 })
 
 test('the checker notices a signer that never falls silent', () => {

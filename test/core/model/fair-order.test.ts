@@ -3,7 +3,6 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../../src/lib/base/bytes.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
-import type { ExecutedBatch } from '../../../src/lib/core/events-and-effects.js'
 import { type ArrivalReport, arrivalsPerReport, signReport } from '../../../src/lib/core/model/arrival-report.js'
 import { timestampAt } from '../../../src/lib/core/model/batch-time.js'
 import {
@@ -185,9 +184,7 @@ for (const restarts of [false, true])
     logs.append(idOf('of the first epoch'), batch.keys, { timeMs: 0 })
     logs.append(idOf('reconfiguration'), ['musig:epoch'], { timeMs: 0 })
     logs.append(idOf('previous'), batch.keys, { timeMs: 7 })
-    logs.append(batch.id, batch.keys, { timeMs: 7 })
-    const executed = { batch, heights: logs.heightsOf(batch.id), timeMs: 7 } as ExecutedBatch
-    assert.equal(transactionTimesOf(executed, manifest, logs), [7])
+    assert.equal(transactionTimesOf(batch, manifest, logs), [7])
   })
 
 test.run()

@@ -86,6 +86,8 @@ export class Journal {
   /** Summaries of the pruned batches, which are a prefix of `logs.executed`. */
   readonly #prunedBatches = new Map<Id, { initiator: number; isFast: boolean | null }>()
   #execution: ExecutionScheduler
+  /** With fair order, the times of the batches that the current record has appended to the logs. */
+  readonly #transactionTimes = new Map<Id, number[] | undefined>()
   readonly #executedDigest = new ExecutedBatchesDigest()
   /** Whether the operator has ever acknowledged that this signer lost records. */
   hasRejoined = false
@@ -134,7 +136,15 @@ export class Journal {
     const arrived = (ids: readonly Id[]) => [...this.batches.inMemory.keys()].filter((id) => ids.includes(id))
     const { changesEnd, rankedPairs, timeNeverDecreases } = this.#rules
     const end = { isOver: changesEnd && this.closingReconfiguration !== undefined, changesEnd }
-    const timeOf = timeNeverDecreases ? executionTimeOf : ownTimeOf
+    const timeOf: typeof executionTimeOf = (next, logs) => {
+      // Later batches may be appended before this one is returned as executed.
+      if (this.manifest.order === 'fair')
+        this.#transactionTimes.set(
+          next.id,
+          transactionTimesOf(this.batches.getExisting(next.id).batch, this.manifest, logs),
+        )
+      return (timeNeverDecreases ? executionTimeOf : ownTimeOf)(next, logs)
+    }
     return new ExecutionScheduler(this.logs, committed, rankedPairs ? undefined : arrived, end, timeOf)
   }
 
@@ -697,7 +707,8 @@ export class Journal {
     this.batches.onBatchExecuted(batch)
     const executed: ExecutedBatch = { batch, heights, ...committed, skipped }
     if (time.timeMs !== undefined) executed.timeMs = time.timeMs
-    if (this.manifest.order === 'fair') executed.timesMs = transactionTimesOf(executed, this.manifest, this.logs)
+    if (this.manifest.order === 'fair') executed.timesMs = this.#transactionTimes.get(batchId)
+    this.#transactionTimes.delete(batchId)
     const restarts = isReconfiguration(batch.keys) && this.epochs.restartsLogsAfter(batchId)
     return restarts ? { ...executed, restartHeight: position + 1 } : executed
   }

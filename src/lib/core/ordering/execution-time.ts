@@ -3,15 +3,17 @@
  * depends only on the batch, its decided value and the batches before it on its keys, so it is the
  * same at all nodes.
  */
-import type { ExecutedBatch } from '../events-and-effects.js'
+import type { Id } from '../../base/bytes.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
 import { fairThresholdsOf, majorityTimesMsOf } from '../model/fair-order.js'
 import type { Manifest } from '../model/manifest.js'
+import type { Batch } from '../model/transaction.js'
 import type { Value } from '../model/vote-tally.js'
 import type { KeyLogs, LoggedTime } from './dependency-key-logs.js'
 
 /** A committed batch. `timestampMs` is absent in a cluster without a time bound. */
 export interface TimestampedBatch {
+  id: Id
   keys: readonly string[]
   value: Value
   timestampMs?: number | undefined
@@ -22,34 +24,34 @@ export function executionTimeOf({ keys, value, timestampMs }: TimestampedBatch, 
   if (timestampMs === undefined) return {}
   if (isReconfiguration(keys)) return { timeMs: logs.latestTimeMs }
   if (keys.length === 0) return { timeMs: logs.epochStartTimeMs }
-  let timeMs = Math.max(logs.epochStartTimeMs, value.untimely ? 0 : timestampMs)
+  const timeMs = raisedToEarlierBatches(value.untimely ? 0 : timestampMs, keys, logs)
+  return value.untimely ? { timeMs, untimely: true } : { timeMs }
+}
+
+/**
+ * Raises a time to the start of the epoch, and to the time of the latest batch on each key. The
+ * batch with these keys must be the one that is appended next.
+ */
+function raisedToEarlierBatches(ownMs: number, keys: readonly string[], logs: KeyLogs): number {
+  let timeMs = Math.max(logs.epochStartTimeMs, ownMs)
   for (const key of keys) {
     // No key has a later time. This is the usual case, and it needs no lookup.
     if (timeMs >= logs.latestTimeMs) break
     const previous = logs.batchAt(key, logs.heightOf(key))
     if (previous !== undefined) timeMs = Math.max(timeMs, logs.timeMsOf(previous) ?? 0)
   }
-  return value.untimely ? { timeMs, untimely: true } : { timeMs }
+  return timeMs
 }
 
 /**
- * Returns the execution time of each transaction of an executed batch with arrival reports: its
- * majority time, unless an earlier batch on one of the batch's keys has a later time.
+ * Returns the execution time of each transaction of the batch that is appended next, if the batch
+ * has arrival reports: its majority time, unless an earlier batch on one of the keys is later.
  */
-export function transactionTimesOf(
-  { batch, heights, timeMs = 0 }: ExecutedBatch,
-  manifest: Manifest,
-  logs: KeyLogs,
-): number[] | undefined {
-  let earliestMs = logs.epochStartTimeMs
-  // Under retention, `heights` also count the batches before the key logs restarted.
-  const { offset } = logs.segmentAt(logs.positionOf(batch.id) ?? 0)
-  for (const [key, height] of heights) {
-    const previous = height - offset > 1 ? logs.batchAt(key, height - offset - 1) : undefined
-    if (previous !== undefined) earliestMs = Math.max(earliestMs, logs.timeMsOf(previous) ?? 0)
-  }
+export function transactionTimesOf(batch: Batch, manifest: Manifest, logs: KeyLogs): number[] | undefined {
   const majorityTimesMs = majorityTimesMsOf(batch, fairThresholdsOf(manifest))
-  return majorityTimesMs?.map((majorityMs) => Math.min(Math.max(majorityMs, earliestMs), timeMs))
+  if (batch.keys.length === 0) return majorityTimesMs?.map(() => logs.epochStartTimeMs)
+  const earliestMs = raisedToEarlierBatches(majorityTimesMs?.[0] ?? 0, batch.keys, logs)
+  return majorityTimesMs?.map((majorityMs) => Math.max(majorityMs, earliestMs))
 }
 
 /** For tests only: the execution time without the rule that it never decreases. */
