@@ -29,6 +29,9 @@ export function fairOrderRun(seed: number): ReturnType<typeof reconfigurationRun
   const scenario: Scenario = { ...base, order: 'fair', timeBoundMs: random.pick([300, 2000, 10_000]) }
   const [smallest, largest] = [base.n - base.evicts, base.n + base.admits]
   for (let n = smallest; n <= largest; n++) scenario.liars = Math.min(scenario.liars, fairBoundOf(n))
+  // With fewer Byzantine signers, a run that could halt must now make progress, and needs the time.
+  if (scenario.liars <= lowestBounds(smallest, largest).crashes && base.limitMs === HALTING_LIMIT_MS)
+    scenario.limitMs = DEFAULT_SCENARIO.limitMs
   if (scenario.liars > 0 && (base.lie === 'any' || one(0.5))) scenario.lie = random.pick(ATTACKS)
   // Progress needs the reports of a quorum of honest signers with correct clocks.
   const spare = lowestBounds(smallest, largest).crashes - scenario.liars - base.crashes - base.losses
