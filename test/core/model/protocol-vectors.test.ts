@@ -440,7 +440,7 @@ test('the approvals of version 2 reconfigurations and the closing certificate ma
 test('the vectors have a proof of each kind, which proves the right signers faulty', () => {
   const manifest = loadManifest(vectors.manifest, blst)
   const crypto = { bls: blst, ed25519: nodeEd25519 }
-  assert.is(new Set(vectors.evidence.map(({ json: proof }) => (proof as { type: string }).type)).size, 7)
+  assert.is(new Set(vectors.evidence.map(({ json: proof }) => (proof as { type: string }).type)).size, 8)
   for (const { guilty, json: proof, cbor } of vectors.evidence) {
     assert.is(hex(encodeCbor(plainOf(proof))), cbor)
     const verdict = verifyEvidenceFile(crypto, manifest, { schema: 1, clusterId, evidence: proof }, 'a vector')
