@@ -105,7 +105,7 @@ export function createComponents(
   const crossEpochMessages = new CrossEpochMessages(ctx, admission, certificates, notices, logSync, epochTransition)
   const logVerification = new LogVerification(ctx, guard, onLogVerified, onLogDiverged)
   const { detector } = gossip
-  ctx.upcalls = { rounds, ballots, notices, certificates, logSync, detector }
+  ctx.upcalls = { rounds, ballots, notices, certificates, logSync, detector, pool: fairProposer?.pool }
   ctx.events = {
     onBatchArrived(batch) {
       for (const component of [voter, proposer]) component.onBatchArrived(batch)

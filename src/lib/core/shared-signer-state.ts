@@ -3,7 +3,7 @@
  * It extends the state that every node has (`node-context.ts`). `assemble-signer.ts` lists the
  * components.
  */
-import type { Id } from '../base/bytes.js'
+import { equalBytes, type Id } from '../base/bytes.js'
 import { type MultiSignature, signedParts, validateMultiSignature } from '../bls/multi-signature.js'
 import type { Event, ExecutedBatch } from './events-and-effects.js'
 import type { KnownBatch } from './journal/batch-state.js'
@@ -18,7 +18,7 @@ import { LIMITS } from './model/protocol-limits.js'
 import { signerIndexOf, validateReconfiguration } from './model/reconfiguration.js'
 import { validateRetentionInBatch } from './model/retention.js'
 import { valueDigest } from './model/signed-statement-digests.js'
-import { type Batch, type Transaction, validateClientSignature } from './model/transaction.js'
+import { type Batch, type Transaction, transactionId, validateClientSignature } from './model/transaction.js'
 import type { ExecutingRecord } from './model/write-ahead-log-records.js'
 import { NodeContext, type NodeContextOptions } from './node-context.js'
 
@@ -180,6 +180,8 @@ export interface Upcalls {
   certificates: CertificateUpcalls
   logSync: LogSyncUpcalls
   detector: EvidenceUpcalls
+  /** With fair order, the transactions that this signer has validated and not yet executed. */
+  pool: { get(txId: Id): { transaction: Transaction } | undefined } | undefined
 }
 
 export class SignerContext extends NodeContext {
@@ -397,10 +399,20 @@ export class SignerContext extends NodeContext {
    */
   validateTransaction(transaction: Transaction, batch?: readonly Transaction[]): string | undefined {
     const { crypto, manifest } = this
-    const problem = validateClientSignature(crypto.ed25519, manifest.clusterId, transaction)
+    const problem = this.#isSignatureVerified(transaction)
+      ? undefined
+      : validateClientSignature(crypto.ed25519, manifest.clusterId, transaction)
     if (problem !== undefined) return problem
     return isReconfiguration(transaction.deps)
       ? validateReconfiguration(crypto, manifest, transaction)
       : this.options.check(transaction, batch)
+  }
+
+  /** Whether the signer holds this transaction with the same signature, which its id omits. */
+  #isSignatureVerified(transaction: Transaction): boolean {
+    const { signature } = transaction
+    if (!signature) return false
+    const held = this.upcalls.pool?.get(transactionId(this.manifest.clusterId, transaction))?.transaction.signature
+    return held ? equalBytes(held, signature) : false
   }
 }

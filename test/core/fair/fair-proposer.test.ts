@@ -6,6 +6,7 @@ import { hasOutcome } from '../../../src/lib/core/events-and-effects.js'
 import { relayWindowOf } from '../../../src/lib/core/fair/arrival-pool.js'
 import { ownerOfTurn } from '../../../src/lib/core/fair/turns.js'
 import { arrivalsPerReport, signReport } from '../../../src/lib/core/model/arrival-report.js'
+import { signTransaction, type Transaction } from '../../../src/lib/core/model/transaction.js'
 import { FAKE, HOP_MS, SmallCluster, type SmallClusterOptions, START_MS } from '../small-cluster.js'
 
 const FAIR_MESSAGES = ['report-request', 'report', 'bodies-request', 'bodies', 'relay']
@@ -170,6 +171,28 @@ test('a relayed transaction that no batch may contain is not held', () => {
   cluster.inject(6, 1, { type: 'relay', transactions: [cluster.transaction(['book'], 'invalid')] })
   cluster.inject(6, 1, { type: 'relay', transactions: [cluster.transaction(['musig:epoch'])] })
   assert.equal(poolOf(1), [])
+})
+
+test('a client’s signature is verified once by each signer, but another signature for the same id is not trusted', () => {
+  const secretKey = new Uint8Array(32).fill(7)
+  const client = toHex(FAKE.ed25519.publicKey(secretKey))
+  let verifications = 0
+  const verify: typeof FAKE.ed25519.verify = (publicKey, message, signature) => {
+    if (toHex(publicKey) === client) verifications++
+    return FAKE.ed25519.verify(publicKey, message, signature)
+  }
+  const { cluster, waitFor } = fairCluster({ crypto: { ...FAKE, ed25519: { ...FAKE.ed25519, verify } } })
+  const signed = () =>
+    signTransaction(FAKE.ed25519, cluster.manifest.clusterId, secretKey, cluster.transaction(['book']))
+  waitFor(cluster.broadcast([signed()]))
+  assert.is(verifications, 7)
+
+  const transaction = signed()
+  cluster.broadcast([transaction])
+  const atRoot = cluster.signers[0]?.arrivals.at(-1) as { transaction: Transaction }
+  atRoot.transaction = { ...transaction, signature: new Uint8Array(64) }
+  cluster.run(500)
+  assert.ok(cluster.suspicions.some(({ signer, reason }) => signer === 0 && reason.includes('signature is invalid')))
 })
 
 test('a clock that was years ahead moves no time, and counts again once it is corrected', () => {
