@@ -55,6 +55,8 @@ function raceInSimulator(n: number): void {
   const attackers = Math.max(1, boundsOf(n, { a: 1, b: 2 }).asyncByzantineBound)
   const mainRaces = Number(values.races ?? (n <= 7 ? 500 : 300))
   for (const row of ROWS) {
+    // Every signer proposes such a transaction, and so many conflicts take minutes to simulate.
+    if (row.order === 'default' && row.receivers === 'all' && n > 13) continue
     // Each signer gets the same number of turns.
     const races = n * Math.ceil(((row.share ?? 0.1) * mainRaces) / n)
     const results = simulateRaces({ ...row, n, attackers, races, seed: Number(values.seed) })
