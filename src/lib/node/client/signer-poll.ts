@@ -33,6 +33,7 @@ const CONFIRM_PATIENCE_MS = 500
 /** The pause before a signer is asked again, and (below) between two looks at the clock. */
 const RETRY_MS = 250
 const TICK_MS = 100
+const DIFFERENT_RESULTS_ADVICE = '; their results differ, so check the state machine with musig cluster status'
 
 export class SignerPoll {
   /** The latest reply of each node. */
@@ -106,7 +107,8 @@ export class SignerPoll {
     const [other, reply] = others.at(-1) ?? []
     const example = other && reply ? ` (${other.name}: ${reply instanceof Error ? reply.message : reply.status})` : ''
     const lacksAccess = others.every(([, one]) => one instanceof Unauthorized)
-    const advice = lacksAccess ? '; give the client access to more signers, or turn verification off' : ''
+    const access = lacksAccess ? '; give the client access to more signers, or turn verification off' : ''
+    const advice = nodes.length < this.#results.needed ? access : DIFFERENT_RESULTS_ADVICE
     const names = nodes.map(({ name }) => name).join(', ')
     return `${names} reported without a proof that ${claim}, but fewer than ${this.#results.needed} signers agree${example}${advice}`
   }
