@@ -38,6 +38,7 @@ const everyLib = [
   'learner',
   'results',
   'core',
+  'design',
   'bls',
   'base',
 ].map((name) => `lib/${name}`)
@@ -63,10 +64,11 @@ const LAYERS: Record<string, Layer> = {
       'state-machines',
       'results',
       'core',
+      'design',
       'bls',
       'base',
     ),
-    packages: ['open'],
+    packages: ['open', 'preact'],
   },
   'lib/bench': {
     layer: 7,
@@ -103,11 +105,16 @@ const LAYERS: Record<string, Layer> = {
     folders: lib('inspect', 'simulator', 'state-machines', 'diagnostics', 'results', 'core', 'bls', 'base'),
     packages: ['@noble/hashes'],
   },
-  'lib/playground/page': { layer: 6, pure: true, folders: lib('playground', 'inspect', 'base'), packages: ['preact'] },
+  'lib/playground/page': {
+    layer: 6,
+    pure: true,
+    folders: lib('playground', 'inspect', 'design', 'base'),
+    packages: ['preact'],
+  },
   'lib/playground': {
     layer: 5,
     pure: true,
-    folders: lib('inspect', 'simulator', 'byzantine', 'diagnostics', 'core', 'base'),
+    folders: lib('inspect', 'simulator', 'byzantine', 'diagnostics', 'core', 'design', 'base'),
     packages: [],
   },
   'lib/simulator': {
@@ -117,7 +124,7 @@ const LAYERS: Record<string, Layer> = {
   },
   'lib/inspect': {
     layer: 4,
-    folders: lib('diagnostics', 'results', 'core', 'bls', 'base'),
+    folders: lib('diagnostics', 'results', 'core', 'design', 'bls', 'base'),
     packages: ['d3-hierarchy', 'd3-shape'],
   },
   'lib/diagnostics': { layer: 3, folders: lib('core', 'base'), packages: [] },
@@ -128,6 +135,7 @@ const LAYERS: Record<string, Layer> = {
   'lib/state-machines': { layer: 3, folders: lib('core', 'base'), packages: [] },
   'lib/core': { layer: 2, folders: lib('bls', 'base'), packages: ['tinyqueue'] },
   'lib/bls': { layer: 1, folders: lib('base'), packages: ['@noble/curves', '@noble/hashes'] },
+  'lib/design': { layer: 1, folders: lib('base'), packages: ['preact', 'preact-render-to-string'] },
   'lib/base': { layer: 0, folders: [], packages: ['@noble/hashes', 'cborg', 'fast-string-width'] },
 }
 

@@ -114,9 +114,9 @@ const asIfUnbundled = {
   setup({ onLoad, onResolve }) {
     // Each module keeps its original URL, because modules locate files relative to it. The constant
     // goes on the first line, so that line numbers do not change.
-    onLoad({ filter: /\.(ts|mjs)$/ }, async ({ path }) => ({
+    onLoad({ filter: /\.(tsx?|mjs)$/ }, async ({ path }) => ({
       contents: `const ${OWN_URL} = ${JSON.stringify(pathToFileURL(path === PACKAGE_FOLDER ? BUILT_PACKAGE_FOLDER : path).href)}; ${await readFile(path, 'utf8')}`,
-      loader: extname(path) === '.ts' ? 'ts' : 'js',
+      loader: 'default',
     }))
     // Keeps uvu external, so that the test and the runner share one instance of it.
     onResolve({ filter: /^uvu$/ }, () => ({

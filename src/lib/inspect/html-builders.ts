@@ -3,8 +3,9 @@
  * markup that is also well-formed XML.
  */
 
+import { inReadingOrder } from '../design/reading-order.js'
 import { REPORT_STYLE } from './cluster-report-stylesheet.js'
-import { type Attributes, element, escapeXml, inReadingOrder } from './xml-elements.js'
+import { type Attributes, element, escapeXml } from './xml-elements.js'
 
 /** A table cell: text to escape, null for no value, or ready-made markup. */
 export type Cell = string | number | null | { readonly markup: string }

@@ -3,9 +3,12 @@
  * patterns. `xml-elements.ts` writes and escapes the elements. Every text element has a
  * `textLength`, so that it fits the layout in any font.
  */
+
 import { columns, wrap } from '../base/terminal-width.js'
+import { PALETTE } from '../design/colours.js'
+import { inReadingOrder } from '../design/reading-order.js'
 import type { Tone } from './terminal-formatting.js'
-import { type Attributes, element, escapeXml, inReadingOrder, round } from './xml-elements.js'
+import { type Attributes, element, escapeXml, round } from './xml-elements.js'
 
 /**
  * A colour name: a tone of the terminal diagrams, or one of the seven line colours `line0` …
@@ -13,26 +16,8 @@ import { type Attributes, element, escapeXml, inReadingOrder, round } from './xm
  */
 export type Ink = Exclude<Tone, 'strong'> | `line${number}`
 
-/** The value of each colour in the light and dark themes. */
-// The line colours follow the colour-blind-safe Okabe–Ito palette, adjusted for contrast with the
-// background.
-export const PALETTE = {
-  ink: ['#1f2328', '#e6edf3'],
-  faint: ['#5b636c', '#9da7b1'],
-  rule: ['#d0d7de', '#373e47'],
-  paper: ['#ffffff', '#0d1117'],
-  good: ['#1a7f37', '#3fb950'],
-  warn: ['#8a5300', '#e3a008'],
-  bad: ['#c9242f', '#ff7b72'],
-  info: ['#0969da', '#58a6ff'],
-  line0: ['#0060a8', '#56b4e9'],
-  line1: ['#b34a00', '#ff9a4d'],
-  line2: ['#00735a', '#2fd1a5'],
-  line3: ['#a03d78', '#f29fd0'],
-  line4: ['#7a5c00', '#e8c547'],
-  line5: ['#5b3fb8', '#b39dff'],
-  line6: ['#b3202c', '#ff8a80'],
-} as const satisfies Record<string, readonly [light: string, dark: string]>
+export { PALETTE }
+
 const COLUMN = 0.602
 const NOTE = { margin: 20, size: 11, line: 18 }
 const FONT = "ui-monospace, SFMono-Regular, Menlo, Consolas, 'DejaVu Sans Mono', 'Liberation Mono', monospace"

@@ -14,14 +14,6 @@ export function escapeXml(text: string): string {
 }
 
 /**
- * Inserts a left-to-right mark between right-to-left text and a following number. Without the mark,
- * a browser would display the number before the text.
- */
-export function inReadingOrder(escaped: string): string {
-  return escaped.replace(/([\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc])(?=[^\p{L}\p{N}&]{1,6}\p{N})/gu, '$1\u200e')
-}
-
-/**
  * Renders one element. `children` must be markup that is already escaped. An element without
  * children is self-closing.
  */
