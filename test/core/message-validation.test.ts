@@ -289,25 +289,29 @@ test('a PREPARE needs its coordinator’s signature, and the timeouts of more si
 })
 
 test('a PROMISE needs its signature, its vote and its value', () => {
-  const story = new Attack({ n: 8, liars: [6, 7] })
-  const b = story.batch(6, [0])
-  story.arrive(b, story.honest)
-  const { manifest, keys } = story.cluster
-  assert.ok(story.cluster.runUntil(() => story.cluster.sentOf('prepare', b.id).length > 0))
-  const right = story.promise(7, b, 1, [])
-  const unlike = { ...right, voteDigest: b.id }
-  const signature = FAKE.bls.sign(keys[7]?.bls ?? NO_KEY, promiseDigest(manifest, b.id, 1, unlike))
-  const { value } = story.orderOfVotes(b, story.votes(b, EVERYONE))
-  const wrong = [
-    { ...right, signature: BLS },
-    { ...right, voteSignature: BLS },
-    { ...unlike, signature },
-    { ...right, value },
-  ]
-  for (const [i, promise] of [...wrong, right].entries()) {
-    story.cluster.inject(7, 0, { type: 'promise', batchId: b.id, ballot: 1, promise })
-    const invalid = story.cluster.suspicions.filter(({ reason }) => reason === 'an invalid PROMISE')
-    assert.is(invalid.length, Math.min(i + 1, wrong.length))
+  for (const flaw of ['signature', 'vote signature', 'vote', 'value', 'none'] as const) {
+    const story = new Attack({ n: 8, liars: [6, 7] })
+    const b = story.batch(6, [0])
+    story.arrive(b, story.honest)
+    const { cluster } = story
+    assert.ok(cluster.runUntil(() => cluster.sentOf('prepare', b.id).length > 0))
+    const right = story.promise(7, b, 1, [])
+    const unlike = { ...right, voteDigest: b.id }
+    const signature = FAKE.bls.sign(cluster.keys[7]?.bls ?? NO_KEY, promiseDigest(cluster.manifest, b.id, 1, unlike))
+    const { value } = story.orderOfVotes(b, story.votes(b, EVERYONE))
+    const promise = {
+      signature: { ...right, signature: BLS },
+      'vote signature': { ...right, voteSignature: BLS },
+      vote: { ...unlike, signature },
+      value: { ...right, value },
+      none: right,
+    }[flaw]
+    // The six honest signers need this promise for a quorum.
+    cluster.inject(7, 0, { type: 'promise', batchId: b.id, ballot: 1, promise })
+    cluster.run(2 * cluster.manifest.timing.hopTimeoutMs)
+    const invalid = cluster.suspicions.filter(({ reason }) => reason === 'an invalid PROMISE')
+    assert.equal(invalid, flaw === 'none' ? [] : [{ signer: 7, reason: 'an invalid PROMISE' }], flaw)
+    assert.is(cluster.sentOf('order', b.id).length > 0, flaw === 'none', flaw)
   }
 })
 

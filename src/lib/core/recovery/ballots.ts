@@ -328,7 +328,7 @@ export class Ballots implements BallotUpcalls {
    */
   onTimeout(from: number, message: MessageOf<'timeout'>): void {
     const { batchId, ballot, signature } = message
-    const { journal, crypto, manifest, events } = this.ctx
+    const { journal, events } = this.ctx
     const known = journal.get(batchId)
     if (!known) return this.certificates.missing.afterArrival([batchId], [from], () => this.onTimeout(from, message))
     if (from !== this.ctx.self) this.notices.sendCertificate(from, known)
@@ -343,15 +343,10 @@ export class Ballots implements BallotUpcalls {
     // coordinator forwards that signature as proof. Other signers rely on the authenticated
     // connection to identify the sender.
     const isCoordinator = this.ctx.coordinatorOf(known.batch, ballot) === this.ctx.self
-    const publicKeys = [manifest.signers[from]?.publicKey ?? new Uint8Array()]
-    if (
-      isCoordinator &&
-      !crypto.bls.verify([{ message: timeoutDigest(manifest, batchId, ballot), publicKeys }], signature)
-    ) {
-      return this.ctx.suspect(from, 'TIMEOUT with an invalid signature', batchId)
-    }
+    const timeout = { ballot, signature }
+    if (isCoordinator && !this.coordinator.mayKeepTimeout(from, batchId, timeout)) return
     const recovery = this.#recoveryOf(batchId)
-    recovery.timeouts.set(from, { ballot, signature })
+    recovery.timeouts.set(from, timeout)
     // A TIMEOUT for a committed batch only extends the retention of its recovery state.
     if (known.committed) this.#discardLater(batchId)
     else events.onSlowPath(batchId)

@@ -5,14 +5,14 @@
  */
 import { isBitmap, setBitsOf } from '../../base/bitmap.js'
 import { type Id, toHex } from '../../base/bytes.js'
-import { findBadShares, jointSignature } from '../../bls/multi-signature.js'
+import { jointSignature } from '../../bls/multi-signature.js'
 import type { Certificates } from '../finality/handle-incoming-certificates.js'
 import type { SynchronyGuard } from '../finality/synchrony-guard.js'
+import { hasEnoughTimeouts } from '../finality/synchrony-guard-messages.js'
 import type { KnownBatch } from '../journal/batch-state.js'
 import { findKeyAhead, isViewTooOld, validateView } from '../model/arrival-view.js'
 import { isTimestampChecked } from '../model/batch-time.js'
-import type { Order } from '../model/certificate.js'
-import { publicKeysOf } from '../model/manifest.js'
+import { type Order, validateAccepts } from '../model/certificate.js'
 import { type Message, type MessageOf, makeAcceptMessage, type SignedPromise } from '../model/message.js'
 import { promisesThatFit, validateJustifications } from '../model/promise-size-limits.js'
 import {
@@ -26,6 +26,9 @@ import {
 import type { SignerContext } from '../shared-signer-state.js'
 import { evaluateJustification, valueFromPromises } from '../voting/derive-value-from-votes.js'
 import { promiseSetOf } from './aggregate-promises-into-proof.js'
+import { type ShareKind, ShareVerifier } from './share-verifier.js'
+
+const INVALID_PROMISE = 'an invalid PROMISE'
 
 /** A signer's signed TIMEOUT. */
 export interface Timeout {
@@ -50,12 +53,15 @@ interface BallotAttempt {
 
 export class Coordinator {
   readonly #attempts = new Map<Id, BallotAttempt>()
+  readonly #verifier: ShareVerifier
 
   constructor(
     private readonly ctx: SignerContext,
     private readonly certificates: Certificates,
     private readonly guard: SynchronyGuard,
-  ) {}
+  ) {
+    this.#verifier = new ShareVerifier(ctx)
+  }
 
   /** Discards this signer's coordinator state for a batch. */
   discardAttempt(batchId: Id): void {
@@ -63,11 +69,17 @@ export class Coordinator {
     this.ctx.timers.clear(`promises ${batchId}`)
   }
 
+  /** Whether a TIMEOUT that requests a ballot of this coordinator may be kept. */
+  mayKeepTimeout(from: number, batchId: Id, timeout: Timeout): boolean {
+    return this.#verifier.mayKeep(from, timeout, this.#timeoutKind(batchId))
+  }
+
   /**
    * Sends PREPARE if this signer coordinates the ballot and enough signers have requested exactly
-   * that ballot. This requirement keeps a coordinator from starting a ballot on its own.
+   * that ballot. This requirement keeps a coordinator from starting a ballot on its own. Invalid
+   * requests are removed from `timeouts`.
    */
-  prepare(known: KnownBatch, ballot: number, timeouts: ReadonlyMap<number, Timeout>): void {
+  prepare(known: KnownBatch, ballot: number, timeouts: Map<number, Timeout>): void {
     const { self, crypto, manifest, options } = this.ctx
     const batchId = known.batch.id
     if (!this.ctx.maySign(known)) return
@@ -77,12 +89,7 @@ export class Coordinator {
       known.promised >= ballot
     )
       return
-    const message = timeoutDigest(manifest, batchId, ballot)
-    const shares = new Map(
-      [...timeouts].flatMap(([signer, timeout]) => (timeout.ballot === ballot ? [[signer, timeout.signature]] : [])),
-    )
-    if (shares.size <= this.ctx.byzantineBound) return
-    const joint = jointSignature(crypto.bls, manifest.n, message, shares)
+    const joint = this.#sumOfTimeouts(batchId, ballot, timeouts)
     if (!joint) return
     const prepare: MessageOf<'prepare'> = {
       type: 'prepare',
@@ -98,6 +105,23 @@ export class Coordinator {
       attempt.isDue = true
       this.#tryIssueOrder(known, attempt)
     })
+  }
+
+  /** Returns the verified sum of the requests for a ballot, if enough of them are valid. */
+  #sumOfTimeouts(
+    batchId: Id,
+    ballot: number,
+    timeouts: Map<number, Timeout>,
+  ): MessageOf<'prepare'>['timeouts'] | undefined {
+    const { crypto, manifest, byzantineBound } = this.ctx
+    const requests = new Map([...timeouts].filter(([, timeout]) => timeout.ballot === ballot))
+    if (requests.size <= byzantineBound) return undefined
+    const shares = new Map([...requests].map(([signer, { signature }]) => [signer, signature]))
+    const joint = jointSignature(crypto.bls, manifest.n, timeoutDigest(manifest, batchId, ballot), shares)
+    if (joint && hasEnoughTimeouts(this.ctx, { batchId, ballot, timeouts: joint })) return joint
+    if (!this.#verifier.dropInvalid(requests, this.#timeoutKind(batchId))) return undefined
+    for (const signer of shares.keys()) if (!requests.has(signer)) timeouts.delete(signer)
+    return this.#sumOfTimeouts(batchId, ballot, timeouts)
   }
 
   /** Resends PREPARE and ORDER to a reconnected signer that has not responded to them yet. */
@@ -130,32 +154,16 @@ export class Coordinator {
   }
 
   onPromise(from: number, { batchId, ballot, promise }: MessageOf<'promise'>): void {
-    const { journal, manifest, crypto } = this.ctx
+    const { journal, manifest } = this.ctx
     const known = journal.get(batchId)
     const attempt = this.#attempts.get(batchId)
-    const publicKey = manifest.signers[from]?.publicKey
-    if (
-      !known ||
-      this.ctx.isDone(known) ||
-      attempt?.ballot !== ballot ||
-      attempt.order ||
-      attempt.promises.has(from) ||
-      !publicKey
-    )
+    if (!known || this.ctx.isDone(known) || attempt?.ballot !== ballot || attempt.order || attempt.promises.has(from))
       return
-    const digest = voteDigest(manifest, batchId, promise.view)
     const fits =
-      toHex(digest) === promise.voteDigest &&
+      toHex(voteDigest(manifest, batchId, promise.view)) === promise.voteDigest &&
       (promise.accepted?.valueDigest ?? null) === (promise.value && valueDigest(manifest.clusterId, promise.value))
-    const signatures = [
-      { message: digest, publicKeys: [publicKey], signature: promise.voteSignature },
-      {
-        message: promiseDigest(manifest, batchId, ballot, promise),
-        publicKeys: [publicKey],
-        signature: promise.signature,
-      },
-    ]
-    if (!fits || !crypto.bls.verifyAll(signatures)) return this.ctx.suspect(from, 'an invalid PROMISE', batchId)
+    if (!fits) return this.ctx.suspect(from, INVALID_PROMISE, batchId)
+    if (!this.#verifier.mayKeep(from, promise, this.#promiseKind(batchId, ballot))) return
     const { keys } = known.batch
     const problem =
       validateView(promise.view, batchId, keys, isTimestampChecked(manifest, keys)) ??
@@ -202,14 +210,16 @@ export class Coordinator {
     const fitting = promisesThatFit(attempt.promises)
     if (fitting.size < manifest.quorum) return
     const promises = promiseSetOf(this.ctx, batchId, attempt.ballot, fitting, this.guard.bindingCertificateOf(known))
-    if (!promises) return
+    const again = () => this.#tryIssueOrder(known, attempt)
+    const retryWithoutInvalid = () => (this.#dropInvalidPromises(batchId, attempt) ? again() : undefined)
+    if (!promises) return retryWithoutInvalid()
+    // The evaluation begins by verifying the sum of the votes and the sum of the promises.
     const evaluation = valueFromPromises(this.ctx, known.batch, attempt.ballot, promises)
     const others = [...attempt.promises.keys()].filter((signer) => signer !== self)
-    const again = () => this.#tryIssueOrder(known, attempt)
     if (evaluation.type === 'behind')
       return this.certificates.afterExecution(batchId, evaluation.on, others[0] ?? self, again)
     if (evaluation.type === 'missing') return this.certificates.missing.afterArrival(evaluation.ids, others, again)
-    if (evaluation.type === 'fault') return
+    if (evaluation.type === 'fault') return retryWithoutInvalid()
     const missing = evaluation.value.predecessors.filter((named) => !this.ctx.journal.hasArrived(named))
     if (missing.length > 0) return this.certificates.missing.afterArrival(missing, others, again)
     const { ballot } = attempt
@@ -224,6 +234,10 @@ export class Coordinator {
     if (!order) return
     attempt.order = order
     this.ctx.sendAll({ type: 'order', order })
+  }
+
+  #dropInvalidPromises(batchId: Id, { ballot, promises }: BallotAttempt): boolean {
+    return this.#verifier.dropInvalid(promises, this.#promiseKind(batchId, ballot))
   }
 
   /**
@@ -241,7 +255,8 @@ export class Coordinator {
    * that a quorum of promises remains. A Byzantine signer may have invented those batches, and
    * waiting for them would make every ballot fail.
    */
-  #dropUnevaluablePromises(known: KnownBatch, { promises }: BallotAttempt): void {
+  #dropUnevaluablePromises(known: KnownBatch, attempt: BallotAttempt): void {
+    const { promises } = attempt
     const isEvaluable = ({ view, backings: justifications }: SignedPromise): boolean =>
       findKeyAhead(view.heights, this.ctx.journal.logs) === undefined &&
       justifications.every(
@@ -249,7 +264,10 @@ export class Coordinator {
           !['behind', 'missing'].includes(evaluateJustification(this.ctx, justification, known.batch.id).type),
       )
     const unevaluable = [...promises].filter(([, promise]) => !isEvaluable(promise)).map(([signer]) => signer)
-    if (promises.size - unevaluable.length < this.ctx.manifest.quorum) return
+    // An invalid promise must not count towards the quorum that remains.
+    if (unevaluable.length > 0) this.#dropInvalidPromises(known.batch.id, attempt)
+    const remaining = promises.size - unevaluable.filter((signer) => promises.has(signer)).length
+    if (remaining < this.ctx.manifest.quorum) return
     for (const signer of unevaluable) promises.delete(signer)
   }
 
@@ -266,25 +284,59 @@ export class Coordinator {
       accepts.valueDigest !== valueDigest(manifest.clusterId, attempt.order.value)
     )
       return
+    if (!this.#verifier.mayKeep(from, accepts.signature, this.#acceptKind(attempt.order))) return
     attempt.accepts.set(from, accepts.signature)
-    if (attempt.accepts.size >= manifest.quorum) this.#certify(batchId, attempt, attempt.order)
+    this.#certify(attempt, attempt.order)
   }
 
-  #certify(batchId: Id, attempt: BallotAttempt, { ballot, value }: Order): void {
+  /** Assembles and sends the certificate, if a quorum of the accepts is valid. */
+  #certify(attempt: BallotAttempt, order: Order): void {
     const { manifest, crypto } = this.ctx
-    const message = acceptDigest(manifest, batchId, ballot, valueDigest(manifest.clusterId, value))
-    const shares = [...attempt.accepts].map(([signer, signature]) => ({ signer, message, signature }))
-    for (const signer of findBadShares(crypto.bls, publicKeysOf(manifest), shares)) {
-      attempt.accepts.delete(signer)
-      this.ctx.suspect(signer, 'invalid accept share', batchId)
-    }
+    const { batchId, ballot, value } = order
     if (attempt.accepts.size < manifest.quorum) return
+    const digest = valueDigest(manifest.clusterId, value)
+    const message = acceptDigest(manifest, batchId, ballot, digest)
     const joint = jointSignature(crypto.bls, manifest.n, message, attempt.accepts)
-    if (!joint) return
+    if (!joint || validateAccepts(crypto, manifest, batchId, ballot, { ...joint, valueDigest: digest }) !== undefined) {
+      if (this.#verifier.dropInvalid(attempt.accepts, this.#acceptKind(order))) this.#certify(attempt, order)
+      return
+    }
     const certificate = { type: 'slow' as const, epoch: manifest.epoch, batchId, ballot, value, ...joint }
     attempt.isCertified = true
     this.certificates.decide(certificate)
     for (let signer = 0; signer < manifest.n; signer++)
       if (signer !== this.ctx.self) this.ctx.send(signer, { type: 'certificate', certificate })
+  }
+
+  #timeoutKind(batchId: Id): ShareKind<Timeout> {
+    return {
+      batchId,
+      suspicion: 'TIMEOUT with an invalid signature',
+      signaturesOf: ({ ballot, signature }) => [
+        { message: timeoutDigest(this.ctx.manifest, batchId, ballot), signature },
+      ],
+    }
+  }
+
+  #promiseKind(batchId: Id, ballot: number): ShareKind<SignedPromise> {
+    const { manifest } = this.ctx
+    return {
+      batchId,
+      suspicion: INVALID_PROMISE,
+      signaturesOf: (promise) => [
+        { message: voteDigest(manifest, batchId, promise.view), signature: promise.voteSignature },
+        { message: promiseDigest(manifest, batchId, ballot, promise), signature: promise.signature },
+      ],
+    }
+  }
+
+  #acceptKind({ batchId, ballot, value }: Order): ShareKind<Uint8Array> {
+    const { manifest } = this.ctx
+    const digest = valueDigest(manifest.clusterId, value)
+    return {
+      batchId,
+      suspicion: 'invalid accept share',
+      signaturesOf: (signature) => [{ message: acceptDigest(manifest, batchId, ballot, digest), signature }],
+    }
   }
 }
