@@ -29,10 +29,12 @@ import type { BatchAdmission } from '../voting/batch-admission.js'
 import type { Voter } from '../voting/voter.js'
 import type { Acceptor } from './acceptor.js'
 import { RootSigner } from './choose-fast-or-slow-path.js'
+import { HangDetector } from './find-hanging-signers.js'
 import { type Phase, Round } from './round-state.js'
 
 export class Rounds implements RoundUpcalls {
   readonly #root: RootSigner
+  readonly #hangs: HangDetector
   readonly #rounds = new Map<Id, Round>()
   /** Connected signers that missed a response deadline. Each stays here until it responds again. */
   readonly #unresponsive = new Set<number>()
@@ -45,6 +47,7 @@ export class Rounds implements RoundUpcalls {
     private readonly certificates: Certificates,
   ) {
     this.#root = new RootSigner(ctx, certificates, (round, order) => this.#handleOrder(round, order))
+    this.#hangs = new HangDetector(ctx, (round, phase, signer) => this.#onHang(round, phase, signer))
   }
 
   /**
@@ -212,7 +215,7 @@ export class Rounds implements RoundUpcalls {
   /**
    * Responds to a signer higher up in the aggregation tree that asks for the collected signature
    * shares separately. It asks when their aggregate is invalid or overlaps signatures that it
-   * already has.
+   * already has, and when the round is late.
    */
   onSignatureRequest(from: number, { batchId, phase, ballot }: MessageOf<'ask'>): void {
     const round = this.#rounds.get(batchId)
@@ -224,6 +227,7 @@ export class Rounds implements RoundUpcalls {
       votes: phase === 'vote' ? votes : [],
       accepts: phase === 'accept' ? accepts : [],
     })
+    this.#hangs.markLate(round, phase)
   }
 
   /** Returns the signature shares collected in a round, without aggregating them further. */
@@ -236,6 +240,7 @@ export class Rounds implements RoundUpcalls {
   onShares(from: number, { batchId, votes, accepts }: MessageOf<'shares'>): void {
     const round = this.#rounds.get(batchId)
     if (!round?.tree.isAncestor(this.ctx.self, from)) return
+    if (this.#hangs.onShares(round, from)) this.#unresponsive.delete(from)
     for (const set of votes)
       if (!set.entries.some(({ signers }) => overlaps(signers, round.votes.gathered))) this.#addVotes(round, from, set)
     for (const set of accepts) if (!overlaps(set.signers, round.accepts.gathered)) this.#addAccepts(round, from, set)
@@ -466,6 +471,7 @@ export class Rounds implements RoundUpcalls {
         this.ctx.suspect(signer, `late in ${phase === 'vote' ? '1b' : '3a'}`, round.batch.id, 'late')
         this.#bypassSigner(round, phase, signer)
       })
+      this.#hangs.onRequested(round, phase, signer, guardMs)
     }
     // Send the shares collected so far before the parent's timeout expires, even if children are
     // missing, so that the parent does not consider this signer unresponsive.
@@ -474,6 +480,13 @@ export class Rounds implements RoundUpcalls {
       timers.set(`flush ${phase} ${round.batch.id}`, now + guardMs + manifest.timing.hopTimeoutMs * below, () =>
         this.#sendSharesUp(round, phase, true),
       )
+  }
+
+  /** Bypasses a hanging signer. If the round has ended, its children get the certificate. */
+  #onHang(round: Round, phase: Phase, signer: number): void {
+    this.#unresponsive.add(signer)
+    this.#bypassSigner(round, phase, signer)
+    if (round.passed?.targets.has(signer)) this.#forwardCertificate(round, round.tree.childrenOf(signer))
   }
 
   #bypassSigner(round: Round, phase: Phase, signer: number): void {

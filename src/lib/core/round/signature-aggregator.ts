@@ -21,6 +21,10 @@ export class SignatureAggregator {
   gathered: Bitmap
   /** The signers that were sent a request and have not responded. */
   readonly awaiting = new Set<number>()
+  /** Whether the phase takes so long that the awaited signers are asked whether they run. */
+  isLate = false
+  /** The signers that have not responded to that question, each with the time at which it left. */
+  readonly askedAt = new Map<number, number>()
   /**
    * The signers above this signer in the aggregation tree that have requested signature shares.
    * Each entry records which shares the requester has already been sent.
