@@ -12,6 +12,7 @@ import { type GuardMessages, hasEnoughTimeouts } from '../finality/synchrony-gua
 import type { KnownBatch } from '../journal/batch-state.js'
 import { type Justification, justifiedBatchId, stripJustification } from '../model/certificate.js'
 import { keysConflict } from '../model/dependency-keys.js'
+import { savesBroadcasts } from '../model/large-cluster.js'
 import { type MessageOf, makeAcceptMessage } from '../model/message.js'
 import { justificationsThatFit } from '../model/promise-size-limits.js'
 import { MAX_BALLOT, prepareDigest, timeoutDigest } from '../model/signed-statement-digests.js'
@@ -279,6 +280,7 @@ export class Ballots implements BallotUpcalls {
   #discard(batchId: Id): void {
     this.#recoveries.delete(batchId)
     this.#deferredPrepares.delete(batchId)
+    this.ctx.timers.clear(`timeout ${batchId}`)
     this.notices.discard(batchId)
     this.coordinator.discardAttempt(batchId)
   }
@@ -305,7 +307,8 @@ export class Ballots implements BallotUpcalls {
     this.#requestBallot(known, next)
   }
 
-  #requestBallot(known: KnownBatch, next: number): void {
+  /** Sends TIMEOUT. `isGivingUp` means that this signer abandons the ballot that it coordinates. */
+  #requestBallot(known: KnownBatch, next: number, isGivingUp = false): void {
     if (!this.ctx.maySign(known)) return
     // Cap the ballot number so that it can always be encoded. The cap matters in a cluster that
     // tolerates no Byzantine signer under asynchrony (f_a = 0), where a single signer can make the
@@ -313,12 +316,30 @@ export class Ballots implements BallotUpcalls {
     const ballot = Math.min(next, MAX_BALLOT)
     const { manifest, events, now } = this.ctx
     const recovery = this.#recoveryOf(known.batch.id)
+    const isRepeated = ballot <= recovery.requestedBallot
     recovery.requestedBallot = ballot
     if (known.committed)
       recovery.nextAssistAt = now + manifest.timing.recoveryTimeoutMs * 2 ** Math.min(recovery.assistCount++, 4)
     else events.onSlowPath(known.batch.id)
     const signature = this.ctx.sign(timeoutDigest(manifest, known.batch.id, ballot))
-    this.ctx.sendAll({ type: 'timeout', batchId: known.batch.id, ballot, signature })
+    const message = { type: 'timeout', batchId: known.batch.id, ballot, signature } as const
+    this.ctx.timers.clear(`timeout ${known.batch.id}`)
+    if (isRepeated || isGivingUp || !savesBroadcasts(this.ctx)) this.ctx.sendAll(message)
+    else this.#sendToCoordinatorFirst(known, message)
+  }
+
+  /**
+   * Sends a TIMEOUT to the ballot's coordinator, and to all signers only if no PREPARE follows. The
+   * other signers need the message only if the coordinator is faulty or too few have timed out.
+   */
+  #sendToCoordinatorFirst({ batch }: KnownBatch, message: MessageOf<'timeout'>): void {
+    const { self, connected, manifest } = this.ctx
+    const coordinator = this.ctx.coordinatorOf(batch, message.ballot)
+    if (coordinator !== self && !connected.has(coordinator)) return this.ctx.sendAll(message)
+    for (const signer of new Set([self, coordinator])) this.ctx.send(signer, message)
+    this.ctx.setAdaptiveTimer(`timeout ${batch.id}`, manifest.timing.hopTimeoutMs, () => {
+      if ((this.ctx.journal.get(batch.id)?.promised ?? 0) < message.ballot) this.ctx.sendAll(message)
+    })
   }
 
   /**
@@ -472,6 +493,6 @@ export class Ballots implements BallotUpcalls {
     const accepting = [self, ...connected].filter((signer) => !recovery.rejectingSigners.has(signer))
     if (accepting.length >= manifest.quorum) return
     recovery.rejectingSigners.clear()
-    this.#requestBallot(known, ballot + 1)
+    this.#requestBallot(known, ballot + 1, true)
   }
 }
