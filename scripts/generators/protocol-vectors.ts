@@ -46,6 +46,7 @@ import {
 } from '../../src/lib/core/model/manifest.js'
 import {
   encodeMessage,
+  forwardedDigest,
   type Message,
   type MessageOf,
   messageCodec,
@@ -499,6 +500,12 @@ export function protocolVectors(crypto: Crypto) {
   const closing = closingVectors(crypto, { manifest, keys }, ids, other.id)
   const results = resultVectors(crypto, { manifest, keys }, batch)
   const fairOrder = fairOrderVectors(crypto, { manifest, keys })
+  const forwarded = {
+    batchId: batch.id,
+    ballot: 1,
+    coordinator,
+    message: { type: 'order', order: forcedOrder },
+  } as const
   const samples: { readonly [T in Message['type']]: readonly MessageOf<T>[] } = {
     propose: [{ type: 'propose', batch, reference: without }],
     vote: [
@@ -523,6 +530,13 @@ export function protocolVectors(crypto: Crypto) {
         ballot: 1,
         timeouts: { signers: timeouts.entries[0]?.signers ?? bitmapOf(N, []), signature: timeouts.signature },
         signature: crypto.ed25519.sign(link(coordinator), prepareDigest(manifest, batch.id, 1)),
+      },
+    ],
+    forwarded: [
+      {
+        type: 'forwarded',
+        ...forwarded,
+        signature: crypto.ed25519.sign(link(coordinator), forwardedDigest(manifest, forwarded)),
       },
     ],
     promise: [{ type: 'promise', batchId: batch.id, ballot: 1, promise }],

@@ -15,8 +15,10 @@ import { EpochCloser } from './membership/close-epoch.js'
 import { CrossEpochMessages } from './membership/cross-epoch-messages.js'
 import { EpochTransition } from './membership/epoch-transition.js'
 import { AutomaticRenewal } from './membership/start-garbage-collection-epochs.js'
+import type { CoordinatorMessage } from './model/message.js'
 import { Ballots } from './recovery/ballots.js'
 import { Coordinator } from './recovery/coordinator.js'
+import { BallotForwarder } from './recovery/forward-along-tree.js'
 import { Acceptor } from './round/acceptor.js'
 import { Rounds } from './round/aggregation-tree-rounds.js'
 import { PeerService } from './serve-peer-requests.js'
@@ -40,6 +42,8 @@ interface RecoveryCallbacks {
   onLogDiverged(reason: string, validBatches: number): void
   /** The signer has recovered its earlier signed statements after losing its records. */
   onStateRecovered(): void
+  /** Other signers have forwarded this message of a ballot's coordinator. */
+  onForwarded(coordinator: number, message: CoordinatorMessage): void
 }
 
 /** The components to which a signer routes its events and messages. */
@@ -52,6 +56,7 @@ export interface Components {
   certificates: Certificates
   notices: GuardMessages
   rounds: Rounds
+  forwarder: BallotForwarder
   coordinator: Coordinator
   ballots: Ballots
   adaptiveTimeouts: AdaptiveTimeouts
@@ -72,7 +77,7 @@ export interface Components {
 
 export function createComponents(
   ctx: SignerContext,
-  { onLogVerified, onLogDiverged, onStateRecovered }: RecoveryCallbacks,
+  { onLogVerified, onLogDiverged, onStateRecovered, onForwarded }: RecoveryCallbacks,
 ): Components {
   const fenceConditions = new FenceConditions(ctx)
   const voter = new Voter(ctx, fenceConditions)
@@ -84,7 +89,8 @@ export function createComponents(
   const acceptor = new Acceptor(ctx, voter, certificates, guard, fenceConditions)
   const notices = new GuardMessages(ctx, guard, certificates)
   const rounds = new Rounds(ctx, admission, voter, acceptor, certificates)
-  const coordinator = new Coordinator(ctx, certificates, guard)
+  const forwarder = new BallotForwarder(ctx, certificates, onForwarded)
+  const coordinator = new Coordinator(ctx, certificates, guard, forwarder)
   const ballots = new Ballots(ctx, acceptor, certificates, notices, coordinator)
   const adaptiveTimeouts = new AdaptiveTimeouts(ctx)
   const readBarrier = new ReadBarrier(ctx, {
@@ -124,7 +130,7 @@ export function createComponents(
     onBatchCommitted({ id, keys }, certificate, from, isOld) {
       ballots.onBatchCommitted(id)
       rounds.onBatchCommitted(certificate, from, isOld)
-      for (const component of [voter, logSync, attestations, proposer]) component.onBatchCommitted(id)
+      for (const component of [voter, logSync, attestations, proposer, forwarder]) component.onBatchCommitted(id)
       if (ctx.isGuarded) for (const other of ctx.journal.pendingOn(keys)) certificates.recheckFinality(other)
       epochCloser.onChange()
     },
@@ -147,6 +153,7 @@ export function createComponents(
     certificates,
     notices,
     rounds,
+    forwarder,
     coordinator,
     ballots,
     adaptiveTimeouts,

@@ -39,6 +39,7 @@ export class Signer implements Steppable {
       onLogVerified: () => this.#resumeUndecided(),
       onLogDiverged: (reason, validBatches) => this.#rollBack(reason, validBatches),
       onStateRecovered: () => this.#onStateRecovered(),
+      onForwarded: (coordinator, message) => this.#onMessage(coordinator, message),
     })
     this.#handlers = createHandlers(this.#ctx, this.components)
   }

@@ -57,6 +57,11 @@ export function phase3MsOf(events: readonly TimelineEvent[] | null | undefined):
 /** Kinds of events that come from many signers and matter only until a quorum is reached. */
 const QUORUM_EVENTS: ReadonlySet<TimelineEventKind> = new Set(['vote received', 'accept received', 'promise received'])
 
+/** Returns the message that an effect sends, and unwraps a coordinator's own FORWARDED message. */
+function ownMessageIn({ message, isPassedOn }: Extract<Effect, { type: 'send' }>): Message {
+  return message.type === 'forwarded' && !isPassedOn ? message.message : message
+}
+
 /** The timelines of this signer's most recent batches. The oldest batch is dropped first. */
 export class BatchTimeline {
   readonly #batches = new Map<Id, TimelineEvent[]>()
@@ -76,7 +81,7 @@ export class BatchTimeline {
     if (event.type === 'message') this.#received(event.message, now, event.from)
     for (const effect of effects) {
       if (effect.type === 'persist') this.#recorded(effect.record, now, from)
-      else if (effect.type === 'send') this.#sent(effect.message, now, effect.to)
+      else if (effect.type === 'send') this.#sent(ownMessageIn(effect), now, effect.to)
       else if (effect.type === 'execute') this.#note(effect.executed.batch.id, 'executed', now)
       // Only suspicions of a missing message belong in the timeline; the others concern invalid
       // messages.
@@ -116,6 +121,7 @@ export class BatchTimeline {
     else if (message.type === 'accept') this.#note(message.batchId, 'accept received', now, from, message.ballot)
     else if (message.type === 'order') this.#note(message.order.batchId, 'ordered', now, from, message.order.ballot)
     else if (message.type === 'promise') this.#note(message.batchId, 'promise received', now, from, message.ballot)
+    else if (message.type === 'forwarded') this.#received(message.message, now, message.coordinator)
     // A second signer proposes the batch when the first one got no response in time.
     else if (message.type === 'propose') this.#noteProposal(message.batch.id, now, from)
   }

@@ -33,7 +33,7 @@ export const MESSAGE_STYLES: readonly MessageStyle[] = [
     phase: 'ballot 1, 2, …',
     shape: 'down',
     tone: 'line4',
-    types: ['timeout', 'prepare', 'promise'],
+    types: ['timeout', 'prepare', 'promise', 'forwarded'],
   },
   {
     name: 'a signer relays a transaction to all others',

@@ -66,6 +66,10 @@ export class WriteAheadChecker {
         ]
       case 'promise':
         return [`vote ${message.batchId}`, `promise ${message.batchId} ${message.ballot}`]
+      case 'forwarded':
+        return message.coordinator === signerIndex
+          ? this.#ownStatements(message.message, { epoch: senderEpoch, signerIndex })
+          : []
       case 'executed':
         return message.fence ? [`certificate ${message.fence.batchId}`] : []
       case 'order': {

@@ -21,6 +21,7 @@ import {
   toCbor,
   uint,
 } from '../../base/codec.js'
+import { statementDigest } from '../../base/hash.js'
 import { allHeightsCodec, viewCodec } from './arrival-view.js'
 import { certificateCodec, justificationCodec, type Order, orderCodec, orderDigestsCodec } from './certificate.js'
 import { closingCertificateCodec, executedSetFields } from './epoch-closing-certificate.js'
@@ -39,6 +40,7 @@ import {
   linkSignatureCodec,
   MAX_BALLOT,
   promiseFields,
+  type SigningDomain,
   stateFields,
   valueDigest,
 } from './signed-statement-digests.js'
@@ -78,6 +80,31 @@ const promiseCodec = object({
 
 /** The aggregate signature of the TIMEOUT messages for one ballot. */
 const timeoutsCodec = object({ signers: bitmapCodec, signature: blsSignatureCodec })
+
+/** The messages that the coordinator of a recovery ballot sends to all signers. */
+const coordinatorMessages = {
+  /** Requests promises. `timeouts` proves that enough signers requested the ballot. */
+  prepare: object({ batchId: id, ballot: ballotCodec, timeouts: timeoutsCodec, signature: linkSignatureCodec }),
+  /**
+   * Phase 2 of the slow path, which is taken if the votes disagree: the coordinator asks the
+   * signers to accept a value. Sent down the aggregation tree in ballot 0, and to all signers in
+   * later ballots.
+   */
+  order: object({ order: orderCodec }),
+  /**
+   * Announces that a batch is committed. Sent down the aggregation tree in phase 2 (fast path) or
+   * phase 3b (slow path), and in response to any request about a committed batch.
+   */
+  certificate: object({ certificate: certificateCodec }),
+}
+
+const forwardedFields = {
+  batchId: id,
+  ballot: ballotCodec,
+  coordinator: uint(LIMITS.signers),
+  message: tagged(coordinatorMessages),
+}
+const forwardedContent = object({ epoch: epochCodec, ...forwardedFields })
 
 const shares = { batchId: id, votes: list(voteSetCodec, LIMITS.signers), accepts: list(acceptSetCodec, LIMITS.signers) }
 
@@ -134,6 +161,9 @@ function variants(clusterId: Id) {
     ...peerRequests,
     ...resultResponses,
     ...fairOrderMessages,
+    ...coordinatorMessages,
+    /** A coordinator's message on its way down a tree, with the coordinator's signature. */
+    forwarded: object({ ...forwardedFields, signature: linkSignatureCodec }),
     /**
      * Phase 1a, sent down the aggregation tree: a new batch and its proposer's own vote
      * (`reference`). The other signers encode their votes to match that vote where possible, so
@@ -145,19 +175,8 @@ function variants(clusterId: Id) {
      * none), and the signers that postponed their vote.
      */
     vote: object({ batchId: id, votes: nullable(voteSetCodec), postponed: bitmapCodec }),
-    /**
-     * Phase 2 of the slow path, which is taken if the votes disagree: the coordinator asks the
-     * signers to accept a value. Sent down the aggregation tree in ballot 0, and directly to all
-     * signers in later ballots.
-     */
-    order: object({ order: orderCodec }),
     /** Phase 3a, sent up the tree: a subtree's accepts, or null if none of its signers accepts. */
     accept: object({ batchId: id, ballot: ballotCodec, accepts: nullable(acceptSetCodec) }),
-    /**
-     * Announces that a batch is committed. Sent down the aggregation tree in phase 2 (fast path) or
-     * phase 3b (slow path), and in response to any request about a committed batch.
-     */
-    certificate: object({ certificate: certificateCodec }),
     /**
      * Asks a signer in the aggregation tree to resend the signature shares that it collected,
      * without combining them. Sent if that signer's combined signature is invalid, or includes a
@@ -168,15 +187,6 @@ function variants(clusterId: Id) {
     shares: object(shares),
     /** The sender saw no progress on the batch and requests this recovery ballot. */
     timeout: object({ batchId: id, ballot: ballotCodec, signature: blsSignatureCodec }),
-    /**
-     * A coordinator requests promises. `timeouts` proves that enough signers requested the ballot.
-     */
-    prepare: object({
-      batchId: id,
-      ballot: ballotCodec,
-      timeouts: timeoutsCodec,
-      signature: linkSignatureCodec,
-    }),
     promise: object({ batchId: id, ballot: ballotCodec, promise: promiseCodec }),
     /**
      * The sender rejects an ORDER message because the proposed predecessors leave out conflicting
@@ -338,6 +348,7 @@ function variants(clusterId: Id) {
 
 export type Message = Decoded<ReturnType<typeof messageCodec>>
 export type MessageOf<T extends Message['type']> = Extract<Message, { type: T }>
+export type CoordinatorMessage = Decoded<typeof forwardedFields.message>
 export type AcceptSet = Decoded<typeof acceptSetCodec>
 export type SignedPromise = Decoded<typeof promiseCodec>
 
@@ -379,6 +390,15 @@ export function decodeMessage<M extends Message>(codec: Codec<M>, frame: Uint8Ar
 
 export function encodeMessage(codec: Codec<Message>, message: Message): Uint8Array {
   return toCbor(codec, message)
+}
+
+/** Returns the digest that a coordinator signs so that other signers can forward its message. */
+export function forwardedDigest(
+  { clusterId, epoch }: SigningDomain,
+  { batchId, ballot, coordinator, message }: Omit<Decoded<typeof forwardedContent>, 'epoch'>,
+): Uint8Array {
+  const content = toCbor(forwardedContent, { epoch, batchId, ballot, coordinator, message })
+  return statementDigest('musig/v1/forwarded', clusterId, content)
 }
 
 /** Builds the ACCEPT message with which a single signer responds to an ORDER message. */

@@ -13,7 +13,14 @@ import type { KnownBatch } from '../journal/batch-state.js'
 import { findKeyAhead, isViewTooOld, validateView } from '../model/arrival-view.js'
 import { isTimestampChecked } from '../model/batch-time.js'
 import { type Order, validateAccepts } from '../model/certificate.js'
-import { type Message, type MessageOf, makeAcceptMessage, type SignedPromise } from '../model/message.js'
+import { savesBroadcasts } from '../model/large-cluster.js'
+import {
+  type CoordinatorMessage,
+  type Message,
+  type MessageOf,
+  makeAcceptMessage,
+  type SignedPromise,
+} from '../model/message.js'
 import { promisesThatFit, validateJustifications } from '../model/promise-size-limits.js'
 import {
   acceptDigest,
@@ -26,7 +33,14 @@ import {
 import type { SignerContext } from '../shared-signer-state.js'
 import { evaluateJustification, valueFromPromises } from '../voting/derive-value-from-votes.js'
 import { promiseSetOf } from './aggregate-promises-into-proof.js'
+import type { BallotForwarder } from './forward-along-tree.js'
 import { type ShareKind, ShareVerifier } from './share-verifier.js'
+
+/**
+ * How long a coordinator waits for the responses to a message that it sent down the tree, before it
+ * sends the message directly. The time is a fraction of `hopTimeoutMs`.
+ */
+const TREE_WAIT_HOPS = 1 / 2
 
 const INVALID_PROMISE = 'an invalid PROMISE'
 
@@ -49,6 +63,8 @@ interface BallotAttempt {
   order?: Order
   readonly accepts: Map<number, Uint8Array>
   isCertified?: boolean
+  /** The signers that get the ballot's messages directly, because the tree did not reach them. */
+  readonly unreached: Set<number>
 }
 
 export class Coordinator {
@@ -59,6 +75,7 @@ export class Coordinator {
     private readonly ctx: SignerContext,
     private readonly certificates: Certificates,
     private readonly guard: SynchronyGuard,
+    private readonly forwarder: BallotForwarder,
   ) {
     this.#verifier = new ShareVerifier(ctx)
   }
@@ -67,6 +84,7 @@ export class Coordinator {
   discardAttempt(batchId: Id): void {
     this.#attempts.delete(batchId)
     this.ctx.timers.clear(`promises ${batchId}`)
+    this.ctx.timers.clear(`unreached ${batchId}`)
   }
 
   /** Whether a TIMEOUT that requests a ballot of this coordinator may be kept. */
@@ -98,13 +116,42 @@ export class Coordinator {
       timeouts: joint,
       signature: crypto.ed25519.sign(options.linkSecretKey, prepareDigest(manifest, batchId, ballot)),
     }
-    const attempt: BallotAttempt = { ballot, prepare, promises: new Map(), accepts: new Map() }
+    const attempt: BallotAttempt = { ballot, prepare, promises: new Map(), accepts: new Map(), unreached: new Set() }
     this.#attempts.set(batchId, attempt)
-    this.ctx.sendAll(prepare)
-    this.ctx.setAdaptiveTimer(`promises ${batchId}`, manifest.timing.hopTimeoutMs, () => {
+    this.#request(attempt, prepare)
+    // A signer that the tree does not reach still gets a full timeout for its promise.
+    const hops = savesBroadcasts(this.ctx) ? 1 + TREE_WAIT_HOPS : 1
+    this.ctx.setAdaptiveTimer(`promises ${batchId}`, hops * manifest.timing.hopTimeoutMs, () => {
       attempt.isDue = true
       this.#tryIssueOrder(known, attempt)
     })
+  }
+
+  /** Sends a PREPARE or ORDER to all signers. Those that the tree misses get a direct copy. */
+  #request(attempt: BallotAttempt, message: CoordinatorMessage): void {
+    const { self, connected, manifest } = this.ctx
+    if (!savesBroadcasts(this.ctx)) return this.ctx.sendAll(message)
+    this.ctx.send(self, message)
+    this.#sendToOthers(attempt, message)
+    const responded = message.type === 'prepare' ? attempt.promises : attempt.accepts
+    const waitMs = TREE_WAIT_HOPS * manifest.timing.hopTimeoutMs
+    this.ctx.setAdaptiveTimer(`unreached ${attempt.prepare.batchId}`, waitMs, () => {
+      for (const signer of connected)
+        if (!responded.has(signer) && !attempt.unreached.has(signer)) this.#sendDirectly(attempt, signer, message)
+    })
+  }
+
+  #sendToOthers({ prepare, ballot, unreached }: BallotAttempt, message: CoordinatorMessage): void {
+    const { self, manifest } = this.ctx
+    const takesTree = savesBroadcasts(this.ctx)
+    if (takesTree) this.forwarder.sendDown(prepare.batchId, ballot, message)
+    for (const signer of takesTree ? unreached : manifest.signers.keys())
+      if (signer !== self) this.ctx.send(signer, message)
+  }
+
+  #sendDirectly({ unreached }: BallotAttempt, signer: number, message: CoordinatorMessage): void {
+    unreached.add(signer)
+    this.ctx.send(signer, message)
   }
 
   /** Returns the verified sum of the requests for a ballot, if enough of them are valid. */
@@ -126,12 +173,13 @@ export class Coordinator {
 
   /** Resends PREPARE and ORDER to a reconnected signer that has not responded to them yet. */
   onConnected(signer: number): void {
-    for (const { prepare, promises, order, accepts, isCertified } of this.#attempts.values()) {
+    for (const attempt of this.#attempts.values()) {
+      const { prepare, promises, order, accepts, isCertified } = attempt
       if (isCertified) continue
       // Send PREPARE before ORDER, because with the synchrony guard on a signer accepts only in a
       // ballot whose PREPARE it has seen.
-      if (order ? !accepts.has(signer) : !promises.has(signer)) this.ctx.send(signer, prepare)
-      if (order && !accepts.has(signer)) this.ctx.send(signer, { type: 'order', order })
+      if (order ? !accepts.has(signer) : !promises.has(signer)) this.#sendDirectly(attempt, signer, prepare)
+      if (order && !accepts.has(signer)) this.#sendDirectly(attempt, signer, { type: 'order', order })
     }
   }
 
@@ -150,7 +198,7 @@ export class Coordinator {
   resendPrepare(signer: number, batchId: Id, ballot: number): void {
     const attempt = this.#attempts.get(batchId)
     if (attempt?.ballot === ballot && !attempt.order && !attempt.promises.has(signer))
-      this.ctx.send(signer, attempt.prepare)
+      this.#sendDirectly(attempt, signer, attempt.prepare)
   }
 
   onPromise(from: number, { batchId, ballot, promise }: MessageOf<'promise'>): void {
@@ -233,7 +281,7 @@ export class Coordinator {
     // next ballot.
     if (!order) return
     attempt.order = order
-    this.ctx.sendAll({ type: 'order', order })
+    this.#request(attempt, { type: 'order', order })
   }
 
   #dropInvalidPromises(batchId: Id, { ballot, promises }: BallotAttempt): boolean {
@@ -304,8 +352,7 @@ export class Coordinator {
     const certificate = { type: 'slow' as const, epoch: manifest.epoch, batchId, ballot, value, ...joint }
     attempt.isCertified = true
     this.certificates.decide(certificate)
-    for (let signer = 0; signer < manifest.n; signer++)
-      if (signer !== this.ctx.self) this.ctx.send(signer, { type: 'certificate', certificate })
+    this.#sendToOthers(attempt, { type: 'certificate', certificate })
   }
 
   #timeoutKind(batchId: Id): ShareKind<Timeout> {
