@@ -54,4 +54,13 @@ test('signers that take three seconds to respond are considered slow, although t
   assert.ok(last >= 8, `${last} times as slow`)
 })
 
+test('in a large cluster, no signer has to answer the probes of many others', () => {
+  const cluster = new SmallCluster({ n: 17 })
+  const { id } = cluster.propose(3, ['k'])
+  assert.ok(cluster.settle(id))
+  cluster.run(1000)
+  const probed = cluster.sentOf('heads-request').map(({ to }) => to)
+  assert.equal([probed.length, new Set(probed).size], [17, 17])
+})
+
 test.run()

@@ -4,6 +4,7 @@
  * timeouts are scaled up. A timeout that is too short creates work for all signers and so causes
  * further timeouts. Safety does not depend on these timeouts.
  */
+import { isLargeCluster } from '../model/large-cluster.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
 /**
@@ -35,9 +36,14 @@ const NEVER_PROBED: ProbeState = { firstAt: 0, latestAt: 0, isOpen: false, tookM
 
 export class AdaptiveTimeouts {
   readonly #probes = new Map<number, ProbeState>()
-  #turn = 0
+  /** The index after which the round-robin order continues. */
+  #turn: number
 
-  constructor(private readonly ctx: SignerContext) {}
+  constructor(private readonly ctx: SignerContext) {
+    // All signers start probing at about the same time. If they all began at the same index in a
+    // large cluster, one signer would have to answer all others at once.
+    this.#turn = isLargeCluster(ctx.manifest) ? ctx.self : 0
+  }
 
   /** Starts probing the other signers, unless probing is already running. */
   startProbing(): void {
