@@ -19,6 +19,7 @@ import { signerIndexOf, validateReconfiguration } from './model/reconfiguration.
 import { validateRetentionInBatch } from './model/retention.js'
 import { valueDigest } from './model/signed-statement-digests.js'
 import { type Batch, type Transaction, transactionId, validateClientSignature } from './model/transaction.js'
+import { VoteSetVerifier } from './model/vote-set-verifier.js'
 import type { ExecutingRecord } from './model/write-ahead-log-records.js'
 import { NodeContext, type NodeContextOptions } from './node-context.js'
 
@@ -198,6 +199,7 @@ export class SignerContext extends NodeContext {
   isVerifyingLog = false
   /** The signers that are provably faulty. */
   readonly faultySigners = new Set<number>()
+  readonly voteSets = new VoteSetVerifier(this)
   readonly #publicKey: Uint8Array
   /** The callbacks that wait for results from the signing thread, by task number. */
   readonly #tasks = new Map<number, (result: ThreadResult) => void>()

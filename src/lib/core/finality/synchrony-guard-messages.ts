@@ -17,7 +17,6 @@ import {
   digestsOf,
   type Order,
   rankOf,
-  validateVoteSet,
 } from '../model/certificate.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
 import { validateSignatures } from '../model/manifest.js'
@@ -63,12 +62,12 @@ export class GuardMessages implements NoticeUpcalls {
   onOrderSeen(known: KnownBatch, order: Order): void {
     const { batchId, ballot, proof } = order
     if (ballot > 0 || !this.ctx.isGuarded || this.guard.hasSentNotice(batchId, ballot)) return
-    const { crypto, manifest } = this.ctx
+    const { manifest, voteSets } = this.ctx
     // Verify the votes before assuming that the voters already have the batch. Otherwise a
     // Byzantine coordinator could list signers that never voted, and this signer would not send the
     // batch to them.
     const areVotesValid =
-      proof.type === 'votes' && validateVoteSet(crypto, manifest, batchId, proof.votes) === undefined
+      proof.type === 'votes' && voteSets.validate(batchId, proof.votes) === undefined
     const voters = (areVotesValid ? proof.votes.entries : []).map(({ signers }) => signers)
     this.#broadcastNotice(known, ballot, { type: 'order', ...digestsOf(manifest, order) }, voters)
   }

@@ -62,7 +62,7 @@ export class RootSigner {
     if (!isSlowOnly && isFast(tally, manifest)) return this.#decideFast(round, merged, votes)
     if (round.order) return
     if (isSlowOnly || round.waitIsOver || tally.votes === manifest.n || isHopeless(tally, manifest))
-      return this.#orderSlow(round, merged, votes, tally)
+      return this.#orderSlow(round, votes, tally)
     if (timers.has(`order ${batchId}`)) return
     timers.set(`order ${batchId}`, now + manifest.timing.orderWaitMs, () => {
       round.waitIsOver = true
@@ -144,8 +144,8 @@ export class RootSigner {
     })
   }
 
-  #orderSlow(round: Round, merged: MultiSignature, votes: VoteSet, tally: Tally): void {
-    const { crypto, manifest, journal } = this.ctx
+  #orderSlow(round: Round, votes: VoteSet, tally: Tally): void {
+    const { manifest, journal, voteSets } = this.ctx
     const batchId = round.batch.id
     const known = journal.get(batchId)
     if (!known || known.promised > 0 || !this.ctx.maySign(known)) return
@@ -154,7 +154,7 @@ export class RootSigner {
       return this.certificates.missing.afterArrival(missing, this.#signersListing(round, missing), () =>
         this.evaluate(round),
       )
-    if (validateSignatures(crypto, manifest, merged) !== undefined) return this.#findInvalidShares(round, 'vote')
+    if (voteSets.validate(batchId, votes) !== undefined) return this.#findInvalidShares(round, 'vote')
     const value = slowValue(tally, manifest)
     const order = this.ctx.recordOrder({ batchId, ballot: 0, value, proof: { type: 'votes', votes } })
     if (order) this.onOrderRecorded(round, order)

@@ -18,7 +18,6 @@ import {
   type PromiseSet,
   stripOrder,
   validateCertificate,
-  validateVoteSet,
 } from '../model/certificate.js'
 import { isFence } from '../model/dependency-keys.js'
 import { forcedValue, validatePromiseSet } from '../model/promise-validation.js'
@@ -150,8 +149,8 @@ function validateStrippedOrder(
 
 /** Verifies the votes of ballot 0 and derives the value for the slow path from them. */
 export function valueFromVotes(ctx: SignerContext, batch: BatchSummary, votes: VoteSet): Evaluation<Value> {
-  const { manifest, crypto } = ctx
-  const problem = validateVoteSet(crypto, manifest, batch.id, votes)
+  const { manifest, voteSets } = ctx
+  const problem = voteSets.validate(batch.id, votes)
   if (problem !== undefined) return invalid(problem)
   const count = countSigners(votes.entries)
   if (count < manifest.quorum) return invalid(`${count} votes, ${manifest.quorum} are needed`)
