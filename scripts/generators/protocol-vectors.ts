@@ -612,6 +612,8 @@ export function protocolVectors(crypto: Crypto) {
       },
     ],
     proof: [{ type: 'proof', evidence: { type: 'double-batch', first: batch, second: other } }],
+    'proof-offer': [{ type: 'proof-offer', signers: bitmapOf(manifest.n, [batch.initiator]) }],
+    'proof-request': [{ type: 'proof-request', signers: bitmapOf(manifest.n, [batch.initiator]) }],
     inquire: [{ type: 'inquire', items: [{ batchId: batch.id, rank: 1 }] }],
     finals: [{ type: 'finals', items: [{ batchId: batch.id, valueDigest: digest }] }],
     fetch: [{ type: 'fetch', ids: [batch.id, other.id] }],

@@ -153,5 +153,5 @@ export function corruptSignature(signature: Uint8Array): Uint8Array {
 
 /** Whether a message belongs to the exchange of evidence rather than to the ordering of a batch. */
 function isEvidenceMessage({ type }: Message): boolean {
-  return type === 'heard' || type === 'halves' || type === 'proof'
+  return ['heard', 'halves', 'proof', 'proof-offer', 'proof-request'].includes(type)
 }

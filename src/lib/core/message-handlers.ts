@@ -102,10 +102,12 @@ export function createHandlers(ctx: SignerContext, components: Components): Hand
     bodies: (from, message) => fairProposer?.collector.onBodies(from, message),
     relay: (from, message) => fairProposer?.onRelay(from, message),
     // The evidence component (`gossip.ts`) inspects every message after its handler has run, and
-    // processes these three message types at that point. They need no handler here.
+    // processes these message types at that point. They need no handler here.
     heard: ignored,
     halves: ignored,
     proof: ignored,
+    'proof-offer': ignored,
+    'proof-request': ignored,
     // The node measures clocks, and gives the core only the resulting time.
     'clock-request': ignored,
     clock: ignored,

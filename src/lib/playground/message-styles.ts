@@ -75,7 +75,7 @@ export const MESSAGE_STYLES: readonly MessageStyle[] = [
     phase: '',
     shape: 'cross',
     tone: 'bad',
-    types: ['heard', 'halves', 'proof'],
+    types: ['heard', 'halves', 'proof', 'proof-offer', 'proof-request'],
   },
 ]
 

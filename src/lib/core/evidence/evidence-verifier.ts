@@ -23,12 +23,12 @@ export class EvidenceVerifier {
   readonly #invalidCounts = new Map<number, number>()
 
   /**
-   * `onFirstEvidence` is called with the first evidence against each signer. Its second argument is
+   * `onFirstEvidence` is called with the first evidence against each signer. Its last argument is
    * true if the evidence was received from another signer rather than found locally.
    */
   constructor(
     private readonly ctx: SignerContext,
-    private readonly onFirstEvidence: (evidence: Evidence, isForwarded: boolean) => void,
+    private readonly onFirstEvidence: (evidence: Evidence, accused: readonly number[], isForwarded: boolean) => void,
   ) {}
 
   /**
@@ -100,7 +100,7 @@ export class EvidenceVerifier {
     this.ctx.effect({ type: 'accuse', evidence })
     const isFirst = signers.some((signer) => !faultySigners.has(signer))
     for (const signer of signers) faultySigners.add(signer)
-    if (isFirst) this.onFirstEvidence(evidence, isForwarded)
+    if (isFirst) this.onFirstEvidence(evidence, signers, isForwarded)
     return true
   }
 }

@@ -2,10 +2,10 @@
  * Gossips signed statements, such as votes and accepts, so that equivocation is detected
  * (protocol/evidence.md). Each signer sends digests of the statements that it has observed about
  * batches on which signers disagreed. A receiver that holds a contradicting signed statement sends
- * that statement back. The first evidence against each signer is broadcast.
+ * that statement back.
  *
- * `select-statements-to-gossip.ts` selects the statements, and `find-contradictory-statements.ts`
- * finds contradictions.
+ * `select-statements-to-gossip.ts` selects the statements, `find-contradictory-statements.ts` finds
+ * contradictions, and `distribute-evidence.ts` brings the resulting evidence to all signers.
  */
 import { bitmapOf, without } from '../../base/bitmap.js'
 import type { Id } from '../../base/bytes.js'
@@ -22,6 +22,7 @@ import {
 import type { Message, MessageOf } from '../model/message.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import type { SignerContext } from '../shared-signer-state.js'
+import { EvidenceDistributor } from './distribute-evidence.js'
 import { EquivocationDetector } from './equivocation-detector.js'
 import { EvidenceVerifier } from './evidence-verifier.js'
 import { conflictingBatchesOf, findContradictions, findContradictoryVotes } from './find-contradictory-statements.js'
@@ -64,6 +65,7 @@ function gossipFanout(n: number): number {
 
 export class Gossip {
   readonly #verifier: EvidenceVerifier
+  readonly #distributor: EvidenceDistributor
   readonly detector: EquivocationDetector
   /** The batches with newly observed statements that have not been gossiped yet. */
   readonly #changed = new Set<Id>()
@@ -73,14 +75,13 @@ export class Gossip {
    * round-robin order.
    */
   #turn = 0
-  /** The first evidence against each provably faulty signer, unless it is too large to send. */
-  readonly #proofs: Evidence[] = []
   readonly #seenProofs = new Set<Id>()
   readonly #proofsFrom = new Map<number, number>()
 
   constructor(private readonly ctx: SignerContext) {
-    this.#verifier = new EvidenceVerifier(ctx, (evidence, isForwarded) =>
-      this.#broadcastEvidence(evidence, isForwarded),
+    this.#distributor = new EvidenceDistributor(ctx)
+    this.#verifier = new EvidenceVerifier(ctx, (evidence, accused, isForwarded) =>
+      this.#onFirstEvidence(evidence, accused, isForwarded),
     )
     this.detector = new EquivocationDetector(ctx, this.#verifier, (batchId) => this.#onNewStatement(batchId))
   }
@@ -101,6 +102,10 @@ export class Gossip {
         return this.#onGossip(from, message)
       case 'proof':
         return this.#onProof(from, message)
+      case 'proof-offer':
+        return this.#distributor.onOffer(from, message)
+      case 'proof-request':
+        return this.#distributor.onRequest(from, message)
       default:
         return this.detector.observe(from, message)
     }
@@ -108,7 +113,7 @@ export class Gossip {
 
   /** Sends all collected evidence to a newly connected signer, which may not have it. */
   onConnected(signer: number): void {
-    for (const evidence of this.#proofs) this.ctx.send(signer, { type: 'proof', evidence })
+    this.#distributor.onConnected(signer)
   }
 
   #onNewStatement(batchId: Id): void {
@@ -249,23 +254,13 @@ export class Gossip {
     else this.#verifier.countInvalid(from)
   }
 
-  /**
-   * Spreads the first evidence against a faulty signer. If this signer found the evidence itself,
-   * it sends the evidence to all signers. Otherwise it forwards the evidence to a few signers, in
-   * case the finder crashed while broadcasting. Disconnected signers receive the evidence when they
-   * reconnect.
-   */
-  #broadcastEvidence(evidence: Evidence, isForwarded: boolean): void {
+  /** Distributes the first evidence against a faulty signer, unless it is too large to send. */
+  #onFirstEvidence(evidence: Evidence, accused: readonly number[], isForwarded: boolean): void {
     if (!this.ctx.rules.gossip) return
     const bytes = this.#encoded(evidence)
     if (bytes.length > LIMITS.proofBytes) return
     this.#seenProofs.add(sha256Id(bytes))
-    this.#proofs.push(evidence)
-    const { self, connected, manifest } = this.ctx
-    for (let i = 1; i <= (isForwarded ? gossipFanout(manifest.n) : manifest.n); i++) {
-      const signer = (self + i) % manifest.n
-      if (connected.has(signer)) this.ctx.send(signer, { type: 'proof', evidence })
-    }
+    this.#distributor.distribute(evidence, accused, isForwarded)
   }
 
   #encoded(evidence: Evidence): Uint8Array {
