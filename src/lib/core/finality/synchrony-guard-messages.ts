@@ -11,13 +11,7 @@ import type { Id } from '../../base/bytes.js'
 import { inChunks } from '../../base/collections.js'
 import type { KnownBatch } from '../journal/batch-state.js'
 import { heightsOn } from '../model/arrival-view.js'
-import {
-  areSignedDigests,
-  type Certificate,
-  digestsOf,
-  type Order,
-  rankOf,
-} from '../model/certificate.js'
+import { areSignedDigests, type Certificate, digestsOf, type Order, rankOf } from '../model/certificate.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
 import { validateSignatures } from '../model/manifest.js'
 import type { MessageOf } from '../model/message.js'
@@ -66,8 +60,7 @@ export class GuardMessages implements NoticeUpcalls {
     // Verify the votes before assuming that the voters already have the batch. Otherwise a
     // Byzantine coordinator could list signers that never voted, and this signer would not send the
     // batch to them.
-    const areVotesValid =
-      proof.type === 'votes' && voteSets.validate(batchId, proof.votes) === undefined
+    const areVotesValid = proof.type === 'votes' && voteSets.validate(batchId, proof.votes) === undefined
     const voters = (areVotesValid ? proof.votes.entries : []).map(({ signers }) => signers)
     this.#broadcastNotice(known, ballot, { type: 'order', ...digestsOf(manifest, order) }, voters)
   }

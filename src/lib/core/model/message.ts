@@ -335,7 +335,9 @@ function variants(clusterId: Id) {
     proof: object({ evidence: evidenceCodec(clusterId) }),
     /** The sender has found evidence against these signers, and sends it on request. */
     'proof-offer': object({ signers: bitmapCodec }),
-    /** The response to PROOF-OFFER: the offered signers against which the sender has no evidence. */
+    /**
+     * The response to PROOF-OFFER: the offered signers against which the sender has no evidence.
+     */
     'proof-request': object({ signers: bitmapCodec }),
     /**
      * Offers a snapshot for download in parts: the execution history, then the application state.
