@@ -77,3 +77,12 @@ function escaped(harmful: string): string {
         (_, i) => `\\u${harmful.charCodeAt(i).toString(16).padStart(4, '0')}`,
       ).join('')
 }
+
+/** The length to which a reason is cut, because the other side may have chosen its text. */
+const MAX_REASON_CHARACTERS = 300
+
+/** Converts a reason that another node may have chosen to one short line that is safe to print. */
+export function safeReason(reason: string): string {
+  const { length } = reason
+  return plain(length > MAX_REASON_CHARACTERS ? `${reason.slice(0, MAX_REASON_CHARACTERS - 1)}…` : reason)
+}

@@ -8,6 +8,7 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../base/errors.js'
 import type { Endpoint } from '../node/client/endpoints.js'
+import { nodeAgent } from '../node/client/platform/node-http.js'
 
 /** Resource usage and activity counters, summed over all signers unless stated otherwise. */
 export interface Usage {
@@ -131,7 +132,9 @@ function requestMetrics(
   const headers = readToken === undefined ? {} : { authorization: `Bearer ${readToken}` }
   const send = url.protocol === 'https:' ? secureRequest : request
   return new Promise((resolve, reject) =>
-    send(new URL('/metrics', url), { agent: single, headers, signal }, resolve).on('error', reject).end(),
+    send(new URL('/metrics', url), { agent: nodeAgent(single), headers, signal }, resolve)
+      .on('error', reject)
+      .end(),
   )
 }
 

@@ -3,8 +3,8 @@
  * node to a signer.
  */
 import { MusigError } from '../../base/errors.js'
+import { safeReason } from '../../base/sanitize-output.js'
 import type { LinkProblem } from '../../node/links/link-failure-reasons.js'
-import { safeReason } from '../../node/system/connection-failure.js'
 import { formatSignerRanges } from '../local/saved-network-faults.js'
 
 /** The connection failures to and from one node. */

@@ -6,65 +6,13 @@
 import { isUtf8 } from 'node:buffer'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { hasEachNameOnce } from '../../base/detect-ambiguous-json.js'
-import { type ActiveErrorCode, activeCode, type ErrorCode, MusigError } from '../../base/errors.js'
+import { activeCode, type ErrorCode, MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import { readJsonText, readText } from '../../base/text-decoding.js'
 import { isLoopback } from '../system/address-validation.js'
+import { API_LIMITS, CBOR_TYPE, HTTP_STATUS, PARTS_TYPE, REACHED_HEADER } from './api-constants.js'
 
-/** The limits of the API. */
-export const API_LIMITS = {
-  /** The largest request body. It fits a transaction with the largest payload, encoded in hex. */
-  bodyBytes: 768 * 1024,
-  headerBytes: 16 * 1024,
-  /** The time allowed for receiving a request's headers, and (below) the whole request. */
-  headersMs: 5_000,
-  requestMs: 15_000,
-  idleMs: 10_000,
-  /** How often connections are checked against these timeouts. */
-  lookMs: 1_000,
-  connections: 2_048,
-  /** The longest wait that a client may request. */
-  waitMs: 300_000,
-  /** How long a read waits for the node to catch up if the request has no `timeoutMs`. */
-  readMs: 5_000,
-  /** The longest executed watermark that is sent as a header; enough for about 1,000 signers. */
-  reachedBytes: 8 * 1024,
-  listed: 1_000,
-  subscribers: 256,
-  /** The most bytes that are buffered for a subscriber before the node waits for it to read. */
-  subscriberBytes: 1024 * 1024,
-  /** The time between two pings to a subscriber. Proxies close idle connections after 60 s. */
-  subscriberPingMs: 15_000,
-  /** How long a node that has not reached a subscriber's cursor tries to catch up. */
-  resumeMs: 3_000,
-  /** The number of state exports that a node serves at once. */
-  exports: 2,
-  /** How long a node tries to catch up before an export. */
-  exportCatchUpMs: 2_000,
-  /** How long a node waits for the reader of an export to accept more of it. */
-  exportStallMs: 60_000,
-} as const
-
-/** The HTTP status of each error code. */
-export const HTTP_STATUS: Record<ActiveErrorCode, number> = {
-  BAD_INPUT: 400,
-  BAD_ENCODING: 400,
-  NOT_FOUND: 404,
-  ALREADY_EXISTS: 409,
-  UNSUPPORTED: 501,
-  BUSY: 503,
-  CHECK_FAILED: 422,
-  REJECTED: 422,
-  UNREACHABLE: 503,
-  NO_QUORUM: 503,
-  TIMED_OUT: 504,
-  STORE_FAILED: 500,
-  MACHINE_FAILED: 500,
-  INTERNAL: 500,
-}
-
-/** The header with the node's executed watermark. Clients send its value back as `after`. */
-export const REACHED_HEADER = 'musig-reached'
+export { API_LIMITS, CBOR_TYPE, HTTP_STATUS, PARTS_TYPE, REACHED_HEADER }
 
 /** The HTTP methods that a read-only route allows. */
 export const READ_METHODS = 'GET, HEAD'
@@ -113,12 +61,6 @@ function isOwnHost(host: string, port: number | undefined): boolean {
   const [, given] = /^(?:127\.0\.0\.1|localhost|\[::1\])(?::(\d+))?$/i.exec(host) ?? [undefined, 'none']
   return given === undefined ? port === PLAIN_PORT || port === TLS_PORT : given === String(port)
 }
-
-/** The content type of bodies in CBOR. */
-export const CBOR_TYPE = 'application/cbor'
-
-/** The content type of streamed responses, which have one JSON document on each line. */
-export const PARTS_TYPE = 'application/x-ndjson'
 
 /** Whether the content type of a request is CBOR. */
 export function isCbor(request: IncomingMessage): boolean {

@@ -4,7 +4,7 @@ import { MusigError } from '../../base/errors.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { Culprit } from './culprits.js'
 import type { NodeConnectionsOptions, NodeRef } from './node-connections.js'
-import { watchCluster } from './read-cluster-addresses.js'
+import { platform } from './platform/node.js'
 
 /**
  * How a client finds and authenticates to the nodes of a cluster. Give either `addresses` or
@@ -59,7 +59,7 @@ interface ResolvedOptions {
 /** Reads the cluster file, if there is one. Throws the errors of the `Client` constructor. */
 export function resolveOptions(options: ClientOptions): ResolvedOptions {
   const { token, connections, manifest, verify, onCulprit } = options
-  const file = 'clusterFile' in options ? watchCluster(options.clusterFile) : undefined
+  const file = 'clusterFile' in options ? platform.watchCluster(options.clusterFile) : undefined
   const nodes = file
     ? { ...file.content, connections, onCulprit, ...(token !== undefined && { token }), latest: () => file.content }
     : {

@@ -4,6 +4,7 @@
  */
 import { MusigError } from '../../base/errors.js'
 import type { Endpoint, NodeRef } from './endpoints.js'
+import { platform } from './platform/node.js'
 
 /** A node that has sent a false response, or whose connection was tampered with. */
 export interface Culprit {
@@ -75,5 +76,5 @@ export class Culprits {
 }
 
 function warn({ message }: Culprit): void {
-  process.emitWarning(message, 'MusigWarning')
+  platform.warn(message)
 }

@@ -1,4 +1,5 @@
 /** Assembles an order file from the responses of the nodes. Nothing is verified here. */
+import { utf8Length } from '../../base/bytes.js'
 import { fromJson, id, list } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import { certificateCodec } from '../../core/model/certificate.js'
@@ -77,5 +78,5 @@ export async function fetchOrderFile(
 
 /** Returns the size of an item of a JSON list in bytes, with its comma. */
 function sizeOf(item: unknown): number {
-  return Buffer.byteLength(JSON.stringify(item)) + 1
+  return utf8Length(JSON.stringify(item)) + 1
 }

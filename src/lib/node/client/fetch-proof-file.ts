@@ -16,6 +16,7 @@ import { DEFAULT_TIMEOUT_MS, type ReadOptions } from './client-options.js'
 import { Unproved } from './culprits.js'
 import type { Endpoint } from './endpoints.js'
 import type { NodeConnections, NodeRequest } from './node-connections.js'
+import { platform } from './platform/node.js'
 import type { ResultVerifier } from './result-verifier.js'
 import { isBefore } from './seen-heights.js'
 
@@ -105,8 +106,7 @@ export class ProofFileFetcher {
     const file = this.#parse(sender, () =>
       readProofFile(makeProofFile(genesis.clusterId, claim(), proof, chain), 'response'),
     )
-    const { loadCrypto } = await import('../keys/select-crypto-backend.js')
-    const verdict = verifyProofFile(loadCrypto(), genesis, file)
+    const verdict = verifyProofFile(await platform.loadCrypto(), genesis, file)
     if (!verdict.valid) throw this.nodes.culprits.report(sender, verdict.reason)
     // An auditor accepts the signers of any epoch, but a new proof must come from the current ones.
     await this.verifier?.verify(sender, factsOfProofFile(file), proof, this.#timeoutMs)

@@ -2,7 +2,6 @@
  * Performs a read that tolerates Byzantine signers without a proof. Queries signers until enough of
  * them have returned the same value that one of them is honest.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
 import { canonicalJson, type Json } from '../../base/canonical-json.js'
 import { getOrAdd } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
@@ -107,5 +106,14 @@ export async function readMajorityValue<Endpoint, Value>(
 }
 
 function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return sleep(ms, undefined, { signal }).catch(() => {})
+  return new Promise((resolve) => {
+    if (signal.aborted) return resolve()
+    const end = () => {
+      clearTimeout(timer)
+      signal.removeEventListener('abort', end)
+      resolve()
+    }
+    const timer = setTimeout(end, ms)
+    signal.addEventListener('abort', end)
+  })
 }

@@ -2,17 +2,17 @@
  * A client's connections to the signers and peers of a cluster. Chooses which node gets a request,
  * and fails over to another node when a connection fails or a process is frozen.
  */
-import { setMaxListeners } from 'node:events'
 import type { IncomingHttpHeaders } from 'node:http'
 import { MusigError } from '../../base/errors.js'
+import { REACHED_HEADER } from '../api/api-constants.js'
 import type { PackedResults } from '../api/encode-transaction-results-compactly.js'
 import { type OrderRules, readFairOrderHeader } from '../api/fair-order-header.js'
-import { REACHED_HEADER } from '../api/request-validation.js'
 import { type Capability, capabilitiesOf, Unsupported } from '../supported-api-features.js'
 import { type Culprit, Culprits } from './culprits.js'
 import { createEndpoints, type Endpoint, type NodeRef } from './endpoints.js'
 import { FailureDetector } from './failure-detector.js'
 import { type CallOptions, ConnectionFailed, call, NO_RESPONSE } from './http-call.js'
+import { platform } from './platform/node.js'
 import {
   clientClosedError,
   differentReasons,
@@ -136,7 +136,7 @@ export class NodeConnections {
     this.#list = options.latest?.()
     this.#peers = createEndpoints(peers, 'peer', { connections })
     // Lift the listener limit, because every call in flight listens to this signal.
-    setMaxListeners(0, this.#closing.signal)
+    platform.allowManyListeners(this.#closing.signal)
   }
 
   /** The indexes of the signers that have not been evicted, in ascending order. */

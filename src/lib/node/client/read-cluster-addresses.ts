@@ -8,21 +8,7 @@ import { type Manifest, readManifest } from '../../core/model/manifest.js'
 import { systemCode } from '../system/files-with-owner-only-permissions.js'
 import { readLimitedSync } from '../system/size-limited-read.js'
 import { WatchedFile } from '../system/watched-file.js'
-
-/** The information that a client takes from a cluster file. */
-interface KnownCluster {
-  addresses: string[]
-  /** The indexes of the signers that were evicted. */
-  evicted: number[]
-  peers: string[]
-  token?: string
-  /** The link key of each signer, by index. Present only if a signer has an `https://` address. */
-  linkKeys?: (Uint8Array | undefined)[]
-  /** The BLS public key of each signer in hex, by index. */
-  publicKeys: (string | undefined)[]
-  /** The latest manifest in the cluster's folder, if the file names one that exists. */
-  manifest: Manifest | undefined
-}
+import type { KnownCluster } from './platform/platform.js'
 
 /**
  * Reads a cluster file, and reloads it when it changes, so that a client follows reconfigurations.

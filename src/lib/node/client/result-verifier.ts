@@ -13,6 +13,7 @@ import { Unproved } from './culprits.js'
 import type { Endpoint } from './endpoints.js'
 import { MatchingReplies } from './matching-replies.js'
 import type { NodeConnections } from './node-connections.js'
+import { platform } from './platform/node.js'
 import { SeenHeights } from './seen-heights.js'
 
 /** The longest wait for a chain of reconfigurations, in milliseconds. */
@@ -46,9 +47,7 @@ export class ResultVerifier {
 
   /** Loads the signature backend, which clients that never verify do not need. */
   crypto(): Promise<Crypto> {
-    this.#crypto ??= import('../keys/select-crypto-backend.js').then(({ loadCrypto }) =>
-      withVerificationCache(loadCrypto()),
-    )
+    this.#crypto ??= platform.loadCrypto().then((crypto) => withVerificationCache(crypto))
     return this.#crypto
   }
 

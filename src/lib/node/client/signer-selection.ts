@@ -5,6 +5,7 @@
  * its size. Clients agree through their clocks, without communicating. A signer that cannot commit
  * is skipped until it recovers.
  */
+import { platform } from './platform/node.js'
 
 /** How long all transactions go to the same signer, in milliseconds. */
 const ROTATION_MS = 10_000
@@ -67,7 +68,10 @@ export class SignerSelector {
       if (await this.#canCommit(signer, PROBE_INTERVAL_MS)) this.#unhealthy.delete(signer)
       else if (this.#unhealthy.has(signer)) this.#scheduleProbe(signer)
     }
-    this.#unhealthy.set(signer, setTimeout(() => void probe(), PROBE_INTERVAL_MS).unref())
+    this.#unhealthy.set(
+      signer,
+      platform.setBackgroundTimeout(() => void probe(), PROBE_INTERVAL_MS),
+    )
   }
 }
 

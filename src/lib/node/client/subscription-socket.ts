@@ -2,12 +2,12 @@
  * One WebSocket connection of a subscription: the handshake, the check that the node's process
  * still responds, and the reason why the connection ended.
  */
-import type { IncomingMessage } from 'node:http'
-import type { WebSocket } from 'ws'
+import { safeReason } from '../../base/sanitize-output.js'
 import type { Cursor } from '../execution/subscription-cursor.js'
 import { capabilitiesOf } from '../supported-api-features.js'
-import { describeConnectionFailure, safeReason } from '../system/connection-failure.js'
 import type { Endpoint } from './endpoints.js'
+import { platform } from './platform/node.js'
+import type { Socket, Timer } from './platform/platform.js'
 
 const HANDSHAKE_MS = 5_000
 /**
@@ -50,16 +50,20 @@ export interface SocketOptions {
 
 /** A connection to one node. It starts to connect when it is constructed. */
 export class SubscriptionSocket {
-  #socket: WebSocket | undefined
-  #timer: NodeJS.Timeout | undefined
+  readonly #socket: Socket
+  #timer: Timer
   #isOpen = false
   #isClosed = false
+  #isPaused = false
+  /** Whether the node has sent anything since the last ping. */
+  #hasResponded = true
 
   constructor(
     endpoint: Endpoint,
     private readonly options: SocketOptions,
   ) {
-    this.#connect(endpoint).catch((error: unknown) => this.close(String(error)))
+    this.#socket = this.#connect(endpoint)
+    this.#timer = setTimeout(() => this.close(`no response within ${HANDSHAKE_MS} ms`), HANDSHAKE_MS)
   }
 
   /** Ends the connection, and reports this reason. */
@@ -67,72 +71,57 @@ export class SubscriptionSocket {
     if (this.#isClosed) return
     this.#isClosed = true
     clearTimeout(this.#timer)
-    this.#socket?.terminate()
+    this.#socket.terminate()
     this.options.closed({ type, reason: safeReason(reason) })
   }
 
   /** Stops or resumes reading, so that a fast node cannot fill the client's memory. */
   setPaused(isPaused: boolean): void {
-    if (isPaused) this.#socket?.pause()
-    else if (this.#socket?.isPaused) this.#socket.resume()
+    if (isPaused !== this.#isPaused) this.#socket.setPaused(isPaused)
+    this.#isPaused = isPaused
   }
 
-  async #connect(endpoint: Endpoint): Promise<void> {
-    // Loaded only when needed, so that other commands start faster.
-    const { WebSocket } = await import('ws')
-    if (this.#isClosed) return
+  #connect(endpoint: Endpoint): Socket {
     const { cursor, allowUnverified, prove } = this.options
     // The history is a separate parameter, because older nodes reject it as a part of `after`.
     const history = cursor?.history === undefined ? '' : `&history=${cursor.history}`
     const url = new URL(`/api/subscribe?after=${cursor?.reached ?? ''}${history}${prove ? '&prove' : ''}`, endpoint.url)
-    url.protocol = url.protocol === 'https:' ? 'wss:' : 'ws:'
-    const socket = new WebSocket(url, {
-      ...(endpoint.oneShotAgent && { agent: endpoint.oneShotAgent }),
-      ...(endpoint.readToken !== undefined && { headers: { authorization: `Bearer ${endpoint.readToken}` } }),
-      maxPayload: MAX_LINE_BYTES,
-      perMessageDeflate: false,
+    const target = { url, agent: endpoint.oneShotAgent, token: endpoint.readToken, maxMessageBytes: MAX_LINE_BYTES }
+    return platform.openSocket(target, {
+      opened: (headers) => {
+        if (this.#isClosed) return
+        const isUnverified = history !== '' && !capabilitiesOf(headers).includes('subscribe-history')
+        if (isUnverified && !allowUnverified) return this.close('the node cannot check the cursor', 'unverified')
+        this.#isOpen = true
+        this.#startPings()
+        this.options.opened(isUnverified)
+      },
+      rejected: (status, body) => void readRejection(status, body).then(({ reason, type }) => this.close(reason, type)),
+      received: (message) => {
+        // Messages count too, because a pong waits behind them on a slow link.
+        this.#hasResponded = true
+        if (!this.#isClosed) this.options.received(message)
+      },
+      ponged: () => {
+        this.#hasResponded = true
+      },
+      closed: (reason) => this.close(reason || 'the connection was closed'),
     })
-    this.#socket = socket
-    this.#timer = setTimeout(() => this.close(`no response within ${HANDSHAKE_MS} ms`), HANDSHAKE_MS)
-    let isUnverified = false
-    socket.on('upgrade', ({ headers }) => {
-      isUnverified = history !== '' && !capabilitiesOf(headers).includes('subscribe-history')
-    })
-    socket.on('open', () => {
-      if (isUnverified && !allowUnverified) return this.close('the node cannot check the cursor', 'unverified')
-      this.#isOpen = true
-      this.#startPings(socket)
-      this.options.opened(isUnverified)
-    })
-    socket.on('message', (data) => this.#isClosed || this.options.received(String(data)))
-    socket.on('unexpected-response', async (_, response) => {
-      const { reason, type } = await readRejection(response)
-      this.close(reason, type)
-    })
-    socket.on('error', (error) => this.close(describeConnectionFailure(error, endpoint.url)))
-    socket.on('close', (_, reason) => this.close(String(reason) || 'the connection was closed'))
   }
 
-  #startPings(socket: WebSocket): void {
-    let hasResponded = true
-    // Messages count too, because a pong waits behind them on a slow link.
-    for (const event of ['pong', 'message'])
-      socket.on(event, () => {
-        hasResponded = true
-      })
+  #startPings(): void {
     clearTimeout(this.#timer)
     this.#timer = setInterval(() => {
-      if (!hasResponded && !socket.isPaused) return this.close(`no response to a ping within ${PING_MS} ms`)
-      hasResponded = false
-      socket.ping()
+      if (!this.#hasResponded && !this.#isPaused) return this.close(`no response to a ping within ${PING_MS} ms`)
+      this.#hasResponded = false
+      this.#socket.ping()
     }, PING_MS)
   }
 }
 
 /** Reads why a handshake was rejected. Older nodes and proxies send only a status. */
-async function readRejection(response: IncomingMessage): Promise<Disconnection> {
-  const status = response.statusCode ?? 0
-  const { message, reason } = await readError(response)
+async function readRejection(status: number, body: AsyncIterable<Uint8Array>): Promise<Disconnection> {
+  const { message, reason } = await readError(body)
   const text = typeof message === 'string' ? message : (STATUS_REASONS[status] ?? 'the subscription was rejected')
   const rejection = (type: Disconnection['type']) => ({ type, reason: `${text} (HTTP ${status})` })
   if (status === 410) return rejection(reason === 'diverged' ? 'diverged' : 'pruned')
@@ -149,11 +138,12 @@ const STATUS_REASONS: Readonly<Record<number, string>> = {
   503: 'this node is not ready, or has too many subscribers',
 }
 
-async function readError(response: IncomingMessage): Promise<{ message?: unknown; reason?: unknown }> {
+async function readError(chunks: AsyncIterable<Uint8Array>): Promise<{ message?: unknown; reason?: unknown }> {
   try {
     let body = ''
-    for await (const chunk of response.setEncoding('utf8')) {
-      body += chunk
+    const decoder = new TextDecoder()
+    for await (const chunk of chunks) {
+      body += decoder.decode(chunk, { stream: true })
       if (body.length > MAX_REJECTION_BYTES) return {}
     }
     return JSON.parse(body).error ?? {}

@@ -9,7 +9,7 @@
  */
 import { MusigError } from '../../base/errors.js'
 import type { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
-import { API_LIMITS, REACHED_HEADER } from '../api/request-validation.js'
+import { API_LIMITS, REACHED_HEADER } from '../api/api-constants.js'
 import { isAhead, parseWatermark } from '../execution/session-token-format.js'
 import type { Endpoint } from './endpoints.js'
 import { call } from './http-call.js'
@@ -104,9 +104,9 @@ export class StallDetector {
         }
       } else if (other && theirs) this.#witnesses.delete(other)
       this.#hasProgressed = false
-      if (!stop.signal.aborted) timer.refresh()
+      if (!stop.signal.aborted) timer = setTimeout(check, checkMs)
     }
-    const timer = setTimeout(check, checkMs)
+    let timer = setTimeout(check, checkMs)
     this.#witnesses.clear()
     return () => {
       stop.abort()

@@ -8,6 +8,7 @@ import type { Cursor } from '../execution/subscription-cursor.js'
 import type { Endpoint } from './endpoints.js'
 import { readMajorityValue } from './majority-read.js'
 import { currentSigners } from './matching-replies.js'
+import { platform } from './platform/node.js'
 import { keysOf, type StreamedResult } from './subscription-messages.js'
 import type { SubscriptionProgress } from './subscription-progress.js'
 import { healthOf } from './subscription-stall-detector.js'
@@ -157,8 +158,8 @@ export class Witnesses {
     patienceMs = this.options.patienceMs,
   ): Promise<Verdict<Value>> {
     const start = performance.now()
-    this.#idle ??= setTimeout(() => this.#disconnect(), IDLE_MS).unref()
-    this.#idle.refresh()
+    clearTimeout(this.#idle)
+    this.#idle = platform.setBackgroundTimeout(() => this.#disconnect(), IDLE_MS)
     const others = this.#others()
     for (const [signer, witness] of this.#witnesses) if (!others.includes(signer)) this.#drop(signer, witness)
     const [missing, needed] = [this.#missing(), this.#needed()]

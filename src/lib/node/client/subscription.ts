@@ -8,6 +8,7 @@ import { LIMITS } from '../../core/model/protocol-limits.js'
 import { Unsupported } from '../supported-api-features.js'
 import { OPT_OUT_ADVICE } from './culprits.js'
 import type { Endpoint } from './endpoints.js'
+import { platform } from './platform/node.js'
 import { type ReceivedTransaction, SubscriptionProgress } from './subscription-progress.js'
 import { type Disconnection, SubscriptionSocket } from './subscription-socket.js'
 import { StallDetector } from './subscription-stall-detector.js'
@@ -332,7 +333,7 @@ export class Subscription {
 }
 
 function emitWarning({ message, code }: MusigError): void {
-  process.emitWarning(message, { type: 'MusigWarning', code })
+  platform.warn(message, code)
 }
 
 /** Lists the first reasons of a round, each with the nodes that gave it. */

@@ -27,6 +27,7 @@ import {
   type SubmittedTransaction,
   takeNextRequest,
 } from './pending-transaction.js'
+import { platform } from './platform/node.js'
 import {
   clientClosedError,
   differentReasons,
@@ -222,7 +223,7 @@ export class TransactionSender {
     queue.isDue = true
     // Flush at the end of this event loop turn, so that callers that are woken by the same response
     // share the next request.
-    setImmediate(() => this.#flush(at))
+    platform.defer(() => this.#flush(at))
   }
 
   /**

@@ -16,6 +16,7 @@ import {
   type SendOptions,
   type SubmittedTransaction,
 } from './pending-transaction.js'
+import { platform } from './platform/node.js'
 import { hasCode, isExecuted, isRejection, type Reply, SignerPoll } from './signer-poll.js'
 import { type PartReader, TransactionSender, type TransactionSenderOptions } from './transaction-sender.js'
 import { errorWithoutResult, ownObjection } from './unverified-write-errors.js'
@@ -88,7 +89,7 @@ export class VerifyingSender extends TransactionSender {
       hasResponse: false,
     }
     this.#unpolled.add(write)
-    this.#sweep ??= setTimeout(() => this.#pollOverdue(), SWEEP_MS).unref()
+    this.#sweep ??= platform.setBackgroundTimeout(() => this.#pollOverdue(), SWEEP_MS)
     this.dispatch(first)
   }
 
@@ -132,7 +133,8 @@ export class VerifyingSender extends TransactionSender {
       const quietMs = now - Math.max(sentAt, this.#lastResultAt)
       if (quietMs >= patienceFor(timeoutMs) || now - sentAt >= timeoutMs / 2) this.#startPoll(write)
     }
-    this.#sweep = this.#unpolled.size > 0 ? setTimeout(() => this.#pollOverdue(), SWEEP_MS).unref() : undefined
+    this.#sweep =
+      this.#unpolled.size > 0 ? platform.setBackgroundTimeout(() => this.#pollOverdue(), SWEEP_MS) : undefined
   }
 
   #startPoll(write: Write): void {
@@ -194,10 +196,10 @@ export class VerifyingSender extends TransactionSender {
     if (first.isDone || !hasResult) return this.cancel(first)
     const { nodes } = this.verification
     first.isPinned = true
-    setTimeout(() => {
+    platform.setBackgroundTimeout(() => {
       if (!first.isDone) nodes.culprits.avoid(nodes.endpointOf(first.signer))
       this.cancel(first)
-    }, STALL_MS).unref()
+    }, STALL_MS)
   }
 
   /**

@@ -2,7 +2,7 @@
  * Remembers why a node has no link to a signer, for the node's status and log. A signer may be down
  * for hours and may choose the text of its rejections, so the number of log lines is limited.
  */
-import { safeReason } from '../system/connection-failure.js'
+import { safeReason } from '../../base/sanitize-output.js'
 import type { TransportLog } from './transport-options.js'
 
 /** The reason why a node has no link to a signer. */

@@ -2,10 +2,10 @@
  * Enforces the rule that only TLS connections leave this machine: which addresses a node may dial
  * or listen on, and which callers it accepts without TLS.
  */
-import { isIPv4 } from 'node:net'
 import { MusigError } from '../../base/errors.js'
 
 const HOSTS = ['127.0.0.1', '[::1]', 'localhost']
+const LOOPBACK_IPV4 = /^127(\.(25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)){3}$/
 
 /**
  * Parses `http://127.0.0.1:port` (or `[::1]`, `localhost`). Throws `BAD_INPUT` for any other scheme
@@ -78,7 +78,7 @@ export function hostOf({ hostname }: URL): string {
 
 /** Whether a host is this machine, judged without a DNS lookup. `127.example.com` is not. */
 export function isThisMachine(host: string): boolean {
-  return host === 'localhost' || host === '::1' || host === '[::1]' || (isIPv4(host) && host.startsWith('127.'))
+  return host === 'localhost' || host === '::1' || host === '[::1]' || LOOPBACK_IPV4.test(host)
 }
 
 /** Whether the other end of a socket is on this machine. */

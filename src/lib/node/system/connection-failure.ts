@@ -1,9 +1,6 @@
 /** Explains connection failures to users. Links, clients and subscriptions share these messages. */
-import { plain } from '../../base/sanitize-output.js'
+import { safeReason } from '../../base/sanitize-output.js'
 import { systemCode } from './files-with-owner-only-permissions.js'
-
-/** The length to which a reason is cut, because the other side may have chosen its text. */
-export const MAX_REASON_CHARACTERS = 300
 
 const NOT_TLS = 'the server does not speak TLS; check the port, and whether the address should begin with http://'
 const NO_ED25519 =
@@ -37,10 +34,4 @@ function explanationOf(code: string, error: unknown, { hostname, protocol }: URL
   if (code !== 'ECONNRESET' && code !== 'EPIPE') return BY_CODE[code]
   const cause = protocol === 'wss:' || protocol === 'https:' ? 'a proxy has no route to it' : 'the port expects TLS'
   return `the connection was closed without a response: the node stopped, the port is wrong, or ${cause}`
-}
-
-/** Converts a reason that another node may have chosen to one short line that is safe to print. */
-export function safeReason(reason: string): string {
-  const { length } = reason
-  return plain(length > MAX_REASON_CHARACTERS ? `${reason.slice(0, MAX_REASON_CHARACTERS - 1)}…` : reason)
 }

@@ -1,0 +1,67 @@
+/**
+ * The WebSocket of a subscription in a browser. A page cannot see the response to a handshake, send
+ * pings or stop reading, so HTTP requests and a limit stand in for these.
+ */
+import { chunksOf, fetchFromNode, headersOf, UNEXPLAINED } from './browser-http.js'
+import type { Socket, SocketEvents, SocketTarget } from './platform.js'
+
+/** The characters that a subprotocol may have. A browser's error about others quotes the token. */
+const SUBPROTOCOL = /^[\w!#$%&'*+.^`|~-]+$/
+
+/** The part of a browser's WebSocket that is used here. The types of Node.js 20 lack it. */
+declare const WebSocket: new (
+  url: string,
+  protocols: string[],
+) => {
+  onopen(): void
+  onmessage(event: { data: unknown }): void
+  onclose(event: { reason: string }): void
+  close(): void
+}
+
+/** Implements `Platform.openSocket`. */
+export function openSocket({ url, token, maxMessageBytes }: SocketTarget, events: SocketEvents): Socket {
+  const ending = new AbortController()
+  const { signal } = ending
+  /** The characters that have arrived since reading should have stopped. */
+  let excess: number | undefined
+  const fetchHealth = async () => {
+    const response = await fetchFromNode(new URL('/healthz', url), undefined, { signal })
+    await response.body?.cancel()
+    return headersOf(response)
+  }
+  // The node rejects the same subscription as Server-Sent Events for the same reason.
+  const explainRejection = async () => {
+    const response = await fetchFromNode(url, token, { signal, headers: { accept: 'text/event-stream' } })
+    if (response.ok) events.closed('the node accepts requests, but a WebSocket does not reach it')
+    else events.rejected(response.status, chunksOf(response))
+  }
+  const connect = async () => {
+    const headers = await fetchHealth()
+    if (signal.aborted) return
+    if (token !== undefined && !SUBPROTOCOL.test(token))
+      return events.closed('the token has characters that a browser cannot send; use one from musig access add')
+    // A token in the URL would reach the logs of proxies. The node selects the first subprotocol.
+    const socket = new WebSocket(url.href.replace(/^http/, 'ws'), token ? ['musig', `bearer.${token}`] : [])
+    signal.addEventListener('abort', () => socket.close())
+    socket.onclose = () => void explainRejection().catch(() => events.closed(UNEXPLAINED))
+    socket.onopen = () => {
+      socket.onclose = ({ reason }) => events.closed(reason)
+      events.opened(headers)
+    }
+    socket.onmessage = ({ data }) => {
+      const message = String(data)
+      if (excess !== undefined) excess += message.length
+      if ((excess ?? message.length) > maxMessageBytes) events.closed('the node sends more than this page can verify')
+      else events.received(message)
+    }
+  }
+  connect().catch(() => events.closed(UNEXPLAINED))
+  return {
+    ping: () => void fetchHealth().then(events.ponged, () => {}),
+    setPaused(isPaused) {
+      excess = isPaused ? 0 : undefined
+    },
+    terminate: () => ending.abort(),
+  }
+}

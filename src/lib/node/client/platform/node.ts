@@ -1,0 +1,40 @@
+/** The platform of a client in Node.js. */
+import { setMaxListeners } from 'node:events'
+import type { IncomingMessage } from 'node:http'
+import { MusigError, reasonOf } from '../../../base/errors.js'
+import { API_LIMITS } from '../../api/api-constants.js'
+import { readExport } from '../../execution/state-export-reader.js'
+import { watchCluster } from '../read-cluster-addresses.js'
+import { createAgents, send } from './node-http.js'
+import { openSocket } from './node-websocket.js'
+import type { Platform } from './platform.js'
+
+export const platform: Platform = {
+  createAgents,
+  send,
+  openSocket,
+  readsNeedToken: false,
+  watchCluster,
+  readExport: (download) => readExport(chunksOf(download as IncomingMessage), 'the node’s export'),
+  // Loaded only when needed, because clients that never verify start faster without it.
+  loadCrypto: async () => (await import('../../keys/select-crypto-backend.js')).loadCrypto(),
+  defer: (task) => void setImmediate(task),
+  setBackgroundTimeout: (task, delayMs) => setTimeout(task, delayMs).unref(),
+  allowManyListeners: (signal) => setMaxListeners(0, signal),
+  warn: (message, code) => process.emitWarning(message, { type: 'MusigWarning', ...(code && { code }) }),
+}
+
+async function* chunksOf(response: IncomingMessage): AsyncGenerator<Uint8Array> {
+  response.setTimeout(API_LIMITS.exportStallMs, () =>
+    response.destroy(new Error(`no data for ${API_LIMITS.exportStallMs} ms`)),
+  )
+  try {
+    yield* response
+  } catch (error) {
+    throw new MusigError(
+      'UNREACHABLE',
+      `the connection was lost during the export (${reasonOf(error)}); try again, or export from another node`,
+      { cause: error },
+    )
+  }
+}
