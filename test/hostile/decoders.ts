@@ -23,6 +23,7 @@ import { deriveFromVotes } from '../../src/lib/inspect/parse-votes-file.js'
 import { readCertificateFile, verifyCertificate } from '../../src/lib/inspect/verify-certificate.js'
 import { verifyEvidenceFile } from '../../src/lib/inspect/verify-evidence.js'
 import { readClaim, readDocuments } from '../../src/lib/inspect/verify-signature.js'
+import { readJsonTransaction } from '../../src/lib/node/api/read-json-transactions.js'
 import { readBody } from '../../src/lib/node/api/request-validation.js'
 import { nodeEd25519 } from '../../src/lib/node/keys/ed25519.js'
 import { publicKeyJson, readPublicKey } from '../../src/lib/node/keys/keyring.js'
@@ -390,7 +391,7 @@ async function documents(): Promise<Decoder[]> {
         const request = Object.assign(Readable.from([input]), { headers: { 'content-type': 'application/json' } })
         const body = await readBody(request as unknown as IncomingMessage)
         const given = typeof body === 'object' && body !== null && 'transaction' in body ? body.transaction : undefined
-        fromJson(transactionCodec, given, 'transaction')
+        readJsonTransaction(given)
         return undefined
       },
     },

@@ -7,13 +7,7 @@ import type { IncomingMessage } from 'node:http'
 import type { Id } from '../../base/bytes.js'
 import { fromJson, rejectValue } from '../../base/codec.js'
 import { invariant, MusigError } from '../../base/errors.js'
-import {
-  decodeTransactions,
-  type Transaction,
-  transactionCodec,
-  transactionId,
-  transactionsCodec,
-} from '../../core/model/transaction.js'
+import { decodeTransactions, type Transaction, transactionId } from '../../core/model/transaction.js'
 import { checkFaults, type LinkFault, linkFaultsCodec, requireTestCluster } from '../links/link-fault-injection.js'
 import type { Reply } from '../real-time-protocol-driver.js'
 import { acceptCopies } from './accept-copies.js'
@@ -22,6 +16,7 @@ import { refusalsOf } from './admit-transactions.js'
 import type { Authenticator } from './authentication.js'
 import { type AwaitExecution, type Results, unknownOutcomeAdvice } from './await-transaction-execution.js'
 import { packResults, type StreamedResults } from './encode-transaction-results-compactly.js'
+import { readJsonTransaction, readJsonTransactions } from './read-json-transactions.js'
 import { API_LIMITS, errorResponse, isCbor, readBody, readBytes } from './request-validation.js'
 import { transactionResponse } from './response-builders.js'
 import type { JsonResponse, StreamedResponse, WriteHandler } from './route-handlers.js'
@@ -139,14 +134,9 @@ export class SignerWriteHandler implements WriteHandler {
     const body = await readBody(request)
     if (typeof body !== 'object' || body === null) rejectValue('body', 'not an object')
     if ('transactions' in body)
-      return this.#submitAll(
-        fromJson(transactionsCodec, body.transactions, 'transactions'),
-        request,
-        url,
-        awaitExecution,
-      )
+      return this.#submitAll(readJsonTransactions(body.transactions), request, url, awaitExecution)
     if (!('transaction' in body)) rejectValue('body', '“transaction” is missing')
-    const transactions = [fromJson(transactionCodec, body.transaction, 'transaction')]
+    const transactions = [readJsonTransaction(body.transaction)]
     if (url.searchParams.has('copy')) return this.#submitAll(transactions, request, url, awaitExecution)
     const [response] = await this.#submitAndWait(transactions, parseWaitMode(url), awaitExecution)
     invariant(response, 'one transaction must have exactly one response')

@@ -5,7 +5,7 @@
  */
 import { isUtf8 } from 'node:buffer'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { hasEachNameOnce } from '../../base/detect-ambiguous-json.js'
+import { findChangedNumber, hasEachNameOnce } from '../../base/detect-ambiguous-json.js'
 import { activeCode, type ErrorCode, MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import { readJsonText, readText } from '../../base/text-decoding.js'
@@ -87,6 +87,8 @@ function parseJsonFast(bytes: Buffer): unknown {
   const text = bytes.toString('utf8')
   try {
     const body: unknown = JSON.parse(text)
+    // A payload that is sent as JSON must not be rounded silently.
+    if (text.includes('"json"') && findChangedNumber(text) !== undefined) return undefined
     return hasEachNameOnce(text, body) ? body : undefined
   } catch {
     return undefined
