@@ -1,5 +1,5 @@
 /**
- * Nodes for tests of subscriptions: a real journal, executor and WebSocket endpoint without the
+ * Nodes for tests of subscriptions: a real journal, executor and subscription server without the
  * protocol, so that a test decides which node executes which batch.
  */
 import { once } from 'node:events'
@@ -15,7 +15,8 @@ import { ExecutedWatermark } from '../../src/lib/core/model/executed-batches-wat
 import { type Manifest, signerEntry } from '../../src/lib/core/model/manifest.js'
 import { type Batch, makeBatch, type Transaction } from '../../src/lib/core/model/transaction.js'
 import { BatchTimeline } from '../../src/lib/diagnostics/batch-timeline.js'
-import { REACHED_HEADER } from '../../src/lib/node/api/request-validation.js'
+import { isEventsRequest } from '../../src/lib/node/api/event-stream-channel.js'
+import { errorResponse, REACHED_HEADER, sendJson } from '../../src/lib/node/api/request-validation.js'
 import { SubscriptionServer, type SubscriptionServerOptions } from '../../src/lib/node/api/subscription-server.js'
 import { Revocations } from '../../src/lib/node/api/token-revocation.js'
 import type { Endpoint } from '../../src/lib/node/client/endpoints.js'
@@ -131,15 +132,10 @@ export async function honestNode(
   }
   execute(...batches)
   const revocations = new Revocations(() => {})
+  const rounds = { get: () => undefined }
+  const state = { manifest, journal, executor, rounds, timeline: new BatchTimeline(), sinks: () => [] }
   const subscribers = new SubscriptionServer({
-    state: {
-      manifest,
-      journal,
-      executor,
-      rounds: { get: () => undefined },
-      timeline: new BatchTimeline(),
-      sinks: () => [],
-    },
+    state,
     awaitCaughtUp: async () => true,
     certifier: { certify: async () => 'this node has no signers' },
     revocations,
@@ -150,15 +146,22 @@ export async function honestNode(
     },
     ...options,
   })
+  /** The node's side of each subscription. */
+  const sockets: Duplex[] = []
   /** What the node reports at /healthz, and how often it was asked. */
   const health = { status: 'ready', requests: 0 }
-  const server = createServer((_, response) => {
+  const server = createServer((request, response) => {
+    if (isEventsRequest(request)) {
+      sockets.push(request.socket)
+      return void subscribers.sendEvents(response).catch((error: unknown) => {
+        const { status, document } = errorResponse(error)
+        sendJson(response, status, document)
+      })
+    }
     health.requests++
     response.setHeader(REACHED_HEADER, formatWatermark(executor.reached ?? new ExecutedWatermark(0)))
     response.end(JSON.stringify({ status: health.status }))
   })
-  /** The node's side of each handshake. */
-  const sockets: Duplex[] = []
   server.on('upgrade', (request, socket, head) => {
     sockets.push(socket)
     subscribers.handleUpgrade(request, socket, head)
@@ -168,5 +171,5 @@ export async function honestNode(
     subscribers.close()
     revocations.close()
   })
-  return { place, journal, execute, subscribers, sockets, health }
+  return { place, state, journal, execute, subscribers, sockets, health }
 }

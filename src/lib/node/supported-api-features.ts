@@ -21,6 +21,8 @@ export const CAPABILITIES = {
   'machine-upgrade': 'upgrades and repairs of the state machine',
   'result-proofs': 'proofs of receipts and values',
   'cluster-time': 'measuring clocks',
+  'list-search': 'searching transactions by sender or key prefix',
+  'subscribe-filter': 'filtering a subscription by key',
 } as const
 
 /** The name of a capability. */

@@ -46,10 +46,20 @@ test('subscriptions, reads and writes end with the access of their token, and ot
     const reads = [`${path}?`, '/api/query?path=doc:a&fresh&'].map((read) => call(removed, `${read}timeoutMs=30000`))
     const [lost, kept] = [await subscribe(removed), await subscribe(demoted)]
     const closed = once(lost, 'close', { signal: AbortSignal.timeout(30_000) })
+    const getEvents = async (token: string) => {
+      const sent = request(`${api}/api/events?access_token=${token}`, { rejectUnauthorized: false, agent: false })
+      return (await once(sent.end(), 'response'))[0]
+    }
+    const events = await getEvents(removed)
+    assert.is(events.statusCode, 200)
+    for (const token of [demoted, TOKEN])
+      assert.match(await text(await getEvents(token)), /accepts only the role “read”/)
+    assert.is((await call('', `/api/status?access_token=${removed}`)).status, 401)
 
     const { tokens } = JSON.parse(readFileSync(access, 'utf8'))
     writeFileSync(access, JSON.stringify({ schema: 1, tokens: [{ ...tokens[1], role: 'read' }] }))
     assert.match((await closed).join(' '), /^1008 this token is unknown/)
+    assert.match(await text(events), /event: end\ndata: \{"reason":"revoked","message":"this token is unknown/)
     for (const read of reads) assert.is((await read).status, 401)
     const { status, message } = await write
     assert.is(status, 503)

@@ -20,11 +20,17 @@ export const API_LIMITS = {
   /** The longest executed watermark that is sent as a header; enough for about 1,000 signers. */
   reachedBytes: 8 * 1024,
   listed: 1_000,
+  /** The largest payload that a list includes. */
+  listedPayloadBytes: 4 * 1024,
+  /** The most transactions that one request searches for a sender or a key prefix. */
+  searched: 10_000,
   subscribers: 256,
   /** The most bytes that are buffered for a subscriber before the node waits for it to read. */
   subscriberBytes: 1024 * 1024,
   /** The time between two pings to a subscriber. Proxies close idle connections after 60 s. */
   subscriberPingMs: 15_000,
+  /** How long a filter may skip batches before the subscriber gets a new cursor. */
+  filteredCursorMs: 1_000,
   /** How long a node that has not reached a subscriber's cursor tries to catch up. */
   resumeMs: 3_000,
   /** The number of state exports that a node serves at once. */

@@ -8,8 +8,10 @@ import type { IncomingMessage } from 'node:http'
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import { CAPABILITIES_HEADER, VERSION_HEADER } from '../supported-api-features.js'
+import { isEventsRequest } from './event-stream-channel.js'
 import { checkOrigin, HttpError, REACHED_HEADER, READ_METHODS } from './request-validation.js'
 import { digestOfToken, type KnownToken, type Role, type TokenRegistry } from './token-file.js'
+import { urlOf } from './url-parameters.js'
 
 /** Decides which requests are allowed. The checks throw a `Refusal` with status 401, 403 or 429. */
 export interface Authenticator {
@@ -59,12 +61,17 @@ export class TokenCheck {
 }
 
 /**
- * Returns the token of a request, if any. A web page cannot set headers on a WebSocket, so it sends
- * the token as the subprotocol `bearer.TOKEN`.
+ * Returns the token in the headers of a request, if any. A web page cannot set headers on a
+ * WebSocket, so it sends the token as the subprotocol `bearer.TOKEN`.
  */
 function tokenOf({ headers }: IncomingMessage): string | undefined {
   const named = /(?:^|,)\s*bearer\.([^,\s]+)/.exec(headers['sec-websocket-protocol'] ?? '')
   return BEARER.exec(headers.authorization ?? '')?.[1] ?? named?.[1]
+}
+
+/** Returns the token in the URL of an event stream, because an `EventSource` sets no headers. */
+function urlTokenOf(request: IncomingMessage): string | undefined {
+  return isEventsRequest(request) ? (urlOf(request).searchParams.get('access_token') ?? undefined) : undefined
 }
 
 /** Returns the checks for a loopback API: reads need no token, and writes need `token`. */
@@ -90,7 +97,7 @@ const CLUSTER_TOKEN_RIGHTS: Pick<KnownToken, 'role' | 'origins' | 'perSecond'> =
 const CORS_HEADERS = {
   'access-control-expose-headers': `${REACHED_HEADER}, retry-after, ${VERSION_HEADER}, ${CAPABILITIES_HEADER}`,
   'access-control-allow-methods': `${READ_METHODS}, POST`,
-  'access-control-allow-headers': 'authorization, content-type',
+  'access-control-allow-headers': 'authorization, content-type, last-event-id',
   'access-control-max-age': '600',
 } as const
 
@@ -102,8 +109,14 @@ export function remoteAuthenticator(token: string, access: TokenRegistry | undef
   const clusterToken = new TokenCheck(token)
   const rateLimiter = new RateLimiter()
   const callerOf = (request: IncomingMessage) => {
-    const given = tokenOf(request)
+    const inHeader = tokenOf(request)
+    const given = inHeader ?? urlTokenOf(request)
     const caller = clusterToken.matches(given) ? CLUSTER_TOKEN_RIGHTS : access?.find(given)
+    if (caller && inHeader === undefined && caller.role !== 'read')
+      throw new HttpError(
+        403,
+        `this token has the role “${caller.role}”, but URLs end up in logs, so access_token accepts only the role “read”`,
+      )
     if (caller) return caller
     const reason =
       given === undefined ? 'a token is needed (Authorization: Bearer TOKEN)' : 'this token is unknown or was revoked'

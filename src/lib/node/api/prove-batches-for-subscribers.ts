@@ -3,6 +3,7 @@ import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import type { KnownBatch } from '../../core/journal/batch-state.js'
 import type { FactAddress } from '../../results/result-certificate.js'
+import type { KeyFilter } from '../execution/key-filter.js'
 import type { Certifier } from './add-proofs.js'
 import type { EndOfBatch } from './proved-responses.js'
 import type { NodeState } from './response-builders.js'
@@ -16,25 +17,33 @@ export class BatchProofs {
     private readonly certifier: Certifier,
   ) {}
 
-  /** Returns the message for the committed batch at a position, or undefined if it is pruned. */
-  at(position: number): Promise<EndOfBatch> | undefined {
+  /**
+   * Returns the message for the committed batch at a position, or undefined if the batch is pruned
+   * or has no key that passes the filter.
+   */
+  at(position: number, filter: KeyFilter | undefined): Promise<EndOfBatch> | undefined {
     const { journal } = this.state
     const [batchId = ''] = journal.logs.from(position, position + 1)
     const known = journal.get(batchId)
-    return (
-      known && getOrAdd(this.#pending, batchId, () => this.#build(known).finally(() => this.#pending.delete(batchId)))
-    )
+    if (!known) return undefined
+    if (filter) return filter(known.batch.keys) ? this.#build(known, filter) : undefined
+    return getOrAdd(this.#pending, batchId, () => this.#build(known).finally(() => this.#pending.delete(batchId)))
   }
 
-  async #build({ batch, committed }: KnownBatch): Promise<EndOfBatch> {
+  async #build({ batch, committed }: KnownBatch, filter?: KeyFilter): Promise<EndOfBatch> {
     const { id: batchId, epoch, initiator, sequence, txIds, transactions } = batch
     const sent: number[] = []
     const repeated: EndOfBatch['repeated'] = []
     for (const [index, txId] of txIds.entries())
       if (this.state.executor.outcome(txId)?.batchId === batchId) sent.push(index)
       else if (transactions[index]?.deps.length === 0 && !committed?.value.untimely) repeated.push({ index, txId })
-    const indexes = [...sent, ...repeated.map(({ index }) => index)]
-    const fields = { batch: { batchId, epoch, initiator, sequence, receipts: indexes.length }, repeated }
+    const all = [...sent, ...repeated.map(({ index }) => index)]
+    // No filter accepts a transaction without keys, and only those are repeated.
+    const indexes = filter ? sent.filter((index) => filter(transactions[index]?.deps ?? [])) : all
+    const fields = {
+      batch: { batchId, epoch, initiator, sequence, receipts: all.length },
+      repeated: filter ? [] : repeated,
+    }
     const certificate = await this.certifier.certify([{ type: 'receipts', batchId }])
     if (typeof certificate === 'string') return { ...fields, proof: null, unproved: certificate }
     const receipts = indexes.map((index): FactAddress => ({ type: 'receipt', batchId, index }))

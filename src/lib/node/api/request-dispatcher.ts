@@ -15,6 +15,7 @@ import { capabilityHeaders } from '../supported-api-features.js'
 import { systemCode } from '../system/files-with-owner-only-permissions.js'
 import { type Authenticator, isCorsPreflight } from './authentication.js'
 import { ExecutionWaits, type WaitOptions } from './await-transaction-execution.js'
+import { refuseWithEvent } from './event-stream-channel.js'
 import { FAIR_ORDER_HEADER, formatFairOrderHeader } from './fair-order-header.js'
 import { type AwaitCaughtUp, ReadConsistency } from './read-consistency.js'
 import { API_LIMITS, errorResponse, HttpError, REACHED_HEADER, sendJson, sendParts } from './request-validation.js'
@@ -150,6 +151,7 @@ export class Api {
       // A response that has begun cannot report an error any more.
       if (response.headersSent && !response.writableEnded) return void response.destroy()
       const { status, document } = errorResponse(error)
+      if (error instanceof MusigError && refuseWithEvent(response, status, error.message)) return
       // Close the connection, because the rest of the rejected body is not read.
       if (status === 413 || status === 401) response.setHeader('connection', 'close')
       if (error instanceof HttpError)
@@ -200,7 +202,14 @@ export class Api {
       this.#checkAvailable(route)
       const waiter = () => this.#waits.waiterFor(response)
       const services = { node: this.options, reads: this.#reads, digests: this.#digests, exports: this.#exports }
-      const result = await route.handler({ ...services, request, url, parameter, waiter })
+      const result = await route.handler({
+        ...services,
+        subscribers: this.#subscribers,
+        request,
+        url,
+        parameter,
+        waiter,
+      })
       if (result) return result
     }
     throw new MusigError('NOT_FOUND', `there is nothing at ${excerpt(url.pathname)}`)

@@ -13,7 +13,7 @@ import { viewCodec } from '../../core/model/arrival-view.js'
 import { certificateCodec, certificateId, orderCodec } from '../../core/model/certificate.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { scoreOf, type Tally } from '../../core/model/ordering-score.js'
-import { transactionCodec } from '../../core/model/transaction.js'
+import { type Batch, type Transaction, transactionCodec } from '../../core/model/transaction.js'
 import { countedViews } from '../../core/model/vote-set.js'
 import { tallyOf, valueCodec } from '../../core/model/vote-tally.js'
 import type { Rounds } from '../../core/round/aggregation-tree-rounds.js'
@@ -23,10 +23,14 @@ import { type Phases, phaseTimesOf, rounded } from '../../diagnostics/phase-dura
 import type { Receipt } from '../../state-machines/state-machine.js'
 import type { Executor } from '../execution/executor.js'
 import type { HistoryResponse } from '../execution/state-digest-history.js'
+import { contentOf, type TransactionContent } from '../execution/transaction-content.js'
 import type { SinkStatus } from '../sinks/deliver-transactions-to-sink.js'
 
-/** The status and result of a transaction, as `tx submit` and `tx show` print them. */
-export interface TransactionResult {
+/**
+ * The status and result of a transaction, as `tx submit` and `tx show` print them. Lookups, lists
+ * and subscriptions add what the transaction was and when, if the node has its batch.
+ */
+export interface TransactionResult extends Partial<TransactionContent> {
   txId: Id
   /**
    * The id of the transaction's batch. Null while the transaction waits for a batch, if it was
@@ -62,6 +66,10 @@ export interface TransactionResult {
   phases: Phases
   /** Why the transaction was rejected as invalid. Present only if `status` is `rejected`. */
   reason?: string
+  /** The batch's timestamp from its root signer's clock, in Unix seconds. */
+  time?: number
+  /** The execution time in Unix milliseconds, once the batch is executed under a time bound. */
+  timeMs?: number
 }
 
 /**
@@ -231,6 +239,34 @@ export function transactionResponse(
     phases,
     receipt: outcome.receipt,
     latencyMs: latencyMs === null ? null : rounded(latencyMs),
+  }
+}
+
+/** Returns a transaction with its batch, unless it is in no batch yet or the batch is pruned. */
+export function findTransaction(
+  { executor, journal }: NodeState,
+  txId: Id,
+  place: Pick<TransactionResult, 'batchId' | 'index'> | undefined = executor.outcome(txId),
+): { transaction: Transaction; batch: Batch } | undefined {
+  const batch = journal.get(place?.batchId ?? executor.waiting.batchOf(txId) ?? '')?.batch
+  const transaction = batch?.transactions[place?.index ?? batch.txIds.indexOf(txId)]
+  return batch && transaction && { transaction, batch }
+}
+
+/**
+ * Adds what a transaction was, and when, to its result. The fields are read from the batch on
+ * request, so that submission and execution do not pay for them.
+ */
+export function withContent(state: NodeState, result: TransactionResult, maxPayloadBytes?: number): TransactionResult {
+  const found = findTransaction(state, result.txId, result)
+  if (!found) return result
+  const { transaction, batch } = found
+  const timeMs = state.journal.logs.timeMsOf(batch.id)
+  return {
+    ...result,
+    ...contentOf(transaction, maxPayloadBytes),
+    time: batch.time,
+    ...(timeMs !== undefined && { timeMs }),
   }
 }
 

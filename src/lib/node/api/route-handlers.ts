@@ -15,13 +15,14 @@ import { API_LIMITS } from './request-validation.js'
 import {
   candidateBatchIds,
   findId,
-  latestOnKey,
   type NodeState,
   type TransactionResult,
   transactionResponse,
+  withContent,
 } from './response-builders.js'
 import type { ExportResponse, StateExports } from './serve-state-exports.js'
 import type { StatusDigests } from './status-digests.js'
+import type { SubscriptionServer } from './subscription-server.js'
 import { unescaped, wholeNumber } from './url-parameters.js'
 
 /** What handlers need from the signer or peer that they serve. */
@@ -90,6 +91,7 @@ export interface RequestContext {
   reads: ReadConsistency
   digests: StatusDigests
   exports: StateExports
+  subscribers: SubscriptionServer
   request: IncomingMessage
   url: URL
   /** The value of the parameter in the route's path, still escaped. */
@@ -139,33 +141,12 @@ export function findBatchId({ journal, executor }: NodeState, typed: string): Id
   }
 }
 
-/** Lists the latest transactions, limited by the parameters `limit`, `before` and `key`. */
-export function listTransactions({ node: { state }, url }: RequestContext): object {
-  return { transactions: latestIds(state, url).map((txId) => transactionResponse(state, txId)) }
-}
-
-function latestIds(state: NodeState, url: URL): Id[] {
-  const limit = wholeNumber(url, 'limit', 20, Number.POSITIVE_INFINITY)
-  if (limit > API_LIMITS.listed)
-    throw new MusigError(
-      'BAD_INPUT',
-      `limit=${limit} is more than ${API_LIMITS.listed}; request further pages with before=ID`,
-    )
-  const { executor } = state
-  const typed = url.searchParams.get('before')
-  const prefix = typed === null ? undefined : idPrefix(typed, 'transaction')
-  const before = prefix && findId(executor.idsWithPrefix(prefix), prefix, 'transaction')
-  const key = url.searchParams.get('key')
-  if (key !== null) return latestOnKey(state, key, limit, before)
-  if (before === undefined) return executor.latest(limit)
-  // If `before` is a pending transaction, all executed transactions come before it.
-  return executor.latest(limit, executor.positionOf(before) ?? Number.POSITIVE_INFINITY)
-}
-
 /** Returns one transaction. With `timeoutMs`, first waits for its execution. */
 export async function showTransaction(context: RequestContext): Promise<TransactionResult> {
-  const result = await awaitTransaction(context)
-  return wantsProof(context.url) ? { ...result, ...(await proveResults(context.node.state.results, [result])) } : result
+  const { node, url } = context
+  const brief = await awaitTransaction(context)
+  const result = url.searchParams.has('brief') ? brief : withContent(node.state, brief)
+  return wantsProof(url) ? { ...result, ...(await proveResults(node.state.results, [result])) } : result
 }
 
 async function awaitTransaction({

@@ -11,7 +11,6 @@ import {
   checkHealth,
   type Handler,
   json,
-  listTransactions,
   queryState,
   showGuidance,
   showMetrics,
@@ -21,6 +20,7 @@ import {
 import { listReconfigurations } from './serve-chain-of-reconfigurations.js'
 import { descriptionResponse, groupResponse, timelineResponse } from './serve-data-for-batch-diagrams.js'
 import { listExecutedBatches } from './serve-executed-batches.js'
+import { listTransactions } from './serve-transaction-list.js'
 import { readValues } from './serve-values.js'
 
 /** A route of the API. */
@@ -54,7 +54,7 @@ export const ROUTES: readonly Route[] = [
     method: 'GET',
     path: '/api/transactions',
     summary: 'List the latest transactions, newest first.',
-    handler: json(listTransactions),
+    handler: json(({ node, url }) => listTransactions(node.state, url)),
     servesResults: true,
     needsCurrentState: true,
   },
@@ -94,6 +94,14 @@ export const ROUTES: readonly Route[] = [
     path: '/api/subscribe',
     summary: 'Receive executed transactions over a WebSocket.',
     handler: 'websocket',
+    servesResults: true,
+    needsCurrentState: true,
+  },
+  {
+    method: 'GET',
+    path: '/api/events',
+    summary: 'Receive executed transactions as Server-Sent Events.',
+    handler: ({ subscribers }) => ({ send: (response) => subscribers.sendEvents(response) }),
     servesResults: true,
     needsCurrentState: true,
   },

@@ -4,20 +4,25 @@
  * no queue. A subscriber that stops responding is dropped.
  */
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
-import type { WebSocket } from 'ws'
 import type { Id } from '../../base/bytes.js'
+import { dropOldest } from '../../base/collections.js'
+import type { Batch } from '../../core/model/transaction.js'
+import type { KeyFilter } from '../execution/key-filter.js'
 import { formatWatermark } from '../execution/session-token-format.js'
-import { historyBits, historyText } from '../execution/subscription-cursor.js'
+import {
+  CURSOR_ID_DIGITS,
+  cursorText,
+  historyBits,
+  historyText,
+  MAX_PARTIAL_BATCHES,
+} from '../execution/subscription-cursor.js'
 import type { BatchProofs } from './prove-batches-for-subscribers.js'
 import type { EndOfBatch } from './proved-responses.js'
 import { API_LIMITS } from './request-validation.js'
-import { type NodeState, type SharedBatchFields, transactionResponse } from './response-builders.js'
+import { type NodeState, type SharedBatchFields, transactionResponse, withContent } from './response-builders.js'
+import type { EndReason, SubscriberChannel, SubscriberMessage } from './subscriber-channel.js'
 import type { ResumePoint } from './subscription-resume-point.js'
 
-/** The WebSocket close codes with which a node ends a subscription. */
-export const CLOSE_CODES = { goingAway: 1001, revoked: 1008, pruned: 4410 } as const
-/** The longest reason that the WebSocket protocol allows in a close frame. */
-const MAX_CLOSE_REASON_BYTES = 123
 /** How many batches are sent before yielding to the event loop. */
 const BATCHES_PER_TURN = 20
 /** For how many batches proofs are requested in advance, so that they share certificates. */
@@ -31,7 +36,11 @@ export class ResultLines {
   readonly #lines = new Map<Id, string>()
   readonly #shared = new Map<Id, SharedBatchFields>()
 
-  constructor(private readonly state: NodeState) {}
+  /** With `isBrief`, results do not say what their transactions were. */
+  constructor(
+    private readonly state: NodeState,
+    private readonly isBrief: boolean,
+  ) {}
 
   /** Returns the message for a transaction. `extra` holds fields for one subscriber only. */
   of(batchId: Id, txId: Id, extra?: object): string {
@@ -40,12 +49,26 @@ export class ResultLines {
       this.#lines.clear()
       this.#shared.clear()
     }
-    const cached = extra ? undefined : this.#lines.get(txId)
-    if (cached !== undefined) return cached
-    const line = `${JSON.stringify({ ...transactionResponse(this.state, txId, this.#shared), ...extra })}\n`
-    if (!extra) this.#lines.set(txId, line)
-    return line
+    let line = this.#lines.get(txId)
+    if (line === undefined) {
+      const result = transactionResponse(this.state, txId, this.#shared)
+      line = JSON.stringify(this.isBrief ? result : withContent(this.state, result))
+      this.#lines.set(txId, line)
+    }
+    return extra ? `${line.slice(0, -1)},${JSON.stringify(extra).slice(1)}` : line
   }
+}
+
+/** What a subscriber has asked for, and the parts of the node that supply it. */
+export interface SubscriberOptions {
+  state: NodeState
+  lines: ResultLines
+  proofs: BatchProofs | undefined
+  filter: KeyFilter | undefined
+  /** For each partly received batch of the subscriber's cursor, the last index that it has. */
+  partial: Map<string, number>
+  /** Called with errors that are not the subscriber's fault. */
+  failed: (error: unknown) => void
 }
 
 /** The state of one subscription on the node's side. */
@@ -55,38 +78,23 @@ export class SubscriberConnection {
   /** The next batches to send, each with its last message if the subscriber asked for proofs. */
   readonly #ahead: { position: number; end: Promise<EndOfBatch | undefined> | undefined }[] = []
   #received: ResumePoint['received']
+  /** Runs while the cursor covers batches that the filter skipped since the last message. */
+  #cursorTimer: NodeJS.Timeout | undefined
   #isSending = false
   #unansweredPings = 0
 
-  /** `failed` is called with errors that are not the subscriber's fault. */
   constructor(
-    private readonly socket: WebSocket,
-    private readonly node: {
-      state: NodeState
-      lines: ResultLines
-      proofs: BatchProofs | undefined
-      failed: (error: unknown) => void
-    },
+    private readonly channel: SubscriberChannel,
+    private readonly options: SubscriberOptions,
     { backlog, next, received }: ResumePoint,
   ) {
     this.#backlog = backlog.values()
     this.#next = next
     this.#received = received
-    socket.on('error', () => socket.terminate())
-    socket.on('pong', () => {
+    channel.onAlive(() => {
       this.#unansweredPings = 0
     })
-    // At most one pong is queued, so a subscriber that pings without reading cannot fill memory.
-    let isPongQueued = false
-    socket.on('ping', (data) => {
-      this.#unansweredPings = 0
-      if (isPongQueued) return
-      isPongQueued = true
-      socket.pong(data, false, () => {
-        isPongQueued = false
-      })
-    })
-    if (received) socket.send(JSON.stringify(this.#cursorFields()))
+    this.#sendCursor()
     this.wake()
   }
 
@@ -95,89 +103,148 @@ export class SubscriberConnection {
     if (this.#isSending) return
     this.#isSending = true
     this.#sendBatches().catch((error: unknown) => {
-      this.node.failed(error)
-      this.socket.terminate()
+      this.options.failed(error)
+      this.channel.terminate()
     })
   }
 
   /** Pings the subscriber, or drops it if it has not responded to the previous pings. */
   ping(): void {
-    if (this.#unansweredPings++ >= MAX_UNANSWERED_PINGS) this.socket.terminate()
-    else this.socket.ping()
+    if (this.#unansweredPings++ >= MAX_UNANSWERED_PINGS) this.channel.terminate()
+    else this.channel.ping()
   }
 
   /** Ends the subscription and tells the subscriber why. */
-  close(code: number, reason: string): void {
-    const { read } = new TextEncoder().encodeInto(reason, new Uint8Array(MAX_CLOSE_REASON_BYTES))
-    this.socket.close(code, reason.slice(0, read))
-  }
-
-  get #isOpen(): boolean {
-    return this.socket.readyState === this.socket.OPEN
+  close(reason: EndReason, message: string): void {
+    if (this.#cursorTimer) this.#sendCursor()
+    this.channel.close(reason, message)
   }
 
   /** Takes the next batches that the subscriber lacks, and requests their proofs. */
   #lookAhead(): void {
-    const { state, proofs, failed } = this.node
+    const { state, proofs, filter, failed } = this.options
     while (this.#ahead.length < (proofs ? PROOFS_AHEAD : 1)) {
       const position =
         this.#backlog.next().value ?? (this.#next < state.executor.executedBatches ? this.#next++ : undefined)
       if (position === undefined) return
-      this.#ahead.push({ position, end: proofs?.at(position)?.catch((error: unknown) => void failed(error)) })
+      this.#ahead.push({ position, end: proofs?.at(position, filter)?.catch((error: unknown) => void failed(error)) })
     }
   }
 
   async #sendBatches(): Promise<void> {
-    for (let count = 1; this.#isOpen; count++) {
+    const { channel } = this
+    for (let count = 1; channel.isOpen; count++) {
       this.#lookAhead()
       const next = this.#ahead.shift()
       if (!next) break
-      for (const line of this.#linesAt(next.position, next.end && (await next.end))) {
-        if (this.socket.bufferedAmount + line.length <= API_LIMITS.subscriberBytes) this.socket.send(line)
-        else await this.#sendAndDrain(line)
-        if (!this.#isOpen) return
+      for (const message of this.#messagesAt(next.position, next.end && (await next.end))) {
+        this.#stopCursorTimer()
+        if (channel.bufferedBytes + message.text.length <= API_LIMITS.subscriberBytes) channel.send(message)
+        else await this.#sendAndDrain(message)
+        if (!channel.isOpen) return
       }
       if (count % BATCHES_PER_TURN === 0) await yieldToEventLoop()
     }
     this.#isSending = false
   }
 
-  /** Resolves when the line and all earlier ones have left the buffer, or the connection ends. */
-  async #sendAndDrain(line: string): Promise<void> {
-    await new Promise((resolve) => this.socket.send(line, resolve))
+  /**
+   * Resolves when the message and all earlier ones have left the buffer, or the connection ends.
+   */
+  async #sendAndDrain(message: SubscriberMessage): Promise<void> {
+    await new Promise<void>((resolve) => this.channel.send(message, () => resolve()))
     // On a slow link, pings queue behind the data, so a draining buffer counts as a sign of life.
     this.#unansweredPings = 0
     await yieldToEventLoop()
   }
 
   /** Yields the messages of the batch at a position, and advances the cursor past that batch. */
-  *#linesAt(position: number, end: EndOfBatch | undefined): Iterable<string> {
-    const { journal, executor } = this.node.state
-    const [batchId] = journal.logs.from(position, position + 1)
-    const batch = batchId === undefined ? undefined : journal.get(batchId)?.batch
-    if (batchId === undefined || !batch || (this.node.proofs && !end)) {
-      // The executor does not announce a batch of duplicates, so it may be pruned before its turn.
-      const applied = executor.appliedAt(position)
-      if (!applied || this.node.proofs || applied.txIds.length + applied.placeless.length > 0)
-        this.close(CLOSE_CODES.pruned, 'this node pruned a batch before the subscriber had read it')
-      else if (this.#received) this.#received.history ^= historyBits(applied.batchId)
-      return
+  *#messagesAt(position: number, end: EndOfBatch | undefined): Iterable<SubscriberMessage> {
+    const { state, lines, proofs, filter, partial } = this.options
+    const [batchId] = state.journal.logs.from(position, position + 1)
+    const batch = batchId === undefined ? undefined : state.journal.get(batchId)?.batch
+    const isSkipped = batch !== undefined && filter !== undefined && !filter(batch.keys)
+    if (!batch || (proofs && !end && !isSkipped)) return this.#passPruned(position)
+    const wanted = isSkipped ? [] : this.#wantedIn(batch)
+    const last = end ? undefined : wanted.pop()
+    const cursor = end ? undefined : this.#cursorInsideBatch()
+    for (const { txId, index } of wanted) {
+      // A proof covers its batch as a whole, so a subscriber with proofs never resumes inside one.
+      if (!end) dropOldest(partial.set(prefixOf(batch), index), MAX_PARTIAL_BATCHES)
+      yield { type: 'transaction', text: lines.of(batch.id, txId), cursor }
     }
-    if (this.#received) {
-      const { reached, history } = this.#received
-      // The node's own watermark also covers skipped batches and the end of an epoch.
-      const own = position === executor.executedBatches - 1 && executor.reached
-      this.#received = { reached: own || reached.with(batch), history: history ^ historyBits(batchId) }
+    this.#pass(batch, position)
+    if (last) yield this.#withCursor('transaction', (fields) => lines.of(batch.id, last.txId, fields))
+    else if (end) yield this.#withCursor('proof', (fields) => JSON.stringify({ ...end, ...fields }))
+    // Otherwise the cursor of a subscriber to a quiet key would age until it is pruned.
+    else if (filter) this.#cursorTimer ??= setTimeout(() => this.#sendCursor(), API_LIMITS.filteredCursorMs).unref()
+  }
+
+  /** Returns the transactions of a batch that pass the filter and that the subscriber lacks. */
+  #wantedIn(batch: Batch): { txId: Id; index: number }[] {
+    const { state, proofs, filter, partial } = this.options
+    const lastReceived = (proofs ? undefined : partial.get(prefixOf(batch))) ?? -1
+    const { txIds, transactions } = batch
+    return txIds
+      .map((txId, index) => ({ txId, index }))
+      .filter(({ index }) => index > lastReceived && (filter?.(transactions[index]?.deps ?? []) ?? true))
+      .filter(({ txId }) => state.executor.outcome(txId)?.batchId === batch.id)
+  }
+
+  /** Moves the cursor past a batch. */
+  #pass(batch: Batch, position: number): void {
+    this.options.partial.delete(prefixOf(batch))
+    if (!this.#received) return
+    const { executor } = this.options.state
+    const { reached, history } = this.#received
+    // The node's own watermark also covers skipped batches and the end of an epoch.
+    const own = position === executor.executedBatches - 1 && executor.reached
+    this.#received = { reached: own || reached.with(batch), history: history ^ historyBits(batch.id) }
+  }
+
+  /** Ends the subscription at a pruned batch, unless that batch had nothing to send. */
+  #passPruned(position: number): void {
+    // The executor does not announce a batch of duplicates, so it may be pruned before its turn.
+    const applied = this.options.state.executor.appliedAt(position)
+    if (!applied || this.options.proofs || applied.txIds.length + applied.placeless.length > 0)
+      this.close('pruned', 'this node pruned a batch before the subscriber had read it')
+    else if (this.#received) this.#received.history ^= historyBits(applied.batchId)
+  }
+
+  #sendCursor(): void {
+    this.#stopCursorTimer()
+    if (this.#received && this.channel.isOpen) this.channel.send(this.#withCursor('cursor', JSON.stringify))
+  }
+
+  #stopCursorTimer(): void {
+    clearTimeout(this.#cursorTimer)
+    this.#cursorTimer = undefined
+  }
+
+  /** Builds a message that carries the current cursor, if the subscriber asked for cursors. */
+  #withCursor(type: SubscriberMessage['type'], textOf: (fields: object | undefined) => string): SubscriberMessage {
+    const fields = this.#cursorFields()
+    const { partial } = this.options
+    return { type, text: textOf(fields), cursor: fields && (() => cursorText({ ...fields, partial })) }
+  }
+
+  /**
+   * Returns a function that formats the cursor inside the next batch. Only event streams call it.
+   */
+  #cursorInsideBatch(): () => string {
+    let fields: { reached: string; history: string } | undefined
+    return () => {
+      fields ??= this.#cursorFields()
+      return fields ? cursorText({ ...fields, partial: this.options.partial }) : ''
     }
-    const cursor = this.#cursorFields()
-    const txIds = batch.txIds.filter((txId) => executor.outcome(txId)?.batchId === batchId)
-    for (const [i, txId] of txIds.entries())
-      yield this.node.lines.of(batchId, txId, i === txIds.length - 1 && !end ? cursor : undefined)
-    if (end) yield `${JSON.stringify({ ...end, ...cursor })}\n`
   }
 
   #cursorFields(): { reached: string; history: string } | undefined {
     const received = this.#received
     return received && { reached: formatWatermark(received.reached), history: historyText(received.history) }
   }
+}
+
+function prefixOf({ id }: Batch): string {
+  return id.slice(0, CURSOR_ID_DIGITS)
 }

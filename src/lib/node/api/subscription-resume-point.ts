@@ -3,7 +3,7 @@
  * belongs to this node's history, and lists the executed batches that the subscriber lacks.
  */
 import type { Id } from '../../base/bytes.js'
-import type { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
+import { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
 import { decodeReconfiguration } from '../../core/model/reconfiguration.js'
 import { isAhead, parseWatermark } from '../execution/session-token-format.js'
 import { type Cursor, historyBits } from '../execution/subscription-cursor.js'
@@ -72,6 +72,12 @@ function locate(state: NodeState, cursor: Cursor | undefined, isCaughtUp: boolea
   if (!cursor) return { backlog: [], next, received: { reached: executor.reached, history } }
 
   const reached = parseWatermark(cursor.reached)
+  const origin = historyBits(manifest.clusterId)
+  if (new ExecutedWatermark(0).includes(reached) && historyBits(cursor.history ?? manifest.clusterId) === origin) {
+    // The subscriber starts at the beginning, so the whole log need not be listed first.
+    if (journal.pruned > 0 || logs.first > 0 || mayLackPruned(state, reached)) throw new CursorGone('pruned')
+    return { backlog: [], next: 0, received: { reached, history: origin } }
+  }
   const lacking = new Map<number, Id>()
   for (const batchId of journal.executedOutside(reached)) {
     const position = logs.positionOf(batchId) ?? next

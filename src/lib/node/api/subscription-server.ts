@@ -1,25 +1,30 @@
 /**
- * The API's WebSocket server: admits or rejects subscribers, wakes them when a batch is executed,
- * and pings them. `subscription-resume-point.ts` checks cursors, and `subscriber-connection.ts`
- * sends the transactions.
+ * Admits or rejects the subscribers of both transports, wakes them when a batch is executed, and
+ * pings them. `subscription-resume-point.ts` checks cursors, and `subscriber-connection.ts` sends
+ * the transactions.
  */
-import { type IncomingMessage, STATUS_CODES } from 'node:http'
+import { type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { WebSocketServer } from 'ws'
 import { MusigError } from '../../base/errors.js'
+import { keyFilter } from '../execution/key-filter.js'
 import { readCursor } from '../execution/subscription-cursor.js'
 import { type Certifier, wantsProof } from './add-proofs.js'
+import { EventStreamChannel, lastEventIdOf } from './event-stream-channel.js'
 import { BatchProofs } from './prove-batches-for-subscribers.js'
 import type { AwaitCaughtUp } from './read-consistency.js'
 import { API_LIMITS, errorResponse, HttpError } from './request-validation.js'
 import type { NodeState } from './response-builders.js'
-import { CLOSE_CODES, ResultLines, SubscriberConnection } from './subscriber-connection.js'
+import type { SubscriberChannel } from './subscriber-channel.js'
+import { ResultLines, SubscriberConnection, type SubscriberOptions } from './subscriber-connection.js'
 import { CursorGone, findResumePoint, type ResumePoint } from './subscription-resume-point.js'
 import type { Revocations } from './token-revocation.js'
 import { urlOf } from './url-parameters.js'
+import { WebSocketChannel } from './websocket-channel.js'
 
 /** How long a rejected caller has to read the response, in milliseconds. */
 const LINGER_MS = 500
+const STOPPING = 'the node is stopping'
 
 /** What the subscription server needs from its node. */
 export interface SubscriptionServerOptions {
@@ -29,12 +34,18 @@ export interface SubscriptionServerOptions {
   revocations: Revocations
   /** Headers for every response to a handshake. */
   headers: Readonly<Record<string, string>>
-  /** Throws if this caller may not subscribe now. */
+  /** Throws if this caller may not open a WebSocket now. */
   check: (request: IncomingMessage) => void
   /** Called with internal errors, which the client did not cause. */
   failed: (error: unknown) => void
   /** The time between two pings; `API_LIMITS.subscriberPingMs` by default. */
   pingMs?: number
+}
+
+/** A request that this node can serve. */
+interface Admitted {
+  options: SubscriberOptions
+  point: ResumePoint
 }
 
 /** All subscribers of a node. */
@@ -49,14 +60,17 @@ export class SubscriptionServer {
   readonly #subscribers = new Set<SubscriberConnection>()
   /** The number of handshakes whose cursor is being checked. They count as subscribers. */
   #pending = 0
+  #isClosed = false
   readonly #lines: ResultLines
+  readonly #briefLines: ResultLines
   readonly #proofs: BatchProofs
   readonly #pings: NodeJS.Timeout
   readonly #unsubscribes: (() => void)[]
 
   constructor(private readonly options: SubscriptionServerOptions) {
     const { state, headers, pingMs = API_LIMITS.subscriberPingMs } = options
-    this.#lines = new ResultLines(state)
+    this.#lines = new ResultLines(state, false)
+    this.#briefLines = new ResultLines(state, true)
     this.#proofs = new BatchProofs(state, options.certifier)
     this.#webSockets.on('headers', (lines) => lines.push(...headerLines(headers)))
     const wake = () => {
@@ -72,59 +86,83 @@ export class SubscriptionServer {
 
   /** Ends all current subscriptions. */
   end(reason: string): void {
-    for (const subscriber of this.#subscribers) subscriber.close(CLOSE_CODES.goingAway, reason)
+    for (const subscriber of this.#subscribers) subscriber.close('unavailable', reason)
   }
 
   /** Ends all subscriptions and accepts no more. */
   close(): void {
     for (const unsubscribe of this.#unsubscribes) unsubscribe()
     clearInterval(this.#pings)
-    this.end('the node is stopping')
+    this.#isClosed = true
+    this.end(STOPPING)
     this.#webSockets.close()
   }
 
   /** Accepts a WebSocket handshake, or rejects it with the reason in the response body. */
   handleUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     socket.on('error', () => socket.destroy())
-    this.#admit(request)
-      .then((point) => this.#accept(request, socket, head, point))
-      .catch((error: unknown) => this.#reject(socket, error))
+    this.#upgrade(request, socket, head).catch((error: unknown) => this.#reject(socket, error))
   }
 
-  async #admit(request: IncomingMessage): Promise<ResumePoint> {
-    const { state, awaitCaughtUp, check } = this.options
-    check(request)
+  /**
+   * Responds with Server-Sent Events, and resolves when they end. The caller must have checked the
+   * request, and must send an error that this method throws.
+   */
+  async sendEvents(response: ServerResponse): Promise<void> {
+    const { req: request } = response
+    const admitted = await this.#admit(request, lastEventIdOf(request) ?? cursorIn(urlOf(request)) ?? '')
+    if (response.headersSent || response.destroyed) return
+    const channel = new EventStreamChannel(response)
+    if (request.method === 'HEAD') return void response.end()
+    if (this.#isClosed) return channel.close('unavailable', STOPPING)
+    response.once('close', this.#add(request, channel, admitted))
+    await channel.ended
+  }
+
+  async #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
+    this.options.check(request)
+    const admitted = await this.#admit(request, cursorIn(urlOf(request)))
+    this.#webSockets.handleUpgrade(request, socket, head, (webSocket) =>
+      webSocket.once('close', this.#add(request, new WebSocketChannel(webSocket), admitted)),
+    )
+  }
+
+  /** `after` is empty for a start at the present, and undefined if no cursors are wanted. */
+  async #admit(request: IncomingMessage, after: string | undefined): Promise<Admitted> {
+    const { state, awaitCaughtUp, failed } = this.options
     if (this.#subscribers.size + this.#pending >= API_LIMITS.subscribers)
       throw new HttpError(
         503,
         `this node has reached its limit of ${API_LIMITS.subscribers} subscribers; use another node`,
       )
-    const query = new URL(request.url ?? '', 'http://127.0.0.1').searchParams
-    const [after, history] = [query.get('after'), query.get('history')]
-    if (history && !after)
-      throw new MusigError('BAD_INPUT', 'the parameter “history” needs the parameter “after” of the same cursor')
-    if (after === null) return { backlog: [], next: state.executor.executedBatches }
-    const cursor = after === '' ? undefined : readCursor(history ? `${after}~${history}` : after)
+    const url = urlOf(request)
+    const cursor = after ? readCursor(after) : undefined
+    const options: SubscriberOptions = {
+      state,
+      lines: url.searchParams.has('brief') ? this.#briefLines : this.#lines,
+      proofs: wantsProof(url) ? this.#proofs : undefined,
+      filter: keyFilter(url.searchParams.getAll('key'), url.searchParams.getAll('prefix')),
+      partial: cursor?.partial ?? new Map(),
+      failed,
+    }
+    if (after === undefined) return { options, point: { backlog: [], next: state.executor.executedBatches } }
     this.#pending++
     try {
-      return await findResumePoint(state, cursor, awaitCaughtUp)
+      return { options, point: await findResumePoint(state, cursor, awaitCaughtUp) }
     } finally {
       this.#pending--
     }
   }
 
-  #accept(request: IncomingMessage, socket: Duplex, head: Buffer, point: ResumePoint): void {
-    const { state, revocations, failed } = this.options
-    this.#webSockets.handleUpgrade(request, socket, head, (webSocket) => {
-      const proofs = wantsProof(urlOf(request)) ? this.#proofs : undefined
-      const subscriber = new SubscriberConnection(webSocket, { state, lines: this.#lines, proofs, failed }, point)
-      this.#subscribers.add(subscriber)
-      const unwatch = revocations.watch(request, ({ message }) => subscriber.close(CLOSE_CODES.revoked, message))
-      webSocket.once('close', () => {
-        this.#subscribers.delete(subscriber)
-        unwatch()
-      })
-    })
+  /** Starts a subscription, and returns the function to call when its connection has closed. */
+  #add(request: IncomingMessage, channel: SubscriberChannel, { options, point }: Admitted): () => void {
+    const subscriber = new SubscriberConnection(channel, options, point)
+    this.#subscribers.add(subscriber)
+    const unwatch = this.options.revocations.watch(request, ({ message }) => subscriber.close('revoked', message))
+    return () => {
+      this.#subscribers.delete(subscriber)
+      unwatch()
+    }
   }
 
   #reject(socket: Duplex, error: unknown): void {
@@ -141,6 +179,14 @@ export class SubscriptionServer {
     socket.end([`HTTP/1.1 ${status} ${STATUS_CODES[status]}`, ...headers, '', body].join('\r\n'))
     setTimeout(() => socket.destroy(), LINGER_MS).unref()
   }
+}
+
+/** Returns the cursor that the parameters `after` and `history` give, if any. */
+function cursorIn({ searchParams }: URL): string | undefined {
+  const [after, history] = [searchParams.get('after'), searchParams.get('history')]
+  if (history && !after)
+    throw new MusigError('BAD_INPUT', 'the parameter “history” needs the parameter “after” of the same cursor')
+  return history ? `${after}~${history}` : (after ?? undefined)
 }
 
 function headerLines(headers: Readonly<Record<string, string>>): string[] {

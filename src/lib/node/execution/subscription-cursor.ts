@@ -38,8 +38,12 @@ export function cursorText({ reached, history, partial }: Cursor): string {
   return text
 }
 
-/** Parses the output of `cursorText`. Throws `BAD_INPUT` if the text is not a valid cursor. */
+/**
+ * Parses the output of `cursorText`, or `start` for the cursor before the first transaction. Throws
+ * `BAD_INPUT` if the text is not a valid cursor.
+ */
 export function readCursor(text: string): Cursor {
+  if (text === 'start') return { reached: '0-', history: undefined, partial: new Map() }
   const [reached = '', history = '', ...batches] = text.split('~')
   const invalid = () =>
     new MusigError(

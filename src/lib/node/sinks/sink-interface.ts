@@ -5,9 +5,9 @@
  */
 import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
-import { readJson } from '../../state-machines/deterministic-json.js'
 import type { Receipt } from '../../state-machines/state-machine.js'
 import type { ExecutedTransaction } from '../execution/executed-transaction-log.js'
+import { payloadFields } from '../execution/transaction-content.js'
 
 /**
  * An executed transaction as sinks receive it: plain JSON, with the same fields in the same order
@@ -122,7 +122,6 @@ export class SinkGapError extends MusigError {
 /** Builds the sink record of an executed transaction. */
 export function sinkRecord(executed: ExecutedTransaction, index: number, logDigest: Id | null): SinkRecord {
   const { txId, transaction, batch, heights, certificate, outcome } = executed
-  const payload = Buffer.from(transaction.payload.buffer, transaction.payload.byteOffset, transaction.payload.length)
   return {
     schema: 1,
     index,
@@ -132,8 +131,7 @@ export function sinkRecord(executed: ExecutedTransaction, index: number, logDige
     position: positionOn(transaction.deps, heights),
     keys: transaction.deps,
     client: transaction.client && Buffer.from(transaction.client).toString('hex'),
-    payload: payload.toString('hex'),
-    ...jsonOf(payload),
+    ...payloadFields(transaction.payload),
     receipt: outcome.receipt,
     path: certificate.type,
     ballot: certificate.type === 'fast' ? 0 : certificate.ballot,
@@ -145,14 +143,4 @@ export function sinkRecord(executed: ExecutedTransaction, index: number, logDige
 /** The heights of a batch on some of its keys. */
 function positionOn(keys: readonly string[], heights: ReadonlyMap<string, number>): SinkRecord['position'] {
   return Object.fromEntries(keys.map((key) => [key, heights.get(key) ?? 0]))
-}
-
-function jsonOf(payload: Buffer): { json?: unknown } {
-  // Skip parsing early: most payloads that are not JSON already fail on the first character.
-  if (!/^[\s"[{\d\-tfn]/.test(payload.toString('latin1', 0, 1))) return {}
-  try {
-    return { json: readJson(payload) }
-  } catch {
-    return {}
-  }
 }

@@ -1,0 +1,105 @@
+/** Serves `GET /api/transactions`: pages of the latest transactions, and searches among them. */
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
+import { type Id, toHex } from '../../base/bytes.js'
+import { MusigError } from '../../base/errors.js'
+import { excerpt, idPrefix } from '../../base/normalize-user-input.js'
+import type { Transaction } from '../../core/model/transaction.js'
+import { keyFilter } from '../execution/key-filter.js'
+import { API_LIMITS } from './request-validation.js'
+import {
+  findId,
+  findTransaction,
+  latestOnKey,
+  type NodeState,
+  type TransactionResult,
+  transactionResponse,
+  withContent,
+} from './response-builders.js'
+import { wholeNumber } from './url-parameters.js'
+
+/** How many ids are taken from the history at once. */
+const IDS_PER_STEP = 100
+/** How long a search runs before it lets the node do other work, in milliseconds. */
+const SLICE_MS = 5
+
+/** A page of the list of transactions, newest first. */
+export interface TransactionPage<Result = TransactionResult> {
+  transactions: Result[]
+  /** The value of `before` for the next page, or null if this page is the last. */
+  next: Id | null
+}
+
+/** Lists the transactions that `limit`, `before`, `key`, `prefix` and `client` select. */
+export async function listTransactions(state: NodeState, url: URL): Promise<TransactionPage> {
+  const limit = wholeNumber(url, 'limit', 20, Number.POSITIVE_INFINITY)
+  if (limit > API_LIMITS.listed)
+    throw new MusigError(
+      'BAD_INPUT',
+      `limit=${limit} is more than ${API_LIMITS.listed}; request further pages with before=ID`,
+    )
+  const typed = url.searchParams.get('before')
+  const prefix = typed === null ? undefined : idPrefix(typed, 'transaction')
+  const before = prefix && findId(state.executor.idsWithPrefix(prefix), prefix, 'transaction')
+  const key = url.searchParams.get('key')
+  const latest = (count: number, end: Id | undefined) => latestIds(state, key, count, end)
+  const describe = (txId: Id) => {
+    const result = transactionResponse(state, txId)
+    return url.searchParams.has('brief') ? result : withContent(state, result, API_LIMITS.listedPayloadBytes)
+  }
+  const isWanted = searchOf(url)
+  if (isWanted) return search(state, { limit, before, latest, isWanted, describe })
+  const txIds = latest(limit + 1, before)
+  return { transactions: txIds.slice(0, limit).map(describe), next: (txIds.length > limit && txIds[limit - 1]) || null }
+}
+
+function latestIds(state: NodeState, key: string | null, limit: number, before: Id | undefined): Id[] {
+  const { executor } = state
+  if (key !== null) return latestOnKey(state, key, limit, before)
+  if (before === undefined) return executor.latest(limit)
+  // If `before` is a pending transaction, all executed transactions come before it.
+  return executor.latest(limit, executor.positionOf(before) ?? Number.POSITIVE_INFINITY)
+}
+
+/** Returns the test that the parameters `prefix` and `client` ask for, if there are any. */
+function searchOf({ searchParams }: URL): ((transaction: Transaction) => boolean) | undefined {
+  const hasPrefix = keyFilter([], searchParams.getAll('prefix'))
+  const sender = searchParams.get('client')?.toLowerCase()
+  if (sender !== undefined && !/^[0-9a-f]{6,64}$/.test(sender))
+    throw new MusigError(
+      'BAD_INPUT',
+      `client=${excerpt(sender)} is not a public key; give its first 6 to 64 hex digits`,
+    )
+  if (!hasPrefix && sender === undefined) return undefined
+  return ({ deps, client }) =>
+    (hasPrefix?.(deps) ?? true) && (sender === undefined || (client !== null && toHex(client).startsWith(sender)))
+}
+
+interface Search {
+  limit: number
+  before: Id | undefined
+  latest: (count: number, before: Id | undefined) => Id[]
+  isWanted: (transaction: Transaction) => boolean
+  describe: (txId: Id) => TransactionResult
+}
+
+/**
+ * Reads the history backwards, because no index covers senders or prefixes. Stops when the page is
+ * full, at the limit of one request, or at the first transaction whose batch is pruned.
+ */
+async function search(state: NodeState, { limit, before, latest, isWanted, describe }: Search) {
+  const found = new Map<Id, TransactionResult>()
+  const page = (next: Id | undefined): TransactionPage => ({ transactions: [...found.values()], next: next ?? null })
+  let [last, examined, sliceStart] = [before, 0, performance.now()]
+  for (let txIds = latest(IDS_PER_STEP, last); txIds.length > 0; txIds = latest(IDS_PER_STEP, last))
+    for (const txId of txIds) {
+      if (found.size >= limit || examined++ >= API_LIMITS.searched) return page(last)
+      const { transaction } = findTransaction(state, txId) ?? {}
+      if (!transaction && state.executor.isExecuted(txId)) return page(undefined)
+      if (transaction && isWanted(transaction)) found.set(txId, describe(txId))
+      last = txId
+      if (performance.now() - sliceStart < SLICE_MS) continue
+      await yieldToEventLoop()
+      sliceStart = performance.now()
+    }
+  return page(undefined)
+}
