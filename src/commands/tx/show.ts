@@ -11,9 +11,10 @@ import { transactionText } from '../../lib/inspect/format-transaction.js'
 import { proofFileText } from '../../lib/results/proof-file.js'
 
 export default class TxShow extends MusigCommand {
-  static override summary = 'Show a transaction: its position in the order, how it was decided, and its result.'
+  static override summary =
+    'Show a transaction: its sender, payload and time, its position in the order, and its result.'
   static override description =
-    'The id may be shortened to six or more characters. The command shows the current status and does not wait for execution. A rejected (invalid) transaction is known only to the signer that rejected it.'
+    'The id may be shortened to six or more characters. The command shows the current status and does not wait for execution. A rejected (invalid) transaction is known only to the signer that rejected it. The sender, payload and time are known until the signers prune the batch.'
   static override examples = [
     '<%= config.bin %> tx show 3f2a91',
     '<%= config.bin %> tx show 3f2a91 --json',

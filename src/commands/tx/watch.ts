@@ -8,17 +8,36 @@ import { transactionLine } from '../../lib/inspect/format-transaction.js'
 export default class TxWatch extends MusigCommand {
   static override summary = 'Watch transactions as they are executed.'
   static override description =
-    'Prints one line for each transaction (with --json, one JSON object) until Ctrl-C or --limit. If the signer stops or is cut off from the others, the command resumes at another signer, unless --from names a node. Every transaction is printed exactly once, or a warning explains why not. A transaction is printed only after a proof or other signers have confirmed it; otherwise its line ends with “not verified”.'
+    'Prints one line for each transaction (with --json, one JSON object) until Ctrl-C or --limit. If the signer stops or is cut off from the others, the command resumes at another signer, unless --from names a node. Every transaction is printed exactly once, or a warning explains why not. A transaction is printed only after a proof or other signers have confirmed it; otherwise its line ends with “not verified”. The JSON objects also have the sender, payload and time.'
   static override examples = [
     '<%= config.bin %> tx watch',
     '<%= config.bin %> tx watch --json | jq .path',
     '<%= config.bin %> tx watch --limit 10',
+    '<%= config.bin %> tx watch --key acct:alice --prefix doc: --json',
+    '<%= config.bin %> tx watch --after start --fail-on-gap',
   ]
   static override flags = {
     limit: Flags.integer({ char: 'l', description: 'Exit after this many transactions.', min: 1, helpValue: 'N' }),
     after: Flags.string({
-      description: 'Resume after the transaction that had this cursor in the output of --json.',
+      description:
+        'Resume after the transaction that had this cursor in the output of --json. “start” begins with the cluster’s first transaction.',
       helpValue: 'CURSOR',
+    }),
+    key: Flags.string({
+      description: 'Print only transactions with this dependency key, or with another --key or --prefix.',
+      multiple: true,
+      multipleNonGreedy: true,
+      helpValue: 'KEY',
+    }),
+    prefix: Flags.string({
+      description: 'Print only transactions with a key that starts with this text, or with another --key or --prefix.',
+      multiple: true,
+      multipleNonGreedy: true,
+      helpValue: 'TEXT',
+    }),
+    'fail-on-gap': Flags.boolean({
+      description:
+        'Fail if the nodes no longer have transactions that were not printed, instead of warning and continuing with new ones.',
     }),
     ...fromFlag,
     ...verifyFlag,
@@ -30,13 +49,13 @@ export default class TxWatch extends MusigCommand {
     const { after, cluster, from, limit } = flags
     await this.interruptible((signal) =>
       withCluster({ home: this.home(flags), cluster, ...verifySettingsOf(flags) }, ({ client }) => {
-        let printed = 0
+        let [printed, hasGap] = [0, false]
         return new Promise<void>((resolve, reject) => {
           signal.addEventListener('abort', () => resolve())
           client
             .subscribe(
               (result) => {
-                if (limit !== undefined && printed >= limit) return
+                if (hasGap || (limit !== undefined && printed >= limit)) return
                 printed++
                 if (this.jsonEnabled()) this.logJsonLine(result)
                 else this.log(`${transactionLine(result)}${flags.verify && !result.verified ? ' · not verified' : ''}`)
@@ -45,11 +64,17 @@ export default class TxWatch extends MusigCommand {
               {
                 from,
                 after,
-                missed: (reason) => this.warn(reason.message),
+                keys: flags.key,
+                prefixes: flags.prefix,
+                missed: (reason) => {
+                  hasGap = flags['fail-on-gap']
+                  if (hasGap) reject(reason)
+                  else this.warn(reason.message)
+                },
                 warning: (problem) => (problem.code === 'BAD_INPUT' ? reject(problem) : this.warn(problem.message)),
               },
             )
-            .then(() => this.note('Watching; Ctrl-C ends it.'), reject)
+            .then(() => hasGap || this.note('Watching; Ctrl-C ends it.'), reject)
         })
       }),
     )

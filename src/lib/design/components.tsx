@@ -107,8 +107,8 @@ export function Facts({ of }: { of: Readonly<Record<string, ComponentChildren>> 
 }
 
 /**
- * A table that scrolls sideways if it is too wide. With the class `stacked`, each row becomes a list
- * on a narrow screen. A null cell shows a dash.
+ * A table that scrolls sideways if it is too wide. With the class `stacked`, each row becomes a
+ * list on a narrow screen. A null cell shows a dash.
  */
 export function Table(props: {
   head: readonly string[]

@@ -31,6 +31,14 @@ export interface TransactionData {
   readonly via?: number
   /** Whether the client has verified the result. */
   readonly verified?: boolean
+  /** The sender's public key. This field and the following are known while the batch is stored. */
+  readonly client?: string | null
+  readonly payload?: string
+  readonly json?: unknown
+  /** The batch's timestamp in Unix seconds. */
+  readonly time?: number
+  /** The execution time under a time bound, in Unix milliseconds. */
+  readonly timeMs?: number
 }
 
 /** The columns of `transactionRow`. */
@@ -45,6 +53,8 @@ export const NARROW = { spare: ['phases', 'score'], cut: ['outcome', 'position']
 /** The maximum width of a position or outcome cell in a table, in columns. */
 const CELL = 44
 const LABEL = 10
+/** The most characters of a payload that the detailed view prints. */
+const PAYLOAD_CHARACTERS = 1_000
 /** Explains the two unsuccessful statuses, which are easy to confuse. */
 const STATUS_NOTES: Readonly<Record<string, string>> = {
   failed: 'ordered, but the state machine declined it',
@@ -64,6 +74,9 @@ export function transactionFacts(data: TransactionData): [name: string, fact: st
   const { status, batchId, receipt } = data
   const facts: [string, string][] = [
     ['status', STATUS_NOTES[displayStatusOf(data)] ?? ''],
+    ['sender', data.client === null ? 'none (unsigned)' : (data.client ?? '')],
+    ['time', timeText(data)],
+    ['payload', payloadText(data)],
     ['batch', batchId ?? ''],
     ['position', `${positionText(data)}${withinBatch(data)}`],
     ['decided', decisionText(data)],
@@ -123,6 +136,21 @@ function positionText({ batchId, position, index, status }: TransactionData): st
 /** Describes how many transactions precede this transaction within its batch. */
 function withinBatch({ index, position }: TransactionData): string {
   return index !== null && index > 0 && Object.keys(position).length > 0 ? ` (+${index} in its batch)` : ''
+}
+
+/** No proof covers a time, so the text says so beside a verified result. */
+function timeText({ time, timeMs, verified }: TransactionData): string {
+  const date = new Date(timeMs ?? 1000 * (time ?? Number.NaN))
+  if (Number.isNaN(date.getTime())) return ''
+  const text = timeMs === undefined ? date.toISOString().replace('.000', '') : date.toISOString()
+  return verified ? `${text} (not verified)` : text
+}
+
+function payloadText({ payload, json }: TransactionData): string {
+  if (payload === undefined) return ''
+  const text = json !== undefined ? JSON.stringify(json) : payload === '' ? 'empty' : `${payload} (hex)`
+  if (text.length <= PAYLOAD_CHARACTERS) return text
+  return `${text.slice(0, PAYLOAD_CHARACTERS)}… (${count(payload.length / 2, 'byte')}; --json prints all)`
 }
 
 function decisionText({ path, ballot, score, votes }: TransactionData): string {

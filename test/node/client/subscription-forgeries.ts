@@ -2,6 +2,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { MusigError } from '../../../src/lib/base/errors.js'
+import type { SubscribeFilter } from '../../../src/lib/node/client/client.js'
 import type { ReceivedTransaction } from '../../../src/lib/node/client/subscription.js'
 import { until } from '../../until.js'
 import { putDocument } from '../cluster-fixture.js'
@@ -17,7 +18,7 @@ type Shown = Pick<ReceivedTransaction, 'txId' | 'batchId' | 'index' | 'position'
 const shown = ({ txId, batchId, index, position, receipt }: Shown) => ({ txId, batchId, index, position, receipt })
 const withoutProofs = (url: URL) => new URL(url.href.replace('&prove', ''))
 
-async function subscribe(options: { after?: string | undefined; from?: number } = {}) {
+async function subscribe(options: { after?: string | undefined; from?: number } & SubscribeFilter = {}) {
   const { client, culprits } = cluster.connect()
   const [received, missed, warnings] = [[] as ReceivedTransaction[], [] as unknown[], [] as MusigError[]]
   await client.subscribe((result) => received.push(result), {
@@ -60,6 +61,7 @@ const inFirstBatch = (change: (batch: Message[]) => Message[]) => () =>
 
 const FORGERIES: Record<string, () => NonNullable<Lies['stream']>> = {
   'a forged receipt': inFirstBatch(([first, ...rest]) => [{ ...first, receipt: { ok: true, result: 0 } }, ...rest]),
+  'a forged sender': inFirstBatch(([first, ...rest]) => [{ ...first, client: 'ab'.repeat(32) }, ...rest]),
   'an omitted transaction': inFirstBatch((batch) => batch.toSpliced(1, 1)),
   'swapped transactions': inFirstBatch(([first = {}, second = {}, ...rest]) => [second, first, ...rest]),
   'an omitted batch': inFirstBatch(() => []),
@@ -84,7 +86,33 @@ export function defineSubscriptionTests(isLong: boolean): void {
 
   defineForgeryTests(!isLong)
   if (isLong) defineOtherTests()
-  else defineHonestTest()
+  else {
+    defineHonestTest()
+    defineContentTests()
+  }
+}
+
+function defineContentTests(): void {
+  const changed = (fields: Message) => (text: string) => {
+    const message = JSON.parse(text)
+    return [JSON.stringify(message.txId ? { ...message, ...fields } : message)]
+  }
+
+  test('a filtered subscription from the start has the true payloads, whatever `json` a signer sends', async () => {
+    const [one, _, two] = [await cluster.put('f1', 1), await cluster.put('g', 0), await cluster.put('f2', 2)]
+    cluster.liar.lies = { stream: changed({ json: 'forged' }) }
+    const { received, expect } = await subscribe({ after: 'start', keys: ['doc:f1'], prefixes: ['doc:f2'] })
+    await expect([one, two])
+    for (const { json, payload = '' } of received)
+      assert.equal(json, JSON.parse(Buffer.from(payload, 'hex').toString()))
+  })
+
+  test('with requirePayloads, a subscription leaves a signer that withholds them', async () => {
+    cluster.liar.lies = { stream: changed({ payload: undefined }) }
+    const { received, expect } = await subscribe({ requirePayloads: true })
+    await expect([await cluster.put('withheld', 1)])
+    assert.equal(received[0]?.keys, ['doc:withheld'])
+  })
 }
 
 function defineHonestTest(): void {

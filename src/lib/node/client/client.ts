@@ -10,6 +10,8 @@ import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { Transaction } from '../../core/model/transaction.js'
 import type { ProofFile } from '../../results/proof-file.js'
 import type { TransactionResult } from '../api/response-builders.js'
+import type { TransactionPage } from '../api/serve-transaction-list.js'
+import { keyFilter } from '../execution/key-filter.js'
 import { type ClientOptions, DEFAULT_TIMEOUT_MS, type ReadOptions, resolveOptions } from './client-options.js'
 import { CopySender } from './copy-sender.js'
 import { FailureDetector } from './failure-detector.js'
@@ -43,6 +45,35 @@ export interface QueryOptions extends ReadOptions {
    * value. A Byzantine signer can then neither return an old value nor understate `ageMs`.
    */
   verifyAge?: boolean | undefined
+}
+
+/** Options of `Client.list` and `Client.listPage`. A listed transaction meets all of them. */
+export interface ListOptions extends ReadOptions {
+  /** The most transactions to list: 20 by default, and at most 1,000. */
+  limit?: number | undefined
+  /** Lists the transactions that the node executed before the one with this id. */
+  before?: string | undefined
+  /** Lists only executed transactions with this dependency key. */
+  key?: string | undefined
+  /** Lists only transactions with a dependency key that starts with this text. */
+  prefix?: string | undefined
+  /**
+   * Lists only transactions of the sender whose public key starts with these 6 to 64 hex digits.
+   */
+  client?: string | undefined
+}
+
+/** The options of `Client.subscribe` that select what is delivered. */
+export interface SubscribeFilter {
+  /** Delivers only transactions that have one of these dependency keys, or match `prefixes`. */
+  keys?: readonly string[] | undefined
+  /** Delivers only transactions with a key that starts with one of these texts, or is in `keys`. */
+  prefixes?: readonly string[] | undefined
+  /**
+   * Makes a client that verifies leave a node that does not say what its transactions were. Set
+   * this if you act on `payload` or `client`, because a Byzantine node can pose as an older one.
+   */
+  requirePayloads?: boolean | undefined
 }
 
 /** Options of `Client.submit` and `Client.submitAll`. */
@@ -231,30 +262,39 @@ export class Client extends InspectionClient {
   }
 
   /**
-   * Lists the latest transactions, newest first. `limit` is 20 by default and at most 1,000. With
-   * `before`, lists the transactions that the node executed before the one with that id. With
-   * `key`, lists only executed transactions with that dependency key. The list is the report of one
-   * node, and is never verified.
+   * Lists the latest transactions, newest first. The list is the report of one node, and is never
+   * verified. A search by `prefix` or `client` covers at most 10,000 transactions; use `listPage`
+   * to continue it.
    *
    * Throws `BAD_INPUT` if an option is invalid, `NOT_FOUND` if `before` is unknown, and
-   * `UNSUPPORTED` if `key` is given and all signers are too old to support it.
+   * `UNSUPPORTED` if all signers are too old to support `key`, `prefix` or `client`.
    */
-  async list({
+  async list(options: ListOptions = {}): Promise<ClientResult[]> {
+    return (await this.listPage(options)).transactions
+  }
+
+  /**
+   * Lists like `list`, and also returns `next`: the value of `before` for the next page, or null
+   * after the last page. A page of a search may be empty although it is not the last.
+   */
+  async listPage({
     limit = 20,
     before,
     key,
+    prefix,
+    client,
     ...options
-  }: ReadOptions & { limit?: number; before?: string | undefined; key?: string | undefined } = {}): Promise<
-    ClientResult[]
-  > {
-    const from = before === undefined ? '' : `&before=${encodeURIComponent(before)}`
-    const on = key === undefined ? '' : `&key=${encodeURIComponent(key)}`
-    const path = `/api/transactions?limit=${limit}${from}${on}`
-    const needs = key === undefined ? undefined : 'list-by-key'
-    const { transactions } = (await this.#readState({ path, needs }, options)) as {
-      transactions: TransactionResult[]
+  }: ListOptions = {}): Promise<TransactionPage<ClientResult>> {
+    const given = Object.entries({ limit, before, key, prefix, client }).filter(([, value]) => value !== undefined)
+    const path = `/api/transactions?${given.map(([name, value = '']) => `${name}=${encodeURIComponent(value)}`).join('&')}`
+    const needs = (prefix ?? client) !== undefined ? 'list-search' : key === undefined ? undefined : 'list-by-key'
+    const { transactions, next } = (await this.#readState({ path, needs }, options)) as TransactionPage
+    // Older nodes do not say whether more transactions follow.
+    const guess = transactions[limit - 1]?.txId ?? null
+    return {
+      transactions: transactions.map((result) => ({ ...result, verified: false })),
+      next: next === undefined ? guess : next,
     }
-    return transactions.map((result) => ({ ...result, verified: false }))
   }
 
   /**
@@ -324,17 +364,32 @@ export class Client extends InspectionClient {
    * node that forges, omits or reorders transactions. That needs more than half of the signers.
    * With `from`, it goes on without them, and `verified` says what was confirmed.
    *
-   * Throws `BAD_INPUT` if `after` is not a cursor. Throws `UNREACHABLE` if no node accepts the
-   * subscription, which includes a cursor that cannot be served when there is no `missed` callback.
+   * `after: 'start'` begins with the cluster's first transaction. The client applies `keys` and
+   * `prefixes` itself to the whole stream, so that a node cannot hide an omission behind a filter.
+   *
+   * Throws `BAD_INPUT` if `after` is not a cursor, or the filter is invalid. Throws `UNREACHABLE`
+   * if no node accepts the subscription, which includes a cursor that cannot be served when there
+   * is no `missed` callback.
    */
   async subscribe(
     onTransaction: (result: ReceivedTransaction) => void,
-    { from, ...options }: Pick<ReadOptions, 'from'> & SubscribeOptions = {},
+    {
+      from,
+      keys = [],
+      prefixes = [],
+      requirePayloads = false,
+      ...options
+    }: Pick<ReadOptions, 'from'> & SubscribeOptions & SubscribeFilter = {},
   ): Promise<() => void> {
     if (this.#nodes.isClosed) throw clientClosedError(false)
     const [nodes, verifier] = [this.#nodes, this.#verifier]
-    const verification = verifier && { nodes, verifier, isPinned: from !== undefined }
-    const subscription = new Subscription(() => nodes.order(from), onTransaction, options, {}, verification)
+    const verification = verifier && { nodes, verifier, isPinned: from !== undefined, requirePayloads }
+    const isWanted = keyFilter(keys, prefixes)
+    // The keys are taken from the position, which is verified, and which older nodes send too.
+    const deliver = (result: ReceivedTransaction) => {
+      if (!isWanted || isWanted(Object.keys(result.position))) onTransaction(result)
+    }
+    const subscription = new Subscription(() => nodes.order(from), deliver, options, {}, verification)
     this.#subscriptions.add(subscription)
     try {
       await subscription.opened

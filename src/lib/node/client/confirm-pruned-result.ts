@@ -19,7 +19,7 @@ export async function confirmPrunedResult({ nodes, verifier }: Verification, res
   const replyOf = ({ batchId, index, position, receipt }: TransactionResult) =>
     canonicalJson((keys.length === 0 ? [receipt] : [batchId, index, keys.map((key) => position[key]), receipt]) as Json)
   const readFrom = async (endpoint: Endpoint, timeoutMs: number) => {
-    const path = `/api/transactions/${result.txId}`
+    const path = `/api/transactions/${result.txId}?brief`
     return replyOf((await nodes.request({ method: 'GET', path, timeoutMs, order: [endpoint] })) as TransactionResult)
   }
   const [signers, { needed }] = [currentSigners(verifier.manifest, nodes.order()), verifier.replies()]

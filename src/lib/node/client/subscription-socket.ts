@@ -42,6 +42,8 @@ export interface SocketOptions {
   allowUnverified: boolean
   /** Whether to ask for a proof of each batch. */
   prove?: boolean
+  /** Whether to ask for results without their payloads. */
+  brief?: boolean
   opened: (isUnverified: boolean) => void
   received: (message: string) => void
   /** Called exactly once, and nothing is reported afterwards. */
@@ -82,10 +84,11 @@ export class SubscriptionSocket {
   }
 
   #connect(endpoint: Endpoint): Socket {
-    const { cursor, allowUnverified, prove } = this.options
+    const { cursor, allowUnverified, prove, brief } = this.options
     // The history is a separate parameter, because older nodes reject it as a part of `after`.
     const history = cursor?.history === undefined ? '' : `&history=${cursor.history}`
-    const url = new URL(`/api/subscribe?after=${cursor?.reached ?? ''}${history}${prove ? '&prove' : ''}`, endpoint.url)
+    const flags = `${prove ? '&prove' : ''}${brief ? '&brief' : ''}`
+    const url = new URL(`/api/subscribe?after=${cursor?.reached ?? ''}${history}${flags}`, endpoint.url)
     const target = { url, agent: endpoint.oneShotAgent, token: endpoint.readToken, maxMessageBytes: MAX_LINE_BYTES }
     return platform.openSocket(target, {
       opened: (headers) => {

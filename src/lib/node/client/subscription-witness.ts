@@ -62,6 +62,7 @@ export class Witness {
     this.#socket = new SubscriptionSocket(endpoint, {
       cursor,
       allowUnverified: true,
+      brief: true,
       opened: () => {},
       received: (message) => {
         try {

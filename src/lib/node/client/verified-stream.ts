@@ -35,6 +35,8 @@ const MAX_UNSETTLED_BATCHES = 4096
 /** What a subscription verifies with. `isPinned` is set if the caller has named the only node. */
 export interface StreamVerification extends Verification {
   isPinned: boolean
+  /** Whether a node must say what each transaction was. */
+  requirePayloads?: boolean
 }
 
 /** The connection that is verified, and the callbacks through which its stream reports. */
@@ -88,6 +90,8 @@ export class VerifiedStream {
     try {
       const { result, end, claim } = this.#parse(text)
       const batch = this.#incomplete
+      if (result && result.payload === undefined && this.options.requirePayloads)
+        throw new Unproved('it sends no payloads, so it is too old or withholds them')
       if (result) batch.results.push(result)
       batch.characters += text.length
       if (batch.results.length > LIMITS.transactionsPerBatch) throw this.#report('a batch has too many transactions')

@@ -10,11 +10,13 @@ import { FalseResponse, Unproved } from './culprits.js'
 import type { Endpoint } from './endpoints.js'
 import type { NodeConnections } from './node-connections.js'
 import type { ResultVerifier } from './result-verifier.js'
+import { verifyContent } from './verify-content.js'
 
 /**
  * A transaction's result as a client returns it. If `verified` is true, more signers than may be
- * Byzantine vouch for `txId`, `status`, `receipt`, `batchId`, `index` and `position`. All other
- * fields are always the report of one node.
+ * Byzantine vouch for `txId`, `status`, `receipt`, `batchId`, `index` and `position`, and the
+ * client has checked `keys`, `client`, `nonce`, `expiry` and the payload against `txId`. All other
+ * fields, including `time`, are always the report of one node.
  */
 export type ClientResult = TransactionResult & { verified: boolean }
 
@@ -31,7 +33,12 @@ const STATUSES: readonly unknown[] = ['executed', 'pending', 'committed', 'rejec
  * Returns an unverified result with only the documented fields. `prefix` is the id that was asked
  * about, or its beginning. Throws `FalseResponse` if no honest node sends this result.
  */
-export function readResult({ nodes }: Verification, sender: Endpoint, json: object, prefix: string): ClientResult {
+export function readResult(
+  { nodes, verifier }: Verification,
+  sender: Endpoint,
+  json: object,
+  prefix: string,
+): ClientResult {
   const claimed = json as TransactionResult
   const problem = validateResult(claimed, prefix)
   if (problem !== undefined) throw nodes.culprits.report(sender, problem)
@@ -52,7 +59,11 @@ export function readResult({ nodes }: Verification, sender: Endpoint, json: obje
     verified: false,
   }
   if (status === 'rejected') result.reason = typeof claimed.reason === 'string' ? claimed.reason : ''
-  return result
+  if (claimed.payload === undefined) return result
+  const content = verifyContent(verifier.manifest.clusterId, claimed)
+  if (!content) throw nodes.culprits.report(sender, `a sender, keys or payload that transaction ${txId} does not have`)
+  const { time, timeMs } = claimed
+  return { ...result, ...content, ...(isCount(time) && { time }), ...(isCount(timeMs) && { timeMs }) }
 }
 
 function validateResult({ txId, batchId, position, index, status, receipt }: TransactionResult, prefix: string) {
@@ -144,7 +155,7 @@ function isId(value: unknown): boolean {
   return typeof value === 'string' && ID.test(value)
 }
 
-function isCount(value: unknown): boolean {
+function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0
 }
 
