@@ -21,6 +21,7 @@ export {
   type Tolerance,
 } from './lib/core/model/manifest.js'
 export type { OrderFile } from './lib/core/model/order-file.js'
+export type { BatchPriority } from './lib/core/model/signer-priority.js'
 export type { Batch, Transaction } from './lib/core/model/transaction.js'
 export type {
   BatchDescription,

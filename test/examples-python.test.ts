@@ -51,6 +51,13 @@ later = json.load(sys.stdin)
 print('later epoch', musig.verify(musig.Manifest(later['manifest']), later['certificate']) is None)
 try: print('manifest of another epoch', musig.verify(manifest, later['certificate']), False)
 except ValueError as error: print('manifest of another epoch', 'give the manifest of epoch 1' in str(error))
+ranked = vectors['priority']
+print('manifest with a priority', musig.Manifest(ranked['manifest']).cluster.hex() == ranked['clusterId'])
+for one in ranked['epochs']:
+    n = len(one['ranks'])
+    signers = musig.priority_list(bytes.fromhex(ranked['clusterId']), one['epoch'], n)
+    print('ranks', [signers.index(signer) for signer in range(n)] == one['ranks'])
+    print('coordinators', [signers[rank:] + signers[:rank] for rank in one['ranks']] == one['coordinators'])
 for one in vectors['ranked']: print(one['name'], musig.order([{**batch, 'id': batch['batchId'], 'keys': ['k']} for batch in one['batches']]) == one['order'])
 `
 

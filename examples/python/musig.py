@@ -2,8 +2,10 @@
 """Verifies MuSig Paxos certificates and derives orders, written from the specification alone.
 
     python3 musig.py verify CERTIFICATE.json MANIFEST.json
-    python3 musig.py order VOTES.json          a list of {"id", "keys", "predecessors", "tallies"}
+    python3 musig.py order VOTES.json          a list of {"id", "keys", "predecessors", "tallies"},
+                                               each with "priority" if the manifest has that field
 """
+import itertools
 import json
 import sys
 from hashlib import sha256
@@ -138,8 +140,26 @@ def components(batches):
     return ordered
 
 
+def priority_list(cluster, epoch, n):
+    """Returns the signers of an epoch in the order of their priority."""
+    seed = digest('musig/v1/priority', cluster, {'epoch': epoch})
+    blocks = (sha256(seed + k.to_bytes(4, 'big')).digest() for k in itertools.count())
+    numbers = (int.from_bytes(block[at:at + 4], 'big') for block in blocks for at in range(0, 32, 4))
+    signers = list(range(n))
+    for i in range(n - 1, 0, -1):
+        j = next(v for v in numbers if v < 2**32 // (i + 1) * (i + 1)) % (i + 1)
+        signers[i], signers[j] = signers[j], signers[i]
+    return signers
+
+
+def tie_order(batch):
+    """Sorts the winner of a tie first. `rank` is the root signer's index in `priority_list`."""
+    priority = batch.get('priority') or {'rank': 0, 'sequence': 0}
+    return priority['rank'], priority['sequence'], batch['id']
+
+
 def pair(a, b):
-    """Returns (strength, winner, loser) for two conflicting batches; `a` has the smaller id."""
+    """Returns (strength, winner, loser) for two conflicting batches; `a` wins a tie."""
     a_first, b_first = a['id'] in b['predecessors'], b['id'] in a['predecessors']
     if not a_first and not b_first: return None
     if a_first != b_first: return (inf, a['id'], b['id']) if a_first else (inf, b['id'], a['id'])
@@ -156,10 +176,10 @@ def order(listed):
     batches = {batch['id']: batch for batch in listed}
     result = []
     for group in components(batches):
-        ids = sorted(group)
+        ids = sorted(group, key=lambda one: tie_order(batches[one]))
         pairs = [pair(batches[a], batches[b]) for i, a in enumerate(ids) for b in ids[i + 1:] if set(batches[a]['keys']) & set(batches[b]['keys'])]
         behind = {one: {one} for one in ids}
-        for _, winner, loser in sorted(filter(None, pairs), key=lambda one: (-one[0], one[1], one[2])):
+        for _, winner, loser in sorted(filter(None, pairs), key=lambda one: (-one[0], ids.index(one[1]), ids.index(one[2]))):
             if winner in behind[loser]: continue  # this pair would close a cycle
             for one in ids:
                 if winner in behind[one]: behind[one] |= behind[loser]

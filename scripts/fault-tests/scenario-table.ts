@@ -13,8 +13,8 @@ import { execFileSync, spawn } from 'node:child_process'
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { boundsOf, parseTolerance } from '../../src/lib/core/model/manifest.js'
-import { ATTACK_CHOICES, DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
-import { SweepAggregator, scenarioForSeed } from '../../src/lib/simulator/seed-sweep.js'
+import { ATTACK_CHOICES, type Scenario } from '../../src/lib/simulator/scenario.js'
+import { SWEEP_SCENARIO, SweepAggregator, scenarioForSeed } from '../../src/lib/simulator/seed-sweep.js'
 import { simulate, type Verdict } from '../../src/lib/simulator/simulate.js'
 
 const { values } = parseArgs({
@@ -69,7 +69,7 @@ function rows(): Row[] {
   const sized = (size: string, tolerance: string) => {
     const n = Number(size)
     return {
-      base: { ...DEFAULT_SCENARIO, n, tolerance, txs: 5 },
+      base: { ...SWEEP_SCENARIO, n, tolerance, txs: 5 },
       bounds: boundsOf(n, parseTolerance(tolerance)),
       seeds: counted(SEEDS[n] ?? 1),
     }

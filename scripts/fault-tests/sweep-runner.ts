@@ -7,6 +7,7 @@ import { parseArgs } from 'node:util'
 import { formatTraceLine, type TraceLine } from '../../src/lib/simulator/format-event-trace.js'
 import type { History } from '../../src/lib/simulator/history-of-simulated-run.js'
 import type { Scenario } from '../../src/lib/simulator/scenario.js'
+import { SWEEP_SCENARIO } from '../../src/lib/simulator/seed-sweep.js'
 import { type RunResult, simulate, type Verdict } from '../../src/lib/simulator/simulate.js'
 import type { reconfigurationRun } from './reconfiguration-scenarios.js'
 
@@ -45,13 +46,16 @@ const { values } = parseArgs({
     seeds: { type: 'string', default: '100' },
     out: { type: 'string' },
     without: { type: 'string' },
+    priority: { type: 'string', default: SWEEP_SCENARIO.priority },
     trace: { type: 'boolean', default: false },
   },
 })
 
 function run(sweep: Sweep, seed: number): Outcome {
   const planned = sweep.runOf(seed)
-  const { scenario, rules } = planned
+  const { rules } = planned
+  // The simulator rejects an unknown value.
+  const scenario = { ...planned.scenario, priority: values.priority as Scenario['priority'] }
   const histories: History[] = []
   const started = process.cpuUsage()
   const result = simulate(scenario, {

@@ -223,6 +223,7 @@ const SECTIONS: readonly Section[] = [
       'SinkState',
       'Phases',
       'BatchDescription',
+      'BatchPriority',
       'BatchStatus',
       'DescribedBatch',
       'DescribedVotes',

@@ -77,6 +77,7 @@ import { KeyLogs } from '../../src/lib/core/ordering/dependency-key-logs.js'
 import { type DecidedBatch, rankedOrder } from '../../src/lib/core/ordering/ranked-pairs.js'
 import { framed } from '../../src/lib/learner/snapshot-parser.js'
 import { fairOrderVectors } from './fair-order-vectors.js'
+import { priorityVectors } from './priority-vectors.js'
 import { changeVectors, closingVectors, evidenceVectors, handshakeVectors } from './rare-message-vectors.js'
 import { resultVectors } from './result-vectors.js'
 
@@ -374,6 +375,7 @@ function rankedVectors() {
     predecessors: inc.map(([other]) => other),
     tallies: { m: 7, inc: new Map(inc) },
   })
+  const ranked = (one: DecidedBatch, rank: number, sequence: number) => ({ ...one, priority: { rank, sequence } })
   const groups: [string, DecidedBatch[]][] = [
     ['two that name each other, the majority wins', [batch(a, [[b, 4]]), batch(b, [[a, 3]])]],
     ['a tie, the smaller id goes first', [batch(a, [[b, 3]]), batch(b, [[a, 3]])]],
@@ -398,13 +400,21 @@ function rankedVectors() {
       'a fast one without tallies goes behind its own predecessor',
       [{ ...batch(a, [[b, 0]]), tallies: null }, batch(b, [[a, 6]])],
     ],
+    ['a tie, the lower rank goes first', [ranked(batch(a, [[b, 3]]), 2, 0), ranked(batch(b, [[a, 3]]), 1, 5)]],
+    ['a tie, the lower sequence goes first', [ranked(batch(a, [[b, 3]]), 1, 10), ranked(batch(b, [[a, 3]]), 1, 9)]],
+    ['a tie of an equivocating root', [ranked(batch(b, [[a, 3]]), 1, 4), ranked(batch(a, [[b, 3]]), 1, 4)]],
+    [
+      'a cycle of equal strengths, the pair of the highest rank is skipped',
+      [ranked(batch(a, [[c, 6]]), 2, 0), ranked(batch(b, [[a, 6]]), 0, 0), ranked(batch(c, [[b, 6]]), 1, 0)],
+    ],
   ]
   return groups.map(([name, members]) => {
     const { order, pairs } = rankedOrder(members)
     return {
       name,
-      batches: members.map(({ id: batchId, predecessors, tallies }) => ({
+      batches: members.map(({ id: batchId, predecessors, tallies, priority }) => ({
         batchId,
+        ...(priority && { priority }),
         predecessors,
         tallies: tallies && { m: tallies.m, inc: Object.fromEntries(tallies.inc) },
       })),
@@ -789,6 +799,7 @@ export function protocolVectors(crypto: Crypto) {
     closing: closing.json,
     results: results.json,
     fairOrder: fairOrder.json,
+    priority: priorityVectors(manifest),
     evidence: evidenceVectors(crypto, { manifest, keys }),
   }
 }

@@ -12,8 +12,6 @@ export type Role = 'root' | 'inner' | 'leaf' | 'coordinator' | 'follower' | 'new
 /** Selects the batches to which an instruction applies. */
 export interface Wanted {
   role: Role
-  /** Only with a batch whose ballot 1 this signer coordinates. */
-  next?: number
   /** Only with a reconfiguration batch. The records and messages that end the epoch count too. */
   isChange?: boolean
 }

@@ -18,6 +18,7 @@ import { isReconfiguration } from '../../src/lib/core/model/dependency-keys.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
 import { decodeMessage, type Message, messageCodec } from '../../src/lib/core/model/message.js'
 import { decodeReconfiguration } from '../../src/lib/core/model/reconfiguration.js'
+import { coordinatorsOf } from '../../src/lib/core/model/signer-priority.js'
 import { type Batch, transactionId } from '../../src/lib/core/model/transaction.js'
 import { type DurableRecord, decodeRecord, recordCodec } from '../../src/lib/core/model/write-ahead-log-records.js'
 import { createTransport } from '../../src/lib/node/links/transport.js'
@@ -83,14 +84,13 @@ function wanted(): Wanted | undefined {
  * Whether the signer has this role in the batch's tree, and the batch is one that the point asks
  * for.
  */
-function isWanted(batch: Batch, { role, next, isChange: mustChange = false }: Wanted): boolean {
+function isWanted(batch: Batch, { role, isChange: mustChange = false }: Wanted): boolean {
   if (!place || (mustChange && !isReconfiguration(batch.keys))) return false
   const { self, manifest } = place
   if (self < 0) return role === 'newcomer' && admits(batch, place.publicKey)
   if (batch.epoch !== manifest.epoch) return false
   const tree = treeOf(batch.id, batch.initiator, manifest)
-  const [root, second] = tree.permutation
-  if (next !== undefined && next !== second) return false
+  const [root, second] = coordinatorsOf(manifest, batch)
   if (root === self) return role === 'root'
   const isInner = tree.childrenOf(self).length > 0
   return role === (isInner ? 'inner' : 'leaf') || role === (second === self ? 'coordinator' : 'follower')

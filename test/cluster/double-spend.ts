@@ -6,6 +6,7 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
 import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.js'
+import { coordinatorOf } from '../../src/lib/core/model/signer-priority.js'
 import type { NodeStatus } from '../../src/lib/node/api/node-status.js'
 import { BufferedDatabase } from '../../src/lib/node/store/buffered-database.js'
 import { valuesPath } from '../../src/lib/node/store/store-folder.js'
@@ -49,10 +50,10 @@ export class DoubleSpend extends LiveCluster {
   }
 
   /**
-   * Opens an account with 100 and spends the amount twice. Returns the account's name; the
-   * recipients are `…-a` and `…-b`.
+   * Opens an account with 100 and spends the amount twice, the second time through an honest
+   * `root`. Returns the account's name; the recipients are `…-a` and `…-b`.
    */
-  async spend(): Promise<string> {
+  async spend(root = 0): Promise<string> {
     const name = `purse-${this.#spent++}`
     for (const [account, amount] of [
       [name, 100],
@@ -73,7 +74,7 @@ export class DoubleSpend extends LiveCluster {
     // A user could not type the second command before the Byzantine signers have shown the first
     // transfer to half of the others.
     await until('signer 0 knows of it', async () => (await this.here(['tx', 'show', txId, '--from', '0'])).code === 0)
-    await this.good(['tx', 'transfer', name, `${name}-b`, '100', '--to', '0', '--wait', 'none'])
+    await this.good(['tx', 'transfer', name, `${name}-b`, '100', '--to', String(root), '--wait', 'none'])
     return name
   }
 
@@ -102,6 +103,15 @@ export class DoubleSpend extends LiveCluster {
       if (isForked) return name
     }
     throw new Error(`the honest signers agree after ${ATTEMPTS} double spends`)
+  }
+
+  /** Returns an honest signer whose batches have a Byzantine coordinator in ballot 1. */
+  async rootWithByzantineSuccessor(): Promise<number> {
+    const client = this.client()
+    const manifest = await client.manifest().finally(() => client.close())
+    return this.#honest(manifest.signers).findIndex((_, initiator) =>
+      this.liars.includes(coordinatorOf(manifest, { id: '', initiator }, 1)),
+    )
   }
 
   #honest<T>(signers: readonly T[]): T[] {

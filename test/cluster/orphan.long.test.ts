@@ -7,6 +7,7 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { coordinatorsOf } from '../../src/lib/core/model/signer-priority.js'
 import { jsonOf } from '../commands/musig.js'
 import { bundleCrashingSigner, CrashBench, type Crashing, removeBundles } from './crash-fixture.js'
 import { nameOf, type Point, pointsOf } from './crash-point.js'
@@ -15,7 +16,6 @@ import { OrphanRun } from './orphan-run.js'
 
 const N = 5
 const ROOT = 0
-const SECOND = 2
 let bench: CrashBench
 let run: OrphanRun
 
@@ -88,13 +88,15 @@ for (const [rivals, boundaries] of [[false, FAST] as const, [true, SLOW] as cons
     })
 
 test('a second signer killed at each record and message of the recovery', async () => {
-  await bench.musig('kill', String(SECOND))
-  let second: Crashing = await bench.start(SECOND)
+  // In a new cluster, the coordinators do not depend on the batch id.
+  const coordinators = coordinatorsOf(bench.manifest, { id: '', initiator: ROOT })
   const outcomes: Outcome[] = []
   for (const role of ['coordinator', 'follower'] as const) {
-    const next = role === 'coordinator' ? SECOND : SECOND + 1
-    const root: Point = { role: 'root', action: 'send', kind: 'propose', nth: 2, when: 'after', next }
-    await bench.tell(second, { type: 'watch', role, next })
+    const index = coordinators[role === 'coordinator' ? 1 : N - 1] ?? 1
+    await bench.musig('kill', String(index))
+    let second: Crashing = await bench.start(index)
+    const root: Point = { role: 'root', action: 'send', kind: 'propose', nth: 2, when: 'after' }
+    await bench.tell(second, { type: 'watch', role })
     second.steps.length = 0
     const watched = await run.orphan(root, false)
     assert.ok(watched)
@@ -105,13 +107,13 @@ test('a second signer killed at each record and message of the recovery', async 
     console.log(role, steps.join(', '))
     assert.ok(begun >= 0)
     // Only the steps for the root's abandoned batch, not those for an earlier batch.
-    for (const point of steps.slice(begun).flatMap((step) => pointsOf(role, step).map((each) => ({ ...each, next })))) {
+    for (const point of steps.slice(begun).flatMap((step) => pointsOf(role, step))) {
       const begunMs = performance.now()
       await bench.tell(second, { type: 'die', point })
       const orphan = await run.orphan(root, false)
       assert.ok(orphan)
       const died = await run.diesToo(second)
-      if (died) second = await bench.start(SECOND, { count: N - 2 })
+      if (died) second = await bench.start(index, { count: N - 2 })
       else await bench.tell(second, { type: 'rest' })
       await bench.settled(run.others)
       if (orphan) assert.is((await bench.show(orphan.txId, 1))?.status, 'executed')

@@ -12,10 +12,7 @@ import * as assert from 'uvu/assert'
 import { until } from '../until.js'
 import { DoubleSpend, PATIENCE_MS } from './double-spend.js'
 
-/**
- * The maximum number of transaction pairs. The attack needs a ballot with a Byzantine coordinator,
- * which has a chance of about one half each time.
- */
+/** The maximum number of transaction pairs, because the attack depends on timing. */
 const MOST = 8
 
 test('without the guard, the honest signers split evenly on who gets the money, and all fifteen are proved faulty', async () => {
@@ -42,9 +39,11 @@ test('with the guard, the same attack fails', async () => {
   const cluster = new DoubleSpend()
   try {
     await cluster.begin(31, 15, 2000)
+    // The attack needs a ballot with a Byzantine coordinator.
+    const root = await cluster.rootWithByzantineSuccessor()
     const purses: string[] = []
     while (purses.length < MOST && (await cluster.guilty()).length === 0) {
-      const purse = await cluster.spend()
+      const purse = await cluster.spend(root)
       purses.push(purse)
       const isSpent = async () => (await cluster.balances(purse)).every((balance) => balance === 0)
       await until(`${purse} is spent everywhere`, isSpent, PATIENCE_MS, 500)

@@ -5,10 +5,10 @@
  */
 import { setBitsOf } from '../../src/lib/base/bitmap.js'
 import { type Id, toHex } from '../../src/lib/base/bytes.js'
-import { treeOf } from '../../src/lib/core/model/aggregation-tree.js'
 import type { Certificate, Order } from '../../src/lib/core/model/certificate.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
 import { valueDigest, voteDigest } from '../../src/lib/core/model/signed-statement-digests.js'
+import { coordinatorOf } from '../../src/lib/core/model/signer-priority.js'
 import type { VoteSet } from '../../src/lib/core/model/vote-set.js'
 import type { OwnedRecord } from '../../src/lib/simulator/find-provable-misbehaviour.js'
 
@@ -51,7 +51,7 @@ export function compareStores(manifest: Manifest, records: readonly OwnedRecord[
       votes(batchId, proof.type === 'votes' ? proof.votes : proof.promises.votes)
       const initiator = initiators.get(batchId)
       if (initiator !== undefined) {
-        const coordinator = treeOf(batchId, initiator, manifest).permutation[ballot % manifest.n] ?? 0
+        const coordinator = coordinatorOf(manifest, { id: batchId, initiator }, ballot)
         claim(holder, coordinator, orderName(batchId, ballot, valueDigest(manifest.clusterId, value)))
       }
       if (proof.type !== 'promises') return

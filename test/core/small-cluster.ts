@@ -134,6 +134,7 @@ export class SmallCluster {
       window = 4,
       timeBoundMs = 0,
       order,
+      priority,
       crypto = FAKE,
     } = options
     this.#options = options
@@ -147,6 +148,7 @@ export class SmallCluster {
       window,
       timeBoundMs,
       ...(order && { order }),
+      ...(priority && { priority }),
     })
     this.manifest = manifest
     this.keys = keys

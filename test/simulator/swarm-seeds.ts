@@ -38,6 +38,7 @@ export function swarm(seeds: number, from: number): void {
       n,
       txs: 3 + (seed % 8),
       signing: SIGNING[seed % SIGNING.length] ?? '0',
+      priority: seed % 3 === 0 ? ('id' as const) : ('epoch' as const),
       ...KINDS[seed % KINDS.length]?.(bounds),
     }
     const { verdict, command, violations } = simulate(scenarioForSeed({ base, crashes: bounds.crashBound }, seed), {

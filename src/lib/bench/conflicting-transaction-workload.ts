@@ -10,7 +10,7 @@ import type { ClusterRecord } from '../cluster/cluster-folder.js'
 import { sendFaults } from '../cluster/local/inject-network-faults.js'
 import { faultsInEpoch, readFaults } from '../cluster/local/saved-network-faults.js'
 import type { ClusterConnection } from '../cluster/open-cluster-client.js'
-import { treeOf } from '../core/model/aggregation-tree.js'
+import { coordinatorOf } from '../core/model/signer-priority.js'
 import { type Transaction, transactionId } from '../core/model/transaction.js'
 import { LOSS_DENOMINATOR } from '../node/links/link-fault-injection.js'
 
@@ -140,7 +140,7 @@ export class ConflictingLoad {
   #hasByzantineCoordinator(batchId: Id, root: number): boolean {
     const { manifest, numbering } = this.connection
     const numbers = manifest.signers.map((_, index) => numbering.numberOf(manifest, index))
-    const [, coordinator = 0] = treeOf(batchId, numbers.indexOf(root), manifest).permutation
+    const coordinator = coordinatorOf(manifest, { id: batchId, initiator: numbers.indexOf(root) }, 1)
     return this.participants.byzantine.includes(numbers[coordinator] ?? -1)
   }
 

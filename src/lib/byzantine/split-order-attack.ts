@@ -13,11 +13,11 @@
  */
 import type { Id } from '../base/bytes.js'
 import type { Effect } from '../core/events-and-effects.js'
-import { treeOf } from '../core/model/aggregation-tree.js'
 import type { Certificate } from '../core/model/certificate.js'
 import { isReconfiguration, keysConflict } from '../core/model/dependency-keys.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { batchIdOf, type Message, type MessageOf } from '../core/model/message.js'
+import { coordinatorsOf } from '../core/model/signer-priority.js'
 import type { Batch } from '../core/model/transaction.js'
 import { type DesiredDecision, RiggedBallot } from './ballot-manipulation-attack.js'
 import type { Attack, AttackContext } from './byzantine-signer.js'
@@ -185,16 +185,16 @@ export class Split {
     const { n, deltaMs, syncByzantineBound, asyncByzantineBound } = manifest
     const aim = aims[certificates.length]
     if (!aim) return []
-    const { id, initiator } = aim.batch
-    const { permutation } = treeOf(id, initiator, manifest)
+    const { id } = aim.batch
+    const coordinators = coordinatorsOf(manifest, aim.batch)
     const attackers = this.#attackersIn(manifest)
     const missing = (deltaMs > 0 ? syncByzantineBound : asyncByzantineBound) + 1 - attackers.length
     const latest = ballots.get(id)
     const last = latest?.number ?? 0
-    const own = latest?.aim === aim ? [] : [(Math.floor(last / n) + 1) * n + permutation.indexOf(self)]
+    const own = latest?.aim === aim ? [] : [(Math.floor(last / n) + 1) * n + coordinators.indexOf(self)]
     const timeouts = [...(wanted.get(id) ?? [])]
     const possible =
-      missing > 0 ? timeouts.map(([, { ballot }]) => ballot).filter((ballot) => permutation[ballot % n] === self) : own
+      missing > 0 ? timeouts.map(([, { ballot }]) => ballot).filter((ballot) => coordinators[ballot % n] === self) : own
     const number = Math.max(0, ...possible)
     const shares = new Map(
       timeouts.filter(([, { ballot }]) => ballot === number).map(([signer, { signature }]) => [signer, signature]),

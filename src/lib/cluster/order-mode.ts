@@ -1,4 +1,7 @@
-/** Chooses how a new cluster orders transactions (protocol/fair-order.md). */
+/**
+ * Chooses how a new cluster orders transactions (protocol/fair-order.md) and breaks ties
+ * (protocol/batches.md, *Priority*).
+ */
 import { MusigError } from '../base/errors.js'
 import type { Manifest } from '../core/model/manifest.js'
 
@@ -8,6 +11,14 @@ export type OrderMode = 'default' | 'fair'
 /** Returns the mode of a cluster. The manifest of a default cluster has no field for it. */
 export function orderModeOf({ order }: Pick<Manifest, 'order'>): OrderMode {
   return order ?? 'default'
+}
+
+/**
+ * Returns the field `priority` of a new manifest. A cluster without a time bound gets none, because
+ * that is how a cluster is made for earlier releases, which cannot read either field.
+ */
+export function priorityField({ timeBoundMs }: Pick<Manifest, 'timeBoundMs'>): Pick<Manifest, 'priority'> {
+  return timeBoundMs === undefined ? {} : { priority: 'epoch' }
 }
 
 /**

@@ -18,6 +18,7 @@ import { LIMITS } from './model/protocol-limits.js'
 import { signerIndexOf, validateReconfiguration } from './model/reconfiguration.js'
 import { validateRetentionInBatch } from './model/retention.js'
 import { valueDigest } from './model/signed-statement-digests.js'
+import { coordinatorOf } from './model/signer-priority.js'
 import { type Batch, type Transaction, transactionId, validateClientSignature } from './model/transaction.js'
 import { VoteSetVerifier } from './model/vote-set-verifier.js'
 import type { ExecutingRecord } from './model/write-ahead-log-records.js'
@@ -373,12 +374,9 @@ export class SignerContext extends NodeContext {
     return treeOf(batch.id, batch.initiator, this.manifest)
   }
 
-  /**
-   * Returns the coordinator of a ballot for a batch. Signers take turns as coordinator, in the same
-   * order in which they are placed in the batch's aggregation tree.
-   */
+  /** Returns the coordinator of a ballot for a batch of the current epoch. */
   coordinatorOf(batch: Pick<Batch, 'id' | 'initiator'>, ballot: number): number {
-    return this.treeOf(batch).permutation[ballot % this.manifest.n] ?? 0
+    return coordinatorOf(this.manifest, batch, ballot)
   }
 
   /** The thresholds of fair order. Only a test that disables a rule gets weaker ones. */

@@ -14,6 +14,7 @@ import { isFence } from '../core/model/dependency-keys.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import { voteDigest } from '../core/model/signed-statement-digests.js'
+import { type BatchPriority, priorityOf } from '../core/model/signer-priority.js'
 import { type VoteSet, voteSetOf } from '../core/model/vote-set.js'
 import type { Round } from '../core/round/round-state.js'
 
@@ -59,6 +60,8 @@ export interface BatchDescription {
   /** The accepts of phase 3 or of a later ballot; null on the fast path. */
   accepts: { signers: number[]; signature: string } | null
   predecessors: Id[]
+  /** What breaks ties with other batches. Absent in a cluster in which the batch id does. */
+  priority?: BatchPriority
   tree: { root: number; depth: number; nodes: DescribedNode[] }
 }
 
@@ -77,6 +80,7 @@ export function describeBatch(
   const { batch, committed } = known
   const certificate = committed?.certificate
   const votes = decidingVotes(known) ?? aggregatedVotes(round)
+  const priority = priorityOf(journal.epochs.manifestOf(batch.epoch) ?? manifest, batch)
   return {
     batchId: batch.id,
     initiator: batch.initiator,
@@ -99,6 +103,7 @@ export function describeBatch(
           ]),
         ].sort()
       : [],
+    ...(priority && { priority }),
     tree: describedTree(manifest, known, votes, round),
   }
 }

@@ -169,13 +169,18 @@ export function drawnViews({ views = [] }: OrderBatch): {
   }
 }
 
+/** Names what breaks a tie between two of these batches. */
+export function tieBreakText({ batches }: Pick<OrderData, 'batches'>): string {
+  return batches[0]?.priority ? 'the higher priority' : 'the smaller id'
+}
+
 /** Describes the strength of a ranked pair, and whether it was locked or skipped. */
-export function rankText({ strength, locked }: OrderRank): string {
+export function rankText({ strength, locked }: OrderRank, data: Pick<OrderData, 'batches'>): string {
   const how =
     strength === null
       ? 'predecessor in this direction only'
       : strength === 0
-        ? 'equal support, the smaller id wins'
+        ? `equal support, ${tieBreakText(data)} wins`
         : `by ${strength}`
   return `${how} · ${locked ? '✓ locked' : '✗ skipped: it would close a cycle'}`
 }

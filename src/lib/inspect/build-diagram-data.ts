@@ -139,6 +139,7 @@ export function orderDataOf(batches: readonly DescribedBatch[], bounds: Bounds):
       keys: batch.keys,
       predecessors: batch.predecessors.filter((id) => known.has(id)),
       tallies: agreed,
+      priority: batch.priority,
     })
   }
   const ordered = orderOf(decided)
@@ -206,6 +207,7 @@ function toOrderBatch(batch: DescribedBatch, tally: Tally, { n, quorum }: Bounds
     decisive: score >= quorum,
     path: batch.path ?? 'undecided',
     predecessors: batch.predecessors.filter((id) => known.has(id)),
+    ...(batch.priority && { priority: batch.priority }),
     views: viewsOf(
       (batch.votes?.entries ?? []).map(({ before, signers }) => ({
         before: before.filter((id) => known.has(id)),

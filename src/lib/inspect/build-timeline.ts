@@ -5,7 +5,8 @@
  * `timeline-svg.ts` draw the result.
  */
 import type { Id } from '../base/bytes.js'
-import { type Tree, type TreeParameters, treeOf } from '../core/model/aggregation-tree.js'
+import { type TreeParameters, treeOf } from '../core/model/aggregation-tree.js'
+import { coordinatorsOf } from '../core/model/signer-priority.js'
 import type { TimelineEvent } from '../diagnostics/batch-timeline.js'
 import type {
   ReportingState,
@@ -77,7 +78,7 @@ export function buildTimeline(
     totalMs,
     signers,
     criticalPath: criticalPath(signers, initiator),
-    ballots: ballotsOf(signers, tree),
+    ballots: ballotsOf(signers, coordinatorsOf(manifest, { id: batchId, initiator })),
     retries: retriesOf(signers),
   }
 }
@@ -128,7 +129,7 @@ function ballotsAbove(events: readonly TimelineStep[]): number[] {
   return [...new Set(events.flatMap(({ ballot = 0 }) => (ballot > 0 ? [ballot] : [])))].sort((a, b) => a - b)
 }
 
-function ballotsOf(signers: readonly TimelineSigner[], tree: Tree): TimelineBallot[] {
+function ballotsOf(signers: readonly TimelineSigner[], coordinators: readonly number[]): TimelineBallot[] {
   const ballots = ballotsAbove(signers.flatMap(({ moments: events }) => events))
   return ballots.map((ballot) => {
     const counted = (kind: TimelineStep['what']) =>
@@ -139,7 +140,7 @@ function ballotsOf(signers: readonly TimelineSigner[], tree: Tree): TimelineBall
     )
     return {
       ballot,
-      coordinator: tree.permutation[ballot % tree.permutation.length] ?? 0,
+      coordinator: coordinators[ballot % coordinators.length] ?? 0,
       fromMs: Math.min(...times),
       wanted: counted('timed out'),
       promised: counted('promised'),

@@ -95,6 +95,8 @@ export interface OrderBatch {
   readonly decisive: boolean
   readonly path: Path
   readonly predecessors: readonly string[]
+  /** What breaks ties with other batches. Absent if the id does. */
+  readonly priority?: { readonly rank: number; readonly sequence: number }
   readonly views?: readonly OrderView[] | undefined
   readonly ballot?: number | undefined
   readonly phase3Ms?: number | undefined

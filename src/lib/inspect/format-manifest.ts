@@ -24,6 +24,7 @@ export function manifestLines(manifest: Manifest): string[] {
     `If a batch makes no progress for ${timing.recoveryTimeoutMs} ms, another signer takes it over`,
     retentionLine(manifest.retentionSeconds),
     timeBoundLine(manifest.timeBoundMs),
+    ...(manifest.priority ? ['Coordinators and ties follow a priority list that changes with each epoch'] : []),
     ...(manifest.order === 'fair' ? [FAIR_ORDER_LINE] : []),
     ...(test ? ['This is a test cluster: it allows Byzantine signers and injected link faults'] : []),
   ]

@@ -205,11 +205,11 @@ function components(data: OrderData, shape: OrderLayout, width: number): Line[] 
   ]
 }
 
-function ranked({ ranked: all = [] }: OrderData, shape: OrderLayout, width: number): Line[] {
+function ranked({ ranked: all = [], batches }: OrderData, shape: OrderLayout, width: number): Line[] {
   if (all.length === 0) return []
   const rows = all.slice(0, DIAGRAM_LIMITS.pairs).map((pair): Line => {
     const tone = pair.locked ? 'good' : 'warn'
-    return [` ${shape.nameOf(pair.winner)} → ${shape.nameOf(pair.loser)}  `, [tone, rankText(pair)]]
+    return [` ${shape.nameOf(pair.winner)} → ${shape.nameOf(pair.loser)}  `, [tone, rankText(pair, { batches })]]
   })
   const more = all.length - rows.length
   const rest: Line[] = more > 0 ? [[['faint', ` ${count(more, 'more pair')}`]]] : []

@@ -4,7 +4,7 @@
  * that conflict with it.
  */
 
-import { layOutOrder, type OrderLine, pairOf } from './batch-order-diagram-layout.js'
+import { layOutOrder, type OrderLine, pairOf, tieBreakText } from './batch-order-diagram-layout.js'
 import type { OrderBatch, OrderData } from './diagram-data.js'
 import { milliseconds } from './terminal-formatting.js'
 
@@ -60,7 +60,7 @@ function explainPair(data: OrderData, first: OrderLine, second: OrderLine): stri
   if (named && !first.batch.predecessors.includes(second.batch.id))
     return `${start} ${saw}, and only ${second.name} has the other as its predecessor; ${end}`
   if (support === against)
-    return `${start} ${saw}; both orders have equal support, so a stronger pair or the smaller id decides; ${end}`
+    return `${start} ${saw}; both orders have equal support, so a stronger pair or ${tieBreakText(data)} decides; ${end}`
   return `${start} only ${saw}, but the majorities form a cycle, and stronger pairs in the cycle take precedence; ${end}`
 }
 

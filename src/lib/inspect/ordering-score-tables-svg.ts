@@ -125,13 +125,13 @@ function cell(line: OrderLine, isSelf: boolean, isBefore: boolean, x: number, y:
 }
 
 /** Draws the ranked pairs of each component, and whether each pair was locked or skipped. */
-export function rankRows({ ranked = [], components }: OrderData, shape: OrderLayout, top: number): Part {
+export function rankRows({ ranked = [], components, batches }: OrderData, shape: OrderLayout, top: number): Part {
   if (ranked.length === 0) return emptyPart(top)
   const byId = new Map(shape.lines.map((line) => [line.batch.id, line]))
   const rows = ranked.slice(0, DIAGRAM_LIMITS.pairs).map((pair, i): Row => {
     const y = top + 24 + i * LOW
     const names = twoNames(byId.get(pair.winner), byId.get(pair.loser), shape, y, '→')
-    const words = textRow(rankText(pair), names.right + 20, y)
+    const words = textRow(rankText(pair, { batches }), names.right + 20, y)
     return { body: names.body + words.body, right: words.right }
   })
   const large = components.filter(({ length }) => length > 1)

@@ -4,13 +4,25 @@
  * are sorted by their UTF-8 bytes.
  */
 import { compareText } from '../base/bytes.js'
-import { type Codec, type Decoded, fromJson, list, mapOf, mapped, object, text, uint } from '../base/codec.js'
+import {
+  type Codec,
+  type Decoded,
+  fromJson,
+  list,
+  mapOf,
+  mapped,
+  object,
+  objectWith,
+  text,
+  uint,
+} from '../base/codec.js'
 import { MusigError } from '../base/errors.js'
 import { typedText } from '../base/normalize-user-input.js'
 import { conflictsWith, normalizeKey } from '../core/model/dependency-keys.js'
 import { type Bounds, boundsOf, parseTolerance } from '../core/model/manifest.js'
 import { isFast, predecessorsOf, scoreOf, type Tally } from '../core/model/ordering-score.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
+import type { BatchPriority } from '../core/model/signer-priority.js'
 import { orderOf } from '../core/ordering/dependency-graph.js'
 import type { DecidedBatch } from '../core/ordering/ranked-pairs.js'
 import { pairsOf, rankOf, viewsOf } from './build-diagram-data.js'
@@ -43,7 +55,12 @@ const common = {
   } satisfies Codec<string>,
   batches: mapOf(name, keys, VOTES_LIMITS.batches),
 }
-const arrivalsCodec = object({ ...common, arrivals: list(list(name, VOTES_LIMITS.batches), LIMITS.signers) })
+const optional = {
+  /** The priority of each batch, as a signer describes it. Without it, names break ties. */
+  priorities: mapOf(name, object({ rank: uint(LIMITS.signers), sequence: uint(2 ** 52) }), VOTES_LIMITS.batches),
+}
+const arrivalsCodec = (json: unknown) =>
+  objectWith({ ...common, arrivals: list(list(name, VOTES_LIMITS.batches), LIMITS.signers) }, optional, json)
 /**
  * The votes on one batch. Each vote has a signer and the batches that the signer received earlier.
  */
@@ -51,9 +68,12 @@ export const batchVotesCodec = list(
   object({ signer: uint(LIMITS.signers), before: list(name, VOTES_LIMITS.batches) }),
   LIMITS.signers,
 )
-const votesCodec = object({ ...common, votes: mapOf(name, batchVotesCodec, VOTES_LIMITS.batches) })
+const votesCodec = (json: unknown) =>
+  objectWith({ ...common, votes: mapOf(name, batchVotesCodec, VOTES_LIMITS.batches) }, optional, json)
 
-type VotesFile = Decoded<typeof arrivalsCodec> | Decoded<typeof votesCodec>
+type FileOfArrivals = Decoded<ReturnType<typeof arrivalsCodec>>
+type FileOfVotes = Decoded<ReturnType<typeof votesCodec>>
+type VotesFile = FileOfArrivals | FileOfVotes
 
 /** One signer's vote on a batch. */
 interface Vote {
@@ -65,6 +85,7 @@ interface Votes {
   bounds: Bounds
   /** The keys of each batch. */
   batches: ReadonlyMap<string, readonly string[]>
+  priorities: ReadonlyMap<string, BatchPriority> | undefined
   votesOn: (id: string) => readonly Vote[]
   arrivals?: string[][]
 }
@@ -84,19 +105,26 @@ function readVotes(json: unknown): Votes {
   const file: VotesFile = normalizeBatchNames(isArrivals ? readAs(arrivalsCodec, json) : readAs(votesCodec, json))
   if (file.n === 0) throw new MusigError('BAD_INPUT', 'votes file: n is 0; there must be at least one signer')
   const bounds = boundsOf(file.n, parseTolerance(file.tolerance))
-  const { batches } = file
-  if ('arrivals' in file) return { bounds, batches, votesOn: votesOfArrivals(file), arrivals: file.arrivals }
+  const { batches, priorities } = file
+  const without = priorities && [...batches.keys()].find((id) => !priorities.has(id))
+  if (without !== undefined)
+    throw new MusigError(
+      'BAD_INPUT',
+      `votes file: “priorities” lacks the batch “${without}”; give one for every batch, or leave the field out`,
+    )
+  if ('arrivals' in file)
+    return { bounds, batches, priorities, votesOn: votesOfArrivals(file), arrivals: file.arrivals }
   const votes = validateVotes(file)
   const votesOn: Votes['votesOn'] = (id) =>
     (votes.get(id) ?? []).map(({ signer, before }) => {
       const earlier = new Set(before)
       return { signer, hasBefore: (other) => earlier.has(other) }
     })
-  return { bounds, batches, votesOn }
+  return { bounds, batches, priorities, votesOn }
 }
 
-function readAs<C extends Codec<unknown>>(codec: C, json: unknown): Decoded<C> {
-  return fromJson(codec, json, 'votes file') as Decoded<C>
+function readAs<T>(codecFor: (json: unknown) => Codec<T>, json: unknown): T {
+  return fromJson(codecFor(json), json, 'votes file')
 }
 
 /**
@@ -128,7 +156,7 @@ function normalizeBatchNames(file: VotesFile): VotesFile {
   return { ...file, votes }
 }
 
-function votesOfArrivals({ n, batches, arrivals }: Decoded<typeof arrivalsCodec>): Votes['votesOn'] {
+function votesOfArrivals({ n, batches, arrivals }: FileOfArrivals): Votes['votesOn'] {
   if (arrivals.length !== n)
     throw new MusigError(
       'BAD_INPUT',
@@ -155,7 +183,7 @@ function votesOfArrivals({ n, batches, arrivals }: Decoded<typeof arrivalsCodec>
     })
 }
 
-function validateVotes({ n, batches, votes }: Decoded<typeof votesCodec>): Decoded<typeof votesCodec>['votes'] {
+function validateVotes({ n, batches, votes }: FileOfVotes): FileOfVotes['votes'] {
   for (const [id, list] of votes) {
     if (!batches.has(id))
       throw new MusigError('BAD_INPUT', `votes file: votes on “${id}”, which is not among the batches`)
@@ -188,7 +216,7 @@ function validateVotes({ n, batches, votes }: Decoded<typeof votesCodec>): Decod
  * Tallies the votes, decides the batches and orders them. Names are temporarily replaced by numbers
  * in UTF-8 byte order, because the core compares ids by UTF-16 code units.
  */
-function derive({ bounds, batches, votesOn }: Votes): OrderData {
+function derive({ bounds, batches, priorities, votesOn }: Votes): OrderData {
   const names = [...batches.keys()].sort(compareText)
   const positions = new Map(names.map((id, i) => [id, String(i).padStart(6, '0')]))
   const nameOf = (position: string): string => names[Number(position)] ?? position
@@ -218,8 +246,15 @@ function derive({ bounds, batches, votesOn }: Votes): OrderData {
     const predecessors = predecessorsOf(tally, bounds)
     const fast = isFast(tally, bounds)
     const path = fast ? 'fast' : votes.length >= bounds.quorum ? 'slow' : 'undecided'
+    const priority = priorities?.get(id)
     if (path !== 'undecided')
-      decided.set(position, { id: position, keys, predecessors, tallies: fast ? null : { m: votes.length, inc } })
+      decided.set(position, {
+        id: position,
+        keys,
+        priority,
+        predecessors,
+        tallies: fast ? null : { m: votes.length, inc },
+      })
     const score = scoreOf(tally)
     shown.push({
       id,
@@ -229,6 +264,7 @@ function derive({ bounds, batches, votesOn }: Votes): OrderData {
       decisive: score >= bounds.quorum,
       path,
       predecessors: predecessors.map(nameOf),
+      ...(priority && { priority }),
       views: viewsOf(votes),
     })
   }

@@ -3,9 +3,9 @@
  * reports about its batch. The caller queries the signers.
  */
 
-import { treeOf } from '../core/model/aggregation-tree.js'
 import { fairThresholdsOf } from '../core/model/fair-order.js'
 import type { Manifest } from '../core/model/manifest.js'
+import { coordinatorOf } from '../core/model/signer-priority.js'
 
 /** One signer's reported progress on a batch. */
 export interface SignerProgress {
@@ -68,9 +68,8 @@ export function explainPosition(facts: ExplanationFacts): Explanation {
   const ballot = facts.ballot ?? Math.max(0, ...signers.map((signer) => signer?.promised ?? 0))
   const notVoted = at((signer) => signer === undefined || signer?.voted === false)
   const notAccepted = at((signer) => signer === undefined || (signer !== null && (signer.accepted ?? -1) < ballot))
-  const tree = batchId === null || initiator === null ? undefined : treeOf(batchId, initiator, manifest)
-  const coordinatorIndex = tree?.permutation[ballot % manifest.n]
-  const coordinator = coordinatorIndex === undefined ? null : numberOf(facts, coordinatorIndex)
+  const batch = batchId === null || initiator === null ? null : { id: batchId, initiator }
+  const coordinator = batch && numberOf(facts, coordinatorOf(manifest, batch, ballot))
   const why = { notVoted, notAccepted, silent: unresponsive, ballot: batchId === null ? null : ballot, coordinator }
   return { sentence: sentenceOf(facts, why), details: detailsOf(facts, why), ...why }
 }

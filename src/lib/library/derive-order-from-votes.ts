@@ -11,6 +11,7 @@ import { type TreeParameters, treeOf } from '../core/model/aggregation-tree.js'
 import { type Bounds, boundsOf as boundsWith, type Manifest, parseTolerance } from '../core/model/manifest.js'
 import { isFast, predecessorsOf, scoreOf, type Tally } from '../core/model/ordering-score.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
+import { type BatchPriority, coordinatorsOf } from '../core/model/signer-priority.js'
 import type { BatchDescription } from '../diagnostics/batch-description.js'
 import { type DescribedBatch, orderDataOf, treeDataOf } from '../inspect/build-diagram-data.js'
 import type { OrderData, Path, TreeData } from '../inspect/diagram-data.js'
@@ -35,6 +36,11 @@ export interface VotedBatches {
   /** The fraction of Byzantine signers to tolerate while messages are timely. Default: `1/2`. */
   tolerance?: string | undefined
   batches: Readonly<Record<string, readonly string[]>>
+  /**
+   * The `priority` of every batch, as in `BatchDescription`. Without this field, the smaller id
+   * wins a tie.
+   */
+  priorities?: Readonly<Record<string, BatchPriority>>
 }
 
 /**
@@ -74,10 +80,11 @@ export interface VoteCount {
 
 /**
  * The tree of a batch, and the permutation from which it is built. The coordinator of ballot b is
- * the signer at index b mod n of the permutation.
+ * the signer at index b mod n of `coordinators`.
  */
 export interface BatchTree extends TreeData {
   permutation: readonly number[]
+  coordinators: readonly number[]
 }
 
 /**
@@ -144,9 +151,9 @@ export function countVotes(votes: readonly Vote[], bounds: Bounds): VoteCount {
 
 /**
  * Returns the tree along which a batch travels from its root signer, and the order in which
- * coordinators take over if the root signer fails. Only the manifest's `clusterId`, `n`, `tree` and
- * signer regions are used. Throws `BAD_INPUT` if the batch id is malformed or `root` is not a
- * signer index.
+ * coordinators take over if the root signer fails. Only the manifest's `clusterId`, `epoch`, `n`,
+ * `tree`, `priority` and signer regions are used. Throws `BAD_INPUT` if the batch id is malformed
+ * or `root` is not a signer index.
  *
  * @example
  * drawTreeSvg(buildTree(manifest, batchId, 0))
@@ -171,7 +178,8 @@ export function buildTree(manifest: TreeParameters, batchId: Id, root: number): 
     state: 'unknown' as const,
     region: manifest.signers[signer]?.region || undefined,
   }))
-  return { batchId, ballot: 0, root, depth: tree.depth, nodes, permutation: [...tree.permutation] }
+  const coordinators = coordinatorsOf(manifest, { id: batchId, initiator: root })
+  return { batchId, ballot: 0, root, depth: tree.depth, nodes, permutation: [...tree.permutation], coordinators }
 }
 
 /**

@@ -15,6 +15,7 @@ import { validateSignatures } from '../core/model/manifest.js'
 import type { Message } from '../core/model/message.js'
 import { isFast } from '../core/model/ordering-score.js'
 import { voteDigest } from '../core/model/signed-statement-digests.js'
+import { priorityOf } from '../core/model/signer-priority.js'
 import { type Batch, isSignedBatch, makeBatch, type Transaction, transactionId } from '../core/model/transaction.js'
 import { countedViews, type VoteSet, voteSetOf } from '../core/model/vote-set.js'
 import { fastValue, tallyOf, type Value } from '../core/model/vote-tally.js'
@@ -47,7 +48,10 @@ export class MeshSigner implements SimulatedSigner {
     this.#logs = new KeyLogs(options.manifest.clusterId)
     this.#execution = new ExecutionScheduler(this.#logs, (id) => {
       const { batch, committed } = this.#ballots.get(id) ?? {}
-      return batch && committed && { id, keys: batch.keys, value: committed.value }
+      return (
+        batch &&
+        committed && { id, keys: batch.keys, value: committed.value, priority: priorityOf(options.manifest, batch) }
+      )
     })
   }
 

@@ -6,6 +6,7 @@ import type { Id } from '../base/bytes.js'
 import type { ArrivalView } from '../core/model/arrival-view.js'
 import type { Certificate, Order } from '../core/model/certificate.js'
 import type { EvidenceKind, EvidenceVerdict } from '../core/model/evidence.js'
+import type { BatchPriority } from '../core/model/signer-priority.js'
 import type { Value } from '../core/model/vote-tally.js'
 
 /** A batch as one signer executed it. */
@@ -75,6 +76,7 @@ export interface BatchHistory {
   transactions: Id[]
   /** The root signer's timestamp, in Unix milliseconds. */
   timestampMs?: number
+  priority?: BatchPriority | undefined
 }
 
 /** What the checkers need to know about the true time in a run with a time bound. */

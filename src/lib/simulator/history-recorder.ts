@@ -10,6 +10,7 @@ import type { Evidence } from '../core/model/evidence.js'
 import type { Manifest } from '../core/model/manifest.js'
 import type { Message } from '../core/model/message.js'
 import { valueDigest } from '../core/model/signed-statement-digests.js'
+import { priorityOf } from '../core/model/signer-priority.js'
 import { type Batch, transactionId } from '../core/model/transaction.js'
 import type { DurableRecord } from '../core/model/write-ahead-log-records.js'
 import type { StateMachine } from '../state-machines/state-machine.js'
@@ -209,6 +210,7 @@ export class Recorder {
       transactions,
       isAfterRestart,
       timestampMs,
+      priority: manifest && priorityOf(manifest, batch),
     })
   }
 

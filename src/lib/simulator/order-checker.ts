@@ -47,7 +47,7 @@ export function orderViolations(history: History, logs: Logs): Violation[] {
     // After a restart of the logs, a value does not name the batches of earlier epochs.
     if (isAfterRestart(history, batchId))
       for (const id of keys.flatMap((key) => logs.get(key) ?? [])) if (epochOf(id) < epochOf(batchId)) before.add(id)
-    decided.set(batchId, { keys, before, tallies: value.tallies })
+    decided.set(batchId, { keys, before, tallies: value.tallies, priority: history.batches.get(batchId)?.priority })
   }
   const components = componentsInOrder(decided)
   const positions = new Map<Id, number>()

@@ -12,6 +12,7 @@ export interface DecidedBatch {
   keys: readonly string[]
   before: ReadonlySet<Id>
   tallies: { m: number; inc: ReadonlyMap<Id, number> } | null
+  priority?: { rank: number; sequence: number } | undefined
 }
 
 /** The vote thresholds of one signer set. */
@@ -108,7 +109,7 @@ interface PairwiseResult {
 }
 
 /**
- * Decides which of two conflicting batches goes first. Batch x must have the smaller id. Returns
+ * Decides which of two conflicting batches goes first. Batch x must be the winner of a tie. Returns
  * undefined if neither batch is a predecessor of the other.
  */
 function comparePair(xId: Id, x: DecidedBatch, yId: Id, y: DecidedBatch): PairwiseResult | undefined {
@@ -133,11 +134,17 @@ function comparePair(xId: Id, x: DecidedBatch, yId: Id, y: DecidedBatch): Pairwi
  * strongest to the weakest, and a result that would close a cycle is skipped.
  */
 export function orderComponent(component: readonly Id[], decided: ReadonlyMap<Id, DecidedBatch>): Id[] {
+  const tieKeyOf = (id: Id) => {
+    const { rank = 0, sequence = 0 } = decided.get(id)?.priority ?? {}
+    return [rank, sequence].map((number) => String(number).padStart(16, '0')).join('') + id
+  }
+  const tieKeys = new Map(component.map((id) => [id, tieKeyOf(id)]))
+  const compare = (a: Id, b: Id) => compareText(tieKeys.get(a) ?? '', tieKeys.get(b) ?? '')
   const wins: PairwiseResult[] = []
   for (const x of component)
     for (const y of component) {
       const [first, second] = [decided.get(x), decided.get(y)]
-      if (x >= y || !first || !second || !conflict(first.keys, second.keys)) continue
+      if (compare(x, y) >= 0 || !first || !second || !conflict(first.keys, second.keys)) continue
       const win = comparePair(x, first, y, second)
       if (win) wins.push(win)
     }
@@ -151,7 +158,7 @@ export function orderComponent(component: readonly Id[], decided: ReadonlyMap<Id
   const locked = new Map<Id, Id[]>(component.map((id) => [id, []]))
   for (const { winner, loser } of wins) if (!isReachable(locked, loser, winner)) locked.get(winner)?.push(loser)
   const order: Id[] = []
-  const left = new Set([...component].sort())
+  const left = new Set([...component].sort(compare))
   while (left.size > 0) {
     const held = new Set([...left].flatMap((id) => locked.get(id) ?? []))
     const next = [...left].find((id) => !held.has(id))
@@ -172,7 +179,7 @@ export function isFence(keys: readonly string[] = []): boolean {
   return keys.includes('musig:fence')
 }
 
-function compare(a: Id, b: Id): number {
+function compareText(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
 }
 

@@ -1,7 +1,15 @@
 /**
  * Describes the scenario settings as command-line flags, in the order in which the help lists them.
  */
-import { DEFAULT_SCENARIO, ORDERS, RECONFIGURATION_VERSIONS, type Scenario, TOPOLOGIES, TREES } from './scenario.js'
+import {
+  DEFAULT_SCENARIO,
+  ORDERS,
+  PRIORITIES,
+  RECONFIGURATION_VERSIONS,
+  type Scenario,
+  TOPOLOGIES,
+  TREES,
+} from './scenario.js'
 
 /**
  * The flag of one setting. A `whole` or `number` is not negative, and a `share` is a fraction from
@@ -89,6 +97,13 @@ export const SETTINGS: readonly Setting[] = [
     choices: ORDERS,
     summary:
       'With “fair”, transactions are executed in the order in which a majority received them, and the time bound is 10 s unless you give one.',
+  },
+  {
+    name: 'priority',
+    kind: 'choice',
+    choices: PRIORITIES,
+    summary:
+      'What determines the coordinators of a batch and the winner of a tie: the batch id, or the epoch as in a new cluster.',
   },
   { name: 'wrongClocks', kind: 'whole', summary: 'Number of signers whose clock is wrong, by 1 ms to 30 years.' },
   {

@@ -27,6 +27,8 @@ export const TREES = ['regional', 'random'] as const
 export const RECONFIGURATION_VERSIONS = ['1', '2', 'mixed'] as const
 /** The valid values of `Scenario.order`. */
 export const ORDERS = ['default', 'fair'] as const
+/** The valid values of `Scenario.priority`. */
+export const PRIORITIES = ['id', 'epoch'] as const
 /** The time bound of a run with fair order that gives none, which is that of a real cluster. */
 const FAIR_TIME_BOUND_MS = 10_000
 /** The size in bytes of a transaction in a bundle. */
@@ -107,6 +109,11 @@ export interface Scenario {
   timeBoundMs: number
   /** How transactions are ordered (protocol/fair-order.md). `fair` implies a time bound. */
   order: 'default' | 'fair'
+  /**
+   * Whether coordinators and ties follow from batch ids, or from the epoch as in a new cluster
+   * (protocol/batches.md, *Priority*).
+   */
+  priority: 'id' | 'epoch'
   /** The number of signers whose wall clock is always wrong, by 1 ms to 30 years. */
   wrongClocks: number
   /** Whether the nodes request and announce result certificates (protocol/results.md). */
@@ -209,6 +216,7 @@ export const DEFAULT_SCENARIO: Scenario = {
   jumps: 0,
   timeBoundMs: 0,
   order: 'default',
+  priority: 'id',
   wrongClocks: 0,
   results: false,
   topology: 'tree',
@@ -355,7 +363,8 @@ export function withImpliedTimeBound(scenario: Scenario): Scenario {
   return isImplied ? { ...scenario, timeBoundMs: FAIR_TIME_BOUND_MS } : scenario
 }
 
-function validateOrder({ order, topology, n, admits }: Scenario, reject: (text: string) => never): void {
+function validateOrder({ order, priority, topology, n, admits }: Scenario, reject: (text: string) => never): void {
+  if (!PRIORITIES.includes(priority)) reject(`priority is “${priority}”; choose one of ${PRIORITIES.join(', ')}`)
   if (!ORDERS.includes(order)) reject(`order is “${order}”; choose one of ${ORDERS.join(', ')}`)
   if (order !== 'fair') return
   if (topology === 'mesh') reject('the mesh topology does not support fair order; use the tree or star topology')

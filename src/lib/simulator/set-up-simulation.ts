@@ -168,6 +168,7 @@ function signersFor(scenario: Scenario, { crypto, timing }: RunOptions): Signers
     retentionSeconds: scenario.retentionSeconds,
     timeBoundMs: scenario.timeBoundMs,
     order: scenario.order,
+    priority: scenario.priority,
   })
 }
 

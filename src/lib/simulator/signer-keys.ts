@@ -44,6 +44,7 @@ export interface SignersOptions {
   /** The time bound. Default: 0, for none. */
   timeBoundMs?: number
   order?: Scenario['order']
+  priority?: Scenario['priority']
 }
 
 /**
@@ -84,6 +85,7 @@ function makeSigners(
     retentionSeconds = 0,
     timeBoundMs = 0,
     order,
+    priority,
   }: SignersOptions,
 ): Signers {
   const random = new SeededRandom('simulated signers')
@@ -104,6 +106,7 @@ function makeSigners(
     ...(retentionSeconds > 0 && { retentionSeconds }),
     ...(timeBoundMs > 0 && { timeBoundMs }),
     ...(order === 'fair' && { order }),
+    ...(priority === 'epoch' && { priority }),
     timing: { ...LOCAL_TIMING, ...timing },
     signers: keys.map(({ bls, link }, i) =>
       signerEntry(crypto, bls, link, `signer-${i}`, regions[i % Math.max(1, regions.length)] ?? ''),

@@ -3,7 +3,6 @@ import { bitmapOf } from '../../../src/lib/base/bitmap.js'
 import { toHex, utf8 } from '../../../src/lib/base/bytes.js'
 import type { Crypto } from '../../../src/lib/bls/backend.js'
 import { mergeMultiSignatures, singleSignature } from '../../../src/lib/bls/multi-signature.js'
-import { treeOf } from '../../../src/lib/core/model/aggregation-tree.js'
 import { signReport, statementOf } from '../../../src/lib/core/model/arrival-report.js'
 import type { ArrivalView } from '../../../src/lib/core/model/arrival-view.js'
 import { proofOfOrderDigest, signOrder } from '../../../src/lib/core/model/certificate.js'
@@ -16,6 +15,7 @@ import {
   valueDigest,
   voteDigest,
 } from '../../../src/lib/core/model/signed-statement-digests.js'
+import { coordinatorOf } from '../../../src/lib/core/model/signer-priority.js'
 import { type Batch, makeBatch } from '../../../src/lib/core/model/transaction.js'
 import { type VoteSet, voteSetOf } from '../../../src/lib/core/model/vote-set.js'
 import type { Value } from '../../../src/lib/core/model/vote-tally.js'
@@ -106,7 +106,7 @@ export class Liars {
   }
 
   coordinator(batch: Batch, ballot: number): number {
-    return treeOf(batch.id, batch.initiator, this.manifest).permutation[ballot % this.manifest.n] ?? 0
+    return coordinatorOf(this.manifest, batch, ballot)
   }
 
   order(

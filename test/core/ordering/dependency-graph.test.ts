@@ -137,8 +137,9 @@ test('the orders of the vectors are derived', () => {
     readFileSync(new URL('../../vectors/protocol.json', import.meta.url), 'utf8'),
   ) as ProtocolVectors
   for (const { name, batches, order } of ranked) {
-    const members = batches.map(({ batchId, predecessors, tallies }) => ({
+    const members = batches.map(({ batchId, predecessors, tallies, priority }) => ({
       id: batchId,
+      priority,
       keys: ['k'],
       predecessors,
       tallies: tallies && { m: tallies.m, inc: new Map(Object.entries(tallies.inc)) },

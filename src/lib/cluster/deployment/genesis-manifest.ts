@@ -21,7 +21,7 @@ import { copyPrivateFile } from '../../node/system/files-with-owner-only-permiss
 import { newestName } from '../../state-machines/state-machine-versions.js'
 import { writeJson } from '../cluster-folder.js'
 import { deltaFor, timingFor, WINDOW } from '../default-timeouts.js'
-import { type OrderMode, orderField } from '../order-mode.js'
+import { type OrderMode, orderField, priorityField } from '../order-mode.js'
 import { genesisFields, prepareGenesis } from '../state-export/import-state.js'
 import { timeBoundFields } from '../time-bound.js'
 
@@ -133,6 +133,7 @@ export async function makeGenesisManifest(
     ...genesis,
     ...timeFields,
     ...orderField(settings, timeFields),
+    ...priorityField(timeFields),
     test: false,
     tree: { strategy: tree, fanout },
     window: WINDOW,

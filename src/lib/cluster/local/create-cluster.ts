@@ -33,7 +33,7 @@ import { isMachineFile, newestName, parseMachineName } from '../../state-machine
 import type { ClusterFolder, ClusterRecord, SignerRecord } from '../cluster-folder.js'
 import { clusterFlagSuffix, writeJson } from '../cluster-folder.js'
 import { timingFor, WINDOW } from '../default-timeouts.js'
-import { type OrderMode, orderField } from '../order-mode.js'
+import { type OrderMode, orderField, priorityField } from '../order-mode.js'
 import { type Genesis, genesisFields } from '../state-export/import-state.js'
 import { timeBoundFields } from '../time-bound.js'
 import { type ByzantineGroup, logOf, type RequestedByzantineGroup } from './configure-byzantine-signers.js'
@@ -207,6 +207,7 @@ function manifestOf(
     ...(genesis && genesisFields(genesis)),
     ...timeFields,
     ...orderField(settings, timeFields),
+    ...priorityField(timeFields),
     // Unencrypted keys on one machine protect nothing, so the cluster is marked as a test cluster.
     test: true,
     tree: { strategy: tree, fanout },

@@ -122,7 +122,7 @@ export class FairProposer {
     if (this.collector.isActive || !this.proposer.mayPropose || connected.size + 1 < manifest.quorum) return
     const dueAt = Math.max(this.#retry.at, this.#turns.proposesAt(self, oldest.since))
     if (now < dueAt) timers.setIfEarlier('fair turn', Math.min(dueAt, this.#turns.nextTurnAt), () => this.poll())
-    else if (!this.#awaitsBatch(oldest)) this.collector.start(this.#turns.latest?.batchId ?? null)
+    else if (!this.#awaitsBatch(oldest)) this.collector.start(this.#turns.latest?.id ?? null)
   }
 
   get #relayAfterMs(): number {

@@ -4,11 +4,11 @@
  * take over one after the other if transactions wait. A root can influence close races by its
  * choice of reports, so signers give no reports to a signer that is out of turn.
  */
-import type { Id } from '../../base/bytes.js'
 import { isQuarterFull } from '../batching/transaction-selection.js'
 import type { ExecutedBatch } from '../events-and-effects.js'
 import { timestampMsOf } from '../model/batch-time.js'
 import type { Manifest } from '../model/manifest.js'
+import { compareInTie, priorityOf, type TiedBatch } from '../model/signer-priority.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
 /** The length of a turn, in recovery timeouts like the three durations below. */
@@ -35,7 +35,7 @@ export class Turns {
    * The executed batch with the latest timestamp, which does not depend on the local order of
    * execution. `root` is its root signer, or the next signer if others had to finish the batch.
    */
-  latest: { batchId: Id; root: number; timeMs: number } | undefined
+  latest: (TiedBatch & { root: number; timeMs: number }) | undefined
   /** When a large batch was last executed, and when `latest.root` last changed. */
   #largeBatchAt = Number.NEGATIVE_INFINITY
   #rootChangedAt = Number.NEGATIVE_INFINITY
@@ -45,9 +45,9 @@ export class Turns {
   onBatchExecuted({ batch, skipped, certificate }: ExecutedBatch): void {
     const wasRecovered = certificate.type === 'slow' && certificate.ballot > 0
     const root = (batch.initiator + Number(wasRecovered)) % this.ctx.manifest.n
-    const [{ latest }, timeMs] = [this, timestampMsOf(batch)]
-    if (!latest || timeMs > latest.timeMs || (timeMs === latest.timeMs && batch.id > latest.batchId))
-      this.latest = { batchId: batch.id, root, timeMs }
+    const { latest } = this
+    const next = { id: batch.id, priority: priorityOf(this.ctx.manifest, batch), root, timeMs: timestampMsOf(batch) }
+    if (!latest || (next.timeMs - latest.timeMs || compareInTie(next, latest)) > 0) this.latest = next
     if (this.latest?.root !== latest?.root) this.#rootChangedAt = this.ctx.now
     const applied = skipped.size === 0 ? batch.transactions : batch.transactions.filter((_, i) => !skipped.has(i))
     if (isQuarterFull(applied, this.ctx.batchSize)) this.#largeBatchAt = this.ctx.now

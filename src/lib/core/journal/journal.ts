@@ -15,6 +15,7 @@ import { type ClosingCertificate, type ExecutedSet, isSameSet } from '../model/e
 import type { ExecutedWatermark } from '../model/executed-batches-watermark.js'
 import type { Manifest } from '../model/manifest.js'
 import { decodeReconfiguration } from '../model/reconfiguration.js'
+import { priorityOf } from '../model/signer-priority.js'
 import type { Batch, BatchSummary, Transaction } from '../model/transaction.js'
 import type { Value } from '../model/vote-tally.js'
 import type { DurableRecord } from '../model/write-ahead-log-records.js'
@@ -131,7 +132,8 @@ export class Journal {
       const known = this.batches.inMemory.get(id)
       if (!known?.committed) return undefined
       const timestampMs = this.manifest.timeBoundMs === undefined ? undefined : timestampMsOf(known.batch)
-      return { id, keys: known.batch.keys, value: known.committed.value, timestampMs }
+      const priority = priorityOf(this.manifest, known.batch)
+      return { id, keys: known.batch.keys, value: known.committed.value, timestampMs, priority }
     }
     const arrived = (ids: readonly Id[]) => [...this.batches.inMemory.keys()].filter((id) => ids.includes(id))
     const { changesEnd, rankedPairs, timeNeverDecreases } = this.#rules

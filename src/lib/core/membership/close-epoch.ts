@@ -9,6 +9,7 @@ import { jointSignature } from '../../bls/multi-signature.js'
 import type { Certificates } from '../finality/handle-incoming-certificates.js'
 import { type ClosingStatement, closingDigest, isSameSet } from '../model/epoch-closing-certificate.js'
 import type { MessageOf } from '../model/message.js'
+import { priorityOf } from '../model/signer-priority.js'
 import { findFirstFence } from '../ordering/choose-among-concurrent-reconfigurations.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import { ClosingCertificates } from '../sync/exchange-epoch-closing-certificates.js'
@@ -83,10 +84,11 @@ export class EpochCloser {
    * Returns the fence that ends this epoch, once it and all batches that it lists are committed.
    */
   #firstFence(): Id | undefined {
-    const { journal, rules } = this.ctx
+    const { journal, manifest, rules } = this.ctx
     const committed = journal.fences.flatMap((id) => {
       const known = journal.get(id)
-      return known?.committed ? [{ id, keys: known.batch.keys, ...known.committed.value }] : []
+      if (!known?.committed) return []
+      return [{ id, keys: known.batch.keys, priority: priorityOf(manifest, known.batch), ...known.committed.value }]
     })
     if (!rules.fencesOrdered) return committed[0]?.id
     const isAwaited = (batchId: Id) => rules.closingAwaitsPredecessors || journal.fences.includes(batchId)

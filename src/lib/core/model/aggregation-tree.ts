@@ -10,8 +10,14 @@ import { digestOf, sha256Id } from '../../base/hash.js'
 import { HashStream } from '../../base/prng.js'
 import type { Manifest } from './manifest.js'
 
-/** The manifest fields that determine a tree's shape. Only the regions of `signers` matter. */
-export type TreeParameters = Pick<Manifest, 'clusterId' | 'n' | 'tree'> & { signers: readonly { region: string }[] }
+/**
+ * The manifest fields that determine a batch's tree and its coordinators. Only the regions of
+ * `signers` matter, and `epoch` and `priority` matter only for the coordinators.
+ */
+export type TreeParameters = Pick<Manifest, 'clusterId' | 'n' | 'tree' | 'priority'> & {
+  epoch?: number
+  signers: readonly { region: string }[]
+}
 
 /**
  * A tree of signers, laid out over a permutation so that every subtree is a contiguous range. The
@@ -19,10 +25,7 @@ export type TreeParameters = Pick<Manifest, 'clusterId' | 'n' | 'tree'> & { sign
  * `#ends[p]`.
  */
 export class Tree {
-  /**
-   * The signer indexes in tree order, root first. The coordinator of ballot b is the signer at
-   * position b mod n of this list.
-   */
+  /** The signer indexes in tree order, root first. */
   readonly permutation: readonly number[]
   readonly #positions: Int32Array
   readonly #parents: Int32Array
@@ -143,16 +146,17 @@ function nameOf({ clusterId, n, tree, signers }: TreeParameters): string {
 }
 
 function makeTree(batchId: Id, root: number, parameters: TreeParameters): Tree {
-  const permutation = shuffled(batchId, parameters)
+  const seed = digestOf(utf8('musig/v1/tree\0'), fromHex(parameters.clusterId), fromHex(batchId))
+  const permutation = shuffledSigners(seed, parameters.n)
   permutation.splice(permutation.indexOf(root), 1)
   permutation.unshift(root)
   const arranged = parameters.tree.strategy === 'regional' ? byRegion(permutation, parameters) : permutation
   return new Tree(arranged, parameters.tree.fanout)
 }
 
-/** Permutes the signers with a Fisher–Yates shuffle, seeded by SHA-256 of the batch id. */
-function shuffled(batchId: Id, { clusterId, n }: TreeParameters): number[] {
-  const stream = new HashStream(digestOf(utf8('musig/v1/tree\0'), fromHex(clusterId), fromHex(batchId)))
+/** Permutes the indexes of n signers with a Fisher–Yates shuffle. */
+export function shuffledSigners(seed: Uint8Array, n: number): number[] {
+  const stream = new HashStream(seed)
   const permutation = Array.from({ length: n }, (_, i) => i)
   for (let i = n - 1; i > 0; i--) {
     const j = stream.upTo(i)

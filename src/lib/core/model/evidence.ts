@@ -8,7 +8,6 @@ import { countBits, countSigners, emptyBitmap, isBitmap, setBitsOf, unionOf } fr
 import { compareBytes, compareText, type Id } from '../../base/bytes.js'
 import { type Codec, type Decoded, id, list, object, tagged, toCbor, uint } from '../../base/codec.js'
 import type { Crypto } from '../../bls/backend.js'
-import { treeOf } from './aggregation-tree.js'
 import { reportDigest, reportNumberFields } from './arrival-report.js'
 import type { ArrivalView } from './arrival-view.js'
 import {
@@ -31,6 +30,7 @@ import {
   promiseFields,
   voteDigest,
 } from './signed-statement-digests.js'
+import { coordinatorOf } from './signer-priority.js'
 import { type Batch, encodedBatchCodec, isSignedBatch } from './transaction.js'
 import { type VoteSet, voteSetCodec } from './vote-set.js'
 
@@ -280,8 +280,7 @@ const VERIFIERS: {
     const wrong = validateBatchSignature(crypto, manifest, batch)
     if (wrong !== undefined) return invalidVerdict(`the batch: ${wrong}`)
     if (batch.id !== order.batchId) return invalidVerdict('the order belongs to a different batch')
-    const tree = treeOf(batch.id, batch.initiator, manifest)
-    const coordinator = tree.permutation[order.ballot % manifest.n] ?? 0
+    const coordinator = coordinatorOf(manifest, batch, order.ballot)
     const found = proveOrderInvalid(crypto, manifest, coordinator, batch, order)
     if (found.type === 'unproved') return invalidVerdict(found.reason)
     return provablyFaulty(

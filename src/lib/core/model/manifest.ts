@@ -158,6 +158,11 @@ const optionalFields = {
    */
   order: oneOf(['fair']),
   /**
+   * Derives coordinators and the winners of ties from the epoch (protocol/batches.md, *Priority*).
+   * Without this field, they follow from batch ids.
+   */
+  priority: oneOf(['epoch']),
+  /**
    * The state from which the cluster starts (protocol/execution.md, *Genesis state*): its digest,
    * and the checksum of its export. Without this field, the cluster starts from the empty state.
    */
@@ -205,6 +210,7 @@ export type ManifestContent = Decoded<typeof requiredFieldsCodec> & {
   retentionSeconds?: number | undefined
   timeBoundMs?: number | undefined
   order?: 'fair' | undefined
+  priority?: 'epoch' | undefined
   genesisState?: { digest: Id; checksum: Id } | undefined
   succeeds?: { clusterId: Id; manifest: Id } | undefined
 }
@@ -357,6 +363,11 @@ function deriveManifest(content: ManifestContent): Manifest {
   checkOptionalCount('retentionSeconds', content.retentionSeconds, MAX_RETENTION_SECONDS)
   checkOptionalCount('timeBoundMs', content.timeBoundMs, MAX_TIME_BOUND_MS)
   checkFairOrder(content)
+  if (content.priority !== undefined && content.priority !== 'epoch')
+    throw new MusigError(
+      'BAD_INPUT',
+      `the manifest’s priority is ${quoted(content.priority)}; give "epoch", or leave the field out`,
+    )
   const identityCodec = objectWith(
     { ...sharedSettingFields, ...identityFields },
     optionalFields,

@@ -9,13 +9,14 @@ import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import { findKeyAhead, type RequiredHeight } from '../model/arrival-view.js'
 import { isFence, isReconfiguration } from '../model/dependency-keys.js'
+import type { TiedBatch } from '../model/signer-priority.js'
 import { componentsOf } from './dependency-graph.js'
 import type { KeyLogs } from './dependency-key-logs.js'
 import { executionTimeOf, type TimestampedBatch } from './execution-time.js'
 import { type DecidedBatch, rankedOrder } from './ranked-pairs.js'
 
 /** The fields of a committed batch that determine when and in which order it executes. */
-export type CommittedBatch = TimestampedBatch & { id: Id }
+export type CommittedBatch = TimestampedBatch & TiedBatch
 
 /**
  * What a committed batch waits for before it can be executed: either another batch must be
@@ -111,7 +112,9 @@ export class ExecutionScheduler {
   }
 
   #decidedBatchesOf(ids: readonly Id[]): DecidedBatch[] {
-    return ids.flatMap((id) => this.committed(id) ?? []).map(({ id, keys, value }) => ({ id, keys, ...value }))
+    return ids
+      .flatMap((id) => this.committed(id) ?? [])
+      .map(({ id, keys, priority, value }) => ({ id, keys, priority, ...value }))
   }
 
   #unexecutedPredecessors(batchId: Id): Id[] {

@@ -6,11 +6,11 @@
  */
 import type { Id } from '../../base/bytes.js'
 import { conflictsWith } from '../model/dependency-keys.js'
+import { compareInTie, type TiedBatch } from '../model/signer-priority.js'
 import { Precedence, smallestFirst } from './transitive-closure.js'
 
 /** A batch with the parts of its decided value from which the execution order is derived. */
-export interface DecidedBatch {
-  id: Id
+export interface DecidedBatch extends TiedBatch {
   keys: readonly string[]
   predecessors: readonly Id[]
   tallies: { m: number; inc: ReadonlyMap<Id, number> } | null
@@ -38,7 +38,7 @@ export interface RankedPair {
 export function rankedOrder(component: readonly DecidedBatch[]): { order: Id[]; pairs: RankedPair[] } {
   // In the common case there is no dependency cycle, so there is only one batch to order.
   if (component.length < 2) return { order: component.map(({ id }) => id), pairs: [] }
-  const batches = [...component].sort((a, b) => (a.id < b.id ? -1 : 1))
+  const batches = [...component].sort(compareInTie)
   const pairs = rankedPairs(batches)
   const indexes = new Map(batches.map(({ id }, i) => [id, i]))
   const precedence = new Precedence(batches.length)
@@ -54,13 +54,13 @@ export function rankedOrder(component: readonly DecidedBatch[]): { order: Id[]; 
 
 /**
  * Returns, for each pair of conflicting batches, which batch should go first and by what margin.
- * The pairs are sorted by descending margin, then by winner id and loser id. `batches` must be
- * sorted by id.
+ * The pairs are sorted by descending margin, then by winner and loser in the order of `batches`,
+ * which must be sorted by `compareInTie`.
  */
 function rankedPairs(batches: readonly DecidedBatch[]): RankedPair[] {
   const named = batches.map(({ predecessors }) => new Set(predecessors))
-  // Because `batches` is sorted by id, each winner's list is filled in ascending order of loser id.
-  // The stable sort below preserves that order among pairs of equal strength.
+  // Each winner's list is filled with the losers in the order of `batches`. The stable sort below
+  // preserves that order among pairs of equal strength.
   const won = batches.map((): RankedPair[] => [])
   batches.forEach((a, i) => {
     const conflicts = conflictsWith(a.keys)
@@ -82,7 +82,8 @@ function rankedPairs(batches: readonly DecidedBatch[]): RankedPair[] {
 
 /**
  * Returns the margin in votes for executing batch `a` before batch `b`; it is negative if `b`
- * should go first. Requires that each batch lists the other as a predecessor and that a.id < b.id.
+ * should go first. Requires that each batch lists the other as a predecessor, and that a wins a
+ * tie.
  */
 function leadOf(a: DecidedBatch, b: DecidedBatch): number {
   if (a.tallies && b.tallies) {
@@ -91,8 +92,7 @@ function leadOf(a: DecidedBatch, b: DecidedBatch): number {
   }
   // At least one of the two batches was decided on the fast path, so its value has no vote counts
   // to compare. If exactly one was, the slow-path batch goes first, because a quorum voted that it
-  // precedes the fast-path batch. If both were, return the margin 0, which puts the smaller id
-  // first.
+  // precedes the fast-path batch. If both were, return the margin 0, which is a tie.
   if (a.tallies) return Number.POSITIVE_INFINITY
   return b.tallies ? Number.NEGATIVE_INFINITY : 0
 }
