@@ -10,8 +10,11 @@ import type { DeferredHashing } from '../../base/interruptible-computation.js'
 
 /** How often the process checks for missing hashes, in milliseconds. */
 const POLL_INTERVAL_MS = 250
-/** The process counts as busy from this event loop utilization on. */
-const MAX_UTILIZATION = 0.5
+/**
+ * The process counts as busy if other work takes this share of its time. The share is low, because
+ * a signer under load mostly waits for the others, and the next batch would undo its hashing.
+ */
+const BUSY_SHARE = 0.1
 /**
  * How long hashing runs before it yields, in milliseconds, and (below) how long if short slices do
  * not keep up with the batches.
@@ -33,6 +36,8 @@ export interface HashingTask {
 const tasks = new Set<HashingTask>()
 let timer: NodeJS.Timeout | undefined
 let lastUtilization = performance.eventLoopUtilization()
+/** The time spent on hashing since `lastUtilization`. */
+let hashingMs = 0
 let isBusy = false
 let isWorking = false
 
@@ -50,9 +55,10 @@ export function hashInBackground(own: readonly HashingTask[]): () => void {
 
 /** Hashes until no task lacks too many hashes, yielding to other work in between. */
 async function poll(): Promise<void> {
-  const { utilization } = performance.eventLoopUtilization(lastUtilization)
+  const { active, idle } = performance.eventLoopUtilization(lastUtilization)
+  isBusy = active - hashingMs >= BUSY_SHARE * (active + idle)
   lastUtilization = performance.eventLoopUtilization()
-  isBusy = utilization >= MAX_UTILIZATION
+  hashingMs = 0
   if (isWorking) return
   isWorking = true
   for (let isBehind = true; isBehind; ) {
@@ -74,6 +80,9 @@ function isDue({ work, maxUnhashed }: HashingTask): boolean {
 function hashSlice({ work, maxUnhashed }: HashingTask): boolean {
   const hashing = work()
   if (!hashing) return true
-  const end = performance.now() + (hashing.unhashed > 2 * maxUnhashed ? CATCH_UP_SLICE_MS : SLICE_MS)
-  return hashing.hash(() => performance.now() >= end)
+  const start = performance.now()
+  const end = start + (hashing.unhashed > 2 * maxUnhashed ? CATCH_UP_SLICE_MS : SLICE_MS)
+  const isDone = hashing.hash(() => performance.now() >= end)
+  hashingMs += performance.now() - start
+  return isDone
 }
