@@ -96,6 +96,7 @@ const LAYERS: Record<string, Layer> = {
       'pg',
       'pino',
       'prom-client',
+      'sodium-native',
       'ws',
     ],
   },

@@ -1,5 +1,5 @@
 /**
- * Noble's and Node's Ed25519 give the same verdict on all inputs: points of small order,
+ * Noble, libsodium and OpenSSL give the same verdict on all Ed25519 inputs: points of small order,
  * non-canonical encodings, S out of range, and torsion.
  */
 import { ED25519_TORSION_SUBGROUP, ed25519 } from '@noble/curves/ed25519.js'
@@ -9,7 +9,8 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { concat, fromHex, toHex } from '../../src/lib/base/bytes.js'
 import { nobleEd25519 } from '../../src/lib/bls/noble-backend.js'
-import { nodeEd25519 } from '../../src/lib/node/keys/ed25519.js'
+import { loadLibsodiumEd25519, nodeEd25519 } from '../../src/lib/node/keys/ed25519.js'
+import { opensslEd25519 } from '../../src/lib/node/keys/openssl-ed25519.js'
 import { freshSeed } from '../fresh-seed.js'
 import { flipped, messageOf, secretKeys } from './compliance.js'
 
@@ -29,11 +30,9 @@ function decode(bytes: Uint8Array): bigint {
 
 function verdict(publicKey: Uint8Array, text: Uint8Array, signature: Uint8Array): boolean {
   const answer = nobleEd25519.verify(publicKey, text, signature)
-  assert.is(
-    nodeEd25519.verify(publicKey, text, signature),
-    answer,
-    `key ${toHex(publicKey)} signature ${toHex(signature)}`,
-  )
+  const input = `key ${toHex(publicKey)} signature ${toHex(signature)}`
+  for (const backend of [nodeEd25519, opensslEd25519])
+    assert.is(backend.verify(publicKey, text, signature), answer, input)
   return answer
 }
 
@@ -43,7 +42,11 @@ function craft(scalar: bigint, keyBytes: Uint8Array, r: bigint, rBytes: Uint8Arr
   return concat(rBytes, encode((challenge * scalar + r) % ORDER))
 }
 
-test('both backends make the same keys and signatures (random inputs)', () => {
+test('libsodium loads, so that the tests below cover it', () => {
+  assert.ok(loadLibsodiumEd25519())
+})
+
+test('all backends make the same keys and signatures (random inputs)', () => {
   const seed = freshSeed()
   console.log(`ed25519: seed ${seed}`)
   fc.assert(
@@ -56,6 +59,7 @@ test('both backends make the same keys and signatures (random inputs)', () => {
         assert.equal(publicKey, nodeEd25519.publicKey(secret))
         const signature = nodeEd25519.sign(secret, text)
         assert.equal(nobleEd25519.sign(secret, text), signature)
+        assert.equal([opensslEd25519.publicKey(secret), opensslEd25519.sign(secret, text)], [publicKey, signature])
         assert.ok(verdict(publicKey, text, signature))
         assert.not.ok(verdict(publicKey, text, flipped(signature, bit)))
         assert.not.ok(verdict(flipped(publicKey, bit % 256), text, signature))
@@ -110,7 +114,7 @@ test('the equation has no cofactor: torsion in R or in the key counts', () => {
     const mixed = honest.add(torsion).toBytes()
     for (let i = 0; i < 16; i++) {
       // The equation holds by chance if the challenge is a multiple of the torsion's order, and
-      // then it holds for both backends.
+      // then it holds for all backends.
       const text = messageOf(`mixed ${i}`)
       held += Number(verdict(mixed, text, craft(scalar, mixed, r, bigR.toBytes(), text)))
     }
@@ -128,7 +132,7 @@ test('R of small order is rejected, canonical or not, although the equation hold
   }
 })
 
-test('keys with y at or above p, or off the curve, are rejected by both backends', () => {
+test('keys with y at or above p, or off the curve, are rejected by all backends', () => {
   const [secret] = secretKeys(1, 'y') as [Uint8Array]
   const signature = nodeEd25519.sign(secret, message)
   for (let y = 0n; y < 40n; y++) {

@@ -6,7 +6,7 @@ import type { ClusterStatus } from '../../../src/lib/cluster/status/collect-stat
 import { connectionLines, readLinkProblems } from '../../../src/lib/cluster/status/connection-problems.js'
 import { createApiServer } from '../../../src/lib/node/api/http-server.js'
 import { Client } from '../../../src/lib/node/client/client.js'
-import { rawPublicKey } from '../../../src/lib/node/keys/ed25519.js'
+import { rawPublicKey } from '../../../src/lib/node/keys/openssl-ed25519.js'
 import { listen } from '../../../src/lib/node/process/bind-server.js'
 import type { RunningSigner } from '../../../src/lib/node/signer/running-signer.js'
 import { Bench } from '../../commands/musig.js'

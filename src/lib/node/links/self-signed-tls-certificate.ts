@@ -8,7 +8,7 @@
 import { createPublicKey, sign } from 'node:crypto'
 import { isIPv4, isIPv6 } from 'node:net'
 import { concat, fromHex, toHex, utf8 } from '../../base/bytes.js'
-import { secretKeyObject } from '../keys/ed25519.js'
+import { secretKeyObject } from '../keys/openssl-ed25519.js'
 
 const TAG = {
   boolean: 0x01,
