@@ -171,3 +171,50 @@ groups:
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the signer cannot commit transactions"
           description: musig cluster status shows the reason
+      - alert: MusigNodeDown
+        expr: up == 0 and on (job, instance) (last_over_time(musig_diverged[1h]) or last_over_time(ALERTS{alertname="MusigNodeDown"}[1h]))
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The node at {{ $labels.instance }} does not respond to Prometheus
+          description: musig cluster status shows whether it runs; if it does, check the token and the certificate of the scrape job
+      - alert: MusigNoProgress
+        expr: musig_undecided_batches > 0 unless on (job, instance) rate(musig_batches_total[5m]) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the signer has {{ $value | humanize }} undecided batches, and executes none"
+          description: musig cluster status shows missing signers, and musig tx why ID what a transaction waits for
+      - alert: MusigFaultySigner
+        expr: musig_evidence_total > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the node has evidence that a signer violated the protocol ({{ $labels.kind }})"
+          description: musig inspect faults names the signer; evict or replace it
+      - alert: MusigPeerBehind
+        expr: musig_behind_seconds unless musig_behind_seconds <= 30
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the peer does not catch up with the signers"
+          description: its reads are stale; check its links and its load in musig cluster status
+      - alert: MusigSinkNotReady
+        expr: musig_sink_ready == 0 unless on (job, sink) musig_sink_ready == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the sink {{ $labels.sink }} receives no transactions"
+          description: musig cluster status shows its last error; the store grows until the sink is repaired or removed
+      - alert: MusigProofsUnavailable
+        expr: rate(musig_proofs_unavailable_total[5m]) > rate(musig_proofs_total[5m])
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: most requests for a proof get none"
+          description: check that a majority of the signers runs a release with proofs, and that the state machine is deterministic

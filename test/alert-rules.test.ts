@@ -1,34 +1,18 @@
 /** Prometheus accepts the shipped alert rules, and they fire exactly when they should. */
-import { spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
-import * as assert from 'uvu/assert'
 import { alertNameOf } from '../scripts/generators/alert-rules.js'
 import { LIMIT_RULES } from '../src/lib/node/process/capacity-limit-warnings.js'
+import { promtool, promtoolOn, withoutPromtool } from './promtool.js'
 import { skipped } from './skip.js'
 
 const RULES = fileURLToPath(new URL('../templates/alerts.yml', import.meta.url))
 const GIB = 2 ** 30
 const NODE = { instance: 'a.example:443', self: '2' }
 
-function promtool(...args: string[]): void {
-  const { status, stdout, stderr } = spawnSync('promtool', args, { encoding: 'utf8' })
-  assert.is(status, 0, stdout + stderr)
-}
-
 /** Runs one test in the format of `promtool test rules`. */
 function testRules(content: object): void {
-  const folder = mkdtempSync(join(tmpdir(), 'musig-alerts-'))
-  try {
-    const file = join(folder, 'test.json')
-    writeFileSync(file, JSON.stringify({ rule_files: [RULES], tests: [{ interval: '1m', ...content }] }))
-    promtool('test', 'rules', file)
-  } finally {
-    rmSync(folder, { recursive: true })
-  }
+  promtoolOn('test', { rule_files: [RULES], tests: [{ interval: '1m', ...content }] })
 }
 
 /** One series for each metric. `values` holds samples in promtool's notation, by metric name. */
@@ -37,15 +21,15 @@ function series(labels: Record<string, string>, values: Record<string, string>):
   return Object.entries(values).map(([name, samples]) => ({ series: `${name}{${selector}}`, values: samples }))
 }
 
-/** Expects exactly these alerts to fire at a time. */
+/** Expects exactly these alerts to fire at a time, each for one or more nodes. */
 function firing(time: string, ...names: string[]): object {
   const samples = names.map((name) => ({ labels: `{alertname="${name}"}`, value: 1 }))
-  return { expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: time, exp_samples: samples }
+  return { expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: time, exp_samples: samples }
 }
 
-if (spawnSync('promtool', ['--version']).error) skipped(6, 'there is no promtool on this machine (Debian: prometheus)')
+if (withoutPromtool) skipped(11, withoutPromtool)
 else {
-  test('the rules are valid', () => promtool('check', 'rules', RULES))
+  test('the rules are valid', () => promtool('check', RULES))
 
   test('the alert of each limit fires once its threshold has been reached for five minutes', () => {
     const limits = Object.keys(LIMIT_RULES)
@@ -90,6 +74,66 @@ else {
     testRules({
       input_series: series({}, { musig_ready: '0x2 1x6 0x9' }),
       promql_expr_test: [firing('2m'), firing('9m'), firing('16m', 'MusigSignerNotReady')],
+    })
+  })
+
+  test('a node is reported for as long as it is down, and a target that is no node never is', () => {
+    const node = series({}, { up: '1x4 0x99 1x9', musig_diverged: '0x4 stale' })
+    const other = series({ instance: 'database:9187' }, { up: '0x120' })
+    testRules({
+      input_series: [...node, ...other],
+      promql_expr_test: [firing('9m'), firing('11m', 'MusigNodeDown'), firing('100m', 'MusigNodeDown'), firing('110m')],
+    })
+  })
+
+  test('undecided batches are reported only while nothing is executed, even if nothing ever was', () => {
+    const busy = [
+      ...series({}, { musig_undecided_batches: '3x24 0x5' }),
+      ...series({ path: 'fast' }, { musig_batches_total: '0+9x10 90x20' }),
+      ...series({ path: 'slow' }, { musig_batches_total: '1x30' }),
+    ]
+    testRules({
+      input_series: busy,
+      promql_expr_test: [firing('14m'), firing('22m', 'MusigNoProgress'), firing('27m')],
+    })
+    testRules({
+      input_series: series({}, { musig_undecided_batches: '1x9' }),
+      promql_expr_test: [firing('6m', 'MusigNoProgress')],
+    })
+  })
+
+  test('evidence is reported at once, and a halt or a divergence after a minute', () => {
+    const values = { musig_evidence_total: '_x2 1x9', musig_machine_halted: '0x3 1x9', musig_diverged: '0x5 1x9' }
+    testRules({
+      input_series: series({}, values),
+      promql_expr_test: [
+        firing('1m'),
+        firing('4m', 'MusigFaultySigner'),
+        firing('6m', 'MusigFaultySigner', 'MusigMachineHalted'),
+        firing('7m', 'MusigFaultySigner', 'MusigMachineHalted', 'MusigDiverged'),
+      ],
+    })
+  })
+
+  test('a peer that stays behind is reported, also if it has never caught up', () => {
+    testRules({
+      input_series: series({}, { musig_behind_seconds: `${'NaN '.repeat(13)}20x14 60+60x14` }),
+      promql_expr_test: [firing('12m', 'MusigPeerBehind'), firing('27m'), firing('40m', 'MusigPeerBehind')],
+    })
+  })
+
+  test('a sink is reported only if no node writes to it, and proofs only if most are missing', () => {
+    testRules({
+      input_series: [
+        ...series({ sink: 'orders' }, { musig_sink_ready: '0x60' }),
+        ...series({ sink: 'orders', instance: 'b.example:443' }, { musig_sink_ready: '1x19 0x40' }),
+        ...series({}, { musig_proofs_total: '0+9x25 225x35', musig_proofs_unavailable_total: '0+1x60' }),
+      ],
+      promql_expr_test: [
+        firing('25m'),
+        firing('35m', 'MusigSinkNotReady'),
+        firing('50m', 'MusigSinkNotReady', 'MusigProofsUnavailable'),
+      ],
     })
   })
 }
