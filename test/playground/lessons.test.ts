@@ -1,64 +1,71 @@
-/** Each lesson reaches all its steps, one after the other, and ends as its last step says. */
+/** The text of each lesson is true of its run, and links to lessons keep working. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { LESSONS } from '../../src/lib/playground/lessons.js'
-import { Player, type PlayerResponse } from '../../src/lib/playground/simulation-player.js'
+import { Player } from '../../src/lib/playground/simulation-player.js'
+import type { UserAction } from '../../src/lib/playground/user-actions.js'
+import { checkLesson, screenOf } from './lesson-claims.js'
 
-/** Plays a lesson as the page does, and returns the player's response at each step. */
-function learnt(name: string): PlayerResponse[] {
-  const player = new Player()
+for (const lesson of LESSONS)
+  test(`${lesson.title}: every step is reached, and shows what its text says`, () => void checkLesson(lesson))
+
+/** Plays a lesson to its end, applies actions, and returns the logs five seconds later. */
+function logsAfter(name: string, ...deeds: UserAction[]): string[] {
   const lesson = LESSONS.find((one) => one.name === name)
-  let answer = player.handle({ type: 'open', address: `lesson=${name}&${lesson?.run}` })
-  const steps = [answer]
-  for (let asked = 0; steps.length < (lesson?.steps.length ?? 0); asked++) {
-    assert.ok(asked < 20_000 && !answer.isQuiet, `${name} goes on after step ${steps.length}`)
-    answer = player.handle({ type: 'play', toMs: answer.frame.nowMs + 0.5, isBrief: false })
-    if (answer.lesson?.step === steps.length) steps.push(answer)
-  }
-  return steps
+  assert.ok(lesson)
+  const player = checkLesson(lesson)
+  for (const deed of deeds) player.handle({ type: 'do', deed })
+  let response = player.handle({ type: 'step' })
+  const toMs = response.frame.nowMs + 5000
+  while (!response.isQuiet && response.frame.nowMs < toMs)
+    response = player.handle({ type: 'play', toMs, isBrief: false })
+  return screenOf(response).logs
 }
 
-const brokenIn = ({ viewModel: picture }: PlayerResponse): string[] =>
-  picture?.checks.flatMap(({ name, broken }) => (broken.length > 0 ? [name] : [])) ?? []
+test('the experiments that the lessons suggest end as they say', () => {
+  const submit: UserAction = { type: 'submit', signer: 0, keys: ['alice'], text: '' }
+  const crash = (signer: number): UserAction => ({ type: 'kill', signer })
+  assert.equal(logsAfter('one', crash(4), submit), ['T1 T2', 'T1 T2', 'T1 T2', 'T1 T2', 'T1'])
+  assert.equal(logsAfter('one', crash(3), crash(4), submit), ['T1', 'T1', 'T1', 'T1', 'T1'])
+  assert.equal(logsAfter('dead-root', { type: 'start', signer: 0 }), ['T1', 'T1', 'T1', 'T1', 'T1'])
+})
 
-for (const { name, title, steps } of LESSONS)
-  test(`${title}: every step is reached, and the invariants hold`, () => {
-    const answers = learnt(name)
-    const times = answers.map(({ frame }) => frame.nowMs)
-    console.log(name, times.map(Math.round).join())
-    assert.is(new Set(times).size, steps.length, 'no two steps come at once')
-    const last = answers.at(-1)
-    assert.equal(last && brokenIn(last), name === 'half-off' ? ['All honest signers agree on the order'] : [])
-  })
+test('the page opens on the tree of lesson 1, and rewinding returns there', () => {
+  const player = new Player()
+  const opened = player.handle({ type: 'open', address: '' })
+  assert.equal([opened.lesson?.name, opened.lesson?.arrangement, opened.lesson?.step], ['one', 'tree', 0])
+  for (let i = 0; i < 3; i++) player.handle({ type: 'step' })
+  const rewound = player.handle({ type: 'go', position: 0 })
+  assert.equal([rewound.frame, rewound.viewModel, rewound.lesson], [opened.frame, opened.viewModel, opened.lesson])
+})
 
-test('a transaction that was submitted twice is executed once, and the list marks the skipped copy', () => {
-  const { viewModel: picture } = learnt('dead-root').at(-1) ?? {}
+test('a link to a lesson of an earlier release never shows a text beside another run', () => {
+  const open = (address: string) => new Player().handle({ type: 'open', address })
+  const old = 'seed=1&do=0/submit/0/alice/a;0/submit/1/alice/b;0/submit/2/alice/c'
+  const { address, lessons } = open(`lesson=cycle&${old}`)
+  assert.is(address, lessons.find(({ name }) => name === 'cycle')?.address)
+  assert.is(open(`lesson=cycle&${old};5/kill/1`).address, `${old};5/kill/1`)
+  assert.is(open(`${address};5/kill/1`).address, `${address};5/kill/1`)
+})
+
+test('with many signers, equal rows of the grid are merged and the tally counts every signer', () => {
+  const player = new Player()
+  player.handle({ type: 'open', address: 'seed=1&n=13&do=0/submit/0/a/x;0/submit/1/a/y;0/submit/2/b/z' })
+  player.handle({ type: 'step' })
+  const { logs = [], tallies = [] } = player.handle({ type: 'play', toMs: 1000, isBrief: false }).viewModel ?? {}
+  assert.ok(logs.length <= 6, 'three batches have six arrival orders')
+  assert.is(logs.flatMap(({ signers }) => signers).length, 13)
   assert.equal(
-    picture?.batches.map(({ name, isRepeated }) => [name, isRepeated]),
+    logs[0]?.logs.map(([key, { length }]) => [key, length]),
     [
-      ['T1', false],
-      ['T1 (try 2)', true],
+      ['a', 2],
+      ['b', 1],
     ],
   )
-})
-
-test('the same attack overtakes the victim T1 on a default cluster, and fails on a fair one', () => {
-  const orderIn = (name: string) =>
-    learnt(name)
-      .at(-1)
-      ?.viewModel?.logs.map(({ logs }) => logs)
-  assert.equal(orderIn('front-run'), [[{ key: 'book', batches: ['T2', 'T1'] }]])
-  assert.equal(orderIn('fair-order'), [[{ key: 'book', batches: ['T1+T2'] }]])
-})
-
-test('the lesson on fair order shows the arrivals and the majority times to which it points', () => {
-  const [, , proposed, executed] = learnt('fair-order').map(({ viewModel }) => viewModel)
   assert.equal(
-    proposed?.signers.map(({ labels }) => labels?.saw),
-    ['T1 T2', 'T1 T2', '', 'T1 T2', 'T1 T2', 'T2 T1', 'T1 T2'],
+    tallies.map(({ names, counts }) => [[...names].sort(), counts[0] + counts[1]]),
+    [[['T1', 'T2'], 13]],
   )
-  assert.match(executed?.why ?? '', 'T1 comes before T2 because a majority (4 of 7 signers) had it 6 ms earlier')
-  assert.ok(executed?.lines.some(({ text }) => text.endsWith('a majority had T1 at 61 ms, and T2 at 67 ms.')))
 })
 
 test.run()

@@ -60,8 +60,8 @@ async function opened(work: (page: Page) => Promise<void>, address = ''): Promis
   page.on('pageerror', (error) => said.push(String(error)))
   await page.goto(`${pathToFileURL(file)}${address}`)
   await page.getByRole('toolbar').waitFor()
-  // Play at ten times the normal speed.
-  for (let i = 0; i < 3; i++) await page.keyboard.press('+')
+  // Play at the highest speed.
+  for (let i = 0; i < 5; i++) await page.keyboard.press('+')
   await work(page)
   await page.close()
   assert.equal(said, [])
@@ -69,24 +69,44 @@ async function opened(work: (page: Page) => Promise<void>, address = ''): Promis
 
 const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true })
 
+/** A projector and a phone. */
+const SCREENS = [
+  { width: 1280, height: 720 },
+  { width: 390, height: 800 },
+]
+
+/** Runs in the page, and collects the texts that are drawn on a canvas from then on. */
+const RECORD_CANVAS_TEXTS =
+  'globalThis.texts = []; void (CanvasRenderingContext2D.prototype.fillText = (text) => texts.push(text))'
+
 if (chromiumPath === undefined) {
-  skipped(8, 'no chromium on this machine: the page to play with was not opened (apt-get install chromium)')
+  skipped(9, 'no chromium on this machine: the page to play with was not opened (apt-get install chromium)')
 } else {
   test('a transaction is played to its end, step by step, and back; the URL replays it', () =>
     opened(async (page) => {
-      await page.getByRole('link', { name: 'Play freely' }).click()
+      await page.getByLabel('Lesson', { exact: true }).selectOption('Free play')
       await page.getByText('Nothing yet').waitFor()
       await page.getByRole('textbox', { name: 'text' }).fill('<img src=x onerror=globalThis.hurt=1>')
       await page.getByRole('textbox', { name: 'keys' }).fill('"><script>globalThis.hurt=1</script>')
       await button(page, 'Submit').click()
       await page.getByText('executed by 5 of 5').waitFor()
-      const logs = await page.locator('.logs').textContent()
-      assert.match(logs ?? '', /signers 0–4\s*"><script>globalThis\.hurt=1<\/script>: T1/)
+      assert.is(
+        await page.locator('#logs [scope=colgroup]').last().textContent(),
+        'Log of "><script>globalThis.hurt=1</script>',
+      )
+      assert.equal(await page.locator('#logs tbody tr').allTextContents(), [
+        '0T1T1',
+        '1T1T1',
+        '2T1T1',
+        '3T1T1',
+        '4T1T1',
+      ])
+      assert.match((await page.locator('.client').textContent()) ?? '', 'confirmed:T1 <img src=x')
       await page.getByText('Idle: no messages').waitFor()
       await page.keyboard.press('Home')
       await page.getByText('Nothing yet').waitFor()
       await page.keyboard.press('ArrowRight')
-      await page.getByText('Signer 0 receives T1').waitFor()
+      await page.getByText('Signer 0 proposes T1').waitFor()
       const address = page.url()
       await page.goto('about:blank')
       await page.goto(address)
@@ -107,7 +127,7 @@ if (chromiumPath === undefined) {
         await button(page, 'Play').click()
         await page.getByText('Idle: no messages').waitFor()
         await page.getByText('Certificates and digests').click()
-        const shown = await page.locator('.logs + details td').allTextContents()
+        const shown = await page.locator('#digests td').allTextContents()
         const wanted = told.order.batches.map(({ decided, ballot, batchId, certificate }) => [
           decided === 'fast' ? 'on the fast path' : `in ballot ${ballot}`,
           batchId,
@@ -117,7 +137,7 @@ if (chromiumPath === undefined) {
           wanted.map((_, row) => shown.slice(row * 4 + 1, row * 4 + 4)),
           wanted,
         )
-        assert.equal(await page.locator('dd[data-digest]').allTextContents(), [
+        assert.equal(await page.locator('#digests dd').allTextContents(), [
           told.order.orderDigest,
           told.order.machineDigest,
         ])
@@ -126,30 +146,47 @@ if (chromiumPath === undefined) {
     )
   })
 
-  test('a lesson stops at each of its steps, and leads on to the next one', () =>
+  test('each step of each lesson is on the screen with the panel that it points to, without scrolling', () =>
     opened(async (page) => {
-      const [lesson, next] = LESSONS
-      for (const [i, { says }] of (lesson?.steps ?? []).entries()) {
-        await page.getByText(says[0] ?? '', { exact: true }).waitFor()
-        if (i + 1 < (lesson?.steps.length ?? 0)) await button(page, 'Continue').click()
-      }
-      await page.getByRole('link', { name: `Next: ${next?.title}` }).click()
-      await page.getByRole('heading', { name: next?.title ?? '' }).waitFor()
+      for (const { title, steps } of LESSONS)
+        for (const [i, { says, pointsTo }] of steps.entries()) {
+          await page.getByText(says[0] ?? '', { exact: true }).waitFor()
+          for (const size of SCREENS) {
+            await page.setViewportSize(size)
+            await page.evaluate('scrollTo(0, 0)')
+            for (const part of ['#lesson', `#${pointsTo}.pointed`]) {
+              const { x = -1, y = -1, width = 0, height = 0 } = (await page.locator(part).boundingBox()) ?? {}
+              const isInside = x >= 0 && y >= 0 && x + width <= size.width && y + height <= size.height
+              assert.ok(isInside, `${title}, step ${i + 1}, at ${size.width}: ${part} ends at ${y + height}`)
+            }
+          }
+          await page.locator('#lesson button').click()
+        }
+      await page.getByRole('heading', { name: 'Free play' }).waitFor()
       await page.goBack()
-      await page.getByRole('heading', { name: lesson?.title ?? '' }).waitFor()
+      await page.getByRole('heading', { name: LESSONS.at(-1)?.title ?? '' }).waitFor()
     }))
 
-  test('on a phone the list of lessons shows the present one', () =>
+  test('the page opens on a tree with a client and a legend, and messages carry their transactions', () =>
     opened(async (page) => {
-      await page.setViewportSize({ width: 390, height: 800 })
-      for (const { title } of LESSONS) {
-        // A real mouse click would itself scroll to the link.
-        await page.getByRole('link', { name: title, exact: true }).dispatchEvent('click')
-        await page.getByRole('heading', { name: title }).waitFor()
-        const { x = -1, width = 0 } = (await page.locator('.lessons [aria-current]').boundingBox()) ?? {}
-        assert.ok(x >= 0 && x + width <= 390, `${title} is at ${x}`)
-      }
+      await page.getByRole('button', { name: 'Tree', pressed: true }).waitFor()
+      assert.match((await page.locator('.client').textContent()) ?? '', 'T1 pay bob')
+      assert.match((await page.getByRole('list', { name: 'Legend' }).textContent()) ?? '', /^ProposalVoteCertificate/)
+      await page.evaluate(RECORD_CANVAS_TEXTS)
+      await page.getByLabel('Lesson', { exact: true }).selectOption({ index: 1 })
+      await page.waitForFunction("globalThis.texts.includes('T2')")
     }))
+
+  test('the lesson on two conflicting transactions shows 3 : 2, and nothing that looks decided', () =>
+    opened(async (page) => {
+      for (const step of [2, 3]) {
+        await button(page, 'Continue').click()
+        await page.getByText(`Step ${step} of`).waitFor()
+      }
+      assert.match((await page.locator('#votes').textContent()) ?? '', 'T2 3 : 2 T1No quorum')
+      assert.is(await page.locator(':is(#votes, #transactions) .good').count(), 0)
+      assert.equal(await complaints(page), [])
+    }, '#lesson=rivals'))
 
   test('a user can kill a signer, partition the network and read the events with the keyboard alone', () =>
     opened(async (page) => {
@@ -160,7 +197,7 @@ if (chromiumPath === undefined) {
       await page.keyboard.press('ArrowRight')
       await page.keyboard.press('ArrowRight')
       await page.getByRole('heading', { name: 'Signer 2' }).waitFor()
-      await button(page, 'Kill it').focus()
+      await button(page, 'Crash it').focus()
       await page.keyboard.press('Enter')
       await page.getByRole('button', { name: /^Signer 2 .*is down/ }).waitFor()
       await button(page, 'Partition the network').focus()
@@ -168,7 +205,7 @@ if (chromiumPath === undefined) {
       await button(page, 'Heal the network').waitFor()
       assert.match(
         (await page.getByRole('log').textContent()) ?? '',
-        /Signer 2 is killed\..*Network partition: signers 0, 1 cannot reach the others\./,
+        /Network partition: signers 0, 1 cannot reach the others\..*Signer 2 is killed\./,
       )
       await page.waitForURL(/do=0\/kill\/2;0\/part\/0,1$/)
     }, '#seed=1'))
@@ -195,14 +232,14 @@ if (chromiumPath === undefined) {
       await opened(async (page) => {
         // With 127 signers the whole run would take long.
         await button(page, n < 127 ? 'Play' : 'Step').click()
-        await page.getByText(n < 127 ? `executed by ${n - 1} of ${n}` : 'Signer 0 receives T1').waitFor()
+        await page.getByText(n < 127 ? `executed by ${n - 1} of ${n}` : 'Signer 0 proposes T1').waitFor()
         await page.getByText('Why this order').click()
         await page
           .getByText(n < 127 ? 'Scores' : 'Nothing is decided yet')
           .last()
           .waitFor()
         assert.equal(await crowding(page), [], `${n} in a circle`)
-        await button(page, 'tree').click()
+        await button(page, 'Tree').click()
         assert.equal(await crowding(page), [], `${n} in a tree`)
       }, `#seed=1&n=${n}&do=0/submit/0/alice/a;0/kill/3;0/lie/4/equivocate`)
   })
@@ -212,7 +249,7 @@ if (chromiumPath === undefined) {
       await page.emulateMedia({ reducedMotion: 'reduce' })
       await button(page, 'Play').click()
       const drawn = () => page.evaluate("document.querySelector('canvas').toDataURL()")
-      await page.getByRole('log').getByText('1a').waitFor()
+      await page.getByRole('log').getByText('phase 1a').waitFor()
       await button(page, 'Pause').click()
       const before = await drawn()
       await page.evaluate('new Promise(requestAnimationFrame).then(() => new Promise(requestAnimationFrame))')

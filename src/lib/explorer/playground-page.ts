@@ -5,28 +5,17 @@
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { page } from '../inspect/html-builders.js'
-import { PALETTE } from '../inspect/svg-primitives.js'
-import { element } from '../inspect/xml-elements.js'
+import { h } from 'preact'
+import { renderDocument } from '../design/render-document.js'
 import { packageFolder } from '../node/system/package-folder.js'
 import type { Recording } from '../playground/recording-player.js'
-
-const tones = (side: 0 | 1) =>
-  Object.entries(PALETTE)
-    .map(([name, value]) => `--${name}:${value[side]};`)
-    .join('')
-const FILL = ['#b6d4f5', '#1f4b78'] as const
-const COLOURS = `:root{${tones(0)}--fill:${FILL[0]}}@media (prefers-color-scheme:dark){:root{${tones(1)}--fill:${FILL[1]}}}`
 
 /** Assembles the HTML document of the Play page. Called by the build. */
 export function playDocument(script: string, style: string): string {
   const digest = createHash('sha256').update(script).digest('base64')
   const policy = `default-src 'none'; style-src 'unsafe-inline'; script-src 'sha256-${digest}'; worker-src blob:; base-uri 'none'; form-action 'none'`
-  const hint = element('noscript', {}, 'This page runs the protocol itself, and needs JavaScript for it.')
-  return page(
-    { title: 'MuSig Paxos, to play with', policy, style: COLOURS + style, script },
-    element('div', { id: 'play' }, hint),
-  )
+  const hint = h('noscript', null, 'This page runs the protocol in your browser, which needs JavaScript.')
+  return renderDocument({ title: 'Play · MuSig Paxos', policy, style, script }, h('div', { id: 'play' }, hint))
 }
 
 /**

@@ -1,14 +1,12 @@
 /** The sentences with which the play page's event log describes each step of a transaction. */
 export const EVENT_TEXTS = {
-  taken: (signer: number, name: string) =>
-    `Signer ${signer} receives ${name}, becomes its root signer, and sends it down its tree.`,
+  taken: (signer: number, name: string) => `Signer ${signer} proposes ${name} as its root signer.`,
   relayed: (signer: number, name: string) => `Signer ${signer} relays ${name} to all other signers.`,
   askedForReports: (signer: number) =>
     `Signer ${signer} asks all signers for a signed report of when each transaction arrived.`,
-  built: (signer: number, name: string, reports: number, times: readonly string[]) =>
-    `Signer ${signer} proposes ${name} with ${reports} arrival reports. They show that a majority had ${times.join(', and ')}.`,
-  votes: (name: string) =>
-    `The signers vote: each signs the list of conflicting transactions that it received before ${name}. The votes are aggregated on their way to the root signer.`,
+  built: (signer: number, name: string, reports: number) =>
+    `Signer ${signer} proposes ${name} with ${reports} arrival reports.`,
+  votes: (name: string) => `The votes on ${name} travel up its tree.`,
   ordered: (signer: number, name: string, ballot: number) =>
     ballot === 0
       ? `The votes on ${name} disagree. Signer ${signer} sends the order that follows from them, and asks all signers to accept it.`

@@ -3,7 +3,7 @@
  * actions. The same settings and actions give the same run, so rewinding is implemented by
  * replaying from the start.
  */
-import { compareText, utf8 } from '../base/bytes.js'
+import { compareText, type Id, utf8 } from '../base/bytes.js'
 import { SeededRandom } from '../base/prng.js'
 import {
   type AttackName,
@@ -40,6 +40,8 @@ export class Session {
   readonly signers = new Map<number, Signer>()
   /** The user's actions in time order, including those that a rewound run has yet to repeat. */
   readonly acts: TimedAction[]
+  /** The transactions that the actions have submitted so far. */
+  readonly submissions: { txId: Id; signer: number; text: string }[] = []
   /** The message of an error that a signer threw, which indicates a bug. */
   bug: string | undefined
   #now = 0
@@ -225,6 +227,7 @@ export class Session {
       signature: null,
     }
     const txId = transactionId(manifest.clusterId, transaction)
+    this.submissions.push({ txId, signer, text })
     world.clients.add({ transaction, txId, atMs, after: null, signer })
   }
 

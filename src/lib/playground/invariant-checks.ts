@@ -16,7 +16,7 @@ export interface Check {
 }
 
 const GROUPS: readonly { name: string; ids: readonly Violation['id'][] }[] = [
-  { name: 'All honest signers agree on the order', ids: ['A1', 'A2', 'O1', 'O2', 'R1', 'E1'] },
+  { name: 'Honest signers agree on the order', ids: ['A1', 'A2', 'O1', 'O2', 'R1', 'E1'] },
   { name: 'Decisions are never lost', ids: ['D1', 'D2', 'I1'] },
   { name: 'No honest signer is accused', ids: ['K2'] },
 ]

@@ -1,16 +1,24 @@
 /**
  * The guided lessons of the play page. Each lesson is a scripted run with a sequence of
  * explanations. The page pauses and shows a step's text as soon as the step's `when` condition
- * holds.
+ * holds. `test/playground/lesson-claims.ts` checks each text against its run.
  */
 import type { Session } from './interactive-session.js'
 import type { BatchProgress } from './simulation-observer.js'
 
+/** A panel of the page that a lesson can point to. */
+export type Panel = 'network' | 'logs' | 'votes' | 'transactions' | 'safety'
+
+/** How the signers are arranged: on a circle, or in the tree of the selected batch. */
+export type Arrangement = 'circle' | 'tree'
+
 export interface LessonStep {
+  /** The condition that starts this step. Without one, the first step starts with the run. */
+  readonly when?: (session: Session) => boolean
+  /** The panel that the text is about, which the page highlights and keeps on the screen. */
+  readonly pointsTo: Panel
   /** The paragraphs that explain what happened and what to look at. */
   readonly says: readonly string[]
-  /** The condition that starts this step. The first step has none. */
-  readonly when?: (session: Session) => boolean
 }
 
 export interface Lesson {
@@ -18,8 +26,7 @@ export interface Lesson {
   readonly title: string
   /** The lesson's run, as a URL fragment. */
   readonly run: string
-  /** Whether the diagram that explains the order is open when the lesson starts. */
-  readonly showsWhy?: true
+  readonly arrangement?: Arrangement
   readonly steps: readonly LessonStep[]
 }
 
@@ -34,62 +41,66 @@ const first =
     return batches.length === count && batches.every((batch) => holds(batch, session))
   }
 
-const n = ({ scenario }: Session): number => scenario.n
-const isUp = ({ run }: Session, signer: number): boolean => run.world.hosts[signer]?.isUp === true
-const honest = (session: Session): number[] =>
-  Array.from({ length: n(session) }, (_, signer) => signer).filter(
-    (signer) => isUp(session, signer) && !session.byzantineSigners.has(signer),
-  )
+/** Whether `signers` includes every honest signer that is running. */
+const hasAllHonest = (signers: ReadonlySet<number> | undefined, { run, byzantineSigners }: Session): boolean =>
+  run.world.hosts.every(({ index, isUp }) => !isUp || byzantineSigners.has(index) || signers?.has(index))
 
-const isHeldByAll = first(1, ({ held }, session) => held.size === n(session))
-const isVotedByAll = (count: number) => first(count, ({ voted }, session) => voted.size === n(session))
+const isProposed = (count: number) => first(count, ({ held }) => held.size > 0)
+const isVotedByAll = (count: number) => first(count, ({ voted }, session) => hasAllHonest(voted, session))
 const isDecided = (count: number) => first(count, ({ decided }) => decided !== undefined)
-const isExecuted = (count: number) =>
-  first(count, ({ executed }, session) => honest(session).every((signer) => executed.has(signer)))
+const isExecuted = (count: number) => first(count, ({ executed }, session) => hasAllHonest(executed, session))
 const isOrdered = (session: Session): boolean => batchesOf(session).some(({ phase }) => phase === '3a')
-const isProvablyFaulty = (signer: number) => (session: Session) => session.watcher.provablyFaulty.has(signer)
+const hasOccurred = (kind: string) => (session: Session) => session.watcher.hasOccurred(kind)
 
-const FRONT_RUN_ACTIONS = 'do=0/lie/2/front-run;50/submit/2/book/buy%20ten%20shares'
+const ONE_PAYMENT = '0/submit/0/alice/pay%20bob'
+const TWO_PAYMENTS = `${ONE_PAYMENT};0/submit/2/alice/pay%20carol`
+const SPLIT_ATTACK = '0/lie/4/split;0/lie/5/split;0/lie/6/split;10/submit/6/alice/to%20bob;15/submit/3/alice/to%20carol'
+const FRONT_RUNNING = '0/lie/2/front-run;50/submit/2/book/buy%20ten%20shares'
 
 export const LESSONS: readonly Lesson[] = [
   {
     name: 'one',
     title: 'One transaction',
-    run: 'seed=1&do=0/submit/0/alice/pay%20bob',
+    run: `seed=1&do=${ONE_PAYMENT}`,
+    arrangement: 'tree',
     steps: [
       {
+        when: isProposed(1),
+        pointsTo: 'network',
         says: [
-          'Five computers, the signers, keep copies of the same transaction logs. There is no leader: any signer can receive a transaction. A client has just submitted transaction T1 to signer 0. T1 uses the key “alice”.',
-          '“Continue” plays the run until the next important event, and pauses there.',
+          'Five signers keep copies of the same logs, and none is the leader. A client has sent transaction T1 to signer 0, which becomes the root signer of T1.',
+          'Phase 1a: the root signer proposes T1 to two signers, which forward it down the tree.',
         ],
       },
       {
-        when: first(1, ({ held }) => held.size === 1),
+        when: isVotedByAll(1),
+        pointsTo: 'network',
         says: [
-          'Phase 1a. Signer 0 is the root signer of T1: it distributes T1 and collects the responses. It sends T1 to only two signers, which forward it to the others. These links form the tree of T1. Each batch of transactions gets its own tree, so that the signers share the work.',
-          'Continue, and watch the discs: they show T1 travelling down the tree.',
-        ],
-      },
-      {
-        when: isHeldByAll,
-        says: [
-          'Phase 1b. Every signer has received T1 and votes: it signs the list of conflicting transactions that it received before T1. Here that list is empty. The votes travel back up the tree, and are aggregated into one signature on the way.',
-          'Continue, and watch the triangles: they show the votes. The bar below T1 counts the signers that have voted.',
+          'Phase 1b: every signer has received T1 and votes. A vote is a signed list of the conflicting transactions that arrived earlier. Here the list is empty.',
+          'The votes travel up the tree, and are combined into one signature on the way.',
         ],
       },
       {
         when: isDecided(1),
+        pointsTo: 'transactions',
         says: [
-          'Phase 2. The root signer has counted the votes, and they all agree. Four of the five would have been enough. Such a group is called a quorum, and when a quorum agrees, the transaction is decided.',
-          'Why four? Any two groups of four have three signers in common, and an honest signer never signs two contradictory votes. As long as one of these three is honest, no other quorum can vote differently.',
-          'The aggregated signature is the certificate of the decision. It travels down the tree next (the rings), and anyone can verify it.',
+          'Phase 2: the root signer has counted the votes. Four of five form a quorum, and a quorum agrees, so T1 is decided.',
+          'Why four? Any two quorums share three signers. As long as one of them is honest, two quorums cannot contradict each other.',
+        ],
+      },
+      {
+        when: first(1, ({ executed }) => executed.size > 1),
+        pointsTo: 'network',
+        says: [
+          'The combined signature is the certificate of the decision, and anyone can verify it. It travels down the tree, and each signer executes T1 when it arrives. The client already has its confirmation.',
         ],
       },
       {
         when: isExecuted(1),
+        pointsTo: 'logs',
         says: [
-          'Every signer has executed T1 after three passes through the tree: down, up and down again. This is the fast path, which applies when a quorum of votes agrees.',
-          'Try it: select a signer and kill it, then submit another transaction. Four signers are still a quorum. If you kill a second signer, nothing can be decided until one of the two is restarted.',
+          'T1 is in every log after three passes through the tree: down, up and down. This is the fast path.',
+          'Try it: select a signer, crash it, and submit another transaction. Four signers are still a quorum, but three are not.',
         ],
       },
     ],
@@ -97,39 +108,42 @@ export const LESSONS: readonly Lesson[] = [
   {
     name: 'rivals',
     title: 'Two conflicting transactions',
-    run: 'seed=3&do=0/submit/0/alice/pay%20bob;0/submit/2/alice/pay%20carol',
-    showsWhy: true,
+    run: `seed=3&do=${TWO_PAYMENTS}`,
     steps: [
       {
+        when: isProposed(2),
+        pointsTo: 'network',
         says: [
-          'Two clients submit transactions at the same time: T1 to signer 0, and T2 to signer 2. Both use the key “alice”, so they conflict, and all signers must execute them in the same order. Which one goes first?',
+          'Two clients submit at the same time: T1 to signer 0, and T2 to signer 2. Both transactions use the key “alice”, so they conflict, and all signers must execute them in the same order. Which one goes first?',
         ],
       },
       {
         when: isVotedByAll(2),
+        pointsTo: 'logs',
         says: [
-          'Network delays vary, so some signers received T1 first and the others received T2 first. None of them is wrong: each signs the order that it observed.',
-          'The label below each signer shows its arrival order. Select a signer to see its votes.',
+          'Network delays vary. The “Received” columns show that three signers got T2 first, and two got T1 first. None of them is wrong: each votes for the order that it saw.',
         ],
       },
       {
         when: isOrdered,
+        pointsTo: 'votes',
         says: [
-          'The root signer has counted the votes, and neither order has a quorum. This time the votes alone decide nothing.',
-          'Why not let the root signer choose? If it sent its choice to one signer and then crashed, the others would not know the choice and might decide differently. Phase 3 prevents that. In phase 3a, the root signer sends the order that follows from the votes, and asks every signer to sign that it accepts this order.',
+          'The tally is 3 : 2. A quorum is four, so the votes alone decide nothing.',
+          'If a root signer simply chose an order and then crashed, the others might choose differently. So in phase 3a it sends the order that follows from the votes, and asks every signer to accept it.',
         ],
       },
       {
-        when: isDecided(1),
+        when: isDecided(2),
+        pointsTo: 'transactions',
         says: [
-          'Phase 3b. A quorum has accepted, so the decision now survives crashes. A signer that takes over must first query a quorum, and every quorum includes a signer that accepted this order and reports it.',
+          'Phase 3b: a quorum has accepted each order, so both decisions now survive crashes. A signer that takes over must first ask a quorum, and every quorum includes a signer that accepted.',
         ],
       },
       {
         when: isExecuted(2),
+        pointsTo: 'logs',
         says: [
-          'All signers have executed the same order. It follows from the signed votes by a fixed rule, so anyone can recompute it.',
-          'Look at “Why this order”: each column shows the arrival order at one signer.',
+          'Every log has T2 before T1, as the majority saw them, even at the two signers that received T1 first. The order follows from the signed votes by a fixed rule, so anyone can check it.',
         ],
       },
     ],
@@ -137,66 +151,81 @@ export const LESSONS: readonly Lesson[] = [
   {
     name: 'dead-root',
     title: 'The root signer crashes',
-    run: 'seed=1&do=0/submit/0/alice/pay%20bob;20/kill/0',
+    run: `seed=1&do=${ONE_PAYMENT};20/kill/0`,
     steps: [
       {
+        when: isProposed(1),
+        pointsTo: 'network',
         says: [
-          'Signer 0 is again the root signer of T1, and must count the votes. This time it will crash before it can do so. Is T1 lost? Could T1 be executed twice?',
+          'Signer 0 is again the root signer of T1, but this time it will crash before it can count the votes. Will T1 be lost? Could T1 be executed twice?',
         ],
       },
       {
-        when: (session) => !isUp(session, 0),
+        when: ({ run }) => run.world.hosts[0]?.isUp === false,
+        pointsTo: 'network',
         says: [
-          'Signer 0 has crashed. The other signers have T1 or will receive it, and they vote. But no root signer is there to collect their votes.',
+          'Signer 0 has crashed. The other signers still forward T1 and vote on it, but nobody counts their votes.',
         ],
       },
       {
-        when: ({ watcher }) => watcher.hasOccurred('timeout'),
+        when: hasOccurred('prepare'),
+        pointsTo: 'network',
         says: [
-          'The signers have timed out, and the next signer in the tree of T1 takes over. It cannot simply decide, because the root signer may have reached a decision before it crashed. It therefore first asks all signers what they have signed. Such an attempt is called a ballot. This is ballot 1, and the root signer’s attempt was ballot 0.',
-          'Meanwhile the client has resubmitted T1 to another signer, shown as “T1 (try 2)”. The signers recognize that it is the same transaction, so they will not execute it twice.',
+          'The signers have timed out, and one of them takes over in a new ballot. It first asks the others what they have signed, because signer 0 may have reached a decision.',
+          'Meanwhile, the client has sent T1 again, to another signer.',
         ],
       },
       {
-        when: ({ watcher }) => [...watcher.batches.values()].some(({ ballot, phase }) => ballot > 0 && phase === '3a'),
+        when: first(1, ({ phase }) => phase === '3a'),
+        pointsTo: 'transactions',
         says: [
-          'A quorum has responded. If the crashed root signer had reached a decision, their responses would reveal it, and the decision would be kept. The signer that took over now asks the others to accept the resulting order, as in phase 3.',
+          'A quorum has responded. Had signer 0 decided T1, the responses would preserve that decision. The new coordinator now asks for accepts, as in phase 3.',
+          'The client’s second attempt is already decided, but must wait for the first.',
         ],
       },
       {
         when: isExecuted(2),
+        pointsTo: 'logs',
         says: [
-          'When a root signer crashes, the others time out, one of them takes over, and no decision is lost. Every running signer has executed T1 exactly once, and has skipped the duplicate.',
-          'Select signer 0 and restart it: it catches up by fetching what it missed from the other signers.',
+          'The four running signers received T1 twice, executed it once, and skipped the duplicate.',
+          'Try it: select signer 0, restart it, and press Play. It fetches what it missed from the others.',
         ],
       },
     ],
   },
   {
     name: 'cycle',
-    title: 'A cycle, and how it is broken',
-    run: 'seed=1&do=0/submit/0/alice/a;0/submit/1/alice/b;0/submit/2/alice/c',
-    showsWhy: true,
+    title: 'A cycle of majorities',
+    run: `seed=519&n=7&do=${ONE_PAYMENT};0/submit/2/alice/pay%20carol;0/submit/5/alice/pay%20dave`,
     steps: [
-      { says: ['Three transactions with the same key are submitted to three different signers at the same time.'] },
       {
-        when: isVotedByAll(3),
+        when: isProposed(3),
+        pointsTo: 'network',
         says: [
-          'Each signer received the three transactions in some order. Count the majorities: most received T1 before T2, most received T2 before T3, and most received T3 before T1. That is a cycle: whichever transaction goes first, most signers received another one before it.',
-          'The label below each signer shows its arrival order, so you can count for yourself.',
+          'Three clients submit transactions with the same key to three of seven signers, at the same time. Can the signers always follow the majority?',
         ],
       },
       {
-        when: isOrdered,
+        when: isVotedByAll(3),
+        pointsTo: 'votes',
         says: [
-          'No order has a quorum, so all three transactions need phase 3. What the signers accept includes the vote counts, so from now on they all work with the same counts.',
+          'T1 beats T2 by 5 : 2, and T2 beats T3 by 5 : 2. Yet T3 beats T1 by 4 : 3.',
+          'The majorities form a cycle: whichever transaction goes first, most signers received another one before it.',
+        ],
+      },
+      {
+        when: isDecided(3),
+        pointsTo: 'votes',
+        says: [
+          'No pair reached the quorum of six, so all three transactions went through phase 3. The signers have accepted the same vote counts.',
+          'The ranked pairs rule now takes the pairs from the largest majority to the smallest, and skips any pair that would close a cycle.',
         ],
       },
       {
         when: isExecuted(3),
+        pointsTo: 'votes',
         says: [
-          'The ranked pairs rule breaks the cycle: go through the pairs from the largest majority to the smallest, and skip any pair that would close a cycle. All signers apply the same rule to the same counts, so they reach the same order. In a cycle, this rule can reverse even a pair on which all signers agree.',
-          'Look at “Why this order”, under “Ranked pairs”: one pair is skipped, because it would close a cycle.',
+          'The two majorities of 5 : 2 are kept. The weakest, 4 : 3, would close the cycle and is overruled. Every signer executes T1, T2, T3.',
         ],
       },
     ],
@@ -204,33 +233,36 @@ export const LESSONS: readonly Lesson[] = [
   {
     name: 'liar',
     title: 'A Byzantine signer is caught',
-    run: 'seed=1&do=0/lie/3/equivocate;0/submit/0/alice/pay%20bob;0/submit/2/alice/pay%20carol',
+    run: `seed=1&do=0/lie/3/equivocate;${TWO_PAYMENTS}`,
     steps: [
       {
+        when: isProposed(2),
+        pointsTo: 'network',
         says: [
-          'Signer 3 is Byzantine, which means that it does not follow the protocol. Two conflicting transactions are in flight. Signer 3 will report to some signers that it received T1 first, and to others that it received T2 first. This attack is called equivocation.',
+          'Signer 3 is Byzantine: it does not follow the protocol. Two conflicting transactions are in flight, and signer 3 will claim both that T1 came first and that T2 came first. This attack is called equivocation.',
         ],
       },
       {
         when: isVotedByAll(2),
+        pointsTo: 'network',
         says: [
-          'All signers have voted, and signer 3 has sent two contradictory votes. No signer has noticed yet, because each has seen only one of them. But votes are signed, and a signature cannot be withdrawn.',
+          'The votes travel to two different root signers, so nobody has noticed a contradiction yet. But votes are signed, and a signature cannot be withdrawn.',
         ],
       },
       {
-        when: isProvablyFaulty(3),
+        when: ({ watcher }) => watcher.provablyFaulty.has(3),
+        pointsTo: 'network',
         says: [
-          'Signer 3 is caught. Signers forward the statements that others have signed, and one signer now holds both: two contradictory statements, each signed by signer 3.',
-          'An honest signer never signs both, so the two signatures prove that signer 3 is faulty. Anyone can verify this evidence without trusting the signer that holds it.',
+          'Signer 3 is caught: another signer now holds two of its votes that contradict each other.',
+          'An honest signer never signs both, so the two signatures prove that signer 3 is faulty. Anyone can verify this evidence.',
         ],
       },
       {
-        when: (session) =>
-          isExecuted(2)(session) &&
-          honest(session).every((signer) => session.watcher.provablyFaulty.get(3)?.has(signer)),
+        when: (session) => isExecuted(2)(session) && hasAllHonest(session.watcher.provablyFaulty.get(3), session),
+        pointsTo: 'safety',
         says: [
-          'The evidence has reached every honest signer, and in a real cluster the operators could now evict signer 3. The honest signers still agree on the order. Look at “What must always hold”: no honest signer was accused.',
-          'Try other attacks: go to “Play freely”, select a signer, make it Byzantine, and submit transactions. Some attacks leave evidence, like this one. Others, such as not responding, leave none.',
+          'Every honest signer has the evidence, and the operators could now evict signer 3. All safety checks still hold.',
+          'Try it: in “Free play”, make a signer Byzantine. Not every attack leaves evidence. Silence, for example, proves nothing.',
         ],
       },
     ],
@@ -238,30 +270,36 @@ export const LESSONS: readonly Lesson[] = [
   {
     name: 'half-off',
     title: '3 of 7 Byzantine, guard off',
-    run: 'seed=10&n=7&do=0/lie/4/split;0/lie/5/split;0/lie/6/split;10/submit/6/alice/to%20bob;15/submit/3/alice/to%20carol',
+    run: `seed=10&n=7&do=${SPLIT_ATTACK}`,
     steps: [
       {
+        when: isProposed(2),
+        pointsTo: 'network',
         says: [
-          'Three of seven signers, numbers 4 to 6, are Byzantine and collude. Without the synchrony guard, seven signers tolerate only one. Alice has enough money for one payment. She submits “to bob” to a Byzantine signer, and “to carol” to an honest signer.',
+          'Three of seven signers are Byzantine and collude. Without the synchrony guard, seven signers tolerate only one.',
+          'Alice can afford one payment. She submits T1, for Bob, to an attacker, and T2, for Carol, to an honest signer.',
         ],
       },
       {
-        when: ({ watcher }) => watcher.hasOccurred('prepare'),
+        when: (session) => isVotedByAll(2)(session) && hasOccurred('prepare')(session),
+        pointsTo: 'logs',
         says: [
-          'The attackers have shown T1 first to one half of the honest signers, and T2 first to the other half. Now they start new ballots on their own and contradict themselves: in each ballot they deny what they accepted in the previous one.',
+          'The attackers have arranged that two honest signers received T1 first, and the other two T2. They also start ballots of their own, in which they sign whatever suits them.',
         ],
       },
       {
-        when: (session) => session.watcher.provablyFaulty.size === 3,
+        when: ({ watcher }) => watcher.provablyFaulty.size === 3,
+        pointsTo: 'network',
         says: [
-          'The attackers had to sign these contradictions, so the honest signers now hold evidence against all three. But evidence only exposes an attack afterwards, and does not prevent it.',
+          'The attackers had to sign contradictory statements, so there is now evidence against all three. But evidence only exposes an attack. It does not prevent it.',
         ],
       },
       {
         when: isExecuted(2),
+        pointsTo: 'logs',
         says: [
-          'Look at “What must always hold”: the honest signers no longer agree on the order. Half of them paid bob first, and the others paid carol first. The protocol cannot repair this.',
-          'The next lesson shows the same attack with the synchrony guard on.',
+          'The logs differ: two honest signers paid Bob first, and two paid Carol first. Safety is violated, and the protocol cannot repair it.',
+          'The next lesson repeats the attack with the synchrony guard on.',
         ],
       },
     ],
@@ -269,30 +307,35 @@ export const LESSONS: readonly Lesson[] = [
   {
     name: 'half-on',
     title: '3 of 7 Byzantine, guard on',
-    run: 'seed=10&n=7&delta-ms=50&do=0/lie/4/split;0/lie/5/split;0/lie/6/split;10/submit/6/alice/to%20bob;15/submit/3/alice/to%20carol',
+    run: `seed=10&n=7&delta-ms=50&do=${SPLIT_ATTACK}`,
     steps: [
       {
+        when: isProposed(2),
+        pointsTo: 'network',
         says: [
-          'The same three Byzantine signers attack the same two payments, but now the synchrony guard is on. The guard relies on one timing assumption: a message between honest signers takes at most 50 ms. This bound is called Δ.',
+          'The same three signers attack the same two payments, but now the synchrony guard is on. The guard assumes that a message between honest signers arrives within a known time Δ, here 50 ms.',
         ],
       },
       {
-        when: ({ watcher }) => watcher.hasOccurred('timeout'),
+        when: hasOccurred('timeout'),
+        pointsTo: 'transactions',
         says: [
-          'The attackers have stopped responding, and the honest signers have waited for seconds. The attackers can still delay or halt progress. But they can no longer start a ballot on their own, because a new ballot now needs a timeout from an honest signer.',
+          'Seconds have passed, and nothing is decided: the attackers can still delay or halt progress. But they can no longer start a ballot on their own, because that now takes a timeout from an honest signer.',
         ],
       },
       {
-        when: ({ watcher }) => watcher.hasOccurred('notice'),
+        when: hasOccurred('notice'),
+        pointsTo: 'network',
         says: [
-          'This is the guard at work: before a signer accepts an order, it notifies all other signers and waits for 2Δ. Any honest signer that knows of a conflicting decision has time to report it. The attackers can therefore no longer mislead two halves of the cluster separately.',
+          'This is the guard at work. A signer that sees a ballot begin sends a notice to all others, and waits 2Δ before it accepts an order. Any honest signer that knows of a conflicting decision has time to report it.',
         ],
       },
       {
         when: isExecuted(2),
+        pointsTo: 'logs',
         says: [
-          'All honest signers agree on the order, although three of the seven signers are Byzantine. They also hold evidence against the attackers.',
-          'What does the guard cost? It adds no delay on the fast path, and 2Δ when phase 3 is needed. Its protection holds only while messages really arrive within Δ.',
+          'The four honest signers have the same log, although three of seven are Byzantine.',
+          'The guard normally adds no delay to the fast path, and 2Δ to phase 3. It protects only while messages really arrive within Δ.',
         ],
       },
     ],
@@ -300,31 +343,34 @@ export const LESSONS: readonly Lesson[] = [
   {
     name: 'front-run',
     title: 'Front-running',
-    run: `seed=1&n=7&${FRONT_RUN_ACTIONS}`,
+    run: `seed=1&n=7&do=${FRONT_RUNNING}`,
     steps: [
       {
+        pointsTo: 'network',
         says: [
-          'An order book offers ten shares at 100, and ten more at 110. Alice is about to submit T1: “buy ten shares”. It is the turn of signer 2 to receive the clients’ transactions, and signer 2 is Byzantine.',
+          'Suppose that an exchange offers ten shares at 100, and ten more at 110. Alice is about to send “buy ten shares” to signer 2, which is Byzantine.',
         ],
       },
       {
-        when: first(1, ({ held }) => held.size >= 1),
+        when: isProposed(2),
+        pointsTo: 'network',
         says: [
-          'Signer 2 has read T1, and has made T2: the same order under its own name. It proposes T2 first, and T1 after it. This attack is called front-running.',
-          'Continue, and watch the discs: signer 2 sends both straight to all signers.',
+          'Signer 2 has read Alice’s transaction T1 and made a copy for itself, T2. It proposes T2 first, and sends it straight to all signers. This attack is called front-running.',
         ],
       },
       {
         when: isVotedByAll(2),
+        pointsTo: 'votes',
         says: [
-          'The label below each signer shows that it saw T2 before T1, and it has honestly voted so. No other signer knows that Alice came first.',
+          'All six honest signers received T2 before T1, and vote accordingly. They cannot know that Alice came first.',
         ],
       },
       {
         when: isExecuted(2),
+        pointsTo: 'logs',
         says: [
-          'Look at “The order”: T2 comes before T1. The attacker gets the shares at 100, and Alice pays 110. Yet everything under “What must always hold” still holds, and there is no evidence: in the default mode, a root signer chooses what it proposes.',
-          'The next lesson shows the same attack on a cluster with fair order.',
+          'T2 comes before T1, so the attacker buys at 100 and Alice at 110. No safety check fails, and there is no evidence: by default, a root signer chooses what it proposes.',
+          'The next lesson repeats the attack with fair order.',
         ],
       },
     ],
@@ -332,33 +378,36 @@ export const LESSONS: readonly Lesson[] = [
   {
     name: 'fair-order',
     title: 'Front-running, fair order',
-    run: `seed=4&n=7&order=fair&${FRONT_RUN_ACTIONS}`,
-    showsWhy: true,
+    run: `seed=4&n=7&order=fair&do=${FRONT_RUNNING}`,
     steps: [
       {
+        when: ({ submissions }) => submissions.length > 0,
+        pointsTo: 'network',
         says: [
-          'The same order book, the same order T1 and the same attacker, but this cluster has fair order. Alice’s client sends T1 to all seven signers, and each notes when it arrives.',
+          'The same purchase meets the same attacker, but this cluster has fair order. Alice’s client sends T1 to all seven signers, and each notes when it arrives.',
         ],
       },
       {
-        when: ({ watcher }) => watcher.hasOccurred('relay'),
+        when: hasOccurred('relay'),
+        pointsTo: 'network',
         says: [
-          'T1 has reached signer 2, which at once relays its copy T2 to all signers. But T2 needs one more hop than T1, which is already on its way.',
-          'Signer 2 also has the turn to build batches. For that, it must ask the signers for signed reports of their arrival times. Continue, and watch the hollow triangles: T2 points down, and the requests and reports point up.',
+          'T1 has reached signer 2, which at once relays its copy T2. But T2 needs one more hop than T1.',
+          'It is also the turn of signer 2 to propose. To do so, it must collect signed reports of when each transaction arrived.',
         ],
       },
       {
-        when: first(1, ({ held }) => held.size >= 1),
+        when: isProposed(1),
+        pointsTo: 'logs',
         says: [
-          'The label below each honest signer shows its arrival order: only signer 5 got T2 first. A batch must carry the reports of a quorum, six of seven, and list its transactions by the time at which a majority had them.',
-          'Signer 2 cheats: its own report omits T1 and backdates T2, and it has looked for a report to leave out. But every choice puts T1 first, and the signers would reject any other order.',
+          'Only one honest signer received T2 first. A proposal must carry the reports of a quorum, and list its transactions by the time at which a majority had them. The signers would reject any other order.',
         ],
       },
       {
         when: isExecuted(1),
+        pointsTo: 'transactions',
         says: [
-          'Every log has the batch T1+T2, in this order, so Alice gets the shares at 100. Look at “Why this order”, which draws the signed arrival times: despite the lie of signer 2, a majority had T1 about 6 ms earlier than T2.',
-          'Fair order follows arrival times, so an attacker with a much faster network than Alice’s would still win. So would a signer to which Alice sent the only copy.',
+          'Signer 2 left T1 out of its own report, but a majority still had T1 before T2. Alice buys at 100.',
+          'An attacker with a much faster network than Alice’s would still win. So would a signer to which she sent her only copy.',
         ],
       },
     ],

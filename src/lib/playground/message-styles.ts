@@ -1,87 +1,52 @@
 /**
- * Defines the shape, colour and legend text of each kind of message on the play page. Messages that
- * only compare logs are not shown.
+ * Defines how the play page draws a message: its shape shows its kind, and its colour and label
+ * show its transaction. Messages that only compare logs are not shown.
  */
 
 import type { Message } from '../core/model/message.js'
-import type { PALETTE, Shape } from '../inspect/svg-primitives.js'
+import type { Shape } from '../inspect/svg-primitives.js'
 
-/** How one kind of message is drawn, and how the legend describes it. */
+/** One kind of message, with its name in the legend. */
 export interface MessageStyle {
   readonly name: string
-  readonly phase: string
   readonly shape: Shape
-  readonly tone: keyof typeof PALETTE
   readonly types: readonly Message['type'][]
 }
 
 /** The styles of all displayed messages. A message refers to its style by index. */
 export const MESSAGE_STYLES: readonly MessageStyle[] = [
-  { name: 'a transaction travels down the tree', phase: '1a', shape: 'disc', tone: 'line0', types: ['propose'] },
-  { name: 'votes travel up the tree', phase: '1b', shape: 'up', tone: 'line1', types: ['vote'] },
-  { name: 'a proposed order travels down the tree', phase: '3a', shape: 'square', tone: 'line5', types: ['order'] },
-  { name: 'accepts travel up the tree', phase: '3a', shape: 'diamond', tone: 'line3', types: ['accept', 'refuse'] },
+  { name: 'Proposal', shape: 'disc', types: ['propose'] },
+  { name: 'Vote', shape: 'up', types: ['vote'] },
+  { name: 'Certificate', shape: 'ring', types: ['certificate'] },
+  { name: 'Order', shape: 'square', types: ['order'] },
+  { name: 'Accept', shape: 'diamond', types: ['accept', 'refuse'] },
+  { name: 'Recovery', shape: 'down', types: ['timeout', 'prepare', 'promise', 'forwarded'] },
+  { name: 'Relay', shape: 'open-down', types: ['relay'] },
+  { name: 'Arrival report', shape: 'open-up', types: ['report-request', 'report'] },
+  { name: 'Guard notice', shape: 'plus', types: ['notice', 'inquire', 'finals'] },
+  { name: 'End of epoch', shape: 'open-diamond', types: ['executed', 'closed'] },
   {
-    name: 'the certificate travels down the tree',
-    phase: '2, 3b',
-    shape: 'ring',
-    tone: 'line2',
-    types: ['certificate'],
-  },
-  {
-    name: 'recovery: another signer takes over',
-    phase: 'ballot 1, 2, …',
-    shape: 'down',
-    tone: 'line4',
-    types: ['timeout', 'prepare', 'promise', 'forwarded'],
-  },
-  {
-    name: 'a signer relays a transaction to all others',
-    phase: 'fair order',
-    shape: 'open-down',
-    tone: 'line0',
-    types: ['relay'],
-  },
-  {
-    name: 'the root signer asks for arrival reports, and gets them',
-    phase: 'fair order',
-    shape: 'open-up',
-    tone: 'line3',
-    types: ['report-request', 'report'],
-  },
-  {
-    name: 'check for conflicting decisions',
-    phase: 'guard',
-    shape: 'plus',
-    tone: 'faint',
-    types: ['notice', 'inquire', 'finals'],
-  },
-  {
-    name: 'signers agree on the batches that end the epoch',
-    phase: 'reconfiguration',
-    shape: 'open-diamond',
-    tone: 'line2',
-    types: ['executed', 'closed'],
-  },
-  {
-    name: 'a signer fetches what it missed',
-    phase: '',
+    name: 'Catch-up',
     shape: 'box',
-    tone: 'faint',
     types: ['fetch', 'fetch-sequence', 'have', 'ask', 'shares', 'recall', 'recalled', 'bodies-request', 'bodies'],
   },
-  {
-    name: 'signed statements and evidence of faults',
-    phase: '',
-    shape: 'cross',
-    tone: 'bad',
-    types: ['heard', 'halves', 'proof', 'proof-offer', 'proof-request'],
-  },
+  { name: 'Signed statements', shape: 'cross', types: ['heard', 'halves', 'proof', 'proof-offer', 'proof-request'] },
 ]
+
+/** The styles of the fast path, which the legend lists from the start. */
+export const FAST_PATH_STYLES = [0, 1, 2]
 
 const STYLE_INDEXES = new Map(MESSAGE_STYLES.flatMap(({ types }, index) => types.map((type) => [type, index] as const)))
 
-/** Returns the index of a message's style in `MARKS`, or undefined if the message is not shown. */
-export function styleIndexOf({ type }: Message): number | undefined {
+/** Returns the index of a message's style, or undefined if the message is not shown. */
+export function styleIndexOf({ type }: Pick<Message, 'type'>): number | undefined {
   return STYLE_INDEXES.get(type)
+}
+
+/** The colours of T1, T2, … Red is left out, because it marks faults. */
+const TONES = ['line0', 'line1', 'line5', 'line2', 'line3', 'line4'] as const
+
+/** Returns the colour of a transaction or batch, from its display name. */
+export function toneOf(name: string): (typeof TONES)[number] | 'faint' {
+  return TONES[(Number(/^T(\d+)/.exec(name)?.[1]) - 1) % TONES.length] ?? 'faint'
 }

@@ -7,7 +7,6 @@ import { drawArrivalLinesSvg } from '../inspect/arrival-times-svg.js'
 import { drawOrderSvg } from '../inspect/batch-order-diagram-svg.js'
 import { orderDataOf } from '../inspect/build-diagram-data.js'
 import type { OrderData } from '../inspect/diagram-data.js'
-import { wide } from '../inspect/html-builders.js'
 import type { Session } from './interactive-session.js'
 
 /**
@@ -29,7 +28,7 @@ export function drawOrderDiagram(session: Session, batchId: Id): string | undefi
     return groupBatch ? [describeBatch(journal.manifest, journal, groupBatch, parts.rounds.get(id), group)] : []
   })
   const data = orderDataOf(described, journal.manifest)
-  return wide(drawOrderSvg({ ...renamed(data, (id) => watcher.names.batch(id)), asked: undefined, n: run.manifest.n }))
+  return drawOrderSvg({ ...renamed(data, (id) => watcher.names.batch(id)), asked: undefined, n: run.manifest.n })
 }
 
 /** Draws when each signer received the first three transactions of a batch with fair order. */
@@ -46,7 +45,7 @@ function drawArrivals({ run, watcher }: Session, batch: Batch): string {
       ? { before: named(0), transaction: named(1), after: named(2) }
       : { before: null, transaction: named(0), after: length > 1 ? named(1) : null }
   const data = explainArrivals(manifest, neighbourhood)
-  return wide(drawArrivalLinesSvg(data, data.sentences))
+  return drawArrivalLinesSvg(data, data.sentences)
 }
 
 function renamed(data: OrderData, nameOf: (id: string) => string): OrderData {

@@ -6,7 +6,6 @@ import { MusigError } from '../base/errors.js'
 import type { Message } from '../core/model/message.js'
 import { drawOrderSvg } from '../inspect/batch-order-diagram-svg.js'
 import type { OrderData, TimelineData, TimelineStep } from '../inspect/diagram-data.js'
-import { wide } from '../inspect/html-builders.js'
 import { EVENT_TEXTS } from './event-descriptions.js'
 import { styleIndexOf } from './message-styles.js'
 import { DEFAULT_PLAY_SCENARIO } from './shareable-simulation-url.js'
@@ -41,14 +40,10 @@ interface Scene extends RecordedBatch {
   readonly events: readonly (TimelineStep & { readonly by: number })[]
 }
 
-interface SceneMessage extends MessageViewModel {
-  readonly scene: Scene
-}
-
 export class RecordedRun {
   readonly #recording: Recording
   readonly #scenes: readonly Scene[]
-  readonly #flights: readonly SceneMessage[]
+  readonly #flights: readonly MessageViewModel[]
   /** The times at which stepping stops: each message arrival and the end of each batch. */
   readonly #stops: readonly number[]
   #nowMs = 0
@@ -103,13 +98,10 @@ export class RecordedRun {
   #buildResponse(skippedMs: number): PlayerResponse {
     const { n, cluster } = this.#recording
     const nowMs = this.#nowMs
-    const selected = this.#selected
     return {
       frame: {
         nowMs,
-        flights: this.#flights
-          .filter(({ leavesAt, arrivesAt }) => leavesAt <= nowMs && nowMs < arrivesAt)
-          .map(({ scene, ...flight }) => ({ ...flight, isMeant: scene === selected })),
+        flights: this.#flights.filter(({ leavesAt, arrivesAt }) => leavesAt <= nowMs && nowMs < arrivesAt),
       },
       viewModel: this.#buildViewModel(),
       scenario: { ...DEFAULT_PLAY_SCENARIO, n },
@@ -148,6 +140,8 @@ export class RecordedRun {
         part: parts[signer] ?? 'nothing',
         executed: begun.filter((scene) => this.#stages(scene)[signer] === 'executed').length,
       })),
+      clients: [],
+      marks: [...new Set(this.#flights.map(({ mark }) => mark))],
       cuts: [],
       batches: begun.map((scene) => this.#batchViewModel(scene)),
       meant: selected?.id ?? null,
@@ -157,10 +151,11 @@ export class RecordedRun {
       ),
       lines: begun.flatMap(linesOf).filter(({ atMs }) => atMs <= this.#nowMs),
       logs: [],
+      tallies: [],
       order: { signer: 0, batches: [], names: done.map(({ name }) => name), orderDigest: null, machineDigest: null },
       checks: [],
-      known: null,
-      why: this.#selection.why && selected ? wide(drawOrderSvg(selected.order)) : null,
+      signerFacts: [],
+      why: this.#selection.why && selected ? drawOrderSvg(selected.order) : null,
     }
   }
 
@@ -196,7 +191,6 @@ export class RecordedRun {
             ? '1b'
             : '1a',
       ballot: elapsedEvents.reduce((highest, { ballot = 0 }) => Math.max(highest, ballot), 0),
-      held: count('proposed'),
       voted: count('voted'),
       accepted: count('accepted'),
       executed: count('executed'),
@@ -228,17 +222,17 @@ const RECEIVED: readonly [TimelineStep['what'], TimelineStep['what'], Message['t
 ]
 
 /** Reconstructs the messages of a batch by matching the events of senders and receivers. */
-function flightsIn(scene: Scene): SceneMessage[] {
+function flightsIn(scene: Scene): MessageViewModel[] {
   const { events } = scene
-  return events.flatMap(({ what, by, signer, ballot, atMs }): SceneMessage[] => {
+  return events.flatMap(({ what, by, signer, ballot, atMs }): MessageViewModel[] => {
     const [, left, type] = RECEIVED.find(([received]) => received === what) ?? []
     if (signer === undefined || signer === by || left === undefined || type === undefined) return []
     const sent = events.findLast(
       (event) => event.by === signer && event.what === left && event.atMs < atMs && event.ballot === ballot,
     )
-    const mark = styleIndexOf({ type } as Message)
+    const mark = styleIndexOf({ type })
     if (!sent || mark === undefined) return []
-    return [{ from: signer, to: by, leavesAt: sent.atMs, arrivesAt: atMs, mark, isMeant: true, scene }]
+    return [{ from: signer, to: by, leavesAt: sent.atMs, arrivesAt: atMs, mark, label: scene.name }]
   })
 }
 

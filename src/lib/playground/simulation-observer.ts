@@ -18,10 +18,10 @@ import { EVENT_TEXTS } from './event-descriptions.js'
 import { styleIndexOf } from './message-styles.js'
 import { DisplayNames } from './short-names-for-transactions.js'
 
-/** A message in flight, with the index of its style in `MARKS`. */
+/** A message in flight, with the index of its style and the name of its subject. */
 export interface ShownFlight extends MessageInFlight {
   readonly mark: number
-  readonly batchId: Id | undefined
+  readonly label: string
 }
 
 /** The progress of a batch: its phase, and the signers that have completed each step. */
@@ -42,6 +42,8 @@ export interface BatchProgress {
   phase: string
   /** `fast` if the votes alone decided the batch, otherwise the number of the deciding ballot. */
   decided: 'fast' | number | undefined
+  /** With fair order, a sentence that says when a majority had each transaction. */
+  majorityTimes?: string
 }
 
 /**
@@ -65,6 +67,8 @@ export class Watcher implements RunObserver {
   readonly accusations: Accusation[] = []
   /** Maps each suspected signer to the reasons that other nodes gave. */
   readonly suspected = new Map<number, Set<string>>()
+  /** The styles of the messages that have been sent so far. */
+  readonly marks = new Set<number>()
   #run: Run | undefined
   #names: DisplayNames | undefined
   #flights: ShownFlight[] = []
@@ -137,21 +141,22 @@ export class Watcher implements RunObserver {
   sent(flight: MessageInFlight): void {
     const mark = styleIndexOf(flight.message)
     if (mark === undefined) return
-    const batchId = batchIdOf(flight.message)
-    this.#flights.push({ ...flight, mark, batchId })
-    if (batchId !== undefined) this.#trackPhase(flight.from, flight.leavesAt, batchId, flight.message)
-    else this.#logFairOrderMessage(flight)
-  }
-
-  /** Logs the first relay of each transaction, and each round of requests for reports. */
-  #logFairOrderMessage({ from, leavesAt, message }: MessageInFlight): void {
+    const { from, leavesAt, message } = flight
+    const batchId = batchIdOf(message)
+    const { clusterId = '' } = this.#run?.manifest ?? {}
+    const relayed = (message.type === 'relay' ? message.transactions : []).map((transaction) =>
+      this.names.transaction(transactionId(clusterId, transaction)),
+    )
+    this.marks.add(mark)
+    this.#flights.push({
+      ...flight,
+      mark,
+      label: batchId === undefined ? relayed.join('+') : this.names.batch(batchId),
+    })
+    if (batchId !== undefined) this.#trackPhase(from, leavesAt, batchId, message)
     if (message.type === 'report-request')
       this.#logOnce(`reports ${from} ${leavesAt}`, leavesAt, EVENT_TEXTS.askedForReports(from))
-    if (message.type !== 'relay' || !this.#run) return
-    for (const transaction of message.transactions) {
-      const txId = transactionId(this.#run.manifest.clusterId, transaction)
-      this.#logOnce(`relay ${txId}`, leavesAt, EVENT_TEXTS.relayed(from, this.names.transaction(txId)))
-    }
+    for (const name of relayed) this.#logOnce(`relay ${name}`, leavesAt, EVENT_TEXTS.relayed(from, name))
   }
 
   /** Describes a new batch. With fair order, the text gives the majority times. */
@@ -162,7 +167,9 @@ export class Watcher implements RunObserver {
     const times = fairOrderOf(reports, fairThresholdsOf(manifest))
       .slice(0, batch.txIds.length)
       .map((one) => `${this.names.transaction(one.txId)} at ${millisecondsOf(one) - 1000 * START_UNIX_SECONDS} ms`)
-    return EVENT_TEXTS.built(host, name, reports.length, times)
+    const majorityTimes = `A majority had ${times.join(', and ')}.`
+    this.#progressOf(batch.id).majorityTimes = majorityTimes
+    return `${EVENT_TEXTS.built(host, name, reports.length)} ${majorityTimes}`
   }
 
   onEffect(host: number, effect: Effect): void {

@@ -26,7 +26,9 @@ export type Request =
   | { type: 'look'; selection: UserSelection }
 
 /** A lesson with its current step. */
-export interface LessonViewModel extends Pick<Lesson, 'name' | 'title' | 'showsWhy'>, Pick<LessonStep, 'says'> {
+export interface LessonViewModel
+  extends Pick<Lesson, 'name' | 'title' | 'arrangement'>,
+    Pick<LessonStep, 'says' | 'pointsTo'> {
   readonly step: number
   readonly steps: number
 }
@@ -60,7 +62,8 @@ export interface PlayerResponse {
   readonly skippedMs: number
 }
 
-const LESSON_LINKS = LESSONS.map(({ name, title, run }) => ({ name, title, address: `lesson=${name}&${run}` }))
+/** The first step of a lesson starts within this many virtual milliseconds. */
+const MAX_LESSON_START_MS = 100
 
 export class Player {
   #session = new Session(parseFragment('').scenario)
@@ -75,20 +78,18 @@ export class Player {
   #isQuiet = false
   #skippedMs = 0
 
+  constructor(private readonly lessons = LESSONS) {}
+
   /**
    * Handles a request. Throws `BAD_INPUT` and leaves the run unchanged if the request is invalid.
    */
   handle(request: Request): PlayerResponse {
     this.#skippedMs = 0
     switch (request.type) {
-      case 'open': {
+      case 'open':
         // Without a URL fragment, open the first lesson.
-        const { scenario, acts, lesson } = parseFragment(request.address || (LESSON_LINKS[0]?.address ?? ''))
-        this.#begin(scenario, acts)
-        this.#lesson = LESSONS.find(({ name }) => name === lesson)
-        this.#selection = { why: this.#lesson?.showsWhy ?? false }
+        this.#open(request.address || `lesson=${this.lessons[0]?.name}`)
         break
-      }
       case 'set':
         checkPlayable(request.scenario)
         this.#begin(request.scenario, [])
@@ -113,6 +114,26 @@ export class Player {
     this.#recordArrivals()
     const hasLessonAdvanced = this.#advanceLesson()
     return this.#buildResponse(request.type === 'play' && request.isBrief && !hasLessonAdvanced && !this.#isQuiet)
+  }
+
+  #open(address: string): void {
+    let run = parseFragment(address)
+    let lesson = this.lessons.find(({ name }) => name === run.lesson)
+    const own = parseFragment(lesson?.run ?? address)
+    // A lesson's text describes only its own run. If a link has other settings, as one from an
+    // earlier release may, open the lesson's run, unless the link holds a user's further actions.
+    if (
+      formatFragment({ scenario: run.scenario, acts: [] }) !== formatFragment({ scenario: own.scenario, acts: [] }) ||
+      run.acts.length === 0
+    ) {
+      if (run.acts.length > own.acts.length) lesson = undefined
+      else run = own
+    }
+    this.#begin(run.scenario, run.acts)
+    this.#lesson = lesson
+    const isAtStart = lesson?.steps[0]?.when
+    if (isAtStart) this.#session.advance(MAX_LESSON_START_MS, () => isAtStart(this.#session))
+    this.#stepTimes = [this.#session.now]
   }
 
   #begin(scenario: Scenario, acts: readonly TimedAction[]): void {
@@ -151,7 +172,11 @@ export class Player {
   /** Seeks to a timeline position. Seeking backwards replays the run from the start. */
   #seek(position: number): void {
     const atMs =
-      position <= 0 ? 0 : ((this.#arrivalTimes.length > position ? this.#arrivalTimes[position - 1] : this.#endMs) ?? 0)
+      (position <= 0
+        ? this.#stepTimes[0]
+        : this.#arrivalTimes.length > position
+          ? this.#arrivalTimes[position - 1]
+          : this.#endMs) ?? 0
     if (atMs < this.#session.now) this.#session = new Session(this.#session.scenario, this.#session.acts)
     this.#session.advance(atMs)
     this.#isQuiet = false
@@ -179,11 +204,11 @@ export class Player {
     const session = this.#session
     const { scenario, acts } = session
     return {
-      frame: buildFrame(session, this.#selection),
+      frame: buildFrame(session),
       viewModel: isBrief ? undefined : buildViewModel(session, this.#selection),
       scenario,
       lesson: lessonViewModel(this.#lesson, this.#step),
-      lessons: LESSON_LINKS,
+      lessons: this.lessons.map(({ name, title, run }) => ({ name, title, address: `lesson=${name}&${run}` })),
       selection: this.#selection,
       strategies: ATTACK_NAMES,
       address: formatFragment({ scenario, acts, lesson: this.#lesson?.name }),
@@ -206,7 +231,8 @@ export class Player {
 }
 
 function lessonViewModel(lesson: Lesson | undefined, step: number): LessonViewModel | undefined {
-  if (!lesson) return undefined
-  const { name, title, steps, showsWhy } = lesson
-  return { name, title, step, steps: steps.length, says: steps[step]?.says ?? [], ...(showsWhy && { showsWhy }) }
+  const current = lesson?.steps[step]
+  if (!lesson || !current) return undefined
+  const { name, title, steps, arrangement = 'circle' } = lesson
+  return { name, title, arrangement, step, steps: steps.length, says: current.says, pointsTo: current.pointsTo }
 }

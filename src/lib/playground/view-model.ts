@@ -4,23 +4,20 @@
  */
 import type { Id } from '../base/bytes.js'
 import { treeOf } from '../core/model/aggregation-tree.js'
-import type { Execution } from '../simulator/history-of-simulated-run.js'
 import { type FinalOrder, finalOrder } from '../simulator/read-final-order.js'
 import { historyOf } from '../simulator/set-up-simulation.js'
 import type { Session } from './interactive-session.js'
 import { type Check, checksOf } from './invariant-checks.js'
+import { buildLogRows, buildTallies, type LogRow, type PairTally } from './log-grid.js'
 import { drawOrderDiagram } from './order-diagram.js'
-import { getSignerDetails, type SignerDetails } from './signer-details.js'
+import { describeSigner, type SignerFact } from './signer-details.js'
 import type { BatchProgress, LogLine } from './simulation-observer.js'
 
 /** A signer's progress with the selected batch. */
 export type BatchStage = 'nothing' | 'has it' | 'voted' | 'accepted' | 'executed'
 
-/**
- * Signers are labelled with their batches only up to this many signers and `MAX_LABELS` batches.
- */
-export const MAX_LABELLED = 9
-const MAX_LABELS = 4
+/** Only the clients of this many of the user's latest transactions are drawn. */
+const MAX_CLIENTS = 3
 
 /** The displayed state of a signer, or of a peer (numbered from n upwards). */
 export interface SignerViewModel {
@@ -30,10 +27,15 @@ export interface SignerViewModel {
   readonly isConvicted: boolean
   readonly part: BatchStage
   readonly executed: number
-  /**
-   * The signer's arrival order (`saw`) and execution order (`log`), if there is room to draw them.
-   */
-  readonly labels?: { readonly saw: string; readonly log: string }
+}
+
+/** The client of a transaction that the user or a lesson submitted. */
+export interface ClientViewModel {
+  readonly name: string
+  readonly text: string
+  /** The signers to which the client has sent its transaction. */
+  readonly signers: readonly number[]
+  readonly status: 'waiting' | 'confirmed' | 'rejected'
 }
 
 /** A displayed message in flight. */
@@ -43,11 +45,8 @@ export interface MessageViewModel {
   readonly leavesAt: number
   readonly arrivesAt: number
   readonly mark: number
-  /**
-   * Whether the message is highlighted, because it concerns the selected batch or no specific
-   * batch.
-   */
-  readonly isMeant: boolean
+  /** The name of the batch or transactions that the message is about, or an empty string. */
+  readonly label: string
 }
 
 export interface BatchViewModel {
@@ -57,19 +56,13 @@ export interface BatchViewModel {
   readonly root: number
   readonly phase: string
   readonly ballot: number
-  readonly held: number
   readonly voted: number
   readonly accepted: number
   readonly executed: number
   /** Whether the batch contains only transactions that were already executed. */
   readonly isRepeated: boolean
   readonly decided: 'fast' | number | null
-}
-
-/** A group of signers whose key logs are all equal. */
-export interface LogGroup {
-  readonly signers: readonly number[]
-  readonly logs: readonly { readonly key: string; readonly batches: readonly string[] }[]
+  readonly majorityTimes?: string | undefined
 }
 
 /** The part of the display that changes with every message. */
@@ -83,16 +76,20 @@ export interface ViewModel {
   readonly n: number
   readonly quorum: number
   readonly signers: readonly SignerViewModel[]
+  readonly clients: readonly ClientViewModel[]
+  /** The styles of the messages that have been sent so far. */
+  readonly marks: readonly number[]
   readonly cuts: readonly (readonly [number, number])[]
   readonly batches: readonly BatchViewModel[]
   /** The selected batch. `parents` holds each signer's parent in that batch's tree. */
   readonly meant: Id | null
   readonly parents: readonly (number | null)[]
   readonly lines: readonly LogLine[]
-  readonly logs: readonly LogGroup[]
+  readonly logs: readonly LogRow[]
+  readonly tallies: readonly PairTally[]
   readonly order: FinalOrder & { readonly names: readonly string[] }
   readonly checks: readonly Check[]
-  readonly known: SignerDetails | null
+  readonly signerFacts: readonly SignerFact[]
   /**
    * The markup of the diagram that explains the order, or null if the diagram is closed or
    * unavailable.
@@ -110,17 +107,17 @@ export interface UserSelection {
   readonly why?: boolean
 }
 
-export function buildFrame(session: Session, { batchId }: UserSelection): Frame {
-  const selected = selectedBatchId(session, batchId)
+export function buildFrame({ now, watcher }: Session): Frame {
+  const flights = watcher.flightsAt(now)
   return {
-    nowMs: session.now,
-    flights: session.watcher.flightsAt(session.now).map(({ from, to, leavesAt, arrivesAt, mark, batchId: about }) => ({
+    nowMs: now,
+    flights: flights.map(({ from, to, leavesAt, arrivesAt, mark, label }) => ({
       from,
       to,
       leavesAt,
       arrivesAt,
       mark,
-      isMeant: about === undefined || about === selected,
+      label,
     })),
   }
 }
@@ -141,17 +138,19 @@ export function buildViewModel(session: Session, { batchId, signer, why = false 
       isConvicted: watcher.provablyFaulty.has(index),
       part: stageOf(progress, index),
       executed: world.recorder.signers[index]?.executed.length ?? 0,
-      ...labelsOf(session, index),
     })),
+    clients: clientsOf(session),
+    marks: [...watcher.marks],
     cuts: world.faultInjector.cut,
     batches: [...watcher.batches.values()].map((one) => batchViewModel(session, one)),
     meant: selected ?? null,
     parents: selected === undefined ? [] : parentsIn(session, selected),
     lines: watcher.lines,
-    logs: groupByLogs(session),
+    logs: buildLogRows(session),
+    tallies: buildTallies(session),
     order: { ...order, names: order.batches.map(({ batchId: id }) => watcher.names.batch(id)) },
     checks: checksOf(session, history),
-    known: signer === undefined ? null : getSignerDetails(session, signer),
+    signerFacts: signer === undefined ? [] : describeSigner(session, signer),
     why: (why && selected !== undefined && drawOrderDiagram(session, selected)) || null,
   }
 }
@@ -161,18 +160,20 @@ function selectedBatchId({ watcher }: Session, wanted: Id | undefined): Id | und
   return [...watcher.batches.keys()].at(-1)
 }
 
-function labelsOf({ run, watcher }: Session, signer: number): Pick<SignerViewModel, 'labels'> {
-  const { signers, batches } = run.world.recorder
-  const { arrivals = [], executed = [] } = signers[signer] ?? {}
-  if (signers.length > MAX_LABELLED || batches.size > MAX_LABELS) return {}
-  // Use non-breaking spaces, so that lines break only between names.
-  const list = (ids: readonly Id[]) => ids.map((id) => watcher.names.batch(id).replaceAll(' ', '\u00a0')).join(' ')
-  // With fair order, the arrival of transactions counts instead of the arrival of batches.
-  const { arrivalRecorder } = run.world
-  const received = [...(arrivalRecorder?.history.signers.get(signer)?.receivedMs.keys() ?? [])]
-  if (received.length > MAX_LABELS) return {}
-  const saw = arrivalRecorder ? received.map((txId) => watcher.names.transaction(txId)).join(' ') : list(arrivals)
-  return { labels: { saw, log: list(appliedIn(executed)) } }
+function clientsOf({ run, watcher, submissions }: Session): ClientViewModel[] {
+  const { n, order } = run.scenario
+  const batches = [...run.world.recorder.batches.values()]
+  return submissions.slice(-MAX_CLIENTS).map(({ txId, signer, text }) => {
+    const { acknowledgedAt, rejectedAt } = run.world.clients.transactions.get(txId) ?? {}
+    // A client that got no response has submitted its transaction again, to another signer.
+    const latest = batches.findLast(({ transactions }) => transactions.includes(txId))?.initiator ?? signer
+    return {
+      name: watcher.names.transaction(txId),
+      text,
+      signers: order === 'fair' ? Array.from({ length: n }, (_, each) => each) : [latest],
+      status: acknowledgedAt !== undefined ? 'confirmed' : rejectedAt !== undefined ? 'rejected' : 'waiting',
+    }
+  })
 }
 
 function stageOf(progress: BatchProgress | undefined, signer: number): BatchStage {
@@ -184,7 +185,7 @@ function stageOf(progress: BatchProgress | undefined, signer: number): BatchStag
 
 function batchViewModel({ run, watcher }: Session, progress: BatchProgress): BatchViewModel {
   const { keys = [], initiator = -1 } = run.world.recorder.batches.get(progress.id) ?? {}
-  const { id, held, voted, accepted, executed, isRepeated, ballot, phase, decided } = progress
+  const { id, majorityTimes, voted, accepted, executed, isRepeated, ballot, phase, decided } = progress
   return {
     id,
     name: watcher.names.batch(id),
@@ -192,7 +193,7 @@ function batchViewModel({ run, watcher }: Session, progress: BatchProgress): Bat
     root: initiator,
     phase,
     ballot,
-    held: held.size,
+    majorityTimes,
     voted: voted.size,
     accepted: accepted.size,
     executed: executed.size,
@@ -216,36 +217,4 @@ function parentsIn({ run }: Session, batchId: Id): (number | null)[] {
     const parent = signerIndex < 0 ? undefined : tree.parentOf(signerIndex)
     return parent === undefined ? null : signerIndexes.hostOf(manifest, parent)
   })
-}
-
-/**
- * Returns the executed batches that applied at least one transaction, which excludes pure
- * duplicates.
- */
-function appliedIn(executed: readonly Execution[]): Id[] {
-  return executed.filter(({ applied }) => applied.length > 0).map(({ batchId }) => batchId)
-}
-
-/** Groups the honest nodes by their key logs, so that nodes with the same order share one row. */
-function groupByLogs({ run, watcher, byzantineSigners }: Session): LogGroup[] {
-  const { recorder, hosts } = run.world
-  const groups = new Map<Id, { signers: number[]; logs: Map<string, string[]> }>()
-  for (const { signer, executed } of recorder.signers) {
-    if (byzantineSigners.has(signer) || hosts[signer]?.incarnation === 0) continue
-    const digest = executed.at(-1)?.orderDigest ?? ''
-    const known = groups.get(digest)
-    if (known) {
-      known.signers.push(signer)
-      continue
-    }
-    const logs = new Map<string, string[]>()
-    for (const batchId of appliedIn(executed))
-      for (const key of recorder.batches.get(batchId)?.keys ?? [])
-        logs.set(key, [...(logs.get(key) ?? []), watcher.names.batch(batchId)])
-    groups.set(digest, { signers: [signer], logs })
-  }
-  return [...groups.values()].map(({ signers, logs }) => ({
-    signers,
-    logs: [...logs].sort(([a], [b]) => (a < b ? -1 : 1)).map(([key, batches]) => ({ key, batches })),
-  }))
 }

@@ -1,41 +1,31 @@
-/**
- * The main view of the play page: the signers, the links between them, and the messages in flight.
- */
+/** The main view of the play page: the clients, the signers, their links and the messages. */
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
-import type { BatchStage, SignerViewModel, ViewModel } from '../view-model.js'
-import { type CanvasLayout, drawNetwork } from './network-canvas.js'
+import { Icon } from '../../design/components.js'
+import { toneOf } from '../message-styles.js'
+import type { BatchStage, ClientViewModel, SignerViewModel, ViewModel } from '../view-model.js'
+import { drawMessages } from './message-canvas.js'
 import type { Playback } from './playback.js'
-import { circleLayout, radiusFor, treeLayout } from './signer-layout.js'
+import { CLIENT_Y, type Layout, layOutSigners, type Point } from './signer-layout.js'
+import { Chip } from './status-panels.js'
 
-export type Arrangement = 'circle' | 'tree'
-
-/** The percentage of a signer's circle that is filled at each stage of the selected batch. */
+/** The percentage of a signer's ring that is coloured at each stage of the selected batch. */
 const FILLED: Record<BatchStage, number> = { nothing: 0, 'has it': 25, voted: 50, accepted: 75, executed: 100 }
 
-/** A signer with a smaller radius than this, in pixels, is drawn without its number. */
+/** The smallest radii, in pixels, at which a signer shows its number and a word for its state. */
 const MIN_RADIUS_FOR_NUMBER = 10
+const MIN_RADIUS_FOR_WORD = 20
+/** If more links than this are cut, they are not drawn. */
+const MAX_CUTS = 300
+const MAX_CLIENT_TEXT = 16
 
-interface Props {
-  playback: Playback
-  viewModel: ViewModel
-  arrangement: Arrangement
-}
-
-export function Stage({ playback, viewModel, arrangement }: Props) {
+export function Stage({ playback, viewModel, isTree }: { playback: Playback; viewModel: ViewModel; isTree: boolean }) {
   const canvas = useRef<HTMLCanvasElement>(null)
-  const [size, resize] = useState({ width: 0, height: 0 })
-  const parents = viewModel.parents.join()
-  const count = viewModel.signers.length
-  const points = useMemo(
-    () =>
-      arrangement === 'tree' && viewModel.parents.length > 0 ? treeLayout(viewModel.parents) : circleLayout(count),
-    [arrangement, parents, count],
+  const [{ width, height }, resize] = useState({ width: 0, height: 0 })
+  const { parents, signers, cuts } = viewModel
+  const layout = useMemo(
+    () => layOutSigners(signers.length, isTree ? parents : [], width, height),
+    [isTree && parents.join(), signers.length, width, height],
   )
-  const radius = useMemo(() => radiusFor(points, size.width, size.height), [points, size])
-  const field: CanvasLayout = { points, radius, ...size }
-  const latest = useRef(field)
-  latest.current = field
-
   useEffect(() => {
     const element = canvas.current
     if (!element) return
@@ -44,27 +34,18 @@ export function Stage({ playback, viewModel, arrangement }: Props) {
     return () => observer.disconnect()
   }, [])
   useEffect(() => {
-    const element = canvas.current
-    const context = element?.getContext('2d')
-    if (!element || !context) return
-    const ratio = window.devicePixelRatio
-    element.width = size.width * ratio
-    element.height = size.height * ratio
+    const context = canvas.current?.getContext('2d')
+    if (!context) return
     const dark = matchMedia('(prefers-color-scheme: dark)')
-    let request = 0
-    const draw = (at: number) => {
+    let request = requestAnimationFrame(function draw(at) {
       playback.tick(at)
       const { shown, clockMs, prefersReducedMotion: isStill } = playback
-      context.setTransform(ratio, 0, 0, ratio, 0, 0)
-      if (shown)
-        drawNetwork(context, latest.current, shown.viewModel, shown.frame, { clockMs, isDark: dark.matches, isStill })
+      if (shown) drawMessages(context, layout, shown.frame, { clockMs, isDark: dark.matches, isStill })
       request = requestAnimationFrame(draw)
-    }
-    request = requestAnimationFrame(draw)
+    })
     return () => cancelAnimationFrame(request)
-  }, [size, playback])
+  }, [layout, playback])
 
-  const { signer: chosen = 0 } = playback.selection
   const move = (event: KeyboardEvent) => {
     // Start from the focused signer, because the worker may not have confirmed the last selection
     // yet.
@@ -73,76 +54,109 @@ export function Stage({ playback, viewModel, arrangement }: Props) {
     if (by === undefined) return
     event.preventDefault()
     event.stopPropagation()
-    const next = (from + by + count) % count
+    const next = (from + by + signers.length) % signers.length
     playback.select({ signer: next })
     ;(event.currentTarget as HTMLElement).querySelector<HTMLElement>(`[data-signer="${next}"]`)?.focus()
   }
+  const at = (signer = 0): Point => layout.points[signer] ?? [0, 0]
+  const line = (from: Point, to: Point) => `M${from}L${to}`
+  // Arrange the clients like their signers, so that their links do not cross.
+  const clients = viewModel.clients
+    .toSorted((a, b) => at(a.signers[0])[0] - at(b.signers[0])[0])
+    .map((client, i, { length }) => ({ client, point: [(width * (i + 0.5)) / length, CLIENT_Y] as const }))
   return (
     <div class="stage" role="toolbar" aria-label="Signers; use the arrow keys to move between them" onKeyDown={move}>
+      <svg aria-hidden="true">
+        {layout.ellipse && <ellipse {...layout.ellipse} />}
+        <path d={parents.map((parent, signer) => (parent === null ? '' : line(at(parent), at(signer)))).join('')} />
+        {cuts.length <= MAX_CUTS && <path class="cut" d={cuts.map(([a, b]) => line(at(a), at(b))).join('')} />}
+        {clients.map(({ client, point }) => (
+          <path
+            class="request"
+            style={{ stroke: `var(--${toneOf(client.name)})` }}
+            d={client.signers.map((signer) => line(point, at(signer))).join('')}
+          />
+        ))}
+      </svg>
+      {clients.map(({ client, point }) => (
+        <Client client={client} point={point} />
+      ))}
+      {signers.map((_, signer) => (
+        <Signer key={signer} playback={playback} viewModel={viewModel} signer={signer} layout={layout} />
+      ))}
       <div aria-hidden="true">
-        <canvas ref={canvas} />
+        <canvas ref={canvas} width={width * window.devicePixelRatio} height={height * window.devicePixelRatio} />
       </div>
-      {viewModel.signers.map((signerModel, signer) => {
-        const [x, y] = points[signer] ?? [0, 0]
-        return (
-          <button
-            type="button"
-            key={signer}
-            data-signer={signer}
-            class={`signer ${signerModel.state}${radius < MIN_RADIUS_FOR_NUMBER ? ' tiny' : ''}`}
-            style={{
-              left: `${x * 100}%`,
-              top: `${y * 100}%`,
-              width: `${radius * 2}px`,
-              height: `${radius * 2}px`,
-              fontSize: `${Math.min(14, radius * 0.85)}px`,
-              '--filled': `${FILLED[signerModel.part]}%`,
-            }}
-            tabIndex={signer === chosen ? 0 : -1}
-            aria-pressed={playback.selection.signer === signer}
-            onClick={() => playback.select({ signer })}
-          >
-            <span>
-              <i class="unseen">{signer < viewModel.n ? 'Signer ' : 'Peer '}</i>
-              <span class={radius < MIN_RADIUS_FOR_NUMBER ? 'unseen' : ''}>{signer}</span>
-              <i class="unseen">{describe(signer, signerModel, viewModel)}</i>
-            </span>
-            {badgeOf(signerModel) && <b aria-hidden="true">{badgeOf(signerModel)}</b>}
-            {signerModel.labels?.saw && (
-              <small>
-                saw {signerModel.labels.saw}
-                {signerModel.labels.log && <strong>log {signerModel.labels.log}</strong>}
-              </small>
-            )}
-          </button>
-        )
-      })}
     </div>
   )
 }
 
-/**
- * Returns a signer's badge: × if it is down, ! if it is provably faulty, and ≠ if it is Byzantine.
- */
-function badgeOf({ state, isByzantine, isConvicted }: SignerViewModel): string {
-  if (state === 'down') return '×'
-  return isConvicted ? '!' : isByzantine ? '≠' : ''
+function Client({ client: { name, text, status }, point: [left, top] }: { client: ClientViewModel; point: Point }) {
+  const tone = ({ waiting: undefined, confirmed: 'good', rejected: 'bad' } as const)[status]
+  return (
+    <div class="client" style={{ left: `${left}px`, top: `${top}px` }}>
+      <small class={tone}>
+        {tone && <Icon name={tone} />} Client<span class="unseen">, {status}:</span>
+      </small>
+      <span>
+        <Chip name={name} /> {text.length > MAX_CLIENT_TEXT ? `${text.slice(0, MAX_CLIENT_TEXT - 1)}…` : text}
+      </span>
+    </div>
+  )
 }
 
-/** Describes a signer's state for screen readers. The text follows the signer's number. */
-function describe(
-  signer: number,
-  { state, isByzantine, isConvicted, part, executed }: SignerViewModel,
-  viewModel: ViewModel,
-): string {
-  const meant = viewModel.batches.find(({ id }) => id === viewModel.meant)
-  return [
-    '',
-    ...(signer === meant?.root ? ['the root signer'] : []),
-    state === 'up' ? 'is running' : state === 'down' ? 'is down' : 'has not joined yet',
-    ...(isByzantine ? ['is Byzantine'] : []),
-    ...(isConvicted ? ['is provably faulty'] : []),
-    ...(meant && part !== 'nothing' ? [part === 'has it' ? `has ${meant.name}` : `has ${part} ${meant.name}`] : []),
-    `${executed} executed`,
-  ].join(', ')
+function Signer(props: { playback: Playback; viewModel: ViewModel; signer: number; layout: Layout }) {
+  const { playback, viewModel, signer, layout } = props
+  const model = viewModel.signers[signer]
+  if (!model) return null
+  const { radius, points } = layout
+  const batch = viewModel.batches.find(({ id }) => id === viewModel.meant)
+  const roots = viewModel.batches.filter(
+    ({ root, id, executed }) => root === signer && (id === batch?.id || executed === 0),
+  )
+  const fault = faultOf(model)
+  const word = fault?.word ?? (signer >= viewModel.n ? 'peer' : roots.length > 0 && 'root')
+  const description = [
+    ...roots.map(({ name }) => `the root signer of ${name}`),
+    { up: 'is running', down: 'is down', absent: 'has not joined yet' }[model.state],
+    ...(model.isByzantine ? ['is Byzantine'] : []),
+    ...(model.isConvicted ? ['is provably faulty'] : []),
+    ...(batch && model.part !== 'nothing'
+      ? [`has ${model.part === 'has it' ? 'received' : model.part} ${batch.name}`]
+      : []),
+    `${model.executed} executed`,
+  ]
+  return (
+    <button
+      type="button"
+      data-signer={signer}
+      class={`signer ${model.state}${model.isByzantine ? ' byzantine' : ''}${model.isConvicted ? ' caught' : ''}`}
+      style={{
+        left: `${points[signer]?.[0]}px`,
+        top: `${points[signer]?.[1]}px`,
+        '--size': `${radius}px`,
+        '--filled': `${FILLED[model.part]}%`,
+        '--tone': `var(--${toneOf(batch?.name ?? '')})`,
+      }}
+      tabIndex={signer === (playback.selection.signer ?? 0) ? 0 : -1}
+      aria-pressed={playback.selection.signer === signer}
+      onClick={() => playback.select({ signer })}
+    >
+      <span>
+        <i class="unseen">{signer < viewModel.n ? 'Signer ' : 'Peer '}</i>
+        <span class={radius < MIN_RADIUS_FOR_NUMBER ? 'unseen' : ''}>{signer}</span>
+        <i class="unseen">, {description.join(', ')}</i>
+      </span>
+      {radius >= MIN_RADIUS_FOR_WORD
+        ? word && <small aria-hidden="true">{word}</small>
+        : fault && <b aria-hidden="true">{fault.sign}</b>}
+    </button>
+  )
+}
+
+/** Returns the word for a signer's fault, and the sign that replaces it where there is no room. */
+export function faultOf({ state, isByzantine, isConvicted }: SignerViewModel) {
+  if (state === 'down') return { word: 'down', sign: '×' }
+  if (isConvicted) return { word: 'caught', sign: '!' }
+  return isByzantine ? { word: 'Byzantine', sign: '≠' } : undefined
 }

@@ -2,6 +2,7 @@
  * The forms that submit a transaction, partition the network, and start a run with new settings.
  */
 import { useState } from 'preact/hooks'
+import { Card } from '../../design/components.js'
 import type { DisplayState, Playback } from './playback.js'
 
 export function SubmitForm({ playback, shown }: { playback: Playback; shown: DisplayState }) {
@@ -15,56 +16,46 @@ export function SubmitForm({ playback, shown }: { playback: Playback; shown: Dis
   }
   const { n } = shown.scenario
   const isPartitioned = shown.viewModel.cuts.length > 0
+  const group = Array.from({ length: Math.floor(n / 2) }, (_, each) => each)
   return (
-    <form class="submission" onSubmit={submit} aria-label="Submit a transaction">
-      <label>
-        keys <input value={keys} maxLength={400} onInput={({ currentTarget }) => setKeys(currentTarget.value)} />
-      </label>
-      <label>
-        text{' '}
-        <input
-          value={text}
-          maxLength={200}
-          placeholder="anything"
-          onInput={({ currentTarget }) => setText(currentTarget.value)}
-        />
-      </label>
-      <label>
-        signer{' '}
-        <input
-          type="number"
-          min={0}
-          max={n - 1}
-          value={signer}
-          onInput={({ currentTarget }) => playback.select({ signer: Math.min(n - 1, Number(currentTarget.value)) })}
-        />
-      </label>
-      <button type="submit" class="main">
-        Submit
-      </button>
-      <button
-        type="button"
-        onClick={() =>
-          playback.do(
-            isPartitioned
-              ? { type: 'heal' }
-              : { type: 'part', group: Array.from({ length: Math.floor(n / 2) }, (_, signer) => signer) },
-          )
-        }
-      >
-        {isPartitioned ? 'Heal the network' : 'Partition the network'}
-      </button>
-    </form>
+    <Card id="submit" title="Submit a transaction">
+      <form class="fields" onSubmit={submit}>
+        <label>
+          Keys <input value={keys} maxLength={400} onInput={({ currentTarget }) => setKeys(currentTarget.value)} />
+        </label>
+        <label>
+          Text <input value={text} maxLength={200} onInput={({ currentTarget }) => setText(currentTarget.value)} />
+        </label>
+        <label>
+          To signer
+          <input
+            type="number"
+            min={0}
+            max={n - 1}
+            value={signer}
+            onInput={({ currentTarget }) => playback.select({ signer: Math.min(n - 1, Number(currentTarget.value)) })}
+          />
+        </label>
+        <div class="row">
+          <button type="submit" class={shown.lesson ? '' : 'primary'}>
+            Submit
+          </button>
+          <button type="button" onClick={() => playback.do(isPartitioned ? { type: 'heal' } : { type: 'part', group })}>
+            {isPartitioned ? 'Heal the network' : 'Partition the network'}
+          </button>
+        </div>
+      </form>
+    </Card>
   )
 }
 
 const FIELDS = [
-  { name: 'n', label: 'signers', type: 'number' },
-  { name: 'seed', label: 'seed', type: 'number' },
-  { name: 'txs', label: 'random transactions', type: 'number' },
-  { name: 'delay', label: 'message delay (ms)', type: 'text' },
-  { name: 'deltaMs', label: 'synchrony guard Δ (ms), 0: off', type: 'number' },
-  { name: 'tolerance', label: 'tolerance t', type: 'text' },
+  { name: 'n', label: 'Signers', type: 'number' },
+  { name: 'seed', label: 'Seed', type: 'number' },
+  { name: 'txs', label: 'Random transactions', type: 'number' },
+  { name: 'delay', label: 'Message delay (ms)', type: 'text' },
+  { name: 'deltaMs', label: 'Guard Δ (ms, 0 is off)', type: 'number' },
+  { name: 'tolerance', label: 'Tolerance', type: 'text' },
 ] as const
 
 export function Settings({ playback, shown }: { playback: Playback; shown: DisplayState }) {
@@ -90,30 +81,32 @@ export function Settings({ playback, shown }: { playback: Playback; shown: Displ
     })
   }
   return (
-    <details class="settings">
+    <details class="card">
       <summary>Settings</summary>
-      <form key={shown.address.replace(/&do=.*/, '')} onSubmit={begin}>
+      <form class="fields" key={shown.address.replace(/&do=.*/, '')} onSubmit={begin}>
         {FIELDS.map(({ name, label }) => (
           <label key={name}>
-            <span>{label}</span>
+            {label}
             <input name={name} maxLength={40} required defaultValue={String(scenario[name])} />
           </label>
         ))}
         <label>
-          <span>topology</span>
+          Topology
           <select name="topology" defaultValue={scenario.topology}>
             <option value="tree">tree</option>
             <option value="star">star</option>
           </select>
         </label>
         <label>
-          <span>order</span>
+          Order
           <select name="order" defaultValue={scenario.order}>
             <option value="default">default</option>
             <option value="fair">fair</option>
           </select>
         </label>
-        <button type="submit">Start a new run</button>
+        <div>
+          <button type="submit">Start a new run</button>
+        </div>
       </form>
     </details>
   )

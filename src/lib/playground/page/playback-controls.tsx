@@ -2,34 +2,40 @@
  * The playback controls: play, step, back, speed, and a slider over the part of the run played so
  * far.
  */
-import type { Playback } from './playback.js'
+import { type Playback, SPEEDS } from './playback.js'
 
 export function Controls({ playback }: { playback: Playback }) {
   const { shown, position, isPlaying, msPerSecond } = playback
   const { arrivalCount = 0, frame } = shown ?? {}
   return (
-    <fieldset class="controls" aria-label="Time">
-      <button type="button" onClick={() => playback.go(0)} disabled={position === 0} title="Home">
-        Start
-      </button>
-      <button type="button" onClick={() => playback.step(-1)} disabled={position === 0} title="← one message back">
-        Back
-      </button>
-      <button type="button" class="main" onClick={() => playback.toggle()} title="Space">
-        {isPlaying ? 'Pause' : 'Play'}
-      </button>
-      <button type="button" onClick={() => playback.step(1)} title="→ one message forward">
-        Step
-      </button>
-      <button type="button" onClick={() => playback.faster(-1)} title="−">
-        Slower
-      </button>
-      <button type="button" onClick={() => playback.faster(1)} title="+">
-        Faster
-      </button>
-      <span class="faint">{msPerSecond} ms per second</span>
+    <fieldset id="controls" class="card row" aria-label="Time">
+      <span class="segments">
+        <button type="button" onClick={() => playback.go(0)} disabled={position === 0} title="Home">
+          Start
+        </button>
+        <button type="button" onClick={() => playback.step(-1)} disabled={position === 0} title="← one message back">
+          Back
+        </button>
+        <button type="button" class="primary play" onClick={() => playback.toggle()} title="Space">
+          {isPlaying ? 'Pause' : 'Play'}
+        </button>
+        <button type="button" onClick={() => playback.step(1)} title="→ one message forward">
+          Step
+        </button>
+      </span>
+      <label title="+ faster, − slower">
+        <span class="faint">Speed </span>
+        <select
+          value={msPerSecond}
+          onChange={({ currentTarget }) => playback.faster(currentTarget.selectedIndex - playback.speed)}
+        >
+          {SPEEDS.map((speed) => (
+            <option value={speed}>{speed} ms per second</option>
+          ))}
+        </select>
+      </label>
       <label class="scrub">
-        <span>Timeline</span>
+        <span class="unseen">Timeline</span>
         <input
           type="range"
           min={0}
@@ -39,8 +45,8 @@ export function Controls({ playback }: { playback: Playback }) {
           aria-valuetext={`${(frame?.nowMs ?? 0).toFixed(1)} ms, message ${position} of ${arrivalCount}`}
           onInput={({ currentTarget }) => playback.go(Number(currentTarget.value))}
         />
+        <span>{playback.isSeeking ? 'seeking …' : `${(frame?.nowMs ?? 0).toFixed(1)} ms`}</span>
       </label>
-      <span class="now">{playback.isSeeking ? 'seeking …' : `${(frame?.nowMs ?? 0).toFixed(1)} ms`}</span>
     </fieldset>
   )
 }

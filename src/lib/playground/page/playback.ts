@@ -9,8 +9,8 @@ import type { UserSelection, ViewModel } from '../view-model.js'
 import type { Reply } from './simulation-web-worker.js'
 
 /** The playback speeds, in virtual milliseconds per real second. */
-const SPEEDS = [2, 5, 10, 20, 50, 100, 200, 500] as const
-const DEFAULT_SPEED = 3
+export const SPEEDS = [2, 5, 10, 20, 50, 100, 200, 500] as const
+const DEFAULT_SPEED = 2
 /**
  * During playback, the page requests the full state at this interval, and otherwise only the
  * messages in flight.
@@ -81,9 +81,10 @@ export class Playback {
     if (!viewModel) return false
     this.error = undefined
     this.shown = { ...response, viewModel }
-    this.clockMs = request.type === 'play' && response.skippedMs === 0 ? this.clockMs : response.frame.nowMs
     // Pause when the run is idle or the lesson reaches a new step.
     if (response.isQuiet || response.lesson?.step !== before) this.isPlaying = false
+    // During playback the animation runs ahead. Otherwise it shows exactly the state of the run.
+    if (!this.isPlaying || request.type !== 'play' || response.skippedMs > 0) this.clockMs = response.frame.nowMs
     if (response.viewModel) this.#changed()
     return true
   }
@@ -159,7 +160,7 @@ export class Playback {
     return this.#seekTarget !== undefined
   }
 
-  faster(by: 1 | -1): void {
+  faster(by: number): void {
     this.speed = Math.min(SPEEDS.length - 1, Math.max(0, this.speed + by))
     this.#changed()
   }

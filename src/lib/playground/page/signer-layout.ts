@@ -1,27 +1,48 @@
 /** Computes where the signers are drawn: on a circle, or in the tree of a batch. */
-import { MAX_LABELLED } from '../view-model.js'
 
-/** A position on the canvas. Both coordinates range from 0 to 1. */
+/** A position on the stage, in pixels. */
 export type Point = readonly [x: number, y: number]
 
-const MARGIN = 0.06
-const SIDE = 0.1
-/** The bottom margin, which is larger if labels are drawn below the signers. */
-const bottomFor = (count: number) => (count > MAX_LABELLED ? MARGIN : 0.16)
+export interface Layout {
+  readonly points: readonly Point[]
+  /** The largest radius, up to a limit, at which the signers do not touch. */
+  readonly radius: number
+  /** The line on which the signers stand, unless they form a tree. */
+  readonly ellipse?: { cx: number; cy: number; rx: number; ry: number }
+}
 
-export function circleLayout(count: number): Point[] {
-  return Array.from({ length: count }, (_, i) => {
-    const angle = (2 * Math.PI * i) / count - Math.PI / 2
-    const height = 1 - MARGIN - bottomFor(count)
-    return [0.5 + (0.5 - SIDE) * Math.cos(angle), MARGIN + (height * (1 + Math.sin(angle))) / 2]
-  })
+/** The distance of the clients' centres from the top of the stage. */
+export const CLIENT_Y = 25
+
+/** Arranges the signers in the tree that `parents` describes, or on a circle if that is empty. */
+export function layOutSigners(
+  count: number,
+  parents: readonly (number | null)[],
+  width: number,
+  height: number,
+): Layout {
+  const largest = Math.max(20, height / 14)
+  const [top, bottom] = [2 * CLIENT_Y + 1.6 * largest, height - largest - 12]
+  const ry = Math.max(0, bottom - top) / 2
+  const ellipse = { cx: width / 2, cy: top + ry, rx: Math.max(0, Math.min(1.6 * ry, width / 2 - 2 * largest)), ry }
+  const points =
+    parents.length > 0
+      ? treeLayout(parents).map(([x, y]): Point => [8 + x * (width - 16), top + 2 * ry * y])
+      : Array.from({ length: count }, (_, i): Point => {
+          const angle = (2 * Math.PI * i) / count
+          return [ellipse.cx + ellipse.rx * Math.sin(angle), ellipse.cy - ry * Math.cos(angle)]
+        })
+  let nearest = Number.POSITIVE_INFINITY
+  for (const [i, [ax, ay]] of points.entries())
+    for (const [bx, by] of points.slice(i + 1)) nearest = Math.min(nearest, Math.hypot(ax - bx, ay - by))
+  return { points, radius: Math.max(2.5, Math.min(largest, nearest * 0.44)), ...(parents.length === 0 && { ellipse }) }
 }
 
 /**
  * Puts the root signer at the top and each signer above its children. Nodes outside the tree form a
- * row at the bottom.
+ * row at the bottom. Both coordinates range from 0 to 1.
  */
-export function treeLayout(parents: readonly (number | null)[]): Point[] {
+function treeLayout(parents: readonly (number | null)[]): Point[] {
   const children = parents.map((): number[] => [])
   const tops: number[] = []
   parents.forEach((parent, signer) => {
@@ -49,20 +70,5 @@ export function treeLayout(parents: readonly (number | null)[]): Point[] {
     depths[signer] = rows
     columns[signer] = ((i + 0.5) * width) / outside.length - 0.5
   })
-  return parents.map((_, signer) => [
-    MARGIN + ((1 - 2 * MARGIN) * ((columns[signer] ?? 0) + 0.5)) / width,
-    MARGIN + ((1 - MARGIN - bottomFor(parents.length)) * (depths[signer] ?? 0)) / rows,
-  ])
-}
-
-/** The largest radius, in pixels, at which signers touch neither one another nor the edge. */
-export function radiusFor(positions: readonly Point[], width: number, height: number): number {
-  let nearest = Number.POSITIVE_INFINITY
-  for (let a = 0; a < positions.length; a++)
-    for (let b = a + 1; b < positions.length; b++) {
-      const [ax = 0, ay = 0] = positions[a] ?? []
-      const [bx = 0, by = 0] = positions[b] ?? []
-      nearest = Math.min(nearest, Math.hypot((ax - bx) * width, (ay - by) * height))
-    }
-  return Math.max(2.5, Math.min(22, nearest * 0.42, MARGIN * height - 3))
+  return parents.map((_, signer) => [((columns[signer] ?? 0) + 0.5) / width, (depths[signer] ?? 0) / rows])
 }

@@ -1,238 +1,182 @@
 /**
- * The status panels of the play page: the event log, the progress of each batch, the signers' logs,
- * the invariant checks, the order diagram and the legend.
+ * The status panels of the play page: the event log, the progress of each batch, the tallies, the
+ * invariant checks, the digests and the order diagram.
  */
-import { signerRanges } from '../../inspect/multi-signature-diagram-layout.js'
-import { OUTLINES } from '../../inspect/svg-primitives.js'
-import { MESSAGE_STYLES } from '../message-styles.js'
+import { Badge, Card, Diagram, Facts, Icon, Table } from '../../design/components.js'
+import { toneOf } from '../message-styles.js'
 import type { BatchViewModel, ViewModel } from '../view-model.js'
 import type { Playback } from './playback.js'
+
+type Props = { viewModel: ViewModel }
 
 /** The number of log lines that are shown. The user can rewind the run to see earlier lines. */
 const LINES = 12
 
-export function EventLog({ viewModel, isQuiet }: { viewModel: ViewModel; isQuiet: boolean }) {
-  const lines = viewModel.lines.slice(-LINES)
+/** The name of a transaction or batch, in its colour. */
+export function Chip({ name, isLight = false }: { name: string; isLight?: boolean }) {
   return (
-    <section aria-labelledby="happened">
-      <h2 id="happened">Events</h2>
-      <div role="log">
-        <ol class="lines">
-          {lines.map(({ atMs, phase, text }, i) => (
-            <li key={viewModel.lines.length - lines.length + i} class={i === lines.length - 1 ? 'last' : ''}>
-              <span class="faint">{atMs.toFixed(0)} ms</span> {phase && <b class="phase">{phase}</b>} {text}
-            </li>
-          ))}
-        </ol>
-      </div>
-      {lines.length === 0 && <p class="faint">Nothing yet.</p>}
-      {isQuiet && lines.length > 0 && <p class="faint">Idle: no messages are in flight.</p>}
-    </section>
+    <span class={isLight ? 'chip light' : 'chip'} style={{ '--tone': `var(--${toneOf(name)})` }}>
+      {name}
+    </span>
   )
 }
 
-export function Batches({ playback, viewModel }: { playback: Playback; viewModel: ViewModel }) {
-  if (viewModel.batches.length === 0) return null
+export function EventLog({ viewModel: { lines }, isQuiet }: Props & { isQuiet: boolean }) {
+  const latest = [...lines.entries()].slice(-LINES).reverse()
   return (
-    <section aria-labelledby="batches">
-      <h2 id="batches">Transactions</h2>
-      <ul class="batches">
-        {viewModel.batches.map((batch) => (
-          <li key={batch.id}>
-            <button
-              type="button"
-              aria-pressed={batch.id === viewModel.meant}
-              onClick={() => playback.select({ batchId: batch.id })}
-            >
-              <b>{batch.name}</b> {batch.keys.join(', ')}
-            </button>{' '}
-            {stateOf(batch, viewModel)}
-            <Count of={viewModel.n} quorum={viewModel.quorum} value={batch.voted} what="voted" />
-            {batch.accepted > 0 && (
-              <Count of={viewModel.n} quorum={viewModel.quorum} value={batch.accepted} what="accepted" />
-            )}
-          </li>
+    <Card
+      id="events"
+      title="Events"
+      aside={<small>{isQuiet ? 'Idle: no messages' : lines.length === 0 ? 'Nothing yet' : 'Newest first'}</small>}
+    >
+      <div role="log" class="stack">
+        {latest.map(([i, { atMs, phase, text }]) => (
+          <p key={i}>
+            <small>
+              {atMs.toFixed(0)} ms{phase && ` · phase ${phase}`}
+            </small>
+            {text}
+          </p>
         ))}
-      </ul>
-    </section>
-  )
-}
-
-function stateOf({ executed, isRepeated, decided, phase, ballot }: BatchViewModel, { n }: ViewModel): string {
-  if (executed > 0) return `${isRepeated ? 'skipped' : 'executed'} by ${executed} of ${n}`
-  if (decided !== null) return 'decided'
-  return ballot > 0 ? `phase ${phase}, ballot ${ballot}` : `phase ${phase}`
-}
-
-/** A progress bar of the signers that have voted or accepted, with a mark at the quorum. */
-function Count({ value, of, quorum, what }: { value: number; of: number; quorum: number; what: string }) {
-  return (
-    <div class={`count${value >= quorum ? ' enough' : ''}`}>
-      <div class="bar" aria-hidden="true">
-        <i style={{ width: `${(100 * value) / of}%` }} />
-        <s style={{ left: `${(100 * quorum) / of}%` }} />
       </div>
-      <span>
-        {value} of {of} {what} · quorum {quorum}
-        {value >= quorum ? ' ✓' : ''}
-      </span>
-    </div>
+    </Card>
   )
 }
 
-export function Checks({ picture: viewModel }: { picture: ViewModel }) {
+export function Batches({ playback, viewModel: { batches, meant, n, quorum } }: Props & { playback: Playback }) {
+  if (batches.length === 0) return null
   return (
-    <section aria-labelledby="checks">
-      <h2 id="checks">What must always hold</h2>
-      <ul class="checks">
-        {viewModel.checks.map(({ name, broken }) => (
-          <li key={name} class={broken.length > 0 ? 'broken' : ''}>
-            <b>{broken.length > 0 ? '✗' : '✓'}</b> {name}
-            {broken.length > 0 && (
-              <>
-                : <strong>broken</strong>. {broken[0]}
-                {broken.length > 1 && ` (and ${broken.length - 1} more)`}
-              </>
-            )}
-          </li>
-        ))}
-      </ul>
-    </section>
-  )
-}
-
-export function Logs({ picture: viewModel }: { picture: ViewModel }) {
-  const { order } = viewModel
-  if (order.batches.length === 0) return null
-  return (
-    <section aria-labelledby="logs">
-      <h2 id="logs">The order</h2>
-      <ul class="logs">
-        {viewModel.logs.map(({ signers, logs }) => (
-          <li key={signers[0]}>
-            <span class="faint">
-              {signers.length === 1 ? 'signer' : 'signers'} {signerRanges(signers)}
+    <Card id="transactions" title="Transactions">
+      {batches.map((batch) => {
+        const { id, name, keys, accepted, voted, executed, isRepeated, majorityTimes } = batch
+        const [count, what] = accepted > 0 ? [accepted, 'accepted'] : [voted, 'voted']
+        return (
+          <button
+            type="button"
+            key={id}
+            class="batch"
+            aria-pressed={id === meant}
+            onClick={() => playback.select({ batchId: id })}
+          >
+            <span>
+              <Chip name={name} /> {keys.join(', ')}
             </span>
-            {logs.length === 0 && ' nothing yet'}
-            {logs.map(({ key, batches }) => (
-              <div key={key}>
-                {key}: <b>{batches.join(' → ')}</b>
-              </div>
-            ))}
-          </li>
+            <Progress batch={batch} />
+            <Bar n={n} quorum={quorum} left={[name, count]} />
+            <small>
+              {count} of {n} {what}
+              {executed > 0 && `, ${isRepeated ? 'skipped' : 'executed'} by ${executed} of ${n}`}
+              {majorityTimes && `. ${majorityTimes}`}
+            </small>
+          </button>
+        )
+      })}
+    </Card>
+  )
+}
+
+function Progress({ batch: { decided, phase, ballot } }: { batch: BatchViewModel }) {
+  if (decided === null) return <Badge>{ballot > 0 ? `Ballot ${ballot}` : `Phase ${phase}`}</Badge>
+  return <Badge tone="good">{decided === 'fast' ? 'Fast path' : decided === 0 ? 'Phase 3' : `Ballot ${decided}`}</Badge>
+}
+
+type Share = readonly [name: string, count: number]
+
+/** A bar of n signers that fills from the left and the right, with a mark at the quorum. */
+function Bar({ n, quorum, left, right = ['', 0] }: { n: number; quorum: number; left: Share; right?: Share }) {
+  const part = ([name, count]: Share) => ({ width: `${(100 * count) / n}%`, background: `var(--${toneOf(name)})` })
+  return (
+    <span class="bar" aria-hidden="true" style={{ '--n': n, '--quorum': quorum }}>
+      <i style={part(left)} />
+      <i style={part(right)} />
+    </span>
+  )
+}
+
+export function Tallies({ viewModel: { tallies, n, quorum } }: Props) {
+  if (tallies.length === 0) return null
+  return (
+    <Card id="votes" title="Votes: which came first?">
+      {tallies.map(({ names: [a, b], counts: [most, fewest], verdict, isOverruled }) => (
+        <div class="tally">
+          <span>
+            <Chip name={a} /> <strong>{`${most} : ${fewest}`}</strong> <Chip name={b} />
+          </span>
+          {isOverruled ? (
+            <Badge tone="bad">Overruled</Badge>
+          ) : verdict === 'open' ? (
+            <Badge>Open</Badge>
+          ) : (
+            <Badge tone={verdict === 'quorum' ? 'good' : 'warn'}>{verdict === 'quorum' ? 'Quorum' : 'No quorum'}</Badge>
+          )}
+          <Bar n={n} quorum={quorum} left={[a, most]} right={[b, fewest]} />
+        </div>
+      ))}
+      <small>Honest signers only. The mark is the quorum.</small>
+    </Card>
+  )
+}
+
+export function Checks({ viewModel: { checks } }: Props) {
+  const isSafe = checks.every(({ broken }) => broken.length === 0)
+  return (
+    <Card
+      id="safety"
+      title="Safety checks"
+      aside={<Badge tone={isSafe ? 'good' : 'bad'}>{isSafe ? 'All hold' : 'Violated'}</Badge>}
+    >
+      <div>
+        {checks.map(({ name, broken: [first, ...others] }) => (
+          <p key={name} class={first && 'bad'}>
+            <span class={first ? 'bad' : 'good'}>
+              <Icon name={first ? 'bad' : 'good'} />
+            </span>{' '}
+            {name}
+            {first && `: violated, because ${first}${others.length > 0 ? ` (and ${others.length} more)` : ''}`}
+          </p>
         ))}
-      </ul>
-      <details>
-        <summary>Certificates and digests</summary>
+      </div>
+    </Card>
+  )
+}
+
+export function Digests({ viewModel: { order } }: Props) {
+  if (order.batches.length === 0) return null
+  const rows = order.batches.map(({ batchId, decided, ballot, certificate }, i) => [
+    order.names[i],
+    decided === 'fast' ? 'on the fast path' : `in ballot ${ballot}`,
+    <code>{batchId}</code>,
+    <code>{certificate}</code>,
+  ])
+  return (
+    <details id="digests" class="card">
+      <summary>Certificates and digests</summary>
+      <div class="stack">
         <p class="faint">
           As recorded by signer {order.signer}. <code>musig sim run --json</code> prints the same values for the same
           run.
         </p>
-        <table>
-          <thead>
-            <tr>
-              <th scope="col">transaction</th>
-              <th scope="col">decided</th>
-              <th scope="col">batch</th>
-              <th scope="col">certificate</th>
-            </tr>
-          </thead>
-          <tbody>
-            {order.batches.map(({ batchId, decided, ballot, certificate }, i) => (
-              <tr key={batchId}>
-                <td>
-                  <b>{order.names[i]}</b>
-                </td>
-                <td>{decided === 'fast' ? 'on the fast path' : `in ballot ${ballot}`}</td>
-                <td class="digest" data-of="batch">
-                  {batchId}
-                </td>
-                <td class="digest" data-of="certificate">
-                  {certificate}
-                </td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-        <dl>
-          <dt>order</dt>
-          <dd class="digest" data-digest="order">
-            {order.orderDigest}
-          </dd>
-          <dt>state</dt>
-          <dd class="digest" data-digest="machine">
-            {order.machineDigest}
-          </dd>
-        </dl>
-      </details>
-    </section>
-  )
-}
-
-/**
- * The diagram shrinks to fit for up to this many signers. Larger diagrams scroll to stay legible.
- */
-const MAX_SIGNERS_TO_SHRINK = 7
-
-/**
- * Shows the diagram that explains the order. Its markup comes from `inspect/`, which escapes all
- * text.
- */
-export function OrderDiagram({ playback, picture: viewModel }: { playback: Playback; picture: ViewModel }) {
-  if (viewModel.batches.length === 0) return null
-  return (
-    <details
-      open={playback.selection.why === true}
-      onToggle={({ currentTarget }) => {
-        if (currentTarget.open !== (playback.selection.why === true)) playback.select({ why: currentTarget.open })
-      }}
-    >
-      <summary>Why this order</summary>
-      {viewModel.why === null ? (
-        <p class="faint">Nothing is decided yet.</p>
-      ) : (
-        <div
-          class={viewModel.n > MAX_SIGNERS_TO_SHRINK ? 'unshrunk' : ''}
-          dangerouslySetInnerHTML={{ __html: viewModel.why }}
-        />
-      )}
+        <Table class="stacked" head={['Transaction', 'Decided', 'Batch', 'Certificate']} rows={rows} />
+        <Facts of={{ order: <code>{order.orderDigest}</code>, state: <code>{order.machineDigest}</code> }} />
+      </div>
     </details>
   )
 }
 
-/** Returns the SVG style that makes a legend symbol match the message on the canvas. */
-function shapeStyle(style: 'filled' | 'hollow' | 'strokes', colour: string) {
-  return style === 'filled' ? { fill: colour } : { fill: 'none', stroke: colour, strokeWidth: 0.45 }
-}
+/** With more signers than this, the diagram scrolls instead of shrinking, to stay legible. */
+const MAX_SIGNERS_TO_SHRINK = 7
 
-/** Explains the message shapes and the signer badges. */
-export function Legend() {
+export function OrderDiagram({ playback, viewModel: { batches, why, n } }: Props & { playback: Playback }) {
+  if (batches.length === 0) return null
+  const isOpen = playback.selection.why === true
   return (
-    <details class="legend">
-      <summary>What the shapes mean</summary>
-      <ul>
-        {MESSAGE_STYLES.map(({ name, phase, shape, tone }) => {
-          const [style, outline] = OUTLINES[shape]
-          return (
-            <li key={name}>
-              <svg
-                viewBox="-1.5 -1.5 3 3"
-                width="16"
-                height="16"
-                aria-hidden="true"
-                style={shapeStyle(style, `var(--${tone})`)}
-              >
-                {outline === '' ? <circle r="1" /> : <path d={outline} />}
-              </svg>
-              {name} {phase && <span class="faint">({phase})</span>}
-            </li>
-          )
-        })}
-        <li>A signer’s circle fills up as it receives, votes on, accepts and executes the transaction.</li>
-        <li>
-          <b>×</b> is down · <b>≠</b> is Byzantine · <b>!</b> is provably faulty
-        </li>
-      </ul>
+    <details
+      class={n > MAX_SIGNERS_TO_SHRINK ? 'card unshrunk' : 'card'}
+      open={isOpen}
+      onToggle={({ currentTarget }) => currentTarget.open !== isOpen && playback.select({ why: currentTarget.open })}
+    >
+      <summary>Why this order</summary>
+      {why === null ? <p class="faint">Nothing is decided yet.</p> : <Diagram svg={why} />}
     </details>
   )
 }
