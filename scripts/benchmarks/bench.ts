@@ -15,13 +15,11 @@
  * - `npm run bench -- --overload 10 -n 7`: a cluster under this multiple of its capacity, with one
  *   batch per transaction. `--conflicts 1` puts all transactions on one key; `--busy 4` adds four
  *   CPU-bound processes.
- * - `npm run bench -- --etcd`: three etcd nodes under the load of `musig bench --clients 1000`.
  * - `npm run bench -- --flame signer.svg -n 4`: a flame graph of a signer under load.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
-import { BENCH_DEFAULTS } from '../../src/lib/bench/benchmark-settings.js'
 import { renderTable } from '../../src/lib/cli/render-table.js'
 import { boundsOf, parseTolerance } from '../../src/lib/core/model/manifest.js'
 import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
@@ -35,7 +33,6 @@ import {
 } from './bench/contention.js'
 import { markdownTable, withSection } from './bench/costs-page.js'
 import { CRASH_HEAD, crash, crashCells } from './bench/crash.js'
-import { ETCD_HEAD, etcd, etcdCells } from './bench/etcd.js'
 import { flameSvg, profile } from './bench/flame-graph.js'
 import { BEHIND_HEAD, behind, behindCells } from './bench/lagging-signer.js'
 import { MICRO_HEAD, measureCase, microCells, selectCases } from './bench/micro.js'
@@ -54,7 +51,6 @@ const CONTENTION_DEFAULTS = {
 const FLAME_DEFAULTS = { ...CONTENTION_DEFAULTS, seconds: '10', 'warm-up': '10', clients: '16', group: '250' }
 const LAGGING_DEFAULTS = { ...CONTENTION_DEFAULTS, n: '5', 'warm-up': '3', clients: '32', group: '1' }
 const OVERLOAD_DEFAULTS = { ...CONTENTION_DEFAULTS, n: '7', seconds: '15', 'warm-up': '5', conflicts: '0' }
-const ETCD_DEFAULTS = { ...CONTENTION_DEFAULTS, seconds: '10', 'warm-up': '5', clients: '1000' }
 const CRASH_DEFAULTS = { ...CONTENTION_DEFAULTS, n: '7', seconds: '8', 'warm-up': '5', clients: '32', group: '8' }
 
 const { values } = readArgs()
@@ -71,7 +67,6 @@ function readArgs() {
         behind: { type: 'string' },
         overload: { type: 'string' },
         busy: { type: 'string' },
-        etcd: { type: 'boolean', default: false },
         flame: { type: 'string' },
         group: { type: 'string' },
         n: { type: 'string', short: 'n' },
@@ -103,11 +98,9 @@ function numbers(name: NumericFlag, min: number, max: number, whole: boolean): n
         ? LAGGING_DEFAULTS
         : values.overload !== undefined
           ? OVERLOAD_DEFAULTS
-          : values.etcd
-            ? ETCD_DEFAULTS
-            : values.flame !== undefined
-              ? FLAME_DEFAULTS
-              : CONTENTION_DEFAULTS
+          : values.flame !== undefined
+            ? FLAME_DEFAULTS
+            : CONTENTION_DEFAULTS
   const text = values[name] ?? defaults[name]
   return text.split(',').map((part) => {
     const value = Number(part)
@@ -285,24 +278,6 @@ async function overloadTable(): Promise<void> {
   }
 }
 
-async function etcdTable(): Promise<void> {
-  const settings = {
-    clients: number('clients', 1, 4096, true),
-    connections: 100,
-    payload: BENCH_DEFAULTS.payload,
-    seconds: number('seconds', 1, 600, true),
-    warmUp: number('warm-up', 0, 3600, false),
-  }
-  const signal = abortOnSignal()
-  try {
-    const figures = await etcd(settings, signal)
-    await show('etcd', { head: ETCD_HEAD, rows: [etcdCells(figures)], document: { ...settings, ...figures } })
-  } catch (error) {
-    if (!signal.aborted) throw error
-    process.exit(130)
-  }
-}
-
 async function contentionTable(): Promise<void> {
   if (values.only !== undefined) throw new Error('--only cannot be combined with --contention')
   if (values.group !== undefined) throw new Error('--group requires --crash, --behind or --flame')
@@ -336,9 +311,7 @@ await (values.flame !== undefined
       ? behindTable()
       : values.overload !== undefined
         ? overloadTable()
-        : values.etcd
-          ? etcdTable()
-          : values.contention
-            ? contentionTable()
-            : micro()
+        : values.contention
+          ? contentionTable()
+          : micro()
 ).catch(exitWithError)

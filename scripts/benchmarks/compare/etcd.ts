@@ -15,23 +15,22 @@ import { quantile } from '../../../src/lib/simulator/quantile.js'
 
 export interface EtcdSettings {
   clients: number
-  /** Connections to the leader, which the clients share. */
-  connections: number
   payload: number
   seconds: number
   warmUp: number
 }
 
-/** Throughput in puts per second, and latency percentiles in milliseconds. */
+/** Throughput in puts per second, and the median latency in milliseconds. */
 export interface EtcdFigures {
   perSecond: number
   p50: number
-  p99: number
+  /** The processor time that this client needs for a put, in milliseconds. */
+  clientCpuMs: number
 }
 
-export const ETCD_HEAD = ['a second', 'p50 ms', 'p99 ms']
-
 const NODES = 3
+/** The number of connections to the leader, which the clients share. */
+const MAX_CONNECTIONS = 4
 const LEADER_MS = 20_000
 
 /** Starts the etcd nodes, measures them and removes them. Rejects if `signal` aborts. */
@@ -100,7 +99,7 @@ async function countKeys(port: number): Promise<number> {
 
 async function measure(
   leader: number,
-  { clients, connections, payload, seconds, warmUp }: EtcdSettings,
+  { clients, payload, seconds, warmUp }: EtcdSettings,
   signal: AbortSignal,
 ): Promise<EtcdFigures> {
   const latencies: number[] = []
@@ -110,6 +109,7 @@ async function measure(
     answered++
     if (isMeasured) latencies.push(ms)
   }
+  const connections = Math.min(clients, MAX_CONNECTIONS)
   const all = Array.from(
     { length: connections },
     (_, i) => new GrpcConnection(leader, Math.ceil((clients - i) / connections), payload, onResponse),
@@ -117,21 +117,20 @@ async function measure(
   try {
     await sleep(1000 * warmUp)
     isMeasured = true
-    const begun = performance.now()
+    const [begun, cpuBefore] = [performance.now(), process.cpuUsage()]
     await sleep(1000 * seconds)
     isMeasured = false
-    const ms = performance.now() - begun
+    const [ms, cpu] = [performance.now() - begun, process.cpuUsage(cpuBefore)]
     signal.throwIfAborted()
     const fault = all.find((caller) => caller.fault)?.fault
     if (fault) throw fault
     const done = answered
     const kept = await countKeys(leader)
     if (kept < done) throw new Error(`etcd acknowledged ${done} puts but stores only ${kept} keys`)
-    const round = (value: number) => Math.round(10 * value) / 10
     return {
-      perSecond: Math.round((1000 * latencies.length) / ms),
-      p50: round(quantile(latencies, 0.5)),
-      p99: round(quantile(latencies, 0.99)),
+      perSecond: (1000 * latencies.length) / ms,
+      p50: quantile(latencies, 0.5),
+      clientCpuMs: (cpu.user + cpu.system) / 1000 / latencies.length,
     }
   } finally {
     for (const caller of all) caller.close()
@@ -158,18 +157,25 @@ function frame(type: number, flags: number, stream: number, body: Uint8Array): B
 /** Encodes a header string with a length prefix. */
 const lengthPrefixed = (text: string): Buffer => Buffer.concat([Buffer.of(text.length), Buffer.from(text)])
 
-/** The headers of a put request. The numbers are indexes into the HPACK static table. */
-const REQUEST = Buffer.concat([
-  Buffer.of(0x83, 0x86, 0x04),
+/**
+ * The headers of the first put on a connection, in HPACK. They name entries of the static table,
+ * and add the other four headers to the dynamic table, to which later puts only refer.
+ */
+const FIRST_HEADERS = Buffer.concat([
+  Buffer.of(0x83, 0x86, 0x44),
   lengthPrefixed('/etcdserverpb.KV/Put'),
-  Buffer.of(0x01),
+  Buffer.of(0x41),
   lengthPrefixed('localhost'),
-  Buffer.of(0x0f, 0x10),
+  Buffer.of(0x5f),
   lengthPrefixed('application/grpc'),
-  Buffer.of(0x00),
+  Buffer.of(0x40),
   lengthPrefixed('te'),
   lengthPrefixed('trailers'),
 ])
+const LATER_HEADERS = Buffer.of(0x83, 0x86, 0xc1, 0xc0, 0xbf, 0xbe)
+const KEY_BYTES = 16
+/** The offset of the key in the DATA frame: after the heads of frame, gRPC message and field. */
+const KEY_OFFSET = FRAME_HEAD + 5 + 2
 
 /** Encodes a protobuf field of type bytes. */
 function field(number: number, bytes: Uint8Array): Buffer {
@@ -181,7 +187,9 @@ function field(number: number, bytes: Uint8Array): Buffer {
 /** A gRPC connection to etcd that several clients share. */
 class GrpcConnection {
   readonly #socket: Socket
-  readonly #payload: number
+  /** The two frames of a put, in which only the stream and the key change. */
+  #headers = frame(HEADERS, END_HEADERS, 0, FIRST_HEADERS)
+  readonly #data: Buffer
   readonly #onResponse: (ms: number) => void
   readonly #sentAt = new Map<number, number>()
   #stream = 1
@@ -189,7 +197,10 @@ class GrpcConnection {
   fault: Error | undefined
 
   constructor(port: number, clients: number, payload: number, onResponse: (ms: number) => void) {
-    this.#payload = payload
+    const message = Buffer.concat([field(1, randomBytes(KEY_BYTES)), field(2, randomBytes(payload))])
+    const head = Buffer.alloc(5)
+    head.writeUInt32BE(message.length, 1)
+    this.#data = frame(DATA, END_STREAM, 0, Buffer.concat([head, message]))
     this.#onResponse = onResponse
     this.#socket = connect(port, '127.0.0.1')
     this.#socket.setNoDelay()
@@ -200,32 +211,36 @@ class GrpcConnection {
     const room = Buffer.alloc(4)
     room.writeUInt32BE(WINDOW_BYTES)
     this.#socket.write(Buffer.concat([PREFACE, frame(SETTINGS, 0, 0, Buffer.alloc(0)), frame(WINDOW, 0, 0, room)]))
-    for (let i = 0; i < clients; i++) this.#put()
+    this.#put(clients)
   }
 
   close(): void {
     this.#socket.destroy()
   }
 
-  #put(): void {
-    const stream = this.#stream
-    this.#stream += 2
-    this.#sentAt.set(stream, performance.now())
-    const message = Buffer.concat([field(1, randomBytes(16)), field(2, randomBytes(this.#payload))])
-    const head = Buffer.alloc(5)
-    head.writeUInt32BE(message.length, 1)
-    this.#socket.write(
-      Buffer.concat([
-        frame(HEADERS, END_HEADERS, stream, REQUEST),
-        frame(DATA, END_STREAM, stream, Buffer.concat([head, message])),
-      ]),
-    )
+  /** Sends this many puts in one write. */
+  #put(count: number): void {
+    const bytes = Buffer.allocUnsafe(count * (this.#headers.length + this.#data.length))
+    const now = performance.now()
+    let at = 0
+    for (let i = 0; i < count; i++, this.#stream += 2) {
+      this.#sentAt.set(this.#stream, now)
+      // A random start spreads the keys over etcd's index, and the stream makes each one unique.
+      this.#data.writeUInt32BE(Math.floor(Math.random() * 2 ** 32), KEY_OFFSET)
+      this.#data.writeUInt32BE(this.#stream, KEY_OFFSET + 4)
+      for (const part of [this.#headers, this.#data]) {
+        part.writeUInt32BE(this.#stream, 5)
+        at += part.copy(bytes, at)
+      }
+      if (this.#stream === 1) this.#headers = frame(HEADERS, END_HEADERS, 0, LATER_HEADERS)
+    }
+    this.#socket.write(bytes.subarray(0, at))
   }
 
   #read(bytes: Buffer): void {
     const all = this.#rest.length > 0 ? Buffer.concat([this.#rest, bytes]) : bytes
     let at = 0
-    this.#socket.cork()
+    let finished = 0
     while (at + FRAME_HEAD <= all.length) {
       const end = at + FRAME_HEAD + all.readUIntBE(at, 3)
       if (end > all.length) break
@@ -241,15 +256,11 @@ class GrpcConnection {
       }
       if (type === HEADERS && flags & END_STREAM) {
         this.#sentAt.delete(stream)
-        this.#put()
+        finished++
       }
       at = end
     }
     this.#rest = all.subarray(at)
-    this.#socket.uncork()
+    if (finished > 0) this.#put(finished)
   }
-}
-
-export function etcdCells({ perSecond, p50, p99 }: EtcdFigures): (string | number)[] {
-  return [perSecond, p50, p99]
 }

@@ -1,0 +1,127 @@
+/**
+ * Compares musig with etcd and with an earlier release, for the first table of docs/performance.md.
+ * The sides of a comparison take turns, and musig's client verifies its results. Each figure is a
+ * median with the lowest and the highest run, and a ratio is taken within each turn.
+ *
+ * Build the project first, and install etcd. `--earlier` names a built copy of an earlier release;
+ * without it, the comparisons with that release are left out. All of them take about 20 minutes.
+ *
+ *   node --import tsx scripts/benchmarks/compare.ts [--earlier FOLDER] [--only WORD] [--runs 5]
+ */
+import { join } from 'node:path'
+import { parseArgs } from 'node:util'
+import { BENCH_DEFAULTS } from '../../src/lib/bench/benchmark-settings.js'
+import { quantile } from '../../src/lib/simulator/quantile.js'
+import { TemporaryCluster } from '../fault-tests/chaos/temporary-cluster.js'
+import { etcd } from './compare/etcd.js'
+
+const { values } = parseArgs({
+  options: {
+    earlier: { type: 'string' },
+    only: { type: 'string', default: '' },
+    runs: { type: 'string', default: '5' },
+    seconds: { type: 'string', default: '6' },
+  },
+})
+
+/** Node compiles a signer's code while it runs, so a new cluster first gets this much load. */
+const FIRST_WARM_UP_SECONDS = 20
+const WARM_UP_SECONDS = 3
+
+interface Comparison {
+  name: string
+  /** The flags of `cluster up`. */
+  cluster: string
+  /** With one caller the figure is the median latency, and otherwise the throughput. */
+  callers: number
+  baselines: ('etcd' | 'earlier')[]
+}
+
+const COMPARISONS: readonly Comparison[] = [
+  { name: 'four signers', cluster: '-n 4 --pack 1 --machine append', callers: 1000, baselines: ['etcd'] },
+  { name: 'one process', cluster: '-n 4 --pack 4 --machine append', callers: 1000, baselines: ['etcd'] },
+  { name: 'seven signers', cluster: '-n 7 --pack 1 --machine append', callers: 1000, baselines: ['etcd'] },
+  { name: '31 signers', cluster: '-n 31 --pack 16 --machine append', callers: 1000, baselines: ['etcd'] },
+  { name: 'signed transfers', cluster: '-n 4 --pack 1 --machine ledger', callers: 1000, baselines: ['earlier'] },
+  { name: 'lone transaction', cluster: '-n 4 --pack 1 --machine append', callers: 1, baselines: ['earlier', 'etcd'] },
+]
+
+/** The figures of one run. The latency and the client's time per transaction are in ms. */
+interface Run {
+  perSecond: number
+  p50: number
+  clientCpuMs: number
+}
+
+/** One of the systems that take turns. */
+interface Side {
+  name: string
+  measure: () => Promise<Run>
+  runs: Run[]
+}
+
+const interruption = new AbortController()
+const seconds = Number(values.seconds)
+
+function etcdSide({ callers }: Comparison): Side {
+  const settings = { clients: callers, payload: BENCH_DEFAULTS.payload, seconds, warmUp: WARM_UP_SECONDS }
+  return { name: 'etcd', measure: () => etcd(settings, interruption.signal), runs: [] }
+}
+
+async function musigSide(name: string, cluster: TemporaryCluster, comparison: Comparison): Promise<Side> {
+  const load = (duration: number) =>
+    cluster.bench(`--clients ${comparison.callers} --seconds ${duration} --warm-up ${WARM_UP_SECONDS}`.split(' '))
+  await cluster.up(comparison.cluster.split(' '))
+  await load(FIRST_WARM_UP_SECONDS)
+  const measure = async (): Promise<Run> => {
+    const { perSecond, latencyMs, clientCpuMsPerTransaction, errors } = await load(seconds)
+    if (Object.keys(errors).length > 0) console.log(`  ${name} had errors: ${JSON.stringify(errors)}`)
+    return { perSecond, p50: latencyMs?.p50 ?? Number.NaN, clientCpuMs: clientCpuMsPerTransaction }
+  }
+  return { name, measure, runs: [] }
+}
+
+function medianAndRange(figures: readonly number[], digits: number): string {
+  const [median, lowest, highest] = [quantile(figures, 0.5), Math.min(...figures), Math.max(...figures)]
+  return `${median.toFixed(digits)} (${lowest.toFixed(digits)} to ${highest.toFixed(digits)})`
+}
+
+function print(sides: readonly Side[], { callers }: Comparison): void {
+  const figuresOf = ({ runs }: Side) => runs.map((run) => (callers === 1 ? run.p50 : run.perSecond))
+  const [own = []] = sides.map(figuresOf)
+  for (const [index, side] of sides.entries()) {
+    const figures = figuresOf(side)
+    const figure = callers === 1 ? `${medianAndRange(figures, 1)} ms` : `${medianAndRange(figures, 0)} per second`
+    const clientUs = side.runs.map(({ clientCpuMs }) => 1000 * clientCpuMs)
+    const ratios = figures.map((other, turn) => (own[turn] ?? Number.NaN) / other)
+    const ratio = index === 0 ? '' : `, ratio ${medianAndRange(ratios, 2)}`
+    console.log(`  ${side.name}: ${figure}, client ${quantile(clientUs, 0.5).toFixed(0)} µs each${ratio}`)
+  }
+}
+
+async function compare(comparison: Comparison): Promise<void> {
+  const earlierBin = comparison.baselines.includes('earlier') && values.earlier && join(values.earlier, 'bin', 'run.js')
+  const hasEtcd = comparison.baselines.includes('etcd')
+  if (!earlierBin && !hasEtcd) return
+  console.log(`${comparison.name} (${comparison.cluster})`)
+  const clusters = new Map([['musig', new TemporaryCluster()]])
+  if (earlierBin) clusters.set('earlier release', new TemporaryCluster(earlierBin))
+  try {
+    const sides: Side[] = []
+    for (const [name, cluster] of clusters) sides.push(await musigSide(name, cluster, comparison))
+    if (hasEtcd) sides.push(etcdSide(comparison))
+    for (let turn = 0; turn < Number(values.runs); turn++)
+      // The order alternates, so that a machine whose speed drifts favours no side.
+      for (const side of turn % 2 === 0 ? sides : sides.toReversed()) {
+        interruption.signal.throwIfAborted()
+        side.runs.push(await side.measure())
+      }
+    print(sides, comparison)
+  } finally {
+    for (const cluster of clusters.values()) await cluster.end(false)
+  }
+}
+
+const stop = () => interruption.abort()
+process.once('SIGINT', stop).once('SIGTERM', stop)
+for (const comparison of COMPARISONS) if (comparison.name.includes(values.only)) await compare(comparison)
