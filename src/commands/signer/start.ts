@@ -63,7 +63,7 @@ export default class SignerStart extends MusigCommand {
       helpValue: 'IP:PORT',
     }),
     access: fileFlag({
-      description: 'The file with the access tokens of remote clients; see “musig access add --help”.',
+      description: 'The file with the access tokens of remote clients and web pages; see “musig access add --help”.',
     }),
     'web-certificate': fileFlag({
       description:

@@ -220,6 +220,7 @@ function configOf(
     store: at(store),
     addresses: at(record.addresses),
     tokenFile: at(record.tokenFile),
+    access: at('access.json'),
     ...(joinedIn !== null && { joins: true }),
     ...(machineFile !== undefined && { machineFile }),
     ...(machineFiles.length > 0 && { machineFiles }),

@@ -9,7 +9,8 @@ import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import { CAPABILITIES_HEADER, VERSION_HEADER } from '../supported-api-features.js'
 import { isEventsRequest } from './event-stream-channel.js'
-import { checkOrigin, HttpError, REACHED_HEADER, READ_METHODS } from './request-validation.js'
+import { FAIR_ORDER_HEADER } from './fair-order-header.js'
+import { checkHost, checkOrigin, HttpError, REACHED_HEADER, READ_METHODS } from './request-validation.js'
 import { digestOfToken, type KnownToken, type Role, type TokenRegistry } from './token-file.js'
 import { urlOf } from './url-parameters.js'
 
@@ -26,6 +27,8 @@ export interface Authenticator {
    * limit. Absent if tokens cannot be revoked.
    */
   recheck?(request: IncomingMessage): void
+  /** Whether the caller cannot lose its access, so that `recheck` is not needed. */
+  isPermanent?(request: IncomingMessage): boolean
   /** Counts the transactions of a request against the rate limit, which delays later requests. */
   count?(request: IncomingMessage, transactions: number): void
   /** Returns the CORS headers for the response, or none if the page's origin is not allowed. */
@@ -74,10 +77,36 @@ function urlTokenOf(request: IncomingMessage): string | undefined {
   return isEventsRequest(request) ? (urlOf(request).searchParams.get('access_token') ?? undefined) : undefined
 }
 
-/** Returns the checks for a loopback API: reads need no token, and writes need `token`. */
-export function localAuthenticator(token: string): Authenticator {
+/**
+ * Returns the checks for a loopback API: reads need no token, and writes need `token`. Web pages of
+ * other origins are rejected, unless a token in `access` lists the origin. Such a page is then
+ * checked like a remote client, so it needs that token for reads too.
+ */
+export function localAuthenticator(token: string, access?: TokenRegistry): Authenticator {
   const clusterToken = new TokenCheck(token)
-  return { check: checkOrigin, checkWrite: (request) => clusterToken.check(request) }
+  const local: Authenticator = { check: checkOrigin, checkWrite: (request) => clusterToken.check(request) }
+  if (!access) return local
+  const pages = remoteAuthenticator(token, access)
+  const checksFor = ({ headers: { origin } }: IncomingMessage) =>
+    origin !== undefined && access.allowsOrigin(origin) ? pages : local
+  const isPermanent = ({ headers }: IncomingMessage) => headers.origin === undefined
+  return {
+    check(request) {
+      const checks = checksFor(request)
+      if (checks === pages) checkHost(request)
+      checks.check(request)
+    },
+    checkWrite: (request, resource) => checksFor(request).checkWrite(request, resource),
+    checkExport: (request) => checksFor(request).checkExport?.(request),
+    isPermanent,
+    recheck(request) {
+      if (isPermanent(request)) return
+      if (checksFor(request) === pages) pages.recheck?.(request)
+      else checkOrigin(request)
+    },
+    count: (request, transactions) => checksFor(request).count?.(request, transactions),
+    headersFor: (request) => checksFor(request).headersFor?.(request) ?? {},
+  }
 }
 
 /** The resources to which each role may write. */
@@ -95,10 +124,11 @@ const CLUSTER_TOKEN_RIGHTS: Pick<KnownToken, 'role' | 'origins' | 'perSecond'> =
  * may cache the preflight response.
  */
 const CORS_HEADERS = {
-  'access-control-expose-headers': `${REACHED_HEADER}, retry-after, ${VERSION_HEADER}, ${CAPABILITIES_HEADER}`,
+  'access-control-expose-headers': `${REACHED_HEADER}, retry-after, ${VERSION_HEADER}, ${CAPABILITIES_HEADER}, ${FAIR_ORDER_HEADER}`,
   'access-control-allow-methods': `${READ_METHODS}, POST`,
   'access-control-allow-headers': 'authorization, content-type, last-event-id',
   'access-control-max-age': '600',
+  vary: 'origin',
 } as const
 
 /**

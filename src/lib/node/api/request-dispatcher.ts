@@ -33,7 +33,7 @@ export interface ApiOptions extends ServedNode, WaitOptions {
   /** Whether the transport accepts links from other nodes on the same server. */
   sharedWithLinks: boolean
   /** Authenticates and authorizes requests. */
-  authenticator: Pick<Authenticator, 'check' | 'checkExport' | 'recheck' | 'headersFor'>
+  authenticator: Pick<Authenticator, 'check' | 'checkExport' | 'recheck' | 'isPermanent' | 'headersFor'>
   /** The read barrier, which waits until this node has caught up. */
   awaitCaughtUp: AwaitCaughtUp
   /** Called with internal errors, which the client did not cause. */
@@ -167,7 +167,8 @@ export class Api {
    * response must say for each transaction whether it may still be executed.
    */
   #unlessRevoked<T>(request: IncomingMessage, response: ServerResponse, result: Promise<T>): Promise<T> {
-    if (!this.options.authenticator.recheck) return result
+    const { authenticator } = this.options
+    if (!authenticator.recheck || authenticator.isPermanent?.(request)) return result
     return new Promise((resolve, reject) => {
       const unwatch = this.#revocations.watch(request, (rejection) => {
         if (isRead(request)) reject(rejection)

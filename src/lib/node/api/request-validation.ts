@@ -39,6 +39,15 @@ export class HttpError extends MusigError {
  * by a web page of another origin. Throws a `Refusal` with status 403.
  */
 export function checkOrigin(request: IncomingMessage): void {
+  const host = checkHost(request)
+  const { origin } = request.headers
+  const scheme = request.socket.localPort === TLS_PORT && !host.endsWith(`:${TLS_PORT}`) ? 'https' : 'http'
+  if (origin !== undefined && origin !== `${scheme}://${host}`)
+    throw new HttpError(403, 'requests from web pages of another origin are not allowed')
+}
+
+/** Like `checkOrigin`, but admits every web page. Returns the host that the request names. */
+export function checkHost(request: IncomingMessage): string {
   if (!isLoopback(request.socket.remoteAddress))
     throw new HttpError(403, 'this API accepts requests only from its own machine')
   const { localPort } = request.socket
@@ -46,10 +55,7 @@ export function checkOrigin(request: IncomingMessage): void {
   // does not come from a web page.
   const host = request.headers.host ?? `127.0.0.1:${localPort}`
   if (!isOwnHost(host, localPort)) throw new HttpError(403, 'the Host header is not this signer’s own address')
-  const { origin } = request.headers
-  const scheme = localPort === TLS_PORT && !host.endsWith(`:${TLS_PORT}`) ? 'https' : 'http'
-  if (origin !== undefined && origin !== `${scheme}://${host}`)
-    throw new HttpError(403, 'requests from web pages of another origin are not allowed')
+  return host
 }
 
 const PLAIN_PORT = 80

@@ -37,13 +37,8 @@ export function openApi(
   const reachesQuorum = async (withinMs: number) =>
     1 + (await epoch.transport.responsiveSigners(withinMs)).filter(state.isVoting).length >= state.manifest.quorum
   const logFailure = (error: unknown, path: string) => log.error({ err: error, path }, 'request failed')
-  const callers =
-    config.url.protocol === 'https:'
-      ? remoteAuthenticator(
-          config.token,
-          config.access === undefined ? undefined : new TokenRegistry(config.access, (why) => log.warn(why)),
-        )
-      : localAuthenticator(config.token)
+  const access = config.access === undefined ? undefined : new TokenRegistry(config.access, (why) => log.warn(why))
+  const callers = (config.url.protocol === 'https:' ? remoteAuthenticator : localAuthenticator)(config.token, access)
   state.executor.waiting.arrivalPool = () => epoch.arrivalPool
   const writes = new SignerWriteHandler({
     state,

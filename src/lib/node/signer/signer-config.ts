@@ -64,7 +64,7 @@ const optional = {
   listen: text(200, 1),
   /** The listen address of an API over TLS, in the same format as `listen`. */
   apiListen: text(200, 1),
-  /** The file with the access tokens of remote clients. */
+  /** The file with the access tokens of remote clients and web pages. */
   access: path,
   /** The PEM file with the certificate that the API presents to browsers, and its private key. */
   webCertificate: path,
@@ -135,7 +135,7 @@ export interface LoadedConfig {
   listen: ListenAddress | undefined
   apiListen: ListenAddress | undefined
   token: string
-  /** The file with the access tokens of remote clients. */
+  /** The file with the access tokens of remote clients and web pages. */
   access: string | undefined
   /** The file with the certificate for browsers. */
   webCertificate: string | undefined
@@ -210,15 +210,11 @@ export async function loadConfig(
       : parseListenAddress(config.listen, listening.linkUrl ?? listening.url, '--listen')
   const apiListen =
     config.apiListen === undefined ? undefined : parseListenAddress(config.apiListen, listening.url, '--api-listen')
-  for (const [flag, file] of [
-    ['access', config.access],
-    ['web-certificate', config.webCertificate],
-  ] as const)
-    if (file !== undefined && listening.url.protocol !== 'https:')
-      throw new MusigError(
-        'BAD_INPUT',
-        `--${flag} ${file} is for remote clients, but the API at ${listening.url.origin} serves only this host; give --api https://HOST:PORT`,
-      )
+  if (config.webCertificate !== undefined && listening.url.protocol !== 'https:')
+    throw new MusigError(
+      'BAD_INPUT',
+      `--web-certificate ${config.webCertificate} is for remote clients, but the API at ${listening.url.origin} serves only this host; give --api https://HOST:PORT`,
+    )
   if (config.webCertificate !== undefined) await checkPrivateFile(config.webCertificate)
   const {
     store,

@@ -32,8 +32,8 @@ export function openSocket({ url, token, maxMessageBytes }: SocketTarget, events
   }
   // The node rejects the same subscription as Server-Sent Events for the same reason.
   const explainRejection = async () => {
-    const response = await fetchFromNode(url, token, { signal, headers: { accept: 'text/event-stream' } })
-    if (response.ok) events.closed('the node accepts requests, but a WebSocket does not reach it')
+    const response = await fetchFromNode(new URL(`/api/events${url.search}`, url), token, { signal })
+    if (response.ok || response.status === 404) events.closed('the node responds, but accepts no WebSocket')
     else events.rejected(response.status, chunksOf(response))
   }
   const connect = async () => {
