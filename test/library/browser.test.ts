@@ -17,7 +17,7 @@ import { everything } from './everything.js'
 import { Project } from './packed.js'
 
 /** The maximum compressed size of each bundle, in bytes. */
-const BUDGET = { all: 230_000, verify: 60_000, order: 20_000 }
+const BUDGET = { all: 230_000, verify: 60_000, order: 20_000, client: 120_000 }
 /** The dependencies that the bundle may contain. Adding one must be a deliberate decision. */
 const PACKAGES = [
   '@noble/curves',
@@ -74,6 +74,14 @@ test('the whole pure entry point bundles without Node modules, within its size b
     assert.ok(compressed < BUDGET[name], `${name}: ${compressed} bytes compressed; at most ${BUDGET[name]} are wanted`)
     assert.not.match(code, /require\("(node:)?(fs|crypto|http|path|buffer|stream)"\)|from"node:/)
   }
+})
+
+test('the client bundles for a browser within its size budget, and uses nothing of Node', async () => {
+  const code = await bundle("export { Client, newTransaction, readManifest } from 'musig-paxos/browser'")
+  const compressed = gzipSync(code, { level: 9 }).length
+  process.stdout.write(`bundle client: ${code.length} bytes, ${compressed} compressed\n`)
+  assert.ok(compressed < BUDGET.client, `${compressed} bytes compressed; at most ${BUDGET.client} are wanted`)
+  assert.equal(code.match(/(?<![.\w])(Buffer\.\w+|process\.\w+|setImmediate)|\.(unref|refresh)\(\)/g), null)
 })
 
 test('the entry for Node does not bundle for a browser: the check above can fail', async () => {
