@@ -11,60 +11,8 @@ import sys
 from hashlib import sha256
 from math import inf
 
-import bls
-
-
-def cbor(value):
-    """Encodes a value as deterministic CBOR (RFC 8949)."""
-    def head(major, number):
-        if number < 24: return bytes([major << 5 | number])
-        size = next(size for size in (0, 1, 2, 3) if number < 1 << (8 << size))
-        return bytes([major << 5 | 24 + size]) + number.to_bytes(1 << size, 'big')
-    if value is None: return b'\xf6'
-    if isinstance(value, bool): return b'\xf5' if value else b'\xf4'
-    if isinstance(value, int): return head(0, value)
-    if isinstance(value, bytes): return head(2, len(value)) + value
-    if isinstance(value, str): return head(3, len(value.encode())) + value.encode()
-    if isinstance(value, list): return head(4, len(value)) + b''.join(map(cbor, value))
-    return head(5, len(value)) + b''.join(key + item for key, item in sorted((cbor(key), cbor(item)) for key, item in value.items()))
-
-
-def digest(tag, cluster, content):
-    return sha256(tag.encode() + b'\0' + cluster + cbor(content)).digest()
-
-
-def members(bitmap):
-    return [8 * i + bit for i, byte in enumerate(bytes.fromhex(bitmap)) for bit in range(8) if byte >> bit & 1]
-
-
-class Manifest:
-    """The signer set. Raises ValueError for unsorted keys or an invalid proof of possession."""
-
-    def __init__(self, document):
-        content = {name: value for name, value in document.items() if name != 'schema'}
-        for name in ('succeeds', 'genesisState'):
-            if name in content: content[name] = {field: bytes.fromhex(value) for field, value in content[name].items()}
-        self.keys = [bytes.fromhex(signer['publicKey']) for signer in document['signers']]
-        content['signers'] = [
-            {'name': signer['name'], 'region': signer['region'], 'publicKey': key, 'linkKey': bytes.fromhex(signer['linkKey'])}
-            for signer, key in zip(document['signers'], self.keys)]
-        if self.keys != sorted(set(self.keys)): raise ValueError('the signers do not stand in their order')
-        self.epoch = document['epoch']
-        # The cluster id is the digest of the genesis manifest. Manifests of later epochs repeat it.
-        self.id = digest('musig/v1/manifest', content['succeeds']['clusterId'] if self.epoch else bytes(32), content)
-        self.cluster = content['succeeds']['clusterId'] if self.epoch else self.id
-        self.document = document
-        self.n = len(self.keys)
-        a, b = map(int, document['tolerance'].split('/'))
-        self.quorum = (b + a) * self.n // (2 * b) + 1
-        self.sync_liars = a * self.n // b
-        liars = max(0, -(-(3 * self.quorum - 2 * self.n) // 2) - 1)
-        self.inclusion = self.n - self.quorum + liars
-
-    def check_proofs(self, document):
-        for signer, key in zip(document['signers'], self.keys):
-            message = digest('musig/v1/proof', bytes(32), {'publicKey': key})
-            if not bls.verify([(message, [key])], bytes.fromhex(signer['proof'])): raise ValueError(f"{signer['name']} does not prove its key")
+from musig_paxos import Manifest, bls
+from musig_paxos.encoding import cbor, digest, members
 
 
 def verdict_of(part):

@@ -86,11 +86,12 @@ test('the pure library verifies all of them after the cluster has stopped', asyn
 })
 
 /**
- * Verifies each file, and then its tampered copies. Pairings take seconds in Python, so for the
+ * Verifies each file, and then its tampered copies. Pairings are slow in Python, so for the
  * copies a signature counts as valid exactly if the same check succeeded for an original.
  */
 const PROGRAM = `
-import bls, json, musig, proof, sys
+import json, musig, proof, sys
+from musig_paxos import bls
 real, passed = bls.verify, set()
 def remembering(*check):
     if repr(check) in passed or real(*check): passed.add(repr(check))

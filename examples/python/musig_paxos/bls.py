@@ -1,6 +1,6 @@
 """BLS12-381 signatures in plain Python: public keys in G1, signatures in G2, written for
-study. The code is slow and not constant-time, so it only verifies and never signs."""
-from functools import reduce
+study. The code is not constant-time, so it only verifies and never signs."""
+from functools import lru_cache, reduce
 from hashlib import sha256
 
 P = 0x1A0111EA397FE69A4B1BA7B6434BACD764774B84F38512BF6730D2A0F6B0F6241EABFFFEB153FFFFB9FEFFFFFFFFAAAB
@@ -50,6 +50,7 @@ def times(p, k):
     return result
 
 
+@lru_cache(maxsize=4096)
 def point(data, coefficient):
     """Decompresses a point. Raises ValueError unless it is canonical and in the group."""
     flags, parts = data[0] >> 5, [bytes([data[0] & 31]) + data[1:48], data[48:]]
@@ -124,15 +125,54 @@ def pairing(p, q):
     return f
 
 
-def verify(parts, signed):
+def power(x, k):
+    result = (1, 0)
+    for bit in bin(k)[2:]:
+        result = mul(result, result)
+        if bit == '1': result = mul(result, x)
+    return result
+
+
+W_TO_P = power((1, 1), (P - 1) // 6)  # w to the power of P − 1
+
+
+def frobenius(f):
+    """Raises an element of Fp12 to the power of P."""
+    return [mul((a, -b), power(W_TO_P, i)) for i, (a, b) in enumerate(f)]
+
+
+def conjugate(f):
+    """Raises an element of Fp12 to the power of P⁶, which inverts it up to a factor in Fp6."""
+    return [sub((0, 0), pair) if i % 2 else pair for i, pair in enumerate(f)]
+
+
+def to_parameter(f):
+    """Raises an element of Fp12 to the power of x = −X, up to a factor in Fp6."""
+    result = f
+    for bit in bin(X)[3:]:
+        result = times12(result, result)
+        if bit == '1': result = times12(result, f)
+    return conjugate(result)
+
+
+def is_neutral(f):
+    """Whether f to the power of (P¹² − 1) / R is 1.
+
+    Three times that exponent is (P⁶ − 1)(P² + 1)((x − 1)²(x + P)(x² + P² − 1) + 3). The first
+    factor maps exactly the elements of Fp6 to 1, so it becomes a test for zero odd coefficients."""
+    f = times12(frobenius(frobenius(f)), f)
+    g = f
+    for _ in range(2): g = times12(to_parameter(g), conjugate(g))
+    g = times12(to_parameter(g), frobenius(g))
+    g = reduce(times12, [to_parameter(to_parameter(g)), frobenius(frobenius(g)), conjugate(g), f, f, f])
+    return g[1::2] == [(0, 0)] * 3 and g[0::2] != [(0, 0)] * 3
+
+
+def verify(parts: 'list[tuple[bytes, list[bytes]]]', signed: bytes) -> bool:
     """Verifies an aggregate signature. `parts` is [(message, [public key, …]), …]."""
     product = pairing((G1[0], sub((0, 0), G1[1])), point(signed, (4, 4)))
     for message, keys in parts:
         total = reduce(plus, (point(key, (4, 0)) for key in keys))
         if total is None: return False
         product = times12(product, pairing(total, hash_to_curve(message)))
-    one, result = [(1, 0)] + [(0, 0)] * 5, product
-    for bit in bin((P ** 12 - 1) // R)[3:]:
-        result = times12(result, result)
-        if bit == '1': result = times12(result, product)
-    return result == one
+    return is_neutral(product)

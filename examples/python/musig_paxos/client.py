@@ -1,0 +1,173 @@
+"""The client: submits transactions, reads, subscribes and fetches proof files."""
+from __future__ import annotations
+
+import os
+import re
+import ssl
+import time
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Iterable
+
+from .connections import Signer
+from .encoding import MALFORMED, canonical_json, read_json, reason_of, require
+from .errors import BadInput, Rejected, Unavailable
+from .failover import Failover
+from .manifest import Manifest
+from .proofs import Result, Value, read_value, value_fact, verify_proof
+from .subscription import Subscription
+from .transactions import SigningKey, Transaction, checked_keys
+from .verifier import Verifier, fetch_chain, require_proof
+
+MAX_TIMEOUT_SECONDS = 86_400
+MAX_SIGNER_WAIT_MS = 300_000
+MAX_FILTERS = 64
+
+
+class Client:
+    """A client of a cluster. Threads may share it, and it needs no closing.
+
+    addresses: the APIs of the signers, as `https://host:port` or `http://127.0.0.1:port`.
+    manifest:  a manifest of the cluster that you trust.
+    token:     needed for writes, and for every request to a remote signer.
+    verify:    whether results and values need a proof. Each proof takes a fraction of a second.
+    timeout:   how many seconds a call keeps trying the signers.
+    tls:       checks web certificates. By default, a server must prove a link key of the manifest.
+    """
+
+    def __init__(self, addresses: Iterable[str], manifest: Manifest, token: str | None = None, *,
+                 verify: bool = True, timeout: float = 10.0, tls: ssl.SSLContext | None = None) -> None:
+        if isinstance(addresses, str): raise BadInput(f'expected a list of addresses; write [{addresses!r}]')
+        if not isinstance(manifest, Manifest): raise BadInput('the manifest must be a Manifest; use Manifest.load(path)')
+        token = token and token.strip()
+        if token and not re.fullmatch('[!-~]+', token): raise BadInput('the token must be one word of ASCII characters')
+        if not 0 < timeout <= MAX_TIMEOUT_SECONDS:
+            raise BadInput(f'the timeout is {timeout}, but must be above 0 and at most {MAX_TIMEOUT_SECONDS} seconds')
+        verifier = self._verifier = Verifier(manifest, verify)
+        signers = [Signer(address, token, lambda: verifier.manifest, tls) for address in addresses]
+        if not signers: raise BadInput('a client needs the address of at least one signer')
+        self._failover = Failover(signers, lambda: verifier.manifest.threshold if verify else 1)
+        self._timeout = timeout
+
+    @classmethod
+    def from_folder(cls, folder: str | os.PathLike[str], token: str | None = None, **options: Any) -> Client:
+        """Reads the folder that `musig cluster up` or `musig cluster connect` has written, once."""
+        path = Path(folder).expanduser()
+        try:
+            cluster = read_json(path / 'cluster.json')
+            addresses = [signer['url'] for signer in cluster['signers'] if signer.get('evictedIn') is None]
+            manifest_file = path / [cluster, *cluster.get('epochs', [])][-1]['manifest']
+            token_file = path / cluster.get('tokenFile', 'token')
+            if token is None and os.access(token_file, os.R_OK): token = token_file.read_text('utf-8')
+        except (OSError, *MALFORMED) as error:
+            raise BadInput(f'cannot read the cluster in {path}: {reason_of(error)}') from error
+        return cls(addresses, Manifest.load(manifest_file), token, **options)
+
+    @property
+    def manifest(self) -> Manifest:
+        """The trusted manifest, or a later one under which a proof has verified."""
+        return self._verifier.manifest
+
+    def transaction(self, keys: Iterable[str], payload: Any, key: SigningKey | None = None, *,
+                    expires_in: float | None = None) -> Transaction:
+        """Creates a transaction for this cluster, signed with `key`. See `Transaction.create`."""
+        return Transaction.create(self.manifest, keys, payload, key, expires_in=expires_in)
+
+    def submit(self, transaction: Transaction) -> Result:
+        """Submits a transaction, and waits for its execution. Check `ok` of the result.
+
+        If a signer fails, the next one gets the same transaction, which is executed only once."""
+        if not isinstance(transaction, Transaction) or not transaction.keys:
+            raise BadInput('expected a Transaction with at least one key; create one with client.transaction')
+        body = {'transaction': transaction.to_json()}
+        def attempt(signer: Signer, deadline: float) -> Result:
+            response = signer.call('/api/transactions', self._parameters(deadline), deadline, body)
+            return replace(self._result(signer, transaction.id, response), transaction=transaction)
+        return self._failover.ask(attempt, self._timeout, is_write=True)
+
+    def wait(self, tx_id: str) -> Result:
+        """Waits for the execution of a transaction that was submitted before."""
+        path = path_of(tx_id)
+        def attempt(signer: Signer, deadline: float) -> Result:
+            return self._result(signer, tx_id, signer.call(path, self._parameters(deadline), deadline))
+        return self._failover.ask(attempt, self._timeout)
+
+    def read(self, key: str) -> Value:
+        """Reads the stored value of a key of a keyed state machine.
+
+        An honest signer returns the current value. A Byzantine one can prove an old value, but
+        none from before a result or value of that key that this client has verified."""
+        [key], verifier = checked_keys([key]), self._verifier
+        floor = verifier.heights.of(key)
+        def attempt(signer: Signer, deadline: float) -> Value:
+            parameters = {'key': key, 'fresh': '', **self._parameters(deadline)}
+            response = signer.call('/api/values', parameters, deadline, needs='result-proofs')
+            [entry] = response['values']
+            value = read_value(entry, verifier.is_on)
+            require(value.key == key, 'it is about another key')
+            if not verifier.is_on: return value
+            verifier.check(signer, response, [value_fact(entry)])
+            if (value.epoch, value.height) < floor: raise Unavailable('the value is older than one that the client has seen')
+            verifier.heights.record(value.epoch, {key: value.height})
+            return value
+        return self._failover.ask(attempt, self._timeout)
+
+    def query(self, path: str) -> Any:
+        """Returns one signer's current answer to a query of the state machine. It is not verified."""
+        def attempt(signer: Signer, deadline: float) -> Any:
+            parameters = {'path': path, 'fresh': '', 'timeoutMs': wait_ms(deadline)}
+            return signer.call('/api/query', parameters, deadline, needs='query-fresh')['value']
+        return self._failover.ask(attempt, self._timeout)
+
+    def subscribe(self, *, keys: Iterable[str] = (), prefixes: Iterable[str] = (), after: str | None = None) -> Subscription:
+        """Subscribes to the transactions with one of these keys or key prefixes, or else to all.
+
+        `after` is the `cursor` of a result, or 'start'. By default, the subscription begins now."""
+        keys, prefixes = checked_keys(keys), checked_keys(prefixes)
+        if len(keys) + len(prefixes) > MAX_FILTERS:
+            raise BadInput(f'{len(keys) + len(prefixes)} keys and prefixes; a subscription has at most {MAX_FILTERS}')
+        return Subscription(self._failover, self._verifier, keys, prefixes, after, self._timeout)
+
+    def prove(self, tx_id: str, genesis: Manifest) -> dict[str, Any]:
+        """Returns a proof file of an executed transaction, for `verify_proof` or `musig verify proof`.
+
+        `genesis` is the cluster's manifest of epoch 0, against which the file has been checked."""
+        path = path_of(tx_id)
+        if genesis.epoch != 0 or genesis.cluster != self.manifest.cluster:
+            raise BadInput(f'the manifest of epoch {genesis.epoch} is not the genesis manifest of this cluster')
+        def attempt(signer: Signer, deadline: float) -> dict[str, Any]:
+            response = signer.call(path, {'prove': '', 'timeoutMs': wait_ms(deadline)}, deadline)
+            result = self._result(signer, tx_id, response, verify=True)
+            if result.transaction is None: raise Unavailable('the signer does not have the content of the transaction')
+            transaction = {name: value for name, value in result.transaction.to_json().items() if name != 'signature'}
+            file = {
+                'schema': 1, 'clusterId': genesis.cluster.hex(), 'type': 'receipt', 'transaction': transaction,
+                'batch': response['batches'][0], 'index': result.index, 'position': result.position,
+                'receipt': None if result.receipt is None else canonical_json(result.receipt),
+                'proof': response['proof'], 'reconfigurations': fetch_chain(signer, 0, response['proof']['epoch'])}
+            verify_proof(genesis, file)
+            return file
+        return self._failover.ask(attempt, self._timeout)
+
+    def _parameters(self, deadline: float) -> dict[str, Any]:
+        return {'timeoutMs': wait_ms(deadline), **({'prove': ''} if self._verifier.is_on else {})}
+
+    def _result(self, sender: Signer, tx_id: str, response: Any, verify: bool = False) -> Result:
+        require(response['txId'] == tx_id, 'it is about another transaction')
+        if response['status'] == 'rejected': raise Rejected(repr(response.get('reason'))[:300])
+        if response['status'] != 'executed': raise Unavailable('the transaction is not executed yet', definite=False)
+        if not (verify or self._verifier.is_on): return self._verifier.result(response)
+        require_proof(response)
+        [batch] = response['batches']
+        return self._verifier.results(sender, [response], batch, response)[0]
+
+
+def path_of(tx_id: str) -> str:
+    if not isinstance(tx_id, str) or not re.fullmatch('[0-9a-f]{64}', tx_id):
+        raise BadInput(f'{tx_id!r:.80} is not a transaction id of 64 lower-case hex digits')
+    return f'/api/transactions/{tx_id}'
+
+
+def wait_ms(deadline: float) -> int:
+    """How long a signer may wait. The rest of the time is for its proof and its response."""
+    return min(MAX_SIGNER_WAIT_MS, max(1, int(700 * (deadline - time.monotonic()))))
