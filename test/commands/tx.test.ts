@@ -334,6 +334,22 @@ test('show accepts a prefix of six or more digits and saves the certificate; lis
   assert.ok(sent.includes(line?.txId ?? ''))
 })
 
+test('show says what a transaction was, and watch filters from the start or fails on a gap', async () => {
+  const submitted = await cluster.tx(['open', 'filtered', '7'])
+  assert.not('payload' in submitted)
+  assert.match(
+    (await cluster.good(['tx', 'show', submitted.txId])).stdout,
+    /^sender +[0-9a-f]{64}\ntime +20\d\d-\S+Z \(not verified\)\npayload +\{.*"account":"filtered"/m,
+  )
+  const watch = ['tx', 'watch', '--limit', '1', '--json', '--key', 'acct:none', '--prefix', 'acct:filt', '--after']
+  const { stdout } = await cluster.good([...watch, 'start'])
+  const { txId, json, verified } = JSON.parse(stdout)
+  assert.equal([txId, json, verified], [submitted.txId, { op: 'open', account: 'filtered', amount: 7 }, true])
+  const gap = await cluster.musig([...watch, `0-~${'f'.repeat(32)}`, '--fail-on-gap'])
+  assert.is(gap.code, 2)
+  assert.match(gap.stdout + gap.stderr, /may have missed transactions/)
+})
+
 test('ids that are too short, not hex, unknown or ambiguous give errors', async () => {
   await cluster.refused(['tx', 'show', 'abcde'], 2, 'BAD_INPUT', /“abcde” is too short.*6/)
   await cluster.refused(['tx', 'show', 'alice!'], 2, 'BAD_INPUT', /not a transaction id/)

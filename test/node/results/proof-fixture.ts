@@ -78,8 +78,8 @@ export async function submit(url: string, transaction: Transaction): Promise<Pro
 }
 
 /** Subscribes with proofs, and collects the batches that have ended. */
-export async function subscribe(url: string) {
-  const socket = new WebSocket(`${url.replace('http', 'ws')}/api/subscribe?prove&after=`)
+export async function subscribe(url: string, parameters = '') {
+  const socket = new WebSocket(`${url.replace('http', 'ws')}/api/subscribe?prove&after=${parameters}`)
   const batches: { results: TransactionResult[]; end: EndOfBatch }[] = []
   let results: TransactionResult[] = []
   socket.on('message', (data) => {

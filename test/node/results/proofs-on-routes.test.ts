@@ -110,6 +110,19 @@ test('a subscription ends each batch with its proof and the cursor', async () =>
   }
 })
 
+test('the proof in a filtered subscription covers the transactions that were sent', async () => {
+  const { manifest, urls } = cluster
+  const { batches, socket } = await subscribe(urls[0], '&key=doc:wanted')
+  await post(urls[0], [put('other', 1), put('wanted', 1), put('other', 2)])
+  await until('the batch arrives', () => batches.length > 0)
+  socket.close()
+  assert.equal(
+    batches.flatMap(({ results }) => results.map(({ keys }) => keys)),
+    [['doc:wanted']],
+  )
+  for (const { results, end } of batches) assertProves(manifest, end, receiptFacts([end.batch], results))
+})
+
 test('with too few signers, a node says that it has no proof', async () => {
   const { urls, signers } = cluster
   const { txId, receipt } = await submit(urls[0], put('last', 1))

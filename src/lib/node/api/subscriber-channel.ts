@@ -11,7 +11,7 @@ export interface SubscriberMessage {
   type: 'transaction' | 'cursor' | 'proof'
   /** One line of JSON. */
   text: string
-  /** Returns the cursor that resumes after this message. Absent if the last cursor still applies. */
+  /** Returns the cursor after this message. Absent if the last cursor still applies. */
   cursor?: (() => string) | undefined
 }
 

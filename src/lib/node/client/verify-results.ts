@@ -59,7 +59,8 @@ export function readResult(
     verified: false,
   }
   if (status === 'rejected') result.reason = typeof claimed.reason === 'string' ? claimed.reason : ''
-  if (claimed.payload === undefined) return result
+  // A rejected transaction may name a sender who never signed it.
+  if (claimed.payload === undefined || status === 'rejected') return result
   const content = verifyContent(verifier.manifest.clusterId, claimed)
   if (!content) throw nodes.culprits.report(sender, `a sender, keys or payload that transaction ${txId} does not have`)
   const { time, timeMs } = claimed
