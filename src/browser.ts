@@ -4,7 +4,14 @@
  */
 
 export type { TransactionResult } from './lib/node/api/response-builders.js'
-export { Client, type QueryOptions, type SubmitOptions } from './lib/node/client/client.js'
+export type { TransactionPage } from './lib/node/api/serve-transaction-list.js'
+export {
+  Client,
+  type ListOptions,
+  type QueryOptions,
+  type SubmitOptions,
+  type SubscribeFilter,
+} from './lib/node/client/client.js'
 export type { ClientOptions, ReadOptions } from './lib/node/client/client-options.js'
 export type { Culprit } from './lib/node/client/culprits.js'
 export type { NodeRef } from './lib/node/client/endpoints.js'
@@ -13,4 +20,5 @@ export type { ReadResponse } from './lib/node/client/state-queries.js'
 export type { SubscribeOptions } from './lib/node/client/subscription.js'
 export type { ReceivedTransaction } from './lib/node/client/subscription-progress.js'
 export type { ClientResult } from './lib/node/client/verify-results.js'
+export type { TransactionContent } from './lib/node/execution/transaction-content.js'
 export * from './pure.js'

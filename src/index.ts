@@ -42,6 +42,7 @@ export type {
   TimelineResponse,
   TimelineResponse as TimelineAnswer,
 } from './lib/node/api/serve-data-for-batch-diagrams.js'
+export type { TransactionPage } from './lib/node/api/serve-transaction-list.js'
 export type {
   EvidenceSummary,
   EvidenceSummary as HeldEvidence,
@@ -49,7 +50,13 @@ export type {
   SignerStatusResponse,
   SignerStatusResponse as StatusAnswer,
 } from './lib/node/api/signer-status.js'
-export { Client, type QueryOptions, type SubmitOptions } from './lib/node/client/client.js'
+export {
+  Client,
+  type ListOptions,
+  type QueryOptions,
+  type SubmitOptions,
+  type SubscribeFilter,
+} from './lib/node/client/client.js'
 export type { ClientOptions, ReadOptions } from './lib/node/client/client-options.js'
 export type { Culprit } from './lib/node/client/culprits.js'
 export type { NodeRef, NodeRef as Member } from './lib/node/client/endpoints.js'
@@ -71,6 +78,7 @@ export type {
 } from './lib/node/execution/state-digest-history.js'
 export type { ExportedState, ExportHeader, StateContent } from './lib/node/execution/state-export-format.js'
 export type { MachineCall, MachineReport } from './lib/node/execution/state-machine-monitor.js'
+export type { TransactionContent } from './lib/node/execution/transaction-content.js'
 export { type LoadedCrypto, loadCrypto } from './lib/node/keys/select-crypto-backend.js'
 export type { LinkProblem } from './lib/node/links/link-failure-reasons.js'
 export type { LinkFault } from './lib/node/links/link-fault-injection.js'
