@@ -149,7 +149,7 @@ test('no other module of the package can be imported, and the tarball contains n
   ])
   assert.is(
     stdout.trim(),
-    'CHANGELOG.md,LICENSE,README.md,bin,dist,docs,examples,oclif.manifest.json,package.json,templates',
+    'CHANGELOG.md,LICENSE,README.md,bin,dist,docs,examples,oclif.manifest.json,openapi.json,package.json,templates',
   )
 })
 

@@ -1,6 +1,7 @@
 /**
- * The table of all routes of the API, and the lookup of a request in it. `handlers.ts` has the
- * handlers that need more than a line. Requests are authenticated before they are routed.
+ * The table of all routes of the API, and the lookup of a request in it. `route-handlers.ts` has
+ * the handlers that need more than a line, and `scripts/generators/openapi/` describes parameters
+ * and responses. Requests are authenticated before they are routed.
  */
 import { manifestToJson } from '../../core/model/manifest.js'
 import { participationResponse } from './participation-statistics.js'
@@ -20,6 +21,7 @@ import {
 import { listReconfigurations } from './serve-chain-of-reconfigurations.js'
 import { descriptionResponse, groupResponse, timelineResponse } from './serve-data-for-batch-diagrams.js'
 import { listExecutedBatches } from './serve-executed-batches.js'
+import { readOpenApiDescription } from './serve-openapi-description.js'
 import { listTransactions } from './serve-transaction-list.js'
 import { readValues } from './serve-values.js'
 
@@ -189,6 +191,12 @@ export const ROUTES: readonly Route[] = [
     path: '/api/faults',
     summary: 'Replace the faults injected into the links of a signer in a test cluster.',
     handler: ({ node, request, url, waiter }) => node.writes.post('faults', request, url, waiter()),
+  },
+  {
+    method: 'GET',
+    path: '/api/openapi.json',
+    summary: 'Get the description of this API in OpenAPI 3.1.',
+    handler: json(readOpenApiDescription),
   },
   {
     method: 'GET',

@@ -1,0 +1,203 @@
+/** The routes that an application uses: transactions, reads and subscriptions. */
+
+import { API_LIMITS, CBOR_TYPE, PARTS_TYPE } from '../../../src/lib/node/api/api-constants.js'
+import { MAX_KEYS_PER_READ } from '../../../src/lib/node/api/proved-responses.js'
+import { MAX_FILTER_TERMS } from '../../../src/lib/node/execution/key-filter.js'
+import { flag, idPrefix, inPath, json, type Operations, query, wholeNumber } from './operation.js'
+import { anyOf, list, oneOf, text } from './schema.js'
+import { exportLine, queryResponse, valuesResponse } from './state-schemas.js'
+import { subscriptionEvent } from './subscription-schemas.js'
+import {
+  copyResponse,
+  resultsPart,
+  submission,
+  submissionResults,
+  transactionPage,
+  transactionResult,
+} from './transaction-schemas.js'
+
+const prove = flag('prove', 'Adds a [proof](docs/api.md#proofs). Needs the capability `result-proofs`.')
+const brief = flag('brief', 'Leaves out what each transaction was: its keys, sender, payload and time.')
+const timeout = (fallback: number, description: string) =>
+  query('timeoutMs', wholeNumber(fallback, API_LIMITS.waitMs), description)
+
+const consistency = [
+  flag('fresh', 'Makes the read [linearizable](docs/api.md#reading-state). Needs the capability `query-fresh`.'),
+  query(
+    'after',
+    text,
+    'A session token from the header `Musig-Reached` of any node. The read includes everything that the token covers. Needs the capability `query-after`.',
+  ),
+  timeout(API_LIMITS.readMs, 'How long the node may wait in order to catch up.'),
+]
+const readErrors = {
+  500: '`MACHINE_FAILED`: the node is halted.',
+  503: '`BUSY`: the node has not caught up with `after` in time.',
+  504: '`TIMED_OUT`: the node could not confirm a `fresh` read, or is still executing transactions that affect it.',
+}
+
+const terms = list(text, { maxItems: MAX_FILTER_TERMS })
+const subscription = [
+  query(
+    'after',
+    text,
+    'The cursor after which to resume, or `start` for the beginning. Without a value, the subscription starts at the present.',
+  ),
+  query('history', text, 'The fingerprint that came with `reached`, if `after` is a value of `reached`.'),
+  query('key', terms, 'Selects the transactions with one of these keys. Needs the capability `subscribe-filter`.'),
+  query(
+    'prefix',
+    terms,
+    `Also selects keys with one of these prefixes. At most ${MAX_FILTER_TERMS} keys and prefixes in all.`,
+  ),
+  prove,
+  brief,
+]
+const subscriptionErrors = {
+  410: 'The node can [never serve the cursor](docs/api.md#when-a-subscription-cannot-resume); `reason` says why.',
+  503: 'The node has too many subscribers, or has not caught up with the cursor in time.',
+}
+
+/** The operations of applications. */
+export const CLIENT_OPERATIONS: Operations = {
+  'POST /api/transactions': {
+    operationId: 'submitTransactions',
+    tag: 'Transactions',
+    role: 'submit',
+    description:
+      'Only signers accept transactions. [The guide](docs/api.md#submitting-transactions) shows how to compute the id and the signature. After a timeout or a lost connection, submit exactly the same transaction again, to any signer: a transaction with keys is executed at most once.',
+    parameters: [
+      query(
+        'wait',
+        { ...oneOf('executed', 'none'), default: 'executed' },
+        'With `none`, the signer responds once it has queued the transaction, which is not yet durable.',
+      ),
+      timeout(10_000, 'How long the signer waits for the execution.'),
+      prove,
+      query(
+        'packed',
+        text,
+        'For a list: `parts` streams the results, and any other value packs them into one compact object.',
+      ),
+      flag('sentToAll', 'With [fair order](docs/api.md#submitting-with-fair-order): the other signers get a `copy`.'),
+      flag('copy', 'With fair order: the client waits at another signer, so this signer responds at once.'),
+    ],
+    body: {
+      description:
+        'One transaction or a list. CBOR carries [only a list](docs/api.md#cbor-requests-and-streamed-results).',
+      content: { 'application/json': submission, [CBOR_TYPE]: {} },
+    },
+    responses: {
+      200: {
+        description:
+          'The result of the one transaction, whose receipt may report a failure. For a list, a result or an error for each transaction.',
+        content: { 'application/json': submissionResults, [PARTS_TYPE]: resultsPart },
+      },
+      202: json(
+        'The one transaction is queued (`wait=none`), or the copies were received.',
+        anyOf(transactionResult, copyResponse),
+      ),
+    },
+    errors: {
+      422: '`REJECTED`: the transaction is invalid, and will never be ordered.',
+      500: '`MACHINE_FAILED`: the signer is halted.',
+      503: '`BUSY`: the signer is overloaded. `NO_QUORUM`: the wait ended while too few signers were voting.',
+      504: '`TIMED_OUT`: the transaction was not executed within `timeoutMs`.',
+    },
+  },
+  'GET /api/transactions': {
+    operationId: 'listTransactions',
+    tag: 'Transactions',
+    description: `A transaction must pass all given filters. A search by \`prefix\` or \`client\` examines at most ${API_LIMITS.searched} transactions, so a page can be short or empty although \`next\` is not null.`,
+    parameters: [
+      query('limit', wholeNumber(20, API_LIMITS.listed), 'The most transactions on the page.'),
+      query('before', idPrefix, 'The field `next` of the previous page.'),
+      query('key', text, 'Lists only executed transactions with this key. Needs the capability `list-by-key`.'),
+      query('prefix', terms, 'Lists only transactions with a key that has one of these prefixes. Needs `list-search`.'),
+      query(
+        'client',
+        idPrefix,
+        'Lists only transactions whose sender’s key starts with these digits. Needs `list-search`.',
+      ),
+      brief,
+    ],
+    responses: { 200: json('A page of transactions.', transactionPage) },
+    errors: { 404: 'The node does not know the transaction `before`.' },
+  },
+  'GET /api/transactions/{id}': {
+    operationId: 'getTransaction',
+    tag: 'Transactions',
+    parameters: [
+      inPath('id', idPrefix, 'The id of the transaction, or a unique prefix.'),
+      timeout(0, 'How long the node waits for the execution of a transaction that it knows.'),
+      prove,
+      brief,
+    ],
+    responses: { 200: json('The transaction’s status, and its result once it is executed.', transactionResult) },
+    errors: {
+      404: 'The node does not know the transaction. Another node may.',
+      500: '`MACHINE_FAILED`: the transaction is held, because the node is halted.',
+      503: '`NO_QUORUM`: the wait ended while too few signers were voting.',
+      504: '`TIMED_OUT`: the transaction was not executed within `timeoutMs`.',
+    },
+  },
+  'GET /api/query': {
+    operationId: 'queryState',
+    tag: 'State',
+    description: 'The answer is the unsigned report of one node. `GET /api/values` can prove stored values.',
+    parameters: [
+      { ...query('path', text, 'What to read, in the state machine’s terms, such as `acct:alice`.'), required: true },
+      ...consistency,
+    ],
+    responses: { 200: json('The value.', queryResponse) },
+    errors: { 404: 'The state machine has no value at the path.', ...readErrors },
+  },
+  'GET /api/values': {
+    operationId: 'readValues',
+    tag: 'State',
+    parameters: [
+      { ...query('key', list(text, { minItems: 1, maxItems: MAX_KEYS_PER_READ }), 'Different keys.'), required: true },
+      ...consistency,
+      prove,
+    ],
+    responses: { 200: json('The values.', valuesResponse) },
+    errors: { 501: '`UNSUPPORTED`: the state machine is not keyed.', ...readErrors },
+  },
+  'GET /api/state': {
+    operationId: 'exportState',
+    tag: 'State',
+    role: 'operate',
+    description: 'Streams an [export](docs/operating/export.md). An error after the first byte closes the connection.',
+    responses: { 200: { description: 'The export.', content: { [PARTS_TYPE]: exportLine } } },
+    errors: { 503: `\`BUSY\`: the node already serves ${API_LIMITS.exports} exports.` },
+  },
+  'GET /api/subscribe': {
+    operationId: 'openWebSocket',
+    tag: 'Subscriptions',
+    description:
+      'Opens a [subscription](docs/api.md#subscriptions). Each text message is a `TransactionResult`, a `Cursor` or an `EndOfBatch`. Messages carry cursors only if the request has `after`. A web page passes its token as the subprotocol `bearer.TOKEN`, beside `musig`. Generated clients cannot open a WebSocket; they use `GET /api/events`.',
+    parameters: subscription,
+    responses: { 101: { description: 'The WebSocket is open.' } },
+    errors: { 404: 'The request is not a WebSocket handshake.', ...subscriptionErrors },
+  },
+  'GET /api/events': {
+    operationId: 'streamEvents',
+    tag: 'Subscriptions',
+    acceptsTokenInUrl: true,
+    description:
+      'Opens a [subscription](docs/api.md#subscriptions). The `id` of an event is a cursor that is valid at every node. With `Accept: text/event-stream`, the errors 429 and 503 arrive as an `end` event, so that an `EventSource` tries again. A generated client must be told not to wait for the end of the body.',
+    parameters: [
+      ...subscription,
+      {
+        name: 'Last-Event-ID',
+        in: 'header',
+        description: 'A cursor that overrides `after` and `history`.',
+        schema: text,
+      },
+    ],
+    responses: {
+      200: { description: 'A stream that stays open.', content: { 'text/event-stream': subscriptionEvent } },
+    },
+    errors: subscriptionErrors,
+  },
+}

@@ -1,0 +1,153 @@
+/** The routes about batches, nodes and the cluster, which operators and auditors use. */
+import { DEFAULT_RANGE_BATCHES, ORDER_FILE_LIMITS } from '../../../src/lib/core/model/order-file.js'
+import { API_LIMITS } from '../../../src/lib/node/api/api-constants.js'
+import { batch, batchDescription, batchGroup, batchRange, certificateFile, timeline } from './batch-schemas.js'
+import {
+  flag,
+  idPrefix,
+  inPath,
+  json,
+  type Operation,
+  type Operations,
+  query,
+  type Response,
+  wholeNumber,
+} from './operation.js'
+import { evidenceFile, manifest, reconfigurationChain } from './protocol-schemas.js'
+import { anything, count, mapOf, text } from './schema.js'
+import { linkFaults, participation, signerSet } from './signer-set-schemas.js'
+import { machineHistory } from './state-schemas.js'
+import { healthResponse, nodeStatus } from './status-schemas.js'
+
+function aboutBatch(operationId: string, response: Response, missing = 'unknown or pruned'): Operation {
+  return {
+    operationId,
+    tag: 'Batches',
+    parameters: [inPath('id', idPrefix, 'The id of the batch or of one of its transactions, or a unique prefix.')],
+    responses: { 200: response },
+    errors: { 404: `The batch is ${missing} at this node.` },
+  }
+}
+
+const plainText = (description: string): Response => ({ description, content: { 'text/plain': text } })
+
+/** The operations of operators and auditors. */
+export const CLUSTER_OPERATIONS: Operations = {
+  'GET /api/batches': {
+    operationId: 'listBatches',
+    tag: 'Batches',
+    description: `A range has at most ${ORDER_FILE_LIMITS.batches} batches. Without \`first\` and \`last\`, it ends at the latest batch. Pruned batches are left out.`,
+    parameters: [
+      query('first', idPrefix, 'The first batch, or one of its transactions.'),
+      query('last', idPrefix, 'The last batch, or one of its transactions.'),
+      query(
+        'limit',
+        { ...wholeNumber(DEFAULT_RANGE_BATCHES, ORDER_FILE_LIMITS.batches), minimum: 1 },
+        'The length of the range, unless both ends are given.',
+      ),
+    ],
+    responses: { 200: json('The range.', batchRange) },
+    errors: { 404: 'An end of the range is unknown, pruned or not executed at this node.' },
+  },
+  'GET /api/batches/{id}': aboutBatch('getBatch', json('The batch.', batch)),
+  'GET /api/certificates/{id}': aboutBatch(
+    'getCertificate',
+    json('The certificate.', certificateFile),
+    'unknown, pruned or not committed',
+  ),
+  'GET /api/descriptions/{id}': aboutBatch(
+    'getBatchDescription',
+    json('The data from which `musig inspect` draws its diagrams.', batchDescription),
+  ),
+  'GET /api/groups/{id}': aboutBatch(
+    'getBatchGroup',
+    json('The data from which `musig inspect order` draws its diagram.', batchGroup),
+  ),
+  'GET /api/timelines/{id}': aboutBatch('getTimeline', json('The timeline.', timeline)),
+  'GET /api/conduct': {
+    operationId: 'getParticipation',
+    tag: 'Cluster',
+    responses: { 200: json('The statistics.', participation) },
+  },
+  'GET /api/evidence/{file}': {
+    operationId: 'getEvidence',
+    tag: 'Cluster',
+    parameters: [inPath('file', text, 'The name of a file that `evidence` in the status lists, without its folder.')],
+    responses: { 200: json('The evidence.', evidenceFile) },
+    errors: { 404: 'The node has no such file, or is a peer.' },
+  },
+  'GET /api/status': {
+    operationId: 'getStatus',
+    tag: 'Cluster',
+    parameters: [
+      flag('brief', 'Leaves out all [digests](docs/operating/monitoring.md#comparing-nodes).'),
+      flag('incremental', 'Leaves out only `orderDigest`, which can be slow with many keys.'),
+    ],
+    responses: { 200: json('The status. Only a peer’s has the field `role`.', nodeStatus) },
+    errors: { 503: '`UNREACHABLE`: the node is stopping.' },
+  },
+  'GET /api/signer-set': {
+    operationId: 'getSignerSet',
+    tag: 'Cluster',
+    description: 'The signer pings the other signers first, for up to 700 ms.',
+    responses: { 200: json('The signers.', signerSet) },
+    errors: { 404: 'The node is a peer.' },
+  },
+  'GET /api/machine': {
+    operationId: 'getMachineHistory',
+    tag: 'State',
+    responses: { 200: json('The digests.', machineHistory) },
+    errors: { 404: 'The state machine is built in.' },
+  },
+  'GET /api/manifest': {
+    operationId: 'getManifest',
+    tag: 'Cluster',
+    responses: { 200: json('The manifest. Verify proofs only against a manifest that you trust.', manifest) },
+  },
+  'GET /api/reconfigurations': {
+    operationId: 'listReconfigurations',
+    tag: 'Cluster',
+    parameters: [
+      query('after', { ...count, default: 0 }, 'The epoch from which the chain starts.'),
+      query('until', count, 'The epoch to which the chain leads. The default is the current epoch.'),
+    ],
+    responses: { 200: json('The chain.', reconfigurationChain) },
+    errors: { 404: 'The node has not passed through both epochs.' },
+  },
+  'POST /api/faults': {
+    operationId: 'setFaults',
+    tag: 'Cluster',
+    role: 'operate',
+    description: 'The status is 400 unless the manifest has `test`.',
+    body: json('The new faults.', linkFaults),
+    responses: { 200: json('The faults that now apply.', linkFaults) },
+  },
+  'GET /api/openapi.json': {
+    operationId: 'getOpenApiDescription',
+    tag: 'Cluster',
+    responses: { 200: json('The file `openapi.json` of the node’s release.', mapOf(anything)) },
+    errors: { 404: 'The node runs without the files of its package.' },
+  },
+  'GET /healthz': {
+    operationId: 'checkHealth',
+    tag: 'Cluster',
+    role: null,
+    parameters: [
+      query(
+        'within',
+        { ...count, maximum: API_LIMITS.lookMs },
+        'A signer pings the others, and waits this many milliseconds for a quorum. By default it judges from its open links.',
+      ),
+    ],
+    responses: {
+      200: json('The signer can commit, or the peer is caught up.', healthResponse),
+      503: json('The node is not ready.', healthResponse),
+    },
+  },
+  'GET /metrics': {
+    operationId: 'getMetrics',
+    tag: 'Cluster',
+    responses: { 200: plainText('The [metrics](docs/reference/metrics.md).') },
+  },
+  'GET /': { operationId: 'getGuidance', tag: 'Cluster', responses: { 200: plainText('One line of text.') } },
+}

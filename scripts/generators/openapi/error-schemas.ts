@@ -1,0 +1,18 @@
+/** The schema of an error response (reference/errors.md). */
+import { HTTP_STATUS } from '../../../src/lib/node/api/api-constants.js'
+import { boolean, count, id, oneOf, optional, text, untypedComponent } from './schema.js'
+
+const error = untypedComponent('ApiError', 'What failed.', {
+  code: [oneOf(...Object.keys(HTTP_STATUS)), 'The [error code](docs/reference/errors.md#error-codes).'],
+  message: [text, 'One line for people. Its wording can change.'],
+  definite: [
+    boolean,
+    'If false, the request may have taken effect. Look the transaction up, or submit exactly the same one again.',
+  ],
+  txId: optional(id, 'The submitted transaction that the error is about.'),
+  afterMs: optional(count, 'With `BUSY`: how long to wait before the next attempt.'),
+  reason: optional(oneOf('pruned', 'diverged'), 'With the status 410: why the subscription cannot resume.'),
+})
+
+/** The body of every error response. */
+export const errorResponse = untypedComponent('ErrorResponse', 'An error.', { error: [error, 'What failed.'] })

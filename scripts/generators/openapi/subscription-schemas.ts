@@ -1,0 +1,22 @@
+/** The schemas of the messages that only subscriptions have (api.md, *Subscriptions*). */
+import type { EndReason } from '../../../src/lib/node/api/subscriber-channel.js'
+import { endOfBatch } from './proof-schemas.js'
+import { anyOf, component, named, oneOf, text, untypedComponent } from './schema.js'
+import { transactionResult } from './transaction-schemas.js'
+
+const cursor = untypedComponent('Cursor', 'A point from which a subscription can resume, at any node.', {
+  reached: [text, 'The value of `after` with which to resume.'],
+  history: [text, 'The value of `history` with which to resume.'],
+})
+
+const streamEnd = component<{ reason: EndReason; message: string }>('StreamEnd', 'Why a node ends an event stream.', {
+  reason: [oneOf('unavailable', 'revoked', 'pruned'), 'With `revoked`, get a new token. Otherwise try another node.'],
+  message: [text, 'One line for people.'],
+})
+
+/** The data of one Server-Sent Event. */
+export const subscriptionEvent = named<unknown>(
+  'SubscriptionEvent',
+  'The `data` of one event. An event without a name is a `TransactionResult`, `cursor` is a `Cursor`, `proof` is an `EndOfBatch`, and `end` is a `StreamEnd`.',
+  anyOf(transactionResult, cursor, endOfBatch, streamEnd),
+)
