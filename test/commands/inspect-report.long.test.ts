@@ -31,7 +31,7 @@ test('the page for one transaction has its explanation, its content, five diagra
   )
   const html = readFileSync(file, 'utf8')
   assert.is(document['bytes'], Buffer.byteLength(html))
-  assert.is(html.match(/<svg /g)?.length, 5)
+  assert.is(html.match(/<svg xmlns/g)?.length, 5)
   assert.not.match(html, /<script|<img|<link|<iframe|src=/)
   const words = wordsOf(file)
   for (const said of [

@@ -33,6 +33,8 @@ if (chromiumPath === undefined) {
       const views: [path: string, shows: string][] = [
         ['', 'Latest transactions'],
         [`tx/${txId}`, 'transfer left right 3'],
+        ['transactions', 'transfer from left to right amount 3'],
+        ['search?q=lef', 'on keys that start with “acct:lef”'],
         ['key/acct:left', '"balance"'],
         [`signer/${named?.index}`, SIGNER],
         [`search?q=${encodeURIComponent(SIGNER)}`, SIGNER],
@@ -43,6 +45,9 @@ if (chromiumPath === undefined) {
         await page.goto(explorer.url + path)
         assert.ok((await page.locator('main').textContent())?.includes(shows), `${path} shows ${shows}`)
         assert.is(await page.locator('main :is(img, script, title:not(svg title))').count(), 0, path)
+        // Open every fold and question. The page must keep them open when it refreshes.
+        await page.evaluate(`for (const part of document.querySelectorAll('details, .confirm'))
+          Object.assign(part, { open: true, hidden: false })`)
         assert.equal(await complaints(page), [], path)
         assert.equal(await crowding(page), [], path)
       }
@@ -54,6 +59,10 @@ if (chromiumPath === undefined) {
     await explorer.inBrowser(async (page) => {
       await page.goto(`${explorer.url}tx/${txId}`)
       await page.getByText(/^✓ Position and receipt verified in this browser, .* signers signed them/).waitFor()
+      await page.context().grantPermissions(['clipboard-read', 'clipboard-write'])
+      await page.getByRole('button', { name: 'Copy the transaction id' }).click()
+      assert.is(await page.evaluate('navigator.clipboard.readText()'), txId)
+      for (const fold of ['Decision and certificate', 'Tree: how']) await page.getByText(fold).click()
       await page.getByText(/^✓ The batch was decided: .* does not cover positions or receipts/).waitFor()
       const slider = page.getByLabel('Votes over time')
       await slider.press('Home')
@@ -67,6 +76,7 @@ if (chromiumPath === undefined) {
         await route.fulfill({ response: answer, body: certificate })
       })
       await page.reload()
+      await page.getByText('Decision and certificate').click()
       await page.getByText(/^✗ The certificate/).waitFor()
       // Neither must a modified receipt, nor the valid proof of another transaction.
       const other = await cluster.tx(['transfer', 'left', 'right', '2'])
@@ -94,7 +104,8 @@ if (chromiumPath === undefined) {
     const there = `http://127.0.0.1:${(elsewhere.address() as AddressInfo).port}/`
     try {
       await explorer.inBrowser(async (page) => {
-        const usable = 'main :is(a, button, input:not([type=hidden]), select, summary), header :is(a, button, input)'
+        const usable =
+          'main :is(a, button:not(.confirm *), input:not([type=hidden]), select, summary), header :is(a, button, input)'
         const count = await page.locator(usable).count()
         const reached = new Set<string>()
         for (let i = 0; i < 2 * count; i++) {

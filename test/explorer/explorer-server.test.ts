@@ -11,7 +11,7 @@ import { LiveCluster } from '../commands/live-cluster.js'
 import { jsonOf } from '../commands/musig.js'
 import { chromiumPath, withChromium } from '../library/chromium.js'
 import { skipped } from '../skip.js'
-import { ended } from './opened.js'
+import { act, formOf } from './opened.js'
 
 const cluster = new LiveCluster()
 let explorer: Explorer
@@ -45,21 +45,28 @@ async function page(
 
 test('each page shows its content, and no data from the cluster becomes markup', async () => {
   const overview = await page('/')
-  assert.match(overview.text, /Ready · 4 signers · quorum 4/)
+  assert.match(overview.text, /<h1><strong>Healthy<.*Commits, and stops if one more signer fails/)
   assert.ok(overview.text.includes(`href="/tx/${txId}"`))
   const one = await page(`/tx/${txId.slice(0, 8)}`)
   assert.match(
     one.text,
-    /Tree: how the batch and its votes were forwarded[\s\S]*Order: why the batch has this position/,
+    /Succeeded.*Order: why the batch has this position.*Protocol details.*Tree: how the batch and its votes/s,
   )
   const key = await page(`/key/${encodeURIComponent(KEY)}`)
   assert.ok(key.text.includes(`href="/tx/${txId}"`), 'the log of a key leads to its transactions')
-  assert.match((await page('/signer/3')).text, /Signer 3: signer-3[\s\S]*public key/)
+  assert.match(
+    (await page('/signer/3')).text,
+    /Signer 3<.*Uptime.*Disk in use.*Clock skew.*signer-3.*http:\/\/127.*version.*public key/s,
+  )
   for (const { text } of [overview, one, key]) assert.not.match(text, /<img|globalThis\.hurt=1<\/script>|\u202e/)
 })
 
 test('a search leads to the matching page, or reports that nothing was found', async () => {
+  const sender = /sender=([0-9a-f]{8})/.exec((await page(`/tx/${txId}`)).text)?.[1] ?? ''
+  const prefix = KEY.slice(0, 6)
   for (const [typed, place] of [
+    [sender, `/transactions?sender=${sender}`],
+    [prefix, `/transactions?prefix=${encodeURIComponent(prefix)}`],
     [txId.slice(0, 10), `/tx/${txId.slice(0, 10)}`],
     ['2', '/signer/2'],
     ['signer-3', '/signer/3'],
@@ -67,12 +74,29 @@ test('a search leads to the matching page, or reports that nothing was found', a
     ['', '/'],
   ] as const)
     assert.is((await page(`/search?q=${encodeURIComponent(typed)}`)).headers.get('location'), place)
+  for (const query of [`sender=${sender}`, `prefix=${encodeURIComponent(prefix)}`])
+    assert.ok((await page(`/transactions?${query}`)).text.includes(`href="/tx/${txId}"`), query)
+  for (const query of ['sender=000000', 'prefix=nothing'])
+    assert.match((await page(`/transactions?${query}`)).text, /No stored transaction matches/)
+  assert.match((await page('/search?q=nothing')).text, /Nothing matches “nothing”/)
   assert.match((await page('/key/nothing')).text, /No transaction has used this key/)
   assert.is((await page('/tx/00000000')).status, 404)
   assert.is((await page('/signer/99')).status, 400)
   assert.is((await page('/elsewhere')).status, 404)
   assert.is((await page('/%ff')).status, 404)
   assert.is((await page('/key/%ff')).status, 400)
+})
+
+test('the links to earlier pages list each transaction once, and keep the search', async () => {
+  const lines = Array.from({ length: 23 }, (_, i) => JSON.stringify({ deps: ['paged'], payload: `p${i}` }))
+  await cluster.good(['tx', 'submit', '--batch', '-'], lines.join('\n'))
+  for (const first of ['/transactions?prefix=pag', '/key/paged']) {
+    const one = (await page(first)).text
+    const two = (await page(/href="([^"]*)">Earlier/.exec(one)?.[1]?.replaceAll('&amp;', '&') ?? '')).text
+    const ids = [one, two].map((text) => text.match(/href="\/tx\/\w+/g) ?? [])
+    assert.equal([...ids.map(({ length }) => length), new Set(ids.flat()).size], [20, 3, 23], first)
+    assert.not.match(two, />Earlier</)
+  }
 })
 
 test('other sites cannot read the explorer, and only the page opened with the secret can make changes', async () => {
@@ -133,12 +157,20 @@ if (chromiumPath === undefined) {
       assert.is(able.url(), url, 'the secret does not stay in the address')
       await able.getByLabel('payload').fill('from the page')
       await able.getByLabel('deps').fill('a')
-      await able.keyboard.press('Enter')
+      assert.is((await act(formOf(able, 'Submit'))).message, 'The transaction succeeded. Show the result')
       await able.getByText('from the page', { exact: true }).first().waitFor()
       await able.goto(`${url}signer/3`)
-      await able.getByRole('button', { name: 'Kill' }).click()
+      const posts: string[] = []
+      able.on('request', (request) => request.method() === 'POST' && posts.push(request.url()))
+      await able.getByRole('button', { name: 'Evict' }).click()
+      await able.getByRole('button', { name: 'Cancel' }).click()
+      assert.equal(await act(formOf(able, 'Kill')), {
+        consequence:
+          'Signer 3 is down until you restart it. That leaves 3 voting, and a quorum is 4: the cluster will commit nothing.',
+        message: 'Signer 3 was killed.',
+      })
+      assert.equal(posts, [`${url}do/kill`], 'a cancelled action is not sent')
       await able.getByText('does not respond').first().waitFor()
-      assert.is(await ended(able), 'Done.')
     }
     await withChromium(work, { offline: false })
   })
@@ -150,7 +182,7 @@ test('the page for a stopped cluster says so and shows how to start it', async (
   await new Promise((resolve) => setTimeout(resolve, 1_100))
   const { status, text } = await page('/')
   assert.is(status, 200)
-  assert.match(text, /No quorum: 4 signers are needed\. Missing: 0–3 \(down\); start them with: musig cluster up</)
+  assert.match(text, /Down<\/strong>: signers 0–3 are down<.*Start what is down with: musig cluster up</)
 })
 
 test.run()

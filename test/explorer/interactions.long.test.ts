@@ -10,22 +10,24 @@ import { Explorer } from '../../src/lib/explorer/explorer-server.js'
 import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
 import { chromiumPath } from '../library/chromium.js'
 import { skipped } from '../skip.js'
-import { ended, OpenedExplorer } from './opened.js'
+import { act, formOf, OpenedExplorer } from './opened.js'
 
 const explorer = new OpenedExplorer()
 test.before(() => explorer.start())
 test.after(() => explorer.end())
 
+const DESTRUCTIVE = /^(Kill|Pause|Evict|Make it Byzantine|Cut|Partition|Delete)/
+
 /** Fills in the form that has this button and presses Enter, as a keyboard user would. */
 async function use(page: Page, label: string, values: Record<string, string> = {}): Promise<string> {
-  const form = page.locator('form', { has: page.getByRole('button', { name: label, exact: true }) })
+  const form = formOf(page, label)
   for (const [field, value] of Object.entries(values)) {
     if ((await form.locator('select').count()) > 0) await form.getByLabel(field).selectOption(value)
     else await form.getByLabel(field).fill(value)
   }
   const command = (await form.locator('code').textContent()) ?? ''
-  await form.getByRole('button').press('Enter')
-  assert.match(await ended(page), /^(Done\.)?$/, command)
+  const { consequence } = await act(form)
+  assert.is(consequence !== '', DESTRUCTIVE.test(label), `${label} asks first only if it is destructive`)
   return command
 }
 
@@ -34,16 +36,16 @@ test('keyboard focus and form selections are preserved when the page is redrawn'
   await explorer.inBrowser(async (page) => {
     const staysFocused = async (part: Locator) => {
       await part.focus()
-      await page.evaluate("document.querySelector('main').id = 'old'")
-      await page.locator('#old').waitFor({ state: 'detached' })
+      await page.evaluate("document.querySelector('#content').className = 'old'")
+      await page.locator('.old').waitFor({ state: 'detached' })
       assert.is(await part.and(page.locator(':focus')).count(), 1, String(part))
     }
     await staysFocused(page.locator('.wide').last())
     await staysFocused(page.locator('main a[href="/signer/3"]').first())
     await page.goto(`${explorer.url}signer/3`)
-    await page.getByLabel('lie').selectOption('equivocate')
+    await page.getByLabel('strategy').selectOption('equivocate')
     await staysFocused(page.getByRole('button', { name: 'Make it Byzantine' }))
-    assert.is(await page.getByLabel('lie').inputValue(), 'equivocate')
+    assert.is(await page.getByLabel('strategy').inputValue(), 'equivocate')
   })
 })
 
@@ -58,29 +60,30 @@ test('every action that a page offers works, and matches the command shown besid
       commands.push(await use(page, label, values))
       await page.getByText(shows).first().waitFor({ timeout: 60_000 })
     }
-    await change('Open an account', { account: 'carol', amount: '7' }, '"carol"')
+    await change('Open an account', { account: 'carol', amount: '7' }, 'account carol')
     await overview()
-    await change('Transfer', { from: 'left', to: 'carol', amount: '2' }, '"amount":2')
+    await change('Transfer', { from: 'left', to: 'carol', amount: '2' }, 'to carol amount 2')
     await overview()
     await change('Delay a link', { from: '0', to: '1', delay: '20' }, 'link 0 → 1: 20 ms late')
     await change('Cut a link', { from: '0', to: '1' }, 'link 1 → 0: 20 ms late, 100 % lost')
     await change('Partition the network', { groups: '0-2/3' }, 'partitioned: 0-2 / 3')
+    await page.getByRole('heading', { name: 'No quorum: signer 3 is partitioned' }).waitFor({ timeout: 60_000 })
     await use(page, 'Heal the network')
     await page.getByText('partitioned: 0-2').waitFor({ state: 'detached', timeout: 60_000 })
     await page.goto(`${explorer.url}signer/3`)
     await change('Pause', {}, 'does not respond')
     await change('Resume', {}, 'ready')
-    await change('Make it Byzantine', { lie: 'equivocate' }, 'ready')
+    await change('Make it Byzantine', { strategy: 'equivocate' }, 'ready')
     await overview()
     await page.getByText('attack strategy: equivocate').waitFor()
     await page.goto(`${explorer.url}signer/3`)
-    await change('Make it Byzantine', { lie: 'none' }, 'ready')
+    await change('Make it Byzantine', { strategy: 'none' }, 'ready')
     await change('Kill', {}, 'does not respond')
     await change('Restart', {}, 'ready')
     await overview()
-    await change('Admit a new signer', {}, '5 signers · quorum 4 · epoch 1')
+    await change('Admit a new signer', {}, 'can lose 1 more signer · ledger')
     await page.goto(`${explorer.url}signer/0`)
-    await change('Evict', {}, '4 signers · quorum 4 · epoch 2')
+    await change('Evict', {}, 'it was evicted in epoch 2')
     assert.equal(commands, [
       'musig tx open carol 7',
       'musig tx transfer left carol 2',
@@ -111,6 +114,8 @@ test('documents have their own forms, and the shown commands name a non-default 
       const change = async (label: string, values: Record<string, string>, shows: string) => {
         await page.goto(opened)
         const command = await use(page, label, values)
+        await page.getByRole('link', { name: 'Show the result' }).click()
+        await page.getByText('Raw payload').click()
         await page.locator('pre', { hasText: shows }).waitFor()
         return command
       }

@@ -1,5 +1,5 @@
 /** The explorer of a small cluster, opened in a browser as its command opens it. */
-import type { BrowserContext, Page } from 'playwright-core'
+import type { BrowserContext, Locator, Page } from 'playwright-core'
 import * as assert from 'uvu/assert'
 import { Explorer } from '../../src/lib/explorer/explorer-server.js'
 import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
@@ -7,13 +7,23 @@ import { LiveCluster } from '../commands/live-cluster.js'
 import { withChromium } from '../library/chromium.js'
 
 /**
- * Waits until an action completes and returns the page's message, or nothing if the action led to
- * another page.
+ * Presses a form's button with the keyboard, confirms if the form asks, and waits for the outcome.
+ * Returns the consequence that the form stated, if any, and the message of success.
  */
-export async function ended(page: Page): Promise<string> {
-  const status = page.locator('[role=status]')
-  await status.filter({ hasText: 'Working …' }).waitFor({ state: 'detached', timeout: 60_000 })
-  return (await status.textContent()) ?? ''
+export async function act(form: Locator): Promise<{ consequence: string; message: string }> {
+  await form.getByRole('button').first().press('Enter')
+  const question = form.getByRole('alertdialog')
+  const consequence = ((await question.isVisible()) && (await question.locator('p').textContent())) || ''
+  if (consequence) await question.getByRole('button', { name: /^Yes/ }).press('Enter')
+  const outcome = form.locator('[role=status]:is(.good, .bad)')
+  const message = (await outcome.textContent({ timeout: 60_000 })) ?? ''
+  assert.is(await outcome.getAttribute('class'), 'notice good', message)
+  return { consequence, message }
+}
+
+/** Finds the form that has this button. */
+export function formOf(page: Page, label: string): Locator {
+  return page.locator('form', { has: page.getByRole('button', { name: label, exact: true }) })
 }
 
 export class OpenedExplorer {

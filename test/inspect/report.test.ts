@@ -12,7 +12,7 @@ import { SaxesParser } from 'saxes'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { boundsOf } from '../../src/lib/core/model/manifest.js'
-import { reportHtml } from '../../src/lib/inspect/cluster-report-html.js'
+import { reportHtml } from '../../src/lib/explorer/report-page.js'
 import { contentOf, type ReportData } from '../../src/lib/inspect/cluster-report-types.js'
 import { boundsText } from '../../src/lib/inspect/format-fault-bounds.js'
 import type { TransactionData } from '../../src/lib/inspect/format-transaction.js'
@@ -136,7 +136,7 @@ function read(html: string): { elements: { name: string; attributes: Record<stri
 }
 
 const KNOWN = new Set(
-  'html head meta title style body header h1 h2 h3 p nav ul ol li a main section dl dt dd pre figure figcaption div table thead tbody tr th td svg desc g rect circle path text details summary'.split(
+  'html head meta title style body header h1 h2 h3 p nav ul ol li a main section dl dt dd pre figure figcaption div table thead tbody tr th td svg desc g rect circle path text details summary span small strong b bdi code time'.split(
     ' ',
   ),
 )
@@ -152,10 +152,7 @@ function harmless(html: string): void {
       assert.not.match(key === 'xmlns' ? '' : value, /url\(|javascript:|https?:/i)
     }
   }
-  assert.match(
-    html,
-    /http-equiv="Content-Security-Policy" content="default-src &#39;none&#39;; style-src &#39;unsafe-inline&#39;;/,
-  )
+  assert.match(html, /http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline';/)
 }
 
 test('the fault tolerance is stated in words for any cluster size', () => {
@@ -173,7 +170,7 @@ test('the page holds the transaction, five diagrams of its batch, faults and the
   const html = reportHtml(report())
   harmless(html)
   const { elements, text } = read(html)
-  assert.is(elements.filter(({ name }) => name === 'svg').length, 5)
+  assert.is(elements.filter(({ attributes }) => attributes['role'] === 'img').length, 5)
   for (const said of [
     'It is executed.',
     'a before b: 4 of 5 saw it first.',
@@ -321,7 +318,7 @@ longTest(
         page.on('request', (request) => seen.push(request.url()))
         await page.goto(pathToFileURL(file).href)
         assert.equal(seen, [pathToFileURL(file).href], evil)
-        assert.is(await page.locator('svg').count(), 5, evil)
+        assert.is(await page.locator('svg[role=img]').count(), 5, evil)
         assert.is(await page.locator('script, img, iframe').count(), 0, evil)
         await page.close()
       }

@@ -71,7 +71,7 @@ button.danger.primary{background:var(--bad);border-color:var(--bad);color:var(--
 .notice{padding:.5rem .75rem;border:1px solid var(--edge);border-radius:.375rem;background:var(--tint);color:var(--ink)}
 .id{white-space:nowrap}
 .id code{font-size:.93em}
-.id button{margin-left:.125rem;width:1.5rem;height:1.5rem;padding:0;border:0;background:none;box-shadow:none;color:var(--faint);font-size:var(--normal)}
+.id button{margin:-.25rem 0 -.25rem .125rem;width:1.5rem;height:1.5rem;padding:0;border:0;background:none;box-shadow:none;color:var(--faint);font-size:var(--normal)}
 .id button[data-copied]{color:var(--good)}
 @media (scripting:none){.id button{display:none}}
 .facts{display:grid;grid-template-columns:minmax(5rem,min(22%,10rem)) minmax(0,1fr);gap:.625rem .75rem;align-items:baseline}
@@ -85,7 +85,7 @@ button.danger.primary{background:var(--bad);border-color:var(--bad);color:var(--
 table{width:100%;border-collapse:collapse;overflow-wrap:break-word}
 th,td{padding:.5rem .75rem;text-align:left;vertical-align:baseline}
 th{font-size:var(--small);font-weight:500;color:var(--faint);background:var(--shade);white-space:nowrap}
-td{border-top:1px solid var(--rule)}
+td{border-top:1px solid color-mix(in srgb,var(--rule) 55%,var(--paper))}
 td .badge{white-space:nowrap}
 @media (max-width:40rem){
 .stacked :is(table,tbody,tr,td){display:block;overflow-wrap:anywhere}

@@ -1,15 +1,13 @@
 /**
- * The browser script of the explorer's pages. It reloads the main part of a live page every two
- * seconds (up to ten under load), while the page is visible and has no selected or typed text.
- * Focus and scroll positions are preserved. The script also verifies certificates and receipts,
- * replays the arrival of votes, and fills each form's command with the user's input.
+ * The browser script of the explorer's pages. It reloads the content of a live page every two
+ * seconds (up to ten under load), while the page is visible and has no selected text. Focus, scroll
+ * positions and open folds are preserved. The script also verifies certificates and receipts,
+ * replays the arrival of votes, copies ids, and runs the forms.
  *
  * The secret for actions is in the URL fragment, which browsers never send to a server. The script
  * keeps the secret in the tab's session storage. Without the secret, the page hides its forms.
  */
 export const LIVE_SCRIPT = `
-const showStatus = (text) => { document.querySelector('[role=status]').textContent = text }
-
 let worker
 let checks = 0
 const unverified = new Map()
@@ -21,14 +19,13 @@ const verify = (target) => {
   worker ??= Object.assign(new Worker('/certificate-worker.js'), {
     onmessage: ({ data }) => showVerdict(data),
     onerror: () => {
-      for (const [number, { dataset }] of unverified)
-        showVerdict({ number, text: dataset.name + ': this browser could not check it.', tone: 'warn' })
+      for (const number of unverified.keys()) showVerdict({ number, text: 'This browser could not check it.', tone: 'warn' })
       worker = undefined
     },
   })
   unverified.set(++checks, target)
   worker.postMessage({ number: checks, check: JSON.parse(target.dataset.check) })
-  target.textContent = target.dataset.name + ': being checked in this browser …'
+  target.textContent = 'Being checked in this browser …'
 }
 const replay = (tree) => {
   const all = [...tree.querySelectorAll('[data-voted]')]
@@ -46,7 +43,7 @@ const replay = (tree) => {
     output.textContent = slider.value + ' ms: ' + votes.filter(isThere).length + ' of ' + votes.length + ' votes cast' +
       (more > 0 ? '; ' + more + ' more at unknown times' : '')
   }
-  label.className = 'votes'
+  label.className = 'votes row'
   label.append('Votes over time', slider, output)
   slider.addEventListener('input', show)
   show()
@@ -54,47 +51,43 @@ const replay = (tree) => {
 }
 const activate = (main) => {
   main.querySelectorAll('[data-check]').forEach(verify)
-  main.querySelectorAll('figure').forEach(replay)
+  main.querySelectorAll('details').forEach(replay)
 }
 
-const isInUse = (main) =>
-  document.hidden || getSelection().toString() !== '' ||
-  main.querySelector(':is(input, select):focus, input[placeholder]:not(:placeholder-shown), details[open]') !== null
-// Returns the element to focus in the new page. A focused form is moved there unchanged.
-const keepFocus = (main, next) => {
-  const focused = document.activeElement
-  if (!main.contains(focused)) return undefined
-  const twinOf = (part, name) =>
-    next.querySelector(part.localName + '[' + name + '="' + CSS.escape(part.getAttribute(name)) + '"]')
-  if (focused.hasAttribute('href')) return twinOf(focused, 'href')
-  if (focused.form) {
-    twinOf(focused.form, 'action')?.replaceWith(focused.form)
-    return focused
-  }
-  const [before, after] = [main, next].map((page) => [...page.querySelectorAll('summary, [tabindex]')])
-  return after[before.indexOf(focused)]
-}
-let hasEnded = false
-const refresh = async () => {
-  const main = document.querySelector('main')
-  if (!main.hasAttribute('data-live') || isInUse(main)) return
-  let next
-  try {
-    const response = await fetch(location.href)
-    next = new DOMParser().parseFromString(await response.text(), 'text/html').querySelector('main')
-  } catch {
-    hasEnded = true
-    return showStatus('The explorer has stopped: start it again with musig explorer.')
-  }
-  if (hasEnded) showStatus('')
-  hasEnded = false
-  if (isInUse(main)) return
-  const focusAgain = keepFocus(main, next)
-  const scrolled = [...main.querySelectorAll('.wide')].map((part) => part.scrollLeft)
-  main.replaceWith(next)
+const isInUse = () => document.hidden || (getSelection().toString() !== '' && !document.activeElement.form)
+const partsOf = (content) => [...content.querySelectorAll('a, button, details, summary, [tabindex]')]
+// Identifies a part across refreshes: by its kind and target, and by its rank among equal ones.
+const keysOf = (parts, seen = {}) => parts.map((part) => {
+  const key = [part.closest('[id]').id, part.localName, part.getAttribute('href')].join()
+  return key + (seen[key] = (seen[key] ?? 0) + 1)
+})
+const replaceContent = (content, next) => {
+  const [before, after] = [content, next].map(partsOf)
+  const states = new Map(keysOf(before).map((key, i) => {
+    const { open, scrollLeft, scrollTop } = before[i]
+    return [key, { open, scrollLeft, scrollTop, isFocused: before[i] === document.activeElement }]
+  }))
+  content.replaceWith(next)
   activate(next)
-  next.querySelectorAll('.wide').forEach((part, i) => { part.scrollLeft = scrolled[i] ?? 0 })
-  focusAgain?.focus({ preventScroll: true })
+  keysOf(after).forEach((key, i) => {
+    const { isFocused, ...state } = states.get(key) ?? {}
+    if (state.open || state.scrollLeft || state.scrollTop) Object.assign(after[i], state)
+    if (isFocused) after[i].focus({ preventScroll: true })
+  })
+}
+const refresh = async () => {
+  if (!document.querySelector('[data-live]') || isInUse()) return
+  const html = await fetch(location.href).then((response) => response.text()).catch(() => undefined)
+  const alarm = html ? '' : 'The explorer has stopped, so this page is out of date. Start it again with musig explorer.'
+  const stopped = document.getElementById('stopped')
+  if (stopped.textContent !== alarm) stopped.textContent = alarm
+  if (!html || isInUse()) return
+  const next = new DOMParser().parseFromString(html, 'text/html')
+  document.title = next.title
+  replaceContent(document.getElementById('content'), next.getElementById('content'))
+  // The forms stay, with their input and outcomes. Only their consequences depend on the cluster.
+  if (!document.getElementById('actions')) document.querySelector('main').append(...next.querySelectorAll('#actions'))
+  for (const { id, textContent } of next.querySelectorAll('.confirm p')) document.getElementById(id)?.replaceChildren(textContent)
 }
 // Poll less often when responses are slow: wait 30 times the last duration, up to 10 s.
 const refreshLoop = async () => {
@@ -122,19 +115,47 @@ document.addEventListener('input', ({ target: { form } }) => {
     return value ? quoted(value) : name
   })
 })
+for (const select of document.querySelectorAll('select')) select.dispatchEvent(new Event('input', { bubbles: true }))
+document.addEventListener('click', async ({ target }) => {
+  const copy = target.closest('[data-copy]')
+  if (copy) {
+    await navigator.clipboard.writeText(copy.dataset.copy)
+    copy.toggleAttribute('data-copied', true)
+    setTimeout(() => copy.removeAttribute('data-copied'), 1_500)
+  }
+  if (target.matches('.confirm [type=button]')) ask(target.form, false)
+})
+const ask = (form, isAsking) => {
+  form.querySelector('.confirm').hidden = !isAsking
+  form.querySelector(isAsking ? '.confirm [type=button]' : 'button').focus()
+}
+const showOutcome = (form, tone, ...parts) => {
+  const status = form.querySelector('[role=status]')
+  status.className = tone && 'notice ' + tone
+  status.replaceChildren(...parts)
+}
 document.addEventListener('submit', async (event) => {
   const form = event.target
   if (!form.matches('.act')) return
   event.preventDefault()
-  showStatus('Working …')
-  const response = await fetch(form.action, {
+  if (form.ariaBusy) return
+  if (form.querySelector('.confirm')) {
+    const isConfirmed = event.submitter?.closest('.confirm')
+    showOutcome(form, '')
+    ask(form, !isConfirmed)
+    if (!isConfirmed) return
+  }
+  form.ariaBusy = 'true'
+  showOutcome(form, 'faint', 'Working …')
+  const result = await fetch(form.action, {
     method: 'POST',
     headers: { authorization: 'Bearer ' + secret, 'content-type': 'application/json' },
     body: JSON.stringify(Object.fromEntries(new FormData(form))),
-  }).catch(() => undefined)
-  const result = await response?.json()
-  if (!response?.ok) return showStatus(result?.error.message ?? 'The explorer does not respond.')
-  if (result.path === location.pathname) { showStatus('Done.'); form.reset(); document.activeElement?.blur(); refresh() }
-  else location.assign(result.path)
+  }).then((response) => response.json()).catch(() => ({ error: { message: 'The explorer does not respond.' } }))
+  form.ariaBusy = null
+  if (result.error) return showOutcome(form, 'bad', result.error.message)
+  const link = Object.assign(document.createElement('a'), { href: result.path, textContent: 'Show the result' })
+  showOutcome(form, result.ok ? 'good' : 'bad', result.message, ...(result.path === location.pathname ? [] : [' ', link]))
+  refresh()
 })
 `

@@ -17,7 +17,8 @@ import { fetchReport } from '../inspect/fetch-data-for-cluster-report.js'
 import type { SignerData } from '../inspect/format-signer-report.js'
 import type { FaultsData } from '../inspect/merge-fault-reports.js'
 import type { TransactionResult } from '../node/api/response-builders.js'
-import type { NodeRef } from '../node/client/client.js'
+import type { TransactionPage } from '../node/api/serve-transaction-list.js'
+import type { ListOptions, NodeRef } from '../node/client/client.js'
 import { describeAtRoot } from '../node/client/fetch-batch-description.js'
 import { signerQueries } from '../node/client/query-all-nodes.js'
 import type { ProofFile } from '../results/proof-file.js'
@@ -30,6 +31,11 @@ export interface Overview {
   /** The latest transactions, newest first. */
   readonly latest: readonly TransactionResult[]
 }
+
+/** The kinds of things that a search finds. */
+export type SearchResult = 'id' | 'sender' | 'key' | 'signer' | 'prefix'
+
+const ID = /^(?:0x)?([0-9a-f]{6,64})$/
 
 /** The transactions and batches of a report. */
 type Explained = Pick<ReportData, 'transactions' | 'batches'>
@@ -156,34 +162,41 @@ export class ClusterInspector {
     }
   }
 
-  /**
-   * Returns the latest transactions on a key, newest first, and the key's value in the state
-   * machine (undefined if it has none). With `before`, only transactions before that transaction id
-   * are listed.
-   */
-  async log(
-    key: string,
-    limit: number,
-    before?: string,
-  ): Promise<{ transactions: TransactionResult[]; value: unknown }> {
-    const { client } = this.#connection
-    const [transactions, value] = await Promise.all([
-      client.list({ key, limit, before }),
-      withFallback(client.query(key, { timeoutMs: VALUE_MS }), undefined),
-    ])
-    return { transactions, value }
+  /** Returns one page of the transactions that `options` select, newest first. */
+  list(options: ListOptions): Promise<TransactionPage> {
+    return this.#connection.client.listPage(options)
+  }
+
+  /** Returns a key's value in the state machine, or undefined if it has none. */
+  value(key: string): Promise<unknown> {
+    return withFallback(this.#connection.client.query(key, { timeoutMs: VALUE_MS }), undefined)
   }
 
   /**
-   * Resolves a search term to a key (as typed, or as an account or document name) or to the number
-   * of the signer with that name.
+   * Finds what a search term means: an id, a sender, a key, the name of a signer or a key prefix,
+   * in this order. The names of accounts and documents need no prefix. Undefined if nothing
+   * matches.
    */
-  async resolveSearchTerm(typed: string): Promise<{ key: string } | { signer: number }> {
-    const { client, manifest, numbering } = this.#connection
-    for (const key of [typed, `acct:${typed}`, `doc:${typed}`])
-      if ((await client.list({ key, limit: 1 })).length > 0) return { key }
+  async resolveSearchTerm(typed: string): Promise<[kind: SearchResult, value: string] | undefined> {
+    const { manifest, numbering } = this.#connection
+    const exists = (options: ListOptions) =>
+      this.list({ ...options, limit: 1 }).then(
+        ({ transactions }) => transactions.length > 0,
+        // Nodes of earlier releases cannot search by sender or prefix.
+        (error: unknown) =>
+          error instanceof MusigError && error.code === 'UNSUPPORTED' ? false : Promise.reject(error),
+      )
+    const id = ID.exec(typed.toLowerCase())?.[1]
+    // The page of an id explains every error except that the id is unknown.
+    const isKnown = (error: unknown) => !(error instanceof MusigError && error.code === 'NOT_FOUND')
+    if (id && (await this.find(id, 0).catch(isKnown))) return ['id', id]
+    if (id && (await exists({ client: id }))) return ['sender', id]
+    const keys = [typed, `acct:${typed}`, `doc:${typed}`]
+    for (const key of keys) if (await exists({ key })) return ['key', key]
     const signerIndex = manifest.signers.findIndex(({ name }) => name === typed)
-    return signerIndex < 0 ? { key: typed } : { signer: numbering.numberOf(manifest, signerIndex) }
+    if (signerIndex >= 0) return ['signer', String(numbering.numberOf(manifest, signerIndex))]
+    for (const prefix of keys) if (await exists({ prefix })) return ['prefix', prefix]
+    return undefined
   }
 
   /**

@@ -17,6 +17,7 @@ import { ClusterFolder } from '../cluster/cluster-folder.js'
 import { type ClusterConnection, type ClusterLocation, openCluster } from '../cluster/open-cluster-client.js'
 import { TokenCheck } from '../node/api/authentication.js'
 import {
+  API_LIMITS,
   checkOrigin,
   errorResponse,
   HttpError,
@@ -27,19 +28,19 @@ import {
 import { writePrivateFile } from '../node/system/files-with-owner-only-permissions.js'
 import { packageFolder } from '../node/system/package-folder.js'
 import { proofFileText } from '../results/proof-file.js'
-import { ClusterInspector, type Overview } from './cluster-data-source.js'
+import { ClusterInspector, type Overview, type SearchResult } from './cluster-data-source.js'
 import { overviewPage } from './overview-page.js'
-import { encoded, errorPage, POLICY } from './page-layout.js'
+import { errorPage, POLICY } from './page-layout.js'
 import { playPage } from './playground-page.js'
 import { runAction } from './run-actions-from-web-page.js'
 import { signerPage } from './signer-page.js'
 import { LoadHistory } from './throughput-history.js'
-import { keyPage, transactionPage } from './transaction-pages.js'
+import { keyPage, listPage } from './transaction-list-pages.js'
+import { transactionPage } from './transaction-page.js'
+import { encoded } from './values.js'
 
-/** The numbers of transactions on the overview page, on a batch's page and on a key's page. */
-const LATEST = 25
-const BATCH_PAGE_SIZE = 20
-const KEY_PAGE_SIZE = 50
+/** The number of transactions on one page of a list. */
+const PAGE_SIZE = 20
 /** How long the overview of the cluster is cached for all open pages, in milliseconds. */
 const OVERVIEW_CACHE_MS = 1000
 const CONNECTIONS = 64
@@ -50,7 +51,13 @@ const DEFAULT_PORT = 4470
 const FILE = { 'content-type': 'application/json', 'content-disposition': 'attachment' }
 /** The file name of the bundled `verify-in-web-worker.ts`. */
 const WORKER = 'certificate-worker.js'
-const ID = /^(0x)?[0-9a-f]{6,64}$/i
+const SEARCH_RESULT_PATHS: Record<SearchResult, string> = {
+  id: '/tx/',
+  sender: '/transactions?sender=',
+  key: '/key/',
+  signer: '/signer/',
+  prefix: '/transactions?prefix=',
+}
 
 interface Page {
   body: string | Uint8Array
@@ -165,7 +172,8 @@ export class Explorer {
       if (!(error instanceof MusigError)) return { status: 500, body: errorPage(this.#location.cluster, String(error)) }
       return {
         status: httpStatusOf(error),
-        body: errorPage(this.#location.cluster, error.message),
+        // A search is not repeated, because each one can make a node read many transactions.
+        body: errorPage(this.#location.cluster, error.message, !request.url?.startsWith('/search')),
       }
     })
     response.writeHead(page.status ?? 200, {
@@ -191,19 +199,29 @@ export class Explorer {
     const wanted = decoded(given)
     const view = this.#view()
     const { cluster } = this.#location
+    const [before, sender, prefix] = ['before', 'sender', 'prefix'].map((name) => searchParams.get(name) || undefined)
     switch (kind) {
       case '':
         return { body: overviewPage(await this.#overview(), this.#load.samples) }
-      case 'tx':
-        return { body: transactionPage(cluster, await view.explain((await view.find(wanted, BATCH_PAGE_SIZE)).found)) }
-      case 'key': {
-        const before = searchParams.get('before') ?? undefined
-        const { transactions, value } = await view.log(wanted, KEY_PAGE_SIZE + 1, before)
-        const ends = { value, isFirst: before === undefined, isLast: transactions.length <= KEY_PAGE_SIZE }
-        return { body: keyPage(cluster, wanted, transactions.slice(0, KEY_PAGE_SIZE), ends) }
+      case 'tx': {
+        const { found, count } = await view.find(wanted, PAGE_SIZE)
+        return { body: transactionPage(cluster, await view.explain(found), count) }
       }
-      case 'signer':
-        return { body: signerPage(cluster, await view.signer(parseNumber(wanted))) }
+      case 'transactions': {
+        const page = await view.list({ limit: PAGE_SIZE, before, client: sender, prefix })
+        return { body: listPage(cluster, page, { before, sender, prefix }) }
+      }
+      case 'key': {
+        const [page, value] = await Promise.all([
+          view.list({ limit: PAGE_SIZE, before, key: wanted }),
+          view.value(wanted),
+        ])
+        return { body: keyPage(cluster, wanted, { ...page, value }, before) }
+      }
+      case 'signer': {
+        const signer = await view.signer(parseNumber(wanted))
+        return { body: signerPage(await this.#overview(), signer) }
+      }
       case 'evidence': {
         const document = await view.proof(wanted)
         if (document === undefined) throw new MusigError('NOT_FOUND', `there is no proof ${wanted}`)
@@ -231,7 +249,7 @@ export class Explorer {
     }
   }
 
-  /** Performs the action that a form requests, and responds with the path of the result page. */
+  /** Performs the action that a form requests, and responds with its outcome. */
   async #handleAction(request: IncomingMessage): Promise<Page> {
     const headers = { 'content-type': 'application/json' }
     try {
@@ -241,10 +259,10 @@ export class Explorer {
       if (kind !== 'do' || typeof body !== 'object' || body === null)
         throw new MusigError('NOT_FOUND', 'there is no such action')
       const values = Object.fromEntries(Object.entries(body).map(([field, value]) => [field, String(value)]))
-      const path = await runAction(name, this.#location, values, this.#closing.signal)
+      const outcome = await runAction(name, this.#location, values, this.#closing.signal)
       // Clear the cache, so that the next page shows the effect of the action.
       this.#cachedOverview = undefined
-      return { headers, body: JSON.stringify({ path }) }
+      return { headers, body: JSON.stringify(outcome) }
     } catch (error) {
       const { status, document } = errorResponse(error)
       return { status, headers, body: JSON.stringify({ error: 'INTERNAL', ...document }) }
@@ -256,7 +274,7 @@ export class Explorer {
     const at = Date.now()
     if (!this.#cachedOverview || at - this.#cachedOverview.at > OVERVIEW_CACHE_MS) {
       const overview = this.#view()
-        .overview(LATEST)
+        .overview(PAGE_SIZE)
         .then((seen) => {
           this.#load.add(seen, at)
           return seen
@@ -266,16 +284,16 @@ export class Explorer {
     return this.#cachedOverview.overview
   }
 
-  /**
-   * Returns the path of the page for a search term: an id, a key, or the number or name of a
-   * signer.
-   */
+  /** Returns the path of the page for a search term. Throws `NOT_FOUND` if nothing matches. */
   async #searchResultPath(typed: string): Promise<string> {
     if (typed === '') return '/'
     if (/^\d{1,4}$/.test(typed)) return `/signer/${typed}`
-    if (ID.test(typed)) return `/tx/${typed.toLowerCase().replace(/^0x/, '')}`
-    const meant = await this.#view().resolveSearchTerm(typed)
-    return 'signer' in meant ? `/signer/${meant.signer}` : `/key/${encoded(meant.key)}`
+    const found = await this.#view().resolveSearchTerm(typed)
+    if (found) return SEARCH_RESULT_PATHS[found[0]] + encoded(found[1])
+    throw new MusigError(
+      'NOT_FOUND',
+      `Nothing matches “${typed}”. Senders and key prefixes are searched among the latest ${API_LIMITS.searched.toLocaleString('en-US')} transactions.`,
+    )
   }
 }
 

@@ -4,6 +4,7 @@
  */
 import { utf8 } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
+import { plain } from '../base/sanitize-output.js'
 import { SOLO_STRATEGIES } from '../cluster/local/configure-byzantine-signers.js'
 import { changeLink, healCluster, partitionCluster } from '../cluster/local/inject-network-faults.js'
 import { killNodes, pauseNodes, restartNodes, resumeNodes } from '../cluster/local/kill-pause-restart.js'
@@ -17,8 +18,25 @@ import { parseMachineName } from '../state-machines/state-machine-versions.js'
 import { plainDraft, readTypedJson } from '../state-machines/transaction-file-parser.js'
 
 type Values = Readonly<Record<string, string>>
-/** Performs an action, and returns the path of the page that shows the result. */
-type ActionHandler = (location: ClusterLocation, values: Values, signal: AbortSignal) => Promise<string>
+
+/** What an action has done, and the path of the page that shows it. */
+interface Outcome {
+  readonly ok: boolean
+  readonly message: string
+  readonly path: string
+}
+
+type ActionHandler = (location: ClusterLocation, values: Values, signal: AbortSignal) => Promise<Outcome>
+
+/** The state of the cluster, and the signer to act on, from which a consequence follows. */
+export interface Situation {
+  readonly quorum: number
+  readonly voters: readonly number[]
+  readonly signer?: number
+}
+
+/** Actions under their headings. */
+export type ActionGroups = Readonly<Record<string, readonly Action[]>>
 
 /** An action that the explorer offers as a form. */
 export interface Action {
@@ -31,6 +49,8 @@ export interface Action {
   readonly command: string
   /** The form's fields, each with an example value or a list of choices. */
   readonly fields: Readonly<Record<string, string | readonly string[]>>
+  /** What a destructive action will cause. The page shows it, and asks before it acts. */
+  readonly consequence?: (situation: Situation) => string
   readonly work: ActionHandler
 }
 
@@ -41,35 +61,47 @@ const submitting =
   (buildTransaction: (values: Values) => TransactionInput, machine?: string): ActionHandler =>
   async (location, values, signal) => {
     const getPassphrase = () => Promise.reject(new MusigError('BAD_INPUT', 'the cluster’s own key has no passphrase'))
-    const { txId } = await submitOne(
+    const { txId, receipt, reason } = await submitOne(
       { ...location, wait: 'executed', timeoutMs: SUBMIT_MS, getPassphrase, signal },
       buildTransaction(values),
       machine,
     )
-    return `/tx/${txId}`
+    const failure = receipt?.ok === false ? receipt.reason : reason
+    const message = failure === undefined ? 'The transaction succeeded.' : `The transaction failed: ${plain(failure)}.`
+    return { ok: failure === undefined, message, path: `/tx/${txId}` }
   }
 
-/** Creates a handler that acts on one signer and then returns to that signer's page. */
+/** Creates a handler that acts on one signer and then says what the signer is now. */
 const onSigner =
   (
+    done: string,
     runAction: (location: ClusterLocation, signer: number, signal: AbortSignal, values: Values) => Promise<unknown>,
   ): ActionHandler =>
   async (location, values, signal) => {
     const signer = parseNumber(values['signer'], 'signer')
     await runAction(location, signer, signal, values)
-    return `/signer/${signer}`
+    return { ok: true, message: `Signer ${signer} ${done}.`, path: `/signer/${signer}` }
   }
 
 const toOverview =
-  (work: (location: ClusterLocation, values: Values, signal: AbortSignal) => Promise<unknown>): ActionHandler =>
+  (
+    message: string,
+    work: (location: ClusterLocation, values: Values, signal: AbortSignal) => Promise<unknown>,
+  ): ActionHandler =>
   async (location, values, signal) => {
     await work(location, values, signal)
-    return '/'
+    return { ok: true, message, path: '/' }
   }
 
+/** Says whether the cluster can commit without the signer. */
+function withoutSigner({ quorum, voters, signer }: Situation): string {
+  const left = voters.filter((voter) => voter !== signer).length
+  return `That leaves ${left} voting, and a quorum is ${quorum}: the cluster ${left < quorum ? 'will commit nothing' : 'keeps committing'}.`
+}
+
 /** Creates a handler that injects a fault into both directions of the link between two signers. */
-const linking = (faults: (values: Values) => { delayMs?: number; loss?: number }): ActionHandler =>
-  toOverview(({ home, cluster }, values) =>
+const linking = (message: string, faults: (values: Values) => { delayMs?: number; loss?: number }): ActionHandler =>
+  toOverview(message, ({ home, cluster }, values) =>
     changeLink(home, cluster, {
       from: parseNumber(values['from'], 'signer'),
       to: parseNumber(values['to'], 'signer'),
@@ -134,6 +166,7 @@ const TRANSACTION_ACTIONS: Readonly<Record<string, readonly Action[]>> = {
       label: 'Delete a document',
       command: 'tx delete ID',
       fields: { id: 'doc:1' },
+      consequence: () => 'The document is removed from the state. This cannot be undone.',
       work: submitting(({ id = '' }) => deletePayload(typedName(id, 'doc:')), 'documents'),
     },
   ],
@@ -158,28 +191,33 @@ const CLUSTER_ACTIONS: readonly Action[] = [
     label: 'Partition the network',
     command: 'cluster partition GROUPS',
     fields: { groups: '0-1/2-4' },
-    work: toOverview(({ home, cluster }, { groups = '' }) => partitionCluster(home, cluster, groups)),
+    consequence: ({ quorum }) =>
+      `Until you heal the network, the groups cannot reach each other, and a group of fewer than ${quorum} signers commits nothing.`,
+    work: toOverview('The network is partitioned.', ({ home, cluster }, { groups = '' }) =>
+      partitionCluster(home, cluster, groups),
+    ),
   },
   {
     name: 'slow',
     label: 'Delay a link',
     command: 'cluster link FROM TO --delay DELAY',
     fields: { from: '0', to: '1', delay: '200' },
-    work: linking(({ delay }) => ({ delayMs: parseNumber(delay, 'delay') })),
+    work: linking('The link is delayed.', ({ delay }) => ({ delayMs: parseNumber(delay, 'delay') })),
   },
   {
     name: 'cut',
     label: 'Cut a link',
     command: 'cluster link FROM TO --loss 1',
     fields: { from: '0', to: '1' },
-    work: linking(() => ({ loss: 1 })),
+    consequence: () => 'Until you heal the network, every message between these two signers is lost.',
+    work: linking('The link is cut.', () => ({ loss: 1 })),
   },
   {
     name: 'heal',
     label: 'Heal the network',
     command: 'cluster heal',
     fields: {},
-    work: toOverview(({ home, cluster }) => healCluster(home, cluster)),
+    work: toOverview('The network is healed.', ({ home, cluster }) => healCluster(home, cluster)),
   },
   {
     name: 'admit',
@@ -188,7 +226,7 @@ const CLUSTER_ACTIONS: readonly Action[] = [
     fields: {},
     // Warnings are dropped, because the alarms on the overview page show what remains to be done
     // after a failure.
-    work: toOverview(({ home, cluster }, _, signal) =>
+    work: toOverview('The new signer is admitted.', ({ home, cluster }, _, signal) =>
       admitSigner(home, cluster, { name: undefined, signal, warn: () => undefined }),
     ),
   },
@@ -200,35 +238,41 @@ const SIGNER_ACTIONS: readonly Action[] = [
     label: 'Kill',
     command: 'cluster kill SIGNER',
     fields: {},
-    work: onSigner(({ home, cluster }, signer, signal) => killNodes(home, cluster, [signer], signal)),
+    consequence: (at) => `Signer ${at.signer} is down until you restart it. ${withoutSigner(at)}`,
+    work: onSigner('was killed', ({ home, cluster }, signer, signal) => killNodes(home, cluster, [signer], signal)),
   },
   {
     name: 'pause',
     label: 'Pause',
     command: 'cluster pause SIGNER',
     fields: {},
-    work: onSigner(({ home, cluster }, signer, signal) => pauseNodes(home, cluster, [signer], signal)),
+    consequence: (at) => `Signer ${at.signer} is frozen until you resume it. ${withoutSigner(at)}`,
+    work: onSigner('was paused', ({ home, cluster }, signer, signal) => pauseNodes(home, cluster, [signer], signal)),
   },
   {
     name: 'resume',
     label: 'Resume',
     command: 'cluster resume SIGNER',
     fields: {},
-    work: onSigner(({ home, cluster }, signer) => resumeNodes(home, cluster, [signer])),
+    work: onSigner('was resumed', ({ home, cluster }, signer) => resumeNodes(home, cluster, [signer])),
   },
   {
     name: 'restart',
     label: 'Restart',
     command: 'cluster restart SIGNER',
     fields: {},
-    work: onSigner(({ home, cluster }, signer, signal) => restartNodes(home, cluster, [signer], signal)),
+    work: onSigner('was restarted', ({ home, cluster }, signer, signal) =>
+      restartNodes(home, cluster, [signer], signal),
+    ),
   },
   {
     name: 'lie',
     label: 'Make it Byzantine',
     command: 'cluster restart SIGNER --byzantine LIE',
     fields: { lie: SOLO_STRATEGIES },
-    work: onSigner(({ home, cluster }, signer, signal, { lie: strategy = '' }) =>
+    consequence: ({ signer }) =>
+      `Signer ${signer} restarts with this attack strategy. It may slow or stop the cluster, and evidence against it stays.`,
+    work: onSigner('was restarted with this strategy', ({ home, cluster }, signer, signal, { lie: strategy = '' }) =>
       restartNodes(home, cluster, [signer], signal, { lie: strategy }),
     ),
   },
@@ -237,7 +281,9 @@ const SIGNER_ACTIONS: readonly Action[] = [
     label: 'Evict',
     command: 'cluster evict SIGNER',
     fields: {},
-    work: toOverview(({ home, cluster }, { signer }, signal) =>
+    consequence: ({ signer }) =>
+      `Signer ${signer} leaves the signer set permanently, and the others start a new epoch. This cannot be undone.`,
+    work: toOverview('The signer was evicted.', ({ home, cluster }, { signer }, signal) =>
       evictSigner(home, cluster, parseNumber(signer, 'signer'), signal),
     ),
   },
@@ -259,7 +305,7 @@ export async function runAction(
   location: ClusterLocation,
   values: Values,
   signal: AbortSignal,
-): Promise<string> {
+): Promise<Outcome> {
   const action = ALL.get(name)
   if (!action) throw new MusigError('NOT_FOUND', `there is no action ${name}`)
   return action.work(location, values, signal)
@@ -274,9 +320,12 @@ function parseNumber(text: string | undefined, what: string): number {
 /**
  * Returns the actions on the whole cluster. `machine` is the state machine's name in the manifest.
  */
-export function clusterActions(machine: string): readonly Action[] {
-  return [...(TRANSACTION_ACTIONS[parseMachineName(machine).machine] ?? [RAW]), ...CLUSTER_ACTIONS]
+export function clusterActions(machine: string): ActionGroups {
+  return {
+    'Send a transaction': TRANSACTION_ACTIONS[parseMachineName(machine).machine] ?? [RAW],
+    'Change the network or the signers': CLUSTER_ACTIONS,
+  }
 }
 
 /** The actions on a single signer. */
-export const signerActions: readonly Action[] = SIGNER_ACTIONS
+export const signerActions: ActionGroups = { 'Change this signer': SIGNER_ACTIONS }

@@ -10,18 +10,18 @@ export interface LoadSample {
   readonly at: number
   /** The number of transactions executed per second since the previous poll. */
   readonly perSecond: number
-  /** The median time from a batch's arrival to its execution, or null if no signer reports one. */
+  /** The median time from a batch's arrival to its execution. Null if nothing was executed. */
   readonly p50Ms: number | null
   readonly p99Ms: number | null
-  /** The fraction of the latest transactions that took the fast path, or null if there are none. */
-  readonly fast: number | null
+  /** The share of the latest transactions that took the fast path. Null if nothing was executed. */
+  readonly fastPercent: number | null
 }
 
-/** The number of samples kept: five minutes at one poll every two seconds. */
-const MAX_SAMPLES = 150
+/** How long samples are kept, in milliseconds. */
+const KEPT_MS = 300_000
 
 export class LoadHistory {
-  readonly #samples: LoadSample[] = []
+  #samples: LoadSample[] = []
   /** The time of the previous poll, and the number of transactions executed by then. */
   #last: { at: number; transactions: number } | undefined
 
@@ -32,26 +32,35 @@ export class LoadHistory {
 
   /** Adds a sample from the results of one poll. */
   add({ reports, latest }: Pick<Overview, 'reports' | 'latest'>, at: number): void {
-    const transactions = Math.max(0, ...reports.map(({ status }) => status?.transactions ?? 0))
+    const transactions = executedTransactions(reports)
     const last = this.#last
-    this.#last = { at, transactions }
-    if (!last || at <= last.at) return
-    const times = reports.flatMap(({ conduct }) => conduct?.latencyMs.execute ?? [])
-    const decided = latest.filter(({ path }) => path !== null)
+    this.#last = transactions === null ? undefined : { at, transactions }
+    if (!last || transactions === null || at <= last.at) return
+    const executed = Math.max(0, transactions - last.transactions)
+    // Nodes keep reporting the timings of their latest batches, however old those are.
+    const times = executed === 0 ? [] : reports.flatMap(({ conduct }) => conduct?.latencyMs.execute ?? [])
+    const decided = executed === 0 ? [] : latest.filter(({ path }) => path !== null).slice(0, executed)
+    const fast = decided.filter(({ path }) => path === 'fast')
+    this.#samples = this.#samples.filter((sample) => at - sample.at <= KEPT_MS)
     this.#samples.push({
       at,
-      perSecond: Math.max(0, (transactions - last.transactions) / ((at - last.at) / 1000)),
+      perSecond: executed / ((at - last.at) / 1000),
       p50Ms: median(times.map(({ p50 }) => p50)),
       p99Ms: median(times.map(({ p99 }) => p99)),
-      fast: decided.length === 0 ? null : decided.filter(({ path }) => path === 'fast').length / decided.length,
+      fastPercent: decided.length === 0 ? null : (100 * fast.length) / decided.length,
     })
-    if (this.#samples.length > MAX_SAMPLES) this.#samples.shift()
   }
+}
+
+/** Returns the number of executed transactions, or null if no node reports it. */
+export function executedTransactions(reports: Overview['reports']): number | null {
+  return median(reports.flatMap(({ status }) => status?.transactions ?? []))
 }
 
 /**
  * Returns the median of the nodes' values, on which one slow or Byzantine node has little effect.
  */
-function median(values: number[]): number | null {
-  return values.sort((a, b) => a - b)[Math.floor(values.length / 2)] ?? null
+export function median(values: number[]): number | null {
+  const numbers = values.filter(Number.isFinite)
+  return numbers.sort((a, b) => a - b)[Math.floor(numbers.length / 2)] ?? null
 }

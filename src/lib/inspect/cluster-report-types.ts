@@ -97,7 +97,7 @@ export interface ReportData {
 export function contentOf(json: unknown): TransactionContent | undefined {
   try {
     const { deps, payload } = fromJson(transactionCodec, json, 'transaction')
-    return { deps, payload: textOf(payload), payloadBytes: payload.length }
+    return { deps, payload: payloadText(toHex(payload)), payloadBytes: payload.length }
   } catch (error) {
     if (error instanceof MusigError && error.code !== 'INTERNAL') return undefined
     throw error
@@ -124,9 +124,8 @@ function valuesIn(payload: string): unknown[] {
   return [payload]
 }
 
-/** Returns the payload as UTF-8 text, or as hex if it is not valid UTF-8. */
-function textOf(payload: Uint8Array): string {
-  const hex = toHex(payload)
+/** Decodes a payload in hex as UTF-8 text, or returns the hex if it is not valid UTF-8. */
+export function payloadText(hex: string): string {
   try {
     return decodeURIComponent(hex.replace(/../g, '%$&'))
   } catch {

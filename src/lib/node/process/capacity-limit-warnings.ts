@@ -163,7 +163,7 @@ export function warningsOf(limits: readonly LimitUsage[], now: number): LimitWar
     const { name, subject, used, max } = usage
     const rule = ruleOf(name)
     if (!rule || used < rule.warnAt(max)) return []
-    const format = FORMATS[rule.unit]
+    const format = USAGE_FORMATS[rule.unit]
     const context =
       rule.unit === 'seconds'
         ? `since ${timeText(now - 1000 * used)}`
@@ -172,7 +172,8 @@ export function warningsOf(limits: readonly LimitUsage[], now: number): LimitWar
   })
 }
 
-const FORMATS: Record<LimitRule['unit'], (value: number) => string> = {
+/** Formats a value in each unit that limits have. */
+export const USAGE_FORMATS: Record<LimitRule['unit'], (value: number) => string> = {
   bytes: (value) => scaled(value, { bytes: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: GIB, TiB: 2 ** 40 }),
   seconds: (value) => scaled(value, { s: 1, min: 60, h: 3600, d: 86_400 }),
   count: (value) => value.toLocaleString('en-US'),

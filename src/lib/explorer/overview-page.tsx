@@ -1,0 +1,105 @@
+/** Renders the overview page of a cluster: health, network, load, signers and transactions. */
+import { Badge, Card, Icon, Notice, Table } from '../design/components.js'
+import { boundsText } from '../inspect/format-fault-bounds.js'
+import { count } from '../inspect/terminal-formatting.js'
+import { USAGE_FORMATS } from '../node/process/capacity-limit-warnings.js'
+import { ActionsCard } from './cluster-action-forms.js'
+import type { Overview } from './cluster-data-source.js'
+import { type ClusterHealth, healthOf, rankOf } from './cluster-health.js'
+import { FaultsCard } from './faults-card.js'
+import { NetworkCard } from './network-drawing.js'
+import { explorerPage } from './page-layout.js'
+import { clusterActions } from './run-actions-from-web-page.js'
+import { LoadCharts } from './throughput-charts.js'
+import { executedTransactions, type LoadSample } from './throughput-history.js'
+import { TransactionList } from './transaction-list-pages.js'
+import { roughDuration, Sentences, Stats } from './values.js'
+
+/** The number of transactions that the page lists. */
+const LISTED = 10
+
+export function overviewPage(overview: Overview, load: readonly LoadSample[]): string {
+  const { status, faults, latest } = overview
+  const { cluster, quorum, peers, machine } = status
+  const health = healthOf(overview)
+  const next = latest.length > LISTED ? latest[LISTED - 1]?.txId : undefined
+  const actions = <ActionsCard cluster={cluster} groups={clusterActions(machine.name)} at={{ quorum, ...health }} />
+  return explorerPage(
+    { cluster, title: health.verdict, section: 'Overview', isLive: true, actions },
+    <>
+      <HealthCard overview={overview} health={health} />
+      <div class="board">
+        <NetworkCard health={health} injected={status.network.links} />
+        <LoadCharts samples={load} />
+        <Card id="signers" title="Signers" aside={<small>{boundsText(status)}</small>}>
+          <SignerTable signers={health.signers} />
+        </Card>
+      </div>
+      {peers.length > 0 && (
+        <Card id="peers" title="Peers">
+          <Table
+            head={['peer', 'state', 'executed', 'behind']}
+            rows={peers.map(({ index, state, executed, behind }) => [index, state, executed, behind])}
+          />
+        </Card>
+      )}
+      {faults.asked.length === 0 ? (
+        <Notice tone="bad">No node is responding.</Notice>
+      ) : (
+        <>
+          <TransactionList title="Latest transactions" transactions={latest.slice(0, LISTED)} next={next} />
+          <FaultsCard faults={faults} />
+        </>
+      )}
+    </>,
+  )
+}
+
+function HealthCard({ overview: { status, reports }, health }: { overview: Overview; health: ClusterHealth }) {
+  const { verdict, tone, causes, details, voters } = health
+  const { n, quorum, epoch, machine, ready, order } = status
+  const spare = voters.length - quorum
+  const margin = spare > 0 ? `can lose ${count(spare, 'more signer')}` : 'stops if one more signer fails'
+  const facts = [ready ? `Commits, and ${margin}` : 'Executes nothing', machine.name]
+  return (
+    <Card id="health" class={tone}>
+      <Icon name={tone} />
+      <div>
+        <h1>
+          <strong>{verdict}</strong>
+          {causes && `: ${causes}`}
+        </h1>
+        <p>{[...facts, ...(order === 'fair' ? ['fair order'] : []), `epoch ${epoch}`].join(' · ')}</p>
+      </div>
+      <Stats
+        of={{
+          Voting: [voters.length, `of ${n}`],
+          Quorum: [quorum],
+          Transactions: [executedTransactions(reports)?.toLocaleString('en-US')],
+        }}
+      />
+      <Sentences of={details} />
+    </Card>
+  )
+}
+
+/**
+ * Lists the signers, the worst first, because only the first rows of a large cluster are visible.
+ */
+function SignerTable({ signers }: Pick<ClusterHealth, 'signers'>) {
+  const rows = signers
+    .toSorted((a, b) => rankOf(a) - rankOf(b))
+    .map(({ index, name, tone, condition, lie: strategy, executed, uptimeMs, storeBytes, version }) => [
+      <>
+        <a href={`/signer/${index}`}>{index}</a> <bdi>{name}</bdi>
+      </>,
+      <>
+        <Badge tone={tone}>{condition}</Badge> {strategy !== null && <small>attack strategy: {strategy}</small>}
+      </>,
+      executed === null ? null : USAGE_FORMATS.count(executed),
+      uptimeMs === undefined ? null : roughDuration(uptimeMs / 1000),
+      storeBytes === undefined ? null : USAGE_FORMATS.bytes(storeBytes),
+      version,
+    ])
+  return <Table head={['signer', 'status', 'batches', 'uptime', 'store', 'version']} rows={rows} />
+}

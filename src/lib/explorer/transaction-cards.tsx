@@ -1,0 +1,214 @@
+/** The cards about a transaction and its batch, which the explorer's pages and reports share. */
+import type { ComponentChildren } from 'preact'
+import { useContext } from 'preact/hooks'
+import { Badge, Card, Diagram, Facts, Preformatted, Table, type Tone } from '../design/components.js'
+import { drawTreeSvg } from '../inspect/aggregation-tree-svg.js'
+import { ARRIVALS_CHECKED, arrivalsFacts, arrivalsTable } from '../inspect/arrival-times-layout.js'
+import { drawArrivalLinesSvg } from '../inspect/arrival-times-svg.js'
+import { drawOrderCountsSvg, drawOrderLinesSvg } from '../inspect/batch-order-diagram-svg.js'
+import { payloadText, type ReportBatch, type ReportTransaction } from '../inspect/cluster-report-types.js'
+import { displayStatusOf, type TransactionData, transactionFacts } from '../inspect/format-transaction.js'
+import { signerRanges } from '../inspect/multi-signature-diagram-layout.js'
+import { drawSignatureSvg } from '../inspect/multi-signature-diagram-svg.js'
+import { orderSentences } from '../inspect/order-explanations.js'
+import { count } from '../inspect/terminal-formatting.js'
+import { drawTimelineSvg } from '../inspect/timeline-svg.js'
+import { ageText, dateText, encoded, Fields, Fold, Id, IsReport, PageLink, Sentences } from './values.js'
+
+/** The maximum number of characters of a payload or result that are shown. */
+const MAX_CHARACTERS = 2000
+
+const STATUSES = new Map<string, [Tone, string]>([
+  ['executed', ['good', 'Succeeded']],
+  ['failed', ['bad', 'Failed']],
+  ['rejected', ['bad', 'Rejected']],
+  ['committed', ['info', 'Committed']],
+])
+
+/** Whether a transaction succeeded. */
+export function Status({ of }: { of: TransactionData }) {
+  const [tone, word] = STATUSES.get(displayStatusOf(of)) ?? ['info', 'Pending']
+  return <Badge tone={tone}>{word}</Badge>
+}
+
+/** The sender's public key, which links to its transactions, after two colours derived from it. */
+export function Sender({ of: { client }, copy }: { of: TransactionData; copy?: string }) {
+  if (typeof client !== 'string') return <small>{client === null ? 'unsigned' : 'not known'}</small>
+  const [left, right] = [0, 2].map(
+    (at) => `hsl(${Math.round(Number.parseInt(client.slice(at, at + 2), 16) * 1.4)} 65% 55%)`,
+  )
+  return (
+    <span class="sender">
+      <svg viewBox="0 0 1 1" aria-hidden="true">
+        <path d="M0 0H1V1H0Z" fill={left} />
+        <path d="M1 0V1H0Z" fill={right} />
+      </svg>
+      <Id id={client} under="/transactions?sender=" copy={copy} />
+    </span>
+  )
+}
+
+/** A summary of the payload. */
+export function Operation({ of: { json, payload } }: { of: TransactionData }) {
+  if (json === undefined && !payload) return <small>{payload === '' ? 'empty' : 'not shown'}</small>
+  return <Fields value={json === undefined ? payloadText(payload ?? '') : json} />
+}
+
+/** Returns a transaction's time in Unix milliseconds, if the node still has its batch. */
+export const timeOf = ({ time, timeMs }: TransactionData) => timeMs ?? (time === undefined ? undefined : time * 1000)
+
+/** Who sent a transaction, when, and with which result. `proof` follows the result. */
+export function ResultCard({ one: { data, content }, proof }: { one: ReportTransaction; proof?: ComponentChildren }) {
+  const facts = Object.fromEntries(transactionFacts(data))
+  const [time, isReport] = [timeOf(data), useContext(IsReport)]
+  const keys = (content?.deps ?? Object.keys(data.position)).map((key) => (
+    <span>
+      <PageLink to={`/key/${encoded(key)}`}>{key}</PageLink>{' '}
+      {Object.hasOwn(data.position, key) && <small>at position {data.position[key]}</small>}
+    </span>
+  ))
+  return (
+    <Card class="result">
+      <Facts
+        of={{
+          status: (
+            <>
+              <Status of={data} /> <small>{facts['status']}</small>
+            </>
+          ),
+          time:
+            time === undefined ? (
+              <small>not known</small>
+            ) : (
+              <>
+                {dateText(time)} {!isReport && <small class="age">{ageText(time)}</small>}
+              </>
+            ),
+          sender: <Sender of={data} copy="sender’s key" />,
+          operation: <Operation of={data} />,
+          result: data.receipt?.ok && <Fields value={data.receipt.result ?? 'done'} />,
+          reason: facts['reason'],
+          proof,
+          keys: keys.length === 0 ? <small>none</small> : <span class="fields">{keys}</span>,
+        }}
+      />
+    </Card>
+  )
+}
+
+/** Explains a transaction's position. With fair order, a diagram shows the arrival times. */
+export function PositionCard({ one, children }: { one: ReportTransaction; children?: ComponentChildren }) {
+  const { data, why, arrivals } = one
+  return (
+    <Card title={data.status === 'executed' ? 'Why it has this position' : 'Why it is not executed'}>
+      <p>{why.sentence}</p>
+      <Sentences of={why.details.map((detail) => detail.replace(/\b([0-9a-f]{8})[0-9a-f]{56}\b/g, '$1'))} />
+      {arrivals && <Arrivals {...arrivals} />}
+      {children}
+    </Card>
+  )
+}
+
+function Arrivals({ times, numbers }: NonNullable<ReportTransaction['arrivals']>) {
+  const { head, rows } = arrivalsTable(times)
+  const neighbours = (['before', 'after'] as const).flatMap((side) => {
+    const txId = times[side]?.txId
+    return txId === undefined ? [] : [' ', <Id id={txId} under="/tx/" />, ` ${side} it.`]
+  })
+  return (
+    <Figure title="Arrival: when each signer received the transaction" svg={drawArrivalLinesSvg(times, numbers)}>
+      {neighbours.length > 0 && <p>Its neighbours:{neighbours}</p>}
+      <Sentences of={arrivalsFacts(times)} />
+      <small>{ARRIVALS_CHECKED}</small>
+      <Fold title="Exact times; * completed a majority">
+        <Table head={head} rows={rows.map((row) => row.map((text) => text.replaceAll(' ', '\u00a0')))} />
+      </Fold>
+    </Figure>
+  )
+}
+
+/** The diagram of a batch's order among its neighbours, or the reason why there is none. */
+export function OrderFigure({ batch: { pictures } }: { batch: ReportBatch }) {
+  if (typeof pictures === 'string') return <p>{pictures}</p>
+  return (
+    <Figure title="Order: why the batch has this position" svg={drawOrderLinesSvg(pictures.order, pictures.numbers)} />
+  )
+}
+
+function Figure({ title, svg, children }: { title: string; svg: string; children?: ComponentChildren }) {
+  return (
+    <figure class="stack">
+      <figcaption>
+        <h3>{title}</h3>
+      </figcaption>
+      <Diagram svg={svg} />
+      {children}
+    </figure>
+  )
+}
+
+/** The folded details of a transaction: how it was decided, and its whole payload and result. */
+export function TransactionDetails({ one, certificate }: { one: ReportTransaction; certificate?: ComponentChildren }) {
+  const { data, content } = one
+  const { position, decided, phases, latency } = Object.fromEntries(transactionFacts(data))
+  const batch = data.batchId && <Id id={data.batchId} under="/tx/" copy="batch id" />
+  const result = data.receipt?.ok ? JSON.stringify(data.receipt.result ?? null, null, 2) : undefined
+  return (
+    <>
+      <Fold title="Decision and certificate">
+        <Facts of={{ transaction: <code>{data.txId}</code>, batch, position, decided, phases, latency, certificate }} />
+      </Fold>
+      <Fold title="Raw payload and result">
+        {content ? (
+          <Raw text={content.payload} name={`${count(content.payloadBytes, 'byte')} of payload`} />
+        ) : (
+          <p>The payload is not available.</p>
+        )}
+        {result && <Raw text={result} name="The result" />}
+      </Fold>
+    </>
+  )
+}
+
+function Raw({ text, name }: { text: string; name: string }) {
+  const more = text.length - MAX_CHARACTERS
+  return (
+    <div>
+      <small>{more > 0 ? `${name}; ${more} more characters are not shown` : name}</small>
+      <Preformatted>{text.slice(0, MAX_CHARACTERS)}</Preformatted>
+    </div>
+  )
+}
+
+/** The folded diagrams of a batch. */
+export function BatchDetails({ batch: { pictures } }: { batch: ReportBatch }) {
+  const verified = useContext(IsReport) ? 'verified when this report was generated' : 'verified by the explorer'
+  if (typeof pictures === 'string') return null
+  const { numbers, tree, order, signatures, timeline } = pictures
+  const verdicts = signatures.map(({ phase, valid, missing, reason }) => {
+    const verdict = valid ? verified : `invalid: ${reason ?? 'no reason is known'}`
+    return `${phase}: ${verdict}; missing: ${signerRanges(missing) || 'nobody'}`
+  })
+  return (
+    <>
+      <Fold title="Scores, votes and pairs">
+        <Sentences of={orderSentences(order)} />
+        <Diagram svg={drawOrderCountsSvg(order)} />
+      </Fold>
+      <Fold title="Tree: how the batch and its votes were forwarded">
+        <Diagram svg={drawTreeSvg(tree, numbers)} />
+      </Fold>
+      <Fold title="Signatures: who signed what">
+        {signatures.length > 0 ? (
+          <Diagram svg={drawSignatureSvg(signatures, numbers)} />
+        ) : (
+          <p>The queried node returned no signature for this batch.</p>
+        )}
+        <Sentences of={verdicts} />
+      </Fold>
+      <Fold title="Timeline: the phases at each signer">
+        <Diagram svg={drawTimelineSvg(timeline, numbers)} />
+      </Fold>
+    </>
+  )
+}

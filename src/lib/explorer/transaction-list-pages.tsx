@@ -1,0 +1,124 @@
+/** Renders lists of transactions: the latest ones, the results of a search, and a key's history. */
+import { Card, Preformatted, Table } from '../design/components.js'
+import type { TransactionData } from '../inspect/format-transaction.js'
+import type { TransactionPage } from '../node/api/serve-transaction-list.js'
+import { explorerPage } from './page-layout.js'
+import { Operation, Sender, Status, timeOf } from './transaction-cards.js'
+import { ageText, dateText, encoded, Fields, Id } from './values.js'
+
+interface ListProps {
+  title: string
+  transactions: readonly TransactionData[]
+  /** The URL of the list's first page. */
+  first?: string
+  /** The ids before which this page and the next one begin. */
+  before?: string | undefined
+  next?: string | null | undefined
+  /** The key whose positions are shown. */
+  onKey?: string
+  /** What to say if the whole list is empty. */
+  empty?: string
+}
+
+/** A card with one page of a list, newest first, and the links to other pages. */
+export function TransactionList({
+  title,
+  transactions,
+  first = '/transactions',
+  before,
+  next,
+  onKey,
+  empty,
+}: ListProps) {
+  const rows = transactions.map((one) => {
+    const time = timeOf(one)
+    return [
+      <Id id={one.txId} under="/tx/" />,
+      ...(onKey === undefined ? [] : [one.position[onKey]]),
+      time === undefined ? null : <span title={dateText(time)}>{ageText(time)}</span>,
+      <Sender of={one} />,
+      <span class="row">
+        <Operation of={one} />{' '}
+        {one.receipt?.ok === false && (
+          <small class="bad">
+            <Fields value={one.receipt.reason} />
+          </small>
+        )}
+      </span>,
+      <Status of={one} />,
+    ]
+  })
+  const head = ['transaction', ...(onKey === undefined ? [] : ['position']), 'time', 'sender', 'operation', 'status']
+  const none =
+    next || before
+      ? 'No match in this part of the history.'
+      : (empty ?? 'No transactions yet. Submit one with: musig tx submit')
+  const paging = (
+    <div class="row">
+      {before && (
+        <a class="button" href={first}>
+          Newest
+        </a>
+      )}
+      {next && (
+        <a class="button" href={`${first}${first.includes('?') ? '&' : '?'}before=${encoded(next)}`}>
+          Earlier
+        </a>
+      )}
+    </div>
+  )
+  return (
+    <Card id="transactions" title={title} aside={paging}>
+      {rows.length === 0 ? <p class="empty faint">{none}</p> : <Table class="transactions" head={head} rows={rows} />}
+    </Card>
+  )
+}
+
+/** Renders a page of all transactions, or of those with a sender or a key prefix. */
+export function listPage(
+  cluster: string,
+  page: TransactionPage,
+  { before, ...filter }: Record<'before' | 'sender' | 'prefix', string | undefined>,
+): string {
+  const { sender, prefix } = filter
+  const query = Object.entries(filter).flatMap(([name, value]) => (value ? `${name}=${encoded(value)}` : []))
+  const search = query.length > 0 && {
+    first: `/transactions?${query.join('&')}`,
+    empty: 'No stored transaction matches.',
+  }
+  return explorerPage(
+    // A search is not repeated, because each one can make a node read many transactions.
+    { cluster, title: 'Transactions', section: 'Transactions', isLive: !before && !search },
+    <>
+      <h1 class="title">
+        Transactions {sender && ['from ', <Id id={sender} copy="sender’s key" />]}{' '}
+        {prefix && `on keys that start with “${prefix}”`}
+      </h1>
+      <TransactionList title="Newest first" {...page} before={before} {...search} />
+    </>,
+  )
+}
+
+/**
+ * Renders a key's history, and its `value` in the state machine, which is undefined if it has none.
+ */
+export function keyPage(
+  cluster: string,
+  key: string,
+  { value, ...page }: TransactionPage & { value: unknown },
+  before?: string,
+): string {
+  const list = { first: `/key/${encoded(key)}`, before, onKey: key, empty: 'No transaction has used this key.' }
+  return explorerPage(
+    { cluster, title: key, isLive: !before },
+    <>
+      <h1 class="title">Key {key}</h1>
+      <TransactionList title="History" {...page} {...list} />
+      {value !== undefined && (
+        <Card id="state" title="Current state">
+          <Preformatted>{JSON.stringify(value, null, 2)}</Preformatted>
+        </Card>
+      )}
+    </>,
+  )
+}

@@ -1,0 +1,78 @@
+/** The verdict on a cluster, and the samples of its load, from made-up polls. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import type { Overview } from '../../src/lib/explorer/cluster-data-source.js'
+import { healthOf } from '../../src/lib/explorer/cluster-health.js'
+import { LoadHistory } from '../../src/lib/explorer/throughput-history.js'
+import { sampleOverview } from './sample-cluster.js'
+
+function verdictOn(overview: Overview): string[] {
+  const { verdict, tone, causes } = healthOf(overview)
+  return [verdict, tone, causes]
+}
+
+/** Changes what some nodes report about themselves. */
+function reporting(overview: Overview, nodes: number[], claims: object): Overview {
+  const reports = overview.reports.map((report) =>
+    report.status && nodes.includes(Number(report.node))
+      ? { ...report, status: { ...report.status, ...claims } }
+      : report,
+  )
+  return { ...overview, reports }
+}
+
+test('the worst fact decides the verdict, and is named first', () => {
+  const healthy = sampleOverview(5)
+  const changed = (more: Partial<Overview['status']>) => ({ ...healthy, status: { ...healthy.status, ...more } })
+  assert.equal(verdictOn(healthy), ['Healthy', 'good', ''])
+  assert.equal(verdictOn(sampleOverview(5, { down: [3] })), ['Degraded', 'warn', 'signer 3 is down'])
+  assert.equal(verdictOn(sampleOverview(5, { down: [0], proved: [2] })), [
+    'Degraded',
+    'bad',
+    'signer 2 is provably faulty; signer 0 is down',
+  ])
+  assert.equal(verdictOn(sampleOverview(5, { down: [1, 3] })), ['No quorum', 'bad', 'signers 1, 3 are down'])
+  assert.equal(verdictOn(changed({ orders: [[0], [1]] })), ['Diverged', 'bad', ''])
+  const signers = healthy.status.signers.map((signer) => ({ ...signer, clockSkewMs: signer.index * 1000 }))
+  assert.equal(verdictOn(changed({ signers })), ['Degraded', 'warn', ''])
+})
+
+test('evidence against an evicted signer does not count against the cluster', () => {
+  const { status, ...rest } = sampleOverview(6, { proved: [5] })
+  const signers = status.signers.map((signer) =>
+    signer.index === 5 ? { ...signer, evictedIn: 1, seat: null } : signer,
+  )
+  assert.equal(verdictOn({ ...rest, status: { ...status, signers } }), ['Healthy', 'good', ''])
+})
+
+test('a partition is found from the links that both ends report', () => {
+  const split = sampleOverview(5, { cutOff: [0, 1] })
+  assert.equal(verdictOn(split), ['No quorum', 'bad', 'signers 0, 1 are partitioned'])
+  const lying = reporting(split, [0], { connected: [1, 2, 3, 4] })
+  assert.equal(healthOf(lying).groups, [
+    [2, 3, 4],
+    [0, 1],
+  ])
+  assert.equal(healthOf(reporting(sampleOverview(5), [0], { connected: [] })).groups, [[1, 2, 3, 4], [0]])
+})
+
+test('there is no latency without traffic, and one node cannot invent traffic', () => {
+  const latencyMs = { vote: null, commit: null, execute: { p50: 20, p95: 30, p99: 40 } }
+  const conduct = { votes: { given: 1, missed: 0 }, decisions: 0, signers: [], latencyMs }
+  const sample = sampleOverview(5)
+  const idle = { ...sample, reports: sample.reports.map((report) => ({ ...report, conduct })) }
+  const busy = reporting(idle, [0, 1, 2, 3, 4], { transactions: 17 })
+  const history = new LoadHistory()
+  for (const [i, poll] of [idle, idle, busy, reporting(busy, [0], { transactions: 1e9 })].entries())
+    history.add(poll, 2000 * i)
+  assert.equal(
+    history.samples.map(({ perSecond, p50Ms, fastPercent }) => [perSecond, p50Ms, fastPercent]),
+    [
+      [0, null, null],
+      [5, 20, 100],
+      [0, null, null],
+    ],
+  )
+})
+
+test.run()
