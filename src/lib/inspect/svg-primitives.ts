@@ -16,8 +16,6 @@ import { type Attributes, element, escapeXml, round } from './xml-elements.js'
  */
 export type Ink = Exclude<Tone, 'strong'> | `line${number}`
 
-export { PALETTE }
-
 const COLUMN = 0.602
 const NOTE = { margin: 20, size: 11, line: 18 }
 const FONT = "ui-monospace, SFMono-Regular, Menlo, Consolas, 'DejaVu Sans Mono', 'Liberation Mono', monospace"
