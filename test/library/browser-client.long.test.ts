@@ -142,6 +142,8 @@ async function refusesOtherOrigins(browser: BrowserContext, port: number, html: 
   await page.addScriptTag({ content: script })
   for (const work of [`query('acct:bob')`, `submit(opening('eve'), { timeoutMs: 2000 })`, 'subscribe(() => {})'])
     assert.match(await run(page, `return failure(connect().${work})`), /^(UNREACHABLE|TIMED_OUT)/, work)
+  const submission = `connect().submit(opening('eve'), { timeoutMs: 2000 })`
+  assert.is(await run(page, `return ${submission}.catch(({ definite }) => definite)`), false)
   await cluster.refused(['query', 'acct:eve'], 2, 'NOT_FOUND', /acct:eve/)
 }
 

@@ -63,7 +63,7 @@ else {
   if (!hasOpenssl()) skipped(1, 'there is no openssl')
   else
     longTest('the client authenticates a remote signer, and presents its token', async () => {
-      const files = await clusterFiles(1, 'python', '127.0.0.1')
+      const files = await clusterFiles(1, 'python', '127.0.0.1', 0, { machine: 'ledger/4' })
       const authority = new OwnAuthority()
       const [access, webCertificate] = [join(files.folder, 'access.json'), join(files.folder, 'web.pem')]
       const { certificate, key } = authority.certify('DNS:localhost')

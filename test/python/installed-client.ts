@@ -14,14 +14,16 @@ export const pythonProblem =
     ? undefined
     : 'Python lacks packages (apt-get install python3-cryptography python3-pip python3-setuptools python3-wheel)'
 
-/** The environment in which pip uses only what the system has. It reads “no” as “no isolation”. */
-export const OFFLINE_PIP = { PIP_NO_INDEX: '1', PIP_NO_BUILD_ISOLATION: 'no', PIP_DISABLE_PIP_VERSION_CHECK: '1' }
+/** The environment in which pip uses only what the system has. */
+export const OFFLINE_PIP = { PIP_NO_INDEX: '1', PIP_DISABLE_PIP_VERSION_CHECK: '1' }
 
 /** Creates a virtual environment in `folder`, installs `source`, and returns its Python. */
 export async function installClient(folder: string, source: string): Promise<string> {
   const run = promisify(execFile)
   const python = join(folder, 'bin', 'python3')
   await run(SYSTEM_PYTHON, ['-m', 'venv', '--system-site-packages', '--without-pip', folder])
-  await run(python, ['-m', 'pip', 'install', source], { env: { ...process.env, ...OFFLINE_PIP } })
+  await run(python, ['-m', 'pip', 'install', '--no-build-isolation', source], {
+    env: { ...process.env, ...OFFLINE_PIP },
+  })
   return python
 }

@@ -72,11 +72,18 @@ class Online(unittest.TestCase):
             (Rejected, lambda: self.client.submit(replace(opening(self.client, 'x'), signature=bytes(64)))),
             (Unauthorized, lambda: connect(token='wrong').submit(opening(self.client, 'x'))),
             (NotFound, lambda: self.client.query('acct:nobody')),
-            (NotFound, lambda: self.client.wait('0' * 64)),
             (CursorLost, lambda: self.client.subscribe(after='0-1~' + '0' * 32)),
         ]:
             with self.subTest(kind), self.assertRaises(kind) as caught: call()
             self.assertTrue(caught.exception.definite)
+
+    def test_nothing_is_definite_about_a_transaction_of_an_earlier_call(self):
+        for kind, call in [
+            (NotFound, lambda: self.client.wait('0' * 64)),
+            (Unauthorized, lambda: connect(token='wrong').submit(opening(self.client, 'x'), again=True)),
+        ]:
+            with self.subTest(kind), self.assertRaises(kind) as caught: call()
+            self.assertFalse(caught.exception.definite)
 
     def test_a_tampered_proof_file_proves_nothing(self):
         manifest = genesis()

@@ -115,18 +115,18 @@ class Tls(unittest.TestCase):
 
     def test_the_link_key_or_a_trusted_authority_authenticates_the_signer(self):
         trusting = ssl.create_default_context(cafile=SETTINGS['tls']['authority'])
-        for client in (self.client(), self.client(host='127.0.0.1'), self.client(tls=trusting)):
+        for i, client in enumerate([self.client(), self.client(host='127.0.0.1'), self.client(tls=trusting)]):
             with client.subscribe() as events:
-                self.assertEqual(client.submit(client.transaction(['k'], b'')).id, next(events).id)
+                self.assertEqual(client.submit(opening(client, f'tls{i}')).id, next(events).id)
 
     def test_other_servers_are_refused(self):
         for client in (self.client(manifest=genesis()), self.client(tls=ssl.create_default_context())):
             with self.assertRaisesRegex(VerificationFailed, 'link key|not trusted') as caught:
-                client.submit(client.transaction(['k'], b''))
+                client.submit(opening(client, 'x'))
             self.assertTrue(caught.exception.definite)
 
     def test_tokens(self):
         reader = self.client('read')
-        self.assertTrue(reader.read('doc:a').verified)
-        with self.assertRaisesRegex(Unauthorized, 'role'): reader.submit(reader.transaction(['k'], b''))
+        self.assertTrue(reader.read('acct:x').verified)
+        with self.assertRaisesRegex(Unauthorized, 'role'): reader.submit(opening(reader, 'x'))
         with self.assertRaisesRegex(Unauthorized, 'token is needed'): self.client(None).subscribe()

@@ -73,24 +73,25 @@ class Client:
         """Creates a transaction for this cluster, signed with `key`. See `Transaction.create`."""
         return Transaction.create(self.manifest, keys, payload, key, expires_in=expires_in)
 
-    def submit(self, transaction: Transaction) -> Result:
+    def submit(self, transaction: Transaction, *, again: bool = False) -> Result:
         """Submits a transaction, and waits for its execution. Check `ok` of the result.
 
-        If a signer fails, the next one gets the same transaction, which is executed only once."""
+        If a signer fails, the next one gets the same transaction, which is executed only once. Set
+        `again` if you have submitted it before, so that no error of this call counts as definite."""
         if not isinstance(transaction, Transaction) or not transaction.keys:
             raise BadInput('expected a Transaction with at least one key; create one with client.transaction')
         body = {'transaction': transaction.to_json()}
         def attempt(signer: Signer, deadline: float) -> Result:
             response = signer.call('/api/transactions', self._parameters(deadline), deadline, body)
             return replace(self._result(signer, transaction.id, response), transaction=transaction)
-        return self._failover.ask(attempt, self._timeout, is_write=True)
+        return self._failover.ask(attempt, self._timeout, is_write=True, may_be_admitted=again)
 
     def wait(self, tx_id: str) -> Result:
-        """Waits for the execution of a transaction that was submitted before."""
+        """Waits for the execution of a transaction that was submitted before. No error is definite."""
         path = path_of(tx_id)
         def attempt(signer: Signer, deadline: float) -> Result:
             return self._result(signer, tx_id, signer.call(path, self._parameters(deadline), deadline))
-        return self._failover.ask(attempt, self._timeout)
+        return self._failover.ask(attempt, self._timeout, is_write=True, may_be_admitted=True)
 
     def read(self, key: str) -> Value:
         """Reads the stored value of a key of a keyed state machine.

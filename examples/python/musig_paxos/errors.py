@@ -4,7 +4,7 @@ from __future__ import annotations
 
 class MusigError(Exception):
     """The base of all errors. If `definite` is false, a transaction may still be executed: submit
-    the same `Transaction` object again, never a new one with the same content."""
+    the same `Transaction` with `again=True`, never a new one with the same content."""
 
     code = 'INTERNAL'
 

@@ -31,11 +31,14 @@ class Failover:
         """Makes later requests try this signer last."""
         self.signers = sorted(self.signers, key=lambda other: other is signer)
 
-    def ask(self, attempt: Callable[[Signer, float], T], timeout: float, is_write: bool = False) -> T:
-        """Returns the first result of `attempt(signer, deadline)`, which must be safe to repeat."""
+    def ask(self, attempt: Callable[[Signer, float], T], timeout: float, is_write: bool = False,
+            may_be_admitted: bool = False) -> T:
+        """Returns the first result of `attempt(signer, deadline)`, which must be safe to repeat.
+
+        `may_be_admitted` says that a signer may have the transaction from an earlier call."""
         deadline = time.monotonic() + timeout
         errors: dict[Signer, MusigError] = {}
-        was_sent = may_be_admitted = False
+        was_sent = may_be_admitted
         while True:
             for signer in self.signers:
                 if signer in errors and is_final(errors[signer]): continue
@@ -84,7 +87,7 @@ def summary(errors: dict[Signer, MusigError], is_hopeless: bool, definite: bool)
     addresses: dict[str, list[str]] = {}
     for signer, error in errors.items(): addresses.setdefault(str(error), []).append(signer.address)
     message = '; '.join(f"{first}{f' and {len(more)} more' if more else ''}: {reason}" for reason, (first, *more) in addresses.items())
-    if not definite: message += '; the transaction may still be executed, so submit the same one again'
+    if not definite: message += '; the transaction may still be executed, so submit the same one with again=True'
     if not is_hopeless:
         return Unavailable(f'no signer gave a usable response in time: {message}', definite=definite, code=None if definite else 'TIMED_OUT')
     kinds = {type(error) for error in errors.values()}
