@@ -110,7 +110,7 @@ const CLAIMS: Record<string, readonly ((screen: Screen) => void)[]> = {
   'half-off': [
     (s) => assert.equal([s.n, s.byzantine, s.clients], [7, [4, 5, 6], ['T1 to 6 waiting', 'T2 to 3 waiting']]),
     (s) => {
-      assert.equal(sorted(s.received), HALVES)
+      assert.equal([sorted(s.received), s.replay().run.manifest.asyncByzantineBound], [HALVES, 1])
       assert.ok(s.lines.some(({ text }) => /^Signer [456] takes over/.test(text)))
       assert.not.ok(s.lines.some(({ text }) => text.includes('timed out')))
     },

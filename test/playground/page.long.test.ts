@@ -197,7 +197,7 @@ if (chromiumPath === undefined) {
       await page.keyboard.press('ArrowRight')
       await page.keyboard.press('ArrowRight')
       await page.getByRole('heading', { name: 'Signer 2' }).waitFor()
-      await button(page, 'Crash it').focus()
+      await button(page, 'Kill it').focus()
       await page.keyboard.press('Enter')
       await page.getByRole('button', { name: /^Signer 2 .*is down/ }).waitFor()
       await button(page, 'Partition the network').focus()

@@ -100,7 +100,7 @@ export const LESSONS: readonly Lesson[] = [
         pointsTo: 'logs',
         says: [
           'T1 is in every log after three passes through the tree: down, up and down. This is the fast path.',
-          'Try it: select a signer, crash it, and submit another transaction. Four signers are still a quorum, but three are not.',
+          'Try it: select a signer, kill it, and submit another transaction. Four signers are still a quorum, but three are not.',
         ],
       },
     ],
@@ -318,9 +318,9 @@ export const LESSONS: readonly Lesson[] = [
       },
       {
         when: hasOccurred('timeout'),
-        pointsTo: 'transactions',
+        pointsTo: 'logs',
         says: [
-          'Seconds have passed, and nothing is decided: the attackers can still delay or halt progress. But they can no longer start a ballot on their own, because that now takes a timeout from an honest signer.',
+          'Seconds have passed, and the logs are still empty: the attackers can still delay or halt progress. But they can no longer start a ballot on their own, because that now takes a timeout from an honest signer.',
         ],
       },
       {

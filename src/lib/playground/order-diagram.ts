@@ -4,10 +4,12 @@ import { type Batch, encodedReportsOf } from '../core/model/transaction.js'
 import { describeBatch, neighboursOf } from '../diagnostics/batch-description.js'
 import { explainArrivals, ReportedBatch } from '../inspect/arrival-times.js'
 import { drawArrivalLinesSvg } from '../inspect/arrival-times-svg.js'
+import { layOutOrder } from '../inspect/batch-order-diagram-layout.js'
 import { drawOrderSvg } from '../inspect/batch-order-diagram-svg.js'
 import { orderDataOf } from '../inspect/build-diagram-data.js'
 import type { OrderData } from '../inspect/diagram-data.js'
 import type { Session } from './interactive-session.js'
+import { toneOf } from './message-styles.js'
 
 /**
  * Draws a batch and its conflicting batches from the state of an honest signer that has committed
@@ -27,8 +29,13 @@ export function drawOrderDiagram(session: Session, batchId: Id): string | undefi
     const groupBatch = journal.get(id)
     return groupBatch ? [describeBatch(journal.manifest, journal, groupBatch, parts.rounds.get(id), group)] : []
   })
-  const data = orderDataOf(described, journal.manifest)
-  return drawOrderSvg({ ...renamed(data, (id) => watcher.names.batch(id)), asked: undefined, n: run.manifest.n })
+  const data = renamed(orderDataOf(described, journal.manifest), (id) => watcher.names.batch(id))
+  // The diagram colours its lines by position. Give them the colours of the rest of the page.
+  const tones = layOutOrder(data).lines.map(({ batch }) => toneOf(batch.id))
+  return drawOrderSvg({ ...data, asked: undefined, n: run.manifest.n }).replace(
+    /(?<=[" ]mp-[fs]-)line(\d)/g,
+    (tone, line: string) => tones[Number(line)] ?? tone,
+  )
 }
 
 /** Draws when each signer received the first three transactions of a batch with fair order. */

@@ -194,7 +194,7 @@ export class Player {
   }
 
   #recordArrivals(): void {
-    const last = this.#arrivalTimes.at(-1) ?? -1
+    const last = this.#arrivalTimes.at(-1) ?? this.#stepTimes[0] ?? 0
     this.#endMs = Math.max(this.#endMs, this.#session.now)
     for (const atMs of this.#session.watcher.takeArrivals(this.#session.now))
       if (atMs > last) this.#arrivalTimes.push(atMs)

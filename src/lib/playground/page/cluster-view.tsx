@@ -11,7 +11,8 @@ import { Chip } from './status-panels.js'
 /** The percentage of a signer's ring that is coloured at each stage of the selected batch. */
 const FILLED: Record<BatchStage, number> = { nothing: 0, 'has it': 25, voted: 50, accepted: 75, executed: 100 }
 
-/** The smallest radii, in pixels, at which a signer shows its number and a word for its state. */
+/** The smallest radii, in pixels, at which a signer shows a sign, its number, and a word. */
+const MIN_RADIUS_FOR_SIGN = 5
 const MIN_RADIUS_FOR_NUMBER = 10
 const MIN_RADIUS_FOR_WORD = 20
 /** If more links than this are cut, they are not drawn. */
@@ -66,10 +67,16 @@ export function Stage({ playback, viewModel, isTree }: { playback: Playback; vie
     .map((client, i, { length }) => ({ client, point: [(width * (i + 0.5)) / length, CLIENT_Y] as const }))
   return (
     <div class="stage" role="toolbar" aria-label="Signers; use the arrow keys to move between them" onKeyDown={move}>
-      <svg aria-hidden="true">
+      <svg aria-hidden="true" stroke-width={layout.radius < MIN_RADIUS_FOR_WORD ? 1 : 2}>
         {layout.ellipse && <ellipse {...layout.ellipse} />}
         <path d={parents.map((parent, signer) => (parent === null ? '' : line(at(parent), at(signer)))).join('')} />
-        {cuts.length <= MAX_CUTS && <path class="cut" d={cuts.map(([a, b]) => line(at(a), at(b))).join('')} />}
+        {cuts.length <= MAX_CUTS && (
+          <path
+            class="cut"
+            opacity={2.5 / Math.sqrt(cuts.length + 9)}
+            d={cuts.map(([a, b]) => line(at(a), at(b))).join('')}
+          />
+        )}
         {clients.map(({ client, point }) => (
           <path
             class="request"
@@ -149,7 +156,7 @@ function Signer(props: { playback: Playback; viewModel: ViewModel; signer: numbe
       </span>
       {radius >= MIN_RADIUS_FOR_WORD
         ? word && <small aria-hidden="true">{word}</small>
-        : fault && <b aria-hidden="true">{fault.sign}</b>}
+        : fault && radius >= MIN_RADIUS_FOR_SIGN && <b aria-hidden="true">{fault.sign}</b>}
     </button>
   )
 }

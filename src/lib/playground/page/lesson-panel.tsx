@@ -59,7 +59,7 @@ function Ideas() {
     <Card id="ideas" title="Free play">
       <ul>
         <li>Submit a transaction, and follow it through the tree.</li>
-        <li>Select a signer to crash it, cut its links or make it Byzantine.</li>
+        <li>Select a signer to kill it, cut its links or make it Byzantine.</li>
         <li>Partition the network. Does either side have a quorum?</li>
         <li>Share the URL: it replays all your actions.</li>
       </ul>

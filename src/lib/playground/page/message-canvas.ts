@@ -24,7 +24,7 @@ export function drawMessages(
 ): void {
   const ratio = window.devicePixelRatio
   const isLabelled = radius >= MIN_RADIUS_FOR_LABELS
-  const scale = ratio * (isLabelled ? Math.max(1, radius / 26) : 0.8)
+  const scale = ratio * Math.max(0.8, Math.sqrt(radius / 26))
   context.clearRect(0, 0, context.canvas.width, context.canvas.height)
   for (const { from, to, leavesAt, arrivesAt, mark, label } of flights) {
     if (clockMs >= arrivesAt || clockMs < leavesAt) continue

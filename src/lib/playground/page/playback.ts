@@ -77,14 +77,18 @@ export class Playback {
     }
     const { response } = reply
     const viewModel = response.viewModel ?? this.shown?.viewModel
-    const before = this.shown?.lesson?.step
+    const isNewStep = response.lesson?.says[0] !== this.shown?.lesson?.says[0]
     if (!viewModel) return false
     this.error = undefined
     this.shown = { ...response, viewModel }
     // Pause when the run is idle or the lesson reaches a new step.
-    if (response.isQuiet || response.lesson?.step !== before) this.isPlaying = false
+    if (response.isQuiet || isNewStep) this.isPlaying = false
     // During playback the animation runs ahead. Otherwise it shows exactly the state of the run.
     if (!this.isPlaying || request.type !== 'play' || response.skippedMs > 0) this.clockMs = response.frame.nowMs
+    // At a lesson's step, let the messages leave their senders, so that they do not cover each
+    // other.
+    const firstArrival = response.frame.flights.reduce((first, { arrivesAt }) => Math.min(first, arrivesAt), Infinity)
+    if (isNewStep && firstArrival < Infinity) this.clockMs += 0.6 * (firstArrival - this.clockMs)
     if (response.viewModel) this.#changed()
     return true
   }

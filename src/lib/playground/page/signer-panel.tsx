@@ -1,5 +1,5 @@
 /**
- * The panel that shows the selected signer's state, with buttons to crash, disconnect or corrupt it.
+ * The panel that shows the selected signer's state, with buttons to kill, disconnect or corrupt it.
  */
 import { useEffect, useState } from 'preact/hooks'
 import { Card } from '../../design/components.js'
@@ -29,7 +29,7 @@ export function SignerPanel({ playback, viewModel }: { playback: Playback; viewM
       {signer < viewModel.n && (
         <div class="row">
           <button type="button" onClick={() => playback.do({ type: isUp ? 'kill' : 'start', signer })}>
-            {isUp ? 'Crash it' : 'Restart it'}
+            {isUp ? 'Kill it' : 'Restart it'}
           </button>
           <button
             type="button"

@@ -77,7 +77,11 @@ export function Batches({ playback, viewModel: { batches, meant, n, quorum } }: 
 
 function Progress({ batch: { decided, phase, ballot } }: { batch: BatchViewModel }) {
   if (decided === null) return <Badge>{ballot > 0 ? `Ballot ${ballot}` : `Phase ${phase}`}</Badge>
-  return <Badge tone="good">{decided === 'fast' ? 'Fast path' : decided === 0 ? 'Phase 3' : `Ballot ${decided}`}</Badge>
+  return (
+    <Badge tone="good">
+      Decided {decided === 'fast' ? 'fast' : decided === 0 ? 'in phase 3' : `in ballot ${decided}`}
+    </Badge>
+  )
 }
 
 type Share = readonly [name: string, count: number]
