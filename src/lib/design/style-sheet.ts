@@ -66,6 +66,7 @@ button.danger.primary{background:var(--bad);border-color:var(--bad);color:var(--
 .card{min-width:0;padding:var(--pad);background:var(--paper);border:1px solid var(--rule);border-radius:var(--radius);box-shadow:0 1px 2px #0000000a}
 .card>.row:first-child{justify-content:space-between}
 .badge{display:inline-block;padding:0 .5rem;border:1px solid var(--edge);border-radius:.75rem;background:var(--tint);font-size:var(--small);font-weight:500;line-height:1.375rem;letter-spacing:0}
+@media (prefers-color-scheme:dark){.badge{background:var(--paper)}}
 .icon{flex:none;width:1em;height:1em;vertical-align:-.14em;fill:none;stroke:currentColor;stroke-width:2;stroke-linecap:round;stroke-linejoin:round}
 .badge .icon{margin-right:.25rem}
 .notice{padding:.5rem .75rem;border:1px solid var(--edge);border-radius:.375rem;background:var(--tint);color:var(--ink)}
