@@ -85,6 +85,18 @@ export const ALL_RULES = {
    * that batch and for conflicting batches.
    */
   noticeAnswered: true,
+  /** A signer responds to a NOTICE again if the sender has reconnected since the last response. */
+  noticeAnsweredAgain: true,
+  /**
+   * A signer never postpones the verification of a certificate that could object to one of its
+   * NOTICE messages or locks.
+   */
+  objectionsReadAtOnce: true,
+  /**
+   * A fast certificate that a signer cannot evaluate yet keeps restricting its accepts, whatever
+   * other signers send about the same batch.
+   */
+  unevaluatedKept: true,
   /** A certificate becomes final only if no NOTICE of a higher ballot was seen. */
   noHigherNotice: true,
   /**
@@ -94,6 +106,11 @@ export const ALL_RULES = {
    * certified batch.
    */
   noticedConflicts: true,
+  /**
+   * A conflicting batch that has had a recovery ballot keeps a fast-path certificate that leaves it
+   * out from becoming final, because one of its replaced certificates could make that one void.
+   */
+  recoveredConflicts: true,
   /**
    * A signer that holds certificates for a batch accepts only the value of the certificate from the
    * highest ballot.
@@ -117,6 +134,13 @@ export const ALL_RULES = {
    * know of a competing decision.
    */
   lateDoubted: true,
+  /**
+   * A signer responds to an INQUIRE with the conflicting batches whose slow certificates make the
+   * fast certificate in question void.
+   */
+  inquiryWarned: true,
+  /** After a restart, the certificate of a committed but unexecuted batch is only a lock again. */
+  unexecutedRechecked: true,
   /**
    * After a restart, a signer signs nothing until enough other signers confirm its log. If they
    * contradict it, the signer rolls back and resynchronizes.

@@ -257,8 +257,10 @@ export class Signer implements Steppable {
     guard.suspendFinality()
     this.components.rounds.start()
     this.#executedAtStart = this.journal.logs.count
+    const isRestart = this.isInSignerSet && (this.#ctx.options.isToCompare ?? true)
+    if (isRestart) certificates.reopenUnexecuted()
     for (const batchId of this.journal.undecided) ballots.restartProgressTimer(batchId)
-    if (this.isInSignerSet && (this.#ctx.options.isToCompare ?? true)) logVerification.begin()
+    if (isRestart) logVerification.begin()
     epochTransition.announceReconfiguration()
     certificates.resumeFetching()
     this.#resumeUndecided()

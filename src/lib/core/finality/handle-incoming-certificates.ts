@@ -30,10 +30,11 @@ export class Certificates implements CertificateUpcalls {
   /** Fetches batches of which only the id is known, and runs the callbacks that wait for them. */
   readonly missing: BatchFetcher
   /**
-   * The votes in fast-path certificates, by batch id, from which this signer cannot derive the
-   * decided value until it has executed more batches.
+   * The votes in fast-path certificates, by batch id and sender, from which this signer cannot
+   * derive the decided value until it has executed more batches. Such votes may turn out to decide
+   * nothing, so those of one sender must not replace those of another.
    */
-  readonly #unevaluatedVotes = new Map<Id, VoteSet>()
+  readonly #unevaluatedVotes = new Map<Id, Map<number, VoteSet>>()
   /**
    * By sender, the callbacks that retry buffered ORDER messages once a missing batch has arrived or
    * been executed.
@@ -97,12 +98,14 @@ export class Certificates implements CertificateUpcalls {
       return this.ctx.upcalls.rounds.onBatchCommitted(known.lock.certificate, from)
     const again = () => this.receive(from, certificate)
     const isVouched = this.attestations.isAttested(certificate, again)
-    if (isVouched === undefined) return
+    // The synchrony guard takes silence for consent, so an objection must not be postponed.
+    const mayPostpone = () => !this.guard.mayObject(certificate, known?.batch.keys ?? [])
+    if (isVouched === undefined && mayPostpone()) return
     if (!isVouched) {
       // Save the cost of verifying the certificate now. This signer is catching up from other
       // signers' logs, and will accept the certificate once enough of those signers confirm that
       // they executed the batch with it.
-      if (this.isFarBehind) return this.attestations.defer(certificate.batchId, again)
+      if (this.isFarBehind && mayPostpone()) return this.attestations.defer(certificate.batchId, again)
       if (!this.#isValid(from, certificate)) return
       // This certificate may be stale: the other signers may have decided a different value for the
       // batch while this signer was offline.
@@ -141,14 +144,17 @@ export class Certificates implements CertificateUpcalls {
     // signature by this signer that is missing from this signer's records, the records are
     // incomplete.
     this.ctx.events.onCertificateSeen(certificate)
-    this.#unevaluatedVotes.delete(batchId)
+    if (known.committed || !this.ctx.rules.unevaluatedKept) this.#unevaluatedVotes.delete(batchId)
     if (known.committed) return
+    this.#unevaluatedVotes.get(batchId)?.delete(from)
     const value = certifiedValue(manifest, certificate, known.batch.keys, journal.logs)
     if (value === 'undecided') return this.ctx.suspect(from, 'a fast certificate that is not decisive', batchId)
     if ('behindOn' in value) {
-      if (certificate.type === 'fast') this.#unevaluatedVotes.set(batchId, certificate.votes)
+      if (certificate.type === 'fast')
+        getOrAdd(this.#unevaluatedVotes, batchId, () => new Map()).set(from, certificate.votes)
       return this.afterExecution(batchId, value.behindOn, from, () => this.#record(from, certificate, isVouched))
     }
+    this.#unevaluatedVotes.delete(batchId)
     if (isVouched) return this.#commit(known, certificate, from, true)
     if (this.guard.isFinal(known, certificate, value)) return this.#commit(known, certificate, from)
     if (!known.lock || rankOf(known.lock.certificate) < rankOf(certificate))
@@ -157,12 +163,12 @@ export class Certificates implements CertificateUpcalls {
   }
 
   /**
-   * Returns the votes in a batch's fast-path certificate, if this signer must execute more batches
-   * before it can derive the decided value from those votes. Other signers may already treat the
-   * batch as final.
+   * Returns the votes of each fast-path certificate for a batch from which this signer cannot
+   * derive the decided value until it has executed more batches. Other signers may already treat
+   * the batch as final.
    */
-  unevaluatedVotesOf(batchId: Id): VoteSet | undefined {
-    return this.ctx.journal.isDecided(batchId) ? undefined : this.#unevaluatedVotes.get(batchId)
+  unevaluatedVotesOf(batchId: Id): VoteSet[] {
+    return this.ctx.journal.isDecided(batchId) ? [] : [...(this.#unevaluatedVotes.get(batchId)?.values() ?? [])]
   }
 
   /** Commits a batch if the certificate that this signer holds for it has become final. */
@@ -191,6 +197,21 @@ export class Certificates implements CertificateUpcalls {
     if (!value || journal.isExecuted(certificate.batchId)) return
     this.missing.request(value.predecessors, [from])
     if (findKeyAhead(value.base, journal.logs) !== undefined) this.logSync.catchUpFrom(from)
+  }
+
+  /**
+   * After a restart, turns the certificates of committed but unexecuted batches into locks again.
+   * The other signers may have replaced them while this signer could not object, and comparing logs
+   * reveals that only for executed batches. A closing certificate proves that its fence is final.
+   */
+  reopenUnexecuted(): void {
+    const { journal, isGuarded, rules } = this.ctx
+    if (!isGuarded || !rules.unexecutedRechecked || journal.closingReconfiguration !== undefined) return
+    for (const batchId of [...journal.waiting.keys()]) {
+      const known = journal.get(batchId)
+      if (known?.committed && !known.closing)
+        this.ctx.persist({ type: 'lock', certificate: known.committed.certificate })
+    }
   }
 
   /** After a restart, requests the missing predecessors of committed batches again. */
@@ -268,7 +289,8 @@ export class Certificates implements CertificateUpcalls {
     const isVouched = this.attestations.isAttested(certificate, () =>
       this.onHave(from, { type: 'have', batch, certificate }),
     )
-    if (isVouched === undefined || !(isVouched || this.#isValid(from, certificate))) return
+    if (isVouched === undefined && !this.guard.mayObject(certificate, batch.keys)) return
+    if (!isVouched && !this.#isValid(from, certificate)) return
     if (!this.admission.admitCommitted(batch, from)) return
     if (!isVouched) this.#inquireBeforeFinalizing(certificate)
     this.#record(from, certificate, isVouched)

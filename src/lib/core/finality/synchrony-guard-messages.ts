@@ -8,7 +8,7 @@
  */
 import { countBits, hasBit, isBitmap } from '../../base/bitmap.js'
 import type { Id } from '../../base/bytes.js'
-import { inChunks } from '../../base/collections.js'
+import { getOrAdd, inChunks } from '../../base/collections.js'
 import type { KnownBatch } from '../journal/batch-state.js'
 import { heightsOn } from '../model/arrival-view.js'
 import { areSignedDigests, type Certificate, digestsOf, type Order, rankOf } from '../model/certificate.js'
@@ -128,8 +128,9 @@ export class GuardMessages implements NoticeUpcalls {
       return this.ctx.rules.noticeAnswered ? this.sendCertificate(from, known) : undefined
     const noticed = this.guard.recordNotice(notice)
     if (!known.committed) events.onSlowPath(notice.batchId)
-    if (from === this.ctx.self || noticed.respondedTo.has(`${from}/${notice.ballot}`)) return
-    noticed.respondedTo.add(`${from}/${notice.ballot}`)
+    const answered = getOrAdd(noticed.respondedTo, from, () => new Set())
+    if (from === this.ctx.self || answered.has(notice.ballot)) return
+    answered.add(notice.ballot)
     if (!this.ctx.rules.noticeAnswered) return
     this.sendCertificate(from, known)
     for (const certificate of this.#conflictingFinals(known, notice.heights))
@@ -281,6 +282,24 @@ export class GuardMessages implements NoticeUpcalls {
     }
     for (const notice of this.#noticesAgainst(noticed, ranks)) this.#resendNotice(from, notice)
     if (finals.length > 0) this.ctx.send(from, { type: 'finals', items: finals })
+    if (!this.ctx.isGuarded || !this.ctx.rules.inquiryWarned) return
+    // Send the batches too, because the inquirer has no time to fetch them.
+    const voiding = new Set(noticed.flatMap((known) => this.#batchesVoiding(known)))
+    this.certificates.onFetch(from, { type: 'fetch', ids: [...voiding] })
+  }
+
+  /**
+   * Returns the batches that would make a fast certificate for an undecided batch void, if that
+   * certificate agrees with this signer's vote: those that the vote leaves out and that were
+   * decided by accepts without the undecided batch. Once they are executed, no NOTICE mentions them
+   * any more.
+   */
+  #batchesVoiding(known: KnownBatch): Id[] {
+    const { vote, batch } = known
+    if (!vote || !this.ctx.journal.undecided.has(batch.id)) return []
+    return this.#conflictingFinals(known, vote.view.heights)
+      .filter(({ type, batchId }) => type === 'slow' && !vote.view.pending.includes(batchId))
+      .map(({ batchId }) => batchId)
   }
 
   /**
@@ -315,8 +334,9 @@ export class GuardMessages implements NoticeUpcalls {
    */
   onConnected(signer: number): void {
     if (!this.ctx.isGuarded) return
+    const { journal, rules } = this.ctx
     this.guard.suspendFinality(signer)
-    const { journal } = this.ctx
+    if (rules.noticeAnsweredAgain) this.guard.resetResponsesTo(signer)
     for (const notice of this.guard.notices) this.#resendNotice(signer, notice)
     const items = []
     for (const batchId of journal.undecided) {

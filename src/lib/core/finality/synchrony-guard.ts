@@ -29,8 +29,10 @@ interface NoticeState {
    * announced the ballot by broadcasting NOTICE.
    */
   sightedAt: Map<number, number>
-  /** The notices that this signer has responded to, as `signer/ballot`. */
-  respondedTo: Set<string>
+  /**
+   * For each signer, the ballots whose notices this signer has responded to on the current link.
+   */
+  respondedTo: Map<number, Set<number>>
 }
 
 /**
@@ -120,10 +122,32 @@ export class SynchronyGuard {
     const noticed = getOrAdd(this.#noticed, notice.batchId, () => ({
       highest: notice,
       sightedAt: new Map(),
-      respondedTo: new Set<string>(),
+      respondedTo: new Map(),
     }))
     if (notice.ballot > noticed.highest.ballot) noticed.highest = notice
     return noticed
+  }
+
+  /**
+   * Lets this signer respond to a signer's notices again. That signer has reconnected, so it may
+   * have missed the earlier responses.
+   */
+  resetResponsesTo(signer: number): void {
+    for (const { respondedTo } of this.#noticed.values()) respondedTo.delete(signer)
+  }
+
+  /**
+   * Whether a certificate could be an objection that this signer is waiting for, to a NOTICE or to
+   * a lock of the same or a conflicting batch. Only a slow certificate can override a lock.
+   */
+  mayObject(certificate: Certificate, keys: readonly string[]): boolean {
+    const { journal, isGuarded, rules } = this.ctx
+    if (!isGuarded || !rules.objectionsReadAtOnce) return false
+    const isAwaiting = (batchId: Id) =>
+      journal.undecided.has(batchId) &&
+      ((this.#noticed.get(batchId)?.sightedAt.size ?? 0) > 0 ||
+        (certificate.type === 'slow' && journal.get(batchId)?.lock !== undefined))
+    return [certificate.batchId, ...journal.pendingOn(keys)].some(isAwaiting)
   }
 
   /** Whether any batch announced in a NOTICE has not arrived yet. */
@@ -218,16 +242,22 @@ export class SynchronyGuard {
   /**
    * Checks that making this batch's fast-path certificate final cannot leave two conflicting
    * batches unordered. Conflicting batches that the certificate orders before this batch are safe.
-   * Every other conflicting batch that has been decided, or announced in a NOTICE, must be final
-   * and ordered after this batch.
+   * Every other conflicting batch that has been decided, has a slow certificate, or was announced
+   * in a NOTICE, must be final and ordered after this batch, without a recovery ballot.
    */
   #areConflictsOrderedAfter(batch: Batch, value: Value): boolean {
     const { journal } = this.ctx
     for (const named of this.#conflictsOf(batch, value)) {
-      if (!journal.isDecided(named) && !this.#noticed.has(named)) continue
+      const isContender =
+        journal.isDecided(named) || this.#noticed.has(named) || journal.get(named)?.lock?.certificate.type === 'slow'
+      if (!isContender) continue
       if (!omitsBatch(value, named, journal.logs)) continue
       const decided = journal.get(named)?.committed
       if (!decided || omitsBatch(decided.value, batch.id, journal.logs)) return false
+      // An earlier ballot may have certified a value without this batch. That certificate would
+      // make this one void at a signer that has not seen the final value yet.
+      const lastBallot = Math.max(rankOf(decided.certificate), this.#noticed.get(named)?.highest.ballot ?? 0)
+      if (lastBallot > 0 && this.ctx.rules.recoveredConflicts) return false
     }
     return true
   }

@@ -100,6 +100,8 @@ export function applyToBatch(
       return
     case 'lock':
       known.lock = decided(known, record.certificate)
+      // After a restart, a lock replaces the certificate of a batch that is not executed yet.
+      if (known.committed) delete known.committed
       return
     case 'certificate':
       known.committed = decided(known, record.certificate)

@@ -72,6 +72,13 @@ export class ExecutionScheduler {
     return executed
   }
 
+  /** Forgets a committed batch that is waiting for execution. Returns whether it was waiting. */
+  withdraw(batchId: Id): boolean {
+    const dependency = this.#waiting.get(batchId)
+    if (dependency) this.#waiters.get(nameOf(dependency))?.delete(batchId)
+    return this.#waiting.delete(batchId)
+  }
+
   /** Executes the fence that ends the epoch. No other batch is executed afterwards. */
   executeFence(batchId: Id): void {
     this.#append(batchId)
@@ -142,8 +149,7 @@ export class ExecutionScheduler {
 
   #wait(batchId: Id, dependency: WaitingFor): void {
     this.#waiting.set(batchId, dependency)
-    const on = 'key' in dependency ? `key ${dependency.key}` : `batch ${dependency.batchId}`
-    getOrAdd(this.#waiters, on, () => new Set()).add(batchId)
+    getOrAdd(this.#waiters, nameOf(dependency), () => new Set()).add(batchId)
   }
 
   #release(on: string): Id[] {
@@ -151,4 +157,8 @@ export class ExecutionScheduler {
     this.#waiters.delete(on)
     return released
   }
+}
+
+function nameOf(dependency: WaitingFor): string {
+  return 'key' in dependency ? `key ${dependency.key}` : `batch ${dependency.batchId}`
 }

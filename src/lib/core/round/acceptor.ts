@@ -180,15 +180,12 @@ export class Acceptor {
     // certificates, one always lists the other.
     const { batch, lock } = known
     const isFast = lock?.certificate.type === 'fast' && this.#isSame(lock.value, order.value)
-    const mayBeFinal = (named: Id) => {
-      const unread = this.certificates.unevaluatedVotesOf(named)
-      return (
-        unread &&
-        !isFast &&
-        !surelyIncludeBatch(countedViews(unread), batch.id, manifest) &&
-        omitsBatch(order.value, named, journal.logs)
-      )
-    }
+    const mayBeFinal = (named: Id) =>
+      !isFast &&
+      this.certificates
+        .unevaluatedVotesOf(named)
+        .some((votes) => !surelyIncludeBatch(countedViews(votes), batch.id, manifest)) &&
+      omitsBatch(order.value, named, journal.logs)
     if (this.ctx.isGuarded && [...journal.pendingOn(known.batch.keys)].some(mayBeFinal)) {
       this.ctx.upcalls.ballots.onOrderRejected(order.batchId, order.ballot, [])
       verdict(undefined)

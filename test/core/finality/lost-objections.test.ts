@@ -1,0 +1,183 @@
+// not a unit test: it runs adversarial cases
+/**
+ * The synchrony guard relies on objections: a signer answers a NOTICE or an INQUIRE with the
+ * certificate that contradicts it. In each attack here, such an objection is never sent or not
+ * heard in time. Messages between honest signers take less than Δ, and at most f_s signers are
+ * Byzantine or down at any moment.
+ */
+import { suite } from 'uvu'
+import * as assert from 'uvu/assert'
+import type { Certificate } from '../../../src/lib/core/model/certificate.js'
+import type { Batch } from '../../../src/lib/core/model/transaction.js'
+import type { Rules } from '../../../src/lib/core/rules-that-tests-can-disable.js'
+import { newIds } from '../../memory/held-memory.js'
+import { Attack } from '../attack.js'
+import { HOP_MS } from '../small-cluster.js'
+
+const test = suite('lost objections')
+const DELTA_MS = 50
+
+/** Runs the attack with and without the rule. `story` returns whether the attack succeeded. */
+function attack(rule: keyof Rules, end: string, story: (rules: Partial<Rules>) => boolean): void {
+  test(`without ${rule}: ${end}`, () => assert.ok(story({ [rule]: false })))
+  test(`with ${rule}, this fails: ${end}`, () => assert.not.ok(story({})))
+}
+
+/** Runs until all honest signers have executed the batch, which they must do without help. */
+function awaitExecution(story: Attack, { id }: Batch): void {
+  assert.ok(story.cluster.runUntil(() => story.honest.every((signer) => story.cluster.orderAt(signer).includes(id))))
+}
+
+attack('unexecutedRechecked', 'a signer keeps a replaced value that it had committed but not executed', (rules) => {
+  const story = new Attack({ n: 7, liars: [5, 6], deltaMs: DELTA_MS, rules })
+  const [u, b] = [story.batch(5), story.batch(6, [5])]
+  const [all, others] = [
+    [...story.honest, 5, 6],
+    [0, 1, 2, 3],
+  ]
+  story.arrive(u, [0, 1])
+  story.arrive(b, story.honest)
+  story.arrive(u, [2, 3, 4])
+  // Only signer 4 learns that B follows U. It cannot execute B, because U is undecided.
+  const behind = story.orderOfVotes(b, story.votes(b, all, [u]))
+  story.order(behind, [1, 2, 3, 4], 3 * DELTA_MS)
+  story.give(story.certified(behind), [4])
+  assert.is(story.committed(b)[4], u.id)
+  story.cluster.crash(4)
+  story.prepare(b, 1, others)
+  for (const order of [story.orderOfPromises(b, 1, []), story.orderOfVotes(u, story.votes(u, all))]) {
+    story.order(order, others, 3 * DELTA_MS)
+    story.give(story.certified(order), others)
+  }
+  assert.equal(story.cluster.orderAt(0), [b.id, u.id])
+  story.cluster.restart(4)
+  awaitExecution(story, u)
+  return story.fork(b, u)
+})
+
+attack('inquiryWarned', 'a restarted signer executes a fast certificate that became void in its absence', (rules) => {
+  const story = new Attack({ n: 6, liars: [4, 5], deltaMs: DELTA_MS, rules })
+  story.delayOf = () => DELTA_MS - 1
+  const [u, b] = [story.batch(4), story.batch(5)]
+  story.arrive(u, [0, 1, 3])
+  const hidden = story.fast(u, [0, 1, 3, 4, 5])
+  story.cluster.crash(3)
+  story.arrive(b, [0, 1, 2])
+  story.arrive(u, [2])
+  // The others execute B without U, and then hold no NOTICE for it any more.
+  const alone = story.orderOfVotes(b, story.votes(b, [0, 1, 2, 4, 5]))
+  story.order(alone, [0, 1, 2], 3 * DELTA_MS)
+  story.give(story.certified(alone), [0, 1, 2])
+  assert.equal(story.cluster.orderAt(0), [b.id])
+  story.cluster.restart(3)
+  story.give(hidden, [3])
+  awaitExecution(story, b)
+  return story.fork(b, u)
+})
+
+attack('noticeAnsweredAgain', 'signers that restart in turn get no second answer to their NOTICE', (rules) => {
+  const story = new Attack({ n: 6, liars: [4, 5], deltaMs: DELTA_MS, rules })
+  const [u, b] = [story.batch(4), story.batch(5)]
+  story.delayOf = () => DELTA_MS - 1
+  story.arrive(u, [0, 1, 3])
+  story.arrive(b, story.honest)
+  story.arrive(u, [2])
+  const behind: Certificate = { type: 'fast', epoch: 0, batchId: b.id, votes: story.votes(b, [0, 1, 3, 4, 5], [u]) }
+  story.give(behind, [3])
+  assert.is(story.committed(b)[3], u.id)
+  const alone = story.orderOfVotes(b, story.votes(b, [0, 1, 2, 4, 5]))
+  for (const signer of [0, 1, 2]) {
+    // The signer crashes while the answer to its NOTICE is in flight.
+    story.order(alone, [signer], DELTA_MS)
+    story.cluster.crash(signer)
+    story.cluster.restart(signer)
+    story.order(alone, [signer], 2 * DELTA_MS)
+  }
+  story.give(story.certified(alone), [0])
+  story.cluster.run(3 * DELTA_MS)
+  return story.disagree(b)
+})
+
+attack('objectionsReadAtOnce', 'a false log makes signers postpone the answer to their NOTICE', (rules) => {
+  const story = new Attack({ n: 5, liars: [3, 4], deltaMs: DELTA_MS, rules })
+  const { cluster } = story
+  const [u, b] = [story.batch(3), story.batch(4)]
+  story.arrive(u, [2])
+  story.arrive(b, story.honest)
+  story.arrive(u, [0, 1])
+  story.give(story.fast(b, [0, 1, 3, 4]), [0])
+  assert.equal(cluster.orderAt(0), [b.id])
+  // With 16 missing batches, a signer asks for attestations, which the Byzantine signers withhold.
+  const ids = [b.id, ...newIds(15)]
+  for (const signer of [1, 2]) {
+    cluster.inject(3, signer, { type: 'sync', executed: ids.length, digest: b.id, from: 0 })
+    cluster.inject(3, signer, { type: 'page', from: 0, ids, executed: ids.length, pruned: 0 })
+  }
+  const behind = story.orderOfVotes(b, story.votes(b, [1, 2, 3, 4], [u]))
+  story.order(behind, [1, 2], 3 * DELTA_MS)
+  story.give(story.certified(behind), [1, 2])
+  cluster.run(3 * cluster.manifest.timing.hopTimeoutMs)
+  return story.disagree(b)
+})
+
+attack('unevaluatedKept', 'votes that decide nothing displace a certificate that cannot be evaluated yet', (rules) => {
+  const story = new Attack({ n: 5, liars: [3, 4], deltaMs: DELTA_MS, rules })
+  const { cluster } = story
+  story.delayOf = () => DELTA_MS - 1
+  const [w, u] = [
+    story.batchWith(3, 0, cluster.transaction(['j'])),
+    story.batchWith(3, 1, cluster.transaction(['j', 'k'])),
+  ]
+  const b = story.batch(4)
+  // Only signer 0 executes W, so the others cannot evaluate its vote on U, which covers W by height.
+  story.arrive(w, story.honest)
+  story.give(story.fast(w, [0, 1, 3, 4]), [0])
+  story.isHeld = ({ message }) => message.type === 'page'
+  cluster.run(cluster.manifest.timing.reachBackMs + 1)
+  story.isHeld = () => false
+  story.arrive(u, [0, 1])
+  story.arrive(b, story.honest)
+  story.arrive(u, [2])
+  const votesOnU = (named: Batch[]): Certificate => ({
+    type: 'fast',
+    epoch: 0,
+    batchId: u.id,
+    votes: story.votes(u, [0, 1, 3, 4], named),
+  })
+  story.give(votesOnU([w]), [0])
+  assert.equal(cluster.orderAt(0), [w.id, u.id])
+  const alone = story.orderOfVotes(b, story.votes(b, [1, 2, 3, 4]))
+  story.order(alone, [1, 2], 2 * DELTA_MS - 1)
+  // Signer 0 has just objected. These votes suggest that U follows B in any case.
+  story.give(votesOnU([w, b]), [1, 2])
+  cluster.run(HOP_MS)
+  story.give(story.certified(alone), [1, 2])
+  return story.fork(b, u)
+})
+
+attack('recoveredConflicts', 'a replaced certificate of one batch voids the final certificate of another', (rules) => {
+  const story = new Attack({ n: 5, liars: [3, 4], deltaMs: DELTA_MS, rules })
+  const [u, b] = [story.batch(3), story.batch(4, [3])]
+  story.arrive(u, [0, 1])
+  story.arrive(b, story.honest)
+  story.arrive(u, [2])
+  // Ballot 0 certifies in secret that B has no predecessor, and ballot 1 that B follows U.
+  const alone = story.orderOfVotes(b, story.votes(b, [1, 2, 3, 4]))
+  story.order(alone, [1, 2], 3 * DELTA_MS)
+  const replaced = story.certified(alone)
+  story.prepare(b, 1, [0, 2])
+  const later = story.orderOfPromises(b, 1, [u])
+  story.order(later, [0, 2], 3 * DELTA_MS)
+  story.give(story.certified(later), [0])
+  assert.is(story.committed(b)[0], u.id)
+  story.give(story.fast(u, [0, 1, 3, 4]), [0])
+  // Signers 1 and 2 disregard the fast certificate of U with which signer 0 objects.
+  story.give(replaced, [1, 2])
+  const behind = story.orderOfVotes(u, story.votes(u, [1, 2, 3, 4], [b]))
+  story.order(behind, [1, 2], 3 * DELTA_MS)
+  assert.ok(story.certified(behind))
+  story.give(story.certified(behind), [1])
+  return story.disagree(u)
+})
+
+test.run()
