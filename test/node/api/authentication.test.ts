@@ -162,7 +162,11 @@ test('every route rejects callers without a valid token, and pages from other or
     assert.is(await subscribed(headers), status, `${who}: /api/subscribe`)
   }
   assert.is(await subscribed({ authorization: `Bearer ${forPages}`, origin: PAGE }), 101)
-  for (const [method, path] of routes()) assert.not.equal((await ask(method, path, { token: TOKEN })).status, 401, path)
+  for (const [method, path] of routes()) {
+    // The body of an event stream never ends.
+    const { status } = await ask(path === '/api/events' ? 'HEAD' : method, path, { token: TOKEN })
+    assert.not.equal(status, 401, path)
+  }
   assert.is((await ask('GET', '/healthz')).status, 200)
 })
 

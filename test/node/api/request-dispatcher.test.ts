@@ -121,9 +121,13 @@ test('a transaction is executed and shown with position, votes, score, receipt, 
   assert.type(latencyMs, 'number')
   assert.ok(Object.keys(phases as object).every((phase) => ['1a', '1b', '2', '3a', '3b'].includes(phase)))
   const again = await ask(signer.url, `/api/transactions/${txId.slice(0, 8)}`)
-  assert.equal(again.body, body)
+  const { deps, signature, ...content } = toJson(transactionCodec, transaction) as Record<string, unknown>
+  const { time } = (await ask(signer.url, `/api/batches/${batchId}`)).body as Record<string, unknown>
+  const json = { op: 'put', id: 'first', document: { a: 1 } }
+  assert.equal(again.body, { ...body, ...content, keys: deps, payloadBytes: transaction.payload.length, json, time })
+  assert.equal((await ask(signer.url, `/api/transactions/${txId}?brief`)).body, body)
   const list = await ask(signer.url, '/api/transactions?limit=1')
-  assert.equal(list.body, { transactions: [body] })
+  assert.equal(list.body, { transactions: [again.body], next: null })
 })
 
 test('a key’s log can be read page by page, newest first', async () => {
@@ -141,7 +145,7 @@ test('a key’s log can be read page by page, newest first', async () => {
   assert.equal(await page('&limit=3'), txIds.slice(0, 3))
   assert.equal(await page(`&limit=3&before=${txIds[2]}`), txIds.slice(3))
   assert.equal(await page(`&before=${txIds[3]}`), [])
-  assert.equal((await ask(signer.url, '/api/transactions?key=doc:never')).body, { transactions: [] })
+  assert.equal((await ask(signer.url, '/api/transactions?key=doc:never')).body, { transactions: [], next: null })
   assert.is((await ask(signer.url, `/api/transactions?key=doc:beside&before=${txIds[0]}`)).status, 400)
 })
 
@@ -533,7 +537,7 @@ test('subscribers receive executed transactions; foreign origins and other paths
   await new Promise((resolve) => socket.on('open', resolve))
   const { body } = await post(signer.url, putDocument(alone.manifest, 'heard', {}))
   await until('the line', () => lines.length > 0)
-  assert.equal(lines, [body])
+  assert.equal(lines, [(await ask(signer.url, `/api/transactions/${body.txId}`)).body])
   socket.terminate()
   for (const [path, headers] of [
     ['/api/subscribe', { origin: 'http://evil.example' }],

@@ -68,8 +68,13 @@ test('the client looks up by prefix, lists, and fetches batches, certificates an
   const { via, ...result } = await client.submit(transaction)
   assert.ok(via >= 0 && via < files.addresses.length)
   assert.is(result.txId, transactionId(files.manifest.clusterId, transaction))
-  assert.equal(await client.show(result.txId.slice(0, 10)), result)
-  assert.equal((await client.list({ limit: 1 }))[0], result)
+  const shown = await client.show(result.txId.slice(0, 10))
+  assert.equal(shown, { ...shown, ...result, keys: ['doc:shown'], json: { op: 'put', id: 'shown', document: {} } })
+  assert.equal((await client.list({ limit: 1 }))[0], shown)
+  assert.equal(await client.listPage({ prefix: 'doc:sho', client: shown.client ?? '' }), {
+    transactions: [shown],
+    next: null,
+  })
   assert.is((await client.batch(result.txId)).batchId, result.batchId)
   assert.is((await client.certificate(result.batchId ?? '')).batchId, result.batchId)
   assert.is((await client.manifest()).clusterId, files.manifest.clusterId)
