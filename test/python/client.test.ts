@@ -12,7 +12,7 @@ import { addToken } from '../../src/lib/node/api/token-file.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 import { BIN } from '../commands/musig.js'
 import { Project } from '../library/packed.js'
-import { longTest } from '../long-run.js'
+import { isLongRun, longTest } from '../long-run.js'
 import { clusterFiles } from '../node/cluster-fixture.js'
 import { startSigner } from '../node/signers-fixture.js'
 import { hasOpenssl, OwnAuthority } from '../node/sinks/own-authority.js'
@@ -52,7 +52,8 @@ else {
     } finally {
       project.remove()
     }
-    await cluster.good(['cluster', 'up', '-n', '5', '--pack', '5', '--machine', 'ledger'])
+    const n = isLongRun ? '5' : '3'
+    await cluster.good(['cluster', 'up', '-n', n, '--pack', n, '--machine', 'ledger'])
   })
   test.after(() => cluster.end())
 

@@ -90,6 +90,5 @@ def summary(errors: dict[Signer, MusigError], is_hopeless: bool, definite: bool)
     if not definite: message += '; the transaction may still be executed, so submit the same one with again=True'
     if not is_hopeless:
         return Unavailable(f'no signer gave a usable response in time: {message}', definite=definite, code=None if definite else 'TIMED_OUT')
-    kinds = {type(error) for error in errors.values()}
-    kind = kinds.pop() if len(kinds) == 1 else VerificationFailed
-    return kind(message, definite=definite)
+    kinds = [VerificationFailed if isinstance(error, WrongServer) else type(error) for error in errors.values()]
+    return max(kinds, key=kinds.count)(message, definite=definite)
