@@ -1,4 +1,4 @@
-// Opens and reads accounts of a ledger cluster from a web page, and lists what the cluster executes.
+// Opens and reads accounts of a ledger cluster, and lists what the cluster executes.
 import { Client, newTransaction, openPayload, readManifest } from 'musig-paxos/browser'
 
 // The manifest comes with the page, never from a signer, because all verification rests on it.

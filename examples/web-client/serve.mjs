@@ -1,4 +1,4 @@
-// Bundles page.js, and serves the page for a local cluster. Requires: npm install musig-paxos esbuild
+// Bundles and serves the page for a local cluster. Requires: npm install musig-paxos esbuild
 //
 //   musig cluster up
 //   musig access add page --origin http://localhost:8080 --file CLUSTER_FOLDER/access.json

@@ -1,5 +1,5 @@
 // time limit: 300 s
-/** Installs the Python client from the packed package, and runs its tests against a real cluster. */
+/** Installs the Python client from the packed package, and tests it against a real cluster. */
 import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,5 +1,5 @@
 // time limit: 400 s
-/** The walk-through with Python in docs/api.md prints what the page says, from the packed package. */
+/** The walk-through with Python in docs/api.md prints what the page says. */
 import { chmodSync, mkdirSync, symlinkSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { test } from 'uvu'
