@@ -80,8 +80,7 @@ for (const method of ['get', 'getAll', 'has'] as const) {
   const original = URLSearchParams.prototype[method]
   Object.assign(URLSearchParams.prototype, {
     [method](this: URLSearchParams, name: string) {
-      // Nodes read `knock` from the URLs of links.
-      if (current && name !== 'knock') parametersRead.add(`${current.operationId} ${name}`)
+      if (current) parametersRead.add(`${current.operationId} ${name}`)
       return Reflect.apply(original, this, [name])
     },
   })
