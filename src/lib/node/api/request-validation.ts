@@ -32,6 +32,11 @@ export class HttpError extends MusigError {
     this.status = status
     this.headers = headers
   }
+
+  /** Further fields of the error in the body of the response. */
+  get fields(): object {
+    return {}
+  }
 }
 
 /**
@@ -155,6 +160,7 @@ export function errorResponse(error: unknown, extra: object = {}): { status: num
         message: known.message,
         definite: known.definite,
         ...(known.afterMs !== undefined && { afterMs: Math.ceil(known.afterMs) }),
+        ...(known instanceof HttpError && known.fields),
         ...extra,
       },
     },

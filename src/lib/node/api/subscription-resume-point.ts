@@ -34,6 +34,10 @@ export class CursorGone extends HttpError {
         : 'the cursor belongs to another history, so the cluster was probably restored from a backup or re-created; read the current state and subscribe without a cursor',
     )
   }
+
+  override get fields(): object {
+    return { reason: this.reason }
+  }
 }
 
 /**

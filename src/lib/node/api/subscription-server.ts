@@ -17,7 +17,7 @@ import { API_LIMITS, errorResponse, HttpError } from './request-validation.js'
 import type { NodeState } from './response-builders.js'
 import type { SubscriberChannel } from './subscriber-channel.js'
 import { ResultLines, SubscriberConnection, type SubscriberOptions } from './subscriber-connection.js'
-import { CursorGone, findResumePoint, type ResumePoint } from './subscription-resume-point.js'
+import { findResumePoint, type ResumePoint } from './subscription-resume-point.js'
 import type { Revocations } from './token-revocation.js'
 import { urlOf } from './url-parameters.js'
 import { WebSocketChannel } from './websocket-channel.js'
@@ -167,7 +167,7 @@ export class SubscriptionServer {
 
   #reject(socket: Duplex, error: unknown): void {
     if (!(error instanceof MusigError) || error.code === 'INTERNAL') this.options.failed(error)
-    const { status, document } = errorResponse(error, error instanceof CursorGone ? { reason: error.reason } : {})
+    const { status, document } = errorResponse(error)
     const body = `${JSON.stringify(document)}\n`
     const headers = headerLines({
       ...this.options.headers,
