@@ -65,7 +65,7 @@ export const CLIENT_OPERATIONS: Operations = {
     tag: 'Transactions',
     role: 'submit',
     description:
-      'Only signers accept transactions. [The guide](docs/api.md#submitting-transactions) shows how to compute the id and the signature. After a timeout or a lost connection, submit exactly the same transaction again, to any signer: a transaction with keys is executed at most once.',
+      'Only signers accept transactions. [Signing transactions](docs/signing.md) shows how to compute the id and the signature. After a timeout or a lost connection, submit exactly the same transaction again, to any signer: a transaction with keys is executed at most once.',
     parameters: [
       query(
         'wait',
@@ -185,7 +185,7 @@ export const CLIENT_OPERATIONS: Operations = {
     tag: 'Subscriptions',
     acceptsTokenInUrl: true,
     description:
-      'Opens a [subscription](docs/api.md#subscriptions). The `id` of an event is a cursor that is valid at every node. With `Accept: text/event-stream`, the errors 429 and 503 arrive as an `end` event, so that an `EventSource` tries again. A generated client must be told not to wait for the end of the body.',
+      'Opens a [subscription](docs/api.md#server-sent-events). The `id` of an event is a cursor that is valid at every node. With `Accept: text/event-stream`, the errors 429 and 503 arrive as an `end` event, so that an `EventSource` tries again. A generated client must be told not to wait for the end of the body.',
     parameters: [
       ...subscription,
       {
