@@ -6,6 +6,7 @@ import { performance } from 'node:perf_hooks'
 import type { Logger } from 'pino'
 import { SKEW_WARNING_MS } from '../../base/time.js'
 import type { Event } from '../../core/events-and-effects.js'
+import { isLargeCluster } from '../../core/model/large-cluster.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { Message } from '../../core/model/message.js'
 import { type ClockStatus, ClusterTime, type LocalClocks } from '../process/cluster-time.js'
@@ -33,7 +34,7 @@ export interface ClockExchangeOptions {
 export class ClockExchange implements DriverObserver {
   readonly #time: ClusterTime
   readonly #clocks: LocalClocks
-  /** The connected signers that understand clock messages. */
+  /** The connected signers that understand clock messages, in the order of their next turn. */
   readonly #signers = new Set<number>()
   #timer: NodeJS.Timeout | undefined
   #isSkewLogged = false
@@ -94,8 +95,7 @@ export class ClockExchange implements DriverObserver {
     // A quorum of one needs no reading, and a new epoch may have a smaller quorum.
     this.#time.update()
     const { isConfirmed, ownSkewMs } = this.read()
-    for (const signer of this.#signers)
-      if ((this.#time.ageOf(signer) ?? MEASURE_EVERY_MS) >= MEASURE_EVERY_MS) this.#request(signer, false)
+    this.#requestDue()
     const isSkewed = Math.abs(ownSkewMs) >= SKEW_WARNING_MS
     if (!isConfirmed || isSkewed === this.#isSkewLogged) return
     this.#isSkewLogged = isSkewed
@@ -103,6 +103,22 @@ export class ClockExchange implements DriverObserver {
     if (isSkewed)
       log.warn({ skewMs: ownSkewMs }, 'this signer’s clock differs from cluster time; synchronize it with NTP')
     else log.info('this signer’s clock agrees with cluster time again')
+  }
+
+  /**
+   * In a large cluster the signers that are due take turns, at the rate that reaches all of them in
+   * `MEASURE_EVERY_MS`. Otherwise overloaded signers would repeat their requests to all every
+   * second, and stay overloaded.
+   */
+  #requestDue(): void {
+    const { n } = this.options.manifest()
+    const limit = isLargeCluster({ n }) ? Math.ceil((n * CHECK_MS) / MEASURE_EVERY_MS) : n
+    const isDue = (signer: number) => (this.#time.ageOf(signer) ?? MEASURE_EVERY_MS) >= MEASURE_EVERY_MS
+    for (const signer of [...this.#signers].filter(isDue).slice(0, limit)) {
+      this.#signers.delete(signer)
+      this.#signers.add(signer)
+      this.#request(signer, false)
+    }
   }
 
   #onMessage(from: number, message: Message): void {
