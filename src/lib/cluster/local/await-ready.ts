@@ -12,8 +12,9 @@ import { type StartedProcess, unpausedProcesses } from './process-control.js'
 import { isReachable, readFaults } from './saved-network-faults.js'
 
 /**
- * The extra time to wait for the remaining links once all signers can commit. A full mesh is
- * preferred, but not required.
+ * Once all signers can commit, the wait for the remaining links ends when no link has opened for
+ * this time. A full mesh is not required, but each link that opens later slows down the batches in
+ * flight, and a large cluster has thousands of them left.
  */
 const MESH_MS = 1_000
 /**
@@ -75,9 +76,10 @@ export async function awaitReady(
   const stalled = new StallTimer(stallMs)
   const unsettled = new StallTimer(SETTLE_MS)
   let linkedAt = Number.POSITIVE_INFINITY
+  let grownAt = 0
   let [maxLinks, fewestSettling] = [0, Number.POSITIVE_INFINITY]
   const isOver = () =>
-    (lacking(all).length === 0 || performance.now() >= linkedAt + MESH_MS) &&
+    (lacking(all).length === 0 || performance.now() >= Math.max(linkedAt, grownAt + pollMs) + MESH_MS) &&
     (settling().length === 0 || (linkedAt < Number.POSITIVE_INFINITY && unsettled.hasExpired))
   try {
     while (!isOver()) {
@@ -87,7 +89,7 @@ export async function awaitReady(
       await Promise.all([...toPoll].map((one) => pollSigner(client, record, one)))
       const unresponsive = signers.flatMap(({ signer, isResponding }) => (isResponding ? [] : [signer]))
       const links = signers.reduce((sum, one) => sum + one.links, 0)
-      maxLinks = Math.max(maxLinks, links)
+      if (links > maxLinks) [maxLinks, grownAt] = [links, performance.now()]
       // A new signer starts with the genesis manifest, of whose signers few may be left to link to.
       const followed = signers.reduce((sum, one) => sum + one.followed, 0)
       stalled.observe(`${maxLinks} ${followed} ${restoreProgress(folder, unresponsive)}`)
