@@ -54,6 +54,7 @@ import {
 } from '../../src/lib/core/model/message.js'
 import { isFast, predecessorsOf, scoreOf, type Tally } from '../../src/lib/core/model/ordering-score.js'
 import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
+import type { ResponseSum } from '../../src/lib/core/model/response-sums.js'
 import {
   acceptDigest,
   prepareDigest,
@@ -510,9 +511,26 @@ export function protocolVectors(crypto: Crypto) {
   const closing = closingVectors(crypto, { manifest, keys }, ids, other.id)
   const results = resultVectors(crypto, { manifest, keys }, batch)
   const fairOrder = fairOrderVectors(crypto, { manifest, keys })
+  const { view, voteSignature, signature: promised, value } = promise
+  const sums: ResponseSum[] = [
+    { type: 'timeout', signers: bitmapOf(N, [0, 6]), signature: timeouts.signature },
+    {
+      type: 'promise',
+      signers: bitmapOf(N, [0]),
+      signature: promised,
+      view,
+      voteSignature,
+      accepted: value && { ballot: 0, value },
+    },
+    {
+      type: 'accept',
+      signers: bitmapOf(N, [0]),
+      signature: crypto.bls.sign((keys[0] as Keys).bls, acceptDigest(manifest, batch.id, 1, digest)),
+      valueDigest: digest,
+    },
+  ]
   const forwarded = {
     batchId: batch.id,
-    ballot: 1,
     coordinator,
     message: { type: 'order', order: forcedOrder },
   } as const
@@ -550,6 +568,7 @@ export function protocolVectors(crypto: Crypto) {
       },
     ],
     promise: [{ type: 'promise', batchId: batch.id, ballot: 1, promise }],
+    sums: sums.map((sum) => ({ type: 'sums', batchId: batch.id, phase: sum.type, sums: [sum] })),
     refuse: [
       {
         type: 'refuse',

@@ -3,10 +3,12 @@
  * processes share this file. `strategies.ts`, `twins-attack.ts` and `collusion.ts` implement the
  * attacks.
  */
+
 import { MusigError } from '../base/errors.js'
 import type { SeededRandom } from '../base/prng.js'
 import type { Message } from '../core/model/message.js'
 import { Signer, type SignerOptions } from '../core/signer.js'
+import { insideTree } from './attack-inside-tree.js'
 import { STRATEGIES, type Strategy } from './attack-strategies.js'
 import {
   type Attack,
@@ -213,5 +215,5 @@ function buildAttacks(
   if (misleadsPeers && strategy !== 'mislead-peers') attacks.push(STRATEGIES['mislead-peers'](tools))
   if (conspiracy && listens) attacks.push(conspiracy.listen())
   if (conspiracy) attacks.push(conspiracy.join(tools))
-  return attacks
+  return attacks.map((attack) => insideTree(tools, attack))
 }

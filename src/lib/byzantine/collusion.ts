@@ -104,7 +104,8 @@ export class Collusion {
   }
 
   /** Called with each message that a signer sent. */
-  sawMessage(from: number, message: Message): void {
+  sawMessage(from: number, sent: Message): void {
+    const message = sent.type === 'forwarded' ? sent.message : sent
     if (message.type === 'certificate' && this.#certificates.length < MAX_KEPT)
       this.#certificates.push(message.certificate)
     if (message.type === 'order') {

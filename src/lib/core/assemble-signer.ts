@@ -19,6 +19,7 @@ import type { CoordinatorMessage } from './model/message.js'
 import { Ballots } from './recovery/ballots.js'
 import { Coordinator } from './recovery/coordinator.js'
 import { BallotForwarder } from './recovery/forward-along-tree.js'
+import { ResponseAggregator } from './recovery/sum-along-tree.js'
 import { Acceptor } from './round/acceptor.js'
 import { Rounds } from './round/aggregation-tree-rounds.js'
 import { PeerService } from './serve-peer-requests.js'
@@ -57,6 +58,7 @@ export interface Components {
   notices: GuardMessages
   rounds: Rounds
   forwarder: BallotForwarder
+  aggregator: ResponseAggregator
   coordinator: Coordinator
   ballots: Ballots
   adaptiveTimeouts: AdaptiveTimeouts
@@ -89,9 +91,10 @@ export function createComponents(
   const acceptor = new Acceptor(ctx, voter, certificates, guard, fenceConditions)
   const notices = new GuardMessages(ctx, guard, certificates)
   const rounds = new Rounds(ctx, admission, voter, acceptor, certificates)
-  const forwarder = new BallotForwarder(ctx, certificates, onForwarded)
-  const coordinator = new Coordinator(ctx, certificates, guard, forwarder)
-  const ballots = new Ballots(ctx, acceptor, certificates, notices, coordinator)
+  const aggregator = new ResponseAggregator(ctx, certificates, (known, sums) => coordinator.onSums(known, sums))
+  const forwarder = new BallotForwarder(ctx, certificates, aggregator, onForwarded)
+  const coordinator: Coordinator = new Coordinator(ctx, certificates, guard, forwarder)
+  const ballots = new Ballots(ctx, acceptor, certificates, notices, coordinator, aggregator)
   const adaptiveTimeouts = new AdaptiveTimeouts(ctx)
   const readBarrier = new ReadBarrier(ctx, {
     isExecuted: (batchId) => ctx.journal.isExecuted(batchId),
@@ -102,7 +105,7 @@ export function createComponents(
   })
   const gossip = new Gossip(ctx)
   const stateRecovery = new StateRecovery(ctx, certificates, logSync, admission, onStateRecovered)
-  const stateRecoveryResponder = new StateRecoveryResponder(ctx, gossip, rounds, coordinator)
+  const stateRecoveryResponder = new StateRecoveryResponder(ctx, gossip, rounds, coordinator, aggregator)
   const peerService = new PeerService(ctx, certificates)
   const proposer = new BatchProposer(ctx, admission, voter, rounds)
   const fairProposer = ctx.manifest.order === 'fair' ? new FairProposer(ctx, proposer) : undefined
@@ -130,7 +133,8 @@ export function createComponents(
     onBatchCommitted({ id, keys }, certificate, from, isOld) {
       ballots.onBatchCommitted(id)
       rounds.onBatchCommitted(certificate, from, isOld)
-      for (const component of [voter, logSync, attestations, proposer, forwarder]) component.onBatchCommitted(id)
+      forwarder.onBatchCommitted(certificate, from)
+      for (const component of [voter, logSync, attestations, proposer]) component.onBatchCommitted(id)
       if (ctx.isGuarded) for (const other of ctx.journal.pendingOn(keys)) certificates.recheckFinality(other)
       epochCloser.onChange()
     },
@@ -154,6 +158,7 @@ export function createComponents(
     notices,
     rounds,
     forwarder,
+    aggregator,
     coordinator,
     ballots,
     adaptiveTimeouts,

@@ -45,6 +45,7 @@ export function createHandlers(ctx: SignerContext, components: Components): Hand
     timeout: (from, message) => ballots.onTimeout(from, message),
     prepare: (from, message) => ballots.onPrepare(from, message),
     forwarded: (from, message) => components.forwarder.onForwarded(from, message),
+    sums: (from, message) => components.aggregator.onSums(from, message),
     promise: (from, message) => coordinator.onPromise(from, message),
     refuse: (from, message) => ballots.onNack(from, message),
     notice: (from, message) => notices.onNotice(from, message),

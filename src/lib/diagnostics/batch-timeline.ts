@@ -7,6 +7,7 @@ import type { Id } from '../base/bytes.js'
 import type { Effect, Event } from '../core/events-and-effects.js'
 import type { Message } from '../core/model/message.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
+import { TREE_BALLOT } from '../core/model/response-sums.js'
 import type { DurableRecord } from '../core/model/write-ahead-log-records.js'
 
 /**
@@ -122,6 +123,8 @@ export class BatchTimeline {
     else if (message.type === 'order') this.#note(message.order.batchId, 'ordered', now, from, message.order.ballot)
     else if (message.type === 'promise') this.#note(message.batchId, 'promise received', now, from, message.ballot)
     else if (message.type === 'forwarded') this.#received(message.message, now, message.coordinator)
+    else if (message.type === 'sums' && message.phase !== 'timeout')
+      this.#note(message.batchId, `${message.phase} received`, now, from, TREE_BALLOT)
     // A second signer proposes the batch when the first one got no response in time.
     else if (message.type === 'propose') this.#noteProposal(message.batch.id, now, from)
   }
@@ -138,6 +141,10 @@ export class BatchTimeline {
     // TIMEOUT and PREPARE are broadcast, so each is recorded only once.
     else if (message.type === 'timeout') this.#noteOnce(message.batchId, 'timed out', now, message.ballot)
     else if (message.type === 'prepare') this.#noteOnce(message.batchId, 'prepared', now, message.ballot)
+    else if (message.type === 'sums' && message.phase === 'accept')
+      this.#note(message.batchId, 'accept sent', now, to, TREE_BALLOT)
+    else if (message.type === 'sums' && message.phase === 'timeout')
+      this.#noteOnce(message.batchId, 'timed out', now, TREE_BALLOT)
   }
 
   #recorded(record: DurableRecord, now: number, from: number | undefined): void {

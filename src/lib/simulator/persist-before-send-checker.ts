@@ -7,6 +7,7 @@
 import { hasBit } from '../base/bitmap.js'
 import type { Id } from '../base/bytes.js'
 import type { Message } from '../core/model/message.js'
+import { TREE_BALLOT } from '../core/model/response-sums.js'
 import { valueDigest } from '../core/model/signed-statement-digests.js'
 import type { VoteSet } from '../core/model/vote-set.js'
 import type { DurableRecord } from '../core/model/write-ahead-log-records.js'
@@ -67,9 +68,16 @@ export class WriteAheadChecker {
       case 'promise':
         return [`vote ${message.batchId}`, `promise ${message.batchId} ${message.ballot}`]
       case 'forwarded':
-        return message.coordinator === signerIndex
-          ? this.#ownStatements(message.message, { epoch: senderEpoch, signerIndex })
-          : []
+        return message.coordinator !== signerIndex
+          ? []
+          : this.#ownStatements(message.message, { epoch: senderEpoch, signerIndex })
+      case 'sums':
+        return message.sums.flatMap((sum) => {
+          if (sum.type === 'accept')
+            return this.#accepts(signerIndex, message.batchId, [{ ...sum, ballot: TREE_BALLOT }])
+          const isOwn = sum.type === 'promise' && hasBit(sum.signers, signerIndex)
+          return isOwn ? [`vote ${message.batchId}`, `promise ${message.batchId} ${TREE_BALLOT}`] : []
+        })
       case 'executed':
         return message.fence ? [`certificate ${message.fence.batchId}`] : []
       case 'order': {

@@ -2,7 +2,7 @@
  * Extracts the signed statements, with their signatures, from messages and records
  * (protocol/evidence.md).
  */
-import { bitmapOf } from '../../base/bitmap.js'
+import { type Bitmap, bitmapOf } from '../../base/bitmap.js'
 import type { KnownBatch } from '../journal/batch-state.js'
 import { type Certificate, digestsOf, type Justification, type Order } from '../model/certificate.js'
 import type { SignedStatement } from '../model/evidence-gossip-messages.js'
@@ -28,7 +28,7 @@ export function* signedStatementsIn(manifest: Manifest, from: number, message: M
         yield { type: 'accepts', batchId: message.batchId, ballot: accepts.ballot, accepts }
       return
     case 'promise':
-      return yield* statementsOfPromise(manifest, from, message)
+      return yield* statementsOfPromise(manifest, bitmapOf(manifest.n, [from]), message)
     case 'notice': {
       const { batchId, ballot, round } = message
       if (round.type === 'order') yield { type: 'order', batchId, ballot, order: round }
@@ -88,12 +88,12 @@ function* statementsOfOrder(manifest: Manifest, order: Order): Generator<SignedS
   }
 }
 
-function* statementsOfPromise(
+/** Yields the signed statements in a promise that carries the signatures of these signers. */
+export function* statementsOfPromise(
   manifest: Manifest,
-  from: number,
+  signers: Bitmap,
   { batchId, ballot, promise }: MessageOf<'promise'>,
 ): Generator<SignedStatement> {
-  const signers = bitmapOf(manifest.n, [from])
   const { voteDigest, accepted, blockers, signature } = promise
   yield {
     type: 'votes',

@@ -236,7 +236,7 @@ export function isOrderDecodable(order: Order): boolean {
     return false
   }
 }
-/** The maximum number of bytes that the network envelope adds to an encoded ORDER message. */
+/** The maximum number of bytes that the network envelope adds to a direct ORDER message. */
 const ORDER_ENVELOPE_BYTES = 64
 
 /**

@@ -10,11 +10,3 @@ const MAX_SMALL_CLUSTER_SIGNERS = 16
 export function isLargeCluster({ n }: { n: number }): boolean {
   return n > MAX_SMALL_CLUSTER_SIGNERS
 }
-
-/**
- * Whether recovery avoids messages to all signers (protocol/recovery.md, *Large clusters*). With
- * the synchrony guard it does not, because every signer announces each ballot to all others anyway.
- */
-export function savesBroadcasts({ manifest, isGuarded }: { manifest: { n: number }; isGuarded: boolean }): boolean {
-  return isLargeCluster(manifest) && !isGuarded
-}

@@ -31,6 +31,7 @@ import { watermarkCodec } from './executed-batches-watermark.js'
 import { fairOrderMessages } from './fair-order-messages.js'
 import type { Manifest } from './manifest.js'
 import { LIMITS } from './protocol-limits.js'
+import { responseSumCodec } from './response-sums.js'
 import { resultRequests, resultResponses } from './result-messages.js'
 import {
   ballotCodec,
@@ -98,12 +99,7 @@ const coordinatorMessages = {
   certificate: object({ certificate: certificateCodec }),
 }
 
-const forwardedFields = {
-  batchId: id,
-  ballot: ballotCodec,
-  coordinator: uint(LIMITS.signers),
-  message: tagged(coordinatorMessages),
-}
+const forwardedFields = { batchId: id, coordinator: uint(LIMITS.signers), message: tagged(coordinatorMessages) }
 const forwardedContent = object({ epoch: epochCodec, ...forwardedFields })
 
 const shares = { batchId: id, votes: list(voteSetCodec, LIMITS.signers), accepts: list(acceptSetCodec, LIMITS.signers) }
@@ -164,6 +160,12 @@ function variants(clusterId: Id) {
     ...coordinatorMessages,
     /** A coordinator's message on its way down a tree, with the coordinator's signature. */
     forwarded: object({ ...forwardedFields, signature: linkSignatureCodec }),
+    /** The responses of a subtree to the coordinator, on their way up that tree. */
+    sums: object({
+      batchId: id,
+      phase: oneOf(['timeout', 'promise', 'accept']),
+      sums: list(responseSumCodec, LIMITS.sumsPerMessage),
+    }),
     /**
      * Phase 1a, sent down the aggregation tree: a new batch and its proposer's own vote
      * (`reference`). The other signers encode their votes to match that vote where possible, so
@@ -401,9 +403,9 @@ export function encodeMessage(codec: Codec<Message>, message: Message): Uint8Arr
 /** Returns the digest that a coordinator signs so that other signers can forward its message. */
 export function forwardedDigest(
   { clusterId, epoch }: SigningDomain,
-  { batchId, ballot, coordinator, message }: Omit<Decoded<typeof forwardedContent>, 'epoch'>,
+  { batchId, coordinator, message }: Omit<Decoded<typeof forwardedContent>, 'epoch'>,
 ): Uint8Array {
-  const content = toCbor(forwardedContent, { epoch, batchId, ballot, coordinator, message })
+  const content = toCbor(forwardedContent, { epoch, batchId, coordinator, message })
   return statementDigest('musig/v1/forwarded', clusterId, content)
 }
 
@@ -413,7 +415,7 @@ export function makeAcceptMessage(
   { batchId, ballot, value }: Order,
   signer: number,
   signature: Uint8Array,
-): Message {
+): MessageOf<'accept'> {
   const accepts = { ballot, valueDigest: valueDigest(clusterId, value), signers: bitmapOf(n, [signer]), signature }
   return { type: 'accept', batchId, ballot, accepts }
 }

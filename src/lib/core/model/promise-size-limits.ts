@@ -108,7 +108,7 @@ function partsOf({
  * rest fit. When promises are compared by size, data that k promises share adds 1/k of its size to
  * each.
  */
-export function promisesThatFit(promises: ReadonlyMap<number, SignedPromise>): Map<number, SignedPromise> {
+export function promisesThatFit<P extends SignedPromise>(promises: ReadonlyMap<number, P>): Map<number, P> {
   const fitting = new Map(promises)
   const partsBySigner = new Map([...promises].map(([signer, promise]) => [signer, partsOf(promise)]))
   for (;;) {
@@ -129,6 +129,8 @@ export function promisesThatFit(promises: ReadonlyMap<number, SignedPromise>): M
     const heaviest = [...fitting.keys()].reduce((heaviest, signer) =>
       weightOf(signer) > weightOf(heaviest) ? signer : heaviest,
     )
-    fitting.delete(heaviest)
+    // The signers of a sum share one promise, and cannot be left out one by one.
+    const dropped = fitting.get(heaviest)
+    for (const [signer, promise] of fitting) if (promise === dropped) fitting.delete(signer)
   }
 }

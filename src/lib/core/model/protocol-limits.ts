@@ -131,6 +131,9 @@ export const LIMITS = {
   halvesPerAnswer: 16,
   heardBytes: 64 * 1024,
   halvesBytes: 256 * 1024,
+  /** Maximum number of sums of responses in one SUMS message, and the size of each in bytes. */
+  sumsPerMessage: 64,
+  sumBytes: 16 * 1024,
   /** Maximum number of peers (non-voting nodes) that one signer serves. */
   peers: 64,
   /**

@@ -4,23 +4,24 @@
  */
 import { type Id, toHex } from '../../base/bytes.js'
 import type { Crypto } from '../../bls/backend.js'
-import { mergeMultiSignatures, singleSignature } from '../../bls/multi-signature.js'
+import { mergeMultiSignatures } from '../../bls/multi-signature.js'
 import type { ArrivalView } from '../model/arrival-view.js'
 import { type Justification, justifiedBatchId, type PromiseSet, stripJustification } from '../model/certificate.js'
 import type { Manifest } from '../model/manifest.js'
 import type { SignedPromise } from '../model/message.js'
 import { type PromiseStatement, promiseDigest, voteDigest } from '../model/signed-statement-digests.js'
 import { voteSetOf } from '../model/vote-set.js'
+import { distinctShares, type Share } from './share-verifier.js'
 
 /**
- * Aggregates verified promises into a promise set, in which identical statements share one entry.
+ * Aggregates promises into a promise set, in which identical statements share one entry.
  * Returns undefined if a signature is malformed.
  */
 export function promiseSetOf(
   { manifest, crypto }: { manifest: Manifest; crypto: Crypto },
   batchId: Id,
   ballot: number,
-  promises: ReadonlyMap<number, SignedPromise>,
+  promises: ReadonlyMap<number, SignedPromise & Share>,
   certificate: PromiseSet['certificate'],
 ): PromiseSet | undefined {
   const views = new Map<Id, ArrivalView>()
@@ -29,7 +30,7 @@ export function promiseSetOf(
   const statements = new Map<Id, PromiseStatement>()
   const votes = []
   const shares = []
-  for (const [signer, promise] of promises) {
+  for (const [promise, signers] of distinctShares(manifest.n, promises)) {
     const message = promiseDigest(manifest, batchId, ballot, promise)
     views.set(promise.voteDigest, promise.view)
     if (promise.accepted) values.set(promise.accepted.valueDigest, promise.value)
@@ -46,8 +47,9 @@ export function promiseSetOf(
       accepted: promise.accepted,
       blockers: promise.blockers,
     })
-    votes.push(singleSignature(manifest.n, signer, voteDigest(manifest, batchId, promise.view), promise.voteSignature))
-    shares.push(singleSignature(manifest.n, signer, message, promise.signature))
+    const vote = voteDigest(manifest, batchId, promise.view)
+    votes.push({ entries: [{ message: vote, signers }], signature: promise.voteSignature })
+    shares.push({ entries: [{ message, signers }], signature: promise.signature })
   }
   const voteSignature = mergeMultiSignatures(crypto.bls, votes)
   const merged = mergeMultiSignatures(crypto.bls, shares)

@@ -12,14 +12,15 @@ import { type GuardMessages, hasEnoughTimeouts } from '../finality/synchrony-gua
 import type { KnownBatch } from '../journal/batch-state.js'
 import { type Justification, justifiedBatchId, stripJustification } from '../model/certificate.js'
 import { keysConflict } from '../model/dependency-keys.js'
-import { savesBroadcasts } from '../model/large-cluster.js'
 import { type MessageOf, makeAcceptMessage } from '../model/message.js'
 import { justificationsThatFit } from '../model/promise-size-limits.js'
 import { MAX_BALLOT, prepareDigest, timeoutDigest } from '../model/signed-statement-digests.js'
 import type { Acceptor } from '../round/acceptor.js'
 import type { BallotUpcalls, SignerContext } from '../shared-signer-state.js'
 import { evaluateJustification } from '../voting/derive-value-from-votes.js'
+import { BallotTree, takesTree } from './ballot-tree.js'
 import type { Coordinator, Timeout } from './coordinator.js'
+import type { ResponseAggregator } from './sum-along-tree.js'
 
 /**
  * How long a signer keeps a batch's recovery state after finalizing the batch, so that it can help
@@ -89,6 +90,7 @@ export class Ballots implements BallotUpcalls {
     private readonly certificates: Certificates,
     private readonly notices: GuardMessages,
     private readonly coordinator: Coordinator,
+    private readonly aggregator: ResponseAggregator,
   ) {}
 
   /** Returns the highest ballot that this signer has requested or promised for a batch, or 0. */
@@ -324,21 +326,24 @@ export class Ballots implements BallotUpcalls {
     const signature = this.ctx.sign(timeoutDigest(manifest, known.batch.id, ballot))
     const message = { type: 'timeout', batchId: known.batch.id, ballot, signature } as const
     this.ctx.timers.clear(`timeout ${known.batch.id}`)
-    if (isRepeated || isGivingUp || !savesBroadcasts(this.ctx)) this.ctx.sendAll(message)
-    else this.#sendToCoordinatorFirst(known, message)
+    if (isRepeated || isGivingUp || !takesTree(this.ctx, ballot)) this.ctx.sendAll(message)
+    else this.#sendUpTheTreeFirst(known, message)
   }
 
   /**
-   * Sends a TIMEOUT to the ballot's coordinator, and to all signers only if no PREPARE follows. The
+   * Sends a TIMEOUT up the ballot's tree, and to all signers only if no PREPARE follows. The
    * other signers need the message only if the coordinator is faulty or too few have timed out.
    */
-  #sendToCoordinatorFirst({ batch }: KnownBatch, message: MessageOf<'timeout'>): void {
+  #sendUpTheTreeFirst(known: KnownBatch, message: MessageOf<'timeout'>): void {
+    const { batch } = known
     const { self, connected, manifest } = this.ctx
     const coordinator = this.ctx.coordinatorOf(batch, message.ballot)
     if (coordinator !== self && !connected.has(coordinator)) return this.ctx.sendAll(message)
-    for (const signer of new Set([self, coordinator])) this.ctx.send(signer, message)
-    this.ctx.setAdaptiveTimer(`timeout ${batch.id}`, manifest.timing.hopTimeoutMs, () => {
-      if ((this.ctx.journal.get(batch.id)?.promised ?? 0) < message.ballot) this.ctx.sendAll(message)
+    this.ctx.send(self, message)
+    this.aggregator.sendTimeout(known, message)
+    const waitMs = new BallotTree(this.ctx, batch).roundTripMs + manifest.timing.hopTimeoutMs
+    this.ctx.setAdaptiveTimer(`timeout ${batch.id}`, waitMs, () => {
+      if (known.promised < message.ballot) this.ctx.sendAll(message)
     })
   }
 
@@ -420,6 +425,7 @@ export class Ballots implements BallotUpcalls {
     if (this.ctx.isDone(known)) return
     const linkKey = manifest.signers[from]?.linkKey
     const isNoticeOutstanding = this.notices.isNoticeOutstanding(known, ballot)
+    if (known.promised === ballot) this.aggregator.repeatPromise(from, batchId)
     if (
       ballot === 0 ||
       (known.promised >= ballot && !isNoticeOutstanding) ||
@@ -442,10 +448,10 @@ export class Ballots implements BallotUpcalls {
     this.acceptor.promise(batchId, ballot)
     if (!known.committed) this.restartProgressTimer(batchId)
     const promise = this.acceptor.buildPromise(known, ballot, this.#recoveries.get(batchId)?.justifications ?? [])
-    if (promise) this.ctx.send(from, { type: 'promise', batchId, ballot, promise })
+    if (promise) this.aggregator.respond(known, from, { type: 'promise', batchId, ballot, promise })
   }
 
-  /** Handles the ORDER of a recovery ballot. The accept is sent directly to the coordinator. */
+  /** Handles the ORDER of a recovery ballot. */
   onOrder(from: number, { order }: MessageOf<'order'>): void {
     const { journal, manifest, self } = this.ctx
     const { batchId, ballot, proof } = order
@@ -459,7 +465,8 @@ export class Ballots implements BallotUpcalls {
     if (proof.type === 'promises' && proof.promises.certificate?.batchId === batchId)
       this.certificates.receive(from, proof.promises.certificate)
     this.acceptor.considerOrder(order, (signature) => {
-      if (signature) this.ctx.send(from, makeAcceptMessage(manifest, order, self, signature))
+      if (signature) this.aggregator.respond(known, from, makeAcceptMessage(manifest, order, self, signature))
+      else this.aggregator.abstain(known, ballot)
     })
   }
 

@@ -3,7 +3,7 @@
  * enough signers have requested its ballot, sends ORDER for the value that the promises require,
  * and assembles the certificate from the accepts. `derive-value-from-votes.ts` derives the value.
  */
-import { isBitmap, setBitsOf } from '../../base/bitmap.js'
+import { bitmapOf, isBitmap, setBitsOf } from '../../base/bitmap.js'
 import { type Id, toHex } from '../../base/bytes.js'
 import { jointSignature } from '../../bls/multi-signature.js'
 import type { Certificates } from '../finality/handle-incoming-certificates.js'
@@ -13,7 +13,6 @@ import type { KnownBatch } from '../journal/batch-state.js'
 import { findKeyAhead, isViewTooOld, validateView } from '../model/arrival-view.js'
 import { isTimestampChecked } from '../model/batch-time.js'
 import { type Order, validateAccepts } from '../model/certificate.js'
-import { savesBroadcasts } from '../model/large-cluster.js'
 import {
   type CoordinatorMessage,
   type Message,
@@ -22,6 +21,7 @@ import {
   type SignedPromise,
 } from '../model/message.js'
 import { promisesThatFit, validateJustifications } from '../model/promise-size-limits.js'
+import { type ResponseSum, TREE_BALLOT } from '../model/response-sums.js'
 import {
   acceptDigest,
   prepareDigest,
@@ -32,15 +32,11 @@ import {
 } from '../model/signed-statement-digests.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import { evaluateJustification, valueFromPromises } from '../voting/derive-value-from-votes.js'
+import { promiseOf } from './add-up-responses.js'
 import { promiseSetOf } from './aggregate-promises-into-proof.js'
+import { BallotTree, takesTree } from './ballot-tree.js'
 import type { BallotForwarder } from './forward-along-tree.js'
-import { type ShareKind, ShareVerifier } from './share-verifier.js'
-
-/**
- * How long a coordinator waits for the responses to a message that it sent down the tree, before it
- * sends the message directly. The time is a fraction of `hopTimeoutMs`.
- */
-const TREE_WAIT_HOPS = 1 / 2
+import { distinctShares, type Share, type ShareKind, ShareVerifier } from './share-verifier.js'
 
 const INVALID_PROMISE = 'an invalid PROMISE'
 
@@ -54,17 +50,19 @@ export interface Timeout {
 interface BallotAttempt {
   readonly ballot: number
   readonly prepare: MessageOf<'prepare'>
-  readonly promises: Map<number, SignedPromise>
+  readonly promises: Map<number, SignedPromise & Share>
   /**
    * Whether the coordinator has stopped waiting for promises from all signers. After that timeout,
    * a quorum of promises is enough.
    */
   isDue?: boolean
   order?: Order
-  readonly accepts: Map<number, Uint8Array>
+  readonly accepts: Map<number, Share>
   isCertified?: boolean
   /** The signers that get the ballot's messages directly, because the tree did not reach them. */
   readonly unreached: Set<number>
+  /** Whether the tree has supplied an invalid sum. Its later sums are ignored. */
+  hasInvalidSum?: boolean
 }
 
 export class Coordinator {
@@ -98,55 +96,59 @@ export class Coordinator {
    * requests are removed from `timeouts`.
    */
   prepare(known: KnownBatch, ballot: number, timeouts: Map<number, Timeout>): void {
-    const { self, crypto, manifest, options } = this.ctx
-    const batchId = known.batch.id
-    if (!this.ctx.maySign(known)) return
-    if (
-      this.ctx.coordinatorOf(known.batch, ballot) !== self ||
-      (this.#attempts.get(batchId)?.ballot ?? 0) >= ballot ||
-      known.promised >= ballot
+    const joint = this.#mayStart(known, ballot) && this.#sumOfTimeouts(known.batch.id, ballot, timeouts)
+    if (joint) this.#start(known, ballot, joint)
+  }
+
+  #mayStart(known: KnownBatch, ballot: number): boolean {
+    return (
+      this.ctx.maySign(known) &&
+      this.ctx.coordinatorOf(known.batch, ballot) === this.ctx.self &&
+      (this.#attempts.get(known.batch.id)?.ballot ?? 0) < ballot &&
+      known.promised < ballot
     )
-      return
-    const joint = this.#sumOfTimeouts(batchId, ballot, timeouts)
-    if (!joint) return
-    const prepare: MessageOf<'prepare'> = {
-      type: 'prepare',
-      batchId,
-      ballot,
-      timeouts: joint,
-      signature: crypto.ed25519.sign(options.linkSecretKey, prepareDigest(manifest, batchId, ballot)),
-    }
+  }
+
+  #start(known: KnownBatch, ballot: number, timeouts: MessageOf<'prepare'>['timeouts']): void {
+    const { crypto, manifest, options } = this.ctx
+    const batchId = known.batch.id
+    const signature = crypto.ed25519.sign(options.linkSecretKey, prepareDigest(manifest, batchId, ballot))
+    const prepare = { type: 'prepare', batchId, ballot, timeouts, signature } as const
     const attempt: BallotAttempt = { ballot, prepare, promises: new Map(), accepts: new Map(), unreached: new Set() }
     this.#attempts.set(batchId, attempt)
-    this.#request(attempt, prepare)
+    this.#request(known, attempt, prepare)
     // A signer that the tree does not reach still gets a full timeout for its promise.
-    const hops = savesBroadcasts(this.ctx) ? 1 + TREE_WAIT_HOPS : 1
-    this.ctx.setAdaptiveTimer(`promises ${batchId}`, hops * manifest.timing.hopTimeoutMs, () => {
+    const treeMs = takesTree(this.ctx, ballot) ? new BallotTree(this.ctx, known.batch).roundTripMs : 0
+    this.ctx.setAdaptiveTimer(`promises ${batchId}`, treeMs + manifest.timing.hopTimeoutMs, () => {
       attempt.isDue = true
       this.#tryIssueOrder(known, attempt)
     })
   }
 
   /** Sends a PREPARE or ORDER to all signers. Those that the tree misses get a direct copy. */
-  #request(attempt: BallotAttempt, message: CoordinatorMessage): void {
-    const { self, connected, manifest } = this.ctx
-    if (!savesBroadcasts(this.ctx)) return this.ctx.sendAll(message)
-    this.ctx.send(self, message)
-    this.#sendToOthers(attempt, message)
-    const responded = message.type === 'prepare' ? attempt.promises : attempt.accepts
-    const waitMs = TREE_WAIT_HOPS * manifest.timing.hopTimeoutMs
-    this.ctx.setAdaptiveTimer(`unreached ${attempt.prepare.batchId}`, waitMs, () => {
-      for (const signer of connected)
-        if (!responded.has(signer) && !attempt.unreached.has(signer)) this.#sendDirectly(attempt, signer, message)
-    })
+  #request(known: KnownBatch, attempt: BallotAttempt, message: CoordinatorMessage): void {
+    if (!takesTree(this.ctx, attempt.ballot)) return this.ctx.sendAll(message)
+    this.ctx.send(this.ctx.self, message)
+    this.#sendToOthers(known, attempt, message)
+    const { roundTripMs } = new BallotTree(this.ctx, known.batch)
+    this.ctx.setAdaptiveTimer(`unreached ${known.batch.id}`, roundTripMs, () => this.#requestDirectly(attempt))
   }
 
-  #sendToOthers({ prepare, ballot, unreached }: BallotAttempt, message: CoordinatorMessage): void {
+  #sendToOthers(known: KnownBatch, { ballot, unreached }: BallotAttempt, message: CoordinatorMessage): void {
     const { self, manifest } = this.ctx
-    const takesTree = savesBroadcasts(this.ctx)
-    if (takesTree) this.forwarder.sendDown(prepare.batchId, ballot, message)
-    for (const signer of takesTree ? unreached : manifest.signers.keys())
+    const isTree = takesTree(this.ctx, ballot)
+    if (isTree) this.forwarder.sendDown(known, message)
+    for (const signer of isTree ? unreached : manifest.signers.keys())
       if (signer !== self) this.ctx.send(signer, message)
+  }
+
+  /** Sends the ballot's latest request to the signers whose response the tree has not supplied. */
+  #requestDirectly(attempt: BallotAttempt): void {
+    const { order, prepare, promises, accepts, unreached, isCertified } = attempt
+    if (isCertified || this.#attempts.get(prepare.batchId) !== attempt) return
+    for (const signer of this.ctx.connected)
+      if (!(order ? accepts : promises).has(signer) && !unreached.has(signer))
+        this.#sendDirectly(attempt, signer, order ? { type: 'order', order } : prepare)
   }
 
   #sendDirectly({ unreached }: BallotAttempt, signer: number, message: CoordinatorMessage): void {
@@ -223,17 +225,59 @@ export class Coordinator {
     this.#tryIssueOrder(known, attempt)
   }
 
+  /** Handles the sums that have reached the top of the ballot's tree. */
+  onSums(known: KnownBatch, sums: readonly ResponseSum[]): void {
+    const [first] = sums
+    if (first?.type === 'timeout') {
+      const proof = {
+        batchId: known.batch.id,
+        ballot: TREE_BALLOT,
+        timeouts: { signers: first.signers, signature: first.signature },
+      }
+      if (this.#mayStart(known, TREE_BALLOT) && hasEnoughTimeouts(this.ctx, proof))
+        this.#start(known, TREE_BALLOT, proof.timeouts)
+      return
+    }
+    const attempt = this.#attempts.get(known.batch.id)
+    if (attempt?.ballot !== TREE_BALLOT || attempt.isCertified || attempt.hasInvalidSum) return
+    attempt.hasInvalidSum = !sums.every((sum) => this.#keepSum(known, attempt, sum))
+    if (attempt.hasInvalidSum) this.#requestDirectly(attempt)
+    if (attempt.order) this.#certify(known, attempt, attempt.order)
+    else this.#tryIssueOrder(known, attempt)
+  }
+
+  /** Keeps a sum if it is still needed. Returns false if it is invalid. */
+  #keepSum({ batch }: KnownBatch, { order, promises, accepts }: BallotAttempt, sum: ResponseSum): boolean {
+    const { manifest } = this.ctx
+    const signers = setBitsOf(sum.signers)
+    const keep = <T extends Share>(shares: Map<number, T>, share: T & Required<Share>, kind: ShareKind<T>) => {
+      if (signers.some((signer) => shares.has(signer))) return true
+      if (!this.#verifier.isValidSum(share, kind)) return false
+      for (const signer of signers) shares.set(signer, share)
+      return true
+    }
+    if (sum.type === 'accept' && order) return keep(accepts, sum, this.#acceptKind(order))
+    if (sum.type !== 'promise' || order) return true
+    const promise = { ...promiseOf(manifest, batch.id, sum), signers: sum.signers }
+    return (
+      validateView(sum.view, batch.id, batch.keys, isTimestampChecked(manifest, batch.keys)) === undefined &&
+      keep(promises, promise, this.#promiseKind(batch.id, TREE_BALLOT))
+    )
+  }
+
   /**
-   * Returns the promise and the accept that the given signer has sent in the ballot that this
-   * signer currently coordinates for a batch.
+   * Returns the promise and the accept that the given signer has sent directly in the ballot that
+   * this signer currently coordinates for a batch.
    */
   messagesFrom(signer: number, batchId: Id): Message[] {
     const { ballot = 0, promises, accepts, order } = this.#attempts.get(batchId) ?? {}
     const promise = promises?.get(signer)
-    const signature = accepts?.get(signer)
+    const accept = accepts?.get(signer)
     return [
-      ...(promise ? [{ type: 'promise' as const, batchId, ballot, promise }] : []),
-      ...(order && signature ? [makeAcceptMessage(this.ctx.manifest, order, signer, signature)] : []),
+      ...(promise && !promise.signers ? [{ type: 'promise' as const, batchId, ballot, promise }] : []),
+      ...(order && accept && !accept.signers
+        ? [makeAcceptMessage(this.ctx.manifest, order, signer, accept.signature)]
+        : []),
     ]
   }
 
@@ -281,7 +325,7 @@ export class Coordinator {
     // next ballot.
     if (!order) return
     attempt.order = order
-    this.#request(attempt, { type: 'order', order })
+    this.#request(known, attempt, { type: 'order', order })
   }
 
   #dropInvalidPromises(batchId: Id, { ballot, promises }: BallotAttempt): boolean {
@@ -332,27 +376,30 @@ export class Coordinator {
       accepts.valueDigest !== valueDigest(manifest.clusterId, attempt.order.value)
     )
       return
-    if (!this.#verifier.mayKeep(from, accepts.signature, this.#acceptKind(attempt.order))) return
-    attempt.accepts.set(from, accepts.signature)
-    this.#certify(attempt, attempt.order)
+    const share = { signature: accepts.signature }
+    if (attempt.accepts.has(from) || !this.#verifier.mayKeep(from, share, this.#acceptKind(attempt.order))) return
+    attempt.accepts.set(from, share)
+    this.#certify(known, attempt, attempt.order)
   }
 
   /** Assembles and sends the certificate, if a quorum of the accepts is valid. */
-  #certify(attempt: BallotAttempt, order: Order): void {
+  #certify(known: KnownBatch, attempt: BallotAttempt, order: Order): void {
     const { manifest, crypto } = this.ctx
     const { batchId, ballot, value } = order
     if (attempt.accepts.size < manifest.quorum) return
     const digest = valueDigest(manifest.clusterId, value)
-    const message = acceptDigest(manifest, batchId, ballot, digest)
-    const joint = jointSignature(crypto.bls, manifest.n, message, attempt.accepts)
+    const signature = crypto.bls.aggregate(
+      distinctShares(manifest.n, attempt.accepts).map(([share]) => share.signature),
+    )
+    const joint = signature && { signers: bitmapOf(manifest.n, attempt.accepts.keys()), signature }
     if (!joint || validateAccepts(crypto, manifest, batchId, ballot, { ...joint, valueDigest: digest }) !== undefined) {
-      if (this.#verifier.dropInvalid(attempt.accepts, this.#acceptKind(order))) this.#certify(attempt, order)
+      if (this.#verifier.dropInvalid(attempt.accepts, this.#acceptKind(order))) this.#certify(known, attempt, order)
       return
     }
     const certificate = { type: 'slow' as const, epoch: manifest.epoch, batchId, ballot, value, ...joint }
     attempt.isCertified = true
     this.certificates.decide(certificate)
-    this.#sendToOthers(attempt, { type: 'certificate', certificate })
+    this.#sendToOthers(known, attempt, { type: 'certificate', certificate })
   }
 
   #timeoutKind(batchId: Id): ShareKind<Timeout> {
@@ -377,13 +424,13 @@ export class Coordinator {
     }
   }
 
-  #acceptKind({ batchId, ballot, value }: Order): ShareKind<Uint8Array> {
+  #acceptKind({ batchId, ballot, value }: Order): ShareKind<Share> {
     const { manifest } = this.ctx
     const digest = valueDigest(manifest.clusterId, value)
     return {
       batchId,
       suspicion: 'invalid accept share',
-      signaturesOf: (signature) => [{ message: acceptDigest(manifest, batchId, ballot, digest), signature }],
+      signaturesOf: ({ signature }) => [{ message: acceptDigest(manifest, batchId, ballot, digest), signature }],
     }
   }
 }

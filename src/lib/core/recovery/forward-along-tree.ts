@@ -1,71 +1,75 @@
 /**
- * Carries a coordinator's PREPARE, ORDER and CERTIFICATE down a tree instead of to each signer
- * (protocol/recovery.md, *Large clusters*). The coordinator signs the whole message, so a receiver
- * treats it exactly like a direct one. `coordinator.ts` sends the direct message to the signers
- * that do not respond.
+ * Carries a coordinator's PREPARE, ORDER and CERTIFICATE down the ballot's tree instead of to each
+ * signer (protocol/recovery.md, *Large clusters*). The coordinator signs the whole message, so a
+ * receiver treats it exactly like a direct one. `coordinator.ts` sends the direct message to the
+ * signers that do not respond.
  */
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import type { Certificates } from '../finality/handle-incoming-certificates.js'
+import type { KnownBatch } from '../journal/batch-state.js'
+import type { Certificate } from '../model/certificate.js'
 import { type CoordinatorMessage, forwardedDigest, type MessageOf } from '../model/message.js'
+import { TREE_BALLOT } from '../model/response-sums.js'
 import type { SignerContext } from '../shared-signer-state.js'
+import { BallotTree, takesTree } from './ballot-tree.js'
+import type { ResponseAggregator } from './sum-along-tree.js'
 
 export class BallotForwarder {
-  /** For each batch, the highest ballot of which this signer has forwarded each type of message. */
-  readonly #forwarded = new Map<Id, Map<CoordinatorMessage['type'], number>>()
+  /** For each undecided batch, the types of the messages that this signer has sent down. */
+  readonly #forwarded = new Map<Id, Set<CoordinatorMessage['type']>>()
 
   /** `deliver` handles a message as if the coordinator had sent it directly. */
   constructor(
     private readonly ctx: SignerContext,
     private readonly certificates: Certificates,
+    private readonly aggregator: ResponseAggregator,
     private readonly deliver: (coordinator: number, message: CoordinatorMessage) => void,
   ) {}
 
-  /** Signs a message of a ballot that this signer coordinates, and sends it down the tree. */
-  sendDown(batchId: Id, ballot: number, message: CoordinatorMessage): void {
+  /** Signs a message of the ballot that this signer coordinates, and sends it down the tree. */
+  sendDown(known: KnownBatch, message: CoordinatorMessage): void {
     const { crypto, manifest, options, self } = this.ctx
-    const content = { batchId, ballot, coordinator: self, message }
+    const content = { batchId: known.batch.id, coordinator: self, message }
     const signature = crypto.ed25519.sign(options.linkSecretKey, forwardedDigest(manifest, content))
-    const forwarded = { type: 'forwarded', ...content, signature } as const
-    for (const signer of this.#recipientsBelow(self, forwarded)) this.ctx.send(signer, forwarded)
+    for (const signer of this.#start(known, message))
+      this.ctx.send(signer, { type: 'forwarded', ...content, signature })
   }
 
   onForwarded(from: number, forwarded: MessageOf<'forwarded'>): void {
     const { crypto, manifest, self } = this.ctx
-    const { batchId, ballot, coordinator, message, signature } = forwarded
-    if (coordinator === self || ballot <= (this.#forwarded.get(batchId)?.get(message.type) ?? 0)) return
-    const linkKey = manifest.signers[coordinator]?.linkKey
-    if (!linkKey || !crypto.ed25519.verify(linkKey, forwardedDigest(manifest, forwarded), signature))
-      return this.ctx.suspect(from, 'a forwarded message that its coordinator did not sign', batchId)
+    const { batchId, coordinator, message, signature } = forwarded
+    if (!takesTree(this.ctx, TREE_BALLOT) || this.#forwarded.get(batchId)?.has(message.type)) return
     const known = this.certificates.requireBatch(batchId)
     if (!known) {
       const retry = this.certificates.holdOrder(from, () => this.onForwarded(from, forwarded))
       return this.certificates.missing.afterArrival([batchId], [from], retry)
     }
-    if (this.ctx.coordinatorOf(known.batch, ballot) !== coordinator) return
-    const wasCommitted = known.committed !== undefined
+    if (known.committed) {
+      const { certificate } = known.committed
+      if (message.type !== 'certificate') this.ctx.send(from, { type: 'certificate', certificate })
+      return
+    }
+    if (coordinator === self || coordinator !== this.ctx.coordinatorOf(known.batch, TREE_BALLOT)) return
+    const linkKey = manifest.signers[coordinator]?.linkKey
+    if (!linkKey || !crypto.ed25519.verify(linkKey, forwardedDigest(manifest, forwarded), signature))
+      return this.ctx.suspect(from, 'a forwarded message that its coordinator did not sign', batchId)
+    for (const signer of this.#start(known, message)) this.ctx.sendImmediately(signer, forwarded)
     this.deliver(coordinator, message)
-    // A promise shows that the ballot has started. Without this condition, a Byzantine signer could
-    // have any number of messages forwarded, because it coordinates every n-th ballot.
-    if (wasCommitted || known.promised < ballot) return
-    if (!known.committed) getOrAdd(this.#forwarded, batchId, () => new Map()).set(message.type, ballot)
-    for (const signer of this.#recipientsBelow(self, forwarded)) this.ctx.sendImmediately(signer, forwarded)
   }
 
-  onBatchCommitted(batchId: Id): void {
-    this.#forwarded.delete(batchId)
+  /** Notes that a message goes down the tree, and returns its recipients. */
+  #start(known: KnownBatch, { type }: CoordinatorMessage): number[] {
+    if (!known.committed) getOrAdd(this.#forwarded, known.batch.id, () => new Set()).add(type)
+    if (type !== 'certificate') this.aggregator.expect(known, type === 'prepare' ? 'promise' : 'accept')
+    return new BallotTree(this.ctx, known.batch).recipientsBelow()
   }
 
-  /**
-   * Returns a signer's children in the coordinator's tree. A child that is disconnected or provably
-   * faulty is bypassed.
-   */
-  #recipientsBelow(parent: number, forwarded: MessageOf<'forwarded'>): number[] {
-    const { connected, faultySigners } = this.ctx
-    const tree = this.ctx.treeOf({ id: forwarded.batchId, initiator: forwarded.coordinator })
-    return tree.childrenOf(parent).flatMap((child) => {
-      if (!connected.has(child)) return this.#recipientsBelow(child, forwarded)
-      return faultySigners.has(child) ? [child, ...this.#recipientsBelow(child, forwarded)] : [child]
-    })
+  /** `from` is the signer that sent or assembled the certificate. */
+  onBatchCommitted(certificate: Certificate, from: number): void {
+    const isOwn = from === this.ctx.self && certificate.type === 'slow' && certificate.ballot === TREE_BALLOT
+    const isForwarded = this.#forwarded.get(certificate.batchId)?.has('certificate') ?? false
+    this.aggregator.onBatchCommitted(certificate, isOwn || isForwarded)
+    this.#forwarded.delete(certificate.batchId)
   }
 }

@@ -4,8 +4,26 @@
  * only after a sum has failed. No share is verified twice, and a signer can make a sum fail only
  * once, because its later shares are verified when they arrive.
  */
+import { type Bitmap, bitmapOf, setBitsOf } from '../../base/bitmap.js'
 import { type Id, toHex } from '../../base/bytes.js'
 import type { SignerContext } from '../shared-signer-state.js'
+
+/**
+ * A response that a coordinator holds in a map by signer. If `signers` is present, the response is
+ * a verified sum from the ballot's tree, and the map holds the same object for each of its signers.
+ */
+export interface Share {
+  signature: Uint8Array
+  signers?: Bitmap
+}
+
+/** Returns each share in a map by signer once, with its signers. */
+export function distinctShares<T extends Share>(n: number, shares: ReadonlyMap<number, T>): [T, Bitmap][] {
+  const sums = new Set([...shares.values()].filter(({ signers }) => signers))
+  return [...shares].flatMap(([signer, share]): [T, Bitmap][] =>
+    !share.signers || sums.delete(share) ? [[share, share.signers ?? bitmapOf(n, [signer])]] : [],
+  )
+}
 
 /** Describes the shares of one kind for one batch. */
 export interface ShareKind<T> {
@@ -30,10 +48,20 @@ export class ShareVerifier {
   }
 
   /** Removes the invalid shares from a map by signer. Returns true if there were any. */
-  dropInvalid<T extends object>(shares: Map<number, T>, kind: ShareKind<T>): boolean {
+  dropInvalid<T extends Share>(shares: Map<number, T>, kind: ShareKind<T>): boolean {
     const before = shares.size
-    for (const [signer, share] of shares) if (!this.#verify(signer, share, kind)) shares.delete(signer)
+    for (const [signer, share] of shares)
+      if (!share.signers && !this.#verify(signer, share, kind)) shares.delete(signer)
     return shares.size < before
+  }
+
+  /**
+   * Verifies a sum from the ballot's tree. Nobody is suspected, because many signers handled it.
+   */
+  isValidSum<T>(sum: T & { signers: Bitmap }, kind: ShareKind<T>): boolean {
+    const { crypto, manifest } = this.ctx
+    const publicKeys = setBitsOf(sum.signers).flatMap((signer) => manifest.signers[signer]?.publicKey ?? [])
+    return crypto.bls.verifyAll(kind.signaturesOf(sum).map((signed) => ({ ...signed, publicKeys })))
   }
 
   #verify<T extends object>(signer: number, share: T, kind: ShareKind<T>): boolean {

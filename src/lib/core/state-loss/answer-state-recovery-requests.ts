@@ -7,7 +7,7 @@
  */
 import { hasBit } from '../../base/bitmap.js'
 import { toCbor } from '../../base/codec.js'
-import { recordedStatementsOf, signedStatementsIn } from '../evidence/extract-signed-statements.js'
+import { recordedStatementsOf, signedStatementsIn, statementsOfPromise } from '../evidence/extract-signed-statements.js'
 import type { Gossip } from '../evidence/gossip.js'
 import { statementsIn } from '../evidence/statement-parsing.js'
 import type { KnownBatch } from '../journal/batch-state.js'
@@ -16,7 +16,9 @@ import { type SignedStatement, signedStatementCodec } from '../model/evidence-go
 import type { MessageOf } from '../model/message.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import { valueDigest } from '../model/signed-statement-digests.js'
+import { responseOf } from '../recovery/add-up-responses.js'
 import type { Coordinator } from '../recovery/coordinator.js'
+import type { ResponseAggregator } from '../recovery/sum-along-tree.js'
 import type { Rounds } from '../round/aggregation-tree-rounds.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
@@ -39,6 +41,7 @@ export class StateRecoveryResponder {
     private readonly gossip: Gossip,
     private readonly rounds: Rounds,
     private readonly coordinator: Coordinator,
+    private readonly aggregator: ResponseAggregator,
   ) {}
 
   /**
@@ -122,8 +125,13 @@ export class StateRecoveryResponder {
     yield* this.gossip.statementsSignedBy(signer, batchId)
     for (const message of this.coordinator.messagesFrom(signer, batchId))
       yield* signedStatementsIn(manifest, signer, message)
-    // Yield the signature shares collected in ballot 0 last. They have not been verified, and the
-    // caller keeps only the first copy of each statement.
+    // Yield the signatures collected in a tree last. They have not been verified, and the caller
+    // keeps only the first copy of each statement.
+    for (const sum of this.aggregator.sumsOf(batchId)) {
+      const response = responseOf(manifest, batchId, sum)
+      if (response.type === 'promise') yield* statementsOfPromise(manifest, sum.signers, response)
+      else yield* signedStatementsIn(manifest, signer, response)
+    }
     const round = this.rounds.get(batchId)
     if (round) yield* signedStatementsIn(manifest, self, this.rounds.sharesOf(round))
   }
