@@ -1,6 +1,6 @@
 /**
  * Simulates one incident in an otherwise idle cluster, and counts what it costs the busiest honest
- * signer. `cost-table.ts` publishes the results.
+ * signer. `incident-table.ts` publishes the results.
  */
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import { transactionId } from '../../src/lib/core/model/transaction.js'
@@ -12,6 +12,7 @@ import type { RunObserver, World } from '../../src/lib/simulator/simulated-clust
 export const INCIDENTS = {
   'a lone batch': { batches: 1, failure: 'none' },
   'four conflicting batches': { batches: 4, failure: 'none' },
+  'sixteen conflicting batches': { batches: 16, failure: 'none' },
   'a dead root': { batches: 1, failure: 'root' },
   'a tenth of the signers hang': { batches: 1, failure: 'tenth' },
 } as const
@@ -46,7 +47,7 @@ const LIMIT_MS = 120_000
 export function measureCost({ incident, n, deltaMs }: Experiment, seed = 1): Cost {
   const { batches, failure } = INCIDENTS[incident]
   const tally = new Tally(n, batches)
-  const scenario = { ...DEFAULT_SCENARIO, seed, n, deltaMs, txs: 0, delay: '5-15' }
+  const scenario = { ...DEFAULT_SCENARIO, seed, n, deltaMs, txs: 0, delay: '5-15', priority: 'epoch' as const }
   const { world } = startRun(scenario, { viewer: tally, countBytes: false })
   if (deltaMs > 0) exchangeLogs(world)
   world.timeline.at(START_MS, () => {})
@@ -56,7 +57,7 @@ export function measureCost({ incident, n, deltaMs }: Experiment, seed = 1): Cos
   const others = [...world.hosts.keys()]
   const draw = (count: number) => Array.from({ length: count }, () => others.splice(random.upTo(others.length - 1), 1))
   const roots = draw(batches).flat()
-  const failing = { none: [], root: roots, tenth: draw(Math.floor(n / 10)).flat() }[failure]
+  const failing: number[] = { none: [], root: roots, tenth: draw(Math.floor(n / 10)).flat() }[failure]
   for (const root of roots) submit(world, root, random)
   for (const signer of failing) {
     if (failure === 'tenth') world.hosts[signer]?.pause()

@@ -7,7 +7,7 @@ for (const incident of ['a lone batch', 'four conflicting batches', 'a dead root
   test(`${incident}: with three times the signers, messages and pairings grow by at most a half`, () => {
     const small = measureCost({ incident, n: 20, deltaMs: 0 })
     const large = measureCost({ incident, n: 60, deltaMs: 0 })
-    for (const count of ['sent', 'pairings'] as const)
+    for (const count of ['sent', 'received', 'pairings'] as const)
       assert.ok(small[count] > 0 && large[count] <= 1.5 * small[count], `${count}: ${small[count]}, ${large[count]}`)
   })
 

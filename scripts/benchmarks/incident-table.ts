@@ -1,10 +1,10 @@
 /**
  * Simulates what a batch, a conflict and two failures cost the busiest signer, and writes the table
- * and chart in docs/reference/cost.md. Results for the given sizes are saved in cost-table.json;
+ * and chart in docs/reference/large-clusters.md. Results for the given sizes are saved in incident-table.json;
  * without arguments, the script only renders the saved results. Size 1023 takes a few CPU minutes.
  * Runs are repeatable, because time is virtual and the seed is fixed.
  *
- *   node --import tsx scripts/benchmarks/cost-table.ts [N…]
+ *   node --import tsx scripts/benchmarks/incident-table.ts [N…]
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -14,15 +14,18 @@ import { lineChartSvg, type Panel } from './line-chart.js'
 type Row = Experiment & Cost
 
 const resolvePath = (path: string) => fileURLToPath(new URL(path, import.meta.url))
-const [BEGIN, END] = ['<!-- cost: begin -->', '<!-- cost: end -->']
-const FIGURES = resolvePath('cost-table.json')
-const PAGE = resolvePath('../../docs/reference/cost.md')
-const CHART = resolvePath('../../docs/images/cost.svg')
-const SIZES = [31, 127, 1023]
+const [BEGIN, END] = ['<!-- incidents: begin -->', '<!-- incidents: end -->']
+const FIGURES = resolvePath('incident-table.json')
+const PAGE = resolvePath('../../docs/reference/large-clusters.md')
+const CHART = resolvePath('../../docs/images/incidents.svg')
+const SIZES = [31, 127, 255, 1023]
 const DELTA_MS = 50
-/** With the guard, an incident takes several times n² messages, which is slow to simulate. */
-const MAX_GUARDED_SIGNERS = 127
 const NAMES = Object.keys(INCIDENTS) as Incident[]
+
+/** Leaves out the experiments whose total cost is so quadratic that they are slow to simulate. */
+function isFeasible({ incident, n, deltaMs }: Experiment): boolean {
+  return n <= (incident === 'sixteen conflicting batches' ? 127 : deltaMs > 0 ? 255 : 1023)
+}
 
 function loadRows(): Row[] {
   return existsSync(FIGURES) ? (JSON.parse(readFileSync(FIGURES, 'utf8')) as Row[]) : []
@@ -59,14 +62,18 @@ function chart(rows: readonly Row[]): string {
     })
     return [
       panel('messages sent', 'sent', [1, 10, 100, 1000, 10_000]),
-      panel('pairings', 'pairings', [1, 10, 100, 1000]),
+      panel('messages received', 'received', [1, 10, 100, 1000, 10_000]),
+      panel('pairings', 'pairings', [1, 10, 100, 1000, 10_000]),
       panel('ms until all execute', 'ms', [100, 300, 1000, 3000, 10_000]),
     ]
   }
   return lineChartSvg({
     title: 'What the busiest signer pays',
     description: rows
-      .map((row) => `guard ${guardOf(row)}, ${row.incident}, ${row.n}: ${row.sent} messages, ${row.pairings} pairings`)
+      .map(
+        (row) =>
+          `guard ${guardOf(row)}, ${row.incident}, ${row.n}: ${row.sent} sent, ${row.received} received, ${row.pairings} pairings`,
+      )
       .join('; '),
     series: NAMES,
     panels: [panels('off'), panels('on')],
@@ -76,12 +83,13 @@ function chart(rows: readonly Row[]): string {
 const sizes = process.argv.slice(2).map(Number)
 if (!sizes.every((n) => SIZES.includes(n))) throw new Error(`the sizes must be among ${SIZES.join(', ')}`)
 for (const n of sizes)
-  for (const deltaMs of n > MAX_GUARDED_SIGNERS ? [0] : [0, DELTA_MS])
-    for (const incident of NAMES) saveRow({ incident, n, deltaMs, ...measureCost({ incident, n, deltaMs }) })
+  for (const deltaMs of [0, DELTA_MS])
+    for (const experiment of NAMES.map((incident) => ({ incident, n, deltaMs })).filter(isFeasible))
+      saveRow({ ...experiment, ...measureCost(experiment) })
 const rows = loadRows()
 const text = readFileSync(PAGE, 'utf8')
 const [before, after] = [text.indexOf(BEGIN), text.indexOf(END)]
-if (before < 0 || after < 0) throw new Error(`docs/reference/cost.md has no ${BEGIN} … ${END}`)
+if (before < 0 || after < 0) throw new Error(`docs/reference/large-clusters.md has no ${BEGIN} … ${END}`)
 writeFileSync(PAGE, `${text.slice(0, before)}${BEGIN}\n${table(rows)}\n${text.slice(after)}`)
 writeFileSync(CHART, chart(rows))
 console.log(`wrote ${PAGE} and ${CHART}`)
