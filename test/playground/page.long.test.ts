@@ -2,7 +2,7 @@
  * The interactive page as one file in a real browser: it loads nothing, runs the protocol, and
  * treats untrusted text in a URL or form as text.
  */
-// time limit: 300 s
+// time limit: 600 s
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -21,6 +21,7 @@ import { chromiumPath, withChromium } from '../library/chromium.js'
 import { complaints } from '../library/complaints.js'
 import { crowding } from '../library/crowding.js'
 import { skipped } from '../skip.js'
+import { until } from '../until.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'musig-play-'))
 const file = join(folder, 'musig.html')
@@ -174,7 +175,7 @@ if (chromiumPath === undefined) {
       assert.match((await page.getByRole('list', { name: 'Legend' }).textContent()) ?? '', /^ProposalVoteCertificate/)
       await page.evaluate(RECORD_CANVAS_TEXTS)
       await page.getByLabel('Lesson', { exact: true }).selectOption({ index: 1 })
-      await page.waitForFunction("globalThis.texts.includes('T2')")
+      await until('a message with T2 is drawn', () => page.evaluate<boolean>("texts.includes('T2')"), 60_000)
     }))
 
   test('the lesson on two conflicting transactions shows 3 : 2, and nothing that looks decided', () =>

@@ -128,7 +128,6 @@ export class RecordedRun {
     const { n, quorum } = this.#recording
     const begun = this.#scenes.filter(({ fromMs }) => fromMs <= this.#nowMs)
     const selected = this.#selected
-    const done = begun.filter((scene) => this.#stages(scene).includes('executed'))
     const parts = selected ? this.#stages(selected) : []
     return {
       n,
@@ -138,7 +137,6 @@ export class RecordedRun {
         isByzantine: false,
         isConvicted: false,
         part: parts[signer] ?? 'nothing',
-        executed: begun.filter((scene) => this.#stages(scene)[signer] === 'executed').length,
       })),
       clients: [],
       marks: [...new Set(this.#flights.map(({ mark }) => mark))],
@@ -152,7 +150,7 @@ export class RecordedRun {
       lines: begun.flatMap(linesOf).filter(({ atMs }) => atMs <= this.#nowMs),
       logs: [],
       tallies: [],
-      order: { signer: 0, batches: [], names: done.map(({ name }) => name), orderDigest: null, machineDigest: null },
+      order: { signer: 0, batches: [], names: [], orderDigest: null, machineDigest: null },
       checks: [],
       signerFacts: [],
       why: this.#selection.why && selected ? drawOrderSvg(selected.order) : null,

@@ -122,10 +122,8 @@ export class Player {
     const own = parseFragment(lesson?.run ?? address)
     // A lesson's text describes only its own run. If a link has other settings, as one from an
     // earlier release may, open the lesson's run, unless the link holds a user's further actions.
-    if (
-      formatFragment({ scenario: run.scenario, acts: [] }) !== formatFragment({ scenario: own.scenario, acts: [] }) ||
-      run.acts.length === 0
-    ) {
+    const [given, expected] = [run, own].map(({ scenario }) => formatFragment({ scenario, acts: [] }))
+    if (given !== expected || run.acts.length === 0) {
       if (run.acts.length > own.acts.length) lesson = undefined
       else run = own
     }
@@ -171,12 +169,8 @@ export class Player {
 
   /** Seeks to a timeline position. Seeking backwards replays the run from the start. */
   #seek(position: number): void {
-    const atMs =
-      (position <= 0
-        ? this.#stepTimes[0]
-        : this.#arrivalTimes.length > position
-          ? this.#arrivalTimes[position - 1]
-          : this.#endMs) ?? 0
+    const arrivedAt = position < this.#arrivalTimes.length ? this.#arrivalTimes[position - 1] : this.#endMs
+    const atMs = (position <= 0 ? this.#stepTimes[0] : arrivedAt) ?? 0
     if (atMs < this.#session.now) this.#session = new Session(this.#session.scenario, this.#session.acts)
     this.#session.advance(atMs)
     this.#isQuiet = false
@@ -213,20 +207,10 @@ export class Player {
       strategies: ATTACK_NAMES,
       address: formatFragment({ scenario, acts, lesson: this.#lesson?.name }),
       arrivalCount: this.#arrivalTimes.length,
-      position: this.#positionAt(session.now),
+      position: this.#arrivalTimes.findLastIndex((atMs) => atMs <= session.now) + 1,
       isQuiet: this.#isQuiet,
       skippedMs: this.#skippedMs,
     }
-  }
-
-  #positionAt(ms: number): number {
-    let [low, high] = [0, this.#arrivalTimes.length]
-    while (low < high) {
-      const middle = (low + high) >> 1
-      if ((this.#arrivalTimes[middle] ?? 0) <= ms) low = middle + 1
-      else high = middle
-    }
-    return low
   }
 }
 

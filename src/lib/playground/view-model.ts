@@ -26,7 +26,6 @@ export interface SignerViewModel {
   readonly isByzantine: boolean
   readonly isConvicted: boolean
   readonly part: BatchStage
-  readonly executed: number
 }
 
 /** The client of a transaction that the user or a lesson submitted. */
@@ -137,7 +136,6 @@ export function buildViewModel(session: Session, { batchId, signer, why = false 
       isByzantine: session.byzantineSigners.has(index),
       isConvicted: watcher.provablyFaulty.has(index),
       part: stageOf(progress, index),
-      executed: world.recorder.signers[index]?.executed.length ?? 0,
     })),
     clients: clientsOf(session),
     marks: [...watcher.marks],

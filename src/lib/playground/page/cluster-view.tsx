@@ -131,7 +131,6 @@ function Signer(props: { playback: Playback; viewModel: ViewModel; signer: numbe
     ...(batch && model.part !== 'nothing'
       ? [`has ${model.part === 'has it' ? 'received' : model.part} ${batch.name}`]
       : []),
-    `${model.executed} executed`,
   ]
   return (
     <button
