@@ -45,7 +45,7 @@ async function page(
 
 test('each page shows its content, and no data from the cluster becomes markup', async () => {
   const overview = await page('/')
-  assert.match(overview.text, /<h1><strong>Healthy<.*Commits, and stops if one more signer fails/)
+  assert.match(overview.text, /<h1><strong>Healthy<.*Has a quorum, and stops if one more signer fails/)
   assert.ok(overview.text.includes(`href="/tx/${txId}"`))
   const one = await page(`/tx/${txId.slice(0, 8)}`)
   assert.match(
@@ -166,7 +166,7 @@ if (chromiumPath === undefined) {
       await able.getByRole('button', { name: 'Cancel' }).click()
       assert.equal(await act(formOf(able, 'Kill')), {
         consequence:
-          'Signer 3 is down until you restart it. That leaves 3 voting, and a quorum is 4: the cluster will commit nothing.',
+          'Signer 3 will be down until you restart it. That leaves 3 voting, and a quorum is 4: the cluster will commit nothing.',
         message: 'Signer 3 was killed.',
       })
       assert.equal(posts, [`${url}do/kill`], 'a cancelled action is not sent')
@@ -183,6 +183,7 @@ test('the page for a stopped cluster says so and shows how to start it', async (
   const { status, text } = await page('/')
   assert.is(status, 200)
   assert.match(text, /Down<\/strong>: signers 0–3 are down<.*Start what is down with: musig cluster up</)
+  assert.not.match(text, /class="link" d=/, 'no link of an earlier poll is drawn')
 })
 
 test.run()

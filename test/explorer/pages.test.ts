@@ -15,6 +15,7 @@ import { transactionPage } from '../../src/lib/explorer/transaction-page.js'
 import { svgDocument, text } from '../../src/lib/inspect/svg-primitives.js'
 import { HARMFUL, HOSTILE } from '../inspect/hostile.js'
 import { chromiumPath, withChromium } from '../library/chromium.js'
+import { complaints } from '../library/complaints.js'
 import { crowding } from '../library/crowding.js'
 import { longTest } from '../long-run.js'
 import { skipped } from '../skip.js'
@@ -148,6 +149,17 @@ longTest('a number follows its name, also if the name is written from right to l
       })()`),
         place,
       )
+  })
+})
+
+longTest('the pages of a troubled cluster are accessible, and legible with 31 signers', async () => {
+  if (chromiumPath === undefined) return skipped(1, 'no chromium on this machine (apt-get install chromium)')
+  await withChromium(async (browser) => {
+    const opened = await browser.newPage()
+    for (const html of [overviewPage(sampleOverview(31, { down: [3], cutOff: [9, 10] }), []), ...pages('plain')]) {
+      await opened.setContent(html.replace(/<script.*?<\/script>/s, ''))
+      assert.equal([...(await complaints(opened)), ...(await crowding(opened))], [], await opened.title())
+    }
   })
 })
 

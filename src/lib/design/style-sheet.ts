@@ -40,7 +40,7 @@ details[open]>summary{margin-bottom:.75rem}
 :focus-visible{outline:2px solid var(--info);outline-offset:2px}
 ::placeholder{color:var(--faint);opacity:1}
 .good{--tone:var(--good)}.warn{--tone:var(--warn)}.bad{--tone:var(--bad)}.info{--tone:var(--info)}.faint{--tone:var(--faint)}
-.good,.warn,.bad,.info,.faint{color:var(--tone);--tint:color-mix(in srgb,var(--tone) 7%,var(--paper));--edge:color-mix(in srgb,var(--tone) 35%,var(--paper))}
+.good,.warn,.bad,.info,.faint{color:color-mix(in srgb,var(--tone) 85%,var(--ink));--tint:color-mix(in srgb,var(--tone) 7%,var(--paper));--edge:color-mix(in srgb,var(--tone) 35%,var(--paper))}
 .row{display:flex;flex-wrap:wrap;gap:.5rem .75rem;align-items:center}
 .stack{display:grid;grid-template-columns:minmax(0,1fr);gap:.75rem;align-content:start}
 .unseen{position:absolute;width:1px;height:1px;overflow:hidden;clip-path:inset(50%);white-space:nowrap}
@@ -70,6 +70,7 @@ button.danger.primary{background:var(--bad);border-color:var(--bad);color:var(--
 .icon{flex:none;width:1em;height:1em;vertical-align:-.14em;fill:none;stroke:currentColor;stroke-width:2;stroke-linecap:round;stroke-linejoin:round}
 .badge .icon{margin-right:.25rem}
 .notice{padding:.5rem .75rem;border:1px solid var(--edge);border-radius:.375rem;background:var(--tint);color:var(--ink)}
+.notice a{color:inherit;text-decoration:underline}
 .id{white-space:nowrap}
 .id code{font-size:.93em}
 .id button{margin:-.25rem 0 -.25rem .125rem;width:1.5rem;height:1.5rem;padding:0;border:0;background:none;box-shadow:none;color:var(--faint);font-size:var(--normal)}

@@ -136,7 +136,8 @@ export class ClusterInspector {
       withFallback(this.faults(), { evidence: [], suspicion: [], asked: [], silent: [], advice: '' }),
       withFallback(this.#connection.client.list({ limit, timeoutMs: LIST_MS }), []),
     ])
-    return { status, faults, reports: this.#faultCollector().faults.reports, latest }
+    // If no node responded, the collector still has the reports of an earlier poll.
+    return { status, faults, reports: faults.asked.length > 0 ? this.#faultCollector().faults.reports : [], latest }
   }
 
   /**

@@ -13,7 +13,7 @@ const MAX_LISTED = 9
 export function FaultsCard({ faults }: { faults: FaultsData }) {
   const { evidence, suspicion, asked: queried, silent: unresponsive, advice } = faults
   const proved = evidence.map(({ signers, kind, reason, batchIds, since, heldBy, file }) => [
-    <Badge tone="bad">{signerRanges(signers)}</Badge>,
+    <Badge tone="bad">signer {signerRanges(signers)}</Badge>,
     <>
       <strong>{kind}</strong>: {reason}
     </>,
@@ -25,9 +25,9 @@ export function FaultsCard({ faults }: { faults: FaultsData }) {
   const suspected = (
     <Table
       class="stacked"
-      head={['signer', 'reason', 'times', 'since', 'last', 'seen by', 'what to do']}
+      head={['who', 'reason', 'times', 'since', 'last', 'seen by', 'what to do']}
       rows={suspicion.map((one) => [
-        <Badge tone="warn">{one.signer}</Badge>,
+        <Badge tone="warn">signer {one.signer}</Badge>,
         one.reason,
         one.count,
         <time>{timeText(one.since)}</time>,
@@ -49,7 +49,7 @@ export function FaultsCard({ faults }: { faults: FaultsData }) {
       </div>
       {proved.length > 0 && (
         <>
-          <Table class="stacked" head={['signers', 'what', 'batches', 'since', 'held by', 'file']} rows={proved} />
+          <Table class="stacked" head={['who', 'what', 'batches', 'since', 'held by', 'file']} rows={proved} />
           <small>Each proof was verified using only the manifest. {advice}</small>
         </>
       )}

@@ -44,8 +44,8 @@ export function NetworkCard({ health, injected }: { health: ClusterHealth; injec
     }
   const cuts = cutOff.map((group) => {
     const before = Math.min(...group.map((index) => slots.indexOf(index))) - 1
-    const [after, inner] = [before + group.length + 1, RING - radius - 8]
-    return `M${point(before, HALF - 4)}L${point(before, inner)}L${point(after, inner)}L${point(after, HALF - 4)}`
+    const [after, inner] = [before + group.length + 1, RING - 1.5 * radius - 24]
+    return `M${point(before, HALF - 4)}C${point(before, inner)} ${point(after, inner)} ${point(after, HALF - 4)}`
   })
   const partition = cutOff.length > 0 && <Badge tone="bad">Partitioned: {groups.map(signerRanges).join(' / ')}</Badge>
   const legend = Object.entries({ ...LINKS, cut: 'partition' }).filter(([kind]) =>

@@ -60,7 +60,7 @@ function HealthCard({ overview: { status, reports }, health }: { overview: Overv
   const { n, quorum, epoch, machine, ready, order } = status
   const spare = voters.length - quorum
   const margin = spare > 0 ? `can lose ${count(spare, 'more signer')}` : 'stops if one more signer fails'
-  const facts = [ready ? `Commits, and ${margin}` : 'Executes nothing', machine.name]
+  const facts = [ready ? `Has a quorum, and ${margin}` : 'Executes nothing', machine.name]
   return (
     <Card id="health" class={tone}>
       <Icon name={tone} />

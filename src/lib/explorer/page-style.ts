@@ -25,6 +25,7 @@ search button{flex:none}
 
 #health{grid-template-columns:auto minmax(0,1fr) auto;gap:.75rem var(--gap);align-items:center;color:var(--ink);border-color:var(--edge);background:var(--tint)}
 #health>.icon{box-sizing:content-box;padding:.45em;border-radius:50%;font-size:var(--title);color:var(--paper);background:var(--tone)}
+#health :is(dt,small){color:inherit}
 #health h1 strong{font-weight:inherit;color:var(--tone)}
 #health ul{grid-column:1/-1;padding-top:.75rem;border-top:1px solid var(--edge)}
 .board{display:grid;grid-template-columns:repeat(3,minmax(0,1fr)) minmax(0,1.55fr);grid-template-rows:auto 1fr;gap:var(--gap)}
@@ -88,7 +89,7 @@ time{white-space:nowrap}
 .act :is(input,select){width:100%;font-size:var(--normal)}
 .act label:has([placeholder^="{"],select){flex-basis:11rem}
 .act [role=status]:empty{position:absolute}
-.act [role=status] a,.download{text-decoration:underline}
+.download{text-decoration:underline}
 .act code{flex:1 1 auto;color:var(--faint)}
 .act .row:has(label) code{flex-basis:100%}
 .act .row:not(:has(label)){align-items:center;gap:.75rem}

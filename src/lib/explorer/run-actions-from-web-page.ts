@@ -96,7 +96,7 @@ const toOverview =
 /** Says whether the cluster can commit without the signer. */
 function withoutSigner({ quorum, voters, signer }: Situation): string {
   const left = voters.filter((voter) => voter !== signer).length
-  return `That leaves ${left} voting, and a quorum is ${quorum}: the cluster ${left < quorum ? 'will commit nothing' : 'keeps committing'}.`
+  return `That leaves ${left} voting, and a quorum is ${quorum}: the cluster ${left < quorum ? 'will commit nothing' : 'keeps its quorum'}.`
 }
 
 /** Creates a handler that injects a fault into both directions of the link between two signers. */
@@ -238,7 +238,7 @@ const SIGNER_ACTIONS: readonly Action[] = [
     label: 'Kill',
     command: 'cluster kill SIGNER',
     fields: {},
-    consequence: (at) => `Signer ${at.signer} is down until you restart it. ${withoutSigner(at)}`,
+    consequence: (at) => `Signer ${at.signer} will be down until you restart it. ${withoutSigner(at)}`,
     work: onSigner('was killed', ({ home, cluster }, signer, signal) => killNodes(home, cluster, [signer], signal)),
   },
   {
@@ -246,7 +246,7 @@ const SIGNER_ACTIONS: readonly Action[] = [
     label: 'Pause',
     command: 'cluster pause SIGNER',
     fields: {},
-    consequence: (at) => `Signer ${at.signer} is frozen until you resume it. ${withoutSigner(at)}`,
+    consequence: (at) => `Signer ${at.signer} will be frozen until you resume it. ${withoutSigner(at)}`,
     work: onSigner('was paused', ({ home, cluster }, signer, signal) => pauseNodes(home, cluster, [signer], signal)),
   },
   {

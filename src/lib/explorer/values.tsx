@@ -61,7 +61,7 @@ const MAX_FIELD_COLUMNS = 48
  * to the given `depth`; deeper ones appear as shortened JSON.
  */
 export function Fields({ value, depth = 2 }: { value: unknown; depth?: number }) {
-  const text = (part: unknown) => cut(typeof part === 'string' ? part : JSON.stringify(part), MAX_FIELD_COLUMNS)
+  const text = (part: unknown) => cut(typeof part === 'string' ? part : JSON.stringify(part ?? null), MAX_FIELD_COLUMNS)
   const isOpened =
     depth > 0 && typeof value === 'object' && !Array.isArray(value) && Object.keys(value ?? {}).length > 0
   if (!isOpened) return <bdi>{text(value)}</bdi>
