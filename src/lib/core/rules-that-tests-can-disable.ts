@@ -107,11 +107,6 @@ export const ALL_RULES = {
    */
   noticedConflicts: true,
   /**
-   * A conflicting batch that has had a recovery ballot keeps a fast-path certificate that leaves it
-   * out from becoming final, because one of its replaced certificates could make that one void.
-   */
-  recoveredConflicts: true,
-  /**
    * A signer that holds certificates for a batch accepts only the value of the certificate from the
    * highest ballot.
    */
@@ -126,6 +121,11 @@ export const ALL_RULES = {
    * batch lists the other as a predecessor.
    */
   fastIsVoid: true,
+  /**
+   * Before a signer disregards a fast certificate because of a slow certificate that is not final,
+   * it asks all signers whether that slow certificate has been replaced.
+   */
+  voidingLocksInquired: true,
   /** No certificate becomes final for 2Δ after a restart or a reconnection. */
   settling: true,
   /**

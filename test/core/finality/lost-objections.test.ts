@@ -155,29 +155,33 @@ attack('unevaluatedKept', 'votes that decide nothing displace a certificate that
   return story.fork(b, u)
 })
 
-attack('recoveredConflicts', 'a replaced certificate of one batch voids the final certificate of another', (rules) => {
-  const story = new Attack({ n: 5, liars: [3, 4], deltaMs: DELTA_MS, rules })
-  const [u, b] = [story.batch(3), story.batch(4, [3])]
-  story.arrive(u, [0, 1])
-  story.arrive(b, story.honest)
-  story.arrive(u, [2])
-  // Ballot 0 certifies in secret that B has no predecessor, and ballot 1 that B follows U.
-  const alone = story.orderOfVotes(b, story.votes(b, [1, 2, 3, 4]))
-  story.order(alone, [1, 2], 3 * DELTA_MS)
-  const replaced = story.certified(alone)
-  story.prepare(b, 1, [0, 2])
-  const later = story.orderOfPromises(b, 1, [u])
-  story.order(later, [0, 2], 3 * DELTA_MS)
-  story.give(story.certified(later), [0])
-  assert.is(story.committed(b)[0], u.id)
-  story.give(story.fast(u, [0, 1, 3, 4]), [0])
-  // Signers 1 and 2 disregard the fast certificate of U with which signer 0 objects.
-  story.give(replaced, [1, 2])
-  const behind = story.orderOfVotes(u, story.votes(u, [1, 2, 3, 4], [b]))
-  story.order(behind, [1, 2], 3 * DELTA_MS)
-  assert.ok(story.certified(behind))
-  story.give(story.certified(behind), [1])
-  return story.disagree(u)
-})
+attack(
+  'voidingLocksInquired',
+  'a replaced certificate of one batch voids the final certificate of another',
+  (rules) => {
+    const story = new Attack({ n: 5, liars: [3, 4], deltaMs: DELTA_MS, rules })
+    const [u, b] = [story.batch(3), story.batch(4, [3])]
+    story.arrive(u, [0, 1])
+    story.arrive(b, story.honest)
+    story.arrive(u, [2])
+    // Ballot 0 certifies in secret that B has no predecessor, and ballot 1 that B follows U.
+    const alone = story.orderOfVotes(b, story.votes(b, [1, 2, 3, 4]))
+    story.order(alone, [1, 2], 3 * DELTA_MS)
+    const replaced = story.certified(alone)
+    story.prepare(b, 1, [0, 2])
+    const later = story.orderOfPromises(b, 1, [u])
+    story.order(later, [0, 2], 3 * DELTA_MS)
+    story.give(story.certified(later), [0])
+    assert.is(story.committed(b)[0], u.id)
+    story.give(story.fast(u, [0, 1, 3, 4]), [0])
+    assert.is(story.committed(u)[0], '')
+    // Signers 1 and 2 disregard the fast certificate of U with which signer 0 objects.
+    story.give(replaced, [1, 2])
+    const behind = story.orderOfVotes(u, story.votes(u, [1, 2, 3, 4], [b]))
+    story.order(behind, [1, 2], 5 * DELTA_MS)
+    story.give(story.certified(behind), [1])
+    return story.disagree(u)
+  },
+)
 
 test.run()

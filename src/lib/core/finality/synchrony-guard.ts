@@ -11,7 +11,7 @@
  */
 import type { Id } from '../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../base/collections.js'
-import type { KnownBatch } from '../journal/batch-state.js'
+import type { Decision, KnownBatch } from '../journal/batch-state.js'
 import { type Certificate, rankOf } from '../model/certificate.js'
 import type { MessageOf } from '../model/message.js'
 import { decodeReconfiguration, removedKeyOf, signerIndexOf } from '../model/reconfiguration.js'
@@ -33,6 +33,8 @@ interface NoticeState {
    * For each signer, the ballots whose notices this signer has responded to on the current link.
    */
   respondedTo: Map<number, Set<number>>
+  /** When this signer asked about a lock that voids another, by `ballot/id of the lock's batch`. */
+  voidInquiries: Map<string, number>
 }
 
 /**
@@ -123,6 +125,7 @@ export class SynchronyGuard {
       highest: notice,
       sightedAt: new Map(),
       respondedTo: new Map(),
+      voidInquiries: new Map(),
     }))
     if (notice.ballot > noticed.highest.ballot) noticed.highest = notice
     return noticed
@@ -243,7 +246,7 @@ export class SynchronyGuard {
    * Checks that making this batch's fast-path certificate final cannot leave two conflicting
    * batches unordered. Conflicting batches that the certificate orders before this batch are safe.
    * Every other conflicting batch that has been decided, has a slow certificate, or was announced
-   * in a NOTICE, must be final and ordered after this batch, without a recovery ballot.
+   * in a NOTICE, must be final and ordered after this batch.
    */
   #areConflictsOrderedAfter(batch: Batch, value: Value): boolean {
     const { journal } = this.ctx
@@ -254,10 +257,6 @@ export class SynchronyGuard {
       if (!omitsBatch(value, named, journal.logs)) continue
       const decided = journal.get(named)?.committed
       if (!decided || omitsBatch(decided.value, batch.id, journal.logs)) return false
-      // An earlier ballot may have certified a value without this batch. That certificate would
-      // make this one void at a signer that has not seen the final value yet.
-      const lastBallot = Math.max(rankOf(decided.certificate), this.#noticed.get(named)?.highest.ballot ?? 0)
-      if (lastBallot > 0 && this.ctx.rules.recoveredConflicts) return false
     }
     return true
   }
@@ -303,8 +302,12 @@ export class SynchronyGuard {
    * if a conflicting batch has a slow-path certificate and neither of the two batches lists the
    * other as a predecessor.
    */
-  isVoid({ batch }: KnownBatch, { certificate, value }: { certificate: Certificate; value: Value }): boolean {
-    if (certificate.type !== 'fast' || !this.ctx.rules.fastIsVoid) return false
+  isVoid(known: KnownBatch, decision: Decision): boolean {
+    return !this.#batchesVoiding(known, decision).next().done
+  }
+
+  *#batchesVoiding({ batch }: KnownBatch, { certificate, value }: Decision): Generator<Id> {
+    if (certificate.type !== 'fast' || !this.ctx.rules.fastIsVoid) return
     const { journal } = this.ctx
     for (const named of this.#conflictsOf(batch, value)) {
       const other = journal.get(named)
@@ -312,12 +315,35 @@ export class SynchronyGuard {
       // A pruned conflicting batch has already been executed, so it cannot have this batch as a
       // predecessor. If the type of its certificate is unknown, assume the slow path: had both
       // batches been certified on the fast path, one of them would list the other as a predecessor.
-      if (pruned && pruned.isFast !== true && omitsBatch(value, named, journal.logs)) return true
+      if (pruned && pruned.isFast !== true && omitsBatch(value, named, journal.logs)) yield named
       const held = other?.committed ?? other?.lock
       if (held?.certificate.type !== 'slow') continue
-      if (omitsBatch(held.value, batch.id, journal.logs) && omitsBatch(value, named, journal.logs)) return true
+      if (omitsBatch(held.value, batch.id, journal.logs) && omitsBatch(value, named, journal.logs)) yield named
     }
-    return false
+  }
+
+  /**
+   * Returns the time from which an accept in this ballot may disregard the void locks of this batch
+   * and of conflicting batches. A lock that voids another may itself have been replaced, and the
+   * other may then be final elsewhere. This signer therefore asks about each such lock once its
+   * wait for the ballot is over, and waits another 2Δ.
+   */
+  inquireAboutVoidingLocks({ batch, committed }: KnownBatch, ballot: number): number {
+    const { journal, manifest, now, rules, upcalls } = this.ctx
+    const inquiries = this.#noticed.get(batch.id)?.voidInquiries
+    let answeredAt = Number.NEGATIVE_INFINITY
+    if (!inquiries || committed || !rules.voidingLocksInquired) return answeredAt
+    for (const named of journal.pendingOn(batch.keys)) {
+      const other = journal.get(named)
+      for (const voiding of other?.lock ? this.#batchesVoiding(other, other.lock) : []) {
+        const lock = journal.get(voiding)?.lock
+        if (!lock) continue
+        const key = `${ballot}/${voiding}`
+        if (!inquiries.has(key)) upcalls.notices.inquire(lock.certificate)
+        answeredAt = Math.max(answeredAt, getOrAdd(inquiries, key, () => now) + 2 * manifest.deltaMs)
+      }
+    }
+    return answeredAt
   }
 
   /**

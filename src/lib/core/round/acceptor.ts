@@ -100,7 +100,9 @@ export class Acceptor {
       !this.guard.hasSentNotice(order.batchId, order.ballot)
     )
       return verdict(undefined)
-    const acceptsFrom = this.guard.earliestAcceptTime(order.batchId, order.ballot)
+    const waitEndsAt = this.guard.earliestAcceptTime(order.batchId, order.ballot)
+    const acceptsFrom =
+      this.ctx.now < waitEndsAt ? waitEndsAt : this.guard.inquireAboutVoidingLocks(known, order.ballot)
     if (this.ctx.now < acceptsFrom) {
       return this.ctx.timers.set(`accept ${order.batchId}`, acceptsFrom, () => this.considerOrder(order, verdict))
     }
