@@ -41,7 +41,7 @@ test('pages cover every transaction once, and the conditions of a search combine
   assert.equal(await pages(state, 'client=010101'), [[third, first]])
   assert.equal(await pages(state, 'client=010101&prefix=b'), [[third]])
   assert.equal(await pages(state, 'client=010101&key=a:1'), [[first]])
-  assert.match(await list(state, 'client=01').catch(String), /6 to 64 hex digits/)
+  assert.match(await list(state, 'client=01').then(String, String), /6 to 64 hex digits/)
 })
 
 test('one request searches a limited number of transactions, and the next page continues', async () => {
