@@ -105,7 +105,7 @@ const CLAIMS: Record<string, readonly ((screen: Screen) => void)[]> = {
     (s) => assert.equal([s.byzantine, s.batches.length], [[3], 2]),
     (s) => assert.ok(s.faulty.length === 0 && s.receivers('Vote T1').length > 0 && s.receivers('Vote T2').length > 0),
     (s) => assert.ok(s.lines.some(({ text }) => /signer 3 is faulty: its votes .* contradict each other/.test(text))),
-    (s) => assert.equal([s.faulty, new Set(s.logs).size], [[3], 1]),
+    (s) => assert.equal([s.faulty, new Set(s.logs).size, s.replay().run.manifest.asyncByzantineBound], [[3], 1, 0]),
   ],
   'half-off': [
     (s) => assert.equal([s.n, s.byzantine, s.clients], [7, [4, 5, 6], ['T1 to 6 waiting', 'T2 to 3 waiting']]),

@@ -85,7 +85,7 @@ export const LESSONS: readonly Lesson[] = [
         pointsTo: 'transactions',
         says: [
           'Phase 2: the root signer has counted the votes. Four of five form a quorum, and a quorum agrees, so T1 is decided.',
-          'Why four? Any two quorums share three signers. As long as one of them is honest, two quorums cannot contradict each other.',
+          'Why four? Any two quorums share three signers, and an honest signer never signs two contradictory votes.',
         ],
       },
       {
@@ -261,8 +261,8 @@ export const LESSONS: readonly Lesson[] = [
         when: (session) => isExecuted(2)(session) && hasAllHonest(session.watcher.provablyFaulty.get(3), session),
         pointsTo: 'safety',
         says: [
-          'Every honest signer has the evidence, and the operators could now evict signer 3. All safety checks still hold.',
-          'Try it: in “Free play”, make a signer Byzantine. Not every attack leaves evidence. Silence, for example, proves nothing.',
+          'Every honest signer has the evidence, and the operators could now evict signer 3. The safety checks hold in this run, but five signers guarantee that only with the synchrony guard (lesson 7).',
+          'Try it: in “Free play”, make a signer Byzantine. Some attacks, such as silence, leave no evidence.',
         ],
       },
     ],
