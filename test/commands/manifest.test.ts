@@ -49,6 +49,14 @@ test('a manifest for distant signers has longer timeouts, and an address for eac
   for (const { name } of manifest.signers) assert.match(shown.stdout, new RegExp(` ${name} `))
 })
 
+test('a manifest has a priority unless it has no time bound', async () => {
+  const out = (name: string) => ['--out', join(bench.home, name)]
+  const line = /^Coordinators and ties follow a priority list/m
+  assert.match((await create(...far, ...out('priority'))).stdout, line)
+  const { code, stdout } = await create(...far, '--time-bound', 'off', ...out('no-priority'))
+  assert.equal([code, line.test(stdout)], [0, false])
+})
+
 test('a manifest has a time bound of ten seconds by default, which deploy checks', async () => {
   const out = (name: string) => ['--out', join(bench.home, name)]
   assert.match((await create(...far, ...out('bounded'))).stdout, /^Time bound 10s: /m)
