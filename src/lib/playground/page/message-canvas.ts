@@ -26,13 +26,18 @@ export function drawMessages(
   const isLabelled = radius >= MIN_RADIUS_FOR_LABELS
   const scale = ratio * Math.max(0.8, Math.sqrt(radius / 26))
   context.clearRect(0, 0, context.canvas.width, context.canvas.height)
+  const ahead = new Map<number, number>()
   for (const { from, to, leavesAt, arrivesAt, mark, label } of flights) {
     if (clockMs >= arrivesAt || clockMs < leavesAt) continue
     const [[x0, y0] = [0, 0], [x1, y1] = [0, 0]] = [points[from], points[to]]
     const length = Math.hypot(x1 - x0, y1 - y0) || 1
     // A message travels from rim to rim and keeps to the right, so that it passes oncoming ones.
     const [rim, aside] = [Math.min(0.4, (1.7 * radius) / length), (0.25 * radius) / length]
-    const share = isStill ? 0.5 : rim + ((1 - 2 * rim) * (clockMs - leavesAt)) / (arrivesAt - leavesAt)
+    const travelled = isStill ? 0.5 : rim + ((1 - 2 * rim) * (clockMs - leavesAt)) / (arrivesAt - leavesAt)
+    // It stays behind the previous message on its link, so that both are visible.
+    const link = from * points.length + to
+    const share = Math.max(rim / 2, Math.min(travelled, (ahead.get(link) ?? 2) - (1.2 * radius) / length))
+    ahead.set(link, share)
     const [x, y] = [x0 + (x1 - x0) * share - (y1 - y0) * aside, y0 + (y1 - y0) * share + (x1 - x0) * aside]
     const text = !isLabelled ? '' : label.length > MAX_LABEL_LENGTH ? `${label.slice(0, MAX_LABEL_LENGTH - 1)}…` : label
     const colours = [PALETTE[toneOf(label)][isDark ? 1 : 0], PALETTE.paper[isDark ? 1 : 0]] as const

@@ -106,13 +106,9 @@ export function Tallies({ viewModel: { tallies, n, quorum } }: Props) {
           <span>
             <Chip name={a} /> <strong>{`${most} : ${fewest}`}</strong> <Chip name={b} />
           </span>
-          {isOverruled ? (
-            <Badge tone="bad">Overruled</Badge>
-          ) : verdict === 'open' ? (
-            <Badge>Open</Badge>
-          ) : (
-            <Badge tone={verdict === 'quorum' ? 'good' : 'warn'}>{verdict === 'quorum' ? 'Quorum' : 'No quorum'}</Badge>
-          )}
+          {isOverruled && <Badge tone="bad">Overruled</Badge>}
+          {!isOverruled && verdict === 'quorum' && <Badge tone="good">Quorum</Badge>}
+          {!isOverruled && verdict === 'no quorum' && <Badge tone="warn">No quorum</Badge>}
           <Bar n={n} quorum={quorum} left={[a, most]} right={[b, fewest]} />
         </div>
       ))}
