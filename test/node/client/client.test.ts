@@ -71,8 +71,9 @@ test('the client looks up by prefix, lists, and fetches batches, certificates an
   const shown = await client.show(result.txId.slice(0, 10))
   assert.equal(shown, { ...shown, ...result, keys: ['doc:shown'], json: { op: 'put', id: 'shown', document: {} } })
   assert.equal((await client.list({ limit: 1 }))[0], shown)
+  const { verified: _, ...listed } = shown
   assert.equal(await client.listPage({ prefix: 'doc:sho', client: shown.client ?? '' }), {
-    transactions: [shown],
+    transactions: [listed],
     next: null,
   })
   assert.is((await client.batch(result.txId)).batchId, result.batchId)

@@ -23,8 +23,8 @@ const IDS_PER_STEP = 100
 const SLICE_MS = 5
 
 /** A page of the list of transactions, newest first. */
-export interface TransactionPage<T = TransactionResult> {
-  transactions: T[]
+export interface TransactionPage {
+  transactions: TransactionResult[]
   /** The value of `before` for the next page, or null if this page is the last. */
   next: Id | null
 }

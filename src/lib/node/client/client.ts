@@ -270,31 +270,21 @@ export class Client extends InspectionClient {
    * `UNSUPPORTED` if all signers are too old to support `key`, `prefix` or `client`.
    */
   async list(options: ListOptions = {}): Promise<ClientResult[]> {
-    return (await this.listPage(options)).transactions
+    return (await this.listPage(options)).transactions.map((result) => ({ ...result, verified: false }))
   }
 
   /**
    * Lists like `list`, and also returns `next`: the value of `before` for the next page, or null
    * after the last page. A page of a search may be empty although it is not the last.
    */
-  async listPage({
-    limit = 20,
-    before,
-    key,
-    prefix,
-    client,
-    ...options
-  }: ListOptions = {}): Promise<TransactionPage<ClientResult>> {
+  async listPage({ limit = 20, before, key, prefix, client, ...options }: ListOptions = {}): Promise<TransactionPage> {
     const given = Object.entries({ limit, before, key, prefix, client }).filter(([, value]) => value !== undefined)
     const path = `/api/transactions?${given.map(([name, value = '']) => `${name}=${encodeURIComponent(value)}`).join('&')}`
     const needs = (prefix ?? client) !== undefined ? 'list-search' : key === undefined ? undefined : 'list-by-key'
     const { transactions, next } = (await this.#readState({ path, needs }, options)) as TransactionPage
     // Older nodes do not say whether more transactions follow.
     const guess = transactions[limit - 1]?.txId ?? null
-    return {
-      transactions: transactions.map((result) => ({ ...result, verified: false })),
-      next: next === undefined ? guess : next,
-    }
+    return { transactions, next: next === undefined ? guess : next }
   }
 
   /**
