@@ -123,4 +123,22 @@ test('a forwarded message counts only if the coordinator signed all of it, and i
   assert.equal([cluster.recordsOf(inner, 'promise').length, copies()], [1, first])
 })
 
+test('a large message of a ballot that nobody has requested is not forwarded', () => {
+  const done = abandonedBatch()
+  assert.is(decidingBallot(done), 1)
+  const { cluster, id, coordinator, inner } = abandonedBatch()
+  assert.ok(cluster.runUntil(() => cluster.signers[inner]?.journal.hasArrived(id) === true))
+  const key = cluster.keys[coordinator]?.link ?? new Uint8Array()
+  for (const { to, message } of done.cluster.sentOf('forwarded')) {
+    const enclosed = message.message
+    if (to !== inner || enclosed.type === 'prepare') continue
+    const invalid = enclosed.type === 'order' ? enclosed : { ...enclosed, certificate: { ...enclosed.certificate, ballot: 2 } }
+    const content = { ...message, message: invalid }
+    const signature = FAKE.ed25519.sign(key, forwardedDigest(cluster.manifest, content))
+    cluster.inject(coordinator, inner, { ...content, signature })
+  }
+  assert.equal(cluster.suspicions.map(({ signer }) => signer), [coordinator], 'the certificate was examined')
+  assert.equal(cluster.sentOf('forwarded'), [])
+})
+
 test.run()

@@ -130,6 +130,7 @@ export class Coordinator {
     if (!takesTree(this.ctx, attempt.ballot)) return this.ctx.sendAll(message)
     this.ctx.send(this.ctx.self, message)
     this.#sendToOthers(known, attempt, message)
+    if (attempt.hasInvalidSum) return this.#requestDirectly(attempt)
     const { roundTripMs } = new BallotTree(this.ctx, known.batch)
     this.ctx.setAdaptiveTimer(`unreached ${known.batch.id}`, roundTripMs, () => this.#requestDirectly(attempt))
   }

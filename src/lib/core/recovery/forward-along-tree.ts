@@ -16,8 +16,8 @@ import { BallotTree, takesTree } from './ballot-tree.js'
 import type { ResponseAggregator } from './sum-along-tree.js'
 
 export class BallotForwarder {
-  /** For each undecided batch, the types of the messages that this signer has sent down. */
-  readonly #forwarded = new Map<Id, Set<CoordinatorMessage['type']>>()
+  /** For each undecided batch, the types of the messages received, and the one with a certificate. */
+  readonly #received = new Map<Id, Map<CoordinatorMessage['type'], MessageOf<'forwarded'> | undefined>>()
 
   /** `deliver` handles a message as if the coordinator had sent it directly. */
   constructor(
@@ -39,7 +39,7 @@ export class BallotForwarder {
   onForwarded(from: number, forwarded: MessageOf<'forwarded'>): void {
     const { crypto, manifest, self } = this.ctx
     const { batchId, coordinator, message, signature } = forwarded
-    if (!takesTree(this.ctx, TREE_BALLOT) || this.#forwarded.get(batchId)?.has(message.type)) return
+    if (!takesTree(this.ctx, TREE_BALLOT) || this.#received.get(batchId)?.has(message.type)) return
     const known = this.certificates.requireBatch(batchId)
     if (!known) {
       const retry = this.certificates.holdOrder(from, () => this.onForwarded(from, forwarded))
@@ -54,22 +54,36 @@ export class BallotForwarder {
     const linkKey = manifest.signers[coordinator]?.linkKey
     if (!linkKey || !crypto.ed25519.verify(linkKey, forwardedDigest(manifest, forwarded), signature))
       return this.ctx.suspect(from, 'a forwarded message that its coordinator did not sign', batchId)
-    for (const signer of this.#start(known, message)) this.ctx.sendImmediately(signer, forwarded)
+    getOrAdd(this.#received, batchId, () => new Map()).set(message.type, message.type === 'certificate' ? forwarded : undefined)
+    // An ORDER or a certificate can be large. Forwarding them unconditionally would let a Byzantine
+    // coordinator use the uplinks of all signers although no signer has requested its ballot.
+    if (message.type === 'prepare' || (message.type === 'order' && known.promised >= TREE_BALLOT))
+      this.#forward(known, forwarded)
     this.deliver(coordinator, message)
+  }
+
+  #forward(known: KnownBatch, forwarded: MessageOf<'forwarded'>): void {
+    for (const signer of this.#start(known, forwarded.message)) this.ctx.sendImmediately(signer, forwarded)
   }
 
   /** Notes that a message goes down the tree, and returns its recipients. */
   #start(known: KnownBatch, { type }: CoordinatorMessage): number[] {
-    if (!known.committed) getOrAdd(this.#forwarded, known.batch.id, () => new Set()).add(type)
     if (type !== 'certificate') this.aggregator.expect(known, type === 'prepare' ? 'promise' : 'accept')
     return new BallotTree(this.ctx, known.batch).recipientsBelow()
   }
 
-  /** `from` is the signer that sent or assembled the certificate. */
+  /**
+   * Forwards the coordinator's certificate if it has committed the batch. `from` is the signer that
+   * sent or assembled the certificate.
+   */
   onBatchCommitted(certificate: Certificate, from: number): void {
+    const { batchId } = certificate
+    const forwarded = this.#received.get(batchId)?.get('certificate')
+    this.#received.delete(batchId)
+    const known = forwarded && this.ctx.journal.get(batchId)
+    const isForwarded = forwarded?.message.type === 'certificate' && forwarded.message.certificate === certificate
+    if (known && isForwarded) this.#forward(known, forwarded)
     const isOwn = from === this.ctx.self && certificate.type === 'slow' && certificate.ballot === TREE_BALLOT
-    const isForwarded = this.#forwarded.get(certificate.batchId)?.has('certificate') ?? false
     this.aggregator.onBatchCommitted(certificate, isOwn || isForwarded)
-    this.#forwarded.delete(certificate.batchId)
   }
 }
