@@ -24,7 +24,7 @@ const NAMES = Object.keys(INCIDENTS) as Incident[]
 
 /** Leaves out the experiments whose total cost is so quadratic that they are slow to simulate. */
 function isFeasible({ incident, n, deltaMs }: Experiment): boolean {
-  return n <= (incident === 'sixteen conflicting batches' ? 127 : deltaMs > 0 ? 255 : 1023)
+  return n <= (incident === 'sixteen conflicting batches' ? 31 : deltaMs > 0 ? 255 : 1023)
 }
 
 function loadRows(): Row[] {
@@ -61,10 +61,10 @@ function chart(rows: readonly Row[]): string {
       points: own.map((row) => ({ series: row.incident, n: row.n, value: row[field] })),
     })
     return [
-      panel('messages sent', 'sent', [1, 10, 100, 1000, 10_000]),
-      panel('messages received', 'received', [1, 10, 100, 1000, 10_000]),
-      panel('pairings', 'pairings', [1, 10, 100, 1000, 10_000]),
-      panel('ms until all execute', 'ms', [100, 300, 1000, 3000, 10_000]),
+      panel('messages sent', 'sent', [1, 10, 100, 1000, 3000]),
+      panel('messages received', 'received', [1, 10, 100, 1000, 3000]),
+      panel('pairings', 'pairings', [1, 10, 100]),
+      panel('ms until all execute', 'ms', [100, 300, 1000, 3000]),
     ]
   }
   return lineChartSvg({
@@ -75,7 +75,7 @@ function chart(rows: readonly Row[]): string {
           `guard ${guardOf(row)}, ${row.incident}, ${row.n}: ${row.sent} sent, ${row.received} received, ${row.pairings} pairings`,
       )
       .join('; '),
-    series: NAMES,
+    series: NAMES.filter((name) => name !== 'sixteen conflicting batches'),
     panels: [panels('off'), panels('on')],
   })
 }
