@@ -132,12 +132,17 @@ test('a large message of a ballot that nobody has requested is not forwarded', (
   for (const { to, message } of done.cluster.sentOf('forwarded')) {
     const enclosed = message.message
     if (to !== inner || enclosed.type === 'prepare') continue
-    const invalid = enclosed.type === 'order' ? enclosed : { ...enclosed, certificate: { ...enclosed.certificate, ballot: 2 } }
+    const invalid =
+      enclosed.type === 'order' ? enclosed : { ...enclosed, certificate: { ...enclosed.certificate, ballot: 2 } }
     const content = { ...message, message: invalid }
     const signature = FAKE.ed25519.sign(key, forwardedDigest(cluster.manifest, content))
     cluster.inject(coordinator, inner, { ...content, signature })
   }
-  assert.equal(cluster.suspicions.map(({ signer }) => signer), [coordinator], 'the certificate was examined')
+  assert.equal(
+    cluster.suspicions.map(({ signer }) => signer),
+    [coordinator],
+    'the certificate was examined',
+  )
   assert.equal(cluster.sentOf('forwarded'), [])
 })
 

@@ -54,7 +54,10 @@ export class BallotForwarder {
     const linkKey = manifest.signers[coordinator]?.linkKey
     if (!linkKey || !crypto.ed25519.verify(linkKey, forwardedDigest(manifest, forwarded), signature))
       return this.ctx.suspect(from, 'a forwarded message that its coordinator did not sign', batchId)
-    getOrAdd(this.#received, batchId, () => new Map()).set(message.type, message.type === 'certificate' ? forwarded : undefined)
+    getOrAdd(this.#received, batchId, () => new Map()).set(
+      message.type,
+      message.type === 'certificate' ? forwarded : undefined,
+    )
     // An ORDER or a certificate can be large. Forwarding them unconditionally would let a Byzantine
     // coordinator use the uplinks of all signers although no signer has requested its ballot.
     if (message.type === 'prepare' || (message.type === 'order' && known.promised >= TREE_BALLOT))
