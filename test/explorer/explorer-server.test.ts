@@ -176,13 +176,25 @@ if (chromiumPath === undefined) {
   })
 }
 
+test('while a signer is down, a batch has its page and a sender is found', async () => {
+  await cluster.musig(['cluster', 'kill', '3'])
+  const { text } = await page(`/tx/${txId}`)
+  const [, batchId] = /href="\/certificate\/(\w+)/.exec(text) ?? []
+  const [, sender] = /sender=(\w+)/.exec(text) ?? []
+  assert.is((await page(`/tx/${batchId}`)).status, 200)
+  assert.is((await page(`/search?q=${sender}`)).headers.get('location'), `/transactions?sender=${sender}`)
+})
+
 test('the page for a stopped cluster says so and shows how to start it', async () => {
   await cluster.good(['cluster', 'down'])
   // The previous poll may be a second old.
   await new Promise((resolve) => setTimeout(resolve, 1_100))
   const { status, text } = await page('/')
   assert.is(status, 200)
-  assert.match(text, /Down<\/strong>: signers 0–3 are down<.*Start what is down with: musig cluster up</)
+  assert.match(
+    text,
+    /Down<\/strong>: signers 0–3 are down<.*To start the signers that are down, run: musig cluster up</,
+  )
   assert.not.match(text, /class="link" d=/, 'no link of an earlier poll is drawn')
 })
 

@@ -63,6 +63,11 @@ async function withFallback<T>(response: Promise<T>, fallback: T): Promise<T> {
   }
 }
 
+/** Whether a lookup found nothing. While a signer is down, the client cannot be sure of that. */
+function isUnknownId(error: unknown): boolean {
+  return error instanceof MusigError && (error.code === 'NOT_FOUND' || error.code === 'UNREACHABLE')
+}
+
 export class ClusterInspector {
   readonly #location: ClusterLocation
   readonly #connection: ClusterConnection
@@ -154,7 +159,7 @@ export class ClusterInspector {
     try {
       return { found: [await client.show(id, { from })], count: 1 }
     } catch (error) {
-      if (!(error instanceof MusigError) || error.code !== 'NOT_FOUND') throw error
+      if (!isUnknownId(error)) throw error
     }
     const { transactions } = await client.batch(id, { from })
     return {
@@ -188,9 +193,8 @@ export class ClusterInspector {
           error instanceof MusigError && error.code === 'UNSUPPORTED' ? false : Promise.reject(error),
       )
     const id = ID.exec(typed.toLowerCase())?.[1]
-    // The page of an id explains every error except that the id is unknown.
-    const isKnown = (error: unknown) => !(error instanceof MusigError && error.code === 'NOT_FOUND')
-    if (id && (await this.find(id, 0).catch(isKnown))) return ['id', id]
+    // The page of an id explains every other error.
+    if (id && (await this.find(id, 0).catch((error: unknown) => !isUnknownId(error)))) return ['id', id]
     if (id && (await exists({ client: id }))) return ['sender', id]
     const keys = [typed, `acct:${typed}`, `doc:${typed}`]
     for (const key of keys) if (await exists({ key })) return ['key', key]

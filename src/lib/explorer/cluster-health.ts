@@ -151,7 +151,9 @@ function warningsOf(status: ClusterStatus): string[] {
   return [
     ...orderWarnings(status.orders),
     ...machineWarnings(status),
-    ...(down.length > 0 ? [`Start what is down with: ${start}${clusterFlagSuffix(status.cluster)}`] : []),
+    ...(down.length > 0
+      ? [`To start the signers that are down, run: ${start}${clusterFlagSuffix(status.cluster)}`]
+      : []),
     ...nonVotingWarnings(status),
     ...clockWarnings(status),
     ...limitLines(status.limitWarnings),

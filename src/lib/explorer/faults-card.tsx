@@ -45,7 +45,7 @@ export function FaultsCard({ faults }: { faults: FaultsData }) {
         <Badge tone={proved.length > 0 ? 'bad' : 'good'}>
           Proved: {proved.length > 0 ? count(proved.length, 'proof') : 'nothing'}
         </Badge>
-        <Badge tone={suspects ? 'warn' : 'good'}>Suspected: {suspects || 'nobody'}</Badge>
+        <Badge tone={suspects ? 'warn' : 'good'}>Suspected: {suspects ? `signer ${suspects}` : 'nobody'}</Badge>
       </div>
       {proved.length > 0 && (
         <>

@@ -20,7 +20,7 @@ search button{flex:none}
 .stats dd{font-size:var(--title);line-height:1.3;font-weight:600;letter-spacing:-.015em}
 .stats small{font-weight:400;letter-spacing:0}
 .figures dl>div{flex:1 0 auto}
-#participation td{white-space:nowrap}
+#participation td+td{white-space:nowrap}
 #participation th{white-space:normal}
 
 #health{grid-template-columns:auto minmax(0,1fr) auto;gap:.75rem var(--gap);align-items:center;color:var(--ink);border-color:var(--edge);background:var(--tint)}
@@ -31,7 +31,7 @@ search button{flex:none}
 .board{display:grid;grid-template-columns:repeat(3,minmax(0,1fr)) minmax(0,1.55fr);grid-template-rows:auto 1fr;gap:var(--gap)}
 #network{grid-area:1/4/3;grid-template-rows:auto 1fr auto;align-items:center}
 #signers{grid-area:2/1/3/4}
-#signers .wide{max-height:17.5rem}
+#signers .wide{max-height:16.5rem}
 #signers th{position:sticky;top:0}
 #signers td{white-space:nowrap}
 #signers td:first-child a{display:inline-block;min-width:1.5rem;font-weight:600}
