@@ -84,7 +84,8 @@ export function ResultCard({ one: { data, content }, proof }: { one: ReportTrans
                 {dateText(time)} {!isReport && <small class="age">{ageText(time)}</small>}
               </>
             ),
-          sender: <Sender of={data} copy="sender’s key" />,
+          // A report is meant to be shared, and promises to contain no keys.
+          sender: !isReport && <Sender of={data} copy="sender’s key" />,
           operation: <Operation of={data} />,
           result: data.receipt?.ok && <Fields value={data.receipt.result ?? 'done'} />,
           reason: facts['reason'],
