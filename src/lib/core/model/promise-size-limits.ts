@@ -129,8 +129,7 @@ export function promisesThatFit<P extends SignedPromise>(promises: ReadonlyMap<n
     const heaviest = [...fitting.keys()].reduce((heaviest, signer) =>
       weightOf(signer) > weightOf(heaviest) ? signer : heaviest,
     )
-    // The signers of a sum share one promise, and cannot be left out one by one.
-    const dropped = fitting.get(heaviest)
-    for (const [signer, promise] of fitting) if (promise === dropped) fitting.delete(signer)
+    // Equal promises become the heaviest next, so the signers of a sum are left out together.
+    fitting.delete(heaviest)
   }
 }

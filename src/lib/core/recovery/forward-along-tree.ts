@@ -16,7 +16,9 @@ import { BallotTree, takesTree } from './ballot-tree.js'
 import type { ResponseAggregator } from './sum-along-tree.js'
 
 export class BallotForwarder {
-  /** For each undecided batch, the types of the messages received, and the one with a certificate. */
+  /**
+   * For each undecided batch, the types of the messages received, and the one with a certificate.
+   */
   readonly #received = new Map<Id, Map<CoordinatorMessage['type'], MessageOf<'forwarded'> | undefined>>()
 
   /** `deliver` handles a message as if the coordinator had sent it directly. */
