@@ -20,7 +20,7 @@ export const MESSAGE_STYLES: readonly MessageStyle[] = [
   { name: 'Certificate', shape: 'ring', types: ['certificate'] },
   { name: 'Order', shape: 'square', types: ['order'] },
   { name: 'Accept', shape: 'diamond', types: ['accept', 'refuse'] },
-  { name: 'Recovery', shape: 'down', types: ['timeout', 'prepare', 'promise', 'forwarded'] },
+  { name: 'Recovery', shape: 'down', types: ['timeout', 'prepare', 'promise', 'forwarded', 'sums'] },
   { name: 'Relay', shape: 'open-down', types: ['relay'] },
   { name: 'Arrival report', shape: 'open-up', types: ['report-request', 'report'] },
   { name: 'Guard notice', shape: 'plus', types: ['notice', 'inquire', 'finals'] },
