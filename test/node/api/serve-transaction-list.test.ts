@@ -3,9 +3,12 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../../src/lib/base/bytes.js'
 import type { Transaction } from '../../../src/lib/core/model/transaction.js'
+import { SpillInMemory } from '../../../src/lib/memory/spill-file.js'
+import { IdTable } from '../../../src/lib/memory/transaction-id-table.js'
 import { API_LIMITS } from '../../../src/lib/node/api/request-validation.js'
 import type { NodeState } from '../../../src/lib/node/api/response-builders.js'
 import { listTransactions } from '../../../src/lib/node/api/serve-transaction-list.js'
+import { RestoredHistory } from '../../../src/lib/node/execution/restored-execution-history.js'
 import { batchOf, cleanUp, honestNode, txIdsOf } from '../subscription-fixture.js'
 
 test.after.each(cleanUp)
@@ -16,7 +19,8 @@ function sent(key: string, sender?: number, payload = new Uint8Array(1)): Transa
   return { deps: [key], payload, client, nonce: utf8(`${nonces++}`), expiry: null, signature: null }
 }
 
-const list = (state: NodeState, query: string) => listTransactions(state, new URL(`http://node/?${query}`))
+const list = (state: NodeState, query: string, isAbandoned = () => false) =>
+  listTransactions(state, new URL(`http://node/?${query}`), isAbandoned)
 
 /** Follows `next`, and returns the ids on each page. */
 async function pages(state: NodeState, query: string): Promise<string[][]> {
@@ -55,6 +59,36 @@ test('one request searches a limited number of transactions, and the next page c
   )
   const { state } = await honestNode([old, ...others])
   assert.equal(await pages(state, 'prefix=w'), [[], old.txIds])
+})
+
+test('paging advances over transactions that a garbage collection has retained', async () => {
+  const batch = batchOf(0, [sent('a'), sent('b'), sent('c')])
+  const { state } = await honestNode([batch])
+  const [first, second, third] = batch.txIds
+  const history = new RestoredHistory(new SpillInMemory(), new IdTable(), (number) => entryOf(batch.txIds[number]))
+  const entryOf = (txId = '') => ({ type: 'keyless', txId, place: null, expiry: 0, receipt: '{"ok":true}' }) as const
+  for (const txId of batch.txIds) history.add(entryOf(txId))
+  state.executor.garbageCollect(history)
+  const after = async (txId = '') => (await list(state, `before=${txId}`)).transactions.map((one) => one.txId)
+  assert.equal([await after(third), await after(second), await after(first)], [[second, first], [first], []])
+})
+
+test('searches run one at a time, and end when their client is gone', async () => {
+  const { state } = await honestNode([batchOf(0, [sent('a'), sent('a'), sent('a')])])
+  const steps: string[] = []
+  const searching = (name: string, patience: number) =>
+    list(state, 'prefix=a', () => {
+      // Uses up the search's slice, so that it pauses after each transaction.
+      for (const end = performance.now() + 6; performance.now() < end; );
+      steps.push(name)
+      return patience-- === 0
+    })
+  const found = await Promise.all([searching('leaves', 1), searching('stays', 3)])
+  assert.equal(
+    found.map(({ transactions }) => transactions.length),
+    [1, 3],
+  )
+  assert.equal(steps, ['leaves', 'leaves', 'stays', 'stays', 'stays'])
 })
 
 test('a list leaves out large payloads, and a pruned transaction has only its result', async () => {

@@ -56,7 +56,7 @@ export const ROUTES: readonly Route[] = [
     method: 'GET',
     path: '/api/transactions',
     summary: 'List the latest transactions, newest first.',
-    handler: json(({ node, url }) => listTransactions(node.state, url)),
+    handler: json(({ node, url, request }) => listTransactions(node.state, url, () => request.socket.destroyed)),
     servesResults: true,
     needsCurrentState: true,
   },

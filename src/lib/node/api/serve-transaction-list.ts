@@ -22,6 +22,9 @@ const IDS_PER_STEP = 100
 /** How long a search runs before it lets the node do other work, in milliseconds. */
 const SLICE_MS = 5
 
+/** The last search in each node's queue. One runs at a time, so that many cannot delay votes. */
+const lastSearches = new WeakMap<NodeState['executor'], Promise<unknown>>()
+
 /** A page of the list of transactions, newest first. */
 export interface TransactionPage {
   transactions: TransactionResult[]
@@ -29,8 +32,15 @@ export interface TransactionPage {
   next: Id | null
 }
 
-/** Lists the transactions that `limit`, `before`, `key`, `prefix` and `client` select. */
-export async function listTransactions(state: NodeState, url: URL): Promise<TransactionPage> {
+/**
+ * Lists the transactions that `limit`, `before`, `key`, `prefix` and `client` select. A search ends
+ * early if `isAbandoned` says that its client is gone.
+ */
+export async function listTransactions(
+  state: NodeState,
+  url: URL,
+  isAbandoned: () => boolean,
+): Promise<TransactionPage> {
   const limit = wholeNumber(url, 'limit', 20, Number.POSITIVE_INFINITY)
   if (limit > API_LIMITS.listed)
     throw new MusigError(
@@ -47,7 +57,7 @@ export async function listTransactions(state: NodeState, url: URL): Promise<Tran
     return url.searchParams.has('brief') ? result : withContent(state, result, API_LIMITS.listedPayloadBytes)
   }
   const isWanted = searchOf(url)
-  if (isWanted) return search(state, { limit, before, latest, isWanted, describe })
+  if (isWanted) return inTurn(state, () => search(state, { limit, before, latest, isWanted, describe, isAbandoned }))
   const txIds = latest(limit + 1, before)
   return { transactions: txIds.slice(0, limit).map(describe), next: (txIds.length > limit && txIds[limit - 1]) || null }
 }
@@ -57,7 +67,7 @@ function latestIds(state: NodeState, key: string | null, limit: number, before: 
   if (key !== null) return latestOnKey(state, key, limit, before)
   if (before === undefined) return executor.latest(limit)
   // If `before` is a pending transaction, all executed transactions come before it.
-  return executor.latest(limit, executor.positionOf(before) ?? Number.POSITIVE_INFINITY)
+  return executor.latest(limit, executor.firstPositionOf(before) ?? Number.POSITIVE_INFINITY)
 }
 
 /** Returns the test that the parameters `prefix` and `client` ask for, if there are any. */
@@ -80,19 +90,28 @@ interface Search {
   latest: (count: number, before: Id | undefined) => Id[]
   isWanted: (transaction: Transaction) => boolean
   describe: (txId: Id) => TransactionResult
+  isAbandoned: () => boolean
+}
+
+/** Runs a search after all earlier ones, and lets the node do other work in between. */
+function inTurn({ executor }: NodeState, run: () => Promise<TransactionPage>): Promise<TransactionPage> {
+  const page = (lastSearches.get(executor) ?? Promise.resolve()).then(run)
+  const pause = () => yieldToEventLoop()
+  lastSearches.set(executor, page.then(pause, pause))
+  return page
 }
 
 /**
  * Reads the history backwards, because no index covers senders or prefixes. Stops when the page is
  * full, at the limit of one request, or at the first transaction whose batch is pruned.
  */
-async function search(state: NodeState, { limit, before, latest, isWanted, describe }: Search) {
+async function search(state: NodeState, { limit, before, latest, isWanted, describe, isAbandoned }: Search) {
   const found = new Map<Id, TransactionResult>()
   const page = (next: Id | undefined): TransactionPage => ({ transactions: [...found.values()], next: next ?? null })
   let [last, examined, sliceStart] = [before, 0, performance.now()]
   for (let txIds = latest(IDS_PER_STEP, last); txIds.length > 0; txIds = latest(IDS_PER_STEP, last))
     for (const txId of txIds) {
-      if (found.size >= limit || examined++ >= API_LIMITS.searched) return page(last)
+      if (found.size >= limit || examined++ >= API_LIMITS.searched || isAbandoned()) return page(last)
       const { transaction } = findTransaction(state, txId) ?? {}
       if (!transaction && state.executor.isExecuted(txId)) return page(undefined)
       if (transaction && isWanted(transaction)) found.set(txId, describe(txId))

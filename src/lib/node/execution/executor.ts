@@ -277,6 +277,12 @@ export class Executor {
     return earlier === undefined ? undefined : this.#countsBeforeGc.forgotten + earlier
   }
 
+  /** Like `positionOf`, but a transaction that appears twice has its position in `latest`. */
+  firstPositionOf(txId: Id): number | undefined {
+    const earlier = this.#previousOutcomes?.positionOf(txId)
+    return earlier === undefined ? this.positionOf(txId) : this.#countsBeforeGc.forgotten + earlier
+  }
+
   /**
    * How many batches were applied on a key. The key logs are ahead while records are being written.
    */
