@@ -144,6 +144,7 @@ export const SHOWN_ELSEWHERE: ReadonlyMap<keyof Rules, string> = new Map([
   ['objectionsReadAtOnce', 'test/core/finality/lost-objections.test.ts'],
   ['unevaluatedKept', 'test/core/finality/lost-objections.test.ts'],
   ['voidingLocksInquired', 'test/core/finality/lost-objections.test.ts'],
+  ['quorumAwaited', 'test/core/finality/lost-objections.test.ts'],
   ['inquiryWarned', 'test/core/finality/lost-objections.test.ts'],
   ['unexecutedRechecked', 'test/core/finality/lost-objections.test.ts'],
   ['levelAsked', 'test/simulator/reads.test.ts'],

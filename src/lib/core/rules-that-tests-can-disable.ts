@@ -128,6 +128,8 @@ export const ALL_RULES = {
   voidingLocksInquired: true,
   /** No certificate becomes final for 2Δ after a restart or a reconnection. */
   settling: true,
+  /** After a restart, that wait lasts until 2Δ after the signer is connected to a quorum. */
+  quorumAwaited: true,
   /**
    * A certificate may be outdated if the signer fetched it or received it before catching up. Such
    * a certificate becomes final only 2Δ after the signer has asked all other signers whether they

@@ -258,7 +258,10 @@ export class Signer implements Steppable {
     this.components.rounds.start()
     this.#executedAtStart = this.journal.logs.count
     const isRestart = this.isInSignerSet && (this.#ctx.options.isToCompare ?? true)
-    if (isRestart) certificates.reopenUnexecuted()
+    if (isRestart) {
+      guard.awaitQuorum()
+      certificates.reopenUnexecuted()
+    }
     for (const batchId of this.journal.undecided) ballots.restartProgressTimer(batchId)
     if (isRestart) logVerification.begin()
     epochTransition.announceReconfiguration()

@@ -28,7 +28,8 @@ function awaitExecution(story: Attack, { id }: Batch): void {
   assert.ok(story.cluster.runUntil(() => story.honest.every((signer) => story.cluster.orderAt(signer).includes(id))))
 }
 
-attack('unexecutedRechecked', 'a signer keeps a replaced value that it had committed but not executed', (rules) => {
+/** Signer 4 commits a value that is then replaced. Its links open some time after its restart. */
+function forksAfterRestart(rules: Partial<Rules>, linkDelayMs: number): boolean {
   const story = new Attack({ n: 7, liars: [5, 6], deltaMs: DELTA_MS, rules })
   const [u, b] = [story.batch(5), story.batch(6, [5])]
   const [all, others] = [
@@ -50,10 +51,27 @@ attack('unexecutedRechecked', 'a signer keeps a replaced value that it had commi
     story.give(story.certified(order), others)
   }
   assert.equal(story.cluster.orderAt(0), [b.id, u.id])
+  // Hide the other signers during the restart, so that signer 4 starts without links.
+  const { signers } = story.cluster
+  const running = [...signers]
+  signers.fill(undefined)
   story.cluster.restart(4)
+  for (const other of [...others, 5, 6]) signers[other] = running[other]
+  story.isHeld = ({ from, to }) => from === 4 || to === 4
+  story.cluster.run(linkDelayMs)
+  story.isHeld = () => false
+  for (const other of [...others, 5, 6]) story.cluster.join(4, other)
   awaitExecution(story, u)
   return story.fork(b, u)
-})
+}
+
+attack('unexecutedRechecked', 'a signer keeps a replaced value that it had committed but not executed', (rules) =>
+  forksAfterRestart(rules, 0),
+)
+
+attack('quorumAwaited', 'a restarted signer takes silence for consent before it has any link', (rules) =>
+  forksAfterRestart(rules, 3 * DELTA_MS),
+)
 
 attack('inquiryWarned', 'a restarted signer executes a fast certificate that became void in its absence', (rules) => {
   const story = new Attack({ n: 6, liars: [4, 5], deltaMs: DELTA_MS, rules })
@@ -183,5 +201,32 @@ attack(
     return story.disagree(u)
   },
 )
+
+test('a signer that has lost its records does not vote on a batch that a restart reopens', () => {
+  const story = new Attack({ n: 7, liars: [5, 6], deltaMs: DELTA_MS })
+  const { cluster } = story
+  const [u, b] = [story.batch(5), story.batch(6)]
+  story.arrive(u, story.honest)
+  story.arrive(b, [0, 1, 2, 3])
+  const votes = cluster.recordsOf(4, 'vote')
+  cluster.crash(4)
+  // Recovery fetched B before U, so a vote on B would contradict the recovered vote on U.
+  cluster.records[4]?.splice(
+    0,
+    Number.POSITIVE_INFINITY,
+    { type: 'loss' },
+    { type: 'batch', batch: b },
+    { type: 'batch', batch: u },
+    ...votes,
+    {
+      type: 'certificate',
+      certificate: { type: 'fast', epoch: 0, batchId: b.id, votes: story.votes(b, [0, 1, 2, 3, 5, 6], [u]) },
+    },
+    { type: 'return', initiator: 4, next: 4 },
+  )
+  cluster.restart(4)
+  assert.ok(cluster.signers[4]?.journal.undecided.has(b.id))
+  assert.equal(cluster.recordsOf(4, 'vote'), votes)
+})
 
 test.run()

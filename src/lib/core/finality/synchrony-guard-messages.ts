@@ -38,6 +38,8 @@ export class GuardMessages implements NoticeUpcalls {
    * higher.
    */
   #pendingInquiries = new Map<Id, number>()
+  /** For each signer, the batches for which it was sent the voiding batches on the current link. */
+  readonly #warned = new Map<number, WeakSet<KnownBatch>>()
 
   constructor(
     private readonly ctx: SignerContext,
@@ -283,9 +285,14 @@ export class GuardMessages implements NoticeUpcalls {
     for (const notice of this.#noticesAgainst(noticed, ranks)) this.#resendNotice(from, notice)
     if (finals.length > 0) this.ctx.send(from, { type: 'finals', items: finals })
     if (!this.ctx.isGuarded || !this.ctx.rules.inquiryWarned) return
-    // Send the batches too, because the inquirer has no time to fetch them.
-    const voiding = new Set(noticed.flatMap((known) => this.#batchesVoiding(known)))
-    this.certificates.onFetch(from, { type: 'fetch', ids: [...voiding] })
+    // Once is enough, because a connected signer gets a NOTICE for every later decision.
+    const warned = getOrAdd(this.#warned, from, () => new WeakSet())
+    const unwarned = noticed.filter((known) => !warned.has(known))
+    for (const known of unwarned) warned.add(known)
+    // Send the batches too, because the inquirer has no time to fetch them. Each gets a response of
+    // its own, so that large batches cannot crowd out the one that matters.
+    for (const batchId of new Set(unwarned.flatMap((known) => this.#batchesVoiding(known))))
+      this.certificates.onFetch(from, { type: 'fetch', ids: [batchId] })
   }
 
   /**
@@ -335,7 +342,8 @@ export class GuardMessages implements NoticeUpcalls {
   onConnected(signer: number): void {
     if (!this.ctx.isGuarded) return
     const { journal, rules } = this.ctx
-    this.guard.suspendFinality(signer)
+    this.guard.onConnected(signer)
+    this.#warned.delete(signer)
     if (rules.noticeAnsweredAgain) this.guard.resetResponsesTo(signer)
     for (const notice of this.guard.notices) this.#resendNotice(signer, notice)
     const items = []

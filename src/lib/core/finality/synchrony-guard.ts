@@ -66,6 +66,8 @@ export class SynchronyGuard {
   readonly #distrustedSigners = new Set<number>()
   /** The earliest time at which certificates may become final after a start or a reconnection. */
   finalityResumesAt = 0
+  /** Whether this signer has restarted and has not been connected to a quorum since. */
+  #awaitsQuorum = false
 
   constructor(private readonly ctx: SignerContext) {}
 
@@ -222,11 +224,23 @@ export class SynchronyGuard {
     timers.set('settled', this.finalityResumesAt, () => this.ctx.upcalls.certificates.recheckAllLocks())
   }
 
+  /** After a restart, silence means nothing until a quorum has had the chance to object. */
+  awaitQuorum(): void {
+    this.#awaitsQuorum = this.ctx.manifest.quorum > 1 && this.ctx.rules.quorumAwaited
+  }
+
+  onConnected(signer: number): void {
+    this.suspendFinality(signer)
+    if (!this.#awaitsQuorum || this.ctx.connected.size + 1 < this.ctx.manifest.quorum) return
+    this.#awaitsQuorum = false
+    this.suspendFinality()
+  }
+
   /**
    * Whether a certificate is final now. If it is not, the caller keeps the certificate as
    * provisional (a lock) and checks again later.
    */
-  isFinal({ batch }: KnownBatch, certificate: Certificate, value: Value): boolean {
+  isFinal({ batch, committed }: KnownBatch, certificate: Certificate, value: Value): boolean {
     if (!this.ctx.isGuarded) return true
     const { manifest, now, rules } = this.ctx
     const reported = [...this.#finalityReports.values()].flatMap((reports) => reports.get(batch.id) ?? [])
@@ -235,6 +249,8 @@ export class SynchronyGuard {
       manifest.syncByzantineBound
     )
       return true
+    // Log verification, which asks about committed batches, waits for responses by itself.
+    if (this.#awaitsQuorum && !committed) return false
     if (now < this.finalityResumesAt || now < (this.#inquiryDeadlines.get(batch.id) ?? 0)) return false
     const noticed = this.#noticed.get(batch.id)?.highest.ballot ?? -1
     if (rules.noHigherNotice && noticed > rankOf(certificate)) return false

@@ -580,7 +580,11 @@ export class Journal {
     applyToBatch(known, record, (_, certificate) => ({ certificate, value: this.#valueOf(known, certificate) }))
     if (record.type === 'vote' || record.type === 'certificate') this.#unvoted.delete(batchId)
     if (record.type === 'closing') return this.#executeFenceIfDue()
-    if (record.type === 'lock' && this.#execution.withdraw(batchId)) this.#undecided.add(batchId)
+    if (record.type === 'lock' && this.#execution.withdraw(batchId)) {
+      this.#undecided.add(batchId)
+      // Recovery from state loss does not restore statements about a batch that was committed.
+      if (this.hasRejoined && !known.vote) known.isForgotten = true
+    }
     if (record.type !== 'certificate') return []
     this.#undecided.delete(batchId)
     const executed = this.#execution.commit(batchId).map((id) => this.#executed(id))
