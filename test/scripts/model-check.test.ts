@@ -27,7 +27,9 @@ test('every rule that a model cites exists in the specification', () => {
   const rules = new Set(specification.flatMap((text) => text.match(/(?<=^- \*\*)[A-Z]+-\d+/gm) ?? []))
   for (const file of readdirSync(SPEC_FOLDER).filter((name) => /\.(pml|md)$/.test(name))) {
     // The pattern covers both ACCEPT-2 in a comment and the removable rule ACCEPT_2_once.
-    const cited = [...read(file).matchAll(/\b(?!BALLOTS_)([A-Z]{4,})[-_](\d+)/g)].map(([, page, id]) => `${page}-${id}`)
+    const cited = [...read(file).matchAll(/\b(?!D?BALLOTS_)([A-Z]{4,})[-_](\d+)/g)].map(
+      ([, page, id]) => `${page}-${id}`,
+    )
     assert.ok(cited.length > 0 || file === 'common.pml', file)
     assert.equal(
       cited.filter((id) => !rules.has(id)),
