@@ -47,7 +47,7 @@ export function sampleOverview(n: number, { down = [], cutOff = [], proved = [] 
   const evidence = proved.map((signer) => ({ kind: 'double-vote' as const, signers: [signer], ...proof }))
   return {
     status: {
-      ...{ cluster: 'default', id: ID, epoch: 0, n, ...bounds, deltaMs: 50, unstarted: 0, ended: [], peers: [] },
+      ...{ cluster: 'default', id: ID, epoch: 0, ...bounds, deltaMs: 50, unstarted: 0, ended: [], peers: [] },
       ...{ ready: signers.some(({ state }) => state === 'ready'), halted: false, signers, orders: [] },
       ...{ limitWarnings: [], retentionSeconds: null, timeBoundMs: null, order: 'default' },
       machine: { name: text, compared: [], majority: [], differing: [] },
