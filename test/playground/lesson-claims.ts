@@ -13,7 +13,7 @@ import { Player, type PlayerResponse } from '../../src/lib/playground/simulation
 
 /** Summarizes a response in the words of the page. */
 export function screenOf({ viewModel, frame, address }: PlayerResponse) {
-  assert.ok(viewModel)
+  if (!viewModel) throw new Error('the response has no view model')
   const honest = viewModel.logs.filter(({ isByzantine }) => !isByzantine)
   const where = (holds: (signer: (typeof viewModel.signers)[number]) => boolean) =>
     viewModel.signers.flatMap((signer, i) => (holds(signer) ? [i] : []))
