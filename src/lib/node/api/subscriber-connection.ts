@@ -16,6 +16,7 @@ import {
   historyText,
   MAX_PARTIAL_BATCHES,
 } from '../execution/subscription-cursor.js'
+import { awaitTurn } from '../system/shared-turns.js'
 import type { BatchProofs } from './prove-batches-for-subscribers.js'
 import type { EndOfBatch } from './proved-responses.js'
 import { API_LIMITS } from './request-validation.js'
@@ -23,7 +24,7 @@ import { type NodeState, type SharedBatchFields, transactionResponse, withConten
 import type { EndReason, SubscriberChannel, SubscriberMessage } from './subscriber-channel.js'
 import type { ResumePoint } from './subscription-resume-point.js'
 
-/** How many batches are sent before yielding to the event loop. */
+/** How many batches a subscriber reads before it waits for its next turn. */
 const BATCHES_PER_TURN = 20
 /** For how many batches proofs are requested in advance, so that they share certificates. */
 const PROOFS_AHEAD = 32
@@ -143,7 +144,7 @@ export class SubscriberConnection {
         else await this.#sendAndDrain(message)
         if (!channel.isOpen) return
       }
-      if (count % BATCHES_PER_TURN === 0) await yieldToEventLoop()
+      if (count % BATCHES_PER_TURN === 0) await awaitTurn()
     }
     this.#isSending = false
   }
