@@ -45,4 +45,17 @@ test('only pages from the origin of the API are accepted', () => {
   assert.not(isTaken(80, 'localhost', 'http://evil.example'))
 })
 
+test('a page of another site cannot load a URL without an origin, but a link to it works', () => {
+  const check = (site: string, dest: string) => () =>
+    checkOrigin({
+      socket: { remoteAddress: '127.0.0.1', localPort: 80 },
+      headers: { host: 'localhost', 'sec-fetch-site': site, 'sec-fetch-dest': dest },
+    } as unknown as IncomingMessage)
+  for (const site of ['cross-site', 'same-site']) {
+    for (const dest of ['image', 'iframe', 'empty']) assert.throws(check(site, dest), /another origin/)
+    assert.not.throws(check(site, 'document'))
+  }
+  assert.not.throws(check('same-origin', 'empty'))
+})
+
 test.run()

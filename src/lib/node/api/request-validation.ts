@@ -47,7 +47,12 @@ export function checkOrigin(request: IncomingMessage): void {
   const host = checkHost(request)
   const { origin } = request.headers
   const scheme = request.socket.localPort === TLS_PORT && !host.endsWith(`:${TLS_PORT}`) ? 'https' : 'http'
-  if (origin !== undefined && origin !== `${scheme}://${host}`)
+  // A page that only loads a URL, as it loads an image, sends no Origin. A followed link is
+  // allowed.
+  const isEmbedded =
+    /^(cross|same)-site$/.test(request.headers['sec-fetch-site'] ?? '') &&
+    request.headers['sec-fetch-dest'] !== 'document'
+  if (isEmbedded || (origin !== undefined && origin !== `${scheme}://${host}`))
     throw new HttpError(403, 'requests from web pages of another origin are not allowed')
 }
 
