@@ -21,6 +21,7 @@ import type { TransactionPage } from '../node/api/serve-transaction-list.js'
 import type { ListOptions, NodeRef } from '../node/client/client.js'
 import { describeAtRoot } from '../node/client/fetch-batch-description.js'
 import { signerQueries } from '../node/client/query-all-nodes.js'
+import { isWellFormedEntry } from '../node/client/verify-results.js'
 import type { ProofFile } from '../results/proof-file.js'
 
 /** The state of the whole cluster. */
@@ -136,10 +137,10 @@ export class ClusterInspector {
    * node responds.
    */
   async overview(limit: number): Promise<Overview> {
-    const [status, faults, latest] = await Promise.all([
+    const [status, faults, { transactions: latest }] = await Promise.all([
       this.#pollStatus(),
       withFallback(this.faults(), { evidence: [], suspicion: [], asked: [], silent: [], advice: '' }),
-      withFallback(this.#connection.client.list({ limit, timeoutMs: LIST_MS }), []),
+      withFallback(this.list({ limit, timeoutMs: LIST_MS }), { transactions: [], next: null }),
     ])
     // If no node responded, the collector still has the reports of an earlier poll.
     return { status, faults, reports: faults.asked.length > 0 ? this.#faultCollector().faults.reports : [], latest }
@@ -168,9 +169,13 @@ export class ClusterInspector {
     }
   }
 
-  /** Returns one page of the transactions that `options` select, newest first. */
-  list(options: ListOptions): Promise<TransactionPage> {
-    return this.#connection.client.listPage(options)
+  /**
+   * Returns one page of the transactions that `options` select, newest first. Malformed entries are
+   * left out, so that a Byzantine node cannot break the page that would show its fault.
+   */
+  async list(options: ListOptions): Promise<TransactionPage> {
+    const { transactions, next } = await this.#connection.client.listPage(options)
+    return { transactions: transactions.filter(isWellFormedEntry), next: typeof next === 'string' ? next : null }
   }
 
   /** Returns a key's value in the state machine, or undefined if it has none. */

@@ -55,6 +55,7 @@ export function TransactionList({
       : (empty ?? 'No transactions yet. Submit one with: musig tx submit')
   const paging = (
     <div class="row">
+      <small class="faint">One node’s report. Open a transaction to verify it.</small>
       {before && (
         <a class="button" href={first}>
           Newest

@@ -67,6 +67,18 @@ export function readResult(
   return { ...result, ...content, ...(isCount(time) && { time }), ...(isCount(timeMs) && { timeMs }) }
 }
 
+/** Whether an entry of an unverified list has the types that code which shows it relies on. */
+export function isWellFormedEntry(entry: TransactionResult | null): boolean {
+  const isOptionalText = (field: unknown) => typeof (field ?? '') === 'string'
+  return (
+    entry !== null &&
+    isId(entry.txId) &&
+    validateResult(entry, '') === undefined &&
+    [entry.client, entry.payload].every(isOptionalText) &&
+    [entry.time, entry.timeMs].every((time) => isCount(time ?? 0))
+  )
+}
+
 function validateResult({ txId, batchId, position, index, status, receipt }: TransactionResult, prefix: string) {
   if (txId !== prefix && !(isId(txId) && txId.startsWith(prefix))) return 'a result of another transaction'
   const isWellFormed =
