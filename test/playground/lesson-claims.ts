@@ -15,8 +15,9 @@ import { Player, type PlayerResponse } from '../../src/lib/playground/simulation
 export function screenOf({ viewModel, frame, address }: PlayerResponse) {
   if (!viewModel) throw new Error('the response has no view model')
   const honest = viewModel.logs.filter(({ isByzantine }) => !isByzantine)
-  const where = (holds: (signer: (typeof viewModel.signers)[number]) => boolean) =>
-    viewModel.signers.flatMap((signer, i) => (holds(signer) ? [i] : []))
+  const { signers } = viewModel
+  const where = (holds: (signer: (typeof signers)[number]) => boolean) =>
+    signers.flatMap((signer, i) => (holds(signer) ? [i] : []))
   return {
     ...viewModel,
     nowMs: frame.nowMs,
