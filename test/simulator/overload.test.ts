@@ -9,11 +9,11 @@ import { Signer } from '../../src/lib/core/signer.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { type RunResult, simulate } from '../../src/lib/simulator/simulate.js'
 
-/** About forty times the cost of signing on an idle machine. */
-const BUSY: Partial<Scenario> = { signMs: 26, verifyMs: 76, messageMs: 2 }
+/** About eighty times the cost of signing on an idle machine. */
+const BUSY: Partial<Scenario> = { signMs: 52, verifyMs: 152, messageMs: 2 }
 
 function overloaded(rules: Partial<Rules>): RunResult {
-  const scenario = { ...DEFAULT_SCENARIO, ...BUSY, txs: 40, contention: 1, hotKeys: 5, deltaMs: 50, limitMs: 20_000 }
+  const scenario = { ...DEFAULT_SCENARIO, ...BUSY, txs: 40, contention: 1, hotKeys: 5, deltaMs: 50, limitMs: 30_000 }
   const result = simulate(scenario, {
     countBytes: false,
     rules,
