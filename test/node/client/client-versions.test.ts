@@ -34,7 +34,7 @@ const requests: string[] = []
 function responseOf({ release, value, isCutOff = false }: Script, method: string, url: URL): object | undefined {
   if (url.pathname === '/healthz') return { status: isCutOff ? 'no quorum' : 'ready' }
   if (method === 'POST') return { results: [[TX_ID, 0, [], 0, 0]], shared: [{ status: 'executed' }], receipts: [] }
-  if (url.pathname === '/api/transactions') return { transactions: [{ txId: value }] }
+  if (url.pathname === '/api/transactions') return { transactions: value === 'no list' ? 7 : [{ txId: value }] }
   if (url.pathname === `/api/transactions/${TX_ID}`) {
     if (!isCutOff) return { status: 'executed' }
     return url.searchParams.has('timeoutMs') ? undefined : { status: 'pending' }
@@ -142,6 +142,11 @@ test('a list by key is not taken from a signer that ignores the key', async () =
   assert.equal(await client.list(), [{ txId: 'stale', verified: false }])
   assert.equal(await client.list({ key: 'a' }), [{ txId: 'recent', verified: false }])
   assert.match(await failure(client.list({ key: 'a', from: 0 })), /^UNSUPPORTED: signer 0 .*“list-by-key”/)
+})
+
+test('a response that is no list is an error of the node, and not an internal one', async () => {
+  const client = await clientOf({ release: 'current', value: 'no list' })
+  assert.match(await failure(client.listPage()), /^BAD_ENCODING: the response is not a list/)
 })
 
 test('a status has the capabilities of its node, also if the node does not list them', async () => {

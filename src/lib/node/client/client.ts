@@ -282,6 +282,8 @@ export class Client extends InspectionClient {
     const path = `/api/transactions?${given.map(([name, value = '']) => `${name}=${encodeURIComponent(value)}`).join('&')}`
     const needs = (prefix ?? client) !== undefined ? 'list-search' : key === undefined ? undefined : 'list-by-key'
     const { transactions, next } = (await this.#readState({ path, needs }, options)) as TransactionPage
+    if (!Array.isArray(transactions))
+      throw new MusigError('BAD_ENCODING', 'the response is not a list of transactions; name another node with from')
     // Older nodes do not say whether more transactions follow.
     const guess = transactions[limit - 1]?.txId ?? null
     return { transactions, next: next === undefined ? guess : next }
