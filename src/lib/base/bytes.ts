@@ -11,6 +11,17 @@ export type Id = string
 
 export const concat = concatBytes
 
+/** Like `concat`, for a list that may be too long to pass as arguments. */
+export function concatAll(parts: readonly Uint8Array[]): Uint8Array {
+  const whole = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0))
+  let at = 0
+  for (const part of parts) {
+    whole.set(part, at)
+    at += part.length
+  }
+  return whole
+}
+
 /**
  * The buffer that `concatTransient` reuses for results of up to `MAX_SCRATCH_BYTES`. Allocating for
  * each call would trigger garbage collection more often.

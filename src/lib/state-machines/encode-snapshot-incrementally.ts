@@ -1,4 +1,5 @@
 /** Encodes the snapshot of a large key-value table without a long pause. */
+import { concatAll } from '../base/bytes.js'
 import { CborWriter, compareKeys } from '../base/cbor-writer.js'
 import type { Codec } from '../base/codec.js'
 import { inChunks } from '../base/collections.js'
@@ -28,11 +29,5 @@ export function* encodeTableInSteps<V>(
     parts.push(writer.end())
     yield
   }
-  const whole = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0))
-  let at = 0
-  for (const part of parts) {
-    whole.set(part, at)
-    at += part.length
-  }
-  return whole
+  return concatAll(parts)
 }

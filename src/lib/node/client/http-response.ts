@@ -1,4 +1,5 @@
 /** Reads the response to an HTTP call, and defines the errors with which a call fails. */
+import { concatAll } from '../../base/bytes.js'
 import { type ErrorCode, MusigError } from '../../base/errors.js'
 import { HTTP_STATUS, PARTS_TYPE } from '../api/api-constants.js'
 import type { CallOptions } from './platform/platform.js'
@@ -123,7 +124,7 @@ function documentOf(
 function parseDocument(chunks: Uint8Array[]): object {
   let document: unknown
   try {
-    document = JSON.parse(decoder.decode(chunks.length === 1 ? chunks[0] : joined(chunks)))
+    document = JSON.parse(decoder.decode(chunks.length === 1 ? chunks[0] : concatAll(chunks)))
   } catch {
     throw new MusigError(
       'BAD_ENCODING',
@@ -136,16 +137,6 @@ function parseDocument(chunks: Uint8Array[]): object {
       'the response is not a JSON object; check that the address is that of a musig node with a compatible version',
     )
   return document
-}
-
-function joined(chunks: readonly Uint8Array[]): Uint8Array {
-  const bytes = new Uint8Array(chunks.reduce((sum, { length }) => sum + length, 0))
-  let offset = 0
-  for (const chunk of chunks) {
-    bytes.set(chunk, offset)
-    offset += chunk.length
-  }
-  return bytes
 }
 
 /** Returns the error that a node reports in a response document, or undefined if there is none. */
