@@ -5,6 +5,7 @@ import { MusigError } from '../../base/errors.js'
 import { excerpt, idPrefix } from '../../base/normalize-user-input.js'
 import type { Transaction } from '../../core/model/transaction.js'
 import { keyFilter } from '../execution/key-filter.js'
+import { createSerialQueue, type SerialQueue } from '../system/serial-queue.js'
 import { API_LIMITS } from './request-validation.js'
 import {
   findId,
@@ -22,8 +23,8 @@ const IDS_PER_STEP = 100
 /** How long a search runs before it lets the node do other work, in milliseconds. */
 const SLICE_MS = 5
 
-/** The last search in each node's queue. One runs at a time, so that many cannot delay votes. */
-const lastSearches = new WeakMap<NodeState['executor'], Promise<unknown>>()
+/** Each node's queue of searches. One runs at a time, so that many cannot delay votes. */
+const searchQueues = new WeakMap<NodeState['executor'], SerialQueue>()
 
 /** A page of the list of transactions, newest first. */
 export interface TransactionPage {
@@ -95,10 +96,9 @@ interface Search {
 
 /** Runs a search after all earlier ones, and lets the node do other work in between. */
 function inTurn({ executor }: NodeState, run: () => Promise<TransactionPage>): Promise<TransactionPage> {
-  const page = (lastSearches.get(executor) ?? Promise.resolve()).then(run)
-  const pause = () => yieldToEventLoop()
-  lastSearches.set(executor, page.then(pause, pause))
-  return page
+  const enqueue = searchQueues.get(executor) ?? createSerialQueue()
+  searchQueues.set(executor, enqueue)
+  return enqueue(() => yieldToEventLoop().then(run))
 }
 
 /**
