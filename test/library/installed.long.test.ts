@@ -55,7 +55,7 @@ if (existsSync(join(ROOT, '.git'))) {
     run('npm', ['ci', '--prefer-offline', '--no-audit', '--no-fund'], clone)
     assert.not.ok(existsSync(join(clone, 'dist')))
     run('npm', ['pack', '--pack-destination', folder], clone)
-    installAndUse('from-file', ['--ignore-scripts', join(folder, 'musig-paxos-0.1.0.tgz')])
+    installAndUse('from-file', ['--ignore-scripts', join(folder, 'musig-paxos-0.2.0.tgz')])
   })
 } else skipped(2, 'this folder is no clone')
 
