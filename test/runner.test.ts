@@ -67,12 +67,10 @@ test('passing and skipping files alone are a success', () => {
   assert.is(last, '1 passed, 0 failed, 3 skipped')
 })
 
-test('a file that failed in a parallel run is rerun alone, and the runner reports it', () => {
-  const { status, text, last } = run('late.test', 'passing')
-  assert.is(status, 0)
-  assert.is(last, '3 passed, 0 failed')
-  assert.match(text, /✘ \S+late.test.ts .*too late.*retrying the failed files, one at a time:\n✔ \S+late.test.ts/s)
-  assert.is(run('late.test').status, 1, 'it did not run beside others')
+test('a file that would pass a second time is not retried', () => {
+  const { status, last } = run('late.test', 'passing')
+  assert.is(last, '2 passed, 1 failed')
+  assert.is(status, 1)
 })
 
 test('long files run only when asked for', () => {
