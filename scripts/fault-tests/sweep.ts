@@ -1,0 +1,85 @@
+/**
+ * Runs a range of seeds of a simulator sweep (docs/simulator.md), and prints a summary. Exits with
+ * 1 if a run was unsafe or stuck, and with 2 on a usage error.
+ *
+ *   npm run sweep -- NAME [--seeds 100] [--first 1] [--priority id] [--json]
+ *   npm run sweep -- NAME --without RULE                 stops at the first run that needs the rule
+ *   npm run sweep -- NAME --first 42 --seeds 1 --trace   lists every step of one run
+ */
+import { parseArgs } from 'node:util'
+import { ALL_RULES } from '../../src/lib/core/rules-that-tests-can-disable.js'
+import { ALL_RESULT_RULES } from '../../src/lib/results/result-rules.js'
+import { formatTraceLine, type TraceLine } from '../../src/lib/simulator/format-event-trace.js'
+import type { Scenario } from '../../src/lib/simulator/scenario.js'
+import { SWEEP_SCENARIO } from '../../src/lib/simulator/seed-sweep.js'
+import { runSweep, type SweepOptions, type SweepSummary } from './sweep-runner.js'
+import { SWEEPS, type Sweep } from './sweeps.js'
+
+const RULES = Object.keys({ ...ALL_RULES, ...ALL_RESULT_RULES })
+/** How many runs pass between two progress lines. */
+const PROGRESS_RUNS = 100
+
+function parseCommandLine(): { sweep: Sweep; options: SweepOptions; json: boolean } {
+  const { values, positionals } = parseArgs({
+    allowPositionals: true,
+    options: {
+      first: { type: 'string', default: '1' },
+      seeds: { type: 'string', default: '100' },
+      priority: { type: 'string', default: SWEEP_SCENARIO.priority },
+      without: { type: 'string' },
+      trace: { type: 'boolean', default: false },
+      json: { type: 'boolean', default: false },
+    },
+  })
+  const name = positionals.join(' ')
+  const sweep = Object.hasOwn(SWEEPS, name) ? SWEEPS[name] : undefined
+  if (!sweep) throw new Error(`“${name}” is not a sweep; choose one of ${Object.keys(SWEEPS).join(', ')}`)
+  const [first, seeds] = [Number(values.first), Number(values.seeds)]
+  if (!Number.isSafeInteger(first) || !Number.isSafeInteger(seeds) || first < 0 || seeds < 1)
+    throw new Error(`--first ${values.first} and --seeds ${values.seeds} must be whole numbers, with at least one seed`)
+  const { without, json } = values
+  if (without !== undefined && !RULES.includes(without))
+    throw new Error(`“${without}” is not a rule; choose one of ${RULES.join(', ')}`)
+  // The simulator rejects an unknown priority.
+  const priority = values.priority as Scenario['priority']
+  const trace = (line: TraceLine): void => console.log(formatTraceLine(line))
+  return {
+    sweep,
+    json,
+    options: { first, seeds, priority, ...(without && { without }), ...(values.trace && { trace }) },
+  }
+}
+
+function formatVerdicts({ verdicts: { ok, unsafe, stuck, unknown } }: SweepSummary): string {
+  return `${ok + unsafe + stuck + unknown} runs: ${ok} ok, ${unsafe} unsafe, ${stuck} stuck, ${unknown} inconclusive`
+}
+
+function printCounts(heading: string, counts: Record<string, number>): void {
+  const sorted = Object.entries(counts).sort(([, a], [, b]) => b - a)
+  if (sorted.length > 0) console.log(heading)
+  for (const [name, count] of sorted) console.log(`${String(count).padStart(8)}  ${name}`)
+}
+
+function main(): number {
+  const { sweep, options, json } = parseCommandLine()
+  let runs = 0
+  const summary = runSweep(sweep, options, (partial) => {
+    if (++runs % PROGRESS_RUNS === 0 && runs < options.seeds) console.error(formatVerdicts(partial))
+  })
+  if (json) console.log(JSON.stringify(summary))
+  else {
+    console.log(formatVerdicts(summary))
+    printCounts(`The conclusive runs have ${summary.count} ${sweep.goal}. Runs with:`, summary.traits)
+    printCounts('Reasons for inconclusive runs:', summary.reasons)
+    for (const { seed, verdict, command, violations } of summary.failures)
+      console.log([`seed ${seed}: ${verdict}, ${command}`, ...violations].join('\n  '))
+  }
+  return summary.failures.length > 0 ? 1 : 0
+}
+
+try {
+  process.exitCode = main()
+} catch (error) {
+  console.error(error instanceof Error ? error.message : error)
+  process.exitCode = 2
+}

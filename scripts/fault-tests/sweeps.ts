@@ -1,0 +1,117 @@
+/** Defines the large simulator sweeps: the run of each seed, and what a run must reach to count. */
+import type { Rules } from '../../src/lib/core/rules-that-tests-can-disable.js'
+import { promisedPairsOf } from '../../src/lib/simulator/fair-order-checker.js'
+import type { History } from '../../src/lib/simulator/history-of-simulated-run.js'
+import { isFence } from '../../src/lib/simulator/reference-ordering.js'
+import type { Scenario } from '../../src/lib/simulator/scenario.js'
+import { fairOrderRun } from './fair-order-scenarios.js'
+import { orderingScenario } from './ordering-scenarios.js'
+import { reconfigurationRun } from './reconfiguration-scenarios.js'
+import { resultRun } from './result-scenarios.js'
+import { timeRun } from './time-scenarios.js'
+
+/** The settings of one run of a sweep. */
+export interface PlannedRun {
+  scenario: Scenario
+  rules: Partial<Rules>
+}
+
+/** One kind of simulated run, with a different mix of faults for each seed. */
+export interface Sweep {
+  description: string
+  runOf(seed: number): PlannedRun
+  /** What the sweep counts, in the plural. A run with a count of 0 is inconclusive. */
+  goal: string
+  /** Returns the run's count, and its traits. The summary counts the runs that have each trait. */
+  evaluate(run: PlannedRun, history: History): { count: number; traits?: Record<string, boolean> }
+}
+
+function executedBatches({ signers }: History): Set<string> {
+  return new Set(signers.flatMap(({ executed }) => executed.map(({ batchId }) => batchId)))
+}
+
+function hasUntimelyBatch({ signers }: History): boolean {
+  return signers.some(({ executed }) => executed.some(({ value }) => value.untimely))
+}
+
+function orderingSweep(bound: Parameters<typeof orderingScenario>[0], description: string): Sweep {
+  return {
+    description,
+    runOf: (seed) => ({ scenario: orderingScenario(bound, seed), rules: {} }),
+    goal: 'executed batches',
+    evaluate: (_, history) => ({ count: executedBatches(history).size }),
+  }
+}
+
+const reconfiguration: Sweep = {
+  description: 'Reconfigurations with faults and Byzantine signers',
+  runOf: reconfigurationRun,
+  goal: 'reconfigurations',
+  evaluate({ scenario, rules }, history) {
+    const { batches, sizes } = history
+    const executed = executedBatches(history)
+    const abandoned = [...batches].filter(([batchId, { epoch }]) => sizes.has(epoch + 1) && !executed.has(batchId))
+    return {
+      count: sizes.size - 1,
+      traits: {
+        'an eviction': scenario.evicts > 0,
+        'an admission': scenario.admits > 0,
+        'a replacement': scenario.replaces > 0,
+        'a garbage-collection epoch': scenario.renews > 0,
+        'both versions': scenario.reconfigurationVersion === 'mixed',
+        'no pause before a reconfiguration': !rules.pauses,
+        'competing fences in one epoch': abandoned.some(([, { keys }]) => isFence(keys)),
+        'batches left behind a reconfiguration': abandoned.some(([, { keys }]) => !keys.includes('musig:epoch')),
+      },
+    }
+  },
+}
+
+const time: Sweep = {
+  description: 'A time bound with wrong clocks and false timestamps',
+  runOf: timeRun,
+  goal: 'executed batches',
+  evaluate: (_, history) => ({
+    count: executedBatches(history).size,
+    traits: { 'an untimely batch': hasUntimelyBatch(history) },
+  }),
+}
+
+const fairOrder: Sweep = {
+  description: 'Fair order with faults and attacks on the arrival reports',
+  runOf: fairOrderRun,
+  goal: 'promised pairs',
+  evaluate(_, history) {
+    const { batches, byzantineSigners } = history
+    const pairs = promisedPairsOf(history)
+    const roots = [...executedBatches(history)].map((batchId) => batches.get(batchId)?.initiator ?? -1)
+    return {
+      count: pairs.length,
+      traits: {
+        'a promised pair that was in flight together': pairs.some(({ isRace }) => isRace),
+        'a batch of a Byzantine root signer': roots.some((root) => byzantineSigners.has(root)),
+      },
+    }
+  },
+}
+
+const results: Sweep = {
+  description: 'Result certificates with faults and false results',
+  runOf: resultRun,
+  goal: 'verified proofs',
+  evaluate: (_, history) => ({
+    count: history.results?.proofs ?? 0,
+    traits: { 'an untimely batch': hasUntimelyBatch(history) },
+  }),
+}
+
+/** All sweeps, by the name that `npm run sweep` takes. */
+export const SWEEPS: Readonly<Record<string, Sweep>> = {
+  crashes: orderingSweep('none', 'Crashes, state loss and network faults'),
+  byzantine: orderingSweep('async', 'f_a Byzantine signers in any network'),
+  guard: orderingSweep('sync', 'f_s faulty signers with the synchrony guard'),
+  reconfiguration,
+  time,
+  'fair-order': fairOrder,
+  results,
+}
