@@ -1,0 +1,69 @@
+/**
+ * Runs the long tests, the model checks, the simulator sweeps and the chaos runs on the last commit,
+ * and writes their results to one page (CONTRIBUTING.md, *Releases*). Each call continues where the
+ * last one stopped. Exits with 0 if all selected steps passed, with 1 if one failed or the check
+ * cannot run, and with 3 if steps remain.
+ *
+ *   npm run release-check -- [WORD…] [--minutes 40] [--retry] [--list]
+ */
+import { execFileSync } from 'node:child_process'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { availableParallelism, type } from 'node:os'
+import { join } from 'node:path'
+import { parseArgs } from 'node:util'
+import { main, ready, root } from '../build/ready.mjs'
+import { formatResultsPage } from './results-page.js'
+import { runSteps } from './run-steps.js'
+import { type SourceTree, StepInputs } from './step-inputs.js'
+import { StepResults } from './step-results.js'
+import { listSteps } from './steps.js'
+
+const PAGE = 'docs/reference/release-check.md'
+const RESULTS = 'tmp/release-check.jsonl'
+
+const git = (...args: string[]): string => execFileSync('git', args, { cwd: root, encoding: 'utf8' }).trimEnd()
+const read = (path: string): string => readFileSync(join(root, path), 'utf8')
+
+/** Returns the files of the last commit, except the page. Throws if the work tree differs. */
+function committedTree(): SourceTree {
+  const changes = git('status', '--porcelain', '--', '.', `:!${PAGE}`)
+  if (changes) throw new Error(`the release check tests a commit; commit or remove these changes first:\n${changes}`)
+  const entries = git('ls-tree', '-r', '-z', 'HEAD').matchAll(/ (\w+)\t([^\0]+)/g)
+  const objects = new Map([...entries].map(([, id = '', path = '']) => [path, id]))
+  objects.delete(PAGE)
+  return { objects, read }
+}
+
+await main(async () => {
+  const flag = { type: 'boolean', default: false } as const
+  const { values, positionals: words } = parseArgs({
+    options: { minutes: { type: 'string', default: 'Infinity' }, retry: flag, list: flag },
+    allowPositionals: true,
+  })
+  if (!(Number(values.minutes) > 0)) throw new Error(`--minutes ${values.minutes} is not a positive number`)
+  const endsAt = Date.now() + Number(values.minutes) * 60_000
+  const commit = git('rev-parse', '--short=8', 'HEAD')
+  const steps = listSteps(new StepInputs(committedTree()))
+  const selected = steps.filter(({ name }) => words.length === 0 || words.some((word) => name.includes(word)))
+  if (selected.length === 0) throw new Error(`no step matches ${words.join(' or ')}; --list shows their names`)
+  const results = new StepResults(join(root, RESULTS))
+  if (values.list) {
+    for (const step of selected) console.log(`${results.stateOf(step).padEnd(8)}${step.name}`)
+    return
+  }
+
+  ready()
+  const machine = `Node ${process.versions.node}, ${type()} and ${availableParallelism()} cores`
+  const isTimeUp = (): boolean => Date.now() >= endsAt
+  await runSteps(selected, results, { commit, machine, retry: values.retry, isTimeUp, print: console.log })
+
+  const { version } = JSON.parse(read('package.json')) as { version: string }
+  writeFileSync(join(root, PAGE), formatResultsPage(steps, results, version))
+  console.log(`wrote ${PAGE}`)
+  const failed = selected.filter((step) => results.stateOf(step) === 'failed')
+  const pending = selected.filter((step) => results.stateOf(step) === 'pending').length
+  for (const { name } of failed) console.log(`failed: ${name}`)
+  const rest = pending > 0 ? `, ${pending} remain; run the same command again to continue` : ''
+  console.log(`${selected.length - failed.length - pending} steps passed, ${failed.length} failed${rest}`)
+  process.exitCode = failed.length > 0 ? 1 : pending > 0 ? 3 : 0
+})

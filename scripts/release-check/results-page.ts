@@ -1,0 +1,118 @@
+/** Writes the text of docs/reference/release-check.md from the results of the steps. */
+import { SWEEPS } from '../fault-tests/sweeps.js'
+import type { Section, Step, StepResult } from './step.js'
+import type { StepResults } from './step-results.js'
+
+/** The latest results of the steps that share a row. */
+type Row = readonly StepResult[]
+
+const format = (number: number): string => number.toLocaleString('en')
+const sum = (row: Row, of: (result: StepResult) => number): number => row.reduce((all, result) => all + of(result), 0)
+const count = (row: Row, kind: 'passed' | 'failed' | 'inconclusive' | 'skipped'): string =>
+  format(sum(row, (result) => result[kind]))
+const figure = (row: Row, name: string): string => format(sum(row, ({ figures }) => figures[name] ?? 0))
+const distinct = (values: readonly string[]): string[] => [...new Set(values)]
+
+function table(headings: readonly string[], textColumns: number, lines: readonly string[][]): string {
+  const rule = `|${headings.map((_, i) => (i < textColumns ? '---' : '--:')).join('|')}|`
+  const [head, ...body] = [headings, ...lines].map((cells) => `| ${cells.join(' | ')} |`)
+  return [head, rule, ...body].join('\n')
+}
+
+function testTable(heading: string, rows: ReadonlyMap<string, Row>): string {
+  const lines = [...rows]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([name, row]) => [`\`${name}\``, count(row, 'passed'), count(row, 'failed'), count(row, 'skipped')])
+  return table([heading, 'Tests passed', 'Failed', 'Skipped'], 1, lines)
+}
+
+function sweepTable(rows: ReadonlyMap<string, Row>): string {
+  const verdicts = (row: Row): string[] => [
+    format(sum(row, ({ passed, failed, inconclusive }) => passed + failed + inconclusive)),
+    count(row, 'passed'),
+    figure(row, 'unsafe'),
+    figure(row, 'stuck'),
+    count(row, 'inconclusive'),
+    figure(row, 'byzantine'),
+    figure(row, 'live'),
+  ]
+  const lines = [...rows].map(([name, row]) => [
+    `\`${name}\``,
+    SWEEPS[name]?.description ?? '',
+    ...verdicts(row),
+    `${figure(row, 'count')} ${SWEEPS[name]?.goal}`,
+  ])
+  const headings = ['Sweep', 'What it simulates', 'Runs', 'ok', 'Unsafe', 'Stuck', 'Inconclusive']
+  return table([...headings, 'ok with Byzantine signers', 'ok with required progress', 'Checked in the ok runs'], 2, [
+    ...lines,
+    ['**All**', '', ...verdicts([...rows.values()].flat()), ''],
+  ])
+}
+
+function chaosTable(rows: ReadonlyMap<string, Row>): string {
+  const lines = [...rows].map(([name, row]) => [
+    `\`${name}\``,
+    row.some(({ inconclusive }) => inconclusive) ? 'inconclusive' : row.some(({ failed }) => failed) ? 'failed' : 'ok',
+    ...['faults', 'sent', 'executed'].map((name) => figure(row, name)),
+  ])
+  return table(['Command', 'Verdict', 'Faults', 'Transfers submitted', 'Confirmed as executed'], 2, lines)
+}
+
+function list(heading: string, items: readonly string[]): string {
+  return items.length === 0 ? '' : `\n${heading}\n\n${items.map((item) => `- ${item}\n`).join('')}`
+}
+
+/** Returns the page. It leaves out the rows whose steps have not run. */
+export function formatResultsPage(steps: readonly Step[], results: StepResults, version: string): string {
+  const latestOf = (some: readonly Step[]): Row => some.flatMap((step) => results.of(step).slice(-1))
+  const rowsOf = (section: Section): Map<string, Row> => {
+    const own = steps.filter((step) => step.section === section && results.stateOf(step) !== 'pending')
+    return new Map(own.map(({ row }) => [row, latestOf(own.filter((step) => step.row === row))]))
+  }
+  const all = latestOf(steps)
+  const failed = steps.filter((step) => results.stateOf(step) === 'failed')
+  const retried = steps.filter((step) => results.stateOf(step) === 'passed' && results.of(step).length > 1)
+  const names = (some: readonly Step[]): string[] => some.map(({ name }) => `\`${name}\``)
+  const verdict = failed.length > 0 ? 'failed' : all.length < steps.length ? 'is incomplete' : 'passed'
+  const commits = distinct(all.map(({ commit }) => commit))
+  return `# Results of the release check
+
+\`npm run release-check\` generated this page for version ${version}. **The check ${verdict}:** ${all.length - failed.length} of ${steps.length} steps passed, ${retried.length} of them only after an earlier failure with the same inputs. [Contributing](../../CONTRIBUTING.md#releases) says how to repeat the check.
+
+The steps ran on ${distinct(all.map(({ machine }) => machine)).join(' and ')}, several at a time. Their durations add up to ${format(Math.round(sum(all, ({ seconds }) => seconds) / 60))} minutes. ${commits.length === 1 ? `They ran at commit ${commits[0]}.` : `They ran at the commits ${commits.join(', ')}, which have the same product code. A step ran again whenever its own test code or pages changed.`}
+${list('These steps failed:', names(failed))}${list('These steps passed only after an earlier failure:', names(retried))}
+## Simulator sweeps
+
+Each [sweep](../simulator.md#sweeps) runs consecutive seeds from 1, and \`npm run sweep -- NAME --seeds RUNS\` repeats it. A run is *inconclusive* if it violated nothing, but a planned fault never occurred or the run did not reach what the last column counts. An inconclusive run is not evidence of correctness. Progress is required only if a quorum of honest signers is running at the end; the other runs test only safety.
+
+${sweepTable(rowsOf('sweeps'))}
+
+## Formal models
+
+Spin checks every instance of the [formal models](../../spec/README.md). An instance passes if it has the expected verdict: safe with all rules, and a counterexample without a rule or with too many Byzantine signers. A search that reaches a limit fails.
+
+${testTable('File', rowsOf('models'))}
+
+## Chaos runs
+
+A [chaos run](../../CONTRIBUTING.md#chaos-runs) injects faults into real processes under load, and then checks the history that the clients saw. An inconclusive chaos run fails the check.
+
+${chaosTable(rowsOf('chaos'))}
+
+## Rolling upgrade
+
+These tests build the previous release, and run its signers with those of this release and with today's client.
+
+${testTable('File', rowsOf('upgrade'))}
+
+## Commands in the documentation
+
+These tests run the examples of the README and the manual as they are written, and install the package from an archive and from a git URL.
+
+${testTable('File', rowsOf('documentation'))}
+
+## Other long tests
+
+${testTable('Folder', rowsOf('tests'))}
+${list('Tests were skipped for these reasons:', distinct(all.flatMap(({ skipReasons }) => skipReasons)).sort())}`
+}

@@ -1,0 +1,38 @@
+/** Runs the steps of the release check that have no result yet, and records their results. */
+import { runInLanes } from '../test-runner/lanes.mjs'
+import { prepare } from '../test-runner/test-process.mjs'
+import type { Step, StepResult } from './step.js'
+import type { StepResults } from './step-results.js'
+
+/** The settings of one part of a release check. */
+export interface PartOptions extends Pick<StepResult, 'commit' | 'machine'> {
+  /** Whether to run the steps that have failed, too. */
+  retry: boolean
+  /** No further step starts once this returns true. */
+  isTimeUp(): boolean
+  print(text: string): void
+}
+
+/** Runs one part of the release check. */
+export async function runSteps(steps: readonly Step[], results: StepResults, options: PartOptions): Promise<void> {
+  const { commit, machine, retry, isTimeUp, print } = options
+  const due = steps.filter(
+    (step) => results.stateOf(step) === 'pending' || (retry && results.stateOf(step) === 'failed'),
+  )
+  await prepare(due.flatMap(({ testFile }) => testFile ?? []))
+  let finished = steps.length - due.length
+  await runInLanes(due, async (step, priority) => {
+    if (isTimeUp()) return
+    const started = Date.now()
+    const { output, ...findings } = await step.run(priority)
+    const seconds = Math.round((Date.now() - started) / 1000)
+    results.add({ name: step.name, inputs: step.inputs, commit, machine, seconds, ...findings })
+    const counts = (['passed', 'failed', 'inconclusive', 'skipped'] as const)
+      .filter((kind) => findings[kind] > 0)
+      .map((kind) => `${findings[kind]} ${kind}`)
+    print(
+      `${findings.failed ? '✘' : '✔'} ${++finished}/${steps.length} ${step.name}  ${counts.join(', ')}  ${seconds} s`,
+    )
+    if (findings.failed) print(output)
+  })
+}

@@ -1,0 +1,47 @@
+/** The types that the parts of the release check share. */
+
+/** The sections of the results page. */
+export type Section = 'tests' | 'models' | 'sweeps' | 'chaos' | 'documentation' | 'upgrade'
+
+/** What one step found. Each test, simulated run or chaos run counts in one of the four numbers. */
+export interface Findings {
+  passed: number
+  failed: number
+  /** Runs that violated nothing, but did not reach what they were meant to test. */
+  inconclusive: number
+  skipped: number
+  /** Further numbers for the page, by name. The page adds up those of one row. */
+  figures: Record<string, number>
+  /** Why tests were skipped. */
+  skipReasons: string[]
+}
+
+/** The smallest unit of the release check that is run, recorded and resumed as a whole. */
+export interface Step {
+  /** A unique name, which is also the command that repeats the step. */
+  name: string
+  section: Section
+  /** The steps with the same row are added up on the page. */
+  row: string
+  /** A digest of the files that can affect the step. A result counts only for the same digest. */
+  inputs: string
+  /** The path of the test file, if the step runs one. */
+  testFile?: string
+  alone: boolean
+  isCpuBound: boolean
+  /** `output` is printed if the step fails. */
+  run(priority: number | undefined): Promise<Findings & { output: string }>
+}
+
+/** The record of one run of a step. */
+export interface StepResult extends Findings {
+  name: string
+  inputs: string
+  commit: string
+  /** The Node version, system and processors. */
+  machine: string
+  seconds: number
+}
+
+/** Findings in which nothing was counted. */
+export const NO_FINDINGS: Findings = { passed: 0, failed: 0, inconclusive: 0, skipped: 0, figures: {}, skipReasons: [] }

@@ -1,0 +1,127 @@
+/** Lists the steps of the release check: the long test files, the sweeps and the chaos runs. */
+import { setPriority } from 'node:os'
+import { join } from 'node:path'
+import { execa } from 'execa'
+import { root } from '../build/ready.mjs'
+import type { SweepSummary } from '../fault-tests/sweep-runner.js'
+import { SWEEPS } from '../fault-tests/sweeps.js'
+import { findTestFiles, type TestFile } from '../test-runner/find-test-files.mjs'
+import { runTestFile } from '../test-runner/run-test-file.mjs'
+import { type Findings, NO_FINDINGS, type Section, type Step } from './step.js'
+import type { StepInputs } from './step-inputs.js'
+
+/** The long test files that have a section of their own. */
+const SECTIONS: Readonly<Record<string, Section>> = {
+  'test/scripts/model-check.long.test.ts': 'models',
+  'test/scripts/pages.long.test.ts': 'documentation',
+  'test/library/installed.long.test.ts': 'documentation',
+  'test/docs/api-walk-through.long.test.ts': 'documentation',
+  'test/python/walk-through.long.test.ts': 'documentation',
+  'test/cluster/reconfiguration/upgrade.long.test.ts': 'upgrade',
+  'test/node/client/old-signers.long.test.ts': 'upgrade',
+}
+const SEEDS_PER_SWEEP = 2000
+const SEEDS_PER_STEP = 500
+const CHAOS_RUNS = ['--minutes 5 -n 7', '--losses 5 -n 5', '--losses 5 -n 5 --snapshot-every 20']
+const SCRIPT_LIMIT_MS = 1_800_000
+
+function testStep(file: TestFile, inputs: StepInputs): Step {
+  const section = SECTIONS[file.name] ?? 'tests'
+  const [, folder = '', ...rest] = file.name.split('/')
+  return {
+    name: `npm run test:long -- ${file.name}`,
+    section,
+    row: section !== 'tests' ? file.name : rest.length > 0 ? `test/${folder}/` : 'test/',
+    inputs: inputs.ofTest(file.name, section === 'documentation'),
+    testFile: file.path,
+    alone: file.alone,
+    isCpuBound: file.isCpuBound,
+    async run(priority) {
+      const { passed, failed, skipped, skipReasons, text } = await runTestFile(file, priority)
+      return { ...NO_FINDINGS, passed, failed, skipped, skipReasons, output: text }
+    },
+  }
+}
+
+/** Runs a script with `--json`. The step fails if the script prints no summary. */
+async function runScript<Summary>(
+  commandLine: string,
+  priority: number | undefined,
+  findingsOf: (summary: Summary) => Partial<Findings>,
+): ReturnType<Step['run']> {
+  const args = ['--import', 'tsx', ...commandLine.split(' '), '--json']
+  const child = execa(process.execPath, args, { cwd: root, reject: false, timeout: SCRIPT_LIMIT_MS })
+  if (priority !== undefined && child.pid !== undefined) setPriority(child.pid, priority)
+  const { stdout, stderr, shortMessage = '', failed } = await child
+  const output = [stderr, stdout, shortMessage].join('\n')
+  if (!stdout.startsWith('{')) return { ...NO_FINDINGS, failed: 1, output }
+  const findings = { ...NO_FINDINGS, ...findingsOf(JSON.parse(stdout) as Summary), output }
+  return failed ? { ...findings, failed: Math.max(1, findings.failed) } : findings
+}
+
+function sweepStep(sweep: string, first: number, inputs: StepInputs): Step {
+  const args = `${sweep} --first ${first} --seeds ${SEEDS_PER_STEP}`
+  return {
+    name: `npm run sweep -- ${args}`,
+    section: 'sweeps',
+    row: sweep,
+    inputs: inputs.ofScript(),
+    alone: false,
+    isCpuBound: true,
+    run: (priority) =>
+      runScript<SweepSummary>(`scripts/fault-tests/sweep.ts ${args}`, priority, ({ verdicts, count, traits }) => ({
+        passed: verdicts.ok,
+        failed: verdicts.unsafe + verdicts.stuck,
+        inconclusive: verdicts.unknown,
+        figures: {
+          unsafe: verdicts.unsafe,
+          stuck: verdicts.stuck,
+          count,
+          byzantine: traits['Byzantine signers'] ?? 0,
+          live: traits['required progress'] ?? 0,
+        },
+      })),
+  }
+}
+
+interface ChaosSummary {
+  verdict: 'ok' | 'broken' | 'unknown'
+  faults: Record<string, number>
+  sent: number
+  executed: number
+}
+
+function chaosStep(flags: string, inputs: StepInputs): Step {
+  // Each version of the product gets other faults.
+  const args = `${flags} --seed ${inputs.ofScript().slice(0, 6)}`
+  const name = `npm run chaos -- ${args}`
+  return {
+    name,
+    section: 'chaos',
+    row: name,
+    inputs: inputs.ofScript(),
+    alone: false,
+    isCpuBound: false,
+    run: (priority) =>
+      runScript<ChaosSummary>(
+        `scripts/fault-tests/chaos.ts ${args}`,
+        priority,
+        ({ verdict, faults, sent, executed }) => ({
+          passed: verdict === 'ok' ? 1 : 0,
+          inconclusive: verdict === 'unknown' ? 1 : 0,
+          figures: { faults: Object.values(faults).reduce((sum, count) => sum + count, 0), sent, executed },
+        }),
+      ),
+  }
+}
+
+/** Returns all steps in the order in which they start. Those that only compute come last. */
+export function listSteps(inputs: StepInputs): Step[] {
+  const files = findTestFiles(join(root, 'test'), ['.long.'], true)
+  const firstSeeds = Array.from({ length: SEEDS_PER_SWEEP / SEEDS_PER_STEP }, (_, i) => 1 + i * SEEDS_PER_STEP)
+  return [
+    ...CHAOS_RUNS.map((flags) => chaosStep(flags, inputs)),
+    ...files.map((file) => testStep(file, inputs)),
+    ...Object.keys(SWEEPS).flatMap((sweep) => firstSeeds.map((first) => sweepStep(sweep, first, inputs))),
+  ]
+}
