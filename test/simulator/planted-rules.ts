@@ -21,12 +21,8 @@ export interface Planted extends Search {
   breaks: Violation['id']
 }
 
-/**
- * f_s Byzantine signers with the guard: signers that fork the order, and signers that see all
- * messages.
- */
+/** f_s Byzantine signers that try to fork the order, with the guard. */
 const SPLITTING_THREE = { txs: 5, liars: 3, lie: 'split', deltaMs: 50 }
-const COLLUDING_TWO = { n: 5, txs: 5, liars: 2, lie: 'collude', deltaMs: 50 }
 
 /** Two signers lose their records during a stream of transactions on one key. */
 const LOSING_TWO = { crashes: 0, losses: 2, contention: 1, hotKeys: 1 }
@@ -97,45 +93,22 @@ export const PLANTED: readonly Planted[] = [
   { rule: 'majorityTime', seed: 1, breaks: 'F1', base: { n: 4, txs: 8 }, change: RACING },
 ]
 
-const ONE_KEY = { change: { contention: 1, hotKeys: 1 } }
-const CALM_ONE_KEY = { change: { crashes: 0, restarts: 0, contention: 1, hotKeys: 1 } }
-
-/**
- * Rules that need a schedule that random runs hardly ever produce. `test/core/rule-removal.test.ts`
- * constructs it.
- */
-export const DIRECTED: readonly Search[] = [
-  { rule: 'backingsVerify', base: { n: 8, txs: 6, liars: 2, lie: 'false-blockers' }, ...ONE_KEY },
-  { rule: 'prepareNeedsTimeouts', base: { txs: 6, liars: 1, lie: 'pre-empt' }, ...ONE_KEY },
-  { rule: 'waitsForAll', base: { n: 9, txs: 8 }, ...ONE_KEY },
-  { rule: 'putOff', base: { n: 8, txs: 20 }, ...ONE_KEY },
-  // `test/core/sustained.test.ts`
-  { rule: 'holdBack', base: { n: 8, txs: 20 }, ...ONE_KEY },
-  { rule: 'noticeWait', base: COLLUDING_TWO, ...CALM_ONE_KEY },
-  { rule: 'noticeAnswered', base: COLLUDING_TWO, ...CALM_ONE_KEY },
-  { rule: 'noticedConflicts', base: COLLUDING_TWO, ...CALM_ONE_KEY },
-  { rule: 'locksBind', base: COLLUDING_TWO, ...CALM_ONE_KEY },
-  { rule: 'certificateFirst', base: COLLUDING_TWO, ...CALM_ONE_KEY },
-  { rule: 'fastIsVoid', base: COLLUDING_TWO, ...CALM_ONE_KEY },
-  {
-    rule: 'headsCompared',
-    base: { n: 5, txs: 6, liars: 1, lie: 'collude', deltaMs: 50 },
-    change: { contention: 1, hotKeys: 1, restarts: 1, delay: '1-10' },
-  },
-  {
-    rule: 'lateDoubted',
-    base: { n: 5, txs: 6, liars: 1, lie: 'collude', deltaMs: 50 },
-    change: { contention: 1, hotKeys: 1, restarts: 1, delay: '1-10' },
-  },
-  {
-    rule: 'settling',
-    base: { n: 5, txs: 6, deltaMs: 50 },
-    change: { contention: 1, hotKeys: 1, restarts: 2, delay: '1-10' },
-  },
-]
-
 /** Rules that have their own tests. The named file disables the rule and shows why it is needed. */
 export const SHOWN_ELSEWHERE: ReadonlyMap<keyof Rules, string> = new Map([
+  ['backingsVerify', 'test/core/rule-removal.test.ts'],
+  ['prepareNeedsTimeouts', 'test/core/rule-removal.test.ts'],
+  ['waitsForAll', 'test/core/rule-removal.test.ts'],
+  ['putOff', 'test/core/rule-removal.test.ts'],
+  ['holdBack', 'test/core/sustained.test.ts'],
+  ['noticeWait', 'test/core/rule-removal.test.ts'],
+  ['noticeAnswered', 'test/core/rule-removal.test.ts'],
+  ['noticedConflicts', 'test/core/rule-removal.test.ts'],
+  ['locksBind', 'test/core/rule-removal.test.ts'],
+  ['certificateFirst', 'test/core/rule-removal.test.ts'],
+  ['fastIsVoid', 'test/core/rule-removal.test.ts'],
+  ['headsCompared', 'test/core/rule-removal.test.ts'],
+  ['lateDoubted', 'test/core/rule-removal.test.ts'],
+  ['settling', 'test/core/rule-removal.test.ts'],
   ['gossip', 'test/core/evidence/gossip.test.ts'],
   ['timestampsChecked', 'test/core/time.test.ts'],
   ['timeNeverDecreases', 'test/core/time.test.ts'],

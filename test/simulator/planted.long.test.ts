@@ -1,16 +1,15 @@
 // time limit: 7200 s
 /**
  * The full search for planted bugs. Each rule is disabled for up to 2,000 seeds or a few minutes,
- * and the first seed that shows a violation is printed. Rules that random search can detect must be
- * detected within these limits. For rules that need a directed schedule, the test only reports
- * whether random search detected them too. It also runs more Byzantine signers than the bound.
+ * and a violation must appear within these limits. The first seed that shows one is printed. The
+ * test also runs more Byzantine signers than the bound.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { scenarioForSeed } from '../../src/lib/simulator/seed-sweep.js'
 import { simulate } from '../../src/lib/simulator/simulate.js'
-import { DIRECTED, PLANTED, planted, type Search } from './planted-rules.js'
+import { PLANTED, planted, type Search } from './planted-rules.js'
 
 const SEEDS = 2000
 /**
@@ -18,16 +17,14 @@ const SEEDS = 2000
  * processor time, so other load does not shorten the search.
  */
 const SEARCH_S = 240
-/** The time limit for a rule that a directed schedule already covers. */
-const SEARCH_DIRECTED_S = 60
 
 function processorSeconds(): number {
   const { user, system } = process.cpuUsage()
   return (user + system) / 1e6
 }
 
-function search({ rule, base, change = {} }: Search, seconds: number): { seed: number; broke: string } | undefined {
-  const until = processorSeconds() + seconds
+function search({ rule, base, change = {} }: Search): { seed: number; broke: string } | undefined {
+  const until = processorSeconds() + SEARCH_S
   let seed = 1
   for (; seed <= SEEDS && processorSeconds() < until; seed++) {
     const [first] = planted({ base, change, seed }, { rules: { [rule]: false } })
@@ -39,12 +36,7 @@ function search({ rule, base, change = {} }: Search, seconds: number): { seed: n
   return undefined
 }
 
-for (const one of PLANTED)
-  test(`random search detects the removal of ${one.rule}`, () => assert.ok(search(one, SEARCH_S)))
-
-for (const one of DIRECTED)
-  test(`random search is tried for ${one.rule}, which a directed schedule covers`, () =>
-    void search(one, SEARCH_DIRECTED_S))
+for (const one of PLANTED) test(`random search detects the removal of ${one.rule}`, () => assert.ok(search(one)))
 
 /** Five Byzantine signers of seven, because fewer need more seeds. */
 const TOO_MANY: [what: string, base: Partial<Scenario>][] = [

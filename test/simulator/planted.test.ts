@@ -12,7 +12,7 @@ import { ALL_RULES } from '../../src/lib/core/rules-that-tests-can-disable.js'
 import { Signer } from '../../src/lib/core/signer.js'
 import type { RunOptions } from '../../src/lib/simulator/simulate.js'
 import type { SimulatedSigner } from '../../src/lib/simulator/simulated-machine-running-a-signer.js'
-import { DIRECTED, PLANTED, planted, SHOWN_ELSEWHERE } from './planted-rules.js'
+import { PLANTED, planted, SHOWN_ELSEWHERE } from './planted-rules.js'
 
 for (const one of PLANTED) {
   test(`without “${one.rule}” seed ${one.seed} breaks ${one.breaks}`, () => {
@@ -89,7 +89,7 @@ for (const [what, change] of BOUNDS)
   })
 
 test('every rule is covered', () => {
-  const shown = new Set<string>([...[...PLANTED, ...DIRECTED].map(({ rule }) => rule), ...SHOWN_ELSEWHERE.keys()])
+  const shown = new Set<string>([...PLANTED.map(({ rule }) => rule), ...SHOWN_ELSEWHERE.keys()])
   assert.equal(
     Object.keys(ALL_RULES).filter((rule) => !shown.has(rule)),
     [],
