@@ -2,24 +2,23 @@
  * Measures each attack strategy on a cluster of real processes. For each strategy, a new cluster
  * starts with Byzantine signers (1 of 7, or 3 of 31) that receive transactions like the honest
  * signers. The load continues while honest signers are killed, paused and slowed. The script prints
- * each row and writes the tables of the page. `--out FILE` saves the rows, so that an interrupted
- * run can resume.
+ * one row for each strategy. `--out FILE` saves the rows, so that an interrupted run can resume.
  *
  * Exits with 0 if the honest signers agree, evidence accuses only Byzantine signers, and all of
  * those are accused within 10 s when their strategy is always provable. Exits with 1 otherwise, and
  * with 2 on a usage error. Ctrl-C stops all processes.
  *
- *   npm run liars -- -n 7,31 --page docs/reference/attack-strategies.md
+ *   npm run liars -- -n 7,31
  *
  * `--throughput -n 31` instead compares the throughput of an honest cluster, of a cluster in which
  * 3 of 31 signers equivocate, and of that cluster after their eviction. It exits with 1 if the
  * throughput after eviction is below 70 % of the honest cluster's.
  */
-import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { ATTACK_NAMES, parseAttackName } from '../../src/lib/byzantine/attack-catalog.js'
 import { AttackRun, type Row, SIZES } from './byzantine/attack-run.js'
-import { findViolations, formatRow, HEADING, withTable } from './byzantine/results-page.js'
+import { findViolations, formatRow, HEADING } from './byzantine/result-rows.js'
 import { NO_ATTACK } from './byzantine/strategies.js'
 import { throughput } from './byzantine/throughput.js'
 import { TemporaryCluster } from './chaos/temporary-cluster.js'
@@ -30,7 +29,6 @@ const { values } = parseArgs({
     seconds: { type: 'string', default: '6' },
     lies: { type: 'string', default: [NO_ATTACK, ...ATTACK_NAMES].join() },
     out: { type: 'string' },
-    page: { type: 'string' },
     throughput: { type: 'boolean', default: false },
     turns: { type: 'string', default: '2' },
     json: { type: 'boolean', default: false },
@@ -91,19 +89,13 @@ async function table(n: number, lies: readonly string[], seconds: number): Promi
     const known = rows.find((row) => row.lie === lie)
     if (!known) process.stderr.write(`${n} signers, ${i + 1} of ${lies.length}: ${lie}\n`)
     const row = known ?? (await measureRow(n, lie, seconds))
-    if (!known) {
-      rows.push(row)
-      if (values.out !== undefined) appendFileSync(values.out, `${JSON.stringify(row)}\n`)
-    }
+    if (!known && values.out !== undefined) appendFileSync(values.out, `${JSON.stringify(row)}\n`)
     console.log(values.json ? JSON.stringify({ schema: 1, ...row }) : formatRow(row))
     for (const wrong of findViolations(row)) {
       process.stderr.write(`${lie} with ${n} signers: ${wrong}\n`)
       process.exitCode = 1
     }
   }
-  if (values.page === undefined) return
-  const ofTable = lies.flatMap((lie) => rows.find((row) => row.lie === lie) ?? [])
-  writeFileSync(values.page, withTable(readFileSync(values.page, 'utf8'), n, ofTable))
 }
 
 async function main(): Promise<void> {

@@ -1,7 +1,4 @@
-/**
- * Formats the result tables of docs/reference/attack-strategies.md, and checks each row for
- * violated guarantees.
- */
+/** Formats the results of attacks as table rows, and checks each row for violated guarantees. */
 import { ATTACK_DESCRIPTIONS, ATTACK_NAMES, type AttackName } from '../../../src/lib/byzantine/attack-catalog.js'
 import type { Row } from './attack-run.js'
 import { MEASURED_STRATEGIES, NO_ATTACK } from './strategies.js'
@@ -50,12 +47,4 @@ export function findViolations({ lie, agree, slandered, named, liars, namedAfter
       ? [`the last Byzantine signer was proved faulty after ${namedAfter?.toFixed(1)} s, not within 10 s`]
       : []),
   ]
-}
-
-/** Replaces the page's table for clusters of `n` signers. Throws if its markers are missing. */
-export function withTable(page: string, n: number, rows: readonly Row[]): string {
-  const [begin, end] = [`<!-- liars of ${n} -->`, `<!-- end of liars of ${n} -->`]
-  const [from, to] = [page.indexOf(begin), page.indexOf(end)]
-  if (from < 0 || to < from) throw new Error(`the page has no ${begin} … ${end}`)
-  return `${page.slice(0, from)}${begin}\n${HEADING}\n${rows.map(formatRow).join('\n')}\n${page.slice(to)}`
 }
