@@ -108,6 +108,6 @@ function drawPanel(
 }
 
 /** Formats a value with three significant digits. */
-export function rounded(value: number): string {
+function rounded(value: number): string {
   return Number(value.toPrecision(3)).toLocaleString('en-US')
 }

@@ -1,24 +1,37 @@
 /**
  * Simulates the latency and throughput of the tree, star and mesh topologies over a wide-area
- * network, and writes the table and chart for docs/reference/shapes.md. Results for the given sizes
- * and topologies are saved in scale-table.json; without arguments, the script only renders the
- * saved results. Size 1,023 takes several CPU minutes and 3 GB. Runs are repeatable, because time
- * is virtual and the seed is fixed.
+ * network, and writes the table in docs/reference/shapes.md. If sizes are given, the table is only
+ * printed; size 1,023 takes several CPU minutes and 3 GB. Runs are repeatable, because time is
+ * virtual and the seed is fixed.
  *
- *   node --import tsx scripts/benchmarks/scale-table.ts [N…] [SHAPE…]
+ *   node --import tsx scripts/benchmarks/scale-table.ts [N…]
  */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { type RunResult, simulate } from '../../src/lib/simulator/simulate.js'
-import { type ScaleRow, SHAPES, type ShapeName, scaleSvg } from './scale-chart.js'
+import { withSection } from './bench/costs-page.js'
 
-const resolvePath = (path: string) => fileURLToPath(new URL(path, import.meta.url))
-const [BEGIN, END] = ['<!-- scale: begin -->', '<!-- scale: end -->']
-const FIGURES = resolvePath('scale-table.json')
-const PAGE = resolvePath('../../docs/reference/shapes.md')
-const CHART = resolvePath('../../docs/images/scale.svg')
-const SIZES = [31, 127, 511, 1023]
+const PAGE = new URL('../../docs/reference/shapes.md', import.meta.url)
+const SIZES = [31, 127]
+const SHAPES = ['tree, random', 'tree, regional', 'star', 'mesh'] as const
+type ShapeName = (typeof SHAPES)[number]
+
+/**
+ * The results of a run, with the maximum throughput when all signers propose batches in turn
+ * (`all`) and when only one signer proposes (`one`).
+ */
+interface ScaleRow {
+  n: number
+  shape: ShapeName
+  load: number
+  latencyMs: number
+  p95Ms: number
+  txsPerSecond: number
+  uplinkMbit: number
+  cpuShare: number
+  all: { txsPerSecond: number; by: 'core' | 'uplink' }
+  one: { txsPerSecond: number; by: 'core' | 'uplink' }
+}
 
 /**
  * Six regions, 100 Mbit/s, the costs of blst on one core as measured by `musig bench`, and 100
@@ -118,31 +131,13 @@ function table(rows: readonly ScaleRow[]): string {
     .join('\n')
 }
 
-function loadRows(): ScaleRow[] {
-  return existsSync(FIGURES) ? (JSON.parse(readFileSync(FIGURES, 'utf8')) as ScaleRow[]) : []
+function measureTable(sizes: readonly number[]): string {
+  return table(sizes.flatMap((n) => SHAPES.map((shape) => measured(n, shape))))
 }
 
-function saveRow(row: ScaleRow): void {
-  const rank = ({ n, shape }: ScaleRow) => n * 10 + SHAPES.indexOf(shape)
-  const others = loadRows().filter((other) => rank(other) !== rank(row))
-  writeFileSync(
-    FIGURES,
-    `${JSON.stringify(
-      [...others, row].sort((a, b) => rank(a) - rank(b)),
-      null,
-      2,
-    )}\n`,
-  )
+const sizes = process.argv.slice(2).map(Number)
+if (sizes.length > 0) console.log(measureTable(sizes))
+else {
+  const content = measureTable(SIZES)
+  writeFileSync(PAGE, withSection(readFileSync(PAGE, 'utf8'), 'scale', content))
 }
-
-const words = process.argv.slice(2)
-const sizes = SIZES.filter((n) => words.includes(String(n)))
-const shapes = SHAPES.filter((shape) => words.includes(shape))
-for (const n of sizes) for (const shape of shapes.length > 0 ? shapes : SHAPES) saveRow(measured(n, shape))
-const rows = loadRows()
-const text = readFileSync(PAGE, 'utf8')
-const [before, after] = [text.indexOf(BEGIN), text.indexOf(END)]
-if (before < 0 || after < 0) throw new Error(`docs/reference/shapes.md has no ${BEGIN} … ${END}`)
-writeFileSync(PAGE, `${text.slice(0, before)}${BEGIN}\n${table(rows)}\n${text.slice(after)}`)
-writeFileSync(CHART, scaleSvg(rows))
-console.log(`wrote ${PAGE} and ${CHART}`)

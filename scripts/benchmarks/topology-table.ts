@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url'
 import { DEFAULT_SCENARIO, type Scenario, TOPOLOGIES, type Topology } from '../../src/lib/simulator/scenario.js'
 import { type RunResult, simulate } from '../../src/lib/simulator/simulate.js'
 
-const SIZES = [7, 31, 127, 511, 1023]
+const SIZES = [7, 31, 127]
 const [BEGIN, END] = ['<!-- topology: begin -->', '<!-- topology: end -->']
 const file = fileURLToPath(new URL('../../docs/reference/shapes.md', import.meta.url))
 

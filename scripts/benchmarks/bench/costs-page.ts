@@ -1,4 +1,4 @@
-/** Formats the tables of docs/reference/costs.md and inserts them between marker comments. */
+/** Formats tables of measurements, and inserts them between the marker comments of a page. */
 
 /** A table in Markdown, with numbers aligned to the right. */
 export function markdownTable(head: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
