@@ -47,7 +47,8 @@ export type Event =
    * listed in a `withdrawn` effect.
    */
   | { type: 'withdraw'; now: number; txIds: readonly Id[] }
-  | { type: 'message'; now: number; from: number; message: Message; time?: number }
+  /** `isContinuation` marks the later parts of a message that is delivered in several steps. */
+  | { type: 'message'; now: number; from: number; message: Message; time?: number; isContinuation?: boolean }
   /**
    * Requests a read barrier for a linearizable read of these keys, or of all keys if `keys` is
    * null. When the read may proceed, the signer emits the effect named `level` with the same

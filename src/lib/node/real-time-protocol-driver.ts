@@ -101,6 +101,10 @@ interface PendingReplies {
 const MAX_WRITE_DELAY_MS = 50
 /** The longest delay that Node's timers support; a timer with a longer delay fires immediately. */
 const MAX_TIMER_MS = 2 ** 31 - 1
+/** A step of the response to a peer ends once it has this many bytes. */
+const RESPONSE_STEP_BYTES = 128 * 1024
+/** Peers are not served while this many bytes of responses to them wait for an append. */
+const MAX_HELD_RESPONSE_BYTES = 1024 * 1024
 
 export class Driver {
   readonly #options: DriverOptions
@@ -114,6 +118,8 @@ export class Driver {
   /** The calls of `submit` that still wait for replies, ordered by request id. */
   #pendingReplies: PendingReplies[] = []
   #queuedEffects: Effect[] = []
+  /** The size of the responses to peers among the effects that are not yet performed. */
+  #heldResponseBytes = 0
   #flushing: Promise<void> | undefined
   /** Ends the delay of the queued records. Undefined unless a write is being delayed. */
   #endWriteDelay: (() => void) | undefined
@@ -145,6 +151,10 @@ export class Driver {
       message: (from, frame) => this.#receive(from, frame),
       connected: (signer) => this.#step({ type: 'connected', now: this.#now(), signer }),
       disconnected: (signer) => this.#step({ type: 'disconnected', now: this.#now(), signer }),
+      peers: {
+        serve: (peer, frame) => this.#servePeer(peer, frame),
+        isBacklogged: () => this.#heldResponseBytes >= MAX_HELD_RESPONSE_BYTES,
+      },
     })
   }
 
@@ -219,19 +229,56 @@ export class Driver {
   }
 
   #receive(from: number, frame: Uint8Array): void {
-    if (this.#stopped || this.#failure) return
+    const message = this.#decode(from, frame)
+    if (message) this.#step({ type: 'message', now: this.#now(), from, message, time: this.#time() })
+  }
+
+  /**
+   * Serves a peer's request in steps. A FETCH of a few bytes can request megabytes, so it is passed
+   * to the steppable one batch at a time, until the response has reached the usual size limit.
+   */
+  *#servePeer(from: number, frame: Uint8Array): Generator<void> {
+    const request = this.#decode(from, frame)
+    if (!request) return
+    if (isSnapshotRequest(request)) return this.#options.onSnapshotRequest?.(from, request)
+    const parts = request.type === 'fetch' ? request.ids.map((id) => ({ ...request, ids: [id] })) : [request]
+    let bytes = 0
+    let stepEndsAt = RESPONSE_STEP_BYTES
+    for (const [i, message] of parts.entries()) {
+      if (bytes >= LIMITS.messageBytes) return
+      if (bytes >= stepEndsAt) {
+        stepEndsAt = bytes + RESPONSE_STEP_BYTES
+        yield
+      }
+      const event: Event = {
+        type: 'message',
+        now: this.#now(),
+        from,
+        message,
+        time: this.#time(),
+        isContinuation: i > 0,
+      }
+      for (const effect of this.#step(event)) {
+        if (effect.type !== 'send' || effect.to !== from || effect.isPassedOn) continue
+        const { length } = this.#frameOf(effect.message)
+        bytes += length
+        this.#heldResponseBytes += length
+      }
+    }
+  }
+
+  /** Returns the message in a frame, or undefined if the frame is dropped. */
+  #decode(from: number, frame: Uint8Array): Message | undefined {
+    if (this.#stopped || this.#failure) return undefined
     this.#notifyObservers((observer) => observer.received?.(from, frame.length))
     const isPeer = from >= (this.#options.peersFrom ?? Number.POSITIVE_INFINITY)
-    let message: Message
     try {
-      message = isPeer ? decodeMessage(peerRequestCodec, frame) : decodeMessage(this.#messages, frame)
+      return isPeer ? decodeMessage(peerRequestCodec, frame) : decodeMessage(this.#messages, frame)
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error)
       this.#notifyObservers((observer) => observer.undecodable?.(from, reason))
-      return
+      return undefined
     }
-    if (isPeer && isSnapshotRequest(message)) this.#options.onSnapshotRequest?.(from, message)
-    else this.#step({ type: 'message', now: this.#now(), from, message, time: this.#time() })
   }
 
   /**
@@ -288,8 +335,10 @@ export class Driver {
       while (this.#queuedEffects.length > 0 && !this.#failure) {
         if (this.#canWait()) await this.#delayWrite()
         const turn = this.#queuedEffects
+        const responseBytes = this.#heldResponseBytes
         this.#queuedEffects = []
         await this.#performEffects(turn)
+        this.#heldResponseBytes -= responseBytes
       }
     } catch (error) {
       this.#fail(error)
@@ -380,8 +429,12 @@ export class Driver {
     }
   }
 
+  #frameOf(message: Message): Uint8Array {
+    return getOrAdd(this.#frames, message, () => encodeMessage(this.#messages, message))
+  }
+
   #send(to: number, message: Message): void {
-    const frame = getOrAdd(this.#frames, message, () => encodeMessage(this.#messages, message))
+    const frame = this.#frameOf(message)
     const { length } = frame
     // A message that embeds data from other signers can exceed the limit. Drop it and keep running.
     if (length > LIMITS.messageBytes)

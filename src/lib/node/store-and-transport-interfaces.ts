@@ -36,6 +36,16 @@ export interface TransportHandlers {
   message(from: number, frame: Uint8Array): void
   connected(signer: number): void
   disconnected(signer: number): void
+  /** Serves the requests of peers. Without it, their frames are passed to `message`. */
+  peers?: PeerRequestHandler
+}
+
+/** Serves peers in small steps, so that their rate limits apply before responses use memory. */
+export interface PeerRequestHandler {
+  /** Returns the steps that serve one request. Nothing is done until the first step is taken. */
+  serve(peer: number, frame: Uint8Array): Iterator<void>
+  /** Whether so many responses have not yet reached the transport that no step should be taken. */
+  isBacklogged(): boolean
 }
 
 /**

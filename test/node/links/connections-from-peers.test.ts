@@ -8,13 +8,18 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
 import { type ClientOptions, WebSocket } from 'ws'
+import type { Effect, Event } from '../../../src/lib/core/events-and-effects.js'
+import { encodeMessage, messageCodec } from '../../../src/lib/core/model/message.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { nodeEd25519 } from '../../../src/lib/node/keys/ed25519.js'
 import { PeerTransport } from '../../../src/lib/node/links/connections-from-peer-to-signers.js'
 import { PEER_PACK, pack } from '../../../src/lib/node/links/framing.js'
 import { DiallerHandshake, peerIdentity, signerIdentity } from '../../../src/lib/node/links/handshake.js'
 import { linkCertificate } from '../../../src/lib/node/links/self-signed-tls-certificate.js'
+import { createTransport } from '../../../src/lib/node/links/transport.js'
+import { Driver } from '../../../src/lib/node/real-time-protocol-driver.js'
 import { until } from '../../until.js'
+import { HeldStore } from '../memory-ports.js'
 import { frame, listen, listenTls, startMesh, startNode, stopAll, type TestNode, testCluster, texts } from './mesh.js'
 
 const test = suite('links of peers')
@@ -29,7 +34,7 @@ const timing = {
   backOffLastMs: 100,
 }
 const nobody = 'http://127.0.0.1:1'
-const following: PeerTransport[] = []
+const following: { stop(): Promise<void> }[] = []
 
 test.after.each(async () => {
   for (const each of following.splice(0)) await each.stop()
@@ -269,6 +274,57 @@ test('a peer that does not read gets no responses and is disconnected when its q
   assert.is(node.transport.metrics.droppedFull, 0, 'of what is for signers nothing was dropped')
 })
 
+test('a response is built only as fast as it is sent, also while it waits for an append', async () => {
+  const { manifest, linkSecretKeys } = cluster
+  const { clusterId } = manifest
+  const bytes = new Uint8Array(LIMITS.batchBytes / 4)
+  const ids = Array.from({ length: 24 }, (_, i) => i.toString(16).padStart(64, '0'))
+  const served: string[] = []
+  const step = (event: Event): Effect[] => {
+    if (event.type === 'start') return [{ type: 'persist', record: { type: 'epoch' } }]
+    if (event.type !== 'message' || event.message.type !== 'fetch') return []
+    served.push(...event.message.ids)
+    return event.message.ids.map((snapshot) => ({
+      type: 'send',
+      to: event.from,
+      message: { type: 'part', snapshot, at: 0, bytes },
+    }))
+  }
+  const { server, port } = await listen()
+  const address = `http://127.0.0.1:${port}`
+  const transport = createTransport({
+    self: 2,
+    manifest,
+    crypto: { ed25519: nodeEd25519 },
+    linkSecretKey: linkSecretKeys[2] ?? new Uint8Array(),
+    addresses: [undefined, undefined, address],
+    server,
+    timing,
+  })
+  following.push(transport)
+  const store = new HeldStore()
+  await new Driver({
+    steppable: { step, wakeAt: undefined },
+    clusterId,
+    peersFrom: manifest.n,
+    store,
+    transport,
+    executed: () => {},
+    failed: (error) => assert.unreachable(error.message),
+  }).start()
+  const greedy = stranger(address)
+  await greedy.welcomed
+  const request = encodeMessage(messageCodec(clusterId), { type: 'fetch', ids })
+  send(greedy, request, request)
+  await until('the first MiB of the response', () => served.length >= 4)
+  await sleep(100)
+  assert.equal([served.length, greedy.messages.length], [4, 0])
+  store.appends[0]?.resolve()
+  const received = () => greedy.messages.reduce((sum, { length }) => sum + length, 0)
+  await until('both responses', () => received() >= 2 * ids.length * bytes.length)
+  assert.equal(served, [...ids, ...ids])
+})
+
 test('an honest peer is served during floods of pings, fragments and requests', async () => {
   const { node, address } = await target()
   const floods = Array.from({ length: 6 }, () => stranger(address))
@@ -276,7 +332,8 @@ test('an honest peer is served during floods of pings, fragments and requests', 
   let isOver = false
   const flooding = floods.map(async ({ webSocket }, i) => {
     while (!isOver && webSocket.readyState === webSocket.OPEN) {
-      for (let j = 0; j < 200; j++) {
+      // Keep the socket full, but do not pile up data in this process.
+      for (let j = 0; j < 200 && webSocket.bufferedAmount === 0; j++) {
         if (i % 3 === 0) webSocket.ping()
         else if (i % 3 === 1) webSocket.send(pack([frame('?')], PEER_PACK)[0] ?? '')
         else webSocket.send(new Uint8Array(1), { fin: j % 100 === 99 })
@@ -284,14 +341,18 @@ test('an honest peer is served during floods of pings, fragments and requests', 
       await sleep(5)
     }
   })
-  const honest = await peer([nobody, nobody, address], [2])
-  await until('the honest link', () => honest.links.includes('+2'))
-  for (let i = 0; i < 20; i++) {
-    honest.transport.send(2, frame(`question ${i}`))
-    await until(`question ${i}`, () => texts(node).includes(`question ${i}`))
+  try {
+    const honest = await peer([nobody, nobody, address], [2])
+    await until('the honest link', () => honest.links.includes('+2'))
+    const honestNumber = cluster.manifest.n + floods.length
+    for (let i = 0; i < 20; i++) {
+      honest.transport.send(2, frame(`question ${i}`))
+      await until(`question ${i}`, () => texts(node, honestNumber).includes(`question ${i}`))
+    }
+  } finally {
+    isOver = true
+    await Promise.all(flooding)
   }
-  isOver = true
-  await Promise.all(flooding)
 })
 
 test.run()

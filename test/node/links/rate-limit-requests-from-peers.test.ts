@@ -2,7 +2,12 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { PeerScheduler, type ScheduledPeer } from '../../../src/lib/node/links/rate-limit-requests-from-peers.js'
+import {
+  inOneStep,
+  PeerScheduler,
+  type ScheduledPeer,
+} from '../../../src/lib/node/links/rate-limit-requests-from-peers.js'
+import { until } from '../../until.js'
 
 const RATES = { bytesPerSecond: 100_000, burstBytes: 100_000, unreadBytes: 1000 }
 
@@ -24,7 +29,11 @@ let turns: PeerScheduler | undefined
 let now = 0
 test.before.each(() => {
   now = 0
-  turns = new PeerScheduler(RATES, () => now)
+  turns = new PeerScheduler(
+    () => false,
+    RATES,
+    () => now,
+  )
 })
 test.after.each(() => turns?.stop())
 
@@ -40,10 +49,13 @@ function theTurns(): PeerScheduler {
 function ask(peer: TestPeer, names: string[], told: string[] = [], bytes = 10): void {
   theTurns().received(peer, bytes)
   for (const name of names)
-    theTurns().enqueue(peer, () => {
-      peer.done.push(name)
-      told.push(name)
-    })
+    theTurns().enqueue(
+      peer,
+      inOneStep(() => {
+        peer.done.push(name)
+        told.push(name)
+      }),
+    )
 }
 
 /** Runs all pending work without advancing the clock. */
@@ -98,8 +110,7 @@ test('all peers share a budget of bytes per second, in which received bytes coun
   )
   // Advance until the budget has recovered.
   now += 3000
-  await sleep(3100)
-  await settle()
+  await until('all are served', () => peers.every(({ isPaused }) => !isPaused))
   assert.equal(
     peers.map(({ done }) => done.length),
     [1, 1, 1],
@@ -112,11 +123,43 @@ test('a peer that does not read its responses gets no more, and does not block o
   ask(deaf, ['x'])
   await settle()
   ask(other, ['y'])
-  await sleep(100)
+  await until('the other peer is served', () => !other.isPaused)
   assert.equal([deaf.done, deaf.isPaused, other.done], [[], true, ['y']])
   deaf.queuedBytes = 0
-  await sleep(100)
-  assert.equal([deaf.done, deaf.isPaused], [['x'], false])
+  await until('the peer is served', () => !deaf.isPaused)
+  assert.equal(deaf.done, ['x'])
+})
+
+test('a response stops between two steps while the peer does not read it', async () => {
+  const peer = new TestPeer()
+  function* respond(): Generator<void> {
+    for (const part of ['one', 'two']) {
+      peer.done.push(part)
+      peer.queuedBytes += RATES.unreadBytes + 1
+      if (part === 'one') yield
+    }
+  }
+  theTurns().enqueue(peer, respond())
+  await settle()
+  assert.equal(peer.done, ['one'])
+  peer.queuedBytes = 0
+  await until('the second step', () => peer.done.length === 2)
+})
+
+test('a long queue of old requests does not keep another peer waiting', async () => {
+  const [greedy, modest] = [new TestPeer(), new TestPeer()]
+  const served: string[] = []
+  ask(
+    greedy,
+    Array.from({ length: 30 }, () => 'old'),
+    served,
+  )
+  // The charge for the bytes of these requests decays while they wait.
+  now += 60_000
+  ask(modest, ['new'], served)
+  await settle()
+  assert.is(served.length, 31)
+  assert.ok(served.indexOf('new') <= 1, served.join())
 })
 
 test('the requests of a disconnected peer are dropped', async () => {

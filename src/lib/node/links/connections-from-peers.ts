@@ -12,7 +12,7 @@ import type { TransportHandlers } from '../store-and-transport-interfaces.js'
 import { LinkAcceptor } from './accept-incoming-connections.js'
 import { PACKED_BYTES, PEER_PACK, packedLength } from './framing.js'
 import type { HandshakeContext, Identity } from './handshake.js'
-import { PeerScheduler, type ScheduledPeer } from './rate-limit-requests-from-peers.js'
+import { inOneStep, PeerScheduler, type ScheduledPeer } from './rate-limit-requests-from-peers.js'
 import { LinkTable } from './table-of-open-connections.js'
 import type { LinkTiming, TransportLog } from './transport-options.js'
 import { CLOSE_CODES, type Connection, newMetrics, type TransportMetrics, WebSocketLink } from './websocket-link.js'
@@ -60,7 +60,7 @@ export class PeerLinks {
   readonly #maxPeers: number
   readonly #acceptor: LinkAcceptor
   readonly #links: LinkTable
-  readonly #scheduler = new PeerScheduler()
+  readonly #scheduler = new PeerScheduler(() => this.#handlers?.peers?.isBacklogged() ?? false)
   readonly #peers = new Map<number, Peer>()
   #nextPeerNumber: number
   #handlers: TransportHandlers | undefined
@@ -76,7 +76,7 @@ export class PeerLinks {
       metrics: this.metrics,
       log,
       packs: { incoming: PEER_PACK, outgoing: TO_PEER_PACK },
-      frame: (end, frame) => this.#scheduleWork(end, () => this.#handlers?.message(end, frame)),
+      frame: (end, frame) => this.#scheduleWork(end, this.#serve(end, frame)),
       opened: (end) => this.#handlers?.connected(end),
       closed: (end) => this.#onClosed(end),
     })
@@ -165,11 +165,20 @@ export class PeerLinks {
     socket.on('data', (chunk: Uint8Array) => {
       if (this.#peers.get(end) === peer) this.#scheduler.received(peer, chunk.length)
     })
-    webSocket.on('ping', (data) => this.#scheduleWork(end, () => webSocket.pong(data, undefined, ignore)))
+    webSocket.on('ping', (data) =>
+      this.#scheduleWork(
+        end,
+        inOneStep(() => webSocket.pong(data, undefined, ignore)),
+      ),
+    )
     return this.#links.open(end, (options) => new WebSocketLink(connection, options))
   }
 
-  #scheduleWork(end: number, work: () => void): void {
+  #serve(end: number, frame: Uint8Array): Iterator<void> {
+    return this.#handlers?.peers?.serve(end, frame) ?? inOneStep(() => this.#handlers?.message(end, frame))
+  }
+
+  #scheduleWork(end: number, work: Iterator<void>): void {
     const peer = this.#peers.get(end)
     if (peer) this.#scheduler.enqueue(peer, work)
   }

@@ -4,7 +4,8 @@
  *
  * A peer's socket is read in chunks, and stays paused until the requests in the last chunk are
  * served. Traffic in both directions is charged, in bytes, to one token bucket. The peer with the
- * lowest recent usage is served next.
+ * lowest recent usage is served next. A large response takes many turns, so that the limits apply
+ * between its parts.
  */
 
 /** The part of a peer's link that the scheduler needs. */
@@ -36,17 +37,33 @@ export const PEER_RATE_LIMITS: PeerRateLimits = {
 const BYTE_IN_COST = 32
 /** The tokens charged for each sent frame, in addition to its bytes. */
 const FRAME_OUT_COST = 1024
+/**
+ * The usage recorded for each turn. Without it, a peer with thousands of queued requests would come
+ * first until all are served, once the charge for their bytes has decayed.
+ */
+const TURN_USAGE = 1024
 /** How often the scheduler checks whether a slow reader has caught up, in milliseconds. */
 const POLL_MS = 20
 /** The half-life of a peer's recorded usage, in milliseconds. */
 const USAGE_HALF_LIFE_MS = 1000
 
 interface Waiting {
-  /** The pending tasks for the peer, oldest first. */
-  work: (() => void)[]
+  /** The pending tasks for the peer, oldest first. Each turn takes one step of the first task. */
+  work: Iterator<void>[]
+}
+
+/** Returns a task that does all its work in one turn. */
+export function inOneStep(work: () => void): Iterator<void> {
+  return {
+    next() {
+      work()
+      return { done: true, value: undefined }
+    },
+  }
 }
 
 export class PeerScheduler {
+  readonly #isBacklogged: () => boolean
   readonly #rates: PeerRateLimits
   readonly #now: () => number
   /** Each peer's recent usage, and the time at which it was computed. */
@@ -58,8 +75,16 @@ export class PeerScheduler {
   #timer: NodeJS.Timeout | NodeJS.Immediate | undefined
   #stopped = false
 
-  /** `now` returns the time of a monotonic clock, in milliseconds. */
-  constructor(rates: PeerRateLimits = PEER_RATE_LIMITS, now: () => number = () => performance.now()) {
+  /**
+   * No peer is served while `isBacklogged` returns true, because responses are charged only when
+   * they are sent. `now` returns the time of a monotonic clock, in milliseconds.
+   */
+  constructor(
+    isBacklogged: () => boolean,
+    rates: PeerRateLimits = PEER_RATE_LIMITS,
+    now: () => number = () => performance.now(),
+  ) {
+    this.#isBacklogged = isBacklogged
     this.#rates = rates
     this.#now = now
     this.#tokens = rates.burstBytes
@@ -73,7 +98,7 @@ export class PeerScheduler {
   }
 
   /** Queues a task that a peer has requested. */
-  enqueue(peer: ScheduledPeer, work: () => void): void {
+  enqueue(peer: ScheduledPeer, work: Iterator<void>): void {
     this.#wait(peer).work.push(work)
   }
 
@@ -108,6 +133,10 @@ export class PeerScheduler {
   #charge(peer: ScheduledPeer, bytes: number): void {
     this.#refill()
     this.#tokens -= bytes
+    this.#addUsage(peer, bytes)
+  }
+
+  #addUsage(peer: ScheduledPeer, bytes: number): void {
     this.#usage.set(peer, { bytes: this.#usedBy(peer) + bytes, at: this.#now() })
   }
 
@@ -132,25 +161,26 @@ export class PeerScheduler {
     else this.#timer = setImmediate(() => this.#turn())
   }
 
-  /** Runs one task of the next peer, or resumes that peer's socket if it has no task left. */
+  /** Takes one step for the next peer, or resumes that peer's socket if it has no task left. */
   #turn(): void {
     this.#timer = undefined
     if (this.#stopped) return
     this.#refill()
     const peer = this.#tokens < 0 ? undefined : this.#next()
     if (peer) {
-      const work = this.#waiting.get(peer)?.work.shift()
-      if (work) work()
-      else {
+      this.#addUsage(peer, TURN_USAGE)
+      const work = this.#waiting.get(peer)?.work
+      if (!work?.[0]) {
         this.#waiting.delete(peer)
         peer.resume()
-      }
+      } else if (work[0].next().done) work.shift()
     }
     this.#scheduleTurn()
   }
 
   /** Returns the waiting peer with the lowest usage, skipping peers with too many unread bytes. */
   #next(): ScheduledPeer | undefined {
+    if (this.#isBacklogged()) return undefined
     let best: { peer: ScheduledPeer; used: number } | undefined
     for (const peer of this.#waiting.keys()) {
       if (peer.queuedBytes > this.#rates.unreadBytes) continue

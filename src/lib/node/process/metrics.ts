@@ -238,7 +238,7 @@ export class Metrics implements DriverObserver {
 
   recordStep(event: Event, effects: readonly Effect[]): void {
     this.#events.inc({ type: event.type })
-    if (event.type === 'message') this.#messages.inc({ type: event.message.type })
+    if (event.type === 'message' && !event.isContinuation) this.#messages.inc({ type: event.message.type })
     for (const effect of effects) {
       if (effect.type === 'suspect') this.suspected(effect.signer)
       if (effect.type === 'accuse') this.#evidence.inc({ kind: effect.evidence.type })
