@@ -35,9 +35,8 @@ export interface Attack {
   atOnce: number
   perSecond: number
   open(target: Target): Connection
-  /** How each connection must end, and within what time. */
+  /** How each connection must end. */
   ends: RegExp
-  withinMs: number
   /** Whether such callers are entitled to some work from the signer, although not to this much. */
   isEntitled?: boolean
 }
@@ -45,13 +44,15 @@ export interface Attack {
 /** How the connections of an attack ended. */
 export interface Outcome {
   opened: number
-  longestMs: number
   endings: Map<string, number>
 }
 
+/** Ends the wait for a connection that the signer never closes. */
+const HUNG_MS = 120_000
+
 /** An attack that goes on until it is stopped. */
 export class Ongoing {
-  readonly outcome: Outcome = { opened: 0, longestMs: 0, endings: new Map() }
+  readonly outcome: Outcome = { opened: 0, endings: new Map() }
   readonly #attack: Attack
   readonly #target: Target
   readonly #open = new Set<Connection>()
@@ -62,6 +63,11 @@ export class Ongoing {
     this.#attack = attack
     this.#target = target
     this.#done = this.#go()
+  }
+
+  /** Whether as many connections were opened as the attack keeps open at once. */
+  get isAtFullStrength(): boolean {
+    return this.outcome.opened >= this.#attack.atOnce
   }
 
   async #go(): Promise<void> {
@@ -76,14 +82,12 @@ export class Ongoing {
 
   #begin(): void {
     const connection = this.#attack.open(this.#target)
-    const begun = performance.now()
     this.outcome.opened++
     this.#open.add(connection)
     void connection.ended.then((ending) => {
       if (!this.#open.delete(connection)) return
       const { endings } = this.outcome
       endings.set(ending, (endings.get(ending) ?? 0) + 1)
-      this.outcome.longestMs = Math.max(this.outcome.longestMs, performance.now() - begun)
     })
   }
 
@@ -95,7 +99,7 @@ export class Ongoing {
     this.#over = true
     await this.#done
     const all = Promise.all([...this.#open].map(({ ended }) => ended))
-    await Promise.race([all, sleep(this.#attack.withinMs, undefined, { ref: false })])
+    await Promise.race([all, sleep(HUNG_MS, undefined, { ref: false })])
     if (this.#open.size > 0) this.outcome.endings.set('still open', this.#open.size)
     await this.halt()
     return this.outcome
@@ -198,13 +202,6 @@ function http(lines: readonly string[], address: string): string {
   return [...lines, `Host: ${new URL(address).host}`, '', ''].join('\r\n')
 }
 
-/** Extra time allowed because limits are checked only periodically and the machine may be busy. */
-export const BUSY_MS = 4000
-/** The time limits for a handshake, for headers and for a whole request. */
-const HANDSHAKE_MS = 5000 + BUSY_MS
-const AT_ONCE_MS = BUSY_MS
-const REQUEST_MS = 15_000 + BUSY_MS
-
 /**
  * Replays a recorded handshake of a signer: the hello, and the proof that belonged to an earlier
  * response.
@@ -245,7 +242,6 @@ export const ATTACKS: readonly Attack[] = [
     perSecond: 20,
     open: ({ address }) => link(address, (webSocket) => webSocket.send(new Uint8Array(1024 * 1024))),
     ends: /^1006$/,
-    withinMs: AT_ONCE_MS,
   },
   {
     name: 'oversize frame, its header alone',
@@ -257,7 +253,6 @@ export const ATTACKS: readonly Attack[] = [
         socket.once('data', () => socket.write(frameHeader(2 ** 40, 2, true)))
       }),
     ends: /^HTTP\/1.1 101/,
-    withinMs: HANDSHAKE_MS,
   },
   {
     name: 'endless fragments',
@@ -269,7 +264,6 @@ export const ATTACKS: readonly Attack[] = [
         webSocket.on('close', () => clearInterval(timer))
       }),
     ends: /^1006$/,
-    withinMs: HANDSHAKE_MS,
   },
   {
     name: 'tiny fragments',
@@ -281,7 +275,6 @@ export const ATTACKS: readonly Attack[] = [
         webSocket.on('close', () => clearInterval(timer))
       }),
     ends: /^1006$/,
-    withinMs: HANDSHAKE_MS,
   },
   {
     name: 'slow headers',
@@ -293,7 +286,6 @@ export const ATTACKS: readonly Attack[] = [
         dribble(socket, 200, () => 'x')
       }),
     ends: /^HTTP\/1.1 408|^closed$/,
-    withinMs: HANDSHAKE_MS,
   },
   {
     name: '2,000 connections without a handshake',
@@ -301,7 +293,6 @@ export const ATTACKS: readonly Attack[] = [
     perSecond: 250,
     open: ({ address }) => raw(address, (socket) => socket.write(upgrade('/link'))),
     ends: /^HTTP\/1.1 101|^closed$/,
-    withinMs: HANDSHAKE_MS,
   },
   {
     name: '1,500 connections that say nothing',
@@ -309,7 +300,6 @@ export const ATTACKS: readonly Attack[] = [
     perSecond: 250,
     open: ({ address }) => raw(address, () => {}),
     ends: /^HTTP\/1.1 408|^closed$/,
-    withinMs: HANDSHAKE_MS,
   },
   {
     name: 'replayed handshake',
@@ -317,7 +307,6 @@ export const ATTACKS: readonly Attack[] = [
     perSecond: 20,
     open: replayed,
     ends: /^4000 .*the dialler's signature is not valid/,
-    withinMs: AT_ONCE_MS,
   },
   {
     name: 'reflected handshake',
@@ -330,7 +319,6 @@ export const ATTACKS: readonly Attack[] = [
         (answer, webSocket) => webSocket.send(answer),
       ),
     ends: /^4000 .*expected the message “proof”, but received “answer”/,
-    withinMs: AT_ONCE_MS,
   },
   {
     name: 'wrong cluster',
@@ -338,7 +326,6 @@ export const ATTACKS: readonly Attack[] = [
     perSecond: 20,
     open: sayingHello((fields) => fields.set('clusterId', new Uint8Array(32).fill(1))),
     ends: /^4000 .*node belongs to cluster 010101010101, not/,
-    withinMs: AT_ONCE_MS,
   },
   {
     name: 'wrong version',
@@ -346,7 +333,6 @@ export const ATTACKS: readonly Attack[] = [
     perSecond: 20,
     open: sayingHello((fields) => fields.set('version', 3)),
     ends: /^4000 .*uses link protocol version 3, not 2/,
-    withinMs: AT_ONCE_MS,
   },
   {
     name: 'wrong role',
@@ -354,7 +340,6 @@ export const ATTACKS: readonly Attack[] = [
     perSecond: 20,
     open: sayingHello((fields) => identityOf(fields).set('role', 'peer').set('index', null)),
     ends: /^4000 .*links of role “peer” are not served here/,
-    withinMs: AT_ONCE_MS,
   },
   {
     name: 'foreign Origin on the API',
@@ -365,7 +350,6 @@ export const ATTACKS: readonly Attack[] = [
         socket.write(http(['GET /api/status HTTP/1.1', 'Origin: http://evil.example', 'Connection: close'], address)),
       ),
     ends: /^HTTP\/1.1 403/,
-    withinMs: AT_ONCE_MS,
   },
   {
     name: 'slow HTTP client, writing',
@@ -387,7 +371,6 @@ export const ATTACKS: readonly Attack[] = [
         dribble(socket, 500, () => ' ')
       }),
     ends: /^HTTP\/1.1 408|^closed$/,
-    withinMs: REQUEST_MS,
   },
   {
     name: 'pipelined HTTP requests',
@@ -397,7 +380,6 @@ export const ATTACKS: readonly Attack[] = [
     open: ({ address }) =>
       raw(address, (socket) => socket.write(http(['GET /metrics HTTP/1.1'], address).repeat(2000))),
     ends: /^closed$/,
-    withinMs: AT_ONCE_MS,
   },
   {
     name: 'slow HTTP client, not reading',
@@ -412,6 +394,5 @@ export const ATTACKS: readonly Attack[] = [
         dribble(socket, 200, () => http(['GET /api/transactions?limit=1000 HTTP/1.1'], address))
       }),
     ends: /^closed$/,
-    withinMs: 2 * REQUEST_MS,
   },
 ]

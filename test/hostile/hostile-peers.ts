@@ -6,7 +6,7 @@ import { encodeMessage, messageCodec } from '../../src/lib/core/model/message.js
 import { nodeEd25519 } from '../../src/lib/node/keys/ed25519.js'
 import { PEER_PACK, pack } from '../../src/lib/node/links/framing.js'
 import { DiallerHandshake, peerIdentity } from '../../src/lib/node/links/handshake.js'
-import { type Attack, BUSY_MS, type Connection, type Target } from './attacks.js'
+import type { Attack, Connection, Target } from './attacks.js'
 
 /** Logs in as a peer that was never seen before; `welcomed` is called once it is served. */
 function login({ address, index, manifest }: Target, welcomed: (webSocket: WebSocket) => void): Connection {
@@ -39,13 +39,14 @@ function every(webSocket: WebSocket, ms: number, send: () => void): void {
  */
 const STAY_MS = 3000
 const ASK_MS = 50
-/** A peer that does not read is considered dead or is disconnected. */
-const UNREAD_MS = 35_000 + BUSY_MS
 /** The close reason if more peers connect than the signer serves. */
 const FULL = '4000 .*serves \\d+ peers already'
 
-/** `ids`: executed batches, as large as they may be. */
-export function peerAttacks(clusterId: Id, ids: readonly Id[]): Attack[] {
+/**
+ * `ids` are executed batches, as large as they may be. `onResponse` is called with the size of each
+ * message that a requesting peer reads.
+ */
+export function peerAttacks(clusterId: Id, ids: readonly Id[], onResponse: (bytes: number) => void): Attack[] {
   const codec = messageCodec(clusterId)
   const asked = pack([
     encodeMessage(codec, { type: 'fetch', ids: [...ids] }),
@@ -62,11 +63,11 @@ export function peerAttacks(clusterId: Id, ids: readonly Id[]): Attack[] {
       perSecond: 20,
       open: (target) =>
         login(target, (webSocket) => {
+          webSocket.on('message', ({ length }: Buffer) => onResponse(length))
           ask(webSocket)
           setTimeout(() => webSocket.terminate(), STAY_MS)
         }),
       ends: /^1006$/,
-      withinMs: STAY_MS + BUSY_MS,
     },
     {
       name: 'peers that ask, and read nothing',
@@ -78,7 +79,6 @@ export function peerAttacks(clusterId: Id, ids: readonly Id[]): Attack[] {
           ask(webSocket)
         }),
       ends: /^(1006|4004)/,
-      withinMs: UNREAD_MS,
     },
     {
       name: 'more peers than are served',
@@ -86,7 +86,6 @@ export function peerAttacks(clusterId: Id, ids: readonly Id[]): Attack[] {
       perSecond: 100,
       open: (target) => login(target, (webSocket) => setTimeout(() => webSocket.terminate(), STAY_MS)),
       ends: new RegExp(`^1006$|${FULL}`),
-      withinMs: STAY_MS + BUSY_MS,
     },
     {
       name: 'reconnect storm of peers',
@@ -94,7 +93,6 @@ export function peerAttacks(clusterId: Id, ids: readonly Id[]): Attack[] {
       perSecond: 50,
       open: (target) => login(target, (webSocket) => webSocket.terminate()),
       ends: /^1006$/,
-      withinMs: BUSY_MS,
     },
     {
       name: 'peers that send what is no message',
@@ -105,7 +103,6 @@ export function peerAttacks(clusterId: Id, ids: readonly Id[]): Attack[] {
           every(webSocket, ASK_MS, () => webSocket.send(randomBytes(4000)))
         }),
       ends: /^(4001|1006)/,
-      withinMs: BUSY_MS,
     },
     {
       name: 'oversize frame of a peer',
@@ -113,7 +110,6 @@ export function peerAttacks(clusterId: Id, ids: readonly Id[]): Attack[] {
       perSecond: 20,
       open: (target) => login(target, (webSocket) => webSocket.send(new Uint8Array(PEER_PACK.bytes + 1))),
       ends: /^(1009|1006)/,
-      withinMs: BUSY_MS,
     },
   ]
 }

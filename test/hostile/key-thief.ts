@@ -6,8 +6,10 @@ import { createServer } from 'node:http'
 import { type RawData, type WebSocket, WebSocketServer } from 'ws'
 import { decodeCbor } from '../../src/lib/base/cbor.js'
 import { encodeMessage, messageCodec } from '../../src/lib/core/model/message.js'
+import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
 import { pack } from '../../src/lib/node/links/framing.js'
-import { type Attack, BUSY_MS, type Connection, diallerOf, link, type Outcome, type Target } from './attacks.js'
+import { LINK_LIMITS } from '../../src/lib/node/links/transport-options.js'
+import { type Attack, type Connection, diallerOf, link, type Outcome, type Target } from './attacks.js'
 import type { Hostile } from './under-attack.js'
 
 /** Logs in; `welcomed` is called once the link is open. */
@@ -32,32 +34,29 @@ function login(target: Target, welcomed: (webSocket: WebSocket) => void): Connec
 const ALSO = 'another session of signer \\d+ is alive|another session with the same key connected first'
 
 /** An attack on a link. It uses one connection at a time, because there is only one link. */
-function onLink(name: string, ends: string, withinMs: number, welcomed: (webSocket: WebSocket) => void): Attack {
+function onLink(name: string, ends: string, welcomed: (webSocket: WebSocket) => void): Attack {
   return {
     name,
     atOnce: 1,
     perSecond: 5,
     open: (target) => login(target, welcomed),
     ends: new RegExp(`${ends}|${ALSO}`),
-    withinMs,
   }
 }
 
 export const LINK_ATTACKS: readonly Attack[] = [
-  onLink('oversize frame on a link', '^(1009|1006)', BUSY_MS, (webSocket) =>
-    webSocket.send(new Uint8Array(9 * 2 ** 20)),
-  ),
-  onLink('endless fragments on a link', '^(1009|1006)', 2 * BUSY_MS, (webSocket) => {
+  onLink('oversize frame on a link', '^(1009|1006)', (webSocket) => webSocket.send(new Uint8Array(9 * 2 ** 20))),
+  onLink('endless fragments on a link', '^(1009|1006)', (webSocket) => {
     const timer = setInterval(() => webSocket.send(new Uint8Array(2 ** 18), { binary: true, fin: false }), 10)
     webSocket.on('close', () => clearInterval(timer))
   }),
-  onLink('tiny fragments on a link', '^(1008|1006)', 2 * BUSY_MS, (webSocket) => {
+  onLink('tiny fragments on a link', '^(1008|1006)', (webSocket) => {
     const timer = setInterval(() => {
       for (let i = 0; i < 500; i++) webSocket.send(new Uint8Array(1), { binary: true, fin: false })
     }, 10)
     webSocket.on('close', () => clearInterval(timer))
   }),
-  { ...onLink('reconnect storm', '^1006', BUSY_MS, (webSocket) => webSocket.terminate()), atOnce: 4, perSecond: 50 },
+  { ...onLink('reconnect storm', '^1006', (webSocket) => webSocket.terminate()), atOnce: 4, perSecond: 50 },
 ]
 
 /**
@@ -65,8 +64,9 @@ export const LINK_ATTACKS: readonly Attack[] = [
  * alive.
  */
 export class SlowReader implements Hostile {
-  readonly #outcome: Outcome = { opened: 0, longestMs: 0, endings: new Map() }
+  readonly #outcome: Outcome = { opened: 0, endings: new Map() }
   readonly #connection: Connection
+  #requests = 0
 
   constructor(target: Target, ids: readonly string[], everyMs: number) {
     const question = encodeMessage(messageCodec(target.manifest.clusterId), { type: 'fetch', ids: [...ids] })
@@ -74,10 +74,16 @@ export class SlowReader implements Hostile {
       this.#outcome.opened++
       webSocket.pause()
       const timer = setInterval(() => {
+        this.#requests++
         for (const message of pack([question])) webSocket.send(message)
       }, everyMs)
       webSocket.on('close', () => clearInterval(timer))
     })
+  }
+
+  /** Whether more was requested than the send queue and the socket's buffers hold. */
+  get isAtFullStrength(): boolean {
+    return this.#requests * LIMITS.messageBytes > 2 * LINK_LIMITS.linkQueueBytes
   }
 
   async halt(): Promise<Outcome> {

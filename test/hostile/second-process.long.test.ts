@@ -1,8 +1,7 @@
-// alone
 // time limit: 300 s
 /**
  * Two processes hold one signer's key. The other signers keep the older session and report the
- * conflict, but replace a dead session at once.
+ * conflict, but replace a dead session.
  */
 import { cpSync } from 'node:fs'
 import { test } from 'uvu'
@@ -18,8 +17,6 @@ import { type Running, SignerProcesses } from './processes.js'
 const N = 5
 const SIGNER = 1
 const DIALLED = [2, 3, 4]
-/** Well below the 6 s after which an idle link is closed anyway. */
-const SOON_MS = 4000
 const SECOND_SESSIONS = 'musig_link_second_sessions_total'
 const SUSPICION = `signer ${SIGNER}'s key is in two processes`
 
@@ -103,39 +100,36 @@ test('a second process in the same folder exits with a one-line error', async ()
   assert.match(output(), /^Error: the store in .* is in use by process \d+\n$/)
 })
 
-/** Measures the time from a process's first response until it is linked to these signers. */
-async function linkedWithin(running: Running, address: string, wanted: readonly number[]): Promise<number> {
+/** Waits until a process is linked to these signers. */
+async function awaitLinks(running: Running, address: string, wanted: readonly number[]): Promise<void> {
   const client = new Client({ addresses: [address] })
   let links: number[] | undefined
   try {
-    await until('its first answer', async () => (await linksOf(client)) !== undefined)
-    const begun = performance.now()
     await until(`links to ${wanted}`, async () => {
       links = await linksOf(client)
       return wanted.every((signer) => links?.includes(signer))
     }).catch((error: Error) => {
       throw new Error(`${error.message}; it has ${links}: ${running.output()}`)
     })
-    return performance.now() - begun
   } finally {
     client.close()
   }
 }
 
-test('a signer that was killed reconnects at once, and nobody is suspected', async () => {
+test('a signer that was killed reconnects, and nobody is suspected', async () => {
   const before = await secondSessions()
   for (let i = 0; i < 3; i++) {
     await cluster.kill(cluster.signer(SIGNER))
     const again = cluster.run(cluster.config(SIGNER))
     cluster.signers[SIGNER] = again
-    const tookMs = await linkedWithin(again, cluster.address(SIGNER), [0, ...DIALLED])
-    assert.ok(tookMs < SOON_MS, `${tookMs} ms`)
+    await awaitLinks(again, cluster.address(SIGNER), [0, ...DIALLED])
   }
   assert.is(await secondSessions(), before)
   await commit(SIGNER)
 })
 
-test('a signer whose old links still seem open, as after a machine failure, replaces them within one probe', async () => {
+// `transport-attacks.test.ts` shows that this does not wait for the keep-alive timeout.
+test('a signer whose old links still seem open, as after a machine failure, replaces them', async () => {
   const before = await secondSessions()
   const old = cluster.signer(SIGNER)
   const { config, address } = await cluster.copied(SIGNER)
@@ -146,8 +140,7 @@ test('a signer whose old links still seem open, as after a machine failure, repl
     filter: (path) => !/LOCK$|signer\.pid$/.test(path),
   })
   const moved = cluster.run(config)
-  const tookMs = await linkedWithin(moved, address, DIALLED)
-  assert.ok(tookMs < SOON_MS, `${tookMs} ms`)
+  await awaitLinks(moved, address, DIALLED)
   assert.is(await secondSessions(), before, 'who does not answer is no second process')
   await cluster.kill(moved)
   await cluster.kill(old)

@@ -1,7 +1,7 @@
 // time limit: 240 s
 /**
  * A subset of the attacks on a signer process: each connection ends as expected, and the signer
- * keeps working. `signer-process.long.test.ts` runs all attacks and measures latencies.
+ * keeps working. `signer-process.long.test.ts` runs all attacks.
  */
 import { test } from 'uvu'
 import { ATTACKS } from './attacks.js'
@@ -11,7 +11,7 @@ import { targetOf, withstand } from './under-attack.js'
 /** Some of the attacks that finish immediately. */
 const SHORT = ['oversize frame', 'replayed handshake', 'foreign Origin on the API']
 const TARGET = 3
-const EFFORT = { rounds: 1, samples: 3, leastMs: 200 }
+const EFFORT = { rounds: 1, leastMs: 200, transactions: 3 }
 
 let cluster: SignerProcesses
 
