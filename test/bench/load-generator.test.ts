@@ -11,6 +11,12 @@ import type { Client, SubmitOptions } from '../../src/lib/node/client/client.js'
 const NEVER = new AbortController().signal
 const RESULT = { receipt: { ok: true }, path: 'fast', phases: { '1a': 2 } } as unknown as TransactionResult
 
+// The clock advances with a timer, so a busy machine slows it down together with the requests.
+let nowMs = 0
+performance.now = () => nowMs
+const ticking = setInterval(() => (nowMs += 5), 5)
+test.after(() => clearInterval(ticking))
+
 /** A client that responds after a delay and records its requests. */
 function fakeClient(answer: (number: number) => TransactionResult | MusigError, delayMs = 5) {
   const asked: { to: SubmitOptions['to']; group: number }[] = []
@@ -82,8 +88,7 @@ test('an open loop measures latency from the scheduled send time, so a stalled c
   const running = drive(client, { rate: 200 }).run(600, NEVER)
   await new Promise((resolve) => setTimeout(resolve, 50))
   // Nothing is sent for 200 ms, which delays every request that was due in that time.
-  const stand = performance.now() + 200
-  while (performance.now() < stand);
+  nowMs += 200
   const driven = await running
   assert.ok(asked.length > 60 && asked.length <= 121, `${asked.length}`)
   assert.ok(driven.latencies.getValueAtPercentile(75) > 20_000, `${driven.latencies.getValueAtPercentile(75)} µs`)

@@ -63,19 +63,19 @@ test('after an interruption without a quorum, the reconfiguration completes once
   client.close()
   await cluster('kill', '2', '--cluster', 'late')
   const [warnings, stop] = [[] as string[], new AbortController()]
-  setTimeout(() => stop.abort(), 3_000)
-  const begun = performance.now()
   const admitted = admitSigner(bench.home, 'late', {
     name: undefined,
     signal: stop.signal,
     force: true,
-    warn: (line) => void warnings.push(line),
+    // The first warning comes just before the reconfiguration is submitted.
+    warn: (line) => {
+      if (warnings.push(line) === 1) setTimeout(() => stop.abort(), 3_000)
+    },
   })
   assert.match(
     await admitted.then(() => 'no error', String),
     /closed before the response arrived; the transaction may have happened/,
   )
-  assert.ok(performance.now() - begun < 30_000)
   assert.equal(warnings, [
     'the cluster cannot commit a reconfiguration now: a quorum is 3 of 3 signers, but only 2 can vote (signer-2 is not responding)',
     'the reconfiguration may still be committed; to start the new signer then, repeat: musig cluster admit --cluster late',

@@ -96,7 +96,7 @@ test('a token permits only what its role allows', async () => {
     const { status, txId } = await client.submit(putDocument(files.manifest, 'a', { by: 'alice' }))
     assert.is(status, 'executed')
     assert.equal(((await client.query('doc:a', { fresh: true })) as { document: object }).document, { by: 'alice' })
-    await until('it is heard of', async () => heard.includes(txId), 10_000)
+    await until('it is heard of', async () => heard.includes(txId))
   } finally {
     client.close()
   }
@@ -126,7 +126,7 @@ function connect(name: string, token: string) {
 test('if one signer does not know a token, the other signers serve the request', async () => {
   await give('late', 'submit')
   const token = tokenOf('late')
-  await until('it is known', async () => (await answerOf('GET', '/api/status', { token })) === 200, 10_000)
+  await until('it is known', async () => (await answerOf('GET', '/api/status', { token })) === 200)
   const client = clientOf({ token })
   try {
     const refused = await client.status({ from: OTHER }).catch(String)
@@ -150,7 +150,7 @@ test('if one signer does not know a token, the other signers serve the request',
 test('a token that only the leaving signer accepts cannot reconfigure the cluster', async () => {
   const token = tokenFile('own')
   assert.is((await bench.musig(['access', 'add', 'own', '--file', otherAccess, '--out', token])).code, 0)
-  await until('it is known', async () => (await connect('own', token)).code === 0, 10_000)
+  await until('it is known', async () => (await connect('own', token)).code === 0)
   const proposal = join(bench.folder, 'leaving.json')
   const leaver = files.manifest.signers[OTHER]?.name ?? ''
   const propose = ['manifest', 'propose', '--evict', leaver, '--cluster', 'own', '--out', proposal]
@@ -258,16 +258,11 @@ test('commands work with a remote cluster, except those that manage its processe
 test('running signers reject a revoked token shortly afterwards', async () => {
   assert.is(await answerOf('GET', '/api/status', { token: tokenOf('reader') }), 200)
   assert.is((await bench.musig(['access', 'remove', 'reader', '--file', access])).code, 0)
-  await until(
-    'it is refused',
-    async () => (await answerOf('GET', '/api/status', { token: tokenOf('reader') })) === 401,
-    10_000,
-  )
+  await until('it is refused', async () => (await answerOf('GET', '/api/status', { token: tokenOf('reader') })) === 401)
   writeFileSync(access, '{')
   await until(
     'nobody is let in by a damaged file',
     async () => (await answerOf('GET', '/api/status', { token: tokenOf('alice') })) === 401,
-    10_000,
   )
   assert.is(await answerOf('GET', '/api/status', { token: TOKEN }), 200)
 })

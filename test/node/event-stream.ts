@@ -22,7 +22,7 @@ export async function openEvents(url: URL | string, headers: Record<string, stri
     txIds: () => stream.transactions().map(({ data }) => data.txId),
     /** Waits for this many transactions, and returns the ids of all that have arrived. */
     async awaitTxIds(count: number) {
-      await until(`${count} transactions have arrived`, () => stream.transactions().length >= count, 20_000, 5)
+      await until(`${count} transactions have arrived`, () => stream.transactions().length >= count, 60_000, 5)
       return stream.txIds()
     },
   }

@@ -138,9 +138,9 @@ test('every route rejects callers without a valid token, and pages from other or
   const withdrawn = await give('withdrawn')
   const forPages = await give('for pages', { origins: [PAGE] })
   const known = async (token: string) => (await ask('GET', '/api/manifest', { token })).status === 200
-  await until('the tokens are known', async () => (await known(withdrawn)) && (await known(forPages)), 10_000)
+  await until('the tokens are known', async () => (await known(withdrawn)) && (await known(forPages)))
   await removeToken(access, 'withdrawn')
-  await until('one of them is taken away', async () => !(await known(withdrawn)), 10_000)
+  await until('one of them is taken away', async () => !(await known(withdrawn)))
   const callers: [who: string, status: number, asking: Asking][] = [
     ['without a token', 401, {}],
     ['with a wrong one', 401, { token: 'e'.repeat(64) }],
@@ -172,7 +172,7 @@ test('every route rejects callers without a valid token, and pages from other or
 
 test('a token is limited in requests and transactions per second, and the response says how long to wait', async () => {
   const [slow, other] = [await give('slow', { perSecond: 5 }), await give('other')]
-  await until('they are known', async () => (await ask('GET', '/', { token: other })).status === 200, 10_000)
+  await until('they are known', async () => (await ask('GET', '/', { token: other })).status === 200)
   const read = (token: string) => ask('GET', '/api/status?brief', { token })
   const begun = performance.now()
   const many = await Promise.all(Array.from({ length: 20 }, () => read(slow)))
@@ -185,7 +185,7 @@ test('a token is limited in requests and transactions per second, and the respon
   assert.match(error.message, /^this token is limited to 5 requests and transactions per second: wait \d+ ms$/)
   assert.is(refused?.headers['retry-after'], '1')
   assert.is((await read(other)).status, 200, 'others do not wait')
-  await until('it is its turn again', async () => (await read(slow)).status === 200, 5_000)
+  await until('it is its turn again', async () => (await read(slow)).status === 200)
 
   await new Promise((resolve) => setTimeout(resolve, 1_500))
   const transactions = Array.from({ length: 50 }, (_, i) =>
@@ -202,7 +202,7 @@ test('only pages of an allowed origin get CORS permissions', async () => {
   await give('page', { origins: [PAGE] })
   const asked = { 'access-control-request-method': 'POST', 'access-control-request-headers': 'authorization' }
   const preflight = (origin: string) => ask('OPTIONS', '/api/transactions', { origin, headers: asked })
-  await until('it is known', async () => (await preflight(PAGE)).status === 204, 10_000)
+  await until('it is known', async () => (await preflight(PAGE)).status === 204)
   const { headers } = await preflight(PAGE)
   assert.is(headers['access-control-allow-origin'], PAGE)
   assert.match(String(headers['access-control-allow-headers']), /authorization/)
@@ -239,7 +239,7 @@ else {
     assert.is(await shown('localhost'), first)
     assert.not.equal(await shown(''), first)
     const second = new X509Certificate(certified()).toString()
-    await until('the new one is shown', async () => (await shown('localhost')) === second, 10_000)
+    await until('the new one is shown', async () => (await shown('localhost')) === second)
     writeFileSync(webCertificate, 'nothing')
     await new Promise((resolve) => setTimeout(resolve, 1_100))
     assert.is(await shown('localhost'), second, 'a damaged one replaces nothing')
@@ -258,7 +258,7 @@ else {
         const { port } = pages.address() as AddressInfo
         const origin = `http://127.0.0.1:${port}`
         const token = await give('browser', { origins: [origin] })
-        await until('it is known', async () => (await ask('GET', '/', { token, origin })).status === 200, 10_000)
+        await until('it is known', async () => (await ask('GET', '/', { token, origin })).status === 200)
         const transaction = toJson(transactionCodec, putDocument(files.manifest, 'page', { by: 'a page' }))
         const api = `localhost:${new URL(url).port}`
         const work = `(async () => {

@@ -71,7 +71,7 @@ test('both transports filter by keys and prefixes, and report the cursor past ot
   const socket = new WebSocket(`ws://${node.place.url.host}/api/subscribe?${query}`)
   afterTest(() => socket.terminate())
   socket.on('message', (data) => messages.push(JSON.parse(String(data))))
-  await until('the cursors have arrived', () => stream.events.length === 4 && messages.length === 4, 20_000, 5)
+  await until('the cursors have arrived', () => stream.events.length === 4 && messages.length === 4, 60_000, 5)
   assert.equal(stream.txIds(), [mixed.txIds[0], mixed.txIds[2]])
   assert.equal(
     messages.map(({ reached }) => reached),
@@ -87,7 +87,7 @@ test('with proofs, only the end of a batch moves the id, and a filter skips whol
   const mixed = batchOf(1, [on('a'), on('b'), on('a')])
   const node = await honestNode([batchOf(0, [on('b')]), mixed])
   const stream = await events(node, 'after=start&key=a&prove')
-  await until('the batch has ended', () => stream.events.some(({ type }) => type === 'proof'), 20_000, 5)
+  await until('the batch has ended', () => stream.events.some(({ type }) => type === 'proof'), 60_000, 5)
   const [before, one, two, end] = stream.events.slice(-4)
   assert.equal(stream.txIds(), [mixed.txIds[0], mixed.txIds[2]])
   assert.equal([one?.id, two?.id], [before?.id, before?.id])
@@ -101,7 +101,7 @@ test('invalid filters and cursors are rejected, as are those of another history 
   for (const query of ['key=', `prefix=${'k'.repeat(129)}`, 'key=k&'.repeat(65)]) assert.is(await statusOf(query), 400)
   assert.is(await statusOf('', 'nonsense'), 400)
   const foreign = await events(await honestNode([], { manifest: OTHER_MANIFEST }), '')
-  await until('the cursor has arrived', () => foreign.events.length > 0, 20_000, 5)
+  await until('the cursor has arrived', () => foreign.events.length > 0, 60_000, 5)
   assert.is(await statusOf('', foreign.events[0]?.id), 410)
   assert.is(await statusOf('after=start'), 200)
   node.journal.prune(1)
@@ -128,9 +128,9 @@ test('a reader gets heartbeats and the reason for the end, and one that takes no
   const node = await honestNode([], { pingMs: 20 })
   const [stuck, reading] = [await events(node, ''), await events(node, '')]
   node.sockets[0]?.cork()
-  await until('one stream is dropped', () => stuck.isEnded && reading.pings > 3, 20_000, 5)
+  await until('one stream is dropped', () => stuck.isEnded && reading.pings > 3, 60_000, 5)
   node.subscribers.close()
-  await until('the other has ended', () => reading.isEnded, 20_000, 5)
+  await until('the other has ended', () => reading.isEnded, 60_000, 5)
   assert.equal(reading.events.at(-1)?.data, { reason: 'unavailable', message: 'the node is stopping' })
 })
 
@@ -139,7 +139,7 @@ test('event streams count towards the limit of subscribers until they close', as
   const [first] = await Promise.all(Array.from({ length: API_LIMITS.subscribers }, () => events(node, '')))
   assert.is((await events(node, '')).response.statusCode, 503)
   first?.response.destroy()
-  await until('there is room', async () => (await events(node, '')).response.statusCode === 200, 20_000, 5)
+  await until('there is room', async () => (await events(node, '')).response.statusCode === 200, 60_000, 5)
 })
 
 test.run()

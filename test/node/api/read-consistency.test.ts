@@ -55,9 +55,14 @@ test('a write through any signer is visible at every other signer, to the writer
 
 test('a session token that names batches which no node has does not block a read', async () => {
   const url = `${files.addresses[0]}/api/query?path=doc:mine&after=`
-  const { value, ageMs } = (await (await fetch(`${url}0-99999_99999`)).json()) as { value: unknown; ageMs: number }
-  assert.is(shown(value), 20)
-  assert.ok(ageMs === null || ageMs < 10_000)
+  const begun = performance.now()
+  await until('the signer reports a state that is newer than the first read', async () => {
+    const response = await fetch(`${url}0-99999_99999`)
+    const { value, ageMs } = (await response.json()) as { value: unknown; ageMs: number | null }
+    assert.is(response.status, 200)
+    assert.is(shown(value), 20)
+    return ageMs !== null && ageMs <= Math.ceil(performance.now() - begun)
+  })
   assert.is((await fetch(`${url}nonsense`)).status, 400)
 })
 
@@ -118,7 +123,7 @@ longTest('a subscriber receives each transaction once across changes of signer a
   await Promise.all(writers)
   const all = await client.status({ from: 4 })
   // A write that timed out may be heard too, so the number of heard transactions says too little.
-  await until('all is heard', async () => sent.every((id) => heard.some(({ txId }) => txId === id)), 20_000)
+  await until('all is heard', async () => sent.every((id) => heard.some(({ txId }) => txId === id)))
   end()
   const ids = heard.map(({ txId }) => txId)
   assert.is(new Set(ids).size, ids.length, 'none twice')

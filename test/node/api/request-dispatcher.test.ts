@@ -443,8 +443,8 @@ test('a body that goes on past the limit is cut off', async () => {
     socket.write(chunk)
     await new Promise((resolve) => setTimeout(resolve, 2))
   }
-  await until('the connection is closed', () => closed, 5000)
-  assert.match(answer, /^HTTP\/1.1 413/)
+  await until('the connection is closed', () => closed)
+  assert.match(answer, /^HTTP\/1.1 413.*\r\nconnection: close\r\n/is)
 })
 
 test('link fault injection needs the token and an existing link, and shows in the status', async () => {

@@ -55,7 +55,7 @@ test('a reader that stops reading gets little of the state, and is disconnected'
   const { used, open, close } = await endlessExports(200)
   try {
     await open()
-    await until('the state is released', () => used.open === 0, 20_000)
+    await until('the state is released', () => used.open === 0)
     assert.ok(used.bytes < 64 * MIB, `${used.bytes} bytes were read from the state`)
   } finally {
     close()
@@ -68,10 +68,10 @@ test('the number of exports is limited, and a vanished reader or a stop ends one
     const readers = await Promise.all(Array.from({ length: API_LIMITS.exports }, open))
     assert.is((await open()).headers['code'], 'BUSY')
     readers[0]?.destroy()
-    await until('one state is released', () => used.open < API_LIMITS.exports, 20_000)
+    await until('one state is released', () => used.open < API_LIMITS.exports)
     assert.is((await open()).statusCode, 200)
     exports.close()
-    await until('all states are released', () => used.open === 0, 20_000)
+    await until('all states are released', () => used.open === 0)
   } finally {
     close()
   }

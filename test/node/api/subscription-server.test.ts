@@ -36,14 +36,14 @@ async function subscribe({ place }: { place: Endpoint }, query: string, options:
 }
 
 async function expectTransactions(subscriber: { txIds: string[] }, expected: string[]): Promise<void> {
-  await until('all transactions have arrived', () => subscriber.txIds.length >= expected.length, 20_000, 5)
+  await until('all transactions have arrived', () => subscriber.txIds.length >= expected.length, 60_000, 5)
   assert.equal(subscriber.txIds, expected)
 }
 
 /** Returns the query with which a subscriber resumes after everything that a node has executed. */
 async function presentCursor(node: { place: Endpoint }): Promise<string> {
   const subscriber = await subscribe(node, '?after=')
-  await until('the cursor has arrived', () => subscriber.resume !== '', 20_000, 5)
+  await until('the cursor has arrived', () => subscriber.resume !== '', 60_000, 5)
   return subscriber.resume
 }
 
@@ -152,7 +152,7 @@ test('a pruned cursor is rejected, and a subscriber that pruning overtakes is to
   node.journal.prune(2)
   node.sockets.at(-1)?.uncork()
   assert.is((await subscribe(node, cursor)).rejection, '410 pruned')
-  await until('the subscription has ended', () => slow.closed !== '', 20_000, 5)
+  await until('the subscription has ended', () => slow.closed !== '', 60_000, 5)
   assert.match(slow.closed, /^4410 this node pruned/)
 })
 
@@ -160,7 +160,7 @@ test('subscribers are pinged, and one that never responds is dropped', async () 
   const node = await honestNode([], { pingMs: 50 })
   const alive = await subscribe(node, '')
   const vanished = await subscribe(node, '', { autoPong: false })
-  await until('the silent subscriber is dropped', () => vanished.closed !== '' && alive.pings > 3, 20_000, 5)
+  await until('the silent subscriber is dropped', () => vanished.closed !== '' && alive.pings > 3, 60_000, 5)
   assert.is(alive.closed, '')
   assert.ok(API_LIMITS.subscriberPingMs < 60_000)
 })
@@ -169,7 +169,7 @@ test('a long reason is shortened to fit into the close frame', async () => {
   const node = await honestNode()
   const subscriber = await subscribe(node, '')
   node.subscribers.end('ä'.repeat(100))
-  await until('the subscription has ended', () => subscriber.closed !== '', 20_000, 5)
+  await until('the subscription has ended', () => subscriber.closed !== '', 60_000, 5)
   assert.is(subscriber.closed, `1001 ${'ä'.repeat(61)}`)
 })
 

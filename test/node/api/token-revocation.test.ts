@@ -42,7 +42,7 @@ test('subscriptions, reads and writes end with the access of their token, and ot
     const write = call(demoted, '/api/transactions?timeoutMs=30000', {
       transaction: toJson(transactionCodec, transaction),
     })
-    await until('the transaction waits', async () => (await call(TOKEN, path)).status === 200, 20_000)
+    await until('the transaction waits', async () => (await call(TOKEN, path)).status === 200)
     const reads = [`${path}?`, '/api/query?path=doc:a&fresh&'].map((read) => call(removed, `${read}timeoutMs=30000`))
     const [lost, kept] = [await subscribe(removed), await subscribe(demoted)]
     const closed = once(lost, 'close', { signal: AbortSignal.timeout(30_000) })

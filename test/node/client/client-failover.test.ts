@@ -7,6 +7,7 @@ import * as assert from 'uvu/assert'
 import { approve, makeReconfigurationTransaction } from '../../../src/lib/core/model/reconfiguration.js'
 import { Client } from '../../../src/lib/node/client/client.js'
 import type { SubmittedTransaction } from '../../../src/lib/node/client/pending-transaction.js'
+import { SignerSelector } from '../../../src/lib/node/client/signer-selection.js'
 import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
 import { ManifestCache } from '../../../src/lib/node/process/manifest-cache.js'
 import type { RunningSigner } from '../../../src/lib/node/signer/running-signer.js'
@@ -16,8 +17,12 @@ import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../cluster-
 import { startSigner } from '../signers-fixture.js'
 
 const N = 5
-/** Documents that each of two clients writes. */
-const SPREAD = 12
+/** The number of documents that two clients each write. */
+const SPREAD = 6
+/** The most transactions that wait for the evicted signer. */
+const MAX_WAITING = 50
+/** A client that waited for this timeout would exceed the time limit of the test. */
+const timeoutMs = 240_000
 const EVERYONE = Array.from({ length: N }, (_, signer) => signer)
 
 let files: ClusterFiles
@@ -40,14 +45,25 @@ test.after(async () => {
 })
 
 test('all clients choose the same signer, whatever the keys', async () => {
-  const other = new Client({ addresses: files.addresses, token: TOKEN })
-  for (let i = 0; i < SPREAD; i++) {
-    const both = await Promise.all(
-      [client, other].map((one) => one.submit(putDocument(files.manifest, `spread${i}`, { i }))),
-    )
-    assert.is(both[0]?.via, both[1]?.via)
+  // The choice changes with the time, and after a signer has responded slowly. So the time is
+  // fixed, and only the first choice of a new client counts.
+  const { next } = SignerSelector.prototype
+  const firstChoices = new Map<SignerSelector, number | undefined>()
+  SignerSelector.prototype.next = function (input) {
+    const signer = next.call(this, input, 0)
+    if (!firstChoices.has(this)) firstChoices.set(this, signer)
+    return signer
   }
-  other.close()
+  const clients = Array.from({ length: 2 * SPREAD }, () => new Client({ addresses: files.addresses, token: TOKEN }))
+  try {
+    await Promise.all(
+      clients.map((one, i) => one.submit(putDocument(files.manifest, `spread${i % SPREAD}`, { i }), { timeoutMs })),
+    )
+  } finally {
+    SignerSelector.prototype.next = next
+    for (const one of clients) one.close()
+  }
+  assert.equal([firstChoices.size, new Set(firstChoices.values()).size], [clients.length, 1])
 })
 
 test('no client waits for signer 0 while it is cut off, whichever signer received the transaction', async () => {
@@ -57,8 +73,6 @@ test('no client waits for signer 0 while it is cut off, whichever signer receive
     EVERYONE.slice(1).map((signer) => ({ signer, ...cut })),
   )
   const fresh = new Client({ addresses: files.addresses, token: TOKEN })
-  // A client that waited for this timeout would exceed the time limit of the test.
-  const timeoutMs = 240_000
   const results = await Promise.all(
     EVERYONE.map((i) =>
       fresh.submit(putDocument(files.manifest, `cut${i}`, { i }), { to: i % 2 ? undefined : 0, timeoutMs }),
@@ -91,20 +105,25 @@ test('a transaction submitted to a signer that is then evicted is executed throu
   )
   const change = makeReconfigurationTransaction(crypto, manifest, step, approvals, new Uint8Array(16))
   if (!change) throw new Error('no change')
-  const changed = client.submit(change, { to: 0, timeoutMs: 30_000 })
+  const changed = client.submit(change, { to: 0, timeoutMs })
   const given: Promise<SubmittedTransaction>[] = []
   let isChanged = false
   void changed.finally(() => {
     isChanged = true
   })
-  for (let i = 0; !isChanged; i++) {
-    given.push(client.submit(putDocument(manifest, `left${i}`, {}), { to: evicted, timeoutMs: 30_000 }))
+  let waiting = 0
+  while (!isChanged) {
+    if (waiting < MAX_WAITING) {
+      waiting++
+      const transaction = putDocument(manifest, `left${given.length}`, {})
+      given.push(client.submit(transaction, { to: evicted, timeoutMs }).finally(() => waiting--))
+    }
     await new Promise((resolve) => setTimeout(resolve, 5))
   }
   const results = await Promise.all(given)
   assert.ok(results.every(({ status, receipt }) => status === 'executed' && receipt?.ok))
   assert.ok(results.some(({ via }) => via !== evicted))
-  assert.is((await client.status({ from: evicted })).health, 'evicted')
+  await until('the signer is evicted', async () => (await client.status({ from: evicted })).health === 'evicted')
   const seen = await Promise.all(
     results.map(({ txId }) =>
       client.show(txId, { from: evicted }).then(

@@ -34,7 +34,7 @@ test('a read succeeds although the value changes during the read', async () => {
       await sleep(place)
       return Math.floor((performance.now() - begun) / 10)
     },
-    5000,
+    60_000,
   )
   assert.type(value, 'number')
 })

@@ -37,7 +37,7 @@ test('the turns of a signer that cannot commit go to others until it can; all ot
   assert.not.ok(meanwhile.includes(2))
   assert.ok(before.every((signer, i) => signer === 2 || signer === meanwhile[i]))
   isWell = true
-  await until('it is chosen again', () => chosenBy(choice).includes(2), 5000)
+  await until('it is chosen again', () => chosenBy(choice).includes(2))
   assert.equal(chosenBy(choice), before)
   choice.close()
 })

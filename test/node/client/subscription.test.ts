@@ -34,7 +34,7 @@ function subscribe(nodes: (Endpoint | { place: Endpoint })[], options: Subscribe
   )
   afterTest(() => subscription.close())
   const expect = async (expected: string[]) => {
-    await until('all transactions have arrived', () => heard.length >= expected.length, 20_000, 5)
+    await until('all transactions have arrived', () => heard.length >= expected.length, 60_000, 5)
     assert.equal(
       heard.map(({ txId }) => txId),
       expected,
@@ -147,7 +147,7 @@ test('a Byzantine node cannot hold a subscriber with a forged cursor', async () 
     const byzantine = await scriptedNode((socket) => socket.send(greeting, () => closes && socket.close()))
     const honest = [await honestNode(), await honestNode()]
     const { heard, missed } = subscribe([byzantine, ...honest])
-    await until(`missed is called after ${greeting}`, () => missed.length > 0, 20_000, 5)
+    await until(`missed is called after ${greeting}`, () => missed.length > 0, 60_000, 5)
     let sequence = 0
     await until('transactions arrive again', () => {
       const batch = newBatch(sequence++)
@@ -195,7 +195,7 @@ test('the reason for a rejection reaches the caller as plain text, also after th
   await opened
   isRevoked = true
   node.subscribers.end('revoked')
-  await until('the caller is warned', () => warnings.length > 0, 20_000, 5)
+  await until('the caller is warned', () => warnings.length > 0, 60_000, 5)
   assert.match(`${warnings[0]?.code} ${warnings[0]?.message}`, /^BAD_INPUT .*unknown token/)
 })
 
@@ -214,7 +214,7 @@ test('a running subscription follows the cluster file to signers that were admit
   writeFileSync(clusterFile, JSON.stringify({ signers }))
   const batch = newBatch(0)
   admitted.execute(batch)
-  await until('the transaction has arrived', () => received.length > 0, 10_000, 5)
+  await until('the transaction has arrived', () => received.length > 0, 60_000, 5)
   assert.equal(received, txIdsOf(batch))
 })
 
@@ -223,7 +223,7 @@ test('a subscriber leaves an evicted signer even if no other signer is ahead of 
   const nodes = [evicted]
   await subscribe(nodes).opened
   nodes[0] = admitted
-  await until('the admitted signer has the subscriber', () => admitted.sockets.length > 0, 10_000, 5)
+  await until('the admitted signer has the subscriber', () => admitted.sockets.length > 0, 60_000, 5)
 })
 
 test('without a callback, a process warning reports that no node serves the subscription', async () => {
@@ -240,7 +240,7 @@ test('without a callback, a process warning reports that no node serves the subs
   await subscribe([node], { warning: undefined }).opened
   isDown = true
   node.subscribers.end('stopped')
-  await until('the process is warned', () => emitted.length > 0, 10_000, 5)
+  await until('the process is warned', () => emitted.length > 0, 60_000, 5)
   assert.match(emitted.join('\n'), /^no node accepts the subscription: .*down \(HTTP 503\)$/)
 })
 
@@ -250,7 +250,7 @@ test('a pinned subscriber is told once per outage that its node has no quorum', 
   await opened
   const report = async (status: string, checks: number): Promise<string[]> => {
     Object.assign(node.health, { status, requests: 0 })
-    await until(`the node has reported ${status}`, () => node.health.requests > checks, 10_000, 5)
+    await until(`the node has reported ${status}`, () => node.health.requests > checks, 60_000, 5)
     return warnings.map(({ code }) => code)
   }
   assert.equal(await report('no quorum', 5), ['NO_QUORUM'])

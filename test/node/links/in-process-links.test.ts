@@ -25,7 +25,12 @@ test('two processes of two signers: in memory within, on sockets between; frames
   const addresses = listening.map(({ port }) => `http://127.0.0.1:${port}`)
   const nodes = await Promise.all(
     listening.map(({ server }, i) =>
-      startNode(cluster, i, { server, addresses, timing: quick, local: processes[i % 2 === 0 ? 0 : 1] }),
+      startNode(cluster, i, {
+        server,
+        addresses,
+        timing: { handshakeMs: 60_000, deadMs: 60_000 },
+        local: processes[i % 2 === 0 ? 0 : 1],
+      }),
     ),
   )
   await until('a full mesh', () => nodes.every((node) => node.transport.connected().length === 3))

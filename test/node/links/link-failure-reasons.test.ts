@@ -15,7 +15,7 @@ test.after.each(stopAll)
 
 async function awaitReason({ transport }: TestNode, signer: number, expected: RegExp): Promise<void> {
   const reason = () => transport.linkProblems().find((problem) => problem.signer === signer)?.reason ?? ''
-  await until('a reason', () => expected.test(reason()), 20_000).catch(() => assert.match(reason(), expected))
+  await until('a reason', () => expected.test(reason())).catch(() => assert.match(reason(), expected))
 }
 
 /** Signer 1 dials signer 2 and is dialled by signer 0. Both are at this address. */

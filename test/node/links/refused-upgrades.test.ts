@@ -100,7 +100,7 @@ test('the TLS link port: a request for another path does not crash the signer, a
       between.close()
     }
     assert.equal(uncaught, [])
-    assert.is(await Promise.race([closed, sleep(10_000, 'kept', { ref: false })]), 'closed')
+    assert.is(await Promise.race([closed, sleep(60_000, 'kept', { ref: false })]), 'closed')
   }))
 
 test.run()

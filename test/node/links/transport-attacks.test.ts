@@ -1,6 +1,5 @@
 /** The transport against attackers that use raw sockets and WebSockets on a signer's port. */
 import { connect, type Socket } from 'node:net'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
 import { type ClientOptions, WebSocket, WebSocketServer } from 'ws'
@@ -11,7 +10,17 @@ import { frame, listen, startMesh, startNode, stopAll, type TestNode, testCluste
 
 const test = suite('transport under attack')
 const cluster = testCluster(3)
-const timing = { handshakeMs: 300, probeMs: 150, pingMs: 100, deadMs: 400, backOffFirstMs: 20, backOffLastMs: 100 }
+/** Longer than the time limit of this file, so that only the timeout under test can expire. */
+const NEVER_MS = 3_600_000
+const timing = {
+  handshakeMs: NEVER_MS,
+  probeMs: NEVER_MS,
+  pingMs: 100,
+  deadMs: NEVER_MS,
+  backOffFirstMs: 20,
+  backOffLastMs: 100,
+}
+const shortProbe = { ...timing, probeMs: 150 }
 
 test.after.each(stopAll)
 
@@ -47,7 +56,7 @@ async function attack(
       webSocket.terminate()
     })
     webSocket.on('close', (code, reason) => resolve(`${code} ${reason}`))
-    setTimeout(() => resolve('still open'), 8000).unref()
+    setTimeout(() => resolve('still open'), 60_000).unref()
   })
   await Promise.race([new Promise((resolve) => webSocket.on('open', resolve)), ended])
   return { webSocket, messages, ended }
@@ -125,9 +134,7 @@ test('text, garbage or a message before the welcome closes the connection', asyn
 })
 
 test('a large first frame closes the connection before it is read', async () => {
-  // A connection that ended only by this timeout would exceed the time limit of the test.
-  const handshakeMs = 3_600_000
-  const { node, address } = await target({ timing: { ...timing, handshakeMs } })
+  const { node, address } = await target()
   for (const send of [
     (webSocket: WebSocket) => webSocket.send(new Uint8Array(100_000)),
     (webSocket: WebSocket) => {
@@ -145,24 +152,27 @@ test('a large first frame closes the connection before it is read', async () => 
 })
 
 test('a caller that sends no hello, or sends it byte by byte, is disconnected after the timeout', async () => {
-  const { node, address } = await target()
+  const handshakeMs = 450
+  const { node, address } = await target({ timing: { ...timing, handshakeMs } })
   const silent = await attack(address)
   const slow = await attack(address)
   // If activity extended the timeout, this connection would never end.
-  const pinging = setInterval(() => slow.webSocket.ping(), timing.handshakeMs / 3)
+  const pinging = setInterval(() => slow.webSocket.ping(), handshakeMs / 3)
   const [one, two] = await Promise.all([silent.ended, slow.ended]).finally(() => clearInterval(pinging))
   assert.match(`${one}${two}`, /1006.*1006/)
   assert.is(node.transport.metrics.refused, 2)
 })
 
 test('connections without a handshake are capped: the oldest go, an honest signer still gets in', async () => {
-  const { node, address } = await target({ caps: { unauthenticated: 20 }, timing: { ...timing, handshakeMs: 3000 } })
+  const { node, address } = await target({ caps: { unauthenticated: 20 } })
   const flood = await Promise.all(Array.from({ length: 60 }, () => attack(address)))
   await until('40 pushed out', () => node.transport.metrics.refused === 40)
   const honest = await attack(address)
   await login(honest, 0)
   await until('the honest link', () => node.links.includes('+0'))
-  assert.is(flood.filter(({ webSocket }) => webSocket.readyState === WebSocket.OPEN).length, 19)
+  const open = () => flood.filter(({ webSocket }) => webSocket.readyState === WebSocket.OPEN).length
+  await until('the oldest have noticed', () => open() <= 19)
+  assert.equal([open(), node.transport.metrics.refused], [19, 41])
   for (const { webSocket } of flood) webSocket.terminate()
 })
 
@@ -215,7 +225,7 @@ test('malformed framing closes a link, and the signer may reconnect', async () =
   assert.is(node.transport.metrics.malformed, 3)
 })
 
-test('a second session of a signer is rejected while the older one is alive, and replaces it once it is unresponsive', async () => {
+test('a second session of a signer is rejected while the older one is alive', async () => {
   const suspected: number[] = []
   const { node, address } = await target({ secondSession: (signer: number) => suspected.push(signer) })
   const older = await attack(address)
@@ -227,17 +237,28 @@ test('a second session of a signer is rejected while the older one is alive, and
   assert.is(older.webSocket.readyState, WebSocket.OPEN)
   assert.equal(node.links, ['+0'])
   assert.equal([node.transport.metrics.secondSessions, suspected], [1, [0]])
+})
+
+test('a second session of a signer replaces an unresponsive one, without the keep-alive timeout', async () => {
+  const suspected: number[] = []
+  const { node, address } = await target({
+    timing: shortProbe,
+    secondSession: (signer: number) => suspected.push(signer),
+  })
+  const older = await attack(address)
+  await login(older, 0)
+  await until('the link', () => node.links.includes('+0'))
   older.webSocket.pause()
   const next = await attack(address)
   await login(next, 0)
   await until('the older to be replaced', () => node.links.join() === '+0,-0,+0')
   next.webSocket.send(Uint8Array.of(0, 0, 0, 1, 65))
   await until('a frame of the newer', () => texts(node).join() === 'A')
-  assert.equal([node.transport.metrics.secondSessions, suspected], [1, [0]], 'who is replaced is no second process')
+  assert.equal([node.transport.metrics.secondSessions, suspected], [0, []], 'a replaced session raises no suspicion')
 })
 
 test('a pong that was still in flight when the older session died does not block a new session', async () => {
-  const { node, address } = await target()
+  const { node, address } = await target({ timing: shortProbe })
   const older = await attack(address, {}, { autoPong: false })
   await login(older, 0)
   await until('the link', () => node.links.includes('+0'))
@@ -263,7 +284,9 @@ test('a process with a copied key does not disturb the cluster', async () => {
   const { nodes, addresses } = await startMesh(cluster, { timing })
   const { server } = await listen()
   const copy = await startNode(cluster, 0, { server, addresses, timing })
-  await sleep(500)
+  await until('both have rejected the copy', () =>
+    nodes.slice(1).every(({ transport }) => transport.metrics.secondSessions > 0),
+  )
   assert.equal(copy.links, [])
   assert.ok(nodes.every((node) => node.transport.metrics.disconnects === 0))
   nodes[0]?.transport.send(2, frame('still here'))

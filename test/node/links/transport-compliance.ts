@@ -115,15 +115,17 @@ export function transportCompliance(test: Test, linked: (n: number) => MeshOptio
     a.transport.setFaults([{ signer: 1, cut: false, delayMs: 80, lossPerMille: 0 }])
     const begun = performance.now()
     for (let i = 0; i < 20; i++) a.transport.send(1, frame(String(i)))
-    b.transport.send(0, frame('at once'))
-    await until('the way back', () => a.received.length === 1)
-    assert.equal(b.received, [])
     await until('late frames', () => b.received.length === 20)
     assert.ok(performance.now() - begun >= 79)
     assert.equal(
       texts(b),
       Array.from({ length: 20 }, (_, i) => String(i)),
     )
+    a.transport.setFaults([{ signer: 1, cut: false, delayMs: 60_000, lossPerMille: 0 }])
+    a.transport.send(1, frame('much later'))
+    b.transport.send(0, frame('at once'))
+    await until('the way back', () => a.received.length === 1)
+    assert.is(b.received.length, 20)
   })
 
   test('a frame of the largest size arrives, and a larger or empty frame is an internal error', async () => {

@@ -90,11 +90,14 @@ test('a mesh at an address that other machines reach', async () => {
 test('a signer that starts late sends a dial-back request over TLS, and is dialled at once', async () => {
   const [first, second] = [await listenTls(cluster, 0), await listenTls(cluster, 1)]
   const addresses = [`wss://127.0.0.1:${first.port}`, `wss://127.0.0.1:${second.port}`, nobody]
-  const slow = { ...timing, handshakeMs: 100, backOffFirstMs: 600_000, backOffLastMs: 600_000 }
+  const slow = { ...timing, handshakeMs: 600_000, backOffFirstMs: 600_000, backOffLastMs: 600_000 }
+  const refused = new Promise((resolve) =>
+    second.server.once('upgrade', (_request, socket) => socket.destroy().once('close', resolve)),
+  )
   const a = await startNode(cluster, 0, { server: first.server, addresses, timing: slow })
-  await until('a dial of each', () => a.transport.metrics.dials === 2)
-  await startNode(cluster, 1, { server: second.server, addresses, timing })
-  await until('the knock to help', () => a.links.includes('+1'), 20_000)
+  await refused
+  await startNode(cluster, 1, { server: second.server, addresses, timing: slow })
+  await until('the knock to help', () => a.links.includes('+1'))
 })
 
 test('a certificate holds the key of the manifest, is signed by it, and is the same whenever it is made', () => {
@@ -322,7 +325,7 @@ test('pending TLS handshakes are capped and time out, the oldest are dropped, an
     timing,
   })
   await until('the honest link', () => dialler.links.includes('+2'))
-  await until('all to run out of time', () => closed === 60, 20_000)
+  await until('all to run out of time', () => closed === 60)
 })
 
 test.run()

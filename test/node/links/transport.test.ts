@@ -13,6 +13,8 @@ import { listen, startMesh, startNode, stopAll, testCluster } from './mesh.js'
 import { quick, transportCompliance } from './transport-compliance.js'
 
 const test = suite('transport')
+/** A timeout that is longer than the time limit of this file. */
+const NEVER_MS = 3_600_000
 
 test.after.each(stopAll)
 transportCompliance(test, () => ({}))
@@ -32,13 +34,13 @@ test('a signer that comes up late is dialled at once, not after the back-off', a
   const a = await startNode(cluster, 0, {
     server: first.server,
     addresses,
-    timing: { backOffFirstMs: 60_000, backOffLastMs: 60_000 },
+    timing: { backOffFirstMs: NEVER_MS, backOffLastMs: NEVER_MS },
   })
   // The server listens, but nothing handles upgrades yet, so the dial hangs.
   await sleep(600)
   assert.equal(a.transport.connected(), [])
   const late = await startNode(cluster, 1, { server: second.server, addresses })
-  await until('the knock', () => a.transport.connected().length === 1, 1000)
+  await until('the knock', () => a.transport.connected().length === 1)
   // The signer is down and dials fail, so `a` backs off.
   await late.transport.stop()
   await until('it to be gone', () => a.transport.connected().length === 0)
@@ -46,7 +48,7 @@ test('a signer that comes up late is dialled at once, not after the back-off', a
   await sleep(100)
   assert.is(a.transport.metrics.dials, dials)
   await startNode(cluster, 1, { server: second.server, addresses })
-  await until('the second knock', () => a.transport.connected().length === 1, 1000)
+  await until('the second knock', () => a.transport.connected().length === 1)
 })
 
 test('back-off doubles up to its limit', async () => {
@@ -56,11 +58,13 @@ test('back-off doubles up to its limit', async () => {
   free.server.close()
   const addresses = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${free.port}`]
   const timing = { ...quick, backOffFirstMs: 20, backOffLastMs: 100 }
+  const begun = performance.now()
   const { transport } = await startNode(cluster, 0, { server, addresses, timing })
-  await sleep(600)
+  // Without the limit, these dials would take minutes.
+  await until('16 dials', () => transport.metrics.dials >= 16)
+  // 20, 40, 80, then 100 each, with jitter from half of it. A slow machine only dials less often.
   const { dials } = transport.metrics
-  // 20, 40, 80, then 100 each, with jitter from half of it: 6 to 12 dials.
-  assert.ok(dials >= 5 && dials <= 13, `${dials} dials`)
+  assert.ok(dials <= 4 + (performance.now() - begun) / 50, `${dials} dials`)
 })
 
 test('a signer that repeatedly closes its link cleanly, as between epochs, is redialled soon each time', async () => {
@@ -72,13 +76,14 @@ test('a signer that repeatedly closes its link cleanly, as between epochs, is re
     addresses,
     timing: { backOffFirstMs: 20, backOffLastMs: 600_000 },
   })
-  for (let i = 0; i < 12; i++) {
+  // A back-off that doubled each time would grow to minutes.
+  for (let i = 0; i < 16; i++) {
     // Its dial-back requests reach nobody.
     const { transport } = await startNode(cluster, 1, {
       server: second.server,
       addresses: ['http://127.0.0.1:1', addresses[1] ?? ''],
     })
-    await until(`link ${i}`, () => a.transport.connected().length === 1, 5000)
+    await until(`link ${i}`, () => a.transport.connected().length === 1)
     await transport.stop()
   }
 })
@@ -96,10 +101,10 @@ test('a dial is rejected, not left waiting, before a transport starts and while 
   const a = await startNode(cluster, 0, {
     server: first.server,
     addresses,
-    timing: { backOffFirstMs: 20, backOffLastMs: 20 },
+    timing: { handshakeMs: NEVER_MS, backOffFirstMs: 20, backOffLastMs: 20 },
   })
-  // A dial that hangs would be the only one for 5 s.
-  await until('dials', () => a.transport.metrics.dials > 3, 2000)
+  // A dial that hangs would be the only one.
+  await until('dials', () => a.transport.metrics.dials > 3)
   const stopped = next.stop()
   assert.is(second.server.listenerCount('upgrade'), 1, 'it still refuses')
   await stopped
@@ -148,12 +153,15 @@ test('a cut link is detected at once and an unresponsive one by pings, and both 
   await sleep(400)
   assert.equal(a.links, ['+1'], 'an idle link lives')
   between.silence()
-  await until('both sides to notice', () => a.links.includes('-1') && b.links.includes('-0'), 1000)
+  await until('both sides to notice', () => a.links.includes('-1') && b.links.includes('-0'))
   assert.ok(a.transport.metrics.dead + b.transport.metrics.dead >= 1)
   await until('a new link', () => a.transport.connected().length === 1 && b.transport.connected().length === 1)
   assert.ok(a.transport.metrics.reconnects >= 1)
+  const timeouts = () => a.transport.metrics.dead + b.transport.metrics.dead
+  const before = timeouts()
   between.cut()
-  await until('both sides to notice', () => a.links.at(-1) === '-1' && b.links.at(-1) === '-0', 100)
+  await until('both sides to notice', () => a.links.at(-1) === '-1' && b.links.at(-1) === '-0')
+  assert.is(timeouts(), before, 'the cut was noticed without the keep-alive timeout')
 })
 
 test('a reader that does not read: the queue stops at its cap, the newest frames are dropped, the order holds', async () => {
@@ -174,13 +182,14 @@ test('a reader that does not read: the queue stops at its cap, the newest frames
   between.silence()
   for (let i = 0; i < 60; i++) {
     a.transport.send(1, new Uint8Array(1_000_000).fill(i))
-    await sleep(1)
+    // Few pauses, so that they cannot add up to the keep-alive timeout, which forgives long ones.
+    if (i % 12 === 0) await sleep(1)
   }
   const { droppedFull } = a.transport.metrics
   assert.ok(droppedFull > 30, `${droppedFull} dropped`)
   assert.ok(a.transport.queuedBytes(1) <= linkQueueBytes)
   assert.ok(a.transport.queuedBytes(1) > linkQueueBytes / 2)
-  await until('the dead link', () => a.links.includes('-1'), 4000)
+  await until('the dead link', () => a.links.includes('-1'))
   assert.is(a.transport.queuedBytes(1), 0)
 })
 

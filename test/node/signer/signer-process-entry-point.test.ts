@@ -100,7 +100,7 @@ test('each process writes a file that identifies it into its store folder', () =
     const { pid, startedAt, url } = JSON.parse(readFileSync(join(configOf(i).store, 'signer.pid'), 'utf8'))
     assert.is(pid, child.pid)
     assert.is(url, files.addresses[i])
-    assert.ok(Math.abs(Date.now() - startedAt) < 60_000)
+    assert.ok(startedAt >= performance.timeOrigin && startedAt <= Date.now())
   })
 })
 

@@ -38,7 +38,6 @@ export class PgBouncer {
     await until(
       () => `PgBouncer listens: ${said}`,
       () => said.includes('process up'),
-      10_000,
     )
     return bouncer
   }

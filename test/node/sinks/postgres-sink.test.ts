@@ -494,13 +494,13 @@ if (noBouncer === undefined) {
       }
       const told: (string | null)[] = []
       const first = feedOf(new PostgresSink(options), node, ({ lastError }) => told.push(lastError))
-      await until(`it is fed: ${told}`, () => hasAll(first), 5000)
+      await until(`it is fed: ${told}`, () => hasAll(first))
       const second = feedOf(new PostgresSink(options), node)
       await until('the second one waits', () => second.status.state === 'waiting')
       await first.stop(2000)
       await caughtUp(second)
       // A slow statement is also cancelled by the server, not only abandoned by the client.
-      await server.query(`CREATE FUNCTION ${prefix}_slow() RETURNS trigger AS 'BEGIN PERFORM pg_sleep(20); RETURN NEW; END' LANGUAGE plpgsql;
+      await server.query(`CREATE FUNCTION ${prefix}_slow() RETURNS trigger AS 'BEGIN PERFORM pg_sleep(3600); RETURN NEW; END' LANGUAGE plpgsql;
         CREATE TRIGGER slow BEFORE INSERT ON ${prefix}_transactions FOR EACH ROW EXECUTE FUNCTION ${prefix}_slow()`)
       node.execute(history(1, 1, new SeededRandom('slow')))
       await until('it fails', () => second.status.state === 'failing')
@@ -513,7 +513,6 @@ if (noBouncer === undefined) {
               `SELECT 1 FROM pg_stat_activity WHERE query LIKE 'WITH moved%${prefix}%' AND state = 'active'`,
             )
           ).length === 0,
-        3000,
       )
     } finally {
       await bouncer.remove()

@@ -1,4 +1,3 @@
-// alone
 // time limit: 300 s
 /**
  * Measures the throughput of sinks with small transfers. The figures are printed, not asserted, but
