@@ -51,7 +51,7 @@ export default class TxExport extends MusigCommand {
     const count = file.epochs.reduce((sum, epoch) => sum + epoch.batches.length, 0)
     if (isCutByPruning)
       this.warn(
-        `the node has pruned the earlier batches, so the file has only ${count}; for more, query an archive node (--snapshot-every 0)`,
+        `the node has pruned the earlier batches, so the file has only ${count}; for more, query an archive node (--archive)`,
       )
     this.saveDocument(`order of ${count} ${count === 1 ? 'batch' : 'batches'}`, args.file, `${jsonText(file)}\n`)
     return args.file === '-' ? file : { file: args.file, batches: count, isCutByPruning }

@@ -418,7 +418,7 @@ export function knownBatch(journal: Journal, batchId: Id): KnownBatch {
   if (journal.prunedBatchOf(batchId))
     throw new MusigError(
       'NOT_FOUND',
-      `batch ${batchId} was executed, but this node has pruned it; query an archive node (--snapshot-every 0)`,
+      `batch ${batchId} was executed, but this node has pruned it; query an archive node (--archive)`,
     )
   if (!known) throw new MusigError('NOT_FOUND', `no batch ${batchId} is known here`)
   return known

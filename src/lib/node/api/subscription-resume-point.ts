@@ -30,7 +30,7 @@ export class CursorGone extends HttpError {
     super(
       410,
       reason === 'pruned'
-        ? 'this node has pruned batches after the cursor; subscribe to an archive node (--snapshot-every 0), or read the current state and subscribe without a cursor'
+        ? 'this node has pruned batches after the cursor; subscribe to an archive node (--archive), or read the current state and subscribe without a cursor'
         : 'the cursor belongs to another history, so the cluster was probably restored from a backup or re-created; read the current state and subscribe without a cursor',
     )
   }

@@ -61,7 +61,7 @@ export async function fetchOrderFile(
   throw new MusigError(
     'NOT_FOUND',
     isCutByPruning
-      ? 'the node has pruned the batches of this range; query an archive node (--snapshot-every 0)'
+      ? 'the node has pruned the batches of this range; query an archive node (--archive)'
       : 'the range has no executed batch with transactions; submit one, or export a longer range',
   )
 
