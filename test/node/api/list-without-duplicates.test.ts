@@ -1,4 +1,4 @@
-/** The list of a key's transactions, when concurrent root signers have proposed the same ones. */
+/** The list of a key's transactions, when several root signers have proposed the same ones. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { latestOnKey, type NodeState } from '../../../src/lib/node/api/response-builders.js'
@@ -11,7 +11,6 @@ const BATCHES = [
 ]
 
 const state = {
-  manifest: { order: 'fair' },
   executor: {
     heightOf: () => BATCHES.length,
     outcome: (txId: string) => {
@@ -34,7 +33,7 @@ const state = {
   },
 } as unknown as NodeState
 
-test('with fair order, a transaction is listed once, where it was executed', () => {
+test('a transaction in several batches is listed once, where it was executed', () => {
   assert.equal(latestOnKey(state, 'k', 10), ['t4', 't3', 't2', 't1'])
   assert.equal(latestOnKey(state, 'k', 10, 't4'), ['t3', 't2', 't1'])
 })

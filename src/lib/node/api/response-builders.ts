@@ -276,7 +276,7 @@ export function withContent(state: NodeState, result: TransactionResult, maxPayl
  * if that transaction was not executed on the key.
  */
 export function latestOnKey(state: NodeState, key: string, limit: number, before?: Id): Id[] {
-  const { manifest, executor, journal } = state
+  const { executor, journal } = state
   const last = before === undefined ? undefined : executor.outcome(before)
   const top = last ? journal.logs.heightsOf(last.batchId ?? '')?.get(key) : executor.heightOf(key)
   if (top === undefined)
@@ -294,8 +294,8 @@ export function latestOnKey(state: NodeState, key: string, limit: number, before
       if (latest.length >= limit) return latest
       const txId = batch.txIds[i]
       if (txId === undefined || !batch.transactions[i]?.deps.includes(key)) continue
-      // With fair order, concurrent root signers put the same transactions into their batches.
-      if (manifest.order !== 'fair' || !isDuplicate(state, txId, batchId)) latest.push(txId)
+      // A transaction that was submitted to several signers can be in several batches.
+      if (!isDuplicate(state, txId, batchId)) latest.push(txId)
     }
   }
   return latest
