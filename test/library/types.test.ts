@@ -3,6 +3,7 @@
  * resolving modules, and can load both from ESM and CommonJS.
  */
 // time limit: 300 s
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
@@ -149,8 +150,18 @@ test('no other module of the package can be imported, and the tarball contains n
   ])
   assert.is(
     stdout.trim(),
-    'CHANGELOG.md,LICENSE,README.md,bin,dist,docs,examples,oclif.manifest.json,openapi.json,package.json,templates',
+    'CHANGELOG.md,CONTRIBUTING.md,LICENSE,README.md,SECURITY.md,bin,dist,docs,examples,oclif.manifest.json,openapi.json,package.json,spec,templates',
   )
+})
+
+test('the package contains every file that its README, changelog and security policy link to', () => {
+  for (const page of ['README.md', 'CHANGELOG.md', 'SECURITY.md']) {
+    const text = readFileSync(join(project.installed, page), 'utf8')
+    const files = [...text.matchAll(/\]\((?![a-z]+:)([^)#\s]+)/g)].map(([, file = '']) => file)
+    assert.ok(files.length > 0, page)
+    const missing = files.filter((file) => !existsSync(join(project.installed, file)))
+    assert.equal(missing, [], page)
+  }
 })
 
 test.run()
