@@ -1,36 +1,49 @@
 /**
- * Runs the commands and programs of all hand-written documentation pages verbatim, in order, in one
- * shell. A page fails if a command exits with a code other than 0, or other than the code in its
- * comment `# exit code N`. Stops all clusters afterwards.
+ * Runs the `sh` and `js` blocks of the hand-written documentation pages verbatim, each page in a
+ * shell of its own. A page fails if a command exits with a code other than 0, or other than the
+ * code in its comment `# exit code N`. Removes all clusters after each page.
  *
- *   npm run pages [-- PAGE …]
+ *   npm run pages [-- [--install-from SOURCE] PAGE …]
+ *
+ * With `--install-from`, the pages install SOURCE, such as a git URL or the absolute path of an
+ * archive, instead of the clone.
  */
 import { spawn } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { homedir, tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
+import { parseArgs } from 'node:util'
 import { main, ready, root } from '../build/ready.mjs'
 
-const TIME_LIMIT_MS = 1_200_000
+const PAGE_TIME_LIMIT_MS = 1_200_000
 
 /**
- * The README runs first, in the clone, because it installs the package for the other pages. Its
- * commands above this heading run the tests and are skipped.
+ * The README runs first, because it installs the package for the other pages. Its commands above
+ * this heading run the tests and are skipped.
  */
-const [FIRST, INSTALL] = ['README.md', '\n## Install']
-/** This page is skipped, because a test already runs it and compares its output. */
-const TESTED = 'docs/reading-a-certificate.md'
+const [README, INSTALL_HEADING] = ['README.md', '\n## Install']
+const SKIPPED = [
+  // A test runs this page and compares its output.
+  'docs/reading-a-certificate.md',
+  // This page is generated, and its examples are fragments.
+  'docs/reference/library.md',
+]
+
+const INSTALL = 'npm install --global "$SOURCE"'
+const STOP_JOBS_AT_EXIT = `trap 'kill $(jobs -p) 2>/dev/null || true' EXIT`
+const REMOVE_CLUSTERS =
+  'for name in $(ls "$MUSIG_HOME/clusters" 2>/dev/null); do musig cluster rm --cluster "$name" || true; done'
 
 /** @param {string} page */
 const textOf = (page) => readFileSync(join(root, page), 'utf8')
 
-/** The pages written by hand that have commands. */
+/** The hand-written pages that have commands. */
 function pagesWithCommands() {
-  const docs = readdirSync(join(root, 'docs'))
+  const docs = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
     .sort()
     .map((name) => `docs/${name}`)
-  return [FIRST, ...docs, 'examples/python/README.md'].filter(
-    (page) => page.endsWith('.md') && page !== TESTED && /^```sh$/m.test(textOf(page)),
+  return [README, ...docs, 'examples/python/README.md'].filter(
+    (page) => page.endsWith('.md') && !SKIPPED.includes(page) && /^```sh$/m.test(textOf(page)),
   )
 }
 
@@ -40,21 +53,19 @@ function pagesWithCommands() {
  */
 function scriptOf(page) {
   const text = textOf(page)
-  const isFirst = page === FIRST
-  const start = isFirst ? text.indexOf(INSTALL) : 0
-  const blocks = [...text.slice(start).matchAll(/^```(sh|js)\n(.*?)^```$/gms)]
-  const lines = blocks.map(([, language, code = '']) =>
-    language === 'sh' ? asTold(code) : `node --input-type=module <<'PROGRAM'\n${code}PROGRAM\n`,
-  )
-  const go = isFirst ? 'cd "$CLONE"\nunset CLONE' : `mkdir -p "$WORK/${page}"\ncd "$WORK/${page}"`
-  return `echo '\n--- ${page}'\n${go}\n${lines.join('')}`
+  const start = page === README ? text.indexOf(INSTALL_HEADING) : 0
+  return [...text.slice(start).matchAll(/^```(sh|js)\n(.*?)^```$/gms)]
+    .map(([, language, code = '']) =>
+      language === 'sh' ? checkExitCodes(code) : `node --input-type=module <<'PROGRAM'\n${code}PROGRAM\n`,
+    )
+    .join('')
 }
 
 /**
  * Rewrites each command with an `# exit code N` comment so that the shell checks that code.
  * @param {string} commands
  */
-function asTold(commands) {
+function checkExitCodes(commands) {
   const ending = /^(.*\S)\s+# exit code (\d+)$/gm
   return commands.replace(
     ending,
@@ -62,31 +73,31 @@ function asTold(commands) {
   )
 }
 
-/** @param {string} script @param {NodeJS.ProcessEnv} env @returns {Promise<number>} */
-function bash(script, env) {
+/**
+ * Runs a script, and returns its exit code.
+ * @param {string} script @param {string} cwd @param {NodeJS.ProcessEnv} env
+ * @returns {Promise<number>}
+ */
+function bash(script, cwd, env) {
   const child = spawn('bash', ['-evo', 'pipefail', '-c', script], {
+    cwd,
     env,
     stdio: ['ignore', 'inherit', 'inherit'],
-    timeout: TIME_LIMIT_MS,
+    timeout: PAGE_TIME_LIMIT_MS,
   })
   return new Promise((resolve, reject) => child.on('close', (code) => resolve(code ?? 1)).on('error', reject))
 }
 
-await main(async () => {
-  await ready()
-  const asked = process.argv.slice(2)
-  const known = pagesWithCommands()
-  const unknown = asked.find((page) => !known.includes(page))
-  if (unknown !== undefined) throw new Error(`${unknown} is not a page with commands; choose from ${known.join(', ')}`)
-  const folder = mkdtempSync(join(tmpdir(), 'musig-pages-'))
-  const [installed, WORK] = [join(folder, 'installed'), join(folder, 'work')]
-  for (const each of [installed, WORK]) mkdirSync(each)
-  const env = {
+/**
+ * Returns an environment whose home folder and global installs are in `folder`. npm still uses the
+ * user's own settings and cache.
+ * @param {string} folder
+ */
+function environmentIn(folder) {
+  const installed = join(folder, 'installed')
+  mkdirSync(installed)
+  return {
     ...process.env,
-    WORK,
-    CLONE: root,
-    // Redirects the home folder and global installs to the temporary folder. npm still uses the
-    // user's own settings and cache.
     HOME: folder,
     MUSIG_HOME: join(folder, 'musig'),
     NO_COLOR: '1',
@@ -95,17 +106,52 @@ await main(async () => {
     npm_config_prefix: installed,
     PATH: `${join(installed, 'bin')}${delimiter}${process.env['PATH']}`,
   }
-  const pages = known.filter((page) => asked.length === 0 || asked.includes(page))
-  // Without the README the package is not installed yet.
-  const install = !pages.includes(FIRST) ? 'npm install --global "$CLONE"\n' : ''
+}
+
+/**
+ * Runs the pages in order, and returns those that failed.
+ * @param {string[]} pages @param {string} folder
+ * @param {string | undefined} source what to install instead of the clone
+ */
+async function runPages(pages, folder, source) {
+  const env = { ...environmentIn(folder), SOURCE: source ?? root }
+  if (!pages.includes(README) && (await bash(INSTALL, folder, env)) !== 0)
+    throw new Error('the package could not be installed; see the output above')
+  const failed = []
+  for (const page of pages) {
+    console.log(`\n--- ${page}`)
+    const started = performance.now()
+    const empty = join(folder, 'work', page)
+    mkdirSync(empty, { recursive: true })
+    const script = source ? scriptOf(page).replace(/^(npm install .*)"\$CLONE"/gm, '$1"$$SOURCE"') : scriptOf(page)
+    // The README sets CLONE itself, to the folder in which it starts.
+    const cwd = page === README && !source ? root : empty
+    const code = await bash(`${STOP_JOBS_AT_EXIT}\n${script}`, cwd, {
+      ...env,
+      CLONE: page === README ? undefined : root,
+    })
+    const seconds = Math.round((performance.now() - started) / 1000)
+    console.log(`--- ${page} ${code === 0 ? 'passed' : `failed with exit code ${code}`} after ${seconds} s`)
+    if (code !== 0) failed.push(page)
+    await bash(REMOVE_CLUSTERS, folder, env)
+  }
+  return failed
+}
+
+await main(async () => {
+  const { values, positionals } = parseArgs({ options: { 'install-from': { type: 'string' } }, allowPositionals: true })
+  const source = values['install-from']
+  const known = pagesWithCommands()
+  const unknown = positionals.find((page) => !known.includes(page))
+  if (unknown !== undefined) throw new Error(`${unknown} is not a page with commands; choose from ${known.join(', ')}`)
+  if (!source) ready()
+  const pages = known.filter((page) => positionals.length === 0 || positionals.includes(page))
+  const folder = mkdtempSync(join(tmpdir(), 'musig-pages-'))
   try {
-    const code = await bash(install + pages.map(scriptOf).join(''), env)
-    if (code !== 0) throw new Error(`a documentation example failed with exit code ${code}; see the last command above`)
+    const failed = await runPages(pages, folder, source)
+    if (failed.length > 0)
+      throw new Error(`an example failed in ${failed.join(', ')}; see the page's last command above`)
   } finally {
-    await bash(
-      'for name in $(ls "$MUSIG_HOME/clusters" 2>/dev/null); do musig cluster rm --cluster "$name" || true; done',
-      env,
-    )
     rmSync(folder, { recursive: true, force: true })
   }
   console.log('\nall documentation examples passed')

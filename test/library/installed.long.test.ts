@@ -1,62 +1,56 @@
 /**
- * The package works when npm installs it from a git URL or from the output of `npm pack`. These
- * tests install the last commit.
+ * The commands and the program of the README work when npm installs the package from a git URL or
+ * from the output of `npm pack`. These tests install the last commit.
  */
-// time limit: 1200 s
+// time limit: 1800 s
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { followPages } from '../scripts/doc-examples.js'
 import { skipped } from '../skip.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const folder = mkdtempSync(join(tmpdir(), 'musig-installed-'))
 const clone = join(folder, 'clone')
 
-/** Runs a program as a user would, ignoring the settings that npm passed to this test. */
-function run(program: string, args: readonly string[], cwd: string): string {
-  const env = Object.fromEntries(
-    Object.entries(process.env).filter(([name]) => !/^(npm_|INIT_CWD$|MUSIG_)/i.test(name)),
-  )
-  return execFileSync(program, args, {
-    cwd,
-    encoding: 'utf8',
-    env: { ...env, MUSIG_HOME: join(cwd, 'home') },
-    stdio: ['ignore', 'pipe', 'inherit'],
-  })
+/** A user's environment, without the settings that npm passed to this test. */
+const env: NodeJS.ProcessEnv = {
+  ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(npm_|INIT_CWD$|MUSIG_)/i.test(name))),
+  npm_config_prefer_offline: 'true',
+  npm_config_audit: 'false',
+  npm_config_fund: 'false',
 }
 
-function installAndUse(name: string, args: readonly string[]): void {
-  const project = join(folder, name)
-  mkdirSync(project)
-  writeFileSync(join(project, 'package.json'), '{"private":true}')
-  run('npm', ['install', '--prefer-offline', '--no-audit', '--no-fund', ...args], project)
-  const musig = (...words: string[]) =>
-    run(process.execPath, [join('node_modules', 'musig-paxos', 'bin', 'run.js'), ...words], project)
-  musig('cluster', 'up', '-n', '4')
-  try {
-    assert.match(musig('tx', 'open', 'alice', '100'), /^Executed /)
-    assert.match(musig('query', 'acct:alice'), /"balance": 100/)
-  } finally {
-    musig('cluster', 'down')
-  }
+function run(program: string, args: readonly string[], cwd: string): void {
+  execFileSync(program, args, { cwd, env, stdio: ['ignore', 'ignore', 'inherit'] })
+}
+
+/** Follows the README, but installs `source` instead of the clone, globally and in a project. */
+async function followReadme(source: string, npmSettings: NodeJS.ProcessEnv = {}): Promise<void> {
+  const output = await followPages(['--install-from', source, 'README.md'], { ...env, ...npmSettings })
+  assert.match(output, /"balance": 10\b/, 'the query shows the transfer')
+  assert.match(output, /\bok: true\b.*'carol'/s, 'the program prints its receipt')
 }
 
 if (existsSync(join(ROOT, '.git'))) {
-  test.before(() => void run('git', ['clone', '--quiet', ROOT, clone], folder))
+  test.before(() => run('git', ['clone', '--quiet', ROOT, clone], folder))
   test.after(() => rmSync(folder, { recursive: true, force: true }))
 
-  test('the package works when installed from a git URL', () => installAndUse('from-git', [`git+file://${clone}`]))
+  test('the README works with the package from a git URL', () => followReadme(`git+file://${clone}`))
 
-  test('the package works when installed from a tarball without install scripts, and npm ci in a clone builds nothing', () => {
-    run('npm', ['ci', '--prefer-offline', '--no-audit', '--no-fund'], clone)
+  test('the README works with the archive and no install scripts, and npm ci in a clone builds nothing', async () => {
+    run('npm', ['ci'], clone)
     assert.not.ok(existsSync(join(clone, 'dist')))
-    run('npm', ['pack', '--pack-destination', folder], clone)
-    installAndUse('from-file', ['--ignore-scripts', join(folder, 'musig-paxos-0.2.0.tgz')])
+    run('npm', ['pack', '--loglevel=warn', '--pack-destination', folder], clone)
+    const { name, version } = JSON.parse(readFileSync(join(clone, 'package.json'), 'utf8'))
+    // Without the clone, the installed package cannot use any file of it.
+    rmSync(clone, { recursive: true })
+    await followReadme(join(folder, `${name}-${version}.tgz`), { npm_config_ignore_scripts: 'true' })
   })
-} else skipped(2, 'this folder is no clone')
+} else skipped(2, 'this folder is not a git clone')
 
 test.run()

@@ -5,6 +5,8 @@
 import { test } from 'uvu'
 import { followPages } from './doc-examples.js'
 
-test('the commands of the README work as documented', () => followPages(['README.md']))
+test('the commands of the README work as documented', async () => {
+  await followPages(['README.md'])
+})
 
 test.run()
