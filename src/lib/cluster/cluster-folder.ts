@@ -274,7 +274,9 @@ export class ClusterFolder {
   }
 
   async write(record: ClusterRecord): Promise<void> {
-    await writeJson(this.file, { schema: 1, ...(toJson(recordCodec(record), record) as object) })
+    const { archive, ...fields } = toJson(recordCodec(record), record) as Record<string, unknown>
+    // Release 0.1.0 rejects the field `archive`, so the file has it only if it lists a signer.
+    await writeJson(this.file, { schema: 1, ...fields, ...(record.archive.length > 0 && { archive }) })
   }
 
   /** Returns the path of the latest saved manifest, or of the latest one up to `epoch`. */
