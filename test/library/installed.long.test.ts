@@ -30,7 +30,7 @@ function run(program: string, args: readonly string[], cwd: string): void {
 }
 
 /** Follows the README, but installs `source` instead of the clone, globally and in a project. */
-async function followReadme(source: string, npmSettings: NodeJS.ProcessEnv = {}): Promise<void> {
+async function followReadme(source: string, npmSettings: NodeJS.ProcessEnv): Promise<void> {
   const output = await followPages(['--install-from', source, 'README.md'], { ...env, ...npmSettings })
   assert.match(output, /"balance": 10\b/, 'the query shows the transfer')
   assert.match(output, /\bok: true\b.*'carol'/s, 'the program prints its receipt')
@@ -40,7 +40,10 @@ if (existsSync(join(ROOT, '.git'))) {
   test.before(() => run('git', ['clone', '--quiet', ROOT, clone], folder))
   test.after(() => rmSync(folder, { recursive: true, force: true }))
 
-  test('the README works with the package from a git URL', () => followReadme(`git+file://${clone}`))
+  // The README asks for --install-links, because npm otherwise links a global install from git to
+  // a temporary clone, which it then deletes.
+  test('the README works with the package from a git URL', () =>
+    followReadme(`git+file://${clone}`, { npm_config_install_links: 'true' }))
 
   test('the README works with the archive and no install scripts, and npm ci in a clone builds nothing', async () => {
     run('npm', ['ci'], clone)
