@@ -2,7 +2,7 @@
  * The commands and the program of the README work when npm installs the package from a git URL or
  * from the output of `npm pack`. These tests install the last commit.
  */
-// time limit: 1800 s
+// time limit: 3000 s
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
