@@ -97,7 +97,14 @@ async function chaos(
     await transfers.open()
     const begun = performance.now()
     let areLost = false
-    const isOver = () => signal.aborted || (losses > 0 ? areLost : performance.now() - begun > minutes * 60_000)
+    let hasFault = false
+    // A short run lasts until its first fault, because it would be inconclusive without one.
+    const isOver = () =>
+      signal.aborted || (losses > 0 ? areLost : hasFault && performance.now() - begun > minutes * 60_000)
+    const logFault = (line: string) => {
+      hasFault = true
+      log(line)
+    }
     const choice = new SeededRandom(`${seed}/faults`)
     const loseAll = async () => {
       try {
@@ -108,7 +115,7 @@ async function chaos(
       }
     }
     const [faults] = await Promise.all([
-      losses > 0 ? loseAll() : injectFaults(cluster, n, n - quorum, choice, isOver, log),
+      losses > 0 ? loseAll() : injectFaults(cluster, n, n - quorum, choice, isOver, logFault),
       transfers.run(clients, PAUSE_MS, isOver),
     ])
     signal.throwIfAborted()
@@ -116,20 +123,19 @@ async function chaos(
     await cluster.up()
     const rest = await settled(client, n, SETTLE_MS)
     signal.throwIfAborted()
-    log(`asking ${n} signers for ${transfers.seen.length} transactions`)
-    const states = await statesOf(client, n, transfers)
-    const batchIds = [...new Set([...(states[0]?.places.values() ?? [])].map(({ batchId }) => batchId))]
-    log(`checking certificates of ${batchIds.length} batches`)
-    const certificates = await verifyCertificates(client, cluster, batchIds, {
-      most: CERTIFICATES,
-      prunes: snapshotEvery > 0,
+    const { states, batches, certificatesChecked, ...found } = await inspect(
+      client,
+      cluster,
+      transfers,
+      { n, snapshotEvery },
+      log,
+    ).catch((error: unknown) => {
+      if ('ms' in rest) throw error
+      // Signers that have not settled may not respond either. The summary still reports why.
+      log(`cannot check the history: ${error instanceof Error ? error.message : String(error)}`)
+      return { states: [], batches: 0, certificatesChecked: 0, violations: [] }
     })
-    const violations: Violation[] = [
-      ...checkHistory(transfers.seen, states),
-      ...certificates.violations,
-      ...(await accusations(client, n)),
-      ...('ms' in rest ? [] : [rest]),
-    ]
+    const violations = [...found.violations, ...('ms' in rest ? [] : [rest])]
     writeFileSync(
       join(cluster.home, 'history.json'),
       JSON.stringify({
@@ -154,14 +160,38 @@ async function chaos(
       ...figures,
       /** The number of transfers with an unknown result that were executed in the end. */
       happened,
-      batches: batchIds.length,
-      certificatesChecked: certificates.checked,
+      batches,
+      certificatesChecked,
       settledMs: 'ms' in rest ? rest.ms : null,
       violations,
     }
   } finally {
     client.close()
   }
+}
+
+/** Fetches every signer's state, and checks the history, the certificates and the evidence. */
+async function inspect(
+  client: Client,
+  cluster: TemporaryCluster,
+  transfers: Transfers,
+  { n, snapshotEvery }: Pick<ChaosOptions, 'n' | 'snapshotEvery'>,
+  log: (line: string) => void,
+) {
+  log(`asking ${n} signers for ${transfers.seen.length} transactions`)
+  const states = await statesOf(client, n, transfers)
+  const batchIds = [...new Set([...(states[0]?.places.values() ?? [])].map(({ batchId }) => batchId))]
+  log(`checking certificates of ${batchIds.length} batches`)
+  const certificates = await verifyCertificates(client, cluster, batchIds, {
+    most: CERTIFICATES,
+    prunes: snapshotEvery > 0,
+  })
+  const violations: Violation[] = [
+    ...checkHistory(transfers.seen, states),
+    ...certificates.violations,
+    ...(await accusations(client, n)),
+  ]
+  return { states, batches: batchIds.length, certificatesChecked: certificates.checked, violations }
 }
 
 /**

@@ -1,8 +1,7 @@
-// alone
 // time limit: 900 s
 /**
- * Chaos runs: five minutes with seven signers, and lost stores with five. An interrupted run leaves
- * nothing behind.
+ * A short chaos run, and an interrupted run that leaves nothing behind. `npm run release-check` has
+ * the long runs.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -14,18 +13,6 @@ test('after a few seconds of kill -9 and pauses, nothing is lost, there is one o
   console.log(`chaos seed ${seed}`)
   const summary = await goodChaos(['--minutes', '0.1', '-n', '4', '--seed', seed])
   assert.ok(Number(summary['certificatesChecked']) > 0)
-})
-
-test('all invariants hold through five minutes of kill -9 and pauses', async () => {
-  const seed = String(Math.floor(Math.random() * 1_000_000))
-  console.log(`chaos seed ${seed}`)
-  await goodChaos(['--minutes', '5', '-n', '7', '--seed', seed])
-})
-
-test('after repeated loss of two stores, accepted at once, and a full restart, all signers catch up with one order and no evidence', async () => {
-  const seed = String(Math.floor(Math.random() * 1_000_000))
-  console.log(`losses seed ${seed}`)
-  await goodChaos(['--losses', '5', '-n', '5', '--seed', seed])
 })
 
 test('Ctrl-C during a run ends all processes', async () => {
