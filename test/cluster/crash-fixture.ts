@@ -9,16 +9,21 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../src/lib/base/bytes.js'
-import { MusigError } from '../../src/lib/base/errors.js'
-import { activeSigners, ClusterFolder } from '../../src/lib/cluster/cluster-folder.js'
-import { type Manifest, readManifest } from '../../src/lib/core/model/manifest.js'
-import { signerIndexOf } from '../../src/lib/core/model/reconfiguration.js'
+import { invariant, MusigError } from '../../src/lib/base/errors.js'
+import { activeSigners, ClusterFolder, nodeRecord } from '../../src/lib/cluster/cluster-folder.js'
+import { writeAddresses } from '../../src/lib/cluster/local/create-cluster.js'
+import { isFree } from '../../src/lib/cluster/local/find-free-ports.js'
+import { withReconfiguration } from '../../src/lib/cluster/reconfiguration/local-reconfiguration.js'
+import { type Manifest, readManifest, signerEntry } from '../../src/lib/core/model/manifest.js'
+import { type ReconfigurationStep, signerIndexOf } from '../../src/lib/core/model/reconfiguration.js'
 import { signTransaction, type Transaction, transactionId } from '../../src/lib/core/model/transaction.js'
 import { decodeRecord, recordCodec } from '../../src/lib/core/model/write-ahead-log-records.js'
 import type { TransactionResult } from '../../src/lib/node/api/response-builders.js'
 import type { SignerStatusResponse } from '../../src/lib/node/api/signer-status.js'
 import { Client } from '../../src/lib/node/client/client.js'
 import { nodeEd25519 } from '../../src/lib/node/keys/ed25519.js'
+import { randomSecretKey } from '../../src/lib/node/keys/key-derivation.js'
+import { openSecret } from '../../src/lib/node/keys/keystore.js'
 import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
 import { openStore } from '../../src/lib/node/store/leveldb-record-store.js'
 import {
@@ -30,7 +35,7 @@ import { openPayload, transferPayload } from '../../src/lib/state-machines/ledge
 import { Bench } from '../commands/musig.js'
 import { bundleSigner } from '../node/bundle-signer.js'
 import { until } from '../until.js'
-import { FIRST_ORDER, type Order, type Said } from './crash-point.js'
+import { FIRST_ORDER, type Met, type Order, type Said } from './crash-point.js'
 import { compareStores } from './stored-statements.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -38,8 +43,15 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 const bundles = join(root, 'node_modules', '.cache', `musig-crash-test-${process.pid}`)
 const SECRET = new Uint8Array(32).fill(9)
 const OPENING = 100_000
-/** How long a signer may take to exit or to acknowledge an instruction. */
-const PATIENCE_MS = 30_000
+/** Ends a wait that hangs. It is far above the time that any step takes on a busy machine. */
+const WAIT_LIMIT_MS = 180_000
+/** Status requests slow down the signers, so they are not sent more often than this. */
+const POLL_MS = 100
+/**
+ * Blocks of ports below the range that `cluster up` searches. In that range, the cluster of another
+ * test could take the port of a signer that is down.
+ */
+const PORT_BLOCKS = { first: 10_000, count: 200, size: 10 }
 
 /** The bundled crashing signer: it starts in a fraction of the time that the sources take. */
 export function bundleCrashingSigner(): Promise<string> {
@@ -48,6 +60,22 @@ export function bundleCrashingSigner(): Promise<string> {
 
 export function removeBundles(): void {
   rmSync(bundles, { recursive: true, force: true })
+}
+
+/** Waits for a condition that takes requests to the signers to check. */
+export function poll(what: string | (() => string), holds: () => Promise<boolean>): Promise<void> {
+  return until(what, holds, WAIT_LIMIT_MS, POLL_MS)
+}
+
+/** The first port of a block in which all ports are free. */
+async function findPortBlock(): Promise<number> {
+  const { first, count, size } = PORT_BLOCKS
+  for (let i = 0; i < count; i++) {
+    const base = first + ((process.pid + i) % count) * size
+    const areFree = await Promise.all(Array.from({ length: size }, (_, offset) => isFree(base + offset)))
+    if (areFree.every(Boolean)) return base
+  }
+  throw new Error(`no ${size} consecutive ports are free from port ${first} on`)
 }
 
 /** How a process ended. */
@@ -65,9 +93,6 @@ export interface Crashing {
   /** The steps that the signer reported while it was watched. */
   steps: string[]
 }
-
-/** The last message that a signer sends at its crash point. */
-export type Met = Extract<Said, { type: 'met' }>
 
 /** The signer's report of reaching its crash point, or undefined if it has not reached it. */
 export function metOf(crashing: Crashing): Met | undefined {
@@ -88,6 +113,12 @@ export async function endOf({ child, ended, output }: Crashing): Promise<End> {
   })
 }
 
+/** Kills a signer and waits until it has exited. */
+export async function kill(crashing: Crashing): Promise<void> {
+  crashing.child.kill('SIGKILL')
+  await endOf(crashing)
+}
+
 export class CrashBench {
   readonly bench = new Bench()
   /** The number of signers in the first epoch. */
@@ -95,14 +126,16 @@ export class CrashBench {
   /** Transfers that were acknowledged to a client as executed. */
   readonly acknowledged: TransactionResult[] = []
   readonly #bundle: string
+  readonly #basePort: number
   #manifest: Manifest | undefined
   /** One client per signer, because a client of all signers would fail over when a signer dies. */
   readonly #clients = new Map<number, Client>()
   readonly #started = new Set<ChildProcess>()
   #nonces = 0
 
-  private constructor(n: number, bundle: string) {
+  private constructor(n: number, bundle: string, basePort: number) {
     this.n = n
+    this.#basePort = basePort
     this.#bundle = bundle
   }
 
@@ -110,10 +143,11 @@ export class CrashBench {
    * Starts a cluster of `n` signers through the command line, with the accounts `a`, `b` and `c`.
    */
   static async up(n: number, bundle: string): Promise<CrashBench> {
-    const made = new CrashBench(n, bundle)
-    await made.musig('up', '-n', String(n))
+    const made = new CrashBench(n, bundle, await findPortBlock())
+    await made.musig('up', '-n', String(n), '--pack', String(n), '--base-port', String(made.#basePort))
     made.#manifest = made.folder.manifest(made.folder.read())
-    for (const name of ['a', 'b', 'c']) await made.submit(made.signed(openPayload(name, OPENING)), 0)
+    for (const name of ['a', 'b', 'c'])
+      assert.is((await made.submit(made.signed(openPayload(name, OPENING)), 0))?.status, 'executed')
     return made
   }
 
@@ -133,7 +167,7 @@ export class CrashBench {
   }
 
   async musig(...args: string[]): Promise<void> {
-    const { code, stdout, stderr } = await this.bench.musig(['cluster', ...args])
+    const { code, stdout, stderr } = await this.bench.here(['cluster', ...args])
     assert.is(code, 0, `musig cluster ${args.join(' ')}: ${stdout}${stderr}`)
   }
 
@@ -141,7 +175,7 @@ export class CrashBench {
   async end(): Promise<void> {
     for (const child of this.#started) child.kill('SIGKILL')
     for (const client of this.#clients.values()) client.close()
-    await this.bench.musig(['cluster', 'rm'])
+    await this.bench.here(['cluster', 'rm'])
     this.bench.remove()
   }
 
@@ -208,6 +242,10 @@ export class CrashBench {
       child.once('close', (code, signal) => {
         over = true
         this.#started.delete(child)
+        // The client would submit its pending transactions again after the restart, which would
+        // hide the loss of a batch.
+        this.#clients.get(signer)?.close()
+        this.#clients.delete(signer)
         resolve({ code, signal })
       })
     })
@@ -216,34 +254,74 @@ export class CrashBench {
 
   /** Waits until a signer has links to all other signers or to the given number of them. */
   async linked(signer: number, { isOver, output }: Crashing, count?: number): Promise<void> {
-    await until(`signer ${signer} is linked`, async () => {
+    await poll(`signer ${signer} is linked`, async () => {
       assert.not.ok(isOver(), `signer ${signer} ended: ${output().slice(-1000)}`)
       return (await this.status(signer)).connected.length >= (count ?? this.all.length - 1)
     })
   }
 
-  /** Evicts the newest signer and stops its process, or admits a new signer if one is missing. */
+  /**
+   * Evicts the newest signer, or admits a new signer if one is missing. The evicted signer's
+   * process is stopped, unless other signers share it.
+   */
   async change(): Promise<void> {
     const last = this.all.at(-1) ?? 0
     if (this.all.length < this.n) return await this.musig('admit', '--force')
     await this.musig('evict', String(last), '--force')
-    const { pid } = this.folder.read().signers[last] ?? {}
-    if (pid) process.kill(pid, 'SIGKILL')
+    const cluster = this.folder.read()
+    const { pid } = cluster.signers[last] ?? {}
+    if (pid && !activeSigners(cluster).some((signer) => signer.pid === pid)) process.kill(pid, 'SIGKILL')
+  }
+
+  /**
+   * Admits a signer that is never started, or evicts it again, with the first signer as the root.
+   * This is several times cheaper than `change`, because no process replays the earlier epochs.
+   */
+  async changeAbsentSigner(): Promise<void> {
+    const options = { signal: new AbortController().signal, force: true }
+    await withReconfiguration(this.bench.home, 'default', options, async (reconfiguration) => {
+      const { folder, record, crypto, manifest } = reconfiguration
+      let step: ReconfigurationStep = {
+        type: 'evict',
+        publicKey: manifest.signers.at(-1)?.publicKey ?? new Uint8Array(),
+      }
+      if (manifest.n === this.n) {
+        const key = openSecret('signer', randomSecretKey(), crypto)
+        invariant(key.kind === 'signer', 'a signer key')
+        const signer = signerEntry(crypto, key.secretKey, key.linkSecretKey, 'absent')
+        const url = `http://127.0.0.1:${this.#basePort + this.n}`
+        const absent = { ...nodeRecord(record, 0), index: this.n, name: signer.name, publicKey: signer.publicKey, url }
+        await writeAddresses(folder, { ...record, signers: [...record.signers, absent] })
+        step = { type: 'admit', signer }
+      }
+      // The signer that receives the step is picked at random.
+      const { random } = Math
+      Math.random = () => 0
+      try {
+        await reconfiguration.apply([step])
+      } finally {
+        Math.random = random
+      }
+    })
   }
 
   /** Sends an instruction to a crashing signer. Resolves when the signer has acknowledged it. */
-  async tell({ child, isOver, output }: Crashing, order: Order): Promise<void> {
-    assert.not.ok(isOver(), `it has ended and hears nothing: ${output().slice(-1000)}`)
-    const heard = new Promise<void>((resolve) => {
-      const listen = (said: Said) => {
-        if (said.type !== 'ready') return
-        child.off('message', listen)
-        resolve()
-      }
-      child.on('message', listen)
-    })
-    child.send(order)
-    await inTime(heard, () => `process ${child.pid} does not hear what it is told`)
+  async tell(crashing: Crashing, order: Order): Promise<void> {
+    assert.ok(await instruct(crashing, order), `the signer has exited: ${crashing.output().slice(-2000)}`)
+  }
+
+  /**
+   * Withdraws a signer's crash point, and returns whether the signer had reached it and died. Any
+   * other exit fails the test.
+   */
+  async hasDied(crashing: Crashing): Promise<boolean> {
+    if (await instruct(crashing, { type: 'rest' })) return false
+    const { code, signal } = await endOf(crashing)
+    assert.ok(
+      signal === 'SIGKILL' && metOf(crashing),
+      `ended with ${code} ${signal}: ${crashing.output().slice(-2000)}`,
+    )
+    return true
   }
 
   transfer(from = 'a', to = 'b'): Transaction {
@@ -251,7 +329,11 @@ export class CrashBench {
   }
 
   /** Submits a transaction to one signer. Returns undefined if there was no response. */
-  async submit(transaction: Transaction, to: number, timeoutMs = 30_000): Promise<TransactionResult | undefined> {
+  async submit(
+    transaction: Transaction,
+    to: number,
+    timeoutMs = WAIT_LIMIT_MS,
+  ): Promise<TransactionResult | undefined> {
     const result = await this.#client(to)
       .submit(transaction, { timeoutMs })
       .catch(() => undefined)
@@ -259,19 +341,24 @@ export class CrashBench {
     return result
   }
 
-  /** A signer's result for a transaction, or undefined if it has none. */
+  /** A signer's result for a transaction, or undefined if it has none. Waits for a response. */
   async show(txId: string, from: number): Promise<TransactionResult | undefined> {
     let result: TransactionResult | undefined
-    await until(`signer ${from} tells of ${txId}`, async () => {
-      result = await this.#client(from)
-        .show(txId, { timeoutMs: 10_000 })
-        .catch((error: unknown) => {
-          if (error instanceof MusigError && error.code === 'NOT_FOUND') return undefined
-          throw error
-        })
+    await poll(`signer ${from} responds about ${txId}`, async () => {
+      result = await this.showOnce(txId, from)
       return true
     })
     return result
+  }
+
+  /** Like `show`, but throws if the signer is down. */
+  async showOnce(txId: string, from: number): Promise<TransactionResult | undefined> {
+    try {
+      return await this.#client(from).show(txId, { timeoutMs: WAIT_LIMIT_MS })
+    } catch (error) {
+      if (error instanceof MusigError && error.code === 'NOT_FOUND') return undefined
+      throw error
+    }
   }
 
   idOf(transaction: Transaction): string {
@@ -279,28 +366,29 @@ export class CrashBench {
   }
 
   async status(from: number): Promise<SignerStatusResponse> {
-    return await this.#client(from).status({ timeoutMs: 5000 })
+    return await this.#client(from).status({ timeoutMs: WAIT_LIMIT_MS })
   }
 
   /**
-   * Checks L1, A1, A2 and K2: no batch is undecided, all signers have one order and one state, and
-   * no signer is accused or has lost records.
+   * Checks L1, A1, A2 and K2: waits until no batch is undecided and all signers have verified their
+   * logs and have one order and one state. No signer may be accused or have lost records. The wait
+   * also ends when `crashing` exits.
    */
-  async settled(signers: readonly number[] = this.all, limitMs = 60_000): Promise<void> {
-    let told = ''
-    await until(
-      () => `all have executed everything: ${told}`,
+  async settled(signers: readonly number[] = this.all, crashing?: Crashing): Promise<void> {
+    let progress = ''
+    await poll(
+      () => `all have executed everything: ${progress}`,
       async () => {
+        if (crashing?.isOver()) return true
         const states = await Promise.all(signers.map((signer) => this.status(signer)))
         for (const { index, evidence, lost } of states) {
           assert.equal(evidence, [], `signer ${index} accuses`)
           assert.is(lost, null, `signer ${index} follows`)
         }
-        told = JSON.stringify(states.map(({ executed, undecided }) => [executed, undecided]))
+        progress = JSON.stringify(states.map(({ executed, undecided, health }) => [executed, undecided, health]))
         const digests = new Set(states.map(({ orderDigest, machineDigest }) => `${orderDigest} ${machineDigest}`))
-        return digests.size === 1 && states.every(({ undecided }) => undecided === 0)
+        return digests.size === 1 && states.every(({ undecided, health }) => undecided === 0 && health !== 'compares')
       },
-      limitMs,
     )
   }
 
@@ -356,6 +444,15 @@ export class CrashBench {
     }
   }
 
+  /** The final check: nothing is lost, and the stores of the stopped cluster show no fault. */
+  async stopAndCheckStores(): Promise<void> {
+    await this.nothingLost()
+    await this.musig('down')
+    const { faults, compared } = await this.faultsInStores()
+    console.log(`${compared} statements compared with their authors' stores`)
+    assert.equal(faults, [])
+  }
+
   private signed({ deps, payload }: { deps: string[]; payload: Uint8Array }): Transaction {
     const nonce = utf8(`crash ${++this.#nonces}`)
     return signTransaction(nodeEd25519, this.manifest.clusterId, SECRET, {
@@ -369,10 +466,28 @@ export class CrashBench {
   }
 }
 
+/** Sends an instruction. Returns true once the signer acknowledges it, and false if it exits. */
+async function instruct({ child, ended }: Crashing, order: Order): Promise<boolean> {
+  const acknowledged = new Promise<true>((resolve) => {
+    const listen = (said: Said) => {
+      if (said.type !== 'ready') return
+      child.off('message', listen)
+      resolve(true)
+    }
+    child.on('message', listen)
+  })
+  // Sending fails if the signer has died, which `ended` reports.
+  child.send(order, () => undefined)
+  return await inTime(
+    Promise.race([acknowledged, ended.then(() => false)]),
+    () => `process ${child.pid} does not acknowledge an instruction`,
+  )
+}
+
 async function inTime<T>(work: Promise<T>, failure: () => string): Promise<T> {
   let timer: NodeJS.Timeout | undefined
   const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`not within ${PATIENCE_MS} ms: ${failure()}`)), PATIENCE_MS)
+    timer = setTimeout(() => reject(new Error(`not within ${WAIT_LIMIT_MS} ms: ${failure()}`)), WAIT_LIMIT_MS)
   })
   return await Promise.race([work, late]).finally(() => clearTimeout(timer))
 }

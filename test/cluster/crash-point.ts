@@ -36,7 +36,7 @@ export interface Point extends Wanted {
 export type Order =
   | { type: 'die'; point: Point }
   /**
-   * The store acknowledges every append of the batch without writing it, which a store must never
+   * The store acknowledges every record of the batch without writing it, which a store must never
    * do. The process then dies at the point.
    */
   | { type: 'lie'; point: Point }
@@ -47,7 +47,7 @@ export type Order =
    * disk.
    */
   | { type: 'hang'; point: Point }
-  /** The process reports all its steps for the next batch in which it has this role. */
+  /** The process reports all its steps for the batches in which it has this role. */
   | ({ type: 'watch' } & Wanted)
   /** Every append is delayed by `delayMs`. */
   | { type: 'slow'; delayMs: number }
@@ -65,6 +65,9 @@ export type Said =
    * `txIds`: the transactions of the batch.
    */
   | { type: 'met'; point: Point; batchId: string; txIds: string[]; durable: boolean; left: boolean }
+
+/** The last message that a signer sends at its crash point. */
+export type Met = Extract<Said, { type: 'met' }>
 
 /** Describes a crash point in one line. */
 export function nameOf({ role, action, kind, nth, when }: Point): string {

@@ -2,29 +2,28 @@
  * Runs crash points one after another on one cluster: drives the crashing signer to the point,
  * waits for it to die, restarts it and checks the invariants.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import type { Transaction } from '../../src/lib/core/model/transaction.js'
-import { until } from '../until.js'
-import { type CrashBench, type Crashing, endOf, type Met, metOf } from './crash-fixture.js'
-import { nameOf, type Order, type Point, type Role } from './crash-point.js'
+import { type CrashBench, type Crashing, metOf, poll } from './crash-fixture.js'
+import { type Met, nameOf, type Order, type Point, type Role } from './crash-point.js'
 
 /**
- * The maximum number of batches sent to reach a crash point. After that, the outcome is `unknown`.
+ * The maximum number of waves of traffic for a crash point that the signer must reach. A wave may
+ * miss, because the signer's role and the path differ from batch to batch.
  */
-const TRIES = 60
-/** The same limit for reconfigurations, which take longer. */
-const CHANGES = 6
-/** How long a signer that has reached its crash point may take to report it and exit. */
-const LAST_WORDS_MS = 400
-/** How long a signer that has lost records may take to detect the loss. */
-const NOTICE_MS = 20_000
+const MAX_WAVES = 100
 
 /** The outcome of a crash point: `unknown` if the signer never reached it. */
 export interface Outcome {
   point: Point
   result: 'died' | 'unknown'
-  ms: number
+}
+
+/** Prints and returns the outcome of a crash point whose test began at `begunMs`. */
+export function outcomeOf(point: Point, hasDied: boolean, begunMs: number): Outcome {
+  const result = hasDied ? 'died' : 'unknown'
+  console.log(`${nameOf(point)}: ${result} (${Math.round(performance.now() - begunMs)} ms)`)
+  return { point, result }
 }
 
 /**
@@ -36,7 +35,6 @@ export interface Outcome {
 export type Traffic = 'lone' | 'rivals' | 'changes'
 
 export class CrashRun {
-  readonly outcomes: Outcome[] = []
   readonly #bench: CrashBench
   readonly #signer: number
   #crashing: Crashing
@@ -61,105 +59,85 @@ export class CrashRun {
   /** Collects the steps that the signer takes in a role, over several batches. */
   async steps(role: Role, traffic: Traffic, batches: number): Promise<Set<string>> {
     const { steps } = this.#crashing
-    const seen = new Set<string>()
-    for (let i = 0; i < batches; i++) {
-      await this.#bench.tell(this.#crashing, { type: 'watch', role, isChange: traffic === 'changes' })
-      steps.length = 0
-      for (let tries = 0; tries < TRIES && steps.length === 0; tries++) {
-        await Promise.all(this.#send(role, traffic).answers)
-        await this.#bench.settled()
-      }
-      for (const step of steps) seen.add(step)
+    await this.#bench.tell(this.#crashing, { type: 'watch', role, isChange: traffic === 'changes' })
+    steps.length = 0
+    for (let wave = 0; steps.filter((step) => step === 'append batch 1').length < batches; wave++) {
+      assert.ok(wave < MAX_WAVES, `the signer was not ${role} of ${batches} batches`)
+      await Promise.all(this.#send(role, traffic).answers)
+      await this.#bench.settled()
     }
     await this.#bench.tell(this.#crashing, { type: 'rest' })
-    return seen
+    return new Set(steps)
   }
 
   /**
-   * Drives the signer to the crash point, waits for it to die, restarts it, and waits until all
-   * signers agree.
+   * Drives the signer to the crash point with at most `waves` waves of traffic, restarts it if it
+   * has died, and waits until all signers agree.
    */
-  async crash(point: Point, traffic: Traffic): Promise<void> {
+  async crash(point: Point, traffic: Traffic, waves = MAX_WAVES): Promise<Outcome> {
     const begun = performance.now()
-    const { sent, answers } = await this.#bring(
-      { type: 'die', point: { ...point, isChange: traffic === 'changes' } },
-      traffic,
-      0,
-    )
-    const died = await this.#died()
+    const order = { type: 'die', point: { ...point, isChange: traffic === 'changes' } } as const
+    const { sent, answers } = await this.#bring(order, traffic, waves)
+    const died = await this.#bench.hasDied(this.#crashing)
     const met = metOf(this.#crashing)
     if (died) this.#crashing = await this.#bench.start(this.#signer)
-    else await this.#bench.tell(this.#crashing, { type: 'rest' })
     // Transactions that were submitted to other signers may arrive only now.
     await Promise.all(answers)
     await this.#bench.settled()
     await this.#completed(sent, met)
-    this.outcomes.push({ point, result: died ? 'died' : 'unknown', ms: Math.round(performance.now() - begun) })
+    return outcomeOf(point, died, begun)
   }
 
   /**
    * Crashes the signer at the point while its store acknowledges unwritten records, and restarts
    * it. The signer finds that others hold a statement that its own records lack, so it is
-   * non-voting until the loss is accepted. Returns the signer's description of the loss.
+   * non-voting. Returns the batch whose records are missing, and the signer's description of the
+   * loss.
    */
-  async lie(point: Point): Promise<string> {
-    // Nothing else may be in flight: the signer never signs a batch that is undecided when its loss
-    // is accepted.
-    const { answers } = await this.#bring({ type: 'lie', point }, 'lone', LAST_WORDS_MS)
-    assert.ok(await this.#died(), 'unknown: it never came there')
+  async lie(point: Point): Promise<{ batchId: string; lost: string }> {
+    const { answers } = await this.#bring({ type: 'lie', point }, 'lone', MAX_WAVES)
+    assert.ok(await this.#bench.hasDied(this.#crashing), `the signer did not reach ${nameOf(point)}`)
+    const batchId = metOf(this.#crashing)?.batchId ?? ''
     this.#crashing = await this.#bench.start(this.#signer)
-    let lost: string | null = null
-    await until(
-      'it notices that it has forgotten something',
-      async () => {
-        lost = (await this.#bench.status(this.#signer)).lost
-        return lost !== null
-      },
-      NOTICE_MS,
-    )
+    let lost = ''
+    await poll('the signer detects its loss', async () => {
+      lost = (await this.#bench.status(this.#signer)).lost ?? ''
+      return lost !== ''
+    })
     await Promise.all(answers)
-    this.#crashing.child.kill('SIGTERM')
-    assert.equal(await endOf(this.#crashing), { code: 0, signal: null }, this.#crashing.output().slice(-2000))
+    return { batchId, lost }
+  }
+
+  /** Starts the stopped cluster, accepts the signer's loss, and waits until it signs again. */
+  async acceptLoss(): Promise<void> {
+    await this.#bench.musig('up')
+    await this.#bench.musig('kill', String(this.#signer))
     this.#crashing = await this.#bench.start(this.#signer, { flags: ['--accept-lost-history'] })
-    await until('it signs again', async () => (await this.#bench.status(this.#signer)).returning === null, NOTICE_MS)
+    await poll('the signer signs again', async () => (await this.#bench.status(this.#signer)).returning === null)
     await this.#bench.settled()
-    return lost ?? ''
   }
 
   /**
-   * Sends traffic until the signer reaches its crash point or the limit is hit. `pauseMs` is the
-   * pause between waves.
+   * Sends waves of traffic until the signer dies or the limit is hit. A wave begins only when all
+   * signers have executed the previous one, so the signer cannot still be on its way to the point.
    */
   async #bring(
     order: Order & { point: Point },
     traffic: Traffic,
-    pauseMs: number,
+    waves: number,
   ): Promise<{ sent: Transaction[]; answers: Promise<unknown>[] }> {
-    await this.#bench.tell(this.#crashing, order)
+    const crashing = this.#crashing
+    await this.#bench.tell(crashing, order)
     const sent: Transaction[] = []
     const answers: Promise<unknown>[] = []
-    const most = traffic === 'changes' ? CHANGES : TRIES
-    for (let tries = 0; tries < most && metOf(this.#crashing) === undefined; tries++) {
+    for (let i = 0; i < waves && !crashing.isOver(); i++) {
       const wave = this.#send(order.point.role, traffic)
       sent.push(...wave.sent)
       answers.push(...wave.answers)
-      await Promise.race([Promise.all(answers), this.#crashing.ended])
-      if (pauseMs > 0) await Promise.race([sleep(pauseMs), this.#crashing.ended])
-      // The signer's last message and its exit event may still be pending.
-      if (this.#crashing.isOver()) break
+      await Promise.race([Promise.all(answers), crashing.ended])
+      await this.#bench.settled(this.#bench.all, crashing)
     }
     return { sent, answers }
-  }
-
-  /** Whether the signer exited at its crash point. Any other exit fails the test. */
-  async #died(): Promise<boolean> {
-    if (metOf(this.#crashing) === undefined && !this.#crashing.isOver()) return false
-    const { code, signal } = await endOf(this.#crashing)
-    assert.ok(
-      signal === 'SIGKILL' && metOf(this.#crashing),
-      `ended with ${code} ${signal}: ${this.#crashing.output().slice(-2000)}`,
-    )
-    return true
   }
 
   /**
@@ -186,7 +164,7 @@ export class CrashRun {
 
   #send(role: Role, traffic: Traffic): { sent: Transaction[]; answers: Promise<unknown>[] } {
     const wave = this.#traffic(role, traffic)
-    const before = traffic === 'changes' ? this.#bench.change() : undefined
+    const before = traffic === 'changes' ? this.#bench.changeAbsentSigner() : undefined
     const submit = async ([transaction, to]: [Transaction, number]) => {
       await before
       return await this.#bench.submit(transaction, to)
@@ -199,9 +177,7 @@ export class CrashRun {
    * turn.
    */
   #traffic(role: Role, traffic: Traffic): [Transaction, number][] {
-    const { n, all } = this.#bench
-    // The last signer may be leaving.
-    const others = all.filter((signer) => signer !== this.#signer && (traffic !== 'changes' || signer < n - 1))
+    const others = this.#bench.all.filter((signer) => signer !== this.#signer)
     const other = (i: number) => others[i % others.length] ?? 0
     const first = role === 'root' && traffic !== 'changes' ? this.#signer : other(this.#turn)
     this.#turn++

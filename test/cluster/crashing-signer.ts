@@ -5,11 +5,11 @@
  *
  * It is the product's signer, started by the same function, with its own store and links. This file
  * only intercepts the traffic between those and the core. The signer's role is known when it first
- * sees a batch, so a crash point waits for a batch in which the signer has the wanted role.
+ * sees a batch. A crash point applies to every batch in which the signer has the wanted role, until
+ * one of these batches reaches it.
  */
 import { execFileSync } from 'node:child_process'
 import { open, writeSync } from 'node:fs'
-import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { equalBytes, type Id } from '../../src/lib/base/bytes.js'
 import { MusigError } from '../../src/lib/base/errors.js'
@@ -27,31 +27,46 @@ import type { IoFactories } from '../../src/lib/node/signer/running-signer-optio
 import { readConfigs } from '../../src/lib/node/signer/signer-config.js'
 import { openStore } from '../../src/lib/node/store/leveldb-record-store.js'
 import type { TransportHandlers } from '../../src/lib/node/store-and-transport-interfaces.js'
-import { FIRST_ORDER, type Order, type Point, type Said, type Wanted } from './crash-point.js'
+import { FIRST_ORDER, type Met, type Order, type Point, type Said, type Wanted } from './crash-point.js'
 
-/** A short timeout for the store's watchdog, so that its test is quick. */
-const APPEND_TIMEOUT_MS = 1500
-/** How long sent messages may take to leave the process. */
-const LEAVING_MS = 200
+/**
+ * The timeout of the store's watchdog once the disk hangs. Until then the product's timeout
+ * applies, because a working disk can take longer than this on a busy machine.
+ */
+const HANGING_DISK_TIMEOUT_MS = 1500
+/** The longest wait for sent messages to leave the process. */
+const LEAVING_MS = 10_000
+
+/** A batch to which the current instruction applies, and what the signer has done for it. */
+interface Target extends Omit<Met, 'type' | 'point'> {
+  /** How often the signer has taken each kind of step. */
+  counts: Map<string, number>
+}
+
+/** A message or record that refers to a target. */
+interface Reference {
+  target: Target
+  kind: string
+}
+
+/** A crash point, and the batch that has reached it. */
+interface Hit {
+  point: Point
+  target: Target
+}
 
 let order: Order = JSON.parse(process.env[FIRST_ORDER] ?? '{"type":"rest"}') as Order
 let place: { self: number; manifest: Manifest; publicKey: Uint8Array } | undefined
-/** The batch to which the current instruction applies. */
-let target: Id | undefined
-let txIds: Id[] = []
-let durable = false
-let left = false
+const targets = new Map<Id, Target>()
 /** Set after the crash point, so that the signer does nothing more. */
 let frozen = false
-const counts = new Map<string, number>()
+/** Set at the crash point. The process is about to die, so it acknowledges no more instructions. */
+let isAtPoint = false
 
 process.on('message', (told: Order) => {
+  if (isAtPoint) return
   order = told
-  target = undefined
-  txIds = []
-  durable = false
-  left = false
-  counts.clear()
+  targets.clear()
   say({ type: 'ready' })
 })
 
@@ -66,9 +81,9 @@ function say(said: Said): void {
 function batchOf(about: Message | DurableRecord): { id?: Id | undefined; batch?: Batch } {
   // These types matter when the target is a reconfiguration: `epoch` ends its epoch, and the others
   // report that it is final.
-  if (about.type === 'epoch') return { id: wanted()?.isChange ? target : undefined }
+  if (about.type === 'epoch') return { id: wanted()?.isChange ? [...targets.keys()].at(-1) : undefined }
   if (about.type === 'finals')
-    return { id: wanted()?.isChange ? about.items.find(({ batchId }) => batchId === target)?.batchId : undefined }
+    return { id: wanted()?.isChange ? about.items.find(({ batchId }) => targets.has(batchId))?.batchId : undefined }
   if ('batch' in about) return { id: about.batch.id, batch: about.batch }
   if ('batchId' in about) return { id: about.batchId }
   if ('order' in about) return { id: about.order.batchId }
@@ -102,91 +117,92 @@ function admits({ transactions: [change] }: Batch, publicKey: Uint8Array): boole
   return step?.type === 'admit' && equalBytes(step.signer.publicKey, publicKey)
 }
 
-/** Chooses the target batch, and returns the types of the messages or records that refer to it. */
-function aboutTarget(things: readonly (Message | DurableRecord)[]): string[] {
+/** The target that a message or record refers to. A new batch that is wanted becomes a target. */
+function referenceOf(thing: Message | DurableRecord): Reference | undefined {
   const about = wanted()
-  return things.flatMap((thing) => {
-    const { id, batch } = batchOf(thing)
-    if (!target && place && batch && about && isWanted(batch, about)) {
-      const { clusterId } = place.manifest
-      target = batch.id
-      txIds = batch.transactions.map((transaction) => transactionId(clusterId, transaction))
-    }
-    return id !== undefined && id === target ? [thing.type] : []
-  })
+  const { id, batch } = batchOf(thing)
+  if (place && batch && about && !targets.has(batch.id) && isWanted(batch, about)) {
+    const { clusterId } = place.manifest
+    const txIds = batch.transactions.map((transaction) => transactionId(clusterId, transaction))
+    targets.set(batch.id, { batchId: batch.id, txIds, durable: false, left: false, counts: new Map() })
+  }
+  const target = id === undefined ? undefined : targets.get(id)
+  return target && { target, kind: thing.type }
 }
 
 /** Counts the current action, and returns the crash point if this action reaches it. */
-function meets(action: Point['action'], kinds: readonly string[]): Point | undefined {
-  let met: Point | undefined
-  for (const kind of new Set(kinds)) {
+function meets(action: Point['action'], references: readonly (Reference | undefined)[]): Hit | undefined {
+  let hit: Hit | undefined
+  // Several records of one type for one batch are one step if they are appended together.
+  const steps = new Map(references.flatMap((one) => (one ? [[`${one.target.batchId} ${one.kind}`, one] as const] : [])))
+  for (const { target, kind } of steps.values()) {
     const name = `${action} ${kind}`
-    const nth = (counts.get(name) ?? 0) + 1
-    counts.set(name, nth)
+    const nth = (target.counts.get(name) ?? 0) + 1
+    target.counts.set(name, nth)
     if (order.type === 'watch') say({ type: 'step', step: `${name} ${nth}` })
     if ('point' in order && order.point.action === action && order.point.kind === kind && order.point.nth === nth)
-      met = order.point
+      hit = { point: order.point, target }
   }
-  return met
+  isAtPoint ||= hit !== undefined
+  return hit
 }
 
-function tell(point: Point): void {
-  writeSync(
-    1,
-    `${JSON.stringify({ type: 'met', point, batchId: target ?? '', txIds, durable, left } satisfies Said)}\n`,
-  )
+function tell({ point, target: { batchId, txIds, durable, left } }: Hit): void {
+  writeSync(1, `${JSON.stringify({ type: 'met', point, batchId, txIds, durable, left } satisfies Met)}\n`)
 }
 
-function die(point: Point): never {
+function die(hit: Hit): never {
   frozen = true
-  tell(point)
+  tell(hit)
   process.kill(process.pid, 'SIGKILL')
   for (;;) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)
 }
 
 /** Freezes the signer, and kills the process once its queued messages are sent. */
-function dieOnceLeft(point: Point, queued: () => number): void {
+function dieOnceLeft(hit: Hit, queued: () => number): void {
   frozen = true
   const deadline = performance.now() + LEAVING_MS
-  const look = () => (queued() > 0 && performance.now() < deadline ? setImmediate(look) : die(point))
-  setImmediate(look)
+  const poll = () => (queued() > 0 && performance.now() < deadline ? setTimeout(poll, 1) : die(hit))
+  setImmediate(poll)
 }
 
 /** Blocks every file I/O thread, so that disk operations never complete, as with a hanging disk. */
 function hangDisk(folder: string): void {
-  const pipe = join(folder, 'hang')
+  const pipe = `${folder}.hang`
   execFileSync('mkfifo', [pipe])
   for (let i = 0; i < 16; i++) open(pipe, 'r', () => undefined)
 }
 
 const makers: IoFactories = {
   async openStore(folder, identity, options) {
-    const store = await openStore(folder, identity, { ...options, appendTimeoutMs: APPEND_TIMEOUT_MS })
+    const store = await openStore(folder, identity, options)
     const codec = recordCodec(identity.clusterId)
     const append = store.append.bind(store)
     return Object.assign(store, {
       async append(records: Iterable<Uint8Array>) {
         const copies = Array.from(records, (record) => record.slice())
-        const kinds = aboutTarget(copies.map((record) => decodeRecord(codec, record)))
-        const point = meets('append', kinds)
+        const references = copies.map((record) => referenceOf(decodeRecord(codec, record)))
+        const hit = meets('append', references)
         if (frozen) return await new Promise<never>(() => undefined)
-        if (order.type === 'slow')
-          await new Promise((resolve) => setTimeout(resolve, order.type === 'slow' ? order.delayMs : 0))
-        const kills = order.type === 'die' || order.type === 'lie'
-        if (point && kills && point.when === 'before') die(point)
-        if (point && order.type === 'fail') {
-          tell(point)
-          throw new MusigError('STORE_FAILED', `a record could not be written to ${folder}: ${order.code}`)
+        const current = order
+        if (current.type === 'slow') await new Promise((resolve) => setTimeout(resolve, current.delayMs))
+        const kills = current.type === 'die' || current.type === 'lie'
+        if (hit && kills && hit.point.when === 'before') die(hit)
+        if (hit && current.type === 'fail') {
+          tell(hit)
+          throw new MusigError('STORE_FAILED', `a record could not be written to ${folder}: ${current.code}`)
         }
-        if (point && order.type === 'hang') {
-          tell(point)
+        if (hit && current.type === 'hang') {
+          tell(hit)
+          Object.assign(store.files, { limitMs: HANGING_DISK_TIMEOUT_MS })
           hangDisk(folder)
         }
-        if (order.type !== 'lie' || kinds.length === 0) {
+        if (current.type === 'lie') await append(copies.filter((_, i) => !references[i]))
+        else {
           await append(copies)
-          if (kinds.length > 0) durable = true
+          for (const reference of references) if (reference) reference.target.durable = true
         }
-        if (point && kills) die(point)
+        if (hit && kills) die(hit)
       },
     })
   },
@@ -202,20 +218,20 @@ const makers: IoFactories = {
           disconnected: (signer) => handlers.disconnected(signer),
           message(from, frame) {
             if (frozen) return
-            const point = meets('receive', aboutTarget([decodeMessage(codec, frame)]))
-            if (point?.when === 'before') die(point)
+            const hit = meets('receive', [referenceOf(decodeMessage(codec, frame))])
+            if (hit?.point.when === 'before') die(hit)
             handlers.message(from, frame)
-            if (point) die(point)
+            if (hit) die(hit)
           },
         }),
       send(to: number, frame: Uint8Array) {
         if (frozen) return
-        const kinds = aboutTarget([decodeMessage(codec, frame)])
-        const point = meets('send', kinds)
-        if (point?.when === 'before') die(point)
+        const reference = referenceOf(decodeMessage(codec, frame))
+        const hit = meets('send', [reference])
+        if (hit?.point.when === 'before') die(hit)
         send(to, frame)
-        if (kinds.length > 0) left = true
-        if (point) dieOnceLeft(point, () => transport.queuedBytes(to))
+        if (reference) reference.target.left = true
+        if (hit) dieOnceLeft(hit, () => transport.queuedBytes(to))
       },
     })
   },

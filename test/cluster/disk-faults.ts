@@ -2,8 +2,8 @@
  * Helpers for tests of disk faults: a signer that cannot write exits at once, and a signer does not
  * start from damaged files.
  */
-import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { cpSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import * as assert from 'uvu/assert'
 import { type CrashBench, type Crashing, endOf } from './crash-fixture.js'
@@ -36,7 +36,7 @@ export function startByCommand(bench: CrashBench, signer: number, limitBlocks?: 
 }
 
 /** Asserts that the command fails with exit code 4 and one line, and returns that line. */
-export async function refusesToStart(bench: CrashBench, signer: number): Promise<string> {
+async function refusesToStart(bench: CrashBench, signer: number): Promise<string> {
   const started = startByCommand(bench, signer)
   const { output } = started
   const { code } = await endOf(started)
@@ -46,18 +46,39 @@ export async function refusesToStart(bench: CrashBench, signer: number): Promise
   return lines[0] ?? ''
 }
 
-/** Modifies the largest record file of a store, and returns a function that restores it. */
-export function damage(store: string, change: (bytes: Buffer) => Buffer): () => void {
+/**
+ * Modifies the largest record file of a stopped signer with one of these extensions, asserts that
+ * the signer refuses to start and names the damage, and restores the store. LevelDB decides when it
+ * moves records from its log (`.log`) into tables (`.ldb`).
+ */
+export async function refusesDamagedStore(
+  bench: CrashBench,
+  signer: number,
+  change: (bytes: Buffer) => Buffer,
+  extensions: readonly string[] = ['.log', '.ldb'],
+): Promise<void> {
+  const store = bench.store(signer)
   const folder = join(store, 'records')
-  const files = readdirSync(folder)
-    .filter((name) => /\.(?:log|ldb)$/.test(name))
-    .map((name) => join(folder, name))
-    .sort((a, b) => statSync(b).size - statSync(a).size)
-  const [file = ''] = files
-  const before = readFileSync(file)
-  assert.ok(before.length > 1000, `${file} has ${before.length} bytes`)
-  writeFileSync(file, change(Buffer.from(before)))
-  return () => writeFileSync(file, before)
+  const [name = ''] = readdirSync(folder)
+    .filter((file) => extensions.includes(extname(file)))
+    .sort((a, b) => statSync(join(folder, b)).size - statSync(join(folder, a)).size)
+  const bytes = readFileSync(join(folder, name))
+  assert.ok(bytes.length > 1000, `${name} has ${bytes.length} bytes`)
+  // LevelDB rewrites its files when it is opened, so the whole store is saved.
+  const copy = `${store}.intact`
+  cpSync(store, copy, { recursive: true })
+  writeFileSync(join(folder, name), change(bytes))
+  try {
+    const line = await refusesToStart(bench, signer)
+    const expected =
+      extname(name) === '.ldb'
+        ? new RegExp(`^Error: the store in .*store is damaged: ${name} `)
+        : /^Error: record \d+ of .*store.* (?:is missing|is altered|cannot be read)/
+    assert.match(line, expected, `after damage to ${name}: ${line}`)
+  } finally {
+    rmSync(store, { recursive: true })
+    renameSync(copy, store)
+  }
 }
 
 /** Flips one bit of the middle byte. */

@@ -1,5 +1,4 @@
-// alone
-// time limit: 300 s
+// time limit: 900 s
 /**
  * Real signers on disks that are full, failing, hanging, slow or damaged. A signer stops at once or
  * continues slowly, and never contradicts itself.
@@ -8,7 +7,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { bundleCrashingSigner, CrashBench, type Crashing, endOf, metOf, removeBundles } from './crash-fixture.js'
 import type { Point } from './crash-point.js'
-import { damage, endedForItsStore, flipped, refusesToStart, startByCommand } from './disk-faults.js'
+import { endedForItsStore, flipped, refusesDamagedStore, startByCommand } from './disk-faults.js'
 
 const SIGNER = 1
 const N = 4
@@ -80,7 +79,7 @@ test('if the disk is full, the real command exits with code 4 and the reason, an
   const limited = startByCommand(bench, SIGNER, 64)
   await bench.linked(SIGNER, limited)
   const answers = await untilItEnds(limited)
-  assert.match(await endedForItsStore(limited, EXIT), /could not be written to .*store.*start it again/)
+  assert.match(await endedForItsStore(limited, EXIT), /could not be written to .*store.*restart the node/)
   await back(answers)
 })
 
@@ -108,16 +107,7 @@ for (const [what, change] of DAMAGES)
       crashing.child.kill('SIGKILL')
       await endOf(crashing)
     }
-    const mend = damage(bench.store(SIGNER), change)
-    try {
-      // LevelDB itself detects some damage before any record is read.
-      assert.match(
-        await refusesToStart(bench, SIGNER),
-        /^Error: (?:record \d+ of|the store) .*store.* (?:is missing|is altered|cannot be read).*$/,
-      )
-    } finally {
-      mend()
-    }
+    await refusesDamagedStore(bench, SIGNER, change)
   })
 
 test('a second process on the same folder exits with a one-line error, and the first continues', async () => {

@@ -3,22 +3,18 @@
  * crashing signer is the root, and a second may die while it recovers the batch. This file
  * sequences the crashes, and the tests check the invariants.
  */
+import * as assert from 'uvu/assert'
 import type { Transaction } from '../../src/lib/core/model/transaction.js'
-import { until } from '../until.js'
-import { type CrashBench, type Crashing, endOf, type Met, metOf } from './crash-fixture.js'
-import type { Point } from './crash-point.js'
+import { type CrashBench, type Crashing, metOf, poll } from './crash-fixture.js'
+import { type Met, nameOf, type Point } from './crash-point.js'
 
 /** The maximum number of waves that are sent to drive the root to its crash point. */
 const WAVES = 200
-/** How long recovery may take to drive the second signer to its crash point. Timeouts double. */
-const RECOVERY_MS = 60_000
 /**
  * The extra delay between two signers and the rest, in runs with conflicts. Batches that start on
  * both sides at once then arrive first on their own side, and neither order has a quorum.
  */
 const FAR_MS = 120
-/** The run is over once no batch has been undecided for this long. */
-const QUIET_MS = 3_000
 
 /** A batch whose root has died. */
 export interface Orphan {
@@ -51,30 +47,28 @@ export class OrphanRun {
 
   /**
    * Kills the root at a crash point. With `rivals`, other signers have conflicting batches in
-   * flight. Returns undefined if the root never reached the point.
+   * flight. Fails if the root does not reach the point.
    */
-  async orphan(point: Point, rivals: boolean): Promise<Orphan | undefined> {
+  async orphan(point: Point, rivals: boolean): Promise<Orphan> {
     const { bench, root } = this
     const far = rivals ? this.others.slice(-2) : []
     await this.#setApart(far)
     await bench.tell(this.#root, { type: 'die', point })
     const answers: Promise<unknown>[] = []
-    for (let wave = 0; wave < WAVES; wave++) {
+    for (let wave = 0; wave < WAVES && !this.#root.isOver(); wave++) {
       const sent: [Transaction, number][] = [
         [bench.transfer(), root],
         ...far.map((rival): [Transaction, number] => [bench.transfer('b', 'a'), rival]),
       ]
       answers.push(...sent.map(([transaction, to]) => bench.submit(transaction, to)))
       await Promise.race([Promise.all(answers), this.#root.ended])
-      const met = metOf(this.#root)
-      if (!met) continue
-      await endOf(this.#root)
-      if (rivals) await bench.musig('heal')
-      return { met, txId: met.txIds[0] ?? '', answers }
+      await bench.settled(bench.all, this.#root)
     }
-    await bench.tell(this.#root, { type: 'rest' })
+    const hasDied = await bench.hasDied(this.#root)
     if (rivals) await bench.musig('heal')
-    return undefined
+    assert.ok(hasDied, `the root did not reach ${nameOf(point)}`)
+    const met = metOf(this.#root) as Met
+    return { met, txId: met.txIds[0] ?? '', answers }
   }
 
   /** Delays the links between these signers and all others. */
@@ -85,23 +79,17 @@ export class OrphanRun {
   }
 
   /**
-   * Whether a second signer dies during the current recovery. Once the others have executed
-   * everything, it can no longer reach its crash point.
+   * Waits until the other signers have executed the orphan and everything else. The wait also ends
+   * when `second` exits.
    */
-  async diesToo(second: Crashing): Promise<boolean> {
-    let doneAt = Number.POSITIVE_INFINITY
-    await until(
-      'it dies, or the recovery is over',
-      async () => {
-        if (second.isOver()) return true
-        const states = await Promise.all(this.others.map((signer) => this.bench.status(signer)))
-        if (states.some(({ undecided }) => undecided > 0)) doneAt = Number.POSITIVE_INFINITY
-        else doneAt = Math.min(doneAt, Date.now())
-        return Date.now() > doneAt + QUIET_MS
-      },
-      RECOVERY_MS,
-    )
-    return metOf(second) !== undefined
+  async recovered({ txId }: Orphan, second?: Crashing): Promise<void> {
+    // The signers also look settled while the batch is still on its way to them.
+    await poll(`the other signers execute ${txId}`, async () => {
+      if (second?.isOver()) return true
+      const results = await Promise.all(this.others.map((from) => this.bench.showOnce(txId, from)))
+      return results.every((result) => result?.status === 'executed')
+    })
+    await this.bench.settled(this.others, second)
   }
 
   /** Restarts the root and waits until all signers agree. */

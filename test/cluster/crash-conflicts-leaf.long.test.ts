@@ -1,0 +1,8 @@
+// time limit: 1800 s
+/**
+ * kill -9 of a leaf before and after every record and every message of conflicting
+ * batches, on the fast and the slow path, with real processes.
+ */
+import { killedEverywhere } from './killed-everywhere.js'
+
+killedEverywhere('rivals', ['leaf'])

@@ -1,0 +1,5 @@
+// time limit: 1800 s
+/** kill -9 at every record and every message of a reconfiguration, as its root. */
+import { killedInReconfiguration } from './killed-in-reconfiguration.js'
+
+killedInReconfiguration('root')

@@ -1,0 +1,73 @@
+/**
+ * The tests of kill -9 at every record and every message of a reconfiguration. Evictions and
+ * admissions alternate, while one signer dies and is restarted.
+ */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { bundleCrashingSigner, CrashBench, removeBundles } from './crash-fixture.js'
+import { type Point, pointsOf, type Role } from './crash-point.js'
+import { CrashRun, type Outcome, outcomeOf, tableOf } from './crash-run.js'
+
+/**
+ * The number of reconfigurations that drive a signer to a crash point. One may miss, because the
+ * signer's position in the tree differs each time.
+ */
+const TRIES = 6
+
+/**
+ * Registers and runs a scenario, and then checks the resulting state. `bundle` is the program of
+ * the crashing signer.
+ */
+export function runScenario(name: string, scenario: (bench: CrashBench, bundle: string) => Promise<Outcome[]>): void {
+  let bench: CrashBench | undefined
+  test.after(async () => {
+    await bench?.end()
+    removeBundles()
+  })
+
+  test(name, async () => {
+    const bundle = await bundleCrashingSigner()
+    bench = await CrashBench.up(5, bundle)
+    const outcomes = await scenario(bench, bundle)
+    console.log(tableOf(outcomes))
+    const died = outcomes.filter(({ result }) => result === 'died').length
+    assert.ok(died > 0 && died >= outcomes.length * 0.7, `${died} of ${outcomes.length} points were met`)
+    await bench.stopAndCheckStores()
+  })
+
+  test.run()
+}
+
+/** Registers and runs the scenario of a signer that stays in the signer set. */
+export function killedInReconfiguration(role: 'root' | 'inner' | 'leaf'): void {
+  runScenario(`killed as ${role} of a reconfiguration, and restarted`, async (bench) => {
+    // The fixture submits every reconfiguration to the first signer.
+    const run = await CrashRun.begin(bench, role === 'root' ? 0 : 1)
+    const steps = await run.steps(role, 'changes', 3)
+    console.log(role, [...steps].join(', '))
+    const outcomes: Outcome[] = []
+    for (const point of [...steps].flatMap((step) => pointsOf(role, step)))
+      outcomes.push(await run.crash(point, 'changes', TRIES))
+    return outcomes
+  })
+}
+
+/**
+ * Tries each crash point of a leaving or joining signer a few times. `dies` returns whether the
+ * signer died at a point.
+ */
+export async function tryEachPoint(
+  role: Role,
+  steps: Iterable<string>,
+  dies: (point: Point) => Promise<boolean>,
+): Promise<Outcome[]> {
+  console.log(role, [...steps].join(', '))
+  const outcomes: Outcome[] = []
+  for (const point of [...steps].flatMap((step) => pointsOf(role, step))) {
+    const begunMs = performance.now()
+    let hasDied = false
+    for (let i = 0; i < TRIES && !hasDied; i++) hasDied = await dies({ ...point, isChange: true })
+    outcomes.push(outcomeOf(point, hasDied, begunMs))
+  }
+  return outcomes
+}
