@@ -43,7 +43,7 @@ await main(async () => {
   if (!(Number(values.minutes) > 0)) throw new Error(`--minutes ${values.minutes} is not a positive number`)
   const endsAt = Date.now() + Number(values.minutes) * 60_000
   const commit = git('rev-parse', '--short=8', 'HEAD')
-  const steps = listSteps(new StepInputs(committedTree()))
+  const steps = await listSteps(new StepInputs(committedTree()))
   const selected = steps.filter(({ name }) => words.length === 0 || words.some((word) => name.includes(word)))
   if (selected.length === 0) throw new Error(`no step matches ${words.join(' or ')}; --list shows their names`)
   const results = new StepResults(join(root, RESULTS))

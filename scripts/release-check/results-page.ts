@@ -79,7 +79,7 @@ export function formatResultsPage(steps: readonly Step[], results: StepResults, 
 
 \`npm run release-check\` generated this page for version ${version}. **The check ${verdict}:** ${all.length - failed.length} of ${steps.length} steps passed, ${retried.length} of them only after an earlier failure with the same inputs. [Contributing](../../CONTRIBUTING.md#releases) says how to repeat the check.
 
-The steps ran on ${distinct(all.map(({ machine }) => machine)).join(' and ')}, several at a time. Their durations add up to ${format(Math.round(sum(all, ({ seconds }) => seconds) / 60))} minutes. ${commits.length === 1 ? `They ran at commit ${commits[0]}.` : `They ran at the commits ${commits.join(', ')}, which have the same product code. A step ran again whenever its own test code or pages changed.`}
+The steps ran on ${distinct(all.map(({ machine }) => machine)).join(' and ')}, several at a time. Their durations add up to ${format(Math.round(sum(all, ({ seconds }) => seconds) / 60))} minutes. ${commits.length === 1 ? `They ran at commit ${commits[0]}.` : `They ran at the commits ${commits.join(', ')}. No file that can affect a step has changed since that step ran.`}
 ${list('These steps failed:', names(failed))}${list('These steps passed only after an earlier failure:', names(retried))}
 ## Simulator sweeps
 

@@ -1,6 +1,6 @@
 /**
  * Finds the files that can affect a step of the release check, so that a corrected test or page
- * repeats only the steps that use it. A change to the product repeats all steps.
+ * repeats only the steps that use it. Any other change repeats all tests and chaos runs.
  */
 import { createHash } from 'node:crypto'
 import { posix } from 'node:path'
@@ -33,8 +33,8 @@ export class StepInputs {
     this.#product = paths.filter((path) => !isTest(path) && !isPage(path) && !path.startsWith('scripts/release-check/'))
   }
 
-  /** The digest for a sweep or a chaos run: everything except tests and documentation. */
-  ofScript(): string {
+  /** The digest of everything except tests and documentation. */
+  ofProduct(): string {
     return this.#digest(this.#product)
   }
 

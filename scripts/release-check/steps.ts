@@ -1,7 +1,10 @@
 /** Lists the steps of the release check: the long test files, the sweeps and the chaos runs. */
+import { createHash } from 'node:crypto'
+import { readFileSync } from 'node:fs'
 import { setPriority } from 'node:os'
 import { join } from 'node:path'
 import { execa } from 'execa'
+import { bundle } from '../build/bundle.mjs'
 import { root } from '../build/ready.mjs'
 import type { SweepSummary } from '../fault-tests/sweep-runner.js'
 import { SWEEPS } from '../fault-tests/sweeps.js'
@@ -23,6 +26,8 @@ const SECTIONS: Readonly<Record<string, Section>> = {
 const SEEDS_PER_SWEEP = 2000
 const SEEDS_PER_STEP = 500
 const CHAOS_RUNS = ['--minutes 5 -n 7', '--losses 5 -n 5', '--losses 5 -n 5 --snapshot-every 20']
+/** The sweeps run from a bundle, which is faster. It holds all code that can affect them. */
+const SWEEP_BUNDLE = 'node_modules/.cache/release-check/sweep.mjs'
 const SCRIPT_LIMIT_MS = 1_800_000
 
 function testStep(file: TestFile, inputs: StepInputs): Step {
@@ -43,13 +48,13 @@ function testStep(file: TestFile, inputs: StepInputs): Step {
   }
 }
 
-/** Runs a script with `--json`. The step fails if the script prints no summary. */
+/** Runs Node with these arguments and `--json`. The step fails if the script prints no summary. */
 async function runScript<Summary>(
   commandLine: string,
   priority: number | undefined,
   findingsOf: (summary: Summary) => Partial<Findings>,
 ): ReturnType<Step['run']> {
-  const args = ['--import', 'tsx', ...commandLine.split(' '), '--json']
+  const args = [...commandLine.split(' '), '--json']
   const child = execa(process.execPath, args, { cwd: root, reject: false, timeout: SCRIPT_LIMIT_MS })
   if (priority !== undefined && child.pid !== undefined) setPriority(child.pid, priority)
   const { stdout, stderr, shortMessage = '', failed } = await child
@@ -59,17 +64,17 @@ async function runScript<Summary>(
   return failed ? { ...findings, failed: Math.max(1, findings.failed) } : findings
 }
 
-function sweepStep(sweep: string, first: number, inputs: StepInputs): Step {
+function sweepStep(sweep: string, first: number, inputs: string): Step {
   const args = `${sweep} --first ${first} --seeds ${SEEDS_PER_STEP}`
   return {
     name: `npm run sweep -- ${args}`,
     section: 'sweeps',
     row: sweep,
-    inputs: inputs.ofScript(),
+    inputs,
     alone: false,
     isCpuBound: true,
     run: (priority) =>
-      runScript<SweepSummary>(`scripts/fault-tests/sweep.ts ${args}`, priority, ({ verdicts, count, traits }) => ({
+      runScript<SweepSummary>(`${SWEEP_BUNDLE} ${args}`, priority, ({ verdicts, count, traits }) => ({
         passed: verdicts.ok,
         failed: verdicts.unsafe + verdicts.stuck,
         inconclusive: verdicts.unknown,
@@ -93,18 +98,19 @@ interface ChaosSummary {
 
 function chaosStep(flags: string, inputs: StepInputs): Step {
   // Each version of the product gets other faults.
-  const args = `${flags} --seed ${inputs.ofScript().slice(0, 6)}`
+  const args = `${flags} --seed ${inputs.ofProduct().slice(0, 6)}`
   const name = `npm run chaos -- ${args}`
   return {
     name,
     section: 'chaos',
     row: name,
-    inputs: inputs.ofScript(),
-    alone: false,
+    inputs: inputs.ofProduct(),
+    // Signers that get too little processor time stall (docs/guarantees.md).
+    alone: true,
     isCpuBound: false,
     run: (priority) =>
       runScript<ChaosSummary>(
-        `scripts/fault-tests/chaos.ts ${args}`,
+        `--import tsx scripts/fault-tests/chaos.ts ${args}`,
         priority,
         ({ verdict, faults, sent, executed }) => ({
           passed: verdict === 'ok' ? 1 : 0,
@@ -116,12 +122,16 @@ function chaosStep(flags: string, inputs: StepInputs): Step {
 }
 
 /** Returns all steps in the order in which they start. Those that only compute come last. */
-export function listSteps(inputs: StepInputs): Step[] {
+export async function listSteps(inputs: StepInputs): Promise<Step[]> {
+  await bundle('scripts/fault-tests/sweep.ts', join(root, SWEEP_BUNDLE))
+  const sweepInputs = createHash('sha256')
+    .update(readFileSync(join(root, SWEEP_BUNDLE)))
+    .digest('hex')
   const files = findTestFiles(join(root, 'test'), ['.long.'], true)
   const firstSeeds = Array.from({ length: SEEDS_PER_SWEEP / SEEDS_PER_STEP }, (_, i) => 1 + i * SEEDS_PER_STEP)
   return [
     ...CHAOS_RUNS.map((flags) => chaosStep(flags, inputs)),
     ...files.map((file) => testStep(file, inputs)),
-    ...Object.keys(SWEEPS).flatMap((sweep) => firstSeeds.map((first) => sweepStep(sweep, first, inputs))),
+    ...Object.keys(SWEEPS).flatMap((sweep) => firstSeeds.map((first) => sweepStep(sweep, first, sweepInputs))),
   ]
 }

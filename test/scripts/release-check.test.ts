@@ -110,12 +110,12 @@ test('a change repeats the steps that it can affect, and no others', () => {
     const objects = new Map(Object.keys(sources).map((path) => [path, path === changed ? 'new' : 'old']))
     const inputs = new StepInputs({ objects, read: (path) => sources[path] ?? '' })
     const ofTest = (name: string) => inputs.ofTest(`test/${name}.long.test.ts`, false)
-    return Object.entries({ sweep: inputs.ofScript(), a: ofTest('a'), b: ofTest('b') })
+    return Object.entries({ chaos: inputs.ofProduct(), a: ofTest('a'), b: ofTest('b') })
   }
   const before = new Map(digests(''))
   const affectedBy = (path: string) =>
     digests(path).flatMap(([name, digest]) => (digest === before.get(name) ? [] : [name]))
-  assert.equal(affectedBy('src/signer.ts'), ['sweep', 'a', 'b'])
+  assert.equal(affectedBy('src/signer.ts'), ['chaos', 'a', 'b'])
   assert.equal(affectedBy('docs/guide.md'), ['b'])
   assert.equal(affectedBy('test/nested/helper.ts'), ['a'])
   assert.equal(affectedBy('test/c.test.ts'), [])
