@@ -23,6 +23,30 @@ const SCANS = [
  * map or set, or an item of an array that is searched.
  */
 export function countSteps(work: () => void): number {
+  const stop = startCounting()
+  let steps: number
+  try {
+    work()
+  } finally {
+    steps = stop()
+  }
+  return steps
+}
+
+/** Like `countSteps`, for asynchronous work. Whatever else runs meanwhile is counted too. */
+export async function countAsyncSteps(work: () => Promise<unknown>): Promise<number> {
+  const stop = startCounting()
+  let steps: number
+  try {
+    await work()
+  } finally {
+    steps = stop()
+  }
+  return steps
+}
+
+/** Returns the function that ends the count and returns the number of steps. */
+function startCounting(): () => number {
   let steps = 0
   const session = new Session()
   session.connect()
@@ -32,9 +56,7 @@ export function countSteps(work: () => void): number {
     ...LOOKUPS.map(([owner, name]) => observe(owner, name)),
     ...SCANS.map(([owner, name]) => observe(owner, name, ({ length }) => (steps += length))),
   ]
-  try {
-    work()
-  } finally {
+  return () => {
     for (const restore of restorers) restore()
     // A session with its own thread responds before `post` returns.
     session.post('Profiler.takePreciseCoverage', (error, coverage) => {
@@ -44,8 +66,8 @@ export function countSteps(work: () => void): number {
     })
     session.post('Profiler.stopPreciseCoverage')
     session.disconnect()
+    return steps
   }
-  return steps
 }
 
 /** Wraps a built-in method in a function that V8 counts. Returns the function that undoes this. */

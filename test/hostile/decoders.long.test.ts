@@ -12,7 +12,7 @@ const INPUTS = 1_000_000
 /** The allowed heap growth. It covers code and fixed-size caches, but no leak per input. */
 const GROWTH_BYTES = 24 * 2 ** 20
 
-test('1,000,000 hostile inputs, some of 1 MiB, cause a typed error or round-trip in bounded time, without heap growth', async () => {
+test('1,000,000 hostile inputs, some of 1 MiB, cause a typed error or round-trip with bounded work, without heap growth', async () => {
   await fuzz(`${seed}/warm`, 20_000, 40, 2 ** 18)
   const start = heapBytes()
   const rssStart = process.memoryUsage().rss

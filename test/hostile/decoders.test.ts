@@ -1,3 +1,4 @@
+// time limit: 300 s
 /**
  * Gives thousands of hostile inputs to the decoders, from a printed seed. `decoders.long.test.ts`
  * uses a million.
@@ -8,7 +9,7 @@ import { fuzz } from './fuzz.js'
 
 const seed = process.env.MUSIG_TEST_SEED ?? String(Date.now())
 
-test('20,000 hostile inputs cause a typed error or round-trip to the same bytes, in bounded time', async () => {
+test('20,000 hostile inputs cause a typed error or round-trip to the same bytes, with bounded work', async () => {
   const { inputs, tookMs, tallies, dearest } = await fuzz(seed, 20_000, 40, 2 ** 18)
   console.log(
     `decoders: seed ${seed}, ${inputs} inputs in ${Math.round(tookMs)} ms; dearest large input ${JSON.stringify(dearest)}`,

@@ -8,6 +8,7 @@ import * as assert from 'uvu/assert'
 import { canonicalJson, type Json } from '../../src/lib/base/canonical-json.js'
 import { MusigError } from '../../src/lib/base/errors.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
+import { countAsyncSteps } from '../count-steps.js'
 import { allDecoders, type Decoder, isNotJson } from './decoders.js'
 import { Mutator } from './mutator.js'
 
@@ -15,11 +16,12 @@ import { Mutator } from './mutator.js'
 const REFUSALS = ['BAD_ENCODING', 'BAD_INPUT', 'CHECK_FAILED', 'STORE_FAILED']
 
 /**
- * The processor time allowed per input. The limit is generous and must be exceeded repeatedly;
- * superlinear work would take minutes.
+ * The steps allowed for a large input: a fixed number, and some for each byte. Quadratic work
+ * exceeds this many times over. Built-in functions count as one step, so only the time limit of the
+ * test file ends superlinear work inside one.
  */
-const LIMIT_MS = 2000
-const TRIES = 3
+const FIXED_STEPS = 20_000_000
+const STEPS_PER_BYTE = 100
 
 interface Tally {
   inputs: number
@@ -33,7 +35,7 @@ export interface Findings {
   inputs: number
   tookMs: number
   /** The most expensive of the large inputs. */
-  dearest: { name: string; bytes: number; tookMs: number }
+  dearest: { name: string; bytes: number; steps: number }
 }
 
 /** Bytes in use after a collection. */
@@ -60,7 +62,7 @@ export async function fuzz(
   const random = new SeededRandom(`hostile/${seed}`)
   const all = decoders.map((decoder) => ({ decoder, mutator: new Mutator(decoder.form, decoder.seeds, random) }))
   const tallies = new Map<string, Tally>()
-  const dearest = { name: '', bytes: 0, tookMs: 0 }
+  const dearest = { name: '', bytes: 0, steps: 0 }
   const started = performance.now()
   const before = Error.stackTraceLimit
   try {
@@ -75,14 +77,16 @@ export async function fuzz(
         else tally.refused++
         if (i % 10_000 === 9999) watch(i)
       }
+    }
+    // The large inputs come last, because counting steps discards the optimized code.
+    for (const { decoder, mutator } of all) {
       for (let i = 0; i < Math.ceil(giants / all.length); i++) {
         const giant = mutator.giant(giantBytes)
-        const tookMs = await cheapest(decoder, giant)
-        if (tookMs > dearest.tookMs)
-          Object.assign(dearest, { name: decoder.name, bytes: giant.length, tookMs: Math.round(tookMs) })
+        const steps = await countAsyncSteps(() => isTaken(decoder, giant))
+        if (steps > dearest.steps) Object.assign(dearest, { name: decoder.name, bytes: giant.length, steps })
         assert.ok(
-          tookMs < LIMIT_MS,
-          `${decoder.name}: ${giant.length} bytes take ${Math.round(tookMs)} ms (seed ${seed}): ${shown(giant)}`,
+          steps < FIXED_STEPS + STEPS_PER_BYTE * giant.length,
+          `${decoder.name}: ${giant.length} bytes take ${steps} steps (seed ${seed}): ${shown(giant)}`,
         )
       }
     }
@@ -92,21 +96,6 @@ export async function fuzz(
   }
   const count = [...tallies.values()].reduce((sum, tally) => sum + tally.inputs, 0)
   return { tallies, inputs: count, tookMs: performance.now() - started, dearest }
-}
-
-/**
- * Returns the processor time of an input in milliseconds. If the input seems slow, returns the
- * minimum of several attempts.
- */
-async function cheapest(decoder: Decoder, input: Uint8Array): Promise<number> {
-  let least = Number.POSITIVE_INFINITY
-  for (let left = TRIES; left > 0 && least > LIMIT_MS / 2; left--) {
-    const before = process.cpuUsage()
-    await isTaken(decoder, input)
-    const { user, system } = process.cpuUsage(before)
-    least = Math.min(least, (user + system) / 1000)
-  }
-  return least
 }
 
 /** Returns whether an input is accepted. Fails if it is neither accepted nor rejected correctly. */
