@@ -118,7 +118,11 @@ export class Driver {
   /** The calls of `submit` that still wait for replies, ordered by request id. */
   #pendingReplies: PendingReplies[] = []
   #queuedEffects: Effect[] = []
-  /** The size of the responses to peers among the effects that are not yet performed. */
+  /**
+   * The encoded responses to peers that are not yet sent, and their total size. They are kept out
+   * of `#frames`, because the values of a weak map outlive minor garbage collections.
+   */
+  readonly #heldResponses = new Map<Message, Uint8Array>()
   #heldResponseBytes = 0
   #flushing: Promise<void> | undefined
   /** Ends the delay of the queued records. Undefined unless a write is being delayed. */
@@ -260,11 +264,18 @@ export class Driver {
       }
       for (const effect of this.#step(event)) {
         if (effect.type !== 'send' || effect.to !== from || effect.isPassedOn) continue
-        const { length } = this.#frameOf(effect.message)
-        bytes += length
-        this.#heldResponseBytes += length
+        bytes += this.#holdResponse(effect.message)
       }
     }
+  }
+
+  /** Encodes a response to a peer that is sent later, and returns its size. */
+  #holdResponse(message: Message): number {
+    return getOrAdd(this.#heldResponses, message, () => {
+      const frame = encodeMessage(this.#messages, message)
+      this.#heldResponseBytes += frame.length
+      return frame
+    }).length
   }
 
   /** Returns the message in a frame, or undefined if the frame is dropped. */
@@ -335,10 +346,8 @@ export class Driver {
       while (this.#queuedEffects.length > 0 && !this.#failure) {
         if (this.#canWait()) await this.#delayWrite()
         const turn = this.#queuedEffects
-        const responseBytes = this.#heldResponseBytes
         this.#queuedEffects = []
         await this.#performEffects(turn)
-        this.#heldResponseBytes -= responseBytes
       }
     } catch (error) {
       this.#fail(error)
@@ -429,12 +438,17 @@ export class Driver {
     }
   }
 
-  #frameOf(message: Message): Uint8Array {
-    return getOrAdd(this.#frames, message, () => encodeMessage(this.#messages, message))
+  /** Returns the frame of a message that is being sent. */
+  #takeFrame(message: Message): Uint8Array {
+    const held = this.#heldResponses.get(message)
+    if (!held) return getOrAdd(this.#frames, message, () => encodeMessage(this.#messages, message))
+    this.#heldResponses.delete(message)
+    this.#heldResponseBytes -= held.length
+    return held
   }
 
   #send(to: number, message: Message): void {
-    const frame = this.#frameOf(message)
+    const frame = this.#takeFrame(message)
     const { length } = frame
     // A message that embeds data from other signers can exceed the limit. Drop it and keep running.
     if (length > LIMITS.messageBytes)
