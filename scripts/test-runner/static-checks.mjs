@@ -1,6 +1,6 @@
 /**
- * Runs the static checks: formatting, lint, and four type checks (sources with tests, scripts, the
- * lower layers without Node's types, and the browser page). All checks run even if one fails.
+ * Runs the static checks: formatting, lint, and three type checks (sources with tests and scripts,
+ * the lower layers without Node's types, and the browser page). All checks run even if one fails.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -19,7 +19,7 @@ async function run(/** @type {string} */ tool, /** @type {string[]} */ args) {
 export async function check() {
   const codes = await Promise.all([
     run('@biomejs/biome/bin/biome', ['check', '--error-on-warnings', '.']),
-    ...['test', 'scripts', 'pure', 'page'].map((part) => run('typescript/bin/tsc', ['-p', `tsconfig.${part}.json`])),
+    ...['test', 'pure', 'page'].map((part) => run('typescript/bin/tsc', ['-p', `tsconfig.${part}.json`])),
   ])
   if (codes.some((code) => code !== 0)) throw new Error('the static checks failed; see the output above')
 }
