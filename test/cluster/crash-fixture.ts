@@ -13,8 +13,11 @@ import { invariant, MusigError } from '../../src/lib/base/errors.js'
 import { activeSigners, ClusterFolder, nodeRecord } from '../../src/lib/cluster/cluster-folder.js'
 import { writeAddresses } from '../../src/lib/cluster/local/create-cluster.js'
 import { isFree } from '../../src/lib/cluster/local/find-free-ports.js'
-import { withReconfiguration } from '../../src/lib/cluster/reconfiguration/local-reconfiguration.js'
-import { type Manifest, readManifest, signerEntry } from '../../src/lib/core/model/manifest.js'
+import {
+  type LocalReconfiguration,
+  withReconfiguration,
+} from '../../src/lib/cluster/reconfiguration/local-reconfiguration.js'
+import { type Manifest, readManifest, type SignerEntry, signerEntry } from '../../src/lib/core/model/manifest.js'
 import { type ReconfigurationStep, signerIndexOf } from '../../src/lib/core/model/reconfiguration.js'
 import { signTransaction, type Transaction, transactionId } from '../../src/lib/core/model/transaction.js'
 import { decodeRecord, recordCodec } from '../../src/lib/core/model/write-ahead-log-records.js'
@@ -43,6 +46,8 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 const bundles = join(root, 'node_modules', '.cache', `musig-crash-test-${process.pid}`)
 const SECRET = new Uint8Array(32).fill(9)
 const OPENING = 100_000
+/** The name of a signer that is admitted but never started. */
+const ABSENT = 'absent'
 /** Ends a wait that hangs. It is far above the time that any step takes on a busy machine. */
 const WAIT_LIMIT_MS = 180_000
 /** Status requests slow down the signers, so they are not sent more often than this. */
@@ -142,9 +147,10 @@ export class CrashBench {
   /**
    * Starts a cluster of `n` signers through the command line, with the accounts `a`, `b` and `c`.
    */
-  static async up(n: number, bundle: string): Promise<CrashBench> {
+  static async up(n: number, bundle: string, fanout = 2): Promise<CrashBench> {
     const made = new CrashBench(n, bundle, await findPortBlock())
-    await made.musig('up', '-n', String(n), '--pack', String(n), '--base-port', String(made.#basePort))
+    const flags = { '-n': n, '--pack': n, '--fanout': fanout, '--base-port': made.#basePort }
+    await made.musig('up', ...Object.entries(flags).flat().map(String))
     made.#manifest = made.folder.manifest(made.folder.read())
     for (const name of ['a', 'b', 'c'])
       assert.is((await made.submit(made.signed(openPayload(name, OPENING)), 0))?.status, 'executed')
@@ -280,20 +286,10 @@ export class CrashBench {
   async changeAbsentSigner(): Promise<void> {
     const options = { signal: new AbortController().signal, force: true }
     await withReconfiguration(this.bench.home, 'default', options, async (reconfiguration) => {
-      const { folder, record, crypto, manifest } = reconfiguration
-      let step: ReconfigurationStep = {
-        type: 'evict',
-        publicKey: manifest.signers.at(-1)?.publicKey ?? new Uint8Array(),
-      }
-      if (manifest.n === this.n) {
-        const key = openSecret('signer', randomSecretKey(), crypto)
-        invariant(key.kind === 'signer', 'a signer key')
-        const signer = signerEntry(crypto, key.secretKey, key.linkSecretKey, 'absent')
-        const url = `http://127.0.0.1:${this.#basePort + this.n}`
-        const absent = { ...nodeRecord(record, 0), index: this.n, name: signer.name, publicKey: signer.publicKey, url }
-        await writeAddresses(folder, { ...record, signers: [...record.signers, absent] })
-        step = { type: 'admit', signer }
-      }
+      const listed = reconfiguration.manifest.signers.find(({ name }) => name === ABSENT)
+      const step: ReconfigurationStep = listed
+        ? { type: 'evict', publicKey: listed.publicKey }
+        : { type: 'admit', signer: await this.#makeAbsentSigner(reconfiguration) }
       // The signer that receives the step is picked at random.
       const { random } = Math
       Math.random = () => 0
@@ -303,6 +299,17 @@ export class CrashBench {
         Math.random = random
       }
     })
+  }
+
+  /** Makes the manifest entry of a new signer, and gives it an unused port of this cluster. */
+  async #makeAbsentSigner({ folder, record, crypto }: LocalReconfiguration): Promise<SignerEntry> {
+    const key = openSecret('signer', randomSecretKey(), crypto)
+    invariant(key.kind === 'signer', 'a signer key')
+    const entry = signerEntry(crypto, key.secretKey, key.linkSecretKey, ABSENT)
+    const url = `http://127.0.0.1:${this.#basePort + this.n}`
+    const absent = { ...nodeRecord(record, 0), index: this.n, name: ABSENT, publicKey: entry.publicKey, url }
+    await writeAddresses(folder, { ...record, signers: [...record.signers, absent] })
+    return entry
   }
 
   /** Sends an instruction to a crashing signer. Resolves when the signer has acknowledged it. */

@@ -5,9 +5,9 @@
 
 /**
  * The signer's role for a batch: its position in the tree; or, in a recovery, the coordinator of
- * ballot 1 or a responder; or a new signer that this batch admits.
+ * ballot 1 or a responder; or the signer that this batch admits or evicts.
  */
-export type Role = 'root' | 'inner' | 'leaf' | 'coordinator' | 'follower' | 'newcomer'
+export type Role = 'root' | 'inner' | 'leaf' | 'coordinator' | 'follower' | 'newcomer' | 'evicted'
 
 /** Selects the batches to which an instruction applies. */
 export interface Wanted {

@@ -31,14 +31,10 @@ runScenario(
       return crashing
     }
     const steps = new Set<string>()
-    for (let watched = 0; watched < 3; ) {
-      const crashing = await evict({ type: 'watch', role: 'follower', isChange: true })
-      // The signer reports nothing if it is the coordinator of ballot 1.
-      if (crashing.steps.length > 0) watched++
-      for (const step of crashing.steps) steps.add(step)
-    }
+    for (let i = 0; i < 3; i++)
+      for (const step of (await evict({ type: 'watch', role: 'evicted', isChange: true })).steps) steps.add(step)
     return await tryEachPoint(
-      'follower',
+      'evicted',
       steps,
       async (point) => metOf(await evict({ type: 'die', point })) !== undefined,
     )

@@ -17,7 +17,7 @@ import { treeOf } from '../../src/lib/core/model/aggregation-tree.js'
 import { isReconfiguration } from '../../src/lib/core/model/dependency-keys.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
 import { decodeMessage, type Message, messageCodec } from '../../src/lib/core/model/message.js'
-import { decodeReconfiguration } from '../../src/lib/core/model/reconfiguration.js'
+import { decodeReconfiguration, type ReconfigurationStep } from '../../src/lib/core/model/reconfiguration.js'
 import { coordinatorsOf } from '../../src/lib/core/model/signer-priority.js'
 import { type Batch, transactionId } from '../../src/lib/core/model/transaction.js'
 import { type DurableRecord, decodeRecord, recordCodec } from '../../src/lib/core/model/write-ahead-log-records.js'
@@ -104,6 +104,7 @@ function isWanted(batch: Batch, { role, isChange: mustChange = false }: Wanted):
   const { self, manifest } = place
   if (self < 0) return role === 'newcomer' && admits(batch, place.publicKey)
   if (batch.epoch !== manifest.epoch) return false
+  if (role === 'evicted') return evicts(batch, place.publicKey)
   const tree = treeOf(batch.id, batch.initiator, manifest)
   const [root, second] = coordinatorsOf(manifest, batch)
   if (root === self) return role === 'root'
@@ -112,9 +113,19 @@ function isWanted(batch: Batch, { role, isChange: mustChange = false }: Wanted):
 }
 
 /** Whether a batch is the reconfiguration that admits the signer with this key. */
-function admits({ transactions: [change] }: Batch, publicKey: Uint8Array): boolean {
-  const step = change && isReconfiguration(change.deps) ? decodeReconfiguration(change).step : undefined
+function admits(batch: Batch, publicKey: Uint8Array): boolean {
+  const step = stepOf(batch)
   return step?.type === 'admit' && equalBytes(step.signer.publicKey, publicKey)
+}
+
+/** Whether a batch is the reconfiguration that evicts the signer with this key. */
+function evicts(batch: Batch, publicKey: Uint8Array): boolean {
+  const step = stepOf(batch)
+  return step?.type === 'evict' && equalBytes(step.publicKey, publicKey)
+}
+
+function stepOf({ transactions: [change] }: Batch): ReconfigurationStep | undefined {
+  return change && isReconfiguration(change.deps) ? decodeReconfiguration(change).step : undefined
 }
 
 /** The target that a message or record refers to. A new batch that is wanted becomes a target. */

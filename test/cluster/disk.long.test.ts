@@ -48,6 +48,10 @@ async function back(answers: readonly Promise<unknown>[]): Promise<void> {
     states.some(({ undecided }) => undecided > 0),
     'the vote left all the same',
   )
+  await restart(answers)
+}
+
+async function restart(answers: readonly Promise<unknown>[]): Promise<void> {
   crashing = await bench.start(SIGNER)
   await Promise.all(answers)
   await bench.settled()
@@ -79,8 +83,11 @@ test('if the disk is full, the real command exits with code 4 and the reason, an
   const limited = startByCommand(bench, SIGNER, 64)
   await bench.linked(SIGNER, limited)
   const answers = await untilItEnds(limited)
-  assert.match(await endedForItsStore(limited, EXIT), /could not be written to .*store.*restart the node/)
-  await back(answers)
+  const reason = await endedForItsStore(limited, EXIT)
+  // The records or the state machine's values may reach the limit first, and the write that fails
+  // need not hold a vote. The last test checks that no vote was sent without its record.
+  assert.match(reason, /(?:could not be written to .*store|store.values cannot be written).*restart the node/, reason)
+  await restart(answers)
 })
 
 test('a slow disk: everything is executed, slowly', async () => {

@@ -13,12 +13,18 @@ import { CrashRun, type Outcome, outcomeOf, tableOf } from './crash-run.js'
  * signer's position in the tree differs each time.
  */
 const TRIES = 6
+const N = 5
 
 /**
  * Registers and runs a scenario, and then checks the resulting state. `bundle` is the program of
  * the crashing signer.
  */
-export function runScenario(name: string, scenario: (bench: CrashBench, bundle: string) => Promise<Outcome[]>): void {
+export function runScenario(
+  name: string,
+
+  scenario: (bench: CrashBench, bundle: string) => Promise<Outcome[]>,
+  fanout?: number,
+): void {
   let bench: CrashBench | undefined
   test.after(async () => {
     await bench?.end()
@@ -27,7 +33,7 @@ export function runScenario(name: string, scenario: (bench: CrashBench, bundle: 
 
   test(name, async () => {
     const bundle = await bundleCrashingSigner()
-    bench = await CrashBench.up(5, bundle)
+    bench = await CrashBench.up(N, bundle, fanout)
     const outcomes = await scenario(bench, bundle)
     console.log(tableOf(outcomes))
     const died = outcomes.filter(({ result }) => result === 'died').length
@@ -40,7 +46,7 @@ export function runScenario(name: string, scenario: (bench: CrashBench, bundle: 
 
 /** Registers and runs the scenario of a signer that stays in the signer set. */
 export function killedInReconfiguration(role: 'root' | 'inner' | 'leaf'): void {
-  runScenario(`killed as ${role} of a reconfiguration, and restarted`, async (bench) => {
+  const scenario = async (bench: CrashBench) => {
     // The fixture submits every reconfiguration to the first signer.
     const run = await CrashRun.begin(bench, role === 'root' ? 0 : 1)
     const steps = await run.steps(role, 'changes', 3)
@@ -49,7 +55,9 @@ export function killedInReconfiguration(role: 'root' | 'inner' | 'leaf'): void {
     for (const point of [...steps].flatMap((step) => pointsOf(role, step)))
       outcomes.push(await run.crash(point, 'changes', TRIES))
     return outcomes
-  })
+  }
+  // With a fanout of N, every signer except the root is a leaf.
+  runScenario(`killed as ${role} of a reconfiguration, and restarted`, scenario, role === 'leaf' ? N : undefined)
 }
 
 /**
