@@ -10,15 +10,17 @@ import * as assert from 'uvu/assert'
 import { DEFAULT_SCENARIO } from '../../src/lib/simulator/scenario.js'
 import { scenarioForSeed } from '../../src/lib/simulator/seed-sweep.js'
 import { simulate } from '../../src/lib/simulator/simulate.js'
+import { isLongRun } from '../long-run.js'
 import { liarsThatBreakNothing } from './byzantine-sweeps.js'
 
-liarsThatBreakNothing(1, 1)
+if (isLongRun) liarsThatBreakNothing(40, 120)
+else liarsThatBreakNothing(1, 1)
 
 const beyond = { ...DEFAULT_SCENARIO, liars: 5, lie: 'collude' }
 
-// Each search starts shortly before a seed that breaks an invariant, and every seed is also checked
-// for false accusations. Any change to the order of random draws moves that seed. With the guard,
-// about one in forty of these short runs breaks an invariant.
+// Each search starts at or just before a seed that breaks an invariant, and every seed is also
+// checked for false accusations. Any change to the order of random draws moves that seed. With the
+// guard, about one in forty of these short runs breaks an invariant.
 for (const [what, scenarioOf, first] of [
   [
     'than f_a without the guard',
@@ -28,13 +30,16 @@ for (const [what, scenarioOf, first] of [
   [
     'than f_s with the guard',
     (seed: number) => ({ ...beyond, txs: 3, contention: 1, hotKeys: 1, deltaMs: 50, seed }),
-    36,
+    isLongRun ? 36 : 38,
   ],
 ] as const)
   test(`more Byzantine signers ${what}: the checkers detect a violation, and no honest signer is accused`, () => {
     let broken: number | undefined
     for (let seed = first; seed < first + 200 && broken === undefined; seed++) {
-      const { violations } = simulate(scenarioOf(seed), { countBytes: false })
+      const { violations } = simulate(
+        { ...scenarioOf(seed), ...(!isLongRun && { limitMs: 3000 }) },
+        { countBytes: false },
+      )
       if (violations.some(({ id }) => id === 'A1')) broken = seed
       assert.equal(
         violations.filter(({ id }) => id === 'K2'),
@@ -48,7 +53,7 @@ for (const [what, scenarioOf, first] of [
 test('f_s Byzantine signers fork the order in most runs without the guard, and no honest signer is accused', () => {
   const runs = Array.from({ length: 5 }, (_, seed) => {
     const { violations } = simulate(
-      { ...DEFAULT_SCENARIO, seed, liars: 3, lie: 'split', contention: 1, hotKeys: 1, limitMs: 3000 },
+      { ...DEFAULT_SCENARIO, seed, liars: 3, lie: 'split', contention: 1, hotKeys: 1, limitMs: isLongRun ? 3000 : 500 },
       { countBytes: false },
     )
     return violations.map(({ id }) => id)

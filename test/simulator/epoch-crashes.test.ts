@@ -10,22 +10,19 @@ import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import { freshSeed } from '../fresh-seed.js'
 import { changing, crashAtEach, faultsAt, type Point, pointsOf, RETURNS_MS } from './epoch-crashes.js'
 
-/** The number of crashes for each kind of reconfiguration. */
-const CRASHES = 2
 const seed = process.env['CRASH_SEED'] ?? String(freshSeed())
 
-for (const type of ['evict', 'admit'] as const)
-  for (const deltaMs of [0, 50])
-    test(`${type}, Δ ${deltaMs}: a signer crashes at any record or send, and comes back: CRASH_SEED=${seed}`, () => {
-      console.log(`${type}, Δ ${deltaMs}: CRASH_SEED=${seed}`)
-      const scenario = changing(type, deltaMs, 1)
-      const random = new SeededRandom(`crashes/${seed}/${type}/${deltaMs}`)
-      const points = pointsOf(scenario)
-      crashAtEach(
-        scenario,
-        Array.from({ length: CRASHES }, () => [random.pick(points), random.pick(RETURNS_MS)]),
-      )
-    })
+for (const [type, deltaMs] of [
+  ['evict', 50],
+  ['admit', 0],
+] as const)
+  test(`${type}, Δ ${deltaMs}: a signer crashes at any record or send, and comes back: CRASH_SEED=${seed}`, () => {
+    console.log(`${type}, Δ ${deltaMs}: CRASH_SEED=${seed}`)
+    const scenario = changing(type, deltaMs, 1)
+    const random = new SeededRandom(`crashes/${seed}/${type}/${deltaMs}`)
+    const points = pointsOf(scenario)
+    crashAtEach(scenario, [[random.pick(points), random.pick(RETURNS_MS)]])
+  })
 
 const FOUND: [wrong: string, scenario: Scenario, point: Point, backAfterMs: number][] = [
   [

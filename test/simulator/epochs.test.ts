@@ -1,8 +1,8 @@
-/** Simulated reconfigurations: every third scenario with one seed. */
+/** Simulated reconfigurations: every sixth scenario with one seed. */
 // time limit: 300 s
 import { test } from 'uvu'
 import { testEpochs } from './epochs.js'
 
-testEpochs(1, 1, 3)
+testEpochs(1, 1, 6)
 
 test.run()

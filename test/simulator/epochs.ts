@@ -5,6 +5,7 @@ import type { Rules } from '../../src/lib/core/rules-that-tests-can-disable.js'
 import type { TraceLine } from '../../src/lib/simulator/format-event-trace.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { type RunResult, simulate } from '../../src/lib/simulator/simulate.js'
+import { isLongRun } from '../long-run.js'
 
 const LOAD: Partial<Scenario> = { n: 5, txs: 10, windowMs: 150, contention: 0.8, hotKeys: 2, evicts: 1 }
 
@@ -89,9 +90,10 @@ export function testEpochs(first: number, seeds: number, step = 1): void {
     ['changesEnd', 'signers that go on in the old epoch behind the change'],
   ] as const)
     test(`${name}: the epoch ends at several points of the order`, () => {
-      const broken = Array.from({ length: 8 }, (_, i) =>
-        run({ limitMs: 3000, reconfigurationVersion: '1' }, first + i, { [rule]: false, pauses: false }),
-      ).filter(({ violations }) => violations.some(({ id }) => id === 'E1'))
-      assert.ok(broken.length >= 2, `${broken.length} of 8 runs broke E1 without the rule ${rule}`)
+      const scenario: Partial<Scenario> = { limitMs: isLongRun ? 3000 : 1000, reconfigurationVersion: '1' }
+      let broken = 0
+      for (let seed = first; seed < first + 8 && broken < 2; seed++)
+        if (run(scenario, seed, { [rule]: false, pauses: false }).violations.some(({ id }) => id === 'E1')) broken++
+      assert.ok(broken >= 2, `${broken} of 8 runs broke E1 without the rule ${rule}`)
     })
 }

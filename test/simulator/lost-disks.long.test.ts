@@ -1,11 +1,13 @@
 // time limit: 900 s
 /**
  * Signers that lose their disks while the others prune, at thirty fresh seeds for each kind of
- * fault; `lost-disks.test.ts` takes few.
+ * fault. Also runs `lost-disks.test.ts` in full.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { begins, KINDS } from './lost-disks.js'
+
+await import('./lost-disks.test.js')
 
 for (const [name, more] of KINDS)
   test(name, () => {

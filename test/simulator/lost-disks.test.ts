@@ -1,40 +1,27 @@
 /**
  * Simulated signers lose their disks while the others prune. No invariant is violated and no honest
- * signer is accused, at a fresh seed at which a signer starts from a snapshot.
+ * signer is accused. The seeds are fixed here; `lost-disks.long.test.ts` adds fresh ones.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Rules } from '../../src/lib/core/rules-that-tests-can-disable.js'
 import type { Scenario } from '../../src/lib/simulator/scenario.js'
-import { freshSeed } from '../fresh-seed.js'
-import { begins, KINDS, run } from './lost-disks.js'
+import { longTest } from '../long-run.js'
+import { begins, run } from './lost-disks.js'
 
-/** The maximum number of seeds to try, because a run may need no snapshot. */
-const SEEDS = 20
-
-// `lost-disks.long.test.ts` runs all kinds.
-for (const [name, more] of KINDS.slice(0, 1))
-  test(name, () => {
-    const first = freshSeed(100_000)
-    let seed = first
-    while (seed < first + SEEDS && !begins(seed, more)) seed++
-    console.log(`${name}: seeds ${first} to ${seed}`)
-    assert.ok(seed < first + SEEDS, `nobody began from a snapshot at seeds ${first} to ${seed - 1}`)
-  })
-
-/** Found by running the seeds from 1 on. */
+/** Found by running the seeds from 1 on. Other tests remove these rules in the short run. */
 const BROKEN: readonly [rule: keyof Rules, seed: number, more: Partial<Scenario>][] = [
   ['lossRecalled', 7, {}],
   ['lateViews', 11, { losses: 2, contention: 1, hotKeys: 1 }],
   ['numbersSkipped', 17, {}],
 ]
 
-for (const [rule, seed, more] of BROKEN)
-  test(`without “${rule}” a signer that started from a snapshot is accused at seed ${seed}; with the rule no signer is`, () => {
-    const isNamed = (rules: Partial<Rules>) => run(seed, more, rules).violations.some(({ id }) => id === 'K2')
-    assert.ok(isNamed({ [rule]: false }))
-    assert.ok(begins(seed, more))
+for (const [rule, seed, more] of BROKEN) {
+  longTest(`without “${rule}” a signer that started from a snapshot is accused at seed ${seed}`, () => {
+    assert.ok(run(seed, more, { [rule]: false }).violations.some(({ id }) => id === 'K2'))
   })
+  longTest(`with “${rule}” no signer is accused at the same seed`, () => assert.ok(begins(seed, more)))
+}
 
 // Only one other signer had the first batch, so with the guard on no other signer could confirm
 // that it was final.
@@ -43,13 +30,13 @@ test('a signer starts from a snapshot although one of the others has not pruned'
 })
 
 // The signer still had its vote on its own batch, and that vote had reached no other signer.
-test('a signer that lost some of its records and starts from a snapshot may vote again', () => {
+longTest('a signer that lost some of its records and starts from a snapshot may vote again', () => {
   const more = { n: 7, deltaMs: 50, delay: '1-20', liars: 2, txs: 25, windowMs: 10_000 }
   assert.ok(begins(3_200_495, more))
 })
 
 // The Byzantine signer claimed from the start that it had pruned everything.
-test('a signer that has voted keeps its records, whatever a single other signer claims', () => {
+longTest('a signer that has voted keeps its records, whatever a single other signer claims', () => {
   begins(258, { n: 8, liars: 1 })
 })
 

@@ -8,6 +8,7 @@ import type { Rules } from '../../src/lib/core/rules-that-tests-can-disable.js'
 import { Signer } from '../../src/lib/core/signer.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { type RunResult, simulate } from '../../src/lib/simulator/simulate.js'
+import { longTest } from '../long-run.js'
 
 /** About eighty times the cost of signing on an idle machine. */
 const BUSY: Partial<Scenario> = { signMs: 52, verifyMs: 152, messageMs: 2 }
@@ -26,7 +27,7 @@ function overloaded(rules: Partial<Rules>): RunResult {
   return result
 }
 
-test('busy signers wait for one another as long as they need, and do their work', () => {
+longTest('busy signers wait for one another as long as they need, and do their work', () => {
   const { verdict, batches } = overloaded({})
   assert.is(verdict, 'ok')
   assert.is(batches.recovered, 0)

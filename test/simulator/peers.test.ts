@@ -41,7 +41,7 @@ const BASES: [what: string, base: Partial<Scenario>][] = [
   ['f_s liars that see everything, confirmed', { liars: 3, lie: 'collude', deltaMs: 50, confirm: 4 }],
 ]
 
-for (const [what, base] of isLongRun ? BASES : BASES.filter((_, i) => i === 0 || i === 3))
+for (const [what, base] of isLongRun ? BASES : BASES.filter((_, i) => i === 3))
   test(`peers follow: ${what}`, () => {
     const { failures, histories } = sweep(base)
     assert.equal(failures, [])

@@ -19,6 +19,8 @@ export interface Search {
 export interface Planted extends Search {
   seed: number
   breaks: Violation['id']
+  /** Ends the run early, because the signers stay busy after the violation. */
+  limitMs?: number
 }
 
 /** f_s Byzantine signers that try to fork the order, with the guard. */
@@ -64,7 +66,14 @@ export const PLANTED: readonly Planted[] = [
   { rule: 'neverUnordered', seed: 33, breaks: 'A1', base: { n: 16, txs: 16 }, change: { contention: 1, hotKeys: 1 } },
   { rule: 'guard', seed: 11, breaks: 'A1', base: SPLITTING_THREE, change: { crashes: 0, restarts: 0 } },
   { rule: 'noHigherNotice', seed: 4, breaks: 'A1', base: SPLITTING_THREE, change: { crashes: 0, restarts: 0 } },
-  { rule: 'acceptedStands', seed: 573, breaks: 'A1', base: { n: 8, txs: 8 }, change: { contention: 1, hotKeys: 1 } },
+  {
+    rule: 'acceptedStands',
+    seed: 573,
+    breaks: 'A1',
+    limitMs: 1000,
+    base: { n: 8, txs: 8 },
+    change: { contention: 1, hotKeys: 1 },
+  },
   {
     rule: 'arrivalKept',
     seed: 12,
@@ -79,6 +88,7 @@ export const PLANTED: readonly Planted[] = [
     rule: 'blockers',
     seed: 13,
     breaks: 'L2',
+    limitMs: 1000,
     base: { n: 8, txs: 8, limitMs: 20_000 },
     change: { contention: 1, hotKeys: 1 },
   },

@@ -2,7 +2,7 @@
 /**
  * The full search for planted bugs. Each rule is disabled for up to 2,000 seeds or a few minutes,
  * and a violation must appear within these limits. The first seed that shows one is printed. The
- * test also runs more Byzantine signers than the bound.
+ * test also runs more Byzantine signers than the bound, and `planted.test.ts` in full.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -10,6 +10,8 @@ import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenari
 import { scenarioForSeed } from '../../src/lib/simulator/seed-sweep.js'
 import { simulate } from '../../src/lib/simulator/simulate.js'
 import { PLANTED, planted, type Search } from './planted-rules.js'
+
+await import('./planted.test.js')
 
 const SEEDS = 2000
 /**

@@ -1,8 +1,8 @@
 // time limit: 180 s
 /**
  * Planted bugs: with one rule disabled, the simulator finds a violation at the seeds listed here.
- * With the rule enabled, the same seeds are safe. The seeds were found by running a sweep from seed
- * 1.
+ * The long run also shows that the same seeds are safe with the rule enabled. The seeds were found
+ * by running a sweep from seed 1.
  */
 import { readFileSync } from 'node:fs'
 import { test } from 'uvu'
@@ -12,13 +12,17 @@ import { ALL_RULES } from '../../src/lib/core/rules-that-tests-can-disable.js'
 import { Signer } from '../../src/lib/core/signer.js'
 import type { RunOptions } from '../../src/lib/simulator/simulate.js'
 import type { SimulatedSigner } from '../../src/lib/simulator/simulated-machine-running-a-signer.js'
+import { longTest } from '../long-run.js'
 import { PLANTED, planted, SHOWN_ELSEWHERE } from './planted-rules.js'
 
 for (const one of PLANTED) {
+  const shortened = one.limitMs === undefined ? one : { ...one, change: { ...one.change, limitMs: one.limitMs } }
   test(`without “${one.rule}” seed ${one.seed} breaks ${one.breaks}`, () => {
-    assert.ok(planted(one, { rules: { [one.rule]: false } }).some(({ id }) => id === one.breaks))
+    assert.ok(planted(shortened, { rules: { [one.rule]: false } }).some(({ id }) => id === one.breaks))
   })
-  test(`with “${one.rule}” the same seed is safe`, () => assert.equal(planted(one, {}), []))
+  longTest(`with “${one.rule}” the same seed is safe`, () => {
+    for (const run of new Set([one, shortened])) assert.equal(planted(run, {}), [])
+  })
 }
 
 /**

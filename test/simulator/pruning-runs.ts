@@ -1,4 +1,4 @@
-/** Scenarios for the short and the long test of simulated signers that prune under faults. */
+/** Scenarios for the long test of simulated signers that prune under faults. */
 import * as assert from 'uvu/assert'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { simulate } from '../../src/lib/simulator/simulate.js'

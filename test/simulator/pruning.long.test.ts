@@ -1,11 +1,17 @@
 // time limit: 900 s
 /**
- * Signers that prune in the simulator, at ten fresh seeds for each kind of fault; `pruning.test.ts`
- * takes one.
+ * Simulated signers that prune violate no invariant through restarts, partitions, losses and
+ * Byzantine signers, however frequent the snapshots are. Each kind of fault gets ten fresh seeds.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { KINDS, pruned } from './pruning-runs.js'
+
+// At this seed a snapshot was taken while committed batches waited: after the restart they were
+// executed in another order.
+test('a restart from a snapshot executes batches in the same order as before', () => {
+  assert.ok(pruned(316, {}))
+})
 
 for (const [name, more] of KINDS)
   test(`${name}: no invariant is violated`, () => {

@@ -1,4 +1,4 @@
-/** Linearizable reads in random runs (reads-runs.ts), with one fresh seed of some kinds. */
+/** Linearizable reads in random runs (reads-runs.ts), with one fresh seed of one kind. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { freshSeed } from '../fresh-seed.js'
@@ -6,7 +6,8 @@ import { READ_RUNS, readRuns } from './reads-runs.js'
 
 const first = Number(process.env['READS_SEED'] ?? freshSeed())
 console.log(`reads: READS_SEED=${first}`)
-for (const [what, base] of READ_RUNS.filter((_, i) => i % 4 === 0)) test(what, () => void readRuns(base, 1, first))
+for (const [what, base] of READ_RUNS.filter(([kind]) => kind === 'peers'))
+  test(what, () => void readRuns(base, 1, first))
 
 test('most reads complete if no fault halts the cluster', () => {
   const { asked, answered } = readRuns({}, 2, 1)

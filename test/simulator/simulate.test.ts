@@ -14,7 +14,7 @@ import { flagOf, SETTINGS, scenarioFrom } from '../../src/lib/simulator/scenario
 import { SweepAggregator } from '../../src/lib/simulator/seed-sweep.js'
 import { type RunOptions, type RunResult, simulate } from '../../src/lib/simulator/simulate.js'
 import type { SimulatedSigner } from '../../src/lib/simulator/simulated-machine-running-a-signer.js'
-import { longTest } from '../long-run.js'
+import { isLongRun, longTest } from '../long-run.js'
 import { refusesSettings } from './refused.js'
 
 const hard: Partial<Scenario> = {
@@ -64,7 +64,7 @@ test('the result of a sweep does not depend on the order in which its runs end, 
 })
 
 test('objects and bytes on the wire give the same run: nothing depends on who holds an object', () => {
-  for (const seed of [5, 6]) {
+  for (const seed of isLongRun ? [5, 6] : [5]) {
     const [objects, bytes] = [false, true].map(
       (wire) => traced({ ...DEFAULT_SCENARIO, ...hard, seed, bytes: wire }).text,
     )
@@ -119,7 +119,7 @@ longTest('everything commits when n − q signers, including roots, crash perman
 })
 
 test('all signers crash and come back', () => {
-  for (let seed = 0; seed < 4; seed++) {
+  for (let seed = 0; seed < (isLongRun ? 4 : 1); seed++) {
     const { verdict, command, violations } = simulate(
       { ...DEFAULT_SCENARIO, restarts: 7, contention: 0.9, seed },
       { countBytes: false },
@@ -159,7 +159,7 @@ test('a run without a commit is unknown, and one that cannot go on is stuck', ()
     },
   })
   const { verdict, live, violations } = simulate(
-    { ...DEFAULT_SCENARIO, limitMs: 20_000 },
+    { ...DEFAULT_SCENARIO, limitMs: isLongRun ? 20_000 : 5000 },
     { wrap: (signer, index) => (index < 2 ? deaf(signer) : signer) },
   )
   assert.is(verdict, 'stuck')
@@ -180,14 +180,15 @@ function forgetful(signer: SimulatedSigner): SimulatedSigner {
 
 test('the simulator detects signers that lose their records at a restart', () => {
   const caught = new Set<string>()
-  for (let seed = 0; seed < 6; seed++) {
+  const isCaught = () => caught.has('D1') || caught.has('D2')
+  for (let seed = 0; seed < 6 && !isCaught(); seed++) {
     const { violations } = simulate(
-      { ...DEFAULT_SCENARIO, restarts: 4, contention: 1, hotKeys: 1, seed },
+      { ...DEFAULT_SCENARIO, restarts: 4, contention: 1, hotKeys: 1, seed, limitMs: 3000 },
       { countBytes: false, wrap: forgetful },
     )
     for (const { id } of violations) caught.add(id)
   }
-  assert.ok(caught.has('D1') || caught.has('D2'), [...caught].join())
+  assert.ok(isCaught(), [...caught].join())
 })
 
 test('a signer that throws ends the run as unsafe, with what it threw', () => {

@@ -1,7 +1,7 @@
 /**
  * Swarm testing: fresh seeds with all faults and Byzantine signers, in full asynchrony and with the
  * synchrony guard. It prints its first seed, and `SWARM_SEED` repeats a run. Add each failure to
- * `regressions.test.ts` with the printed command.
+ * `regressions.long.test.ts` with the printed command.
  */
 import * as assert from 'uvu/assert'
 import { type Bounds, boundsOf } from '../../src/lib/core/model/manifest.js'
@@ -50,5 +50,5 @@ export function swarm(seeds: number, from: number): void {
   }
   console.log(`swarm: ${JSON.stringify(counts)}`)
   assert.equal(failures, [])
-  assert.ok(counts.ok > 10, JSON.stringify(counts))
+  assert.ok(counts.ok > seeds / 2, JSON.stringify(counts))
 }

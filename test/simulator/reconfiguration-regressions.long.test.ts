@@ -1,3 +1,4 @@
+// time limit: 600 s
 /** Runs with reconfigurations that once failed, each with its cause. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

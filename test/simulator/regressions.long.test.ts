@@ -1,3 +1,4 @@
+// time limit: 600 s
 /**
  * Runs that once failed, each with its cause. They are added from the output of sweeps and swarms,
  * and never removed.

@@ -1,3 +1,4 @@
+// time limit: 600 s
 /**
  * The attack `front-run` wins its races on a default cluster and loses them on a fair one. These
  * are a few seeded races of `scripts/benchmarks/front-running.ts`.
