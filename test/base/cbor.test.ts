@@ -9,6 +9,7 @@ import { concat, fromHex, toHex, utf8 } from '../../src/lib/base/bytes.js'
 import { decodeCbor, encodeCbor, type Plain } from '../../src/lib/base/cbor.js'
 import { countSteps } from '../count-steps.js'
 import { freshSeed } from '../fresh-seed.js'
+import { isLongRun } from '../long-run.js'
 
 const seed = freshSeed()
 console.log(`cbor: seed ${seed}`)
@@ -61,7 +62,7 @@ test('every plain value round-trips, and so do its bytes (property)', () => {
       assert.equal(normalised(again), normalised(value))
       assert.is(toHex(encodeCbor(again)), toHex(bytes))
     }),
-    { seed, numRuns: 400 },
+    { seed, numRuns: isLongRun ? 400 : 100 },
   )
 })
 
@@ -248,9 +249,10 @@ test('`__proto__` and similar names are ordinary keys', () => {
   }
 })
 
-test('work is bounded by the input size: a megabyte of worst-case input is decoded or rejected in linear steps', () => {
-  const keys = new Map<string, Plain>(Array.from({ length: 60_000 }, (_, i) => [`key ${i}`, i]))
-  for (const bytes of [encodeCbor(keys), encodeCbor(Array.from({ length: 300_000 }, () => []))]) {
+test('work is bounded by the input size: large worst-case input is decoded or rejected in linear steps', () => {
+  const count = isLongRun ? 60_000 : 6000
+  const keys = new Map<string, Plain>(Array.from({ length: count }, (_, i) => [`key ${i}`, i]))
+  for (const bytes of [encodeCbor(keys), encodeCbor(Array.from({ length: 5 * count }, () => []))]) {
     assertLinear(bytes, 'many items', () => decodeCbor(bytes, 10_000_000))
   }
   refused(concat(Uint8Array.of(0x9a, 0, 0x10, 0, 0), new Uint8Array(1_000_000).fill(0xf6)), 'almost a million nulls')
@@ -273,7 +275,7 @@ test('random bytes, and valid bytes with a flipped bit, are rejected or encode t
     fc.property(fc.uint8Array({ maxLength: 30 }), (bytes) => {
       accepted += Number(check(bytes))
     }),
-    { seed, numRuns: 5000 },
+    { seed, numRuns: isLongRun ? 5000 : 2000 },
   )
   fc.assert(
     fc.property(plain, fc.nat(), fc.nat(), (value, bit, cut) => {
@@ -285,7 +287,7 @@ test('random bytes, and valid bytes with a flipped bit, are rejected or encode t
       assertRejected(bytes.subarray(0, cut % bytes.length), 'truncated')
       assertRejected(concat(bytes, Uint8Array.of(0)), 'trailing')
     }),
-    { seed, numRuns: 1500 },
+    { seed, numRuns: isLongRun ? 1500 : 200 },
   )
   assert.ok(accepted > 0)
 })

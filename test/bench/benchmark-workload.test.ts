@@ -46,7 +46,7 @@ for (const name of ['ledger', 'documents'])
       assert.ok(receipt.ok, JSON.stringify(receipt))
     }
     of.setupTransactions().forEach(apply)
-    made(of, isLongRun ? 1500 : 300)
+    made(of, isLongRun ? 1500 : 100)
       .reverse()
       .forEach(apply)
   })
@@ -58,7 +58,7 @@ test('a conflict-free key is not reused within thousands of transactions', () =>
   }
 })
 
-test('conflict-free keys are not shared when many clients have requests in flight', () => {
+longTest('conflict-free keys are not shared when many clients have requests in flight', () => {
   const keys = made(traffic('ledger', { clients: 16, group: 250 }), 4000).flatMap(({ deps }) => deps)
   assert.is(new Set(keys).size, keys.length)
 })

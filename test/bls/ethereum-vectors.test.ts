@@ -3,7 +3,7 @@
  * Checks noble and blst against every file of Ethereum's BLS test vectors (v0.1.1, the same
  * ciphersuite). The files are read from a folder beside the repository. If they are missing, the
  * tests are skipped and counted. Where our interface is stricter than Ethereum's functions, an
- * adapter states the difference.
+ * adapter states the difference. The short run gives noble one file of each kind.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -15,6 +15,7 @@ import { MusigError } from '../../src/lib/base/errors.js'
 import type { Bls, SignedBy } from '../../src/lib/bls/backend.js'
 import { noble } from '../../src/lib/bls/noble-backend.js'
 import { blst } from '../../src/lib/node/keys/blst-backend.js'
+import { isLongRun } from '../long-run.js'
 import { skipped } from '../skip.js'
 
 const FOLDER = fileURLToPath(new URL('../../../shared/vectors/ethereum-bls12-381-tests', import.meta.url))
@@ -147,7 +148,8 @@ if (!existsSync(FOLDER)) {
   })
   for (const bls of [noble, blst]) {
     for (const kind of kinds) {
-      for (const file of readdirSync(`${FOLDER}/${kind}`)) {
+      const files = readdirSync(`${FOLDER}/${kind}`)
+      for (const file of bls === blst || isLongRun ? files : files.slice(-1)) {
         test(`${bls.name}: ${kind}/${file}`, () =>
           RUN[kind](bls, JSON.parse(readFileSync(`${FOLDER}/${kind}/${file}`, 'utf8')) as Vector))
       }

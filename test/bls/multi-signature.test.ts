@@ -33,6 +33,7 @@ import { isLongRun } from '../long-run.js'
 import { flipped, messageOf, secretKeys } from './compliance.js'
 
 const N = 13
+const BACKENDS = isLongRun ? [fake, blst, noble] : [fake, blst]
 const secrets = secretKeys(N, 'multi-signature')
 const messages = ['a', 'b', 'c', 'd'].map((name) => sha256(messageOf(name)))
 const [a, b] = messages as [Uint8Array, Uint8Array]
@@ -66,7 +67,7 @@ function counting(bls: Bls): Bls & { checks: () => number } {
   }
 }
 
-for (const bls of isLongRun ? [fake, blst, noble] : [fake, blst]) {
+for (const bls of BACKENDS) {
   const publicKeys = publicKeysOf(bls)
 
   test(`${bls.name}: shares of one or several messages merge into a multi-signature that verifies`, () => {
@@ -145,7 +146,7 @@ for (const bls of isLongRun ? [fake, blst, noble] : [fake, blst]) {
     assert.is(mergeMultiSignatures(bls, [narrow, share(bls, 5, a)]), undefined)
   })
 
-  const [many, most] = bls.name === 'noble' ? [16, 9] : [64, 13]
+  const [many, most] = bls === fake || (bls === blst && isLongRun) ? [64, 13] : [16, 9]
   test(`${bls.name}: one invalid share among ${many} is found in at most ${most} checks, wherever it is; several invalid shares are found too`, () => {
     const [secret] = secrets as [Uint8Array]
     const keys = Array.from({ length: many }, () => bls.publicKey(secret))
@@ -159,7 +160,12 @@ for (const bls of isLongRun ? [fake, blst, noble] : [fake, blst]) {
       assert.ok(counted.checks() <= (bad.length === 0 ? 1 : most), `${counted.checks()} checks for ${bad}`)
     }
     if (bls.name === 'noble') return
-    for (const bad of [[0, 1], [3, 40], [0, 21, 42, 63], keys.map((_, i) => i)])
+    for (const bad of [
+      [0, 1],
+      [3, (many * 5) / 8],
+      [0, 1, 2, 3].map((i) => (i * (many - 1)) / 3),
+      keys.map((_, i) => i),
+    ])
       assert.equal(findBadShares(bls, keys, shares(bad)), bad)
   })
 
@@ -178,7 +184,7 @@ for (const bls of isLongRun ? [fake, blst, noble] : [fake, blst]) {
 }
 
 test('two signers that swap their signatures are found, although the sum is correct', () => {
-  for (const bls of [fake, blst, noble]) {
+  for (const bls of BACKENDS) {
     const [s0, s1] = [bls.sign(secrets[0] as Uint8Array, a), bls.sign(secrets[1] as Uint8Array, a)]
     const shares = [s1, s0, bls.sign(secrets[2] as Uint8Array, a)].map((signature, signer) => ({
       signer,
@@ -282,7 +288,7 @@ test('merging does not depend on order or grouping; encodings round-trip; every 
       }
       assert.ok(validateMultiSignature(fake, publicKeysOf(fake), read))
     }),
-    { seed, numRuns: 300 },
+    { seed, numRuns: isLongRun ? 300 : 60 },
   )
 })
 
@@ -297,15 +303,15 @@ test('noble and blst merge into the same bytes (property)', () => {
       assert.is(validateMultiSignature(noble, publicKeysOf(blst), whole), undefined)
       assert.is(validateMultiSignature(blst, publicKeysOf(noble), whole), undefined)
     }),
-    { seed, numRuns: 4 },
+    { seed, numRuns: isLongRun ? 4 : 1 },
   )
 })
 
-test('blst reproduces the project’s vectors, which noble generated, and both give the recorded verdicts', () => {
+test('blst reproduces the project’s vectors, which noble generated, and the recorded verdicts hold', () => {
   const file = JSON.parse(
     readFileSync(new URL('../vectors/multi-signature.json', import.meta.url), 'utf8'),
   ) as MultiSignatureVectors
-  for (const bls of [noble, blst]) {
+  for (const bls of isLongRun ? [noble, blst] : [blst]) {
     assert.equal(multiSignatureVectors(bls), file)
     const publicKeys = file.publicKeys.map((key) => fromHex(key))
     for (const { name, multiSignature, cbor, valid } of file.vectors) {

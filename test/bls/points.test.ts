@@ -198,7 +198,7 @@ test('noble and blst make the same keys and signatures and give the same verdict
         assert.is(noble.isPublicKey(flipped(made, bit % 384)), blst.isPublicKey(flipped(made, bit % 384)))
       },
     ),
-    { seed, numRuns: isLongRun ? 12 : 3 },
+    { seed, numRuns: isLongRun ? 12 : 1 },
   )
 })
 
@@ -206,8 +206,9 @@ test('noble and blst decode edge cases alike', () => {
   const seed = freshSeed()
   console.log(`points near the edges: seed ${seed}`)
   const random = new SeededRandom(seed)
+  const cases = isLongRun ? 300 : 40
   let accepted = 0
-  for (let i = 0; i < 300; i++) {
+  for (let i = 0; i < cases; i++) {
     const bytes = fieldBytes(random.upTo(3) === 0 ? MODULUS - BigInt(random.upTo(4)) : BigInt(random.upTo(50)))
     const key = withFlags(bytes, random.upTo(7) << 5)
     assert.is(noble.isPublicKey(key), blst.isPublicKey(key), toHex(key))
@@ -215,7 +216,7 @@ test('noble and blst decode edge cases alike', () => {
     assert.is(noble.isSignature(sig), blst.isSignature(sig), toHex(sig))
     accepted += Number(noble.isPublicKey(noble.publicKey(scalarBytes(BigInt(i + 1)))))
   }
-  assert.is(accepted, 300)
+  assert.is(accepted, cases)
 })
 
 test.run()

@@ -380,7 +380,7 @@ test('an order can be encoded even if its promises have justifications of the ma
 })
 
 for (const n of isLongRun ? [5, 7] : [5])
-  for (const isOnlyLiar of [true, false]) {
+  for (const isOnlyLiar of isLongRun ? [true, false] : [true]) {
     test(`n = ${n}, hundreds of mutated messages ${isOnlyLiar ? 'from one Byzantine signer' : 'in every signer’s name'}: no signer throws, loses state or contradicts itself`, () => {
       const attacks = run(n, isOnlyLiar)
       assert.ok(attacks > 200, `${attacks} messages`)

@@ -17,7 +17,7 @@ import { type Batch, makeBatch } from '../../src/lib/core/model/transaction.js'
 import { type VoteSet, voteSetOf } from '../../src/lib/core/model/vote-set.js'
 import { neighboursOf } from '../../src/lib/diagnostics/batch-description.js'
 import { countSteps } from '../count-steps.js'
-import { isLongRun, longTest } from '../long-run.js'
+import { longTest } from '../long-run.js'
 import { heldMb, newId, newIds } from '../memory/held-memory.js'
 import { FAKE, HOP_MS, SmallCluster } from './small-cluster.js'
 
@@ -118,9 +118,9 @@ longTest('only a few orders are kept that refer to history which no signer has',
   assert.ok(grown < 40, `${grown} MB`)
 })
 
-test('with the guard on, a certificate with a vote from before a key’s whole history stops no signer', () => {
+longTest('with the guard on, a certificate with a vote from before a key’s whole history stops no signer', () => {
   const cluster = new SmallCluster({ n: 7, deltaMs: 50 })
-  const length = isLongRun ? 60_000 : 10_000
+  const length = 60_000
   withPast(cluster, length)
   const { batch, votes } = votedWith(cluster, emptyView())
   const steps = countSteps(() =>
@@ -158,7 +158,7 @@ test('a vote that reaches too far back does not invalidate the votes with which 
   assert.ok(cluster.now - begun < 20 * HOP_MS, `${cluster.now - begun} ms`)
 })
 
-test('batches that two Byzantine signers forward endlessly are not all checked at each execution', () => {
+longTest('batches that two Byzantine signers forward endlessly are not all checked at each execution', () => {
   const cluster = new SmallCluster({ n: 15 })
   cluster.delay = ({ to }) => (to === 0 ? undefined : HOP_MS)
   for (let sequence = 0; sequence < 2000; sequence++) {
@@ -233,7 +233,7 @@ test('of hundreds of different votes for one batch, only as many are checked as 
   assert.ok(steps < 400_000, `${steps} steps`)
 })
 
-test('a HEARD about batches that conflict with very many others is answered at once', () => {
+longTest('a HEARD about batches that conflict with very many others is answered at once', () => {
   const { cluster, batchOn, vote, told, tell } = talkative()
   const [batchId = ''] = Array.from({ length: 16 }, () => batchOn(MANY_KEYS))
   told(batchId, [vote(batchId, [])])

@@ -305,7 +305,7 @@ test('a vote set with one signer in thousands of entries costs next to nothing',
   assert.ok(taking < reading, `${taking} steps, and ${reading} to write and read it`)
 })
 
-test('an INQUIRE that lists one batch a thousand times gets one response about that batch', () => {
+longTest('an INQUIRE that lists one batch a thousand times gets one response about that batch', () => {
   const cluster = new SmallCluster({ n: 4, delay: () => undefined })
   const deps = (t: number) => Array.from({ length: 64 }, (_, k) => `${t}/${k}`)
   let batchId = ''
@@ -599,7 +599,7 @@ longTest('a proof with the maximum number of predecessors is hardly more work to
   assert.ok(judging < 10 * reading, `${judging} steps, and ${reading} to write and read it`)
 })
 
-test('FINALS that list one batch a thousand times cause it to be checked once', () => {
+longTest('FINALS that list one batch a thousand times cause it to be checked once', () => {
   const cluster = new SmallCluster({ n: 4, deltaMs: 50 })
   cluster.run(1000)
   const transactions = () =>
@@ -651,7 +651,7 @@ longTest('batches with an invalid reconfiguration cost no more than other reject
   assert.ok(change < 10 * ordinary + 100, `${change} steps, and ${ordinary} for others`)
 })
 
-test('nonexistent batches are requested less and less often', () => {
+longTest('nonexistent batches are requested less and less often', () => {
   const cluster = new SmallCluster({ n: 4 })
   for (let i = 0; i < 500; i++)
     offer(cluster, 3, 1, { type: 'timeout', batchId: newId(), ballot: 1, signature: NO_BLS })
@@ -744,7 +744,7 @@ longTest('a reference that lists other keys is neither kept nor forwarded', () =
   assert.ok(grown < 35, `${grown} MB`)
 })
 
-test('a signer that repeatedly requests ballots of executed batches does not exhaust memory', () => {
+longTest('a signer that repeatedly requests ballots of executed batches does not exhaust memory', () => {
   const cluster = new SmallCluster({ n: 4, deltaMs: 50 })
   cluster.run(1000)
   const { id, tree } = cluster.propose(0, ['a'])

@@ -9,6 +9,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { componentsOf } from '../../src/lib/core/ordering/dependency-graph.js'
 import type { Rules } from '../../src/lib/core/rules-that-tests-can-disable.js'
+import { isLongRun, longTest } from '../long-run.js'
 import { SmallCluster } from './small-cluster.js'
 
 const [NEAR_MS, FAR_MS] = [5, 200]
@@ -49,7 +50,7 @@ function stream(
   return { largest, executed, windows: 4 * cluster.manifest.window }
 }
 
-for (const forMs of [2000, 4000])
+for (const forMs of isLongRun ? [2000, 4000] : [2000])
   test(`without “putOff” and “holdBack” one component absorbs all batches while the stream lasts: ${forMs} ms`, () => {
     const { largest, executed } = told(stream({ putOff: false, holdBack: false }, 75, forMs))
     // There is about one batch every 75 ms, after an initial period in which the stream settles.
@@ -57,18 +58,21 @@ for (const forMs of [2000, 4000])
     assert.ok(executed <= 16)
   })
 
-test('with “putOff” alone components stay smaller than all windows together, if the stream fills the windows', () => {
-  const { largest, executed, windows } = told(stream({ holdBack: false }, 40, 4000))
-  assert.ok(largest <= windows)
-  assert.ok(executed > windows)
-})
+longTest(
+  'with “putOff” alone components stay smaller than all windows together, if the stream fills the windows',
+  () => {
+    const { largest, executed, windows } = told(stream({ holdBack: false }, 40, 4000))
+    assert.ok(largest <= windows)
+    assert.ok(executed > windows)
+  },
+)
 
 test('with “putOff” alone a slower stream, which never fills the windows, keeps one component open', () => {
   const { largest, windows } = told(stream({ holdBack: false }, 133, 4000))
   assert.ok(largest > windows)
 })
 
-for (const everyMs of [75, 133])
+for (const everyMs of isLongRun ? [75, 133] : [133])
   test(`with “holdBack” components stay small however long the stream lasts: one transaction every ${everyMs} ms`, () => {
     const [short, long] = [stream({}, everyMs, 4000), stream({}, everyMs, 8000)].map(told)
     // Each signer contributes two batches: the batch that it sent before it learned of another

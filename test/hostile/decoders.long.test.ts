@@ -1,11 +1,13 @@
 // time limit: 3600 s
 /**
  * Gives a million hostile inputs to the decoders and compares memory use before and after.
- * `decoders.test.ts` is the short version.
+ * Also runs `decoders.test.ts` in full.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { fuzz, heapBytes } from './fuzz.js'
+
+await import('./decoders.test.js')
 
 const seed = process.env.MUSIG_TEST_SEED ?? String(Date.now())
 const INPUTS = 1_000_000

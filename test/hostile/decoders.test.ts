@@ -5,12 +5,14 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { isLongRun } from '../long-run.js'
 import { fuzz } from './fuzz.js'
 
 const seed = process.env.MUSIG_TEST_SEED ?? String(Date.now())
+const [INPUTS, LARGE_INPUT_BYTES] = isLongRun ? [20_000, 2 ** 18] : [4000, 2 ** 16]
 
-test('20,000 hostile inputs cause a typed error or round-trip to the same bytes, with bounded work', async () => {
-  const { inputs, tookMs, tallies, dearest } = await fuzz(seed, 20_000, 40, 2 ** 18)
+test('thousands of hostile inputs cause a typed error or round-trip to the same bytes, with bounded work', async () => {
+  const { inputs, tookMs, tallies, dearest } = await fuzz(seed, INPUTS, 40, LARGE_INPUT_BYTES)
   console.log(
     `decoders: seed ${seed}, ${inputs} inputs in ${Math.round(tookMs)} ms; dearest large input ${JSON.stringify(dearest)}`,
   )

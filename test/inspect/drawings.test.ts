@@ -18,7 +18,7 @@ import { HARMFUL, HOSTILE } from './hostile.js'
 import { crossedOut, overlaps, readSvg } from './read-svg.js'
 import { orderOf, sampleOrder, sampleSignature, sampleTree, seedOrder } from './sample-data.js'
 
-const SIZES = [1, 5, 31, 127]
+const SIZES = isLongRun ? [1, 5, 31, 127] : [1, 5, 31]
 const SEEDS = isLongRun ? [1, 2, 3] : [1]
 
 function* everyDrawing(): Generator<[name: string, svg: string]> {
@@ -30,11 +30,12 @@ function* everyDrawing(): Generator<[name: string, svg: string]> {
         yield [`order n=${n} batches=${batches} seed=${seed}`, drawOrderSvg(sampleOrder(n, batches, seed, seed))]
     }
   }
-  yield ['tree of 1023', drawTreeSvg(sampleTree(1023))]
   yield ['order of the seed', drawOrderSvg(seedOrder())]
+  yield ['order without arrivals', drawOrderSvg({ ...sampleOrder(31, 3), arrivals: undefined })]
+  if (!isLongRun) return
+  yield ['tree of 1023', drawTreeSvg(sampleTree(1023))]
   yield ['order of 45 batches', drawOrderSvg(sampleOrder(7, 45))]
   yield ['order of 300 signers', drawOrderSvg(sampleOrder(300, 3))]
-  yield ['order without arrivals', drawOrderSvg({ ...sampleOrder(31, 3), arrivals: undefined })]
   yield ['signature of 1500', drawSignatureSvg([sampleSignature(1500, 50)])]
 }
 

@@ -1,6 +1,6 @@
-// not a unit test: it computes many pairings in pure JavaScript
 /**
- * Signature claims on the plain JavaScript backend: parsing, the verdict, and the faulty signers.
+ * Signature claims: parsing, the verdict, and the faulty signers. The long run uses the plain
+ * JavaScript backend.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -15,16 +15,19 @@ import {
   type SignatureVerdict,
   verifyClaim,
 } from '../../src/lib/inspect/verify-signature.js'
+import { blst } from '../../src/lib/node/keys/blst-backend.js'
+import { isLongRun } from '../long-run.js'
 import { testManifest } from '../manifest.js'
 
+const bls = isLongRun ? noble : blst
 const secrets = [1, 2, 3, 4].map((i) => new Uint8Array(32).fill(i))
-const keys = secrets.map((secret) => noble.publicKey(secret))
+const keys = secrets.map((secret) => bls.publicKey(secret))
 const hexKeys = keys.map(toHex)
 const messages = ['a', 'b', 'a', 'c']
-const shares = secrets.map((secret, i) => noble.sign(secret, utf8(messages[i] ?? '')))
-const sum = (signatures: Uint8Array[]) => toHex(noble.aggregate(signatures) ?? new Uint8Array())
+const shares = secrets.map((secret, i) => bls.sign(secret, utf8(messages[i] ?? '')))
+const sum = (signatures: Uint8Array[]) => toHex(bls.aggregate(signatures) ?? new Uint8Array())
 const infinity = (length: number) => `c0${'00'.repeat(length - 1)}`
-const verdictOf = (document: object): SignatureVerdict => verifyClaim(noble, readClaim(document, 'f'))
+const verdictOf = (document: object): SignatureVerdict => verifyClaim(bls, readClaim(document, 'f'))
 
 test('an aggregate of four signers over three distinct messages is valid, in any order of the signers', () => {
   const whole = { publicKeys: hexKeys, messages, signature: sum(shares) }
@@ -38,7 +41,7 @@ test('an aggregate of four signers over three distinct messages is valid, in any
 })
 
 test('one message for all keys counts as one part, and a single key needs no lists', () => {
-  const same = secrets.map((secret) => noble.sign(secret, fromHex('dead')))
+  const same = secrets.map((secret) => bls.sign(secret, fromHex('dead')))
   assert.equal(verdictOf({ publicKeys: hexKeys, messages: ['0xDEAD'], signature: sum(same) }), {
     valid: true,
     signers: [0, 1, 2, 3],
@@ -52,7 +55,7 @@ test('one message for all keys counts as one part, and a single key needs no lis
 
 test('where another form of the text was signed, the reason names it', () => {
   const reasonFor = (signed: string, message: string) => {
-    const signature = toHex(noble.sign(secrets[0] ?? new Uint8Array(), utf8(signed)))
+    const signature = toHex(bls.sign(secrets[0] ?? new Uint8Array(), utf8(signed)))
     return verdictOf({ publicKey: hexKeys[0], message, signature }).reason ?? ''
   }
   assert.match(reasonFor('José', 'Jose\u0301'), /does not verify, but does for the message in composed letters/)
@@ -79,7 +82,7 @@ test('a wrong message, key, signature or a missing signer: invalid', () => {
 
 test('with shares, exactly the faulty signers are named', () => {
   const bad = shares.map((share, i) =>
-    i === 1 || i === 3 ? noble.sign(secrets[i] ?? new Uint8Array(), utf8('other')) : share,
+    i === 1 || i === 3 ? bls.sign(secrets[i] ?? new Uint8Array(), utf8('other')) : share,
   )
   const verdict = verdictOf({ publicKeys: hexKeys, messages, signature: sum(bad), signatures: bad.map(toHex) })
   assert.equal(verdict.faulty, [1, 3])
@@ -181,21 +184,21 @@ test('the input can be one document, a list or JSON lines', () => {
 })
 
 test('with a manifest, its signer numbers and quorum are used, and only its keys are accepted', () => {
-  const crypto = { bls: noble, ed25519: nobleEd25519 }
+  const crypto = { bls, ed25519: nobleEd25519 }
   const manifest = testManifest(secrets.map((secret, i) => signerEntry(crypto, secret, secret, `s${i}`)))
   const numbers = hexKeys.map((key) => manifest.signers.findIndex((signer) => toHex(signer.publicKey) === key))
-  const verdict = verifyClaim(noble, makeClaim(hexKeys, messages, sum(shares)), manifest)
+  const verdict = verifyClaim(bls, makeClaim(hexKeys, messages, sum(shares)), manifest)
   assert.equal(verdict, { valid: true, signers: numbers, distinctMessages: 3, quorum: 4, reachesQuorum: true })
-  const three = verifyClaim(noble, makeClaim(hexKeys.slice(1), messages.slice(1), sum(shares.slice(1))), manifest)
+  const three = verifyClaim(bls, makeClaim(hexKeys.slice(1), messages.slice(1), sum(shares.slice(1))), manifest)
   assert.equal(three, { valid: true, signers: numbers.slice(1), distinctMessages: 3, quorum: 4, reachesQuorum: false })
   const stranger = new Uint8Array(32).fill(9)
   const mixed = makeClaim(
-    [toHex(noble.publicKey(stranger)), hexKeys[0]],
+    [toHex(bls.publicKey(stranger)), hexKeys[0]],
     ['a'],
-    sum([noble.sign(stranger, utf8('a')), shares[0] ?? new Uint8Array()]),
+    sum([bls.sign(stranger, utf8('a')), shares[0] ?? new Uint8Array()]),
   )
-  assert.is(verifyClaim(noble, mixed).valid, true)
-  assert.match(verifyClaim(noble, mixed, manifest).reason ?? '', /public key 0 is not in the manifest/)
+  assert.is(verifyClaim(bls, mixed).valid, true)
+  assert.match(verifyClaim(bls, mixed, manifest).reason ?? '', /public key 0 is not in the manifest/)
 })
 
 test.run()

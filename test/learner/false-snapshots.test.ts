@@ -23,6 +23,7 @@ import { framed } from '../../src/lib/learner/snapshot-parser.js'
 import { MixingMachine } from '../../src/lib/simulator/order-sensitive-state-machine.js'
 import type { Position, Receipt } from '../../src/lib/state-machines/state-machine.js'
 import { FAKE, SmallCluster } from '../core/small-cluster.js'
+import { longTest } from '../long-run.js'
 import { BeginningBeside, type BesideOptions } from './joining-peer.js'
 
 const N = 7
@@ -350,7 +351,7 @@ test('a peer believes more Byzantine signers than are tolerated, as the fault bo
   assert.not.equal(beside.nextLife().executor.machineDigest, beside.digestsOf(0).machineDigest)
 })
 
-test('a peer abandons a signer that announces too much data, sends parts of a wrong size, or stops sending', () => {
+longTest('a peer abandons a signer that announces too much data, sends parts of a wrong size, or stops sending', () => {
   const cluster = withBatches()
   const tooLong = bending(cluster, 'snapshot', (message) => ({ ...message, machineBytes: LIMITS.snapshotBytes }))
   suspects(begins(cluster, { bend: tooLong }), /more than 1073741824 bytes/)
@@ -403,15 +404,18 @@ function goneOn(
   return beside
 }
 
-test('a signer that always claims to have executed new or unknown batches first does not block a peer’s state sync', () => {
-  const lie = (cluster: SmallCluster) =>
-    bending(cluster, 'state', (message) =>
-      signed(cluster, LIAR, { ...message, executed: message.executed + 1, ids: [...message.ids, OTHER] }),
-    )
-  const beside = goneOn(lie, (cluster) => cluster.submit(1, cluster.transaction(['k1'])))
-  assert.ok(beside.isOver)
-  assert.equal(beside.suspected, [])
-})
+longTest(
+  'a signer that always claims to have executed new or unknown batches first does not block a peer’s state sync',
+  () => {
+    const lie = (cluster: SmallCluster) =>
+      bending(cluster, 'state', (message) =>
+        signed(cluster, LIAR, { ...message, executed: message.executed + 1, ids: [...message.ids, OTHER] }),
+      )
+    const beside = goneOn(lie, (cluster) => cluster.submit(1, cluster.transaction(['k1'])))
+    assert.ok(beside.isOver)
+    assert.equal(beside.suspected, [])
+  },
+)
 
 test('a signer that is behind does not count as having another state, and is asked again until it has caught up', () => {
   const cluster = withBatches()

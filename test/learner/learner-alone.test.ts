@@ -6,6 +6,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Message, MessageOf } from '../../src/lib/core/model/message.js'
 import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
+import { longTest } from '../long-run.js'
 import {
   Alone,
   batchOn,
@@ -134,7 +135,7 @@ test('if a learner has not reached the base of a value, it requests the senderâ€
   assert.equal(alone.executed, idsOf(A, B, C))
 })
 
-test('only a limited number of batches waits for history', () => {
+longTest('only a limited number of batches waits for history', () => {
   const alone = new Alone()
   const views = EVERYONE.map(() => ({ heights: new Map([['k', 3]]), pending: [] }))
   const waiting = Array.from({ length: 4100 }, () => fast(batchOn('k'), views))

@@ -8,6 +8,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import { SmallCluster } from '../core/small-cluster.js'
+import { isLongRun } from '../long-run.js'
 import { BeginningBeside, type BesideOptions } from './joining-peer.js'
 
 const N = 7
@@ -83,7 +84,9 @@ function beginsUnderLoad(deltaMs: number, seed: number): boolean {
   return new Set(points).size > 1
 }
 
-for (const [deltaMs, first] of [0, 50].map((delta) => [delta, Math.floor(Math.random() * 1_000_000)] as const)) {
+for (const [deltaMs, first] of (isLongRun ? [0, 50] : [50]).map(
+  (delta) => [delta, Math.floor(Math.random() * 1_000_000)] as const,
+)) {
   test(`state sync succeeds with signers under load, in independent groups, with Δ ${deltaMs}, seeds from ${first} on`, () => {
     // If two signers are enough, they may happen to be at the same point. Such a run shows nothing,
     // so the test tries the next seed.
@@ -113,7 +116,7 @@ test('state sync succeeds even if a signer disconnects while or after sending it
 test('state sync succeeds only if the peer is linked to more signers than can be Byzantine', () => {
   const cluster = withBatches(6, 50)
   const few = new BeginningBeside(cluster, { linked: [1, 3, 6] })
-  few.run(600_000)
+  few.run(isLongRun ? 600_000 : 60_000)
   assert.not(few.isOver)
   assert.equal(few.suspected, [])
   const enough = new BeginningBeside(cluster, { linked: [1, 3, 4, 6] })
@@ -124,7 +127,7 @@ test('state sync succeeds only if the peer is linked to more signers than can be
 test('the confirm option sets how many signers must confirm a snapshot', () => {
   const cluster = withBatches(6)
   const few = new BeginningBeside(cluster, { linked: [0, 1, 2], confirm: 4 })
-  few.run(300_000)
+  few.run(isLongRun ? 300_000 : 60_000)
   assert.not(few.isOver)
   const enough = new BeginningBeside(cluster, { linked: [0, 1, 2, 4], confirm: 4 })
   enough.run(20_000)

@@ -21,10 +21,12 @@ import { getSigners } from '../../src/lib/simulator/signer-keys.js'
 import { hex, u32 } from '../core/model/independent-decoder.js'
 import { FAKE } from '../core/small-cluster.js'
 import { freshSeed } from '../fresh-seed.js'
+import { isLongRun, longTest } from '../long-run.js'
 import { TinyScratch } from './tiny-scratch-space.js'
 
 const seed = freshSeed()
 console.log(`key logs: seed ${seed}`)
+const RUNS = isLongRun ? 100 : 30
 const CLUSTER = 'ab'.repeat(32)
 const id = (i: number): string => hex(sha256(u32(i)))
 
@@ -39,31 +41,34 @@ const steps = fc.array(fc.uniqueArray(fc.constantFrom('a', 'b', 'c', 'é', '😀
   maxLength: 12,
 })
 
-test('the heads of very many entries equal the heads computed for each key separately, wherever the entries are stored', () => {
-  const [logs, few] = [
-    new KeyLogs(
-      CLUSTER,
-      compactMemory({ spill: new SpillInMemory(), keys: new KeyTable(new TinyScratch(1024, 1000).space) }).logs,
-    ),
-    new KeyLogs(CLUSTER),
-  ]
-  const keys = Array.from({ length: 1000 }, (_, i) => `k${i}`)
-  for (let i = 0; i < 700; i++) {
-    logs.append(id(i), keys)
-    // With only a few keys, the heads are computed one by one.
-    few.append(id(i), ['k7'])
-    if (i % 100 === 0) assert.equal(logs.headOf('k7'), few.headOf('k7'))
-  }
-  assert.equal(logs.headOf('k7'), few.headOf('k7'))
-  assert.is(
-    logs.orderDigest,
-    logs.orderDigestAt(() => 700),
-  )
-  for (const height of [1, 16, 17, 333, 700]) assert.equal(logs.headOf('k7', height), few.headOf('k7', height))
-  const last = new KeyLogs(CLUSTER)
-  for (let i = 0; i < 700; i++) last.append(id(i), ['k999'])
-  assert.equal(logs.headOf('k999'), last.headOf('k999'))
-})
+longTest(
+  'the heads of very many entries equal the heads computed for each key separately, wherever the entries are stored',
+  () => {
+    const [logs, few] = [
+      new KeyLogs(
+        CLUSTER,
+        compactMemory({ spill: new SpillInMemory(), keys: new KeyTable(new TinyScratch(1024, 1000).space) }).logs,
+      ),
+      new KeyLogs(CLUSTER),
+    ]
+    const keys = Array.from({ length: 1000 }, (_, i) => `k${i}`)
+    for (let i = 0; i < 700; i++) {
+      logs.append(id(i), keys)
+      // With only a few keys, the heads are computed one by one.
+      few.append(id(i), ['k7'])
+      if (i % 100 === 0) assert.equal(logs.headOf('k7'), few.headOf('k7'))
+    }
+    assert.equal(logs.headOf('k7'), few.headOf('k7'))
+    assert.is(
+      logs.orderDigest,
+      logs.orderDigestAt(() => 700),
+    )
+    for (const height of [1, 16, 17, 333, 700]) assert.equal(logs.headOf('k7', height), few.headOf('k7', height))
+    const last = new KeyLogs(CLUSTER)
+    for (let i = 0; i < 700; i++) last.append(id(i), ['k999'])
+    assert.equal(logs.headOf('k999'), last.headOf('k999'))
+  },
+)
 
 test('heads that were saved before a restart equal the recomputed heads, and so do all later heads', () => {
   const keys = ['a', 'b', 'c', 'never asked']
@@ -102,7 +107,7 @@ test('heads that were saved before a restart equal the recomputed heads, and so 
       }
       for (const logs of [second, third]) assert.is(logs.orderDigest, whole.orderDigest)
     }),
-    { seed },
+    { seed, numRuns: RUNS },
   )
 })
 
@@ -133,7 +138,7 @@ test('views are compared with flat logs as with plain ones', () => {
         isViewTooOld({ heights: since, pending: [] }, asked, plain),
       )
     }),
-    { seed },
+    { seed, numRuns: RUNS },
   )
 })
 
@@ -186,7 +191,7 @@ test('logs that share a key table behave as if each had its own', () => {
       assert.equal(one.keys(), alone.keys())
       assert.is(one.orderDigest, alone.orderDigest)
     }),
-    { seed },
+    { seed, numRuns: RUNS },
   )
 })
 

@@ -12,6 +12,7 @@ import type { Signer } from '../../src/lib/core/signer.js'
 import { compactKeyLogsOf } from '../../src/lib/memory/memory-efficient-dependency-key-logs.js'
 import { Pruning } from '../../src/lib/memory/record-pruning.js'
 import { SmallCluster, type SmallClusterOptions } from '../core/small-cluster.js'
+import { isLongRun, longTest } from '../long-run.js'
 
 const EVERY = 5
 
@@ -54,7 +55,7 @@ function stateOf(cluster: SmallCluster, index: number): object {
   }
 }
 
-for (const deltaMs of [0, 50]) {
+for (const deltaMs of isLongRun ? [0, 50] : [50]) {
   test(`a signer restored from a snapshot and later records is in its previous state, and continues, with Δ ${deltaMs}`, () => {
     const cluster = pruningCluster({ deltaMs })
     const ids = executeMany(cluster, 30)
@@ -74,7 +75,7 @@ for (const deltaMs of [0, 50]) {
   })
 }
 
-test('a restarted signer continues to prune repeatedly', () => {
+longTest('a restarted signer continues to prune repeatedly', () => {
   const cluster = pruningCluster()
   executeMany(cluster, 3 * EVERY + 2)
   for (let life = 0; life < 2; life++) {
@@ -200,7 +201,7 @@ test('nothing is pruned while a signer is offline, so that it can catch up; prun
   assert.ok(cluster.signers.every((signer) => (signer?.journal.pruned ?? 0) > 0))
 })
 
-test('after a long absence batches are pruned in portions, and no record is read for it', () => {
+longTest('after a long absence batches are pruned in portions, and no record is read for it', () => {
   const cluster = new SmallCluster({ n: 1 })
   const { journal } = signerOf(cluster, 0)
   const signer = { journal, hasLostRecords: false, isVerifyingLog: false, isHeldByAll: () => true }

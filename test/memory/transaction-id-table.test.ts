@@ -9,6 +9,7 @@ import { toHex } from '../../src/lib/base/bytes.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import { type SpillFile, SpillInMemory } from '../../src/lib/memory/spill-file.js'
 import { IdTable } from '../../src/lib/memory/transaction-id-table.js'
+import { longTest } from '../long-run.js'
 
 const seed = String(Date.now())
 console.log(`id table: seed ${seed}`)
@@ -64,26 +65,31 @@ test('an id table gives the same numbers as a Map even if many ids share a finge
   assert.ok(settled >= 2, String(settled))
 })
 
-test('with more than a million ids the older ids are spilled, and all ids are found, also after a bulk restore', () => {
-  const random = new SeededRandom(seed)
-  const lists = Array.from({ length: 2_600 }, () => random.bytes(32 * 500))
-  const idAt = (number: number) =>
-    toHex((lists[Math.floor(number / 500)] ?? new Uint8Array()).subarray(32 * (number % 500), 32 * (number % 500) + 32))
-  for (const isStart of [false, true]) {
-    const table = new IdTable({
-      spill: new SpillInMemory(),
-      secret: Uint32Array.of(random.upTo(2 ** 31), random.upTo(2 ** 31)),
-    })
-    if (isStart) table.open()
-    for (const list of lists) table.addAll(list)
-    table.close()
-    for (let i = 0; i < 2_000; i++) {
-      const number = random.upTo(table.size - 1)
-      assert.is(table.get(idAt(number)), number)
-      assert.is(table.get(toHex(random.bytes(32))), undefined)
+longTest(
+  'with more than a million ids the older ids are spilled, and all ids are found, also after a bulk restore',
+  () => {
+    const random = new SeededRandom(seed)
+    const lists = Array.from({ length: 2_600 }, () => random.bytes(32 * 500))
+    const idAt = (number: number) =>
+      toHex(
+        (lists[Math.floor(number / 500)] ?? new Uint8Array()).subarray(32 * (number % 500), 32 * (number % 500) + 32),
+      )
+    for (const isStart of [false, true]) {
+      const table = new IdTable({
+        spill: new SpillInMemory(),
+        secret: Uint32Array.of(random.upTo(2 ** 31), random.upTo(2 ** 31)),
+      })
+      if (isStart) table.open()
+      for (const list of lists) table.addAll(list)
+      table.close()
+      for (let i = 0; i < 2_000; i++) {
+        const number = random.upTo(table.size - 1)
+        assert.is(table.get(idAt(number)), number)
+        assert.is(table.get(toHex(random.bytes(32))), undefined)
+      }
     }
-  }
-})
+  },
+)
 
 test('ids that are added together get the numbers that they would get one by one, in an empty table or not', () => {
   const random = new SeededRandom(seed)

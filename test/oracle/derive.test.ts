@@ -4,6 +4,7 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { isLongRun } from '../long-run.js'
 import { deriveByText, quorumsByText, type VotesFile } from './derive.js'
 import { randomVotes, shuffled } from './votes.js'
 
@@ -123,18 +124,19 @@ test('unconstrained batches are ordered by the UTF-8 bytes of their ids', () => 
   assert.equal(derived.order, ['T10', 'T2', '\uffee', '😀'])
 })
 
-test('at least a third of 1,000 random inputs have a cycle, and shuffling changes nothing', () => {
+test('at least a third of the random inputs have a cycle, and shuffling changes nothing', () => {
+  const count = isLongRun ? 1000 : 100
   let cyclic = 0
   const paths = { fast: 0, slow: 0, undecided: 0 }
-  for (let seed = 0; seed < 1000; seed++) {
+  for (let seed = 0; seed < count; seed++) {
     const input = randomVotes(seed)
     const derived = deriveByText(input)
     if (derived.components.some((members) => members.length > 1)) cyclic++
     for (const batch of derived.batches) paths[batch.path]++
     assert.equal(deriveByText(shuffled(input, seed)), derived, `seed ${seed}`)
   }
-  console.log(`${cyclic / 10} % of 1,000 random inputs have a cycle; batches: ${JSON.stringify(paths)}`)
-  assert.ok(cyclic >= 334, `only ${cyclic} of 1,000 inputs have a cycle`)
+  console.log(`${cyclic} of ${count} random inputs have a cycle; batches: ${JSON.stringify(paths)}`)
+  assert.ok(3 * cyclic >= count, `only ${cyclic} of ${count} inputs have a cycle`)
 })
 
 test.run()

@@ -14,6 +14,7 @@ import { loadManifest, manifestToJson, verifyProof } from '../../src/pure.js'
 import { EpochsFixture } from '../core/model/epochs-fixture.js'
 import { FAKE } from '../core/small-cluster.js'
 import { freshSeed } from '../fresh-seed.js'
+import { isLongRun } from '../long-run.js'
 import { receiptFile, tampered, valuesFile } from './proof-file-fixture.js'
 
 const seed = freshSeed()
@@ -46,14 +47,14 @@ test('changing, adding, moving or removing any part of a proof file makes it inv
     [renewed, valuesFile(renewed)],
   ] as const
   let count = 0
-  for (const [cluster, file] of cases) {
+  for (const [cluster, file] of isLongRun ? cases : cases.slice(3)) {
     assert.ok(isValid(cluster, JSON.parse(proofFileText(file))))
     for (const [what, copy] of tampered(file, random)) {
       assert.not.ok(isValid(cluster, copy), `seed ${seed}: still valid with ${what}`)
       count++
     }
   }
-  assert.ok(count > 2500, `${count} copies`)
+  assert.ok(count > (isLongRun ? 2500 : 500), `${count} copies`)
 })
 
 test('the verdict of the pure library states the receipt, the position and who signed', () => {

@@ -64,13 +64,17 @@ const sample: Suite['sample'] = (random) => {
   return { deps: [key], payload: { key, amount: random.upTo(20) - 10 } }
 }
 
-/** Runs the suite on a state machine and returns the name and error of each failing test. */
-async function breaches(make: Suite['make'], more: Partial<Suite> = {}): Promise<Map<string, string>> {
+/**
+ * Runs the suite on a state machine, or only the tests that match `only`. Returns the name and
+ * error of each failing test.
+ */
+async function breaches(make: Suite['make'], more: Partial<Suite> = {}, only = /./): Promise<Map<string, string>> {
   const tests: [string, () => Promise<void>][] = []
   complies({ test: (name, run) => tests.push([name, run]), name: 'm', make, sample, ...more })
   assert.is(tests.length, 7)
   const found = new Map<string, string>()
-  for (const [name, run] of tests) await run().catch((error: Error) => found.set(name, error.message))
+  for (const [name, run] of tests)
+    if (only.test(name)) await run().catch((error: Error) => found.set(name, error.message))
   return found
 }
 
@@ -344,7 +348,7 @@ const BREACHES: [what: string, make: () => StateMachine, test: RegExp, message: 
 
 for (const [what, make, name, message] of BREACHES)
   test(`the suite detects: ${what}`, async () => {
-    const found = await breaches(make)
+    const found = await breaches(make, {}, name)
     const hit = [...found].find(([test]) => name.test(test))
     assert.ok(hit, `no failure of ${name} among ${JSON.stringify([...found])}`)
     assert.match(hit?.[1] ?? '', message)

@@ -13,6 +13,7 @@ import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import type { VoteSet } from '../../../src/lib/core/model/vote-set.js'
 import type { Value } from '../../../src/lib/core/model/vote-tally.js'
 import type { ALL_RULES } from '../../../src/lib/core/rules-that-tests-can-disable.js'
+import { longTest } from '../../long-run.js'
 import { ID, Liars, view } from '../model/evidence-samples.js'
 import { FAKE, SmallCluster } from '../small-cluster.js'
 
@@ -142,30 +143,33 @@ for (const story of stories())
     )
   })
 
-for (const [n, atOnce] of [
-  [7, 3],
-  [31, 6],
-  [127, 12],
+for (const [n, atOnce, declare] of [
+  [7, 3, test],
+  [31, 6, test],
+  [127, 12, longTest],
 ] as const)
-  test(`each of ${n} signers gossips to ${atOnce} others at a time, so that the time to reach all signers grows as the square root of n`, () => {
-    const many = new Liars(FAKE, n)
-    const small = new SmallCluster({ n })
-    // The signers whose responses would end the gossip are down, so only one signer gossips.
-    for (let signer = 1; signer < n; signer++) if (signer !== 2) small.crash(signer)
-    const batch = many.batch(1, ['k'])
-    small.inject(2, 0, { type: 'have', batch, certificate: null })
-    for (const pending of [[], [ID]])
-      small.inject(2, 0, shares(batch.id, many.votes(batch.id, [[pending.length + 3, view(pending)]])))
-    for (let signer = 1; signer < n; signer++) if (signer !== 2) small.join(0, signer)
-    small.forget()
-    const { hopTimeoutMs } = small.manifest.timing
-    small.run(hopTimeoutMs + 250 * Math.ceil((n - 1) / atOnce) + 250)
-    const heard = small.sentOf('heard').filter(({ from }) => from === 0)
-    assert.is(new Set(heard.map(({ to }) => to)).size, n - 1)
-    const atTimes = new Map<number, number>()
-    for (const { at } of heard) atTimes.set(at, (atTimes.get(at) ?? 0) + 1)
-    assert.ok([...atTimes.values()].every((count) => count <= atOnce))
-  })
+  declare(
+    `each of ${n} signers gossips to ${atOnce} others at a time, so that the time to reach all signers grows as the square root of n`,
+    () => {
+      const many = new Liars(FAKE, n)
+      const small = new SmallCluster({ n })
+      // The signers whose responses would end the gossip are down, so only one signer gossips.
+      for (let signer = 1; signer < n; signer++) if (signer !== 2) small.crash(signer)
+      const batch = many.batch(1, ['k'])
+      small.inject(2, 0, { type: 'have', batch, certificate: null })
+      for (const pending of [[], [ID]])
+        small.inject(2, 0, shares(batch.id, many.votes(batch.id, [[pending.length + 3, view(pending)]])))
+      for (let signer = 1; signer < n; signer++) if (signer !== 2) small.join(0, signer)
+      small.forget()
+      const { hopTimeoutMs } = small.manifest.timing
+      small.run(hopTimeoutMs + 250 * Math.ceil((n - 1) / atOnce) + 250)
+      const heard = small.sentOf('heard').filter(({ from }) => from === 0)
+      assert.is(new Set(heard.map(({ to }) => to)).size, n - 1)
+      const atTimes = new Map<number, number>()
+      for (const { at } of heard) atTimes.set(at, (atTimes.get(at) ?? 0) + 1)
+      assert.ok([...atTimes.values()].every((count) => count <= atOnce))
+    },
+  )
 
 test('honest signers that agree cause no gossip; honest signers that disagree cause gossip, which proves nothing', () => {
   const { told, small } = cluster()

@@ -7,6 +7,7 @@ import { relayWindowOf } from '../../../src/lib/core/fair/arrival-pool.js'
 import { ownerOfTurn } from '../../../src/lib/core/fair/turns.js'
 import { arrivalsPerReport, signReport } from '../../../src/lib/core/model/arrival-report.js'
 import { signTransaction, type Transaction } from '../../../src/lib/core/model/transaction.js'
+import { longTest } from '../../long-run.js'
 import { FAKE, HOP_MS, SmallCluster, type SmallClusterOptions, START_MS } from '../small-cluster.js'
 
 const FAIR_MESSAGES = ['report-request', 'report', 'bodies-request', 'bodies', 'relay']
@@ -105,7 +106,7 @@ test('a root that stalls its batch delays a transaction by less than the recover
   )
 })
 
-test('the root changes with each turn, without delay', () => {
+longTest('the root changes with each turn, without delay', () => {
   const { cluster, make, waitFor } = fairCluster()
   for (let ms = 0; ms < 3 * TURN_MS; ms += 250) {
     const waitedMs = waitFor(cluster.broadcast(make(1)))
@@ -145,7 +146,7 @@ test('a quick report that holds the watermark back does not exclude a slow hones
   waitFor(cluster.broadcast(make(1)))
 })
 
-test('signers whose pools are full of different transactions execute them all', () => {
+longTest('signers whose pools are full of different transactions execute them all', () => {
   const { cluster, make, waitFor, poolOf } = fairCluster({ n: 4 })
   for (const signer of cluster.signers.keys()) cluster.broadcast(make(2100), [signer])
   const replies = cluster.done.flatMap(({ effect }) => (effect.type === 'reply' ? [effect] : []))

@@ -8,9 +8,11 @@ import * as assert from 'uvu/assert'
 import { ExecutedWatermark } from '../../../src/lib/core/model/executed-batches-watermark.js'
 import type { MessageOf } from '../../../src/lib/core/model/message.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
+import { isLongRun, longTestOf } from '../../long-run.js'
 import { HOP_MS, SmallCluster } from '../small-cluster.js'
 
 const test = suite('comparing')
+const longTest = longTestOf(test)
 const DELTA_MS = 50
 const KEYS_OF_A_BATCH = 64
 
@@ -18,8 +20,10 @@ function isComparing(cluster: SmallCluster, signer: number): boolean {
   return cluster.signers[signer]?.isVerifyingLog === true
 }
 
+const PAGES = isLongRun ? 5 : 2
+
 /** A cluster with several pages of keys. */
-function withManyKeys(pages = 5): SmallCluster {
+function withManyKeys(pages = PAGES): SmallCluster {
   const cluster = new SmallCluster({ n: 4, deltaMs: DELTA_MS })
   for (let i = 0; i * KEYS_OF_A_BATCH < pages * LIMITS.keysPerBatch; i++) {
     const keys = Array.from({ length: KEYS_OF_A_BATCH }, (_, k) => `key ${i}/${k}`)
@@ -79,7 +83,7 @@ test('log verification compares any number of keys with signers of an older vers
     cluster.runUntil(() => !isComparing(cluster, 3), cluster.manifest.timing.hopTimeoutMs + 20 * DELTA_MS),
     'it compares for ever',
   )
-  assert.ok(new Set(askedOf(cluster, 3)).size >= 5 * LIMITS.keysPerBatch)
+  assert.ok(new Set(askedOf(cluster, 3)).size >= PAGES * LIMITS.keysPerBatch)
 })
 
 test('a log that differs as a whole from the logs of other signers is compared key by key', () => {
@@ -93,7 +97,7 @@ test('a log that differs as a whole from the logs of other signers is compared k
   cluster.run(HOP_MS)
   assert.ok(isComparing(cluster, 3))
   assert.ok(cluster.runUntil(() => !isComparing(cluster, 3), 20 * DELTA_MS))
-  assert.ok(new Set(askedOf(cluster, 3)).size >= 5 * LIMITS.keysPerBatch)
+  assert.ok(new Set(askedOf(cluster, 3)).size >= PAGES * LIMITS.keysPerBatch)
 })
 
 /** A NOTICE of a batch that does not exist. */
@@ -169,36 +173,39 @@ test('a signer that lists batches without supplying them does not delay catching
 })
 
 for (const idsInPage of [60, 1])
-  test(`a signer that supplies batches one by one, and lists ${idsInPage} at once, does not keep a restarted signer from fetching from others`, () => {
-    const cluster = new SmallCluster({ n: 7 })
-    const [victim, liar] = [1, 6]
-    cluster.crash(victim)
-    const ids = Array.from({ length: 60 }, (_, i) => cluster.propose(0, [`${i}`]).id)
-    assert.ok(cluster.settle(...ids))
-    cluster.delay = ({ from }) => (from === liar ? undefined : HOP_MS)
-    cluster.restart(victim)
-    const begun = cluster.now
-    const missing = () => ids.filter((id) => !cluster.signers[victim]?.journal.isExecuted(id))
-    for (let fedAt = begun; missing().length > 0 && cluster.now - begun < 60_000; cluster.run(HOP_MS / 2)) {
-      // The Byzantine signer is asked for its log because it claims to have executed more, and it
-      // responds before any other signer can.
-      cluster.inject(liar, victim, { type: 'sync', executed: 2 ** 40, digest: ids[0] ?? '', from: 0 })
-      const from =
-        cluster.sentOf('sync').findLast((sent) => sent.from === victim && sent.to === liar)?.message.from ?? 0
-      cluster.inject(liar, victim, {
-        type: 'page',
-        from,
-        ids: missing().slice(0, idsInPage),
-        executed: 2 ** 40,
-        pruned: 0,
-      })
-      if (cluster.now - fedAt < 3.5 * cluster.manifest.timing.hopTimeoutMs) continue
-      fedAt = cluster.now
-      const known = cluster.signers[0]?.journal.get(missing()[0] ?? '')
-      if (known?.committed)
-        cluster.inject(liar, victim, { type: 'have', batch: known.batch, certificate: known.committed.certificate })
-    }
-    assert.ok(cluster.now - begun < 30_000, `${missing().length} of 60 are missing after ${cluster.now - begun} ms`)
-  })
+  longTest(
+    `a signer that supplies batches one by one, and lists ${idsInPage} at once, does not keep a restarted signer from fetching from others`,
+    () => {
+      const cluster = new SmallCluster({ n: 7 })
+      const [victim, liar] = [1, 6]
+      cluster.crash(victim)
+      const ids = Array.from({ length: 60 }, (_, i) => cluster.propose(0, [`${i}`]).id)
+      assert.ok(cluster.settle(...ids))
+      cluster.delay = ({ from }) => (from === liar ? undefined : HOP_MS)
+      cluster.restart(victim)
+      const begun = cluster.now
+      const missing = () => ids.filter((id) => !cluster.signers[victim]?.journal.isExecuted(id))
+      for (let fedAt = begun; missing().length > 0 && cluster.now - begun < 60_000; cluster.run(HOP_MS / 2)) {
+        // The Byzantine signer is asked for its log because it claims to have executed more, and it
+        // responds before any other signer can.
+        cluster.inject(liar, victim, { type: 'sync', executed: 2 ** 40, digest: ids[0] ?? '', from: 0 })
+        const from =
+          cluster.sentOf('sync').findLast((sent) => sent.from === victim && sent.to === liar)?.message.from ?? 0
+        cluster.inject(liar, victim, {
+          type: 'page',
+          from,
+          ids: missing().slice(0, idsInPage),
+          executed: 2 ** 40,
+          pruned: 0,
+        })
+        if (cluster.now - fedAt < 3.5 * cluster.manifest.timing.hopTimeoutMs) continue
+        fedAt = cluster.now
+        const known = cluster.signers[0]?.journal.get(missing()[0] ?? '')
+        if (known?.committed)
+          cluster.inject(liar, victim, { type: 'have', batch: known.batch, certificate: known.committed.certificate })
+      }
+      assert.ok(cluster.now - begun < 30_000, `${missing().length} of 60 are missing after ${cluster.now - begun} ms`)
+    },
+  )
 
 test.run()

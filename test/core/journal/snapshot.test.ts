@@ -16,6 +16,7 @@ import {
 } from '../../../src/lib/core/journal/snapshot.js'
 import { comparable } from '../../comparable.js'
 import { freshSeed } from '../../fresh-seed.js'
+import { isLongRun } from '../../long-run.js'
 import { SmallCluster } from '../small-cluster.js'
 
 /** Returns the summaries of all executed batches, from a second journal of the same records. */
@@ -87,7 +88,7 @@ function compare(cluster: SmallCluster, signer: number, seed: number): void {
 }
 
 for (const deltaMs of [0, 50]) {
-  for (const seed of [FIXED_SEED, freshSeed(1_000_000)]) {
+  for (const seed of isLongRun ? [FIXED_SEED, freshSeed(1_000_000)] : [FIXED_SEED]) {
     test(`a snapshot at any moment restores the same journal, with Δ ${deltaMs}, seed ${seed}`, () => {
       const random = new SeededRandom(seed)
       // No signer delays a proposal or a vote, so that as many batches as possible are open at

@@ -16,6 +16,7 @@ import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import { ALL_RULES, type Rules } from '../../../src/lib/core/rules-that-tests-can-disable.js'
 import { describeBatch, neighboursOf } from '../../../src/lib/diagnostics/batch-description.js'
 import { orderDataOf } from '../../../src/lib/inspect/build-diagram-data.js'
+import { isLongRun, longTest } from '../../long-run.js'
 import { Attack, type AttackOptions } from '../attack.js'
 import { FAKE, HOP_MS, SmallCluster } from '../small-cluster.js'
 import { change } from './eviction.js'
@@ -238,7 +239,7 @@ test('a root signer cannot pile up decided batches behind a fence', () => {
   assert.equal(story.cluster.orderAt(0), [])
 })
 
-test('with more keys than version 1 allows, a fence needs messages as small as with one key', () => {
+longTest('with more keys than version 1 allows, a fence needs messages as small as with one key', () => {
   const largestMessage = (transactions: number) => {
     const small = new SmallCluster({ n: 4 })
     const keysOf = (i: number) => Array.from({ length: LIMITS.keysPerTransaction }, (_, k) => `${i}/${k}`)
@@ -263,7 +264,7 @@ test('with more keys than version 1 allows, a fence needs messages as small as w
 })
 
 test('a signer that restarts at any point of the closing still ends the epoch', () => {
-  for (let afterMs = 100; afterMs <= 400; afterMs += HOP_MS) {
+  for (let afterMs = 100; afterMs <= 400; afterMs += isLongRun ? HOP_MS : 5 * HOP_MS) {
     const small = new SmallCluster({ n: 4, deltaMs: DELTA_MS })
     small.run(3 * DELTA_MS)
     assert.ok(small.settle(small.propose(1, ['k']).id))

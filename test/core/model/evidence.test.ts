@@ -19,6 +19,7 @@ import type { PromiseStatement } from '../../../src/lib/core/model/signed-statem
 import { voteDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import type { Value } from '../../../src/lib/core/model/vote-tally.js'
 import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
+import { isLongRun } from '../../long-run.js'
 import { FAKE } from '../small-cluster.js'
 import { ID, Liars, view } from './evidence-samples.js'
 import { slander } from './false-accusations.js'
@@ -58,8 +59,12 @@ test('evidence of another cluster proves nothing', () => {
 })
 
 test('no mutant of valid evidence accuses an honest signer', () => {
-  const mutants = slander(real, String(Date.now()), { eachField: 3, eachKind: 300 })
-  assert.ok(mutants > 1000, `${mutants} mutants`)
+  const mutants = slander(
+    real,
+    String(Date.now()),
+    isLongRun ? { eachField: 3, eachKind: 300 } : { eachField: 1, eachKind: 30 },
+  )
+  assert.ok(mutants > (isLongRun ? 1000 : 200), `${mutants} mutants`)
 })
 
 test('evidence with its two statements in the wrong order, or with one statement twice, proves nothing', () => {

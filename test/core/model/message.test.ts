@@ -13,6 +13,7 @@ import { decodeMessage, encodeMessage, type Message, messageCodec } from '../../
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { countSteps } from '../../count-steps.js'
 import { freshSeed } from '../../fresh-seed.js'
+import { isLongRun } from '../../long-run.js'
 import { isCode } from '../refusal.js'
 import { hex, unhex } from './independent-decoder.js'
 
@@ -120,11 +121,12 @@ test('a message with a missing field is rejected', () => {
 })
 
 test('huge or deeply nested messages are rejected in a bounded number of steps', () => {
-  const many = Array.from({ length: 200_000 }, (_, i) =>
-    Uint8Array.from({ length: 32 }, (_, at) => (at < 4 ? (i >>> (8 * (3 - at))) & 255 : 0)),
-  )
+  const many = () =>
+    Array.from({ length: 200_000 }, (_, i) =>
+      Uint8Array.from({ length: 32 }, (_, at) => (at < 4 ? (i >>> (8 * (3 - at))) & 255 : 0)),
+    )
   const hostile = [
-    changed('order', 'order.value.predecessors', many),
+    ...(isLongRun ? [changed('order', 'order.value.predecessors', many())] : []),
     new Uint8Array(LIMITS.messageBytes + 1),
     new Uint8Array(LIMITS.messageBytes),
     new Uint8Array(1_000_000).fill(0x81),
@@ -182,7 +184,7 @@ test('mutated, truncated and concatenated frames are rejected, or decode to a me
         tryRead(spoiled)
       },
     ),
-    { seed, numRuns: 1500 },
+    { seed, numRuns: isLongRun ? 1500 : 300 },
   )
 })
 
@@ -211,7 +213,7 @@ test('random values in known fields are rejected, or decode to a message with th
   )
   fc.assert(
     fc.property(message, ([type, fields]) => tryRead(encodeCbor(new Map<string, Plain>([...fields, ['type', type]])))),
-    { seed, numRuns: 1000 },
+    { seed, numRuns: isLongRun ? 1000 : 200 },
   )
 })
 

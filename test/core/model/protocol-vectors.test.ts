@@ -21,7 +21,7 @@ import { verifyEvidenceFile } from '../../../src/lib/inspect/verify-evidence.js'
 import { blst } from '../../../src/lib/node/keys/blst-backend.js'
 import { nodeEd25519 } from '../../../src/lib/node/keys/ed25519.js'
 import { AcceptorHandshake, DiallerHandshake, signerIdentity } from '../../../src/lib/node/links/handshake.js'
-import { longTest } from '../../long-run.js'
+import { isLongRun, longTest } from '../../long-run.js'
 import {
   having,
   hex,
@@ -46,7 +46,7 @@ const signers = json.manifest?.signers as unknown as Json[]
 const NO_CLUSTER = '00'.repeat(32)
 
 const both = (check: (bls: Bls) => void): void => {
-  check(noble)
+  if (isLongRun) check(noble)
   check(blst)
 }
 
@@ -239,7 +239,7 @@ test('counts, predecessors, score and value are those of the vectors', () => {
   }
 })
 
-test('the certificates of the vectors have a quorum, and verify with noble and blst', () => {
+test('the certificates of the vectors have a quorum, and verify', () => {
   const manifest = readManifest(vectors.manifest)
   for (const { json: certificate, cbor, certificateId } of vectors.certificates as unknown as {
     json: Json
@@ -278,7 +278,7 @@ test('the certificates of the vectors have a quorum, and verify with noble and b
     )
     assert.ok(decoded.type === 'certificate')
     if (decoded.type !== 'certificate') return
-    for (const bls of [noble, blst])
+    for (const bls of isLongRun ? [noble, blst] : [blst])
       assert.is(validateCertificate({ bls, ed25519: nobleEd25519 }, manifest, decoded.certificate), undefined)
   }
 })

@@ -8,6 +8,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { OrderData } from '../../../src/lib/inspect/diagram-data.js'
 import { deriveFromVotes } from '../../../src/lib/inspect/parse-votes-file.js'
+import { isLongRun, longTest } from '../../long-run.js'
 import { type Derived, deriveByText } from '../../oracle/derive.js'
 import { randomVotes, shuffled } from '../../oracle/votes.js'
 
@@ -35,9 +36,10 @@ function compare(first: number, count: number): void {
   assert.ok(cycles * 3 >= count, `only ${cycles} of ${count} inputs have a cycle`)
 }
 
-test('fixed inputs are ordered as the specification requires', () => compare(0, 400))
+test('fixed inputs are ordered as the specification requires', () => compare(0, isLongRun ? 400 : 100))
 
-test('new random inputs are ordered as the specification requires', () =>
-  compare(1_000_000 + Math.floor(Math.random() * 1_000_000_000), 400))
+longTest('new random inputs are ordered as the specification requires', () =>
+  compare(1_000_000 + Math.floor(Math.random() * 1_000_000_000), 400),
+)
 
 test.run()

@@ -2,7 +2,6 @@
  * The order of components is that of the simplest derivation, with ties and cycles, and a large
  * component takes no longer than its pairs need.
  */
-// time limit: 30 s
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Id } from '../../../src/lib/base/bytes.js'
@@ -10,9 +9,11 @@ import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { orderOf } from '../../../src/lib/core/ordering/dependency-graph.js'
 import { type DecidedBatch, rankedOrder } from '../../../src/lib/core/ordering/ranked-pairs.js'
 import { freshSeed } from '../../fresh-seed.js'
+import { isLongRun, longTest } from '../../long-run.js'
 import * as plain from './plain-order.js'
 
 const seed = freshSeed()
+const LARGE_CASES = isLongRun ? 5 : 1
 
 /**
  * Generates random batches that list one another as predecessors. Few signers cause ties, many keys
@@ -58,11 +59,11 @@ test('the order and pairs are those of the simplest derivation', () => {
   console.log(`ranked pairs: seed ${seed}`)
   const cycles = compare(0, 500, 12) + compare(seed, 500, 12)
   assert.ok(cycles > 250, `only ${cycles} of 1,000 cases had a cycle`)
-  compare(0, 5, 80)
-  compare(seed, 5, 80)
+  compare(0, LARGE_CASES, 80)
+  compare(seed, LARGE_CASES, 80)
 })
 
-test('a component of 1,000 batches is ordered within seconds', () => {
+longTest('a component of 1,000 batches is ordered within seconds', () => {
   const batches = randomBatches(new SeededRandom('large'), 1000, 1).map((batch) => ({ ...batch, keys: ['k'] }))
   const { order, pairs } = rankedOrder(batches)
   assert.is(order.length, batches.length)

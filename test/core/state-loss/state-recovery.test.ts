@@ -6,6 +6,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
+import { longTest } from '../../long-run.js'
 import { HOP_MS, SmallCluster } from '../small-cluster.js'
 
 /**
@@ -46,7 +47,7 @@ for (const deltaMs of [0, 50])
     assert.not.ok(cluster.done.some(({ effect }) => effect.type === 'accuse'))
   })
 
-test('a signer with intact records continues after a restart, however many batches two other signers lack', () => {
+longTest('a signer with intact records continues after a restart, however many batches two other signers lack', () => {
   const cluster = new SmallCluster({ n: 5, deltaMs: 50 })
   // The batches fill more than one page.
   for (let i = 0; i <= LIMITS.idsPerPage; i += 5)

@@ -1,4 +1,4 @@
-// not a unit test: it computes many pairings in pure JavaScript
+// time limit: 600 s
 /** The plain JavaScript backend passes the compliance suites, and the test vectors of RFC 8032. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,3 +1,4 @@
+// time limit: 300 s
 /**
  * The temporary cluster of a benchmark: the results are kept even if the cluster cannot be removed.
  */

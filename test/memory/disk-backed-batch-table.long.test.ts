@@ -1,3 +1,4 @@
+// time limit: 600 s
 /**
  * A journal that reads executed batches back from its records reports the same about them as a
  * journal that keeps everything in memory.

@@ -1,0 +1,3 @@
+// time limit: 600 s
+/** Runs `fair-proposer.test.ts` in full (see `long-run.ts`). */
+await import('./fair-proposer.test.js')

@@ -1,0 +1,3 @@
+// time limit: 600 s
+/** Runs `transaction-id-table.test.ts` in full (see `long-run.ts`). */
+await import('./transaction-id-table.test.js')
