@@ -9,10 +9,11 @@ import { isLongRun } from '../long-run.js'
 import { fuzz } from './fuzz.js'
 
 const seed = process.env.MUSIG_TEST_SEED ?? String(Date.now())
-const [INPUTS, LARGE_INPUT_BYTES] = isLongRun ? [20_000, 2 ** 18] : [4000, 2 ** 16]
+/** Only the long run has large inputs, because counting their steps is slow. */
+const [INPUTS, LARGE_INPUTS] = isLongRun ? [20_000, 40] : [4000, 0]
 
-test('thousands of hostile inputs cause a typed error or round-trip to the same bytes, with bounded work', async () => {
-  const { inputs, tookMs, tallies, dearest } = await fuzz(seed, INPUTS, 40, LARGE_INPUT_BYTES)
+test('thousands of hostile inputs cause a typed error or round-trip to the same bytes', async () => {
+  const { inputs, tookMs, tallies, dearest } = await fuzz(seed, INPUTS, LARGE_INPUTS, 2 ** 18)
   console.log(
     `decoders: seed ${seed}, ${inputs} inputs in ${Math.round(tookMs)} ms; dearest large input ${JSON.stringify(dearest)}`,
   )
