@@ -4,6 +4,7 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { ClusterFolder } from '../../src/lib/cluster/cluster-folder.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 
 const cluster = new LiveCluster()
@@ -15,6 +16,13 @@ test('an admitted signer takes the next number, and commits a transaction', asyn
   assert.equal([epoch, signer, n], [1, 2, 3])
   const { status, votes } = await cluster.tx(['open', 'alice', '--to', '2', '--timeout', '60000'])
   assert.equal([status, votes], ['executed', 3])
+})
+
+test('the admitted signer’s port follows its cluster’s ports, so clusters with one name do not compete', () => {
+  const { signers } = new ClusterFolder(cluster.home, 'default').read()
+  const [first = 0, , admitted = 0] = signers.map(({ url }) => Number(new URL(url).port))
+  // The search wraps around after 20,701 ports, and skips ports that are in use.
+  assert.ok((admitted - first + 20_701) % 20_701 < 100, `ports ${first} and ${admitted}`)
 })
 
 test.run()

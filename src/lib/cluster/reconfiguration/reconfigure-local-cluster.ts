@@ -137,7 +137,7 @@ async function addressOf(
     admittedKey && (await readAddressBook(folder.resolve(record.addresses), manifest)).get(toHex(admittedKey))
   if (known) return known
   const taken = new Set([...record.signers, ...record.peers].map(({ url }) => Number(new URL(url).port)))
-  const [port] = await freePorts(1, taken, record.name)
+  const [port] = await freePorts(1, taken, folder.path)
   return `http://127.0.0.1:${port}`
 }
 
