@@ -12,19 +12,17 @@ import { CrashRun, type Outcome, outcomeOf, tableOf } from './crash-run.js'
  * The number of reconfigurations that drive a signer to a crash point. One may miss, because the
  * signer's position in the tree differs each time.
  */
-const TRIES = 6
+const TRIES = 5
 const N = 5
 
 /**
- * Registers and runs a scenario, and then checks the resulting state. `bundle` is the program of
- * the crashing signer.
+ * Drives a signer to its crash points. `renew` checks and removes the present cluster, and starts a
+ * new one. `bundle` is the program of the crashing signer.
  */
-export function runScenario(
-  name: string,
+type Scenario = (bench: CrashBench, tools: { bundle: string; renew: () => Promise<CrashBench> }) => Promise<Outcome[]>
 
-  scenario: (bench: CrashBench, bundle: string) => Promise<Outcome[]>,
-  fanout?: number,
-): void {
+/** Registers and runs a scenario, and then checks the resulting state. */
+export function runScenario(name: string, scenario: Scenario, fanout?: number): void {
   let bench: CrashBench | undefined
   test.after(async () => {
     await bench?.end()
@@ -33,12 +31,17 @@ export function runScenario(
 
   test(name, async () => {
     const bundle = await bundleCrashingSigner()
-    bench = await CrashBench.up(N, bundle, fanout)
-    const outcomes = await scenario(bench, bundle)
+    const renew = async () => {
+      await bench?.stopAndCheckStores()
+      await bench?.end()
+      bench = await CrashBench.up(N, bundle, fanout)
+      return bench
+    }
+    const outcomes = await scenario(await renew(), { bundle, renew })
     console.log(tableOf(outcomes))
     const died = outcomes.filter(({ result }) => result === 'died').length
     assert.ok(died > 0 && died >= outcomes.length * 0.7, `${died} of ${outcomes.length} points were met`)
-    await bench.stopAndCheckStores()
+    await bench?.stopAndCheckStores()
   })
 
   test.run()
