@@ -3,6 +3,7 @@ import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
 import { alertNameOf } from '../scripts/generators/alert-rules.js'
 import { LIMIT_RULES } from '../src/lib/node/process/capacity-limit-warnings.js'
+import { isLongRun, longTest } from './long-run.js'
 import { promtool, promtoolOn, withoutPromtool } from './promtool.js'
 import { skipped } from './skip.js'
 
@@ -27,7 +28,7 @@ function firing(time: string, ...names: string[]): object {
   return { expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: time, exp_samples: samples }
 }
 
-if (withoutPromtool) skipped(11, withoutPromtool)
+if (withoutPromtool) skipped(isLongRun ? 11 : 4, withoutPromtool)
 else {
   test('the rules are valid', () => promtool('check', RULES))
 
@@ -55,14 +56,14 @@ else {
     })
   })
 
-  test('a disk that fills within two days is reported, and one that fills slowly is not', () => {
+  longTest('a disk that fills within two days is reported, and one that fills slowly is not', () => {
     const growing = (bytesPerMinute: number) =>
       series({ limit: 'disk-space' }, { musig_limit_used: `0+${bytesPerMinute}x200`, musig_limit_max: `${GIB}x200` })
     testRules({ input_series: growing(500_000), promql_expr_test: [firing('90m'), firing('3h', 'MusigDiskFillsSoon')] })
     testRules({ input_series: growing(100_000), promql_expr_test: [firing('3h')] })
   })
 
-  test('a clock that stays wrong is reported, and so are batches that stay untimely', () => {
+  longTest('a clock that stays wrong is reported, and so are batches that stay untimely', () => {
     const values = { musig_clock_skew_seconds: '0.9x9 -2x9 0x20', musig_untimely_batches_total: '0 1x18 2+1x20' }
     testRules({
       input_series: series({}, values),
@@ -70,14 +71,14 @@ else {
     })
   })
 
-  test('a signer that is not ready is reported, unless it only restarts', () => {
+  longTest('a signer that is not ready is reported, unless it only restarts', () => {
     testRules({
       input_series: series({}, { musig_ready: '0x2 1x6 0x9' }),
       promql_expr_test: [firing('2m'), firing('9m'), firing('16m', 'MusigSignerNotReady')],
     })
   })
 
-  test('a node is reported for as long as it is down, and a target that is no node never is', () => {
+  longTest('a node is reported for as long as it is down, and a target that is no node never is', () => {
     const node = series({}, { up: '1x4 0x99 1x9', musig_diverged: '0x4 stale' })
     const other = series({ instance: 'database:9187' }, { up: '0x120' })
     testRules({
@@ -86,7 +87,7 @@ else {
     })
   })
 
-  test('undecided batches are reported only while nothing is executed, even if nothing ever was', () => {
+  longTest('undecided batches are reported only while nothing is executed, even if nothing ever was', () => {
     const busy = [
       ...series({}, { musig_undecided_batches: '3x24 0x5' }),
       ...series({ path: 'fast' }, { musig_batches_total: '0+9x10 90x20' }),
@@ -115,14 +116,14 @@ else {
     })
   })
 
-  test('a peer that stays behind is reported, also if it has never caught up', () => {
+  longTest('a peer that stays behind is reported, also if it has never caught up', () => {
     testRules({
       input_series: series({}, { musig_behind_seconds: `${'NaN '.repeat(13)}20x14 60+60x14` }),
       promql_expr_test: [firing('12m', 'MusigPeerBehind'), firing('27m'), firing('40m', 'MusigPeerBehind')],
     })
   })
 
-  test('a sink is reported only if no node writes to it, and proofs only if most are missing', () => {
+  longTest('a sink is reported only if no node writes to it, and proofs only if most are missing', () => {
     testRules({
       input_series: [
         ...series({ sink: 'orders' }, { musig_sink_ready: '0x60' }),

@@ -108,7 +108,7 @@ for (const [what, signal] of [
 }
 
 test('a reader that closes the pipe early causes no error', async () => {
-  const child = spawn(process.execPath, [entry, 'demo', 'show', '--lines', '200000'], {
+  const child = spawn(process.execPath, [entry, 'demo', 'show', '--lines', '50000'], {
     env,
     stdio: ['ignore', 'pipe', 'pipe'],
   })

@@ -65,7 +65,7 @@ test('up prints a one-line warning and marks each Byzantine signer, also after r
     '-n',
     '4',
     '--pack',
-    '1',
+    '3',
     '--machine',
     'documents',
     '--byzantine',

@@ -75,7 +75,23 @@ async function put(id: string, to?: number): Promise<string> {
   }
 }
 
-test('up, twice, kill, submit, restart, down, up again with the same keys, ports and state', async () => {
+/** The status after the first start, and a transaction that was executed then. */
+let first: { up: ClusterStatus; txId: string }
+
+/** Asserts that a restarted cluster has its state, and its keys and ports except a moved port. */
+async function assertUnchanged({ signers }: ClusterStatus, moved?: number): Promise<void> {
+  const identities = (all: ClusterStatus['signers']) =>
+    all.map(({ publicKey, url }, i) => [publicKey, i === moved || url])
+  assert.equal(identities(signers), identities(first.up.signers))
+  const client = new Client({ clusterFile: join(clusterFolder(), 'cluster.json') })
+  try {
+    assert.is((await client.show(first.txId, { from: 0 })).status, 'executed')
+  } finally {
+    client.close()
+  }
+}
+
+test('up, twice, kill, submit and restart', async () => {
   const up = done(
     await bench.process(['cluster', 'up', '--machine', 'documents', '--json']),
   ) as unknown as ClusterStatus & {
@@ -123,8 +139,11 @@ test('up, twice, kill, submit, restart, down, up again with the same keys, ports
   await put('b', 1)
   const logs = await bench.musig(['cluster', 'logs', '0', '--tx', txId.slice(0, 10)])
   assert.match(logs.stdout, new RegExp(`executed .*${txId}`))
+  first = { up, txId }
+})
 
-  const pids = healed.signers.map(({ pid }) => pid)
+longTest('down, and up again with the same keys, ports and state', async () => {
+  const pids = (await statusOf()).signers.map(({ pid }) => pid)
   assert.is(done(await cluster('down'))['stopped'], 5)
   assert.not.ok(pids.some(runs))
   assert.is(done(await cluster('down'))['stopped'], 0)
@@ -132,17 +151,7 @@ test('up, twice, kill, submit, restart, down, up again with the same keys, ports
   assert.is(down.ready, false)
   assert.ok(down.signers.every(({ state, pid }) => state === 'down' && pid === null))
 
-  const back = done(await cluster('up')) as unknown as ClusterStatus
-  assert.equal(
-    back.signers.map(({ publicKey, url }) => [publicKey, url]),
-    up.signers.map(({ publicKey, url }) => [publicKey, url]),
-  )
-  const client = new Client({ clusterFile: join(clusterFolder(), 'cluster.json') })
-  try {
-    assert.is((await client.show(txId, { from: 0 })).status, 'executed')
-  } finally {
-    client.close()
-  }
+  await assertUnchanged(done(await cluster('up')) as unknown as ClusterStatus)
 })
 
 test('only the owner can read the cluster’s files, which record its processes and mark insecure keys', () => {
@@ -190,13 +199,15 @@ test('a held lock blocks other commands', async () => {
   done(await cluster('down'))
 })
 
-test('a port that is now in use is replaced, and the command reports it', async () => {
+test('a restart keeps keys, ports and state, except that it replaces and reports a port in use', async () => {
   const { url } = recordOf().signers[0] ?? { url: '' }
   const server = createServer()
   await new Promise<void>((resolve) => server.listen(Number(new URL(url).port), '127.0.0.1', resolve))
   try {
     const outcome = await cluster('up')
-    const { signers, ready } = done(outcome) as unknown as ClusterStatus
+    const status = done(outcome) as unknown as ClusterStatus
+    const { signers, ready } = status
+    await assertUnchanged(status, 0)
     assert.is(ready, true)
     assert.is.not(signers[0]?.url, url)
     assert.match(
@@ -283,34 +294,40 @@ longTest('Ctrl-C during the start leaves no process and no folder', async () => 
   assert.equal(readdirSync(join(bench.home, 'clusters')), [])
 })
 
-for (const [more, isUp] of [
-  [[], /Ctrl-C/],
-  [['--json'], /\n}\n$/],
+for (const [declare, more, isUp] of [
+  [longTest, [], /Ctrl-C/],
+  [test, ['--json'], /\n}\n$/],
 ] as const) {
-  test(`--foreground ${more.join(' ')} says when it is up and stays; Ctrl-C stops everything and keeps the data`, async () => {
-    const child = spawn(process.execPath, [BIN, 'cluster', 'up', '-n', '1', '--foreground', ...more], {
-      env: { ...process.env, MUSIG_HOME: bench.home },
-      stdio: ['ignore', 'pipe', 'ignore'],
-    })
-    let stdout = ''
-    const ended = new Promise((resolve) => child.on('close', resolve))
-    child.stdout.setEncoding('utf8').on('data', (text: string) => {
-      stdout += text
-    })
-    await until('it is up', () => isUp.test(stdout))
-    const pid = recordOf().signers[0]?.pid ?? null
-    assert.ok(runs(pid))
-    // Hold the lock, as another command does while it restarts the only signer.
-    const release = await takeLock(`${clusterFolder()}.lock`, () => 'busy')
-    process.kill(pid ?? 0, 'SIGKILL')
-    assert.is(await Promise.race([ended, new Promise((resolve) => setTimeout(resolve, 1500, 'it stays'))]), 'it stays')
-    await release()
-    child.kill('SIGINT')
-    assert.is(await ended, 0)
-    assert.type(pid, 'number')
-    assert.not.ok(runs(pid))
-    if (more.length > 0) assert.is((JSON.parse(stdout) as { ready: boolean }).ready, true)
-  })
+  declare(
+    `--foreground ${more.join(' ')} says when it is up and stays; Ctrl-C stops everything and keeps the data`,
+    async () => {
+      const child = spawn(process.execPath, [BIN, 'cluster', 'up', '-n', '1', '--foreground', ...more], {
+        env: { ...process.env, MUSIG_HOME: bench.home },
+        stdio: ['ignore', 'pipe', 'ignore'],
+      })
+      let stdout = ''
+      const ended = new Promise((resolve) => child.on('close', resolve))
+      child.stdout.setEncoding('utf8').on('data', (text: string) => {
+        stdout += text
+      })
+      await until('it is up', () => isUp.test(stdout))
+      const pid = recordOf().signers[0]?.pid ?? null
+      assert.ok(runs(pid))
+      // Hold the lock, as another command does while it restarts the only signer.
+      const release = await takeLock(`${clusterFolder()}.lock`, () => 'busy')
+      process.kill(pid ?? 0, 'SIGKILL')
+      assert.is(
+        await Promise.race([ended, new Promise((resolve) => setTimeout(resolve, 1500, 'it stays'))]),
+        'it stays',
+      )
+      await release()
+      child.kill('SIGINT')
+      assert.is(await ended, 0)
+      assert.type(pid, 'number')
+      assert.not.ok(runs(pid))
+      if (more.length > 0) assert.is((JSON.parse(stdout) as { ready: boolean }).ready, true)
+    },
+  )
 }
 
 test('a signer that cannot start is named, with its log, and the others are stopped', async () => {

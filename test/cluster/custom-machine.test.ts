@@ -78,7 +78,7 @@ test('an exception in the module becomes a receipt, and no signer stops', async 
   await until('the log says what was thrown', () => readFileSync(log, 'utf8').includes('as was asked'))
 })
 
-test('the cluster keeps its state machine file and rejects a different file', async () => {
+test('the cluster rejects a different state machine file', async () => {
   await cluster('down')
   writeFileSync(file, `${MODULE}// changed\n`)
   await bench.refused(
@@ -88,15 +88,18 @@ test('the cluster keeps its state machine file and rejects a different file', as
     /runs the state machine sha256:[0-9a-f]{12}, but .*list\.js is sha256:[0-9a-f]{12}/,
   )
   await bench.refused(['cluster', 'up', '--machine', 'ledger'], 2, 'BAD_INPUT', /already exists with --machine sha256:/)
+})
+
+longTest('the cluster keeps its own copy of the state machine file', async () => {
   writeFileSync(file, 'export default 1')
   await cluster('up')
   assert.equal((await bench.document(['query', 'texts']))['value'], ['one', 'two'])
   writeFileSync(file, MODULE)
   assert.is((await cluster('up', '--machine', file))['started'], 0)
-  await cluster('rm')
 })
 
 test('no cluster is created from a file that is not a state machine', async () => {
+  await cluster('rm')
   const bad = bench.file('bad.js', 'export default class { check() {} }')
   await bench.refused(['cluster', 'up', '--machine', bad], 2, 'BAD_INPUT', /has no method “apply”/)
   const mute = bench.file('mute', '#!/bin/sh\nexit 1\n', 0o700)

@@ -16,7 +16,7 @@ import { Client } from '../../src/lib/node/client/client.js'
 import { nodeEd25519 } from '../../src/lib/node/keys/ed25519.js'
 import { openPayload, transferPayload } from '../../src/lib/state-machines/ledger.js'
 import { Bench, endedWell, jsonOf } from '../commands/musig.js'
-import { longTest } from '../long-run.js'
+import { isLongRun, longTest } from '../long-run.js'
 import { until } from '../until.js'
 
 const bench = new Bench()
@@ -59,7 +59,7 @@ test.after(async () => {
 })
 
 test('all signers killed at once under load and started again: nothing acknowledged is lost', async () => {
-  await cluster('up', '-n', '4', '--pack', '1', '--cluster', 'all')
+  await cluster('up', '-n', '4', '--pack', isLongRun ? '1' : '4', '--cluster', 'all')
   const client = clientOf('all')
   clusterId = (await client.manifest()).clusterId
   for (const name of ['a', 'b', 'c']) await client.submit(transactionOf(openPayload(name, 1000)))
@@ -75,7 +75,7 @@ test('all signers killed at once under load and started again: nothing acknowled
   })
   await until('twenty acknowledged transfers', async () => acknowledged.length >= 20)
   const { signers } = (await cluster('status', '--cluster', 'all')) as unknown as ClusterStatus
-  for (const { pid } of signers) if (pid !== null) process.kill(pid, 'SIGKILL')
+  for (const pid of new Set(signers.map(({ pid }) => pid))) if (pid !== null) process.kill(pid, 'SIGKILL')
   isOver = true
   const told = [...acknowledged]
   await Promise.all(load)

@@ -12,7 +12,7 @@ import * as assert from 'uvu/assert'
 import type { ClusterRecord } from '../../src/lib/cluster/cluster-folder.js'
 import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.js'
 import { LiveCluster } from '../commands/live-cluster.js'
-import { longTest } from '../long-run.js'
+import { isLongRun, longTest } from '../long-run.js'
 import { until } from '../until.js'
 
 const BIN = fileURLToPath(new URL('../../bin/run.js', import.meta.url))
@@ -52,7 +52,7 @@ test('after up, the peers are caught up, recorded, and have the digests of the s
     '-n',
     '5',
     '--pack',
-    '1',
+    isLongRun ? '1' : '4',
     '--peers',
     '1',
     '--confirm',

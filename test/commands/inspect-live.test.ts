@@ -137,60 +137,66 @@ longTest('no command passes on control characters from untrusted text', async ()
   )
 })
 
-test('after an eviction an earlier batch is shown with its own signer set, and each signer is queried and named by its number', async () => {
-  await cluster.good(['cluster', 'evict', '0'])
-  const { signatures } = (await cluster.document(['inspect', 'sig', slowId()])) as unknown as {
-    signatures: { valid: boolean; n: number }[]
-  }
-  assert.equal(
-    signatures.map(({ valid, n }) => [valid, n]),
-    [
-      [true, 4],
-      [true, 4],
-    ],
-  )
-  await cluster.good(['verify', 'sig', '--tx', slow?.txId ?? ''])
-  const before = (await cluster.document(['inspect', 'tree', slowId()])) as unknown as TreeData
-  assert.equal(before.nodes.map(({ name, times }) => [name, times !== undefined]).sort(), [
-    ['signer-0', true],
-    ['signer-1', true],
-    ['signer-2', true],
-    ['signer-3', true],
-  ])
-  assert.is((await cluster.document(['inspect', 'order', slowId()]))['n'], 4)
-  assert.is((await cluster.tx(['show', slow?.txId ?? ''])).score, slow?.score)
+longTest(
+  'after an eviction an earlier batch is shown with its own signer set, and each signer is queried and named by its number',
+  async () => {
+    await cluster.good(['cluster', 'evict', '0'])
+    const { signatures } = (await cluster.document(['inspect', 'sig', slowId()])) as unknown as {
+      signatures: { valid: boolean; n: number }[]
+    }
+    assert.equal(
+      signatures.map(({ valid, n }) => [valid, n]),
+      [
+        [true, 4],
+        [true, 4],
+      ],
+    )
+    await cluster.good(['verify', 'sig', '--tx', slow?.txId ?? ''])
+    const before = (await cluster.document(['inspect', 'tree', slowId()])) as unknown as TreeData
+    assert.equal(before.nodes.map(({ name, times }) => [name, times !== undefined]).sort(), [
+      ['signer-0', true],
+      ['signer-1', true],
+      ['signer-2', true],
+      ['signer-3', true],
+    ])
+    assert.is((await cluster.document(['inspect', 'order', slowId()]))['n'], 4)
+    assert.is((await cluster.tx(['show', slow?.txId ?? ''])).score, slow?.score)
 
-  const { txId } = await cluster.tx(['open', 'later', '--to', '3'])
-  await untilExecuted(txId, [1, 2, 3])
-  const timeline = (await cluster.document(['inspect', 'timeline', txId])) as unknown as TimelineData
-  assert.equal(timeline.signers.map(({ name, telling }) => [name, telling]).sort(), [
-    ['signer-1', 'told'],
-    ['signer-2', 'told'],
-    ['signer-3', 'told'],
-  ])
-  assert.is((await cluster.document(['inspect', 'order', txId]))['n'], 3)
-  for (const what of ['tree', 'order', 'sig', 'timeline']) {
-    const { stderr } = await cluster.good(['inspect', what, txId])
-    assert.is(stderr, 'Warning: signers are numbered here as in epoch 1: 0 is signer 1, 1 is signer 2, 2 is signer 3\n')
-    assert.is((await cluster.good(['inspect', what, slowId()])).stderr, '')
-    // A file is shared without the command's other output.
-    const { stdout } = await cluster.good(['inspect', what, txId, '--svg', '-'])
-    assert.match(stdout, />signers are numbered here as in epoch 1: 0 is signer 1, /)
-  }
-  const { stdout } = await cluster.good(['inspect', 'report', txId, '-o', '-'])
-  assert.is(stdout.match(/signers are numbered here as in epoch 1/g)?.length, 4, 'in each of its drawings')
-  // Earlier certificates say nothing about the signer that has this number now.
-  const { seen } = (await cluster.document(['inspect', 'signer', '3'])) as unknown as SignerData
-  assert.equal(
-    seen.map(({ by, decisions }) => [by, decisions]),
-    [
-      ['signer 1', 1],
-      ['signer 2', 1],
-    ],
-  )
-  const why = (await cluster.document(['tx', 'why', txId])) as { coordinator?: number; details?: string[] }
-  assert.is(why.coordinator, 3)
-  assert.match(why.details?.join('\n') ?? '', /root 3, ballot 0, coordinator 3/)
-})
+    const { txId } = await cluster.tx(['open', 'later', '--to', '3'])
+    await untilExecuted(txId, [1, 2, 3])
+    const timeline = (await cluster.document(['inspect', 'timeline', txId])) as unknown as TimelineData
+    assert.equal(timeline.signers.map(({ name, telling }) => [name, telling]).sort(), [
+      ['signer-1', 'told'],
+      ['signer-2', 'told'],
+      ['signer-3', 'told'],
+    ])
+    assert.is((await cluster.document(['inspect', 'order', txId]))['n'], 3)
+    for (const what of ['tree', 'order', 'sig', 'timeline']) {
+      const { stderr } = await cluster.good(['inspect', what, txId])
+      assert.is(
+        stderr,
+        'Warning: signers are numbered here as in epoch 1: 0 is signer 1, 1 is signer 2, 2 is signer 3\n',
+      )
+      assert.is((await cluster.good(['inspect', what, slowId()])).stderr, '')
+      // A file is shared without the command's other output.
+      const { stdout } = await cluster.good(['inspect', what, txId, '--svg', '-'])
+      assert.match(stdout, />signers are numbered here as in epoch 1: 0 is signer 1, /)
+    }
+    const { stdout } = await cluster.good(['inspect', 'report', txId, '-o', '-'])
+    assert.is(stdout.match(/signers are numbered here as in epoch 1/g)?.length, 4, 'in each of its drawings')
+    // Earlier certificates say nothing about the signer that has this number now.
+    const { seen } = (await cluster.document(['inspect', 'signer', '3'])) as unknown as SignerData
+    assert.equal(
+      seen.map(({ by, decisions }) => [by, decisions]),
+      [
+        ['signer 1', 1],
+        ['signer 2', 1],
+      ],
+    )
+    const why = (await cluster.document(['tx', 'why', txId])) as { coordinator?: number; details?: string[] }
+    assert.is(why.coordinator, 3)
+    assert.match(why.details?.join('\n') ?? '', /root 3, ballot 0, coordinator 3/)
+  },
+)
 
 test.run()

@@ -62,7 +62,8 @@ test('tree: the document, the same tree offline, text, SVG and DOT', async () =>
   )
   const dot = await cluster.good(['inspect', 'tree', slowId(), '--dot', '-'])
   assert.match(dot.stdout, /^digraph "batch [0-9a-f]{64}" \{\n/)
-  assert.is(dot.stdout.match(/->/g)?.length, 3)
+  // A slow parent may have been bypassed, which adds a dashed edge.
+  assert.is(dot.stdout.match(/-> \d+$/gm)?.length, 3)
   const file = join(cluster.folder, 'tree.svg')
   const drawn = await cluster.good(['inspect', 'tree', slowId(), '--svg', file])
   assert.is(drawn.stdout, '')

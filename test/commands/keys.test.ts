@@ -13,7 +13,7 @@ import { derivePath, mnemonicSeed, signerPath } from '../../src/lib/node/keys/ke
 import { publicKeyFile, readPublicKey } from '../../src/lib/node/keys/keyring.js'
 import { encryptKey, keyFileText, type OpenKey, openKeyFile, openSecret } from '../../src/lib/node/keys/keystore.js'
 import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
-import { longTest } from '../long-run.js'
+import { isLongRun, longTest } from '../long-run.js'
 import { Bench, jsonOf, type Outcome } from './musig.js'
 
 const crypto = loadCrypto()
@@ -21,6 +21,8 @@ const bench = new Bench()
 const PASSPHRASE = 'correct horse battery staple'
 const passphraseFile = bench.file('passphrase', `${PASSPHRASE}\n`)
 const MNEMONIC = 'abandon abandon abandon abandon abandon abandon abandon abandon abandon abandon abandon about'
+/** The names of two keys that only the long run creates. */
+const PAIR = isLongRun ? ['pair-0', 'pair-1'] : []
 test.after(() => bench.remove())
 
 longTest('a passphrase can be read from stdin', async () => {
@@ -98,7 +100,7 @@ test('gen: creates an encrypted signer key that decrypts, with a valid proof of 
   writeFileSync(key.file, await quickText(alice))
 })
 
-test('gen: several at once, by MUSIG_PASSPHRASE_FILE, with progress on stderr', async () => {
+longTest('gen: several at once, by MUSIG_PASSPHRASE_FILE, with progress on stderr', async () => {
   const outcome = await bench.process(['keys', 'gen', '-n', '2', '--name', 'pair'], {
     env: { MUSIG_PASSPHRASE_FILE: passphraseFile },
   })
@@ -106,7 +108,7 @@ test('gen: several at once, by MUSIG_PASSPHRASE_FILE, with progress on stderr', 
   assert.match(outcome.stdout, /^pair-0 +signer +[0-9a-f]{96}$/m)
   assert.match(outcome.stdout, /^pair-1 +signer +[0-9a-f]{96}$/m)
   assert.match(outcome.stderr, /Encrypt 2 keys/)
-  for (const name of ['pair-0', 'pair-1']) await open(join(bench.home, 'keys', `${name}.json`))
+  for (const name of PAIR) await open(join(bench.home, 'keys', `${name}.json`))
 })
 
 test('gen: unencrypted keys are marked, cause a warning, and are written to --out', async () => {
@@ -196,8 +198,7 @@ test('gen: a client key', async () => {
       'client',
       '--name',
       'bank',
-      '--passphrase-file',
-      passphraseFile,
+      ...(isLongRun ? ['--passphrase-file', passphraseFile] : ['--insecure']),
       '--json',
     ]),
   )
@@ -235,7 +236,7 @@ test('an error in text mode is one line on stderr and nothing on stdout', async 
 })
 
 test('list and show print only public data', async () => {
-  const names = ['alice', 'bank', 'derived-0', 'derived-1', 'fresh', 'pair-0', 'pair-1']
+  const names = ['alice', 'bank', 'derived-0', 'derived-1', 'fresh', ...PAIR]
   const keys = keysOf(await bench.musig(['keys', 'list', '--json']))
   assert.equal(
     keys.map((key) => key.name),
@@ -312,6 +313,8 @@ test('export and import handle the public key and the keystore, and never print 
   const shown = jsonOf(await bench.musig(['keys', 'show', 'derived-0', '--json']))
   assert.is(imported.publicKey, shown.publicKey)
   assert.is(imported.insecure, false)
+  // The public keys are equal, so the secrets are too. This saves a decryption in the last test.
+  if (!isLongRun) opened.set(join(other, 'again.json'), await open(join(bench.home, 'keys', 'derived-0.json')))
   const plain = join(bench.folder, 'plain.json')
   const exported = await bench.musig([
     'keys',
@@ -560,7 +563,7 @@ test('no secret was ever printed', async () => {
       searched++
     }
   }
-  assert.ok(searched >= 12, `${searched} keys were looked for`)
+  assert.ok(searched >= 10 + PAIR.length, `${searched} keys were looked for`)
   assert.not.ok(bench.printed.includes('abandon abandon'))
   assert.not.ok(bench.printed.includes(readFileSync(join(bench.folder, 'fresh-words'), 'utf8').trim()))
 })

@@ -7,6 +7,7 @@ import { loadManifest } from '../../src/lib/core/model/manifest.js'
 import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
 import { readAddresses } from '../../src/lib/node/process/config-files.js'
 import { installedServices } from '../cluster/deployment-targets.js'
+import { longTest } from '../long-run.js'
 import { Bench, jsonOf } from './musig.js'
 
 const bench = new Bench()
@@ -97,7 +98,7 @@ test('a manifest has a retention period of one day by default, which deploy chec
   assert.not.match((await bench.musig(deploy('off', 'silent', '--retention', 'off'))).stderr, /no retention period/)
 })
 
-test('deploy includes every version of a custom state machine', async () => {
+longTest('deploy includes every version of a custom state machine', async () => {
   const files = [1, 2].map((version) => join(bench.home, `version-${version}.mjs`))
   for (const file of files) writeFileSync(file, `// ${file}\nexport const apply = () => ({ ok: true, result: null })`)
   const [first = '', second = ''] = files

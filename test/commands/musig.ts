@@ -1,7 +1,8 @@
 /**
  * Runs the built command line in its own state folder, and keeps all its output. The first use of
- * each command in a test run is a separate process, which shows that the command starts, prints
- * everything and exits. Later uses run in the test's process, which takes a hundredth of the time.
+ * each topic, and in the long tests of each command, is a separate process, which shows that the
+ * command starts, prints everything and exits. Later uses run in the test's process, which takes a
+ * hundredth of the time.
  */
 import { spawn } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -11,6 +12,7 @@ import { Readable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import type * as Oclif from '@oclif/core'
 import * as assert from 'uvu/assert'
+import { isLongRun } from '../long-run.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 export const BIN = fileURLToPath(new URL('../../bin/run.js', import.meta.url))
@@ -174,9 +176,9 @@ function sharedProcessFlag(args: readonly string[], home: string): string[] {
 const started = process.env['MUSIG_TEST_SHARED'] ?? mkdtempSync(join(tmpdir(), 'musig-started-'))
 if (!process.env['MUSIG_TEST_SHARED']) process.once('exit', () => rmSync(started, { recursive: true, force: true }))
 
-/** Whether a command, its words up to the first flag or argument, runs for the first time. */
+/** Whether a topic, or in the long tests a command, runs for the first time. */
 function isFirst([topic = '', word = '']: readonly string[]): boolean {
-  const command = TOPICS.has(topic) ? `${topic} ${word}` : topic
+  const command = isLongRun && TOPICS.has(topic) ? `${topic} ${word}` : topic
   return mkdirSync(join(started, `started-${encodeURIComponent(command)}`), { recursive: true }) !== undefined
 }
 

@@ -15,6 +15,7 @@ import { readApprovals } from '../../src/lib/node/keys/manifest-approvals.js'
 import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
 import type { RunningSigner } from '../../src/lib/node/signer/running-signer.js'
 import type { SignerConfig } from '../../src/lib/node/signer/signer-config.js'
+import { longTest } from '../long-run.js'
 import { freePorts, putDocument, TOKEN } from '../node/cluster-fixture.js'
 import { startSigner } from '../node/signers-fixture.js'
 import { until } from '../until.js'
@@ -230,7 +231,7 @@ test('the other operators evict a signer that is down, and approvals of somethin
   )
 })
 
-test('an address that a remaining signer has is rejected by propose, approve and change', async () => {
+longTest('an address that a remaining signer has is rejected by propose, approve and change', async () => {
   const file = join(bench.folder, 'taken.json')
   const taken = `${links.get('carol')?.replace('127.0.0.1', 'LOCALHOST.')}/`
   const reason = /^two signers listen at wss:\/\/localhost\.:\d+: grace and carol \(as wss:\/\/127/
@@ -255,7 +256,7 @@ test('an address that a remaining signer has is rejected by propose, approve and
   await bench.refused(approving, 2, 'BAD_INPUT', /does not admit that key as a signer/)
 })
 
-test('a new signer replaces another under version 1, using the first manifest and the new addresses', async () => {
+longTest('a new signer replaces another under version 1, using the first manifest and the new addresses', async () => {
   const replace = join(bench.folder, 'replace.json')
   const proposing = ['manifest', 'propose', '--evict', 'dave', '--out', replace, ...VERSION_1, ...asking('bob')]
   await bench.refused([...proposing, '--admit', half('alice')], 2, 'BAD_INPUT', /a signer is called “alice” already/)
@@ -281,31 +282,38 @@ test('a new signer replaces another under version 1, using the first manifest an
   await works(3, [...staying, 'frank'])
 })
 
-test('a garbage-collection epoch keeps all signers, and a signer that joined later approves it like the others', async () => {
-  const renew = join(bench.folder, 'renew.json')
-  await good('manifest', 'propose', '--renew', '--out', renew, ...asking('frank'))
-  const names = ['alice', 'bob', 'carol', 'frank'] as const
-  const approvals = await Promise.all(names.map((name) => approve(name, renew)))
-  // Two operators do this at the same time.
-  const crypto = loadCrypto()
-  const proposal = readProposal(JSON.parse(readFileSync(renew, 'utf8')), crypto)
-  const given = { proposal, approvals: await readApprovals(approvals, approvalSubjectOf(proposal), crypto.bls), crypto }
-  const made = await Promise.all(
-    (['frank', 'bob'] as const).map((name) => {
-      const asked = { home: bench.home, cluster: '', api: apis.get(name), tokenFile: of(name, 'token') }
-      return applyProposal(asked, given, new AbortController().signal)
-    }),
-  )
-  assert.equal(
-    made.map(({ manifest }) => manifest.epoch),
-    [4, 4],
-  )
-  await works(4, names)
-  const client = clientOf('alice')
-  const present = await client.manifest({ from: 0 })
-  client.close()
-  const told = readManifest(JSON.parse(JSON.stringify((await good('manifest', 'show', renew)).manifest)))
-  assert.is(told.manifestId, present.manifestId)
-})
+longTest(
+  'a garbage-collection epoch keeps all signers, and a signer that joined later approves it like the others',
+  async () => {
+    const renew = join(bench.folder, 'renew.json')
+    await good('manifest', 'propose', '--renew', '--out', renew, ...asking('frank'))
+    const names = ['alice', 'bob', 'carol', 'frank'] as const
+    const approvals = await Promise.all(names.map((name) => approve(name, renew)))
+    // Two operators do this at the same time.
+    const crypto = loadCrypto()
+    const proposal = readProposal(JSON.parse(readFileSync(renew, 'utf8')), crypto)
+    const given = {
+      proposal,
+      approvals: await readApprovals(approvals, approvalSubjectOf(proposal), crypto.bls),
+      crypto,
+    }
+    const made = await Promise.all(
+      (['frank', 'bob'] as const).map((name) => {
+        const asked = { home: bench.home, cluster: '', api: apis.get(name), tokenFile: of(name, 'token') }
+        return applyProposal(asked, given, new AbortController().signal)
+      }),
+    )
+    assert.equal(
+      made.map(({ manifest }) => manifest.epoch),
+      [4, 4],
+    )
+    await works(4, names)
+    const client = clientOf('alice')
+    const present = await client.manifest({ from: 0 })
+    client.close()
+    const told = readManifest(JSON.parse(JSON.stringify((await good('manifest', 'show', renew)).manifest)))
+    assert.is(told.manifestId, present.manifestId)
+  },
+)
 
 test.run()

@@ -7,6 +7,7 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { longTest } from '../long-run.js'
 import { LiveCluster } from './live-cluster.js'
 
 const cluster = new LiveCluster()
@@ -47,7 +48,7 @@ test('a cluster without retention adopts it, and then starts epochs without an o
   assert.is((await good('verify', 'cert', certificate))['valid'], true)
 })
 
-test('approvals outlive automatic epochs, whose manifests are not saved', async () => {
+longTest('approvals outlive automatic epochs, whose manifests are not saved', async () => {
   const proposal = join(cluster.folder, 'proposal.json')
   await good('manifest', 'propose', '--retention', '1h', '--out', proposal)
   const approvals = [0, 1, 2].map((signer) => join(cluster.folder, `approval-${signer}.json`))

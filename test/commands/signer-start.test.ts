@@ -89,7 +89,7 @@ test('a missing flag, mutually exclusive flags and an unknown flag are rejected'
     [['--nonsense'], /nonsense/],
     [['--pack', '/nowhere'], /\/nowhere cannot be read/],
   ] as const) {
-    const { code, stdout, stderr } = await bench.process(['signer', 'start', ...args])
+    const { code, stdout, stderr } = await bench.here(['signer', 'start', ...args])
     assert.is(code, 2, stderr)
     assert.is(stdout, '')
     assert.match(stderr, pattern)

@@ -7,7 +7,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { longTest } from '../long-run.js'
+import { isLongRun, longTest } from '../long-run.js'
 import { Bench, jsonOf } from './musig.js'
 
 const bench = new Bench()
@@ -75,10 +75,12 @@ test('a trace is JSON lines and replays as the same run, and a modified trace is
   assert.is(replayed.stderr, '')
   assert.match(replayed.stdout, /signer 3 +message from \d/)
   assert.match(replayed.stdout, /comes back/)
-  const bySeed = await bench.musig(['sim', 'replay', '5', '--restarts', '2'])
-  assert.is(bySeed.stdout, replayed.stdout)
-  writeFileSync(file, `\ufeff${lines.join('\r\n')}\r\n`, 'utf16le')
-  assert.equal(await bench.musig(['sim', 'replay', file]), replayed)
+  if (isLongRun) {
+    const bySeed = await bench.musig(['sim', 'replay', '5', '--restarts', '2'])
+    assert.is(bySeed.stdout, replayed.stdout)
+    writeFileSync(file, `\ufeff${lines.join('\r\n')}\r\n`, 'utf16le')
+    assert.equal(await bench.musig(['sim', 'replay', file]), replayed)
+  }
   writeFileSync(file, [...lines.slice(0, 40), ...lines.slice(41)].join('\n'))
   assert.match((await bench.musig(['sim', 'replay', file])).stderr, /line 41 differs/)
   const one = jsonOf(await bench.musig(['sim', 'replay', '5', '--signer', '2', '--json']))
@@ -103,13 +105,14 @@ test('replay --explorer serves the run for the browser; one with real signatures
 })
 
 test('sweep: the counts add up, and one or two processes give the same result', async () => {
+  const seeds = isLongRun ? 4 : 2
   const [one, two] = await Promise.all(
     ['1', '2'].map(async (workers) => {
       const outcome = await bench.process([
         'sim',
         'sweep',
         '--seeds',
-        '4',
+        String(seeds),
         '--first',
         '500',
         '--workers',
@@ -122,10 +125,10 @@ test('sweep: the counts add up, and one or two processes give the same result', 
   )
   assert.equal(one, two)
   const { runs, verdicts, safe, live, failures } = one ?? {}
-  assert.equal([runs, safe, live, failures], [4, true, true, []])
+  assert.equal([runs, safe, live, failures], [seeds, true, true, []])
   assert.is(
     Object.values(verdicts as Record<string, number>).reduce((sum, count) => sum + count, 0),
-    4,
+    seeds,
   )
 })
 

@@ -5,6 +5,7 @@
 // time limit: 300 s
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import TxSubmit from '../../src/commands/tx/submit.js'
@@ -325,7 +326,10 @@ test('show accepts a prefix of six or more digits and saves the certificate; lis
   })
   // `tx watch` receives only transactions that are executed after it has subscribed.
   const sent: string[] = []
-  while (!ended) sent.push((await cluster.tx(['open', `watched-${sent.length}`, '1', '--to', '0'])).txId)
+  while (!ended) {
+    sent.push((await cluster.tx(['open', `watched-${sent.length}`, '1', '--to', '0'])).txId)
+    await Promise.race([watching, sleep(500)])
+  }
   const heard = await watching
   assert.is(heard.code, 0, heard.stderr)
   const [line, ...more] = linesOf(heard.stdout)

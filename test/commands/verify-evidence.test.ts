@@ -11,6 +11,7 @@ import { manifestToJson } from '../../src/lib/core/model/manifest.js'
 import { evidenceText, verifyEvidenceFile } from '../../src/lib/inspect/verify-evidence.js'
 import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
 import { Liars } from '../core/model/evidence-samples.js'
+import { isLongRun } from '../long-run.js'
 import { Bench, jsonOf } from './musig.js'
 
 const bench = new Bench()
@@ -40,7 +41,7 @@ test('every kind of evidence verifies, from a file or stdin, with either impleme
       manifest,
       '--json',
       '--bls',
-      i % 2 === 0 ? 'blst' : 'noble',
+      (isLongRun ? i % 2 === 1 : i === 1) ? 'noble' : 'blst',
     ])
     assert.is(outcome.code, 0, outcome.stdout + outcome.stderr)
     const verdict = jsonOf(outcome)

@@ -14,6 +14,7 @@ import { API_LIMITS } from '../../src/lib/node/api/request-validation.js'
 import { QUEUE_LIMITS } from '../../src/lib/node/execution/execution-queue.js'
 import { LINK_LIMITS, LINK_TIMING } from '../../src/lib/node/links/transport-options.js'
 import { LiveCluster } from '../commands/live-cluster.js'
+import { isLongRun, longTest } from '../long-run.js'
 import { pageOf, rowsOf } from './rows.js'
 
 const page = pageOf('reference/files.md')
@@ -61,6 +62,7 @@ test('every environment variable that the sources read is documented', () => {
 const cluster = new LiveCluster()
 const folder = join(cluster.home, 'clusters', 'default')
 test.before(async () => {
+  if (!isLongRun) return
   await cluster.good(['cluster', 'up', '-n', '4', '--pack', '4', '--peers', '1'])
   await cluster.good(['tx', 'open', 'alice', '1'])
   await cluster.good(['cluster', 'renew', '--retention', '1d'])
@@ -70,7 +72,7 @@ test.before(async () => {
   const passphrase = cluster.file('passphrase', 'a long passphrase')
   await cluster.good(['keys', 'gen', '--name', 'mine', '--kind', 'client', '--passphrase-file', passphrase])
 })
-test.after(() => cluster.end())
+test.after(() => (isLongRun ? cluster.end() : cluster.remove()))
 
 /** The documented paths in the home folder and in a store, as patterns. */
 function patterns(): RegExp[] {
@@ -96,7 +98,7 @@ function patterns(): RegExp[] {
   })
 }
 
-test('every file in the home folder of a running cluster is documented', () => {
+longTest('every file in the home folder of a running cluster is documented', () => {
   const known = patterns()
   const files = readdirSync(cluster.home, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
   assert.ok(files.length > 20)
@@ -138,7 +140,7 @@ for (const [file, title] of [
   ['processes/0-3.json', 'Several signers in one process'],
   ['processes/peer-0.json', "A peer's process"],
 ] as const) {
-  test(`every field of ${file} is documented`, () => {
+  longTest(`every field of ${file} is documented`, () => {
     const section = page.split(`### ${title}\n`)[1]?.split('\n#')[0] ?? ''
     const fields = fieldsOf(JSON.parse(readFileSync(join(folder, file), 'utf8')))
     assert.ok(fields.length > 0)

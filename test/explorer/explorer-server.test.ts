@@ -10,6 +10,7 @@ import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 import { jsonOf } from '../commands/musig.js'
 import { chromiumPath, withChromium } from '../library/chromium.js'
+import { isLongRun, longTest } from '../long-run.js'
 import { skipped } from '../skip.js'
 import { act, formOf } from './opened.js'
 
@@ -130,50 +131,54 @@ test('cluster up --explorer shows the cluster until Ctrl-C, which leaves it runn
 })
 
 if (chromiumPath === undefined) {
-  skipped(1, 'no chromium on this machine: the explorer’s pages were not opened in one (apt-get install chromium)')
+  if (isLongRun)
+    skipped(1, 'no chromium on this machine: the explorer’s pages were not opened in one (apt-get install chromium)')
 } else {
-  test('in a browser, pages stay up to date, ids are links, and the authorized page can submit and kill', async () => {
-    const work = async (browser: BrowserContext) => {
-      const tab = await browser.newPage()
-      const said: string[] = []
-      tab.on('console', (message) => said.push(message.text()))
-      tab.on('pageerror', (error) => said.push(String(error)))
-      await tab.goto(url)
-      const next = await cluster.tx(['submit', 'another', '--deps', 'a'])
-      await tab.locator(`a[href="/tx/${next.txId}"]`).waitFor()
-      assert.is(
-        await tab.getByRole('button', { name: 'Submit' }).count(),
-        0,
-        'without the secret nothing can be changed',
-      )
-      await tab.getByRole('searchbox').fill(txId.slice(0, 12))
-      await tab.keyboard.press('Enter')
-      await tab.getByText('globalThis.hurt=1').first().waitFor()
-      assert.is(await tab.evaluate('globalThis.hurt'), undefined)
-      await tab.goBack()
-      assert.equal([tab.url(), said], [url, []])
-      const able = await browser.newPage()
-      await able.goto(opened)
-      assert.is(able.url(), url, 'the secret does not stay in the address')
-      await able.getByLabel('payload').fill('from the page')
-      await able.getByLabel('deps').fill('a')
-      assert.is((await act(formOf(able, 'Submit'))).message, 'The transaction succeeded. Show the result')
-      await able.getByText('from the page', { exact: true }).first().waitFor()
-      await able.goto(`${url}signer/3`)
-      const posts: string[] = []
-      able.on('request', (request) => request.method() === 'POST' && posts.push(request.url()))
-      await able.getByRole('button', { name: 'Evict' }).click()
-      await able.getByRole('button', { name: 'Cancel' }).click()
-      assert.equal(await act(formOf(able, 'Kill')), {
-        consequence:
-          'Signer 3 will be down until you restart it. That leaves 3 voting, and a quorum is 4: the cluster will commit nothing.',
-        message: 'Signer 3 was killed.',
-      })
-      assert.equal(posts, [`${url}do/kill`], 'a cancelled action is not sent')
-      await able.getByText('does not respond').first().waitFor()
-    }
-    await withChromium(work, { offline: false })
-  })
+  longTest(
+    'in a browser, pages stay up to date, ids are links, and the authorized page can submit and kill',
+    async () => {
+      const work = async (browser: BrowserContext) => {
+        const tab = await browser.newPage()
+        const said: string[] = []
+        tab.on('console', (message) => said.push(message.text()))
+        tab.on('pageerror', (error) => said.push(String(error)))
+        await tab.goto(url)
+        const next = await cluster.tx(['submit', 'another', '--deps', 'a'])
+        await tab.locator(`a[href="/tx/${next.txId}"]`).waitFor()
+        assert.is(
+          await tab.getByRole('button', { name: 'Submit' }).count(),
+          0,
+          'without the secret nothing can be changed',
+        )
+        await tab.getByRole('searchbox').fill(txId.slice(0, 12))
+        await tab.keyboard.press('Enter')
+        await tab.getByText('globalThis.hurt=1').first().waitFor()
+        assert.is(await tab.evaluate('globalThis.hurt'), undefined)
+        await tab.goBack()
+        assert.equal([tab.url(), said], [url, []])
+        const able = await browser.newPage()
+        await able.goto(opened)
+        assert.is(able.url(), url, 'the secret does not stay in the address')
+        await able.getByLabel('payload').fill('from the page')
+        await able.getByLabel('deps').fill('a')
+        assert.is((await act(formOf(able, 'Submit'))).message, 'The transaction succeeded. Show the result')
+        await able.getByText('from the page', { exact: true }).first().waitFor()
+        await able.goto(`${url}signer/3`)
+        const posts: string[] = []
+        able.on('request', (request) => request.method() === 'POST' && posts.push(request.url()))
+        await able.getByRole('button', { name: 'Evict' }).click()
+        await able.getByRole('button', { name: 'Cancel' }).click()
+        assert.equal(await act(formOf(able, 'Kill')), {
+          consequence:
+            'Signer 3 will be down until you restart it. That leaves 3 voting, and a quorum is 4: the cluster will commit nothing.',
+          message: 'Signer 3 was killed.',
+        })
+        assert.equal(posts, [`${url}do/kill`], 'a cancelled action is not sent')
+        await able.getByText('does not respond').first().waitFor()
+      }
+      await withChromium(work, { offline: false })
+    },
+  )
 }
 
 test('while a signer is down, a batch has its page and a sender is found', async () => {

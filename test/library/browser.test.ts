@@ -9,7 +9,7 @@ import { type BuildOptions, build } from 'esbuild'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import * as pure from '../../src/pure.js'
-import { longTest } from '../long-run.js'
+import { isLongRun, longTest } from '../long-run.js'
 import { skipped } from '../skip.js'
 import { chromiumPath, withChromium } from './chromium.js'
 import { INPUT } from './documents.js'
@@ -67,7 +67,7 @@ test('the whole pure entry point bundles without Node modules, within its size b
     verify: "export { loadManifest, verifyCertificate } from 'musig-paxos/pure'",
     order: "export { deriveOrder, drawOrderSvg } from 'musig-paxos/pure'",
   }
-  for (const name of ['all', 'verify', 'order'] as const) {
+  for (const name of isLongRun ? (['all', 'verify', 'order'] as const) : (['all'] as const)) {
     const code = await bundle(sources[name])
     const compressed = gzipSync(code, { level: 9 }).length
     process.stdout.write(`bundle ${name}: ${code.length} bytes, ${compressed} compressed\n`)

@@ -4,7 +4,7 @@
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type BrowserContext, chromium } from 'playwright-core'
+import type { BrowserContext } from 'playwright-core'
 
 const PATHS = ['/usr/bin/chromium', '/usr/bin/chromium-browser', '/usr/bin/google-chrome']
 const FLAGS = [
@@ -28,6 +28,8 @@ export async function withChromium<T>(
   { offline = true, flags = [] }: { offline?: boolean; flags?: readonly string[] } = {},
 ): Promise<T> {
   if (chromiumPath === undefined) throw new Error('there is no chromium here')
+  // Playwright takes a second to load, and many runs open no browser.
+  const { chromium } = await import('playwright-core')
   const profile = mkdtempSync(join(tmpdir(), 'musig-chromium-'))
   try {
     const browser = await chromium.launchPersistentContext(profile, {

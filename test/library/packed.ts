@@ -1,7 +1,8 @@
 /**
  * Installs the package as a user would, but without a registry: packs it, unpacks it into
  * node_modules of an empty project, and provides only its declared dependencies. An undeclared
- * import therefore fails.
+ * import therefore fails. Packing takes ten seconds, so only the long tests pack. The short tests
+ * copy the files that package.json lists instead.
  */
 import { execFileSync, spawn } from 'node:child_process'
 import {
@@ -17,6 +18,7 @@ import {
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { isLongRun } from '../long-run.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const TIME_LIMIT_MS = 110_000
@@ -50,6 +52,14 @@ function packed(shared: string): string {
   return file
 }
 
+/** Copies the files that package.json lists to a new folder, without applying its exclusions. */
+function copyPackage(folder: string): void {
+  const { files } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { files: string[] }
+  const present = ['package.json', ...files].filter((name) => existsSync(join(ROOT, name)))
+  mkdirSync(folder)
+  execFileSync('cp', ['-R', ...present, folder], { cwd: ROOT })
+}
+
 export class Project {
   readonly folder = mkdtempSync(join(tmpdir(), 'musig-project-'))
   /** The path of the installed package in the project. */
@@ -59,8 +69,10 @@ export class Project {
   constructor(also: readonly string[] = []) {
     const modules = dirname(this.installed)
     mkdirSync(modules)
-    execFileSync('tar', ['-xzf', packed(process.env['MUSIG_TEST_SHARED'] ?? this.folder), '-C', this.folder])
-    renameSync(join(this.folder, 'package'), this.installed)
+    if (isLongRun) {
+      execFileSync('tar', ['-xzf', packed(process.env['MUSIG_TEST_SHARED'] ?? this.folder), '-C', this.folder])
+      renameSync(join(this.folder, 'package'), this.installed)
+    } else copyPackage(this.installed)
     const { dependencies } = JSON.parse(readFileSync(join(this.installed, 'package.json'), 'utf8'))
     for (const name of [...Object.keys(dependencies), ...also]) {
       mkdirSync(dirname(join(modules, name)), { recursive: true })

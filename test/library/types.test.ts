@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import * as library from '../../src/index.js'
-import { isLongRun } from '../long-run.js'
+import { isLongRun, longTest } from '../long-run.js'
 import { Project } from './packed.js'
 
 const TSC = fileURLToPath(new URL('../../node_modules/typescript/bin/tsc', import.meta.url))
@@ -105,7 +105,7 @@ for (const resolution of isLongRun ? RESOLUTIONS : RESOLUTIONS.slice(1, 2)) {
   })
 }
 
-test('a CommonJS file of a project has the types too, and can load both', async () => {
+longTest('a CommonJS file of a project has the types too, and can load both', async () => {
   project.write(
     'common.cts',
     "import pure = require('musig-paxos/pure')\nimport node = require('musig-paxos')\nexport const both = [pure.boundsOf(4).n, node.Client]\n",
@@ -137,13 +137,16 @@ test('both entries load with the packages that are named as dependencies, and gi
   assert.is(stdout.trim(), Object.keys(library).sort().join(), stderr)
 })
 
-test('no other module of the package can be imported, and the tarball contains no sources', async () => {
+test('no other module of the package can be imported', async () => {
   const { stderr } = await project.node([
     '--input-type=module',
     '--eval',
     "import 'musig-paxos/dist/lib/core/signer.js'",
   ])
   assert.match(stderr, /ERR_PACKAGE_PATH_NOT_EXPORTED/)
+})
+
+longTest('the tarball contains no sources', async () => {
   const { stdout } = await project.node([
     '--eval',
     `console.log(require('node:fs').readdirSync(${JSON.stringify(join(project.installed))}).sort().join())`,

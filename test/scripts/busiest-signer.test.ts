@@ -2,8 +2,11 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { measureCost } from '../../scripts/benchmarks/busiest-signer.js'
+import { isLongRun } from '../long-run.js'
 
-for (const incident of ['a lone batch', 'four conflicting batches', 'a dead root'] as const)
+const INCIDENTS = ['a lone batch', 'four conflicting batches', 'a dead root'] as const
+
+for (const incident of isLongRun ? INCIDENTS : INCIDENTS.slice(0, 1))
   test(`${incident}: with three times the signers, messages and pairings grow by at most a half`, () => {
     const small = measureCost({ incident, n: 20, deltaMs: 0 })
     const large = measureCost({ incident, n: 60, deltaMs: 0 })

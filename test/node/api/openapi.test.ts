@@ -19,7 +19,7 @@ import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
 import { ManifestCache } from '../../../src/lib/node/process/manifest-cache.js'
 import { EvidenceStore } from '../../../src/lib/node/signer/evidence-store.js'
 import { loadConfig } from '../../../src/lib/node/signer/signer-config.js'
-import { longTest } from '../../long-run.js'
+import { isLongRun, longTest } from '../../long-run.js'
 import { until } from '../../until.js'
 import { type ClusterFiles, clusterFiles } from '../cluster-fixture.js'
 import { type Cluster, startCluster } from '../results/proof-fixture.js'
@@ -83,6 +83,7 @@ async function checkReads(url: string, txId: string): Promise<void> {
 let cluster: Cluster
 let peer = ''
 test.before(async () => {
+  if (!isLongRun) return
   cluster = await startCluster({ timeBoundMs: 60_000, priority: 'epoch' }, { source: MACHINE, machineWorkers: 1 })
   const machineFile = join(cluster.files.folder, 'machine.mjs')
   peer = await cluster.addPeer({
@@ -91,7 +92,7 @@ test.before(async () => {
     sinks: [`jsonl:${join(cluster.files.folder, 'sink.jsonl')}`],
   })
 })
-test.after(() => cluster.stop())
+test.after(() => cluster?.stop())
 
 test('openapi.json and its reference page are up to date (if not, run scripts/generators/openapi.ts)', () => {
   for (const [path, text] of Object.entries(apiDescriptionFiles())) assert.ok(readFile(path) === text, path)
@@ -111,7 +112,7 @@ test('the checks reject an undocumented field, however deep it is', () => {
   assert.match(problemsOf('CertificateFile', file), '"additionalProperty":"extra"')
 })
 
-test('every form of submission, and its errors', async () => {
+longTest('every form of submission, and its errors', async () => {
   const url = `${cluster.urls[0]}/api/transactions`
   await check(`${url}?${WAIT}`, 200, { body: { transaction: asHex(1) } })
   await check(`${url}?${WAIT}&prove`, 200, { body: { transaction: asJson('fail') } })
@@ -132,7 +133,7 @@ test('every form of submission, and its errors', async () => {
   await check(url, 415, { body, headers: { 'content-type': 'text/plain' } })
 })
 
-test('every read of a signer and of a peer, after a reconfiguration', async () => {
+longTest('every read of a signer and of a peer, after a reconfiguration', async () => {
   const { manifest, files, urls } = cluster
   const step = { type: 'renew', time: 1 } as const
   const approvals = (await secretKeysOf(files)).map((key, i) => [i, approve(crypto.bls, manifest, step, key)] as const)
@@ -160,7 +161,7 @@ test('every read of a signer and of a peer, after a reconfiguration', async () =
   await checkUntil(ofOtherHistory, ({ error }) => error?.reason === 'diverged')
 })
 
-test('a halted signer', async () => {
+longTest('a halted signer', async () => {
   const [url] = cluster.urls
   await check(`${url}/api/transactions?${WAIT}`, 500, { body: { transaction: asJson('fatal') } })
   await check(`${url}/api/status`, 200)
@@ -223,6 +224,6 @@ test('a signer over TLS that has evidence and no quorum', async () => {
   }
 })
 
-test('these requests cover every route, every status and every parameter', assertCovered)
+longTest('these requests cover every route, every status and every parameter', assertCovered)
 
 test.run()

@@ -13,6 +13,7 @@ import type { MusigError } from '../../../src/lib/base/errors.js'
 import type { Transaction } from '../../../src/lib/core/model/transaction.js'
 import type * as Loader from '../../../src/lib/node/execution/state-machine-loader.js'
 import { MAX_RECEIPT_BYTES } from '../../../src/lib/state-machines/receipt-validation.js'
+import { isLongRun } from '../../long-run.js'
 import { until } from '../../until.js'
 
 /** Use the built loader, because each thread would transpile the sources again. */
@@ -86,9 +87,13 @@ test('output from the trial load of a module stays out of stdout, and work that 
     'busy.mjs',
     `console.log('printed'); setInterval(() => {}, 1000); export default class { check() {} apply() {} ${METHODS} }`,
   )
-  const url = new URL('../../../src/lib/node/execution/state-machine-loader.ts', import.meta.url).href
+  // The long run loads the sources, as `npm run dev` does.
+  const url = isLongRun
+    ? new URL('../../../src/lib/node/execution/state-machine-loader.ts', import.meta.url).href
+    : LOADER
+  const flags = isLongRun ? ['--import', 'tsx'] : []
   const script = `import(${JSON.stringify(url)}).then(({ checkMachineFile }) => checkMachineFile(${JSON.stringify(path)})).then(console.log)`
-  const { status, stdout, stderr } = spawnSync(process.execPath, ['--import', 'tsx', '-e', script], {
+  const { status, stdout, stderr } = spawnSync(process.execPath, [...flags, '-e', script], {
     encoding: 'utf8',
     timeout: 60_000,
   })
@@ -202,9 +207,10 @@ const REFUSED: [name: string, content: string, message: RegExp][] = [
 for (const [name, content, message] of REFUSED)
   test(`the loader rejects: ${name}`, async () => {
     const path = file(name, content)
-    assert.match(await messageOf(load(path)), message)
-    assert.match(await messageOf(checkMachineFile(path)), message)
-    assert.not.match(await messageOf(load(path)), /data:text/)
+    const reason = await messageOf(load(path))
+    assert.match(reason, message)
+    assert.not.match(reason, /data:text/)
+    if (isLongRun || name === 'wrong.mjs') assert.match(await messageOf(checkMachineFile(path)), message)
   })
 
 test('the loader rejects a wrong digest, a folder, and a missing or unreadable file', async () => {
@@ -294,12 +300,15 @@ const NONSENSE: [string, string][] = [
   ['too deep', `({ ok: true, result: JSON.parse('['.repeat(500) + ']'.repeat(500)) })`],
 ]
 
-for (const [what, value] of NONSENSE)
-  test(`an invalid receipt fails the transaction: ${what}`, async () => {
-    const machine = await load(withMethods('nonsense.mjs', `apply() { return ${value} }`))
-    assert.equal(machine.apply(transaction, position), { ok: false, reason: 'the state machine failed' })
-    assert.equal(machine.watch.report().failures, { apply: 1 })
-  })
+test('an invalid receipt fails the transaction', async () => {
+  const receipts = NONSENSE.map(([, value]) => `() => ${value}`).join()
+  const machine = await load(withMethods('nonsense.mjs', `apply({ payload }) { return [${receipts}][payload[0]]() }`))
+  for (const [i, [what]] of NONSENSE.entries()) {
+    const receipt = machine.apply({ ...transaction, payload: Uint8Array.of(i) }, position)
+    assert.equal(receipt, { ok: false, reason: 'the state machine failed' }, what)
+    assert.equal(machine.watch.report().failures, { apply: i + 1 }, what)
+  }
+})
 
 test('a rejected promise from any method does not end the process', async () => {
   const failing = (name: string) => `async ${name}() { throw new Error('later') }`

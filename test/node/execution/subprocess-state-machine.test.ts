@@ -293,7 +293,7 @@ async function parentOf(file: string, text: string) {
   return { child, printed: () => printed }
 }
 
-for (const text of ['hang', 'idle'])
+for (const text of isLongRun ? ['hang', 'idle'] : ['hang'])
   test(`killing the parent also ends its subprocess (${text})`, async () => {
     const file = copy()
     const { child } = await parentOf(file, text)

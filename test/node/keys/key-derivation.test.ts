@@ -20,6 +20,7 @@ import {
   randomSecretKey,
   signerPath,
 } from '../../../src/lib/node/keys/key-derivation.js'
+import { isLongRun } from '../../long-run.js'
 import { skipped } from '../../skip.js'
 
 const VECTORS = new URL('../../../../shared/vectors/eip-2333-key-derivation/', import.meta.url)
@@ -69,7 +70,7 @@ function vectors(file: string, count: number, check: (document: unknown) => Prom
     skipped(count, `no vectors ${file}`)
     return
   }
-  test(`${file}: all ${count} vectors`, async () => {
+  test(`${file}: ${count} vectors`, async () => {
     assert.is(await check(parseBig(readFileSync(url, 'utf8'))), count)
   })
 }
@@ -102,9 +103,11 @@ vectors('staking-deposit-cli-tree_kdf_intermediate.json', 1, async (document) =>
   return 1
 })
 
-vectors('staking-deposit-cli-mnemonic.json', 168, async (document) => {
+// musig itself reads only English mnemonics.
+vectors('staking-deposit-cli-mnemonic.json', isLongRun ? 168 : 24, async (document) => {
   let count = 0
   for (const [language, rows] of Object.entries(document as Record<string, [string, string, string, string][]>)) {
+    if (!isLongRun && language !== 'english') continue
     const { wordlist } = (await import(`@scure/bip39/wordlists/${WORDLISTS[language]}.js`)) as { wordlist: string[] }
     for (const [entropy, mnemonic, seed] of rows) {
       const ours = entropyToMnemonic(fromHex(entropy), wordlist)

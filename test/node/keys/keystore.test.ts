@@ -116,7 +116,9 @@ for (const name of FILES) {
     skipped(1, `no vector ${name}`)
     continue
   }
-  test(`EIP-2335 ${name}: opens with its password, and with no other`, async () => {
+  // Each scrypt vector takes more than a second.
+  const declare = name.includes('pbkdf2-0') || name.startsWith('erc-2335-text') ? test : longTest
+  declare(`EIP-2335 ${name}: opens with its password, and with no other`, async () => {
     const document = JSON.parse(readFileSync(join(VECTORS, name), 'utf8')) as {
       keystore?: object
       password?: string

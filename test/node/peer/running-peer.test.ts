@@ -18,7 +18,7 @@ const N = 5
 let files: ClusterFiles
 let signers: RunningSigner[]
 let client: Client
-/** Transactions that the signers of this test have executed; each was a batch of its own. */
+/** Transactions that the signers have executed; each was a batch of its own. */
 let written = 0
 const peers: StartedPeer[] = []
 
@@ -53,8 +53,7 @@ async function stop(of: StartedPeer): Promise<void> {
   await of.stop()
 }
 
-test.before.each(async () => {
-  written = 0
+test.before(async () => {
   files = await clusterFiles(N, 'peers')
   signers = await Promise.all(files.configs.map((_, i) => startSigner(files, i)))
   client = new Client({ addresses: files.addresses, token: TOKEN })
@@ -62,8 +61,12 @@ test.before.each(async () => {
 })
 
 test.after.each(async () => {
-  client.close()
   for (const each of peers.splice(0)) await each.stop()
+  rmSync(join(files.folder, 'peer'), { recursive: true, force: true })
+})
+
+test.after(async () => {
+  client.close()
   await Promise.all(signers.map((each) => each.stop()))
   files.remove()
 })
@@ -126,19 +129,6 @@ test('a peer serves the same reads as a signer, and accepts no transactions', as
   reader.close()
 })
 
-test('a peer follows several signers, and continues if the signer that feeds it stops', async () => {
-  await put('a', 1)
-  const of = await peer('peer', { follow: [2, 0] })
-  await level(of)
-  assert.equal((await peerStatus(of)).connected, [0, 2])
-  const [lost] = signers.splice(2, 1)
-  await lost?.stop()
-  await until('the loss is seen', async () => (await peerStatus(of)).connected.length === 1)
-  for (let i = 0; i < 3; i++) await put('a', i)
-  await level(of)
-  assert.equal((await peerStatus(of)).suspicion, [])
-})
-
 test('a peer has its own key, which is private and tied to its records', async () => {
   await put('a', 1)
   const of = await peer('peer')
@@ -164,6 +154,19 @@ test('a peer has its own key, which is private and tied to its records', async (
   await refused(/peer-key\.json is missing/)
   writeFileSync(path, key, { mode: 0o600 })
   await level(await peer('peer'))
+})
+
+test('a peer follows several signers, and continues if the signer that feeds it stops', async () => {
+  await put('a', 1)
+  const of = await peer('peer', { follow: [2, 0] })
+  await level(of)
+  assert.equal((await peerStatus(of)).connected, [0, 2])
+  const [lost] = signers.splice(2, 1)
+  await lost?.stop()
+  await until('the loss is seen', async () => (await peerStatus(of)).connected.length === 1)
+  for (let i = 0; i < 3; i++) await put('a', i)
+  await level(of)
+  assert.equal((await peerStatus(of)).suspicion, [])
 })
 
 test.run()

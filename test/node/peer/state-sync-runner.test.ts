@@ -11,12 +11,13 @@ import { transactionId } from '../../../src/lib/core/model/transaction.js'
 import { Client } from '../../../src/lib/node/client/client.js'
 import type { NodeSupervisor } from '../../../src/lib/node/process/node-supervisor.js'
 import type { RunningSigner } from '../../../src/lib/node/signer/running-signer.js'
-import { longTestOf } from '../../long-run.js'
+import { isLongRun, longTestOf } from '../../long-run.js'
 import { until } from '../../until.js'
 import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
 import { peerStatus, type StartedPeer, startLives, startPeer, startSigner } from '../signers-fixture.js'
 
-const N = 5
+/** The long tests need a quorum without one signer. */
+const N = isLongRun ? 5 : 3
 const EVERY = 10
 const test = suite('state sync of peers')
 const longTest = longTestOf(test)
@@ -109,7 +110,7 @@ test('after a restart the peer continues from its store, with or without the fla
     await put(2)
     const peer = await startPeer(files, 'peer', { fromSnapshot })
     await level(peer)
-    await put(3)
+    await put(3 % N)
     await level(peer)
     await peer.stop()
   }

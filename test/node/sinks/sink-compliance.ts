@@ -13,6 +13,7 @@ import type {
   SinkPosition,
   SinkRecord,
 } from '../../../src/lib/node/sinks/sink-interface.js'
+import { isLongRun } from '../../long-run.js'
 import { until } from '../../until.js'
 import { batchOf, CLUSTER_ID, history, reordered, TestNode, transaction } from './history.js'
 
@@ -34,6 +35,8 @@ export interface SinkPlaces<P> {
 }
 
 const RUNS = 12
+/** How many transactions wait for a slow sink. Besides the held write, they exceed one group. */
+const BACKLOG = isLongRun ? 3000 : 1200
 
 /** Feeds a sink, with pauses that take no time. */
 export function feedOf(sink: Sink, { log }: TestNode, changed?: (status: SinkStatus) => void): SinkFeeder {
@@ -245,17 +248,18 @@ export function sinkCompliance<P>(test: Test, name: string, places: SinkPlaces<P
     const feed = feedOf(slow, node)
     node.execute(history(1, 3, random))
     await caughtUp(feed)
-    for (let i = 0; i < 30; i++) {
+    for (let i = 0; i < BACKLOG / 100; i++) {
       node.execute(history(100, 3, random))
+      await until('a write is held', () => asked > 1)
       await new Promise((resolve) => setImmediate(resolve))
     }
     assert.is(asked, 2)
     assert.is(feed.status.position, 1)
-    assert.is(feed.status.behind, 3000)
+    assert.is(feed.status.behind, BACKLOG)
     assert.is(feed.deliveredCount, 1)
     go()
     await caughtUp(feed)
-    assert.is(feed.deliveredCount, 3001)
+    assert.is(feed.deliveredCount, BACKLOG + 1)
     await feed.stop(2000)
     assert.ok(most <= 1000, `${most} at once`)
     assertFollows(await places.read(place), node)
@@ -339,7 +343,7 @@ function mergingCompliance<P>(test: Test, name: string, places: SinkPlaces<P>): 
   test(`${name}: nodes that executed in other orders fill it one after the other: each transaction once, in a valid order`, async () => {
     const seed = Date.now()
     const random = new SeededRandom(seed)
-    for (let run = 0; run < 5; run++) {
+    for (let run = 0; run < (isLongRun ? 5 : 2); run++) {
       const place = await places.fresh()
       const all = history(60, 8, random)
       const cut = random.upTo(60)

@@ -89,7 +89,17 @@ async function replayed(cluster: SmallCluster, folder: string): Promise<unknown>
   return all
 }
 
+/** The tests only read a cluster's records, so they share the clusters. */
+const busyClusters = new Map<string, SmallCluster>()
+
 function busyCluster(seed: number, deltaMs: number): SmallCluster {
+  const key = `${seed} ${deltaMs}`
+  const cluster = busyClusters.get(key) ?? runBusyCluster(seed, deltaMs)
+  busyClusters.set(key, cluster)
+  return cluster
+}
+
+function runBusyCluster(seed: number, deltaMs: number): SmallCluster {
   const random = new SeededRandom(seed)
   const delay = () => (random.upTo(40) === 0 ? undefined : 1 + random.upTo(60))
   const cluster = new SmallCluster({ n: 5, deltaMs, rules: { holdBack: false }, delay })
@@ -115,7 +125,7 @@ function busyCluster(seed: number, deltaMs: number): SmallCluster {
 
 const FIXED_SEED = 4
 
-for (const deltaMs of [0, 50]) {
+for (const deltaMs of isLongRun ? [0, 50] : [0]) {
   for (const seed of isLongRun ? [FIXED_SEED, freshSeed(1_000_000)] : [FIXED_SEED]) {
     test(`a signer that resumes from a checkpoint has the same state, with Δ ${deltaMs}, seed ${seed}`, async () => {
       const cluster = busyCluster(seed, deltaMs)
@@ -228,7 +238,9 @@ test('a checkpoint that is damaged, of another version or of other records is re
     ],
     [/another version/, () => {}, '2'],
   ]
-  for (const [why, damage, version = '1'] of damages) {
+  // The short run has one damage of each file, the foreign checkpoint and the other version.
+  const selected = damages.filter((_, i) => isLongRun || [0, 3, 7, 8, 9].includes(i))
+  for (const [why, damage, version = '1'] of selected) {
     const copy = freshFolder()
     cpSync(folder, copy, { recursive: true })
     damage(copy)

@@ -15,7 +15,7 @@ import { stateSyncEntryFilter } from '../../../src/lib/node/store/history-after-
 import { change } from '../../core/membership/eviction.js'
 import { SmallCluster } from '../../core/small-cluster.js'
 import { freshSeed } from '../../fresh-seed.js'
-import { isLongRun } from '../../long-run.js'
+import { isLongRun, longTest } from '../../long-run.js'
 import { until } from '../../until.js'
 import { type Life, live } from './store-lifecycle.js'
 
@@ -116,7 +116,7 @@ for (const seed of isLongRun ? [1, freshSeed(1_000_000)] : [1])
     assert.is(readdirSync(folder).filter((name) => name.startsWith('outlines-')).length, 1)
   })
 
-test('a reader gets each batch summary once, even if the first ones are replaced meanwhile', async () => {
+longTest('a reader gets each batch summary once, even if the first ones are replaced meanwhile', async () => {
   const { cluster, records } = renewedCluster(new SeededRandom(1))
   const renewal = records.findLastIndex(({ type }) => type === 'epoch')
   const keeper = await live(cluster, join(home, 'read-keeps'))

@@ -207,7 +207,7 @@ test('a base or batch summaries that are missing, truncated or altered are repor
   for (const name of ['base', 'outlines-1']) {
     const [path, bytes] = [join(folder, name), await readFile(join(folder, name))]
     // The last batch summaries do not belong to the base.
-    for (let at = 0; at < bytes.length - (name === 'base' ? 0 : 3 * 14); at += 29) {
+    for (let at = 0; at < bytes.length - (name === 'base' ? 0 : 3 * 14); at += isLongRun ? 29 : 113) {
       const altered = bytes.map((byte, i) => (i === at ? byte ^ 16 : byte))
       for (const damaged of [altered, bytes.subarray(0, at)]) {
         await writeFile(path, damaged)
@@ -301,6 +301,12 @@ test('the rollback-protection file still detects a lost or restored store, and o
   assert.match((await lost()) ?? '', /is empty, and this key has a history of 100 records/)
 })
 
+/** Returns the names and contents of a store's files, except those of its database. */
+function filesOf(folder: string): string {
+  const names = readdirSync(folder, { withFileTypes: true }).flatMap((entry) => (entry.isFile() ? [entry.name] : []))
+  return names.map((name) => `${name} ${fs.readFileSync(join(folder, name), 'hex')}`).join()
+}
+
 for (const before of isLongRun ? [0, 20] : [20])
   test(`a process that dies anywhere in the write leaves all of it or nothing, with ${before} records pruned before`, async () => {
     const folder = await freshFolder()
@@ -313,7 +319,12 @@ for (const before of isLongRun ? [0, 20] : [20])
     await running.load()
     // A folder as a dying process leaves it, at each step of the write.
     const dead: string[] = []
+    let lastFiles = ''
     const die = () => {
+      // Most steps change no file, and the short run does not copy the same files again.
+      const files = isLongRun ? String(dead.length) : filesOf(folder)
+      if (files === lastFiles) return
+      lastFiles = files
       dead.push(`${folder}-${dead.length}`)
       cpSync(folder, dead.at(-1) ?? '', { recursive: true, filter: (path) => !path.endsWith('records') })
       cpSync(`${folder}-records`, join(dead.at(-1) ?? '', 'records'), { recursive: true })

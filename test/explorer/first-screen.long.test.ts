@@ -1,3 +1,4 @@
+// time limit: 600 s
 /**
  * The first screen of a page answers a new user's questions, on a phone and on a laptop, without
  * scrolling and without scripts.

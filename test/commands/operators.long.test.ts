@@ -1,0 +1,3 @@
+// time limit: 900 s
+/** Runs `operators.test.ts` in full (see `long-run.ts`). */
+await import('./operators.test.js')

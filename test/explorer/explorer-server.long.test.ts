@@ -1,0 +1,3 @@
+// time limit: 900 s
+/** Runs `explorer-server.test.ts` in full (see `long-run.ts`). */
+await import('./explorer-server.test.js')

@@ -1,0 +1,3 @@
+// time limit: 900 s
+/** Runs `key-derivation.test.ts` in full (see `long-run.ts`). */
+await import('./key-derivation.test.js')
