@@ -12,6 +12,7 @@ import { toHex } from '../../src/lib/base/bytes.js'
 import { manifestToJson } from '../../src/lib/core/model/manifest.js'
 import { Client, type ClientOptions } from '../../src/lib/node/client/client.js'
 import type { RunningSigner } from '../../src/lib/node/signer/running-signer.js'
+import { longTest } from '../long-run.js'
 import { type ClusterFiles, clusterFiles, freePorts, putDocument, TOKEN } from '../node/cluster-fixture.js'
 import { startSigner } from '../node/signers-fixture.js'
 import { until } from '../until.js'
@@ -166,6 +167,19 @@ test('a token that only the leaving signer accepts cannot reconfigure the cluste
   )
 })
 
+/** Runs a command on the cluster that is registered as “far”. It must succeed. */
+const far = async (...args: string[]) => {
+  const outcome = await bench.musig([...args, '--cluster', 'far', '--json'])
+  assert.is(outcome.code, 0, `${args.join(' ')}: ${outcome.stdout}${outcome.stderr}`)
+  return jsonOf(outcome)
+}
+
+const certificateOf = async (txId: unknown) => {
+  const file = join(bench.folder, `${txId}.json`)
+  await far('tx', 'show', String(txId), '--certificate', file)
+  return file
+}
+
 test('commands work with a remote cluster, except those that manage its processes', async () => {
   const lost = await connect('far', join(bench.folder, 'lost.token'))
   assert.equal(
@@ -180,16 +194,6 @@ test('commands work with a remote cluster, except those that manage its processe
   )
   const connected = await connect('far', tokenFile('alice'))
   assert.is(connected.code, 0, connected.stderr)
-  const far = async (...args: string[]) => {
-    const outcome = await bench.musig([...args, '--cluster', 'far', '--json'])
-    assert.is(outcome.code, 0, `${args.join(' ')}: ${outcome.stdout}${outcome.stderr}`)
-    return jsonOf(outcome)
-  }
-  const certificateOf = async (txId: unknown) => {
-    const file = join(bench.folder, `${txId}.json`)
-    await far('tx', 'show', String(txId), '--certificate', file)
-    return file
-  }
   const { txId } = await far('tx', 'put', 'doc:b', '{"n":1}')
   assert.equal(((await far('query', 'doc:b')).value as { document: object }).document, { n: 1 })
   const { signers, ready } = await far('cluster', 'status')
@@ -200,9 +204,6 @@ test('commands work with a remote cluster, except those that manage its processe
   )
   for (const command of ['order', 'tree', 'timeline', 'sig']) await far('inspect', command, String(txId))
   await far('inspect', 'faults')
-  const short = ['--seconds', '0.1', '--warm-up', '0', '--clients', '2']
-  assert.is((await far('bench', ...short)).usageFault, null)
-  await far('bench', ...short.slice(0, 4), '--ramp')
   for (const args of [['kill', '1'], ['up'], ['logs'], ['restart', '1'], ['partition', '0,1'], ['down']]) {
     const outcome = await bench.musig(['cluster', ...args, '--cluster', 'far'])
     assert.is(outcome.code, 2, args.join(' '))
@@ -213,8 +214,16 @@ test('commands work with a remote cluster, except those that manage its processe
     evicting.stderr,
     /run by others; propose the reconfiguration to their operators: musig manifest propose --cluster far/,
   )
+})
 
-  const old = await certificateOf(txId)
+longTest('bench measures a remote cluster', async () => {
+  const short = ['--seconds', '0.1', '--warm-up', '0', '--clients', '2']
+  assert.is((await far('bench', ...short)).usageFault, null)
+  await far('bench', ...short.slice(0, 4), '--ramp')
+})
+
+longTest('commands follow a remote cluster through an admission', async () => {
+  const old = await certificateOf((await far('tx', 'put', 'doc:old', '{}')).txId)
   const [port, apiPort] = await freePorts(2)
   const keys = join(bench.folder, 'keys')
   assert.is((await bench.musig(['keys', 'gen', '--name', 'eve', '--insecure', '--out', keys])).code, 0)
@@ -249,6 +258,9 @@ test('commands work with a remote cluster, except those that manage its processe
   const { txId: later } = await far('tx', 'put', 'doc:c', '{}')
   for (const certificate of [old, await certificateOf(later)])
     assert.ok((await far('verify', 'cert', certificate)).valid)
+})
+
+test('rm only unregisters a remote cluster, and keeps its client key', async () => {
   const forgotten = await bench.musig(['cluster', 'rm', '--cluster', 'far'])
   assert.match(forgotten.stdout, /“far” is no longer registered here; its signers keep running\.\n.* --as client-0\n$/)
   assert.is((await connect('far', tokenFile('alice'))).code, 0)

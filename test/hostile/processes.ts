@@ -1,19 +1,19 @@
 /**
  * Runs the signers of a cluster as separate processes, bundled as in a release. Creates and removes
- * the bundle, the cluster's files and the processes. The tests decide what is done to the signers.
+ * the cluster's files and the processes. The tests decide what is done to the signers.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
-import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { MusigError } from '../../src/lib/base/errors.js'
 import { Client } from '../../src/lib/node/client/client.js'
 import type { SignerConfig } from '../../src/lib/node/signer/signer-config.js'
-import { bundleSigner, flagsOf } from '../node/bundle-signer.js'
+import { flagsOf } from '../node/bundle-signer.js'
 import { type ClusterFiles, clusterFiles, freePorts, TOKEN } from '../node/cluster-fixture.js'
 import { until } from '../until.js'
 
-const root = fileURLToPath(new URL('../..', import.meta.url))
+const SIGNER = fileURLToPath(new URL('../../dist/signer.js', import.meta.url))
 const START_MS = 60_000
 
 /** One signer process. */
@@ -28,22 +28,17 @@ export class SignerProcesses {
   readonly client: Client
   /** The processes by signer index. A restarted process replaces the old one. */
   readonly signers: Running[]
-  /** A folder inside the package, so that unbundled dependencies can be resolved. */
-  readonly #folder: string
   readonly #children = new Set<ChildProcess>()
 
-  /** Bundles the signer and starts `n` of them, linked to one another. */
+  /** Starts `n` signers, linked to one another. */
   static async start(n: number, seed: string): Promise<SignerProcesses> {
-    const folder = join(root, 'node_modules', '.cache', `musig-${seed}-test-${process.pid}`)
-    await bundleSigner('src/lib/node/signer/signer-process-entry-point.ts', folder)
-    const started = new SignerProcesses(await clusterFiles(n, seed), folder)
+    const started = new SignerProcesses(await clusterFiles(n, seed))
     await until('all are linked', () => started.linked(), START_MS)
     return started
   }
 
-  private constructor(files: ClusterFiles, folder: string) {
+  private constructor(files: ClusterFiles) {
     this.files = files
-    this.#folder = folder
     this.client = new Client({ addresses: files.addresses, token: TOKEN })
     this.signers = files.configs.map((config) => this.run(config))
   }
@@ -92,7 +87,7 @@ export class SignerProcesses {
   }
 
   run(config: SignerConfig): Running {
-    const child = spawn(process.execPath, [join(this.#folder, 'signer.js'), ...flagsOf(config)], {
+    const child = spawn(process.execPath, [SIGNER, ...flagsOf(config)], {
       stdio: ['ignore', 'pipe', 'pipe'],
     })
     this.#children.add(child)
@@ -149,6 +144,5 @@ export class SignerProcesses {
     for (const child of this.#children) child.kill('SIGKILL')
     await Promise.all([...this.#children].map((child) => new Promise((resolve) => child.on('close', resolve))))
     this.files.remove()
-    rmSync(this.#folder, { recursive: true, force: true })
   }
 }

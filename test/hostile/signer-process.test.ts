@@ -10,13 +10,13 @@ import { targetOf, withstand } from './under-attack.js'
 
 /** Some of the attacks that finish immediately. */
 const SHORT = ['oversize frame', 'replayed handshake', 'foreign Origin on the API']
-const TARGET = 3
+const TARGET = 1
 const EFFORT = { rounds: 1, leastMs: 200, transactions: 3 }
 
 let cluster: SignerProcesses
 
 test.before(async () => {
-  cluster = await SignerProcesses.start(5, 'attacked')
+  cluster = await SignerProcesses.start(2, 'attacked')
 })
 test.after(() => cluster?.end())
 

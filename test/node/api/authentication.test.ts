@@ -19,7 +19,7 @@ import { ROUTES } from '../../../src/lib/node/api/routes.js'
 import { addToken, type KnownToken, removeToken } from '../../../src/lib/node/api/token-file.js'
 import type { RunningSigner } from '../../../src/lib/node/signer/running-signer.js'
 import { chromiumPath, withChromium } from '../../library/chromium.js'
-import { longTest } from '../../long-run.js'
+import { isLongRun, longTest } from '../../long-run.js'
 import { skipped } from '../../skip.js'
 import { until } from '../../until.js'
 import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
@@ -150,7 +150,9 @@ test('every route rejects callers without a valid token, and pages from other or
     ['a page with a token that is not for pages', 403, { token: TOKEN, origin: PAGE }],
   ]
   for (const [who, status, asking] of callers) {
-    for (const [method, path] of routes()) {
+    // Each request is a TLS handshake. The short run tries every route only without a token.
+    const tried = routes().filter((_, i) => isLongRun || who === 'without a token' || i % 5 === 0)
+    for (const [method, path] of tried) {
       const answer = await ask(method, path, asking)
       assert.is(answer.status, status, `${who}: ${method} ${path}`)
       const { error } = JSON.parse(answer.text) as { error: { code: string; message: string } }

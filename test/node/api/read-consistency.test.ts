@@ -8,12 +8,13 @@ import { type Access, findLinearizabilityViolations } from '../../../scripts/fau
 import { Client } from '../../../src/lib/node/client/client.js'
 import type { ReceivedTransaction } from '../../../src/lib/node/client/subscription.js'
 import type { RunningSigner } from '../../../src/lib/node/signer/running-signer.js'
-import { longTest } from '../../long-run.js'
+import { isLongRun, longTest } from '../../long-run.js'
 import { until } from '../../until.js'
 import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
 import { startSigner } from '../signers-fixture.js'
 
 const N = 5
+const WRITES = isLongRun ? 20 : N
 let files: ClusterFiles
 const signers: RunningSigner[] = []
 let client: Client
@@ -41,7 +42,7 @@ const shown = (document: unknown) => (document as { document: { value: number } 
 
 test('a write through any signer is visible at every other signer, to the writer and to linearizable reads', async () => {
   const stranger = new Client({ addresses: files.addresses })
-  for (let value = 1; value <= 20; value++) {
+  for (let value = 1; value <= WRITES; value++) {
     await client.submit(put('mine', value), { to: value % N })
     const [own, fresh, all] = await Promise.all([
       client.query('doc:mine', { from: (value + 2) % N }),
@@ -60,7 +61,7 @@ test('a session token that names batches which no node has does not block a read
     const response = await fetch(`${url}0-99999_99999`)
     const { value, ageMs } = (await response.json()) as { value: unknown; ageMs: number | null }
     assert.is(response.status, 200)
-    assert.is(shown(value), 20)
+    assert.is(shown(value), WRITES)
     return ageMs !== null && ageMs <= Math.ceil(performance.now() - begun)
   })
   assert.is((await fetch(`${url}nonsense`)).status, 400)

@@ -12,6 +12,7 @@ import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
 import { ManifestCache } from '../../../src/lib/node/process/manifest-cache.js'
 import type { RunningSigner } from '../../../src/lib/node/signer/running-signer.js'
 import { loadConfig } from '../../../src/lib/node/signer/signer-config.js'
+import { longTest } from '../../long-run.js'
 import { until } from '../../until.js'
 import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
 import { startSigner } from '../signers-fixture.js'
@@ -92,7 +93,7 @@ test('no client waits for signer 0 while it is cut off, whichever signer receive
   fresh.close()
 })
 
-test('a transaction submitted to a signer that is then evicted is executed through another signer', async () => {
+longTest('a transaction submitted to a signer that is then evicted is executed through another signer', async () => {
   const { manifest, configs } = files
   const crypto = loadCrypto()
   const secrets = await Promise.all(

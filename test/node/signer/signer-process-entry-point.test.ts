@@ -1,11 +1,10 @@
 // time limit: 300 s
-// alone
 /**
  * Signer processes, bundled as they ship: they find each other, agree, survive a kill, stop
  * cleanly, and say in one line why they cannot start.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
-import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -15,15 +14,15 @@ import { MusigError } from '../../../src/lib/base/errors.js'
 import { Client } from '../../../src/lib/node/client/client.js'
 import { readKeyFile } from '../../../src/lib/node/keys/keystore.js'
 import type { SignerConfig } from '../../../src/lib/node/signer/signer-config.js'
+import { isLongRun, longTest } from '../../long-run.js'
 import { until } from '../../until.js'
-import { bundleSigner, flagsOf } from '../bundle-signer.js'
-import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
+import { flagsOf } from '../bundle-signer.js'
+import { type ClusterFiles, clusterFiles, freePorts, putDocument, TOKEN } from '../cluster-fixture.js'
 
-const N = 5
-const root = fileURLToPath(new URL('../../..', import.meta.url))
-/** A folder inside the package, so that unbundled dependencies can be resolved. */
-const folder = join(root, 'node_modules', '.cache', `musig-signer-test-${process.pid}`)
-const bundle = join(folder, 'signer.js')
+/** The long tests need a quorum without one signer. */
+const N = isLongRun ? 5 : 2
+const LAST = N - 1
+const bundle = fileURLToPath(new URL('../../../dist/signer.js', import.meta.url))
 
 interface Running {
   child: ChildProcess
@@ -81,7 +80,6 @@ async function connected(count: number): Promise<boolean> {
 }
 
 test.before(async () => {
-  await bundleSigner('src/lib/node/signer/signer-process-entry-point.ts', folder)
   files = await clusterFiles(N, 'process')
   signers = files.configs.map((config) => start(flagsOf(config)))
   client = new Client({ addresses: files.addresses, token: TOKEN })
@@ -92,7 +90,6 @@ test.after(() => {
   client?.close()
   for (const child of children) child.kill('SIGKILL')
   files?.remove()
-  rmSync(folder, { recursive: true, force: true })
 })
 
 test('each process writes a file that identifies it into its store folder', () => {
@@ -106,7 +103,7 @@ test('each process writes a file that identifies it into its store folder', () =
 
 test('transactions submitted through all signers result in one order and one state', async () => {
   const results = await Promise.all(
-    Array.from({ length: 30 }, (_, i) =>
+    Array.from({ length: isLongRun ? 30 : 6 }, (_, i) =>
       client.submit(putDocument(files.manifest, `d${i % 4}`, { i }), { to: i % N, timeoutMs: 60_000 }),
     ),
   )
@@ -120,26 +117,29 @@ test('a second process on one store ends at once', async () => {
   assert.match(output(), new RegExp(`^Error: the store in .* is in use by process ${signers[0]?.child.pid}\n$`))
 })
 
-test('if one signer is killed the others continue, and after a restart it has its old and its missed transactions', async () => {
-  const [, , , , last] = signers
-  const before = await client.status({ from: 4 })
-  last?.child.kill('SIGKILL')
-  await last?.ended
-  for (let i = 0; i < 4; i++) {
-    const { status } = await client.submit(putDocument(files.manifest, 'while-away', { i }), {
-      to: i,
-      timeoutMs: 60_000,
-    })
-    assert.is(status, 'executed')
-  }
-  assert.ok(existsSync(join(configOf(4).store, 'signer.pid')), 'a killed one leaves its file')
-  signers[4] = start(flagsOf(configOf(4)))
-  await until('it is back and has caught up', async () => (await connected(N)) && (await agreed()), 60_000)
-  const after = await client.status({ from: 4 })
-  assert.is(after.transactions, before.transactions + 4)
-})
+longTest(
+  'if one signer is killed the others continue, and after a restart it has its old and its missed transactions',
+  async () => {
+    const [, , , , last] = signers
+    const before = await client.status({ from: 4 })
+    last?.child.kill('SIGKILL')
+    await last?.ended
+    for (let i = 0; i < 4; i++) {
+      const { status } = await client.submit(putDocument(files.manifest, 'while-away', { i }), {
+        to: i,
+        timeoutMs: 60_000,
+      })
+      assert.is(status, 'executed')
+    }
+    assert.ok(existsSync(join(configOf(4).store, 'signer.pid')), 'a killed one leaves its file')
+    signers[4] = start(flagsOf(configOf(4)))
+    await until('it is back and has caught up', async () => (await connected(N)) && (await agreed()), 60_000)
+    const after = await client.status({ from: 4 })
+    assert.is(after.transactions, before.transactions + 4)
+  },
+)
 
-test('no executed transaction is lost if all signers are killed at once', async () => {
+longTest('no executed transaction is lost if all signers are killed at once', async () => {
   const taken = await Promise.all(
     Array.from({ length: 10 }, (_, i) =>
       client.submit(putDocument(files.manifest, `all-${i}`, {}), { to: i % N, timeoutMs: 60_000 }),
@@ -158,8 +158,8 @@ test('no executed transaction is lost if all signers are killed at once', async 
 
 test('a signal stops a signer cleanly and removes its process file', async () => {
   for (const [index, signal] of [
-    [3, 'SIGTERM'],
-    [4, 'SIGINT'],
+    [LAST - 1, 'SIGTERM'],
+    [LAST, 'SIGINT'],
   ] as const) {
     signers[index]?.child.kill(signal)
     assert.equal(await signers[index]?.ended, { code: 0, signal: null })
@@ -170,17 +170,20 @@ test('a signal stops a signer cleanly and removes its process file', async () =>
 test('a busy port causes a one-line error', async () => {
   const blocker = createServer()
   await new Promise<void>((resolve) =>
-    blocker.listen(Number(new URL(files.addresses[4] ?? '').port), '127.0.0.1', resolve),
+    blocker.listen(Number(new URL(files.addresses[LAST] ?? '').port), '127.0.0.1', resolve),
   )
-  const { output, ended } = start(flagsOf(configOf(4)))
+  const { output, ended } = start(flagsOf(configOf(LAST)))
   assert.is((await ended).code, 3)
   assert.match(output(), /^Error: port \d+ on 127\.0\.0\.1 is in use by another process\n$/)
-  assert.not.ok(existsSync(join(configOf(4).store, 'signer.pid')))
+  assert.not.ok(existsSync(join(configOf(LAST).store, 'signer.pid')))
   blocker.close()
 })
 
+/** The startup errors that the short run checks. Each takes a process. */
+const SHORT_CASES = ['no flags', 'fake signatures', 'foreign key', 'loose key', 'another signer’s store']
+
 test('each startup error is one line with the right exit code', async () => {
-  const own = configOf(4)
+  const own = configOf(LAST)
   const write = (name: string, content: string, mode = 0o600) => {
     const path = join(files.folder, name)
     writeFileSync(path, content, { mode })
@@ -216,7 +219,7 @@ test('each startup error is one line with the right exit code', async () => {
       /not on this machine/,
       2,
     ],
-    ['another signer’s store', flagsOf({ ...own, store: configOf(3).store }), /belongs to another signer/, 4],
+    ['another signer’s store', flagsOf({ ...own, store: configOf(LAST - 1).store }), /belongs to another signer/, 4],
     [
       'machine of a file that is not given',
       flagsOf({
@@ -228,10 +231,12 @@ test('each startup error is one line with the right exit code', async () => {
     ],
   ]
   const outcomes = await Promise.all(
-    cases.map(async ([what, args, pattern, code]) => {
-      const { output, ended } = start(args)
-      return { what, pattern, code, got: (await ended).code, output: output() }
-    }),
+    cases
+      .filter(([what]) => isLongRun || SHORT_CASES.includes(what))
+      .map(async ([what, args, pattern, code]) => {
+        const { output, ended } = start(args)
+        return { what, pattern, code, got: (await ended).code, output: output() }
+      }),
   )
   for (const { what, pattern, code, got, output } of outcomes) {
     assert.is(got, code, `${what}: ${output}`)
@@ -245,13 +250,17 @@ test('several signers in one process reach one another without their ports', asy
   for (const { child } of signers) child.kill('SIGTERM')
   await Promise.all(signers.map(({ ended }) => ended))
   const pack = join(files.folder, 'pack.json')
+  const unused = await freePorts(N)
   const configs = files.configs.map((config, self) => {
     const addresses = join(files.folder, `addresses-${self}.json`)
     // Nothing listens at the configured addresses of the other signers.
     writeFileSync(
       addresses,
       JSON.stringify(
-        files.addresses.map((url, index) => ({ index, url: index === self ? url : `http://127.0.0.1:${index + 1}` })),
+        files.addresses.map((url, index) => ({
+          index,
+          url: index === self ? url : `http://127.0.0.1:${unused[index]}`,
+        })),
       ),
     )
     return { ...config, addresses }

@@ -1,0 +1,4 @@
+// time limit: 900 s
+// alone
+/** Runs `signer-process-entry-point.test.ts` in full (see `long-run.ts`). */
+await import('./signer-process-entry-point.test.js')
