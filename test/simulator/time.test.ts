@@ -1,6 +1,7 @@
 /** Simulated runs with a time bound, and invariant T1 with each time rule removed. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { timeRun } from '../../scripts/fault-tests/time-scenarios.js'
 import type { History } from '../../src/lib/simulator/history-of-simulated-run.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { simulate } from '../../src/lib/simulator/simulate.js'
@@ -33,6 +34,12 @@ test('a reconfiguration completes although every clock is wrong', () => {
   assert.ok(safe)
   assert.ok(history?.sizes.has(1))
   assert.ok(history?.signers.every(({ executed }) => executed.some(({ value }) => value.untimely)))
+})
+
+test('a peer that waits for confirmations executes no batch without keys before its epoch begins', () => {
+  const { scenario, rules } = timeRun(234)
+  const { verdict, violations } = simulate({ ...scenario, priority: 'epoch' }, { countBytes: false, rules })
+  assert.equal([scenario.confirm, verdict, violations], [2, 'ok', []])
 })
 
 test.run()

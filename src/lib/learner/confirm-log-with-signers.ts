@@ -5,6 +5,7 @@
  */
 import { type Id, toHex } from '../base/bytes.js'
 import type { ExecutedBatch } from '../core/events-and-effects.js'
+import { isReconfiguration } from '../core/model/dependency-keys.js'
 import type { MessageOf } from '../core/model/message.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import type { NodeContext } from '../core/node-context.js'
@@ -16,6 +17,14 @@ export interface ConfirmationEvents {
   confirmed(executed: ExecutedBatch): void
   /** Called when more signers than can be Byzantine report a log that conflicts with the peer's. */
   contradicted(signers: readonly number[]): void
+}
+
+/**
+ * Whether a batch must wait for an earlier one, whatever their keys. A reconfiguration conflicts
+ * with every batch, which the heights of keys do not show (PEER-9).
+ */
+function mustWaitFor({ batch }: ExecutedBatch, earlier: ExecutedBatch): boolean {
+  return isReconfiguration(batch.keys) || batch.epoch > earlier.batch.epoch
 }
 
 export class Confirmations {
@@ -97,7 +106,7 @@ export class Confirmations {
   deliverConfirmed(): void {
     let oldestKept: ExecutedBatch | undefined
     this.#waiting = this.#waiting.filter((executed) => {
-      if ((oldestKept && this.#isAfterRestart(executed, oldestKept)) || !this.#isConfirmed(executed)) {
+      if ((oldestKept && mustWaitFor(executed, oldestKept)) || !this.#isConfirmed(executed)) {
         oldestKept ??= executed
         return true
       }
@@ -169,14 +178,6 @@ export class Confirmations {
   /** Whether every batch in the local log of a key has been delivered. */
   #isKeyDelivered(key: string): boolean {
     return this.#ctx.journal.logs.acrossRestarts.heightOf(key) <= this.heightOf(key)
-  }
-
-  /**
-   * Whether a batch restarts the key logs or follows a restart that comes after `earlier`. It must
-   * then wait for `earlier`, because heights no longer show which batches precede it.
-   */
-  #isAfterRestart(executed: ExecutedBatch, earlier: ExecutedBatch): boolean {
-    return executed.restartHeight !== undefined || this.#offsetOf(executed) > this.#offsetOf(earlier)
   }
 
   #isConfirmed(executed: ExecutedBatch): boolean {

@@ -1,8 +1,9 @@
 /**
  * Checks invariant E1: every epoch ends at the same position of the order at all nodes. All nodes
- * that executed a reconfiguration have executed the same batches before it and no batch of the old
- * epoch after it, and all nodes end an epoch with the same reconfiguration. No node has executed
- * any other batch of that epoch, even if the node crashed or never reached the reconfiguration.
+ * that executed a reconfiguration have executed the same batches before it, no batch of the old
+ * epoch after it and none of a later epoch before it. All nodes end an epoch with the same
+ * reconfiguration. No node has executed any other batch of that epoch, even if the node crashed or
+ * never reached the reconfiguration.
  */
 import type { Id } from '../base/bytes.js'
 import type { History, SignerHistory, Violation } from './history-of-simulated-run.js'
@@ -15,11 +16,14 @@ const EPOCH_KEY = 'musig:epoch'
 export function epochViolations(history: History): Violation[] {
   const ends = new Map<number, EpochEnd>()
   const texts = [...history.signers, ...history.peers].flatMap((node) =>
-    completedEpochs(history, node).flatMap(({ epoch, reconfigurationId, before, behind }) => {
+    completedEpochs(history, node).flatMap(({ epoch, reconfigurationId, before, behind, early }) => {
       const name = hostName(node.signer, history.n)
-      const faults = behind.map(
-        (id) => `${name} executed ${shortId(id)} of epoch ${epoch} after the reconfiguration that ends this epoch`,
-      )
+      const faults = [
+        ...behind.map(
+          (id) => `${name} executed ${shortId(id)} of epoch ${epoch} after the reconfiguration that ends this epoch`,
+        ),
+        ...early.map((id) => `${name} executed ${shortId(id)} of a later epoch before the end of epoch ${epoch}`),
+      ]
       const known = ends.get(epoch)
       if (!known) ends.set(epoch, { reconfigurationId, before, who: node.signer })
       else if (known.reconfigurationId !== reconfigurationId)
@@ -71,6 +75,8 @@ interface CompletedEpoch {
   /** The batches of this epoch that were executed before and after the reconfiguration. */
   before: Set<Id>
   behind: Id[]
+  /** The batches of later epochs that were executed before the reconfiguration. */
+  early: Id[]
 }
 
 /** Returns the epochs whose closing reconfiguration a node has executed. */
@@ -87,6 +93,10 @@ function completedEpochs({ batches }: History, { executed }: SignerHistory): Com
         reconfigurationId: batchId,
         before: new Set(before.map((one) => one.batchId)),
         behind: behind.map((one) => one.batchId),
+        early: executed
+          .slice(0, position)
+          .map((one) => one.batchId)
+          .filter((id) => (batches.get(id)?.epoch ?? 0) > batch.epoch),
       },
     ]
   })
