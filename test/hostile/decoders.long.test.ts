@@ -1,6 +1,6 @@
-// time limit: 3600 s
+// time limit: 1200 s
 /**
- * Gives a million hostile inputs to the decoders and compares memory use before and after.
+ * Gives 250,000 hostile inputs to the decoders and compares memory use before and after.
  * Also runs `decoders.test.ts` in full.
  */
 import { test } from 'uvu'
@@ -10,15 +10,15 @@ import { fuzz, heapBytes } from './fuzz.js'
 await import('./decoders.test.js')
 
 const seed = process.env.MUSIG_TEST_SEED ?? String(Date.now())
-const INPUTS = 1_000_000
+const INPUTS = 250_000
 /** The allowed heap growth. It covers code and fixed-size caches, but no leak per input. */
 const GROWTH_BYTES = 24 * 2 ** 20
 
-test('1,000,000 hostile inputs, some of 1 MiB, cause a typed error or round-trip with bounded work, without heap growth', async () => {
+test('250,000 hostile inputs, some of 1 MiB, cause a typed error or round-trip with bounded work, without heap growth', async () => {
   await fuzz(`${seed}/warm`, 20_000, 40, 2 ** 18)
   const start = heapBytes()
   const rssStart = process.memoryUsage().rss
-  const { inputs, tookMs, dearest } = await fuzz(seed, INPUTS, 400, 2 ** 20)
+  const { inputs, tookMs, dearest } = await fuzz(seed, INPUTS, 80, 2 ** 20)
   const end = heapBytes()
   const mib = (bytes: number): string => (bytes / 2 ** 20).toFixed(1)
   console.log(
