@@ -49,4 +49,10 @@ for (const [cause, seed] of SEEDS_OF_THE_SWEEP)
     assert.equal([verdict, violations], ['ok', []])
   })
 
+test('the order checker lacked the priority of a batch that was durable as soon as its epoch began', () => {
+  const { scenario, rules } = reconfigurationRun(461)
+  const { verdict, violations } = simulate({ ...scenario, priority: 'epoch' }, { countBytes: false, rules })
+  assert.equal([verdict, violations], ['ok', []])
+})
+
 test.run()

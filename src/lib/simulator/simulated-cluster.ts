@@ -515,6 +515,8 @@ export class World {
    */
   #releasedAt(signer: number, effect: Effect): boolean {
     if (effect.type === 'persist') {
+      // With an instant disk, the first records of an epoch are durable before `started` is called.
+      this.recorder.onEpochEntered((this.hosts[signer] as Host).manifest)
       if (effect.record.type === 'batch') this.#trackOwnTransactions(signer, effect.record.batch)
       this.recorder.durable(signer, effect.record)
       if (effect.record.type === 'batch') this.results?.onBatchRecorded(signer, effect.record.batch)
