@@ -122,7 +122,10 @@ function isProgressRequired(run: Run): boolean {
   const gone = new Set(byzantineSigners)
   for (const fault of faults)
     if (fault.type === 'crash' && fault.signer < manifest.n && fault.backAfterMs === null) gone.add(fault.signer)
-  return manifest.n - gone.size - (gone.size > 0 ? scenario.losses : 0) >= signersNeededForProgress(manifest, scenario)
+  // A signer that recovers its state needs a response from every other signer (LOSS-8). If signers
+  // prune, an added signer starts in the same way.
+  const recovering = scenario.losses + (scenario.snapshotEvery > 0 ? scenario.admits + scenario.replaces : 0)
+  return manifest.n - gone.size - (gone.size > 0 ? recovering : 0) >= signersNeededForProgress(manifest, scenario)
 }
 
 /**
