@@ -206,7 +206,12 @@ for (const [lie, words] of Object.entries({
     await end(signers[LIAR] as ChildProcess)
     startSigner(LIAR, lie)
     await until('the liar is back', async () => (await client.status({ from: 0 })).connected.length === N - 1, 60_000)
+    // The peer waits only briefly for its first source, so the others pause until it has chosen.
+    const honest = signers.filter((_, index) => index !== LIAR)
+    for (const signer of honest) signer.kill('SIGSTOP')
     const peer = new Peer(await aPort(), `lied-to-${lie}`)
+    await until('the peer has chosen', () => peer.lines.some(({ signer, needed }) => needed && signer === LIAR), 60_000)
+    for (const signer of honest) signer.kill('SIGCONT')
     await peer.level()
     const suspicions = peer.lines.filter(({ msg }) => msg === 'suspicion')
     // States are compared only until three signers agree. A later response is ignored.
