@@ -100,7 +100,8 @@ test('peers that join after the first batches were pruned reach the signers’ s
   await cluster.document(['cluster', 'up', '--peers', '2'])
   assert.ok(hasBegun(0) && hasBegun(1))
   await until('both have it', async () => isLevel(await status()))
-  const shown = await cluster.tx(['show', opened, '--from', 'peer:1'])
+  // The peer has no proof for this receipt, so a verifying command would show a signer's reply.
+  const shown = await cluster.tx(['show', opened, '--from', 'peer:1', '--no-verify'])
   assert.equal([shown.status, shown.receipt?.ok, shown.path], ['executed', true, null])
   await transfers()
   await until('both have what came after', async () => isLevel(await status()))
