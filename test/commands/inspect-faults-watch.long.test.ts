@@ -46,11 +46,12 @@ test('the first report accuses no signer, a later one names the Byzantine signer
   assert.ok(pictures.length > 1)
   assert.ok(last && last.evidence.length > 0)
   for (const { signers } of last.evidence) assert.equal(signers, [LIAR])
-  const states = pictures.map(({ evidence, suspicion, silent }) =>
+  const states = pictures.map(({ evidence, suspicion, silent, contention }) =>
     JSON.stringify([
       evidence.map(({ kind, batchIds }) => [kind, batchIds]),
       suspicion.map(({ signer, reason, count }) => [signer, reason, count]),
       silent,
+      contention?.contested === 0,
     ]),
   )
   for (const [i, state] of states.entries()) assert.is.not(state, states[i - 1])
