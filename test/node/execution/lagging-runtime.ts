@@ -15,7 +15,7 @@ export class LaggingRuntime implements MachineRuntime {
   needsLaterBatches = false
   /** The started batches that are not committed. */
   readonly started: BatchTasks[] = []
-  /** How many reconfigurations were ordered while an earlier task was unfinished. */
+  /** How many reconfigurations were started while an earlier task was unfinished. */
   epochsCrossedLate = 0
   /** Returns the reason to reject a transaction at admission. */
   rejects: (transaction: Task['transaction']) => string | undefined = () => undefined
@@ -59,11 +59,8 @@ export class LaggingRuntime implements MachineRuntime {
     return this.#ahead
   }
 
-  onReconfigurationOrdered(): void {
-    if (this.#waiting.length > 0) this.epochsCrossedLate++
-  }
-
   start(batch: BatchTasks): void {
+    if (batch.reconfiguration && this.#waiting.length > 0) this.epochsCrossedLate++
     this.started.push(batch)
     this.#waiting.push(...batch.tasks.map((task) => ({ batch, task })))
     setImmediate(() => this.proceed())
