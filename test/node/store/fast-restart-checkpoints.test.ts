@@ -70,7 +70,7 @@ function answers(cluster: SmallCluster, { signer: { journal }, executor }: Life)
         id,
         journal.bySequence(initiator, sequence),
         [journal.summaryOf(id)?.initiator, keys],
-        known && { ...known, batch: known.batch.bytes },
+        known && { isForgotten: false, ...known, batch: known.batch.bytes },
         txIds.map((txId) => journal.hasExecuted(txId)),
       ]
     }),
