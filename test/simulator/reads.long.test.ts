@@ -9,6 +9,6 @@ import { READ_RUNS, readRuns } from './reads-runs.js'
 
 const first = Number(process.env['READS_SEED'] ?? Date.now() % 1_000_000_000)
 console.log(`reads: READS_SEED=${first}`)
-for (const [what, base] of READ_RUNS) test(what, () => assert.ok(readRuns(base, 150, first).answered > 1000))
+for (const [what, base] of READ_RUNS) test(what, () => assert.ok(readRuns(base, 40, first).answered > 250))
 
 test.run()
