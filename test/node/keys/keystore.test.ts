@@ -257,6 +257,7 @@ test('malformed key files are rejected, and never quoted', async () => {
       /Ethereum account \(version 3\), which does not contain a BLS key/,
     ],
     [{ version: 1, nextaccount: 0, crypto: locked.crypto }, /a wallet/],
+    [{ ...locked, version: { toString: 0 } }, /its version is \{"toString":0\}, not 4/],
     [null, /not a JSON object/],
     [{}, /not a key file/],
     [{ ...plain, schema: 2 }, /schema/],

@@ -72,7 +72,7 @@ function describeOtherFileType({
   if (Crypto !== undefined || fieldsOf(crypto)['ciphertext'] !== undefined)
     return 'it is the keystore of an Ethereum account (version 3), which does not contain a BLS key; validator keystores have version 4'
   if (typeof crypto !== 'object' || crypto === null) return 'it has no “crypto” field'
-  if (version !== undefined && version !== null && Number(version) !== VERSION)
+  if (version !== undefined && version !== null && (typeof version === 'object' || Number(version) !== VERSION))
     return `its version is ${JSON.stringify(version).slice(0, 20)}, not ${VERSION}`
   return undefined
 }
