@@ -219,11 +219,20 @@ function hasSigningThread({ signing, topology }: Scenario): boolean {
  * Returns the number of honest signers that progress requires: a quorum, and, with the synchrony
  * guard, enough signers for log verification after a restart.
  */
-export function signersNeededForProgress(
+function signersNeededForProgress(
   { n, quorum, syncByzantineBound, deltaMs }: Manifest,
   { restarts }: Scenario,
 ): number {
   return deltaMs > 0 && restarts > 0 ? Math.max(quorum, Math.min(syncByzantineBound + 2, n)) : quorum
+}
+
+/**
+ * Whether progress is possible while `up` honest signers run. A signer that lost its records signs
+ * again only after all others have responded (LOSS-8). If signers prune, so does an added signer.
+ */
+export function areEnoughForProgress(up: number, manifest: Manifest, scenario: Scenario): boolean {
+  const recovering = scenario.losses + (scenario.snapshotEvery > 0 ? countNewSigners(scenario) : 0)
+  return up - (up < manifest.n ? recovering : 0) >= signersNeededForProgress(manifest, scenario)
 }
 
 /** Counts the signers of an epoch that are Byzantine, or whose clock is wrong at some time. */
@@ -265,12 +274,7 @@ export function historyOf(run: Run): History {
   const isHonest = (host: number): boolean => world.hosts[host]?.isUp === true && !byzantineSigners.has(host)
   const isProgressRequired = [...world.recorder.manifests.values()].every((one) => {
     const up = one.signers.filter((_, signerIndex) => isHonest(world.signerIndexes.hostOf(one, signerIndex))).length
-    // A signer that lost its records may sign again only after all other signers have responded to
-    // it.
-    return (
-      up - (up < one.n ? scenario.losses : 0) >= signersNeededForProgress(one, scenario) &&
-      doClocksAllowProgress(run, one)
-    )
+    return areEnoughForProgress(up, one, scenario) && doClocksAllowProgress(run, one)
   })
   for (const history of world.recorder.signers) history.isUp = world.hosts[history.signer]?.isUp === true
   const pending = [

@@ -11,12 +11,12 @@ import { faultFreeLatencyBound, isFaultFree } from './performance-bounds-checker
 import { quantile } from './quantile.js'
 import { replayCommand, type Scenario } from './scenario.js'
 import {
+  areEnoughForProgress,
   collectAccusations,
   doClocksAllowProgress,
   historyOf,
   type Run,
   type RunOptions,
-  signersNeededForProgress,
   startRun,
 } from './set-up-simulation.js'
 import type { Costs, World } from './simulated-cluster.js'
@@ -122,10 +122,7 @@ function isProgressRequired(run: Run): boolean {
   const gone = new Set(byzantineSigners)
   for (const fault of faults)
     if (fault.type === 'crash' && fault.signer < manifest.n && fault.backAfterMs === null) gone.add(fault.signer)
-  // A signer that recovers its state needs a response from every other signer (LOSS-8). If signers
-  // prune, an added signer starts in the same way.
-  const recovering = scenario.losses + (scenario.snapshotEvery > 0 ? scenario.admits + scenario.replaces : 0)
-  return manifest.n - gone.size - (gone.size > 0 ? recovering : 0) >= signersNeededForProgress(manifest, scenario)
+  return areEnoughForProgress(manifest.n - gone.size, manifest, scenario)
 }
 
 /**
