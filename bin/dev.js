@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { execute, settings } from '@oclif/core'
+import { execute, Plugin, settings } from '@oclif/core'
 
 // oclif finds the sources through the compiler's JavaScript API, which TypeScript 7 lacks. With
 // auto-transpilation enabled, oclif would silently run an outdated dist/.
@@ -11,4 +11,7 @@ settings.enableAutoTranspile = false
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const pjson = JSON.parse(readFileSync(`${root}/package.json`, 'utf8').replaceAll('./dist/', './src/'))
-await execute({ loadOptions: { root, pjson, ignoreManifest: true } })
+// A build's manifest points to dist/, and oclif ignores it only for a plugin that it is given.
+const musig = new Plugin({ root, pjson, isRoot: true, ignoreManifest: true })
+await musig.load()
+await execute({ loadOptions: { root, pjson, plugins: new Map([[musig.name, musig]]) } })
