@@ -37,6 +37,8 @@ if (chromiumPath === undefined) {
       page.on('pageerror', (error) => said.push(String(error)))
       await page.goto(pathToFileURL(file).href)
       await page.getByRole('heading', { name: 'Recorded: default' }).waitFor()
+      // A recording on a busy machine is long, and the default speed would stretch it to minutes.
+      await page.getByRole('combobox', { name: 'Speed' }).selectOption({ label: '500 ms per second' })
       await page.getByRole('button', { name: 'Play', exact: true }).click()
       await page.getByText('Content: first').waitFor()
       await page.getByText(`Content: ${PAYLOAD}`).waitFor()
