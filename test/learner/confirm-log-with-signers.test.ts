@@ -20,7 +20,8 @@ function peerWith(...batches: Batch[]) {
   })
   for (const batch of batches) {
     ctx.journal.logs.append(batch.id, batch.keys)
-    confirmations.onBatchOrdered({ batch, heights: new Map(batch.keys.map((key) => [key, 1])) } as ExecutedBatch)
+    const heights: ExecutedBatch['heights'] = new Map(batch.keys.map((key) => [key, 1]))
+    confirmations.onBatchOrdered({ batch, heights } as ExecutedBatch)
   }
   confirmations.deliverConfirmed()
   const confirm = (batch: Batch) =>
