@@ -71,7 +71,7 @@ test('no two honest signers disagree', async () => {
     console.log(
       `${txIds.length} transactions sent, ${known} executed by an honest signer; evidence: ${[...new Set(cluster.evidence())].join(', ') || 'none'}`,
     )
-    assert.ok(txIds.length >= TRANSACTIONS)
+    assert.ok(known > 0, 'no honest signer executed a transaction, so the run compared nothing')
   } finally {
     client.close()
   }
