@@ -245,6 +245,17 @@ export function testStallsAndFallbacks(): void {
     await Promise.all(calls)
   })
 
+  test('frozen signers get no transaction after its deadline, and do not hide the missing quorum', async () => {
+    const frozen = cluster.proxies.slice(1)
+    for (const proxy of frozen) proxy.lies.respond = () => new Promise(() => {})
+    const noQuorum = refuse({ code: 'NO_QUORUM' }, false)
+    // The answer comes after the deadline, while the client still waits for its health checks.
+    lie((url, forward) => sleep(350).then(() => noQuorum(url, forward)))
+    const error = await failure(cluster.connect().client.submit(put(), { to: 0, timeoutMs: 300 }))
+    const submitted = frozen.flatMap(({ requests }) => requests).filter((path) => path.startsWith('/api/transactions'))
+    assert.equal([error.code, error.definite, submitted], ['NO_QUORUM', false, []], error.message)
+  })
+
   test('a signer cannot multiply requests by reporting them as undecodable', async () => {
     lie(async () => ({ status: 400, headers: {}, body: JSON.stringify({ error: { code: 'BAD_ENCODING' } }) }))
     const results = await cluster.connect().client.submitAll(Array.from({ length: 8 }, put), { to: 0 })

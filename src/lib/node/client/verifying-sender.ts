@@ -161,6 +161,9 @@ export class VerifyingSender extends TransactionSender {
     const ask = async (signer: Endpoint): Promise<Reply> => {
       // While the cluster has no quorum, further copies would only pile up at the signers.
       if (!first.isDone && !(await this.#canCommit(signer)) && !first.isDone) return SKIPPED
+      // The health check may outlast the deadline. The signer would have no time for the
+      // transaction, and its timeout would hide the first signer's explanation.
+      if (performance.now() >= deadline) return SKIPPED
       return new Promise((resolve) => {
         const options = { to: nodes.indexOf(signer), timeoutMs: deadline - performance.now(), wait, again: false }
         const attempt = new PendingTransaction(transaction, { ...options, isPinned: true }, resolve)
