@@ -21,10 +21,13 @@ const SIGNERS = 5
 const ABSENT = SIGNERS - 1
 const SAMPLE_MS = 2_000
 /**
- * By how much the peak of the last third may exceed the peak of the middle third. Steady growth
- * from zero would give 1.5. Memory starts far above zero, so its bound is tighter.
+ * By how much the disk peak of the last third may exceed that of the first. Steady growth would
+ * give 3. A level disk gives about 1.5, because the signers that serve the returning signer's state
+ * sync keep a copy of one period's history for some minutes.
  */
-const MAX_GROWTH = { disk: 1.25, memory: 1.1 }
+const MAX_DISK_GROWTH = 2
+/** The same for memory, compared with the middle third, because the heap warms up in the first. */
+const MAX_MEMORY_GROWTH = 1.1
 /** The number of retention periods that a third must last for the comparison to mean anything. */
 const MIN_PERIODS_PER_THIRD = 4
 
@@ -119,8 +122,8 @@ async function absence(cluster: TemporaryCluster, client: Client, thirdMs: numbe
 
 function growthOf(samples: readonly Sample[], kind: 'disk' | 'memory', thirdMs: number) {
   const thirds = [0, 1, 2].map((i) => Math.max(...peaks(samples, kind, i * thirdMs, (i + 1) * thirdMs)))
-  const [, middle = 0, last = 0] = thirds
-  const isLevel = last > 0 && last <= MAX_GROWTH[kind] * middle
+  const [first = 0, middle = 0, last = 0] = thirds
+  const isLevel = last > 0 && last <= (kind === 'disk' ? MAX_DISK_GROWTH * first : MAX_MEMORY_GROWTH * middle)
   log(`${kind} ${isLevel ? 'levelled off' : 'DID NOT level off'}: the peaks of the thirds are ${thirds.join(', ')} MiB`)
   return { thirds, isLevel }
 }
