@@ -50,10 +50,13 @@ export class FarCluster {
   readonly #signers = new Map<number, Service>()
   readonly #loads: ChildProcess[] = []
 
-  /** Creates the cluster and connects the user. `flags` are additional flags for all signers. */
+  /**
+   * Creates the cluster and connects the user. `flags` are additional flags for all signers. The
+   * cluster has no retention period, which would rule out `--snapshot-every`.
+   */
   async found(tree: 'random' | 'regional', flags: readonly string[] = []): Promise<void> {
     const founders = await Promise.all(this.#operators.map((host) => this.#makeKey(host, `op-${host}`)))
-    const far = [`--distance=${DISTANCE_MS}`, `--tree=${tree}`, `--out=${this.#at('founded')}`]
+    const far = [`--distance=${DISTANCE_MS}`, `--tree=${tree}`, '--retention=off', `--out=${this.#at('founded')}`]
     await this.#musig(0, 'manifest create bank', ...founders, ...far)
     await this.#musig(0, 'access add alice', `--file=${this.#at('access.json')}`, `--out=${this.#at('alice.token')}`)
     for (const host of this.#operators) {
@@ -61,7 +64,8 @@ export class FarCluster {
       this.start(host)
     }
     const apis = this.#at('deployed-0', 'api.json')
-    await until('a signer answers', () => this.#connect(this.#manifest, apis), LEVEL_MS)
+    const connects = () => this.#connect(this.#manifest, apis)
+    await until(() => `a signer answers\n${this.#services.log}`, connects, LEVEL_MS)
     await this.allSign()
   }
 
