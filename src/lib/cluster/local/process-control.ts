@@ -259,9 +259,9 @@ function flagsOf(name: string): readonly string[] {
 /** Returns the Node.js arguments that select the entry point for signers or for a peer. */
 function entryOf(name: string): string[] {
   const role = isPeer(name) ? 'peer' : 'signer'
-  if (isFromSources)
-    return ['--import', import.meta.resolve('tsx'), join(packageFolder, `src/lib/node/${role}/${role}-process.ts`)]
-  return [join(packageFolder, `dist/${role}.js`)]
+  if (!isFromSources) return [join(packageFolder, `dist/${role}.js`)]
+  const source = join(packageFolder, `src/lib/node/${role}/${role}-process-entry-point.ts`)
+  return ['--import', import.meta.resolve('tsx'), source]
 }
 
 /**
