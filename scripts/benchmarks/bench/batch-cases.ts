@@ -40,7 +40,7 @@ import { reportCommits } from '../../../src/lib/node/process/supervise-execution
 import { extend } from '../../../src/lib/node/store/hash-chain-of-records.js'
 import { getSigners } from '../../../src/lib/simulator/signer-keys.js'
 import { machineByName } from '../../../src/lib/state-machines/built-in-machines.js'
-import type { MicroCase } from './micro.js'
+import { type MicroCase, uncached } from './micro.js'
 
 const SIZE = 250
 const FAKE: Crypto = { bls: fake, ed25519: fakeEd25519 }
@@ -85,11 +85,14 @@ export function batchCases(): MicroCase[] {
     step('decode PROPOSE', () => {
       const [batch] = batches(1) as [Batch]
       const frame = encodeMessage(messages, { type: 'propose', batch, reference: emptyView() })
-      return () => decodeMessage(messages, frame)
+      return uncached((clusterId) => {
+        const codec = messageCodec(clusterId)
+        return () => decodeMessage(codec, frame)
+      })
     }),
     step('decode the proposed batch and compute all ids', () => {
       const [batch] = batches(1) as [Batch]
-      return () => decodeBatch(CLUSTER_ID, batch.bytes)
+      return uncached((clusterId) => () => decodeBatch(clusterId, batch.bytes))
     }),
     step('validate the unsigned transactions', () => {
       const [batch] = batches(1) as [Batch]

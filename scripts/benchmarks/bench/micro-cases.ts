@@ -16,7 +16,7 @@ import { orderOf } from '../../../src/lib/core/ordering/dependency-graph.js'
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
 import { type DecidedBatch, rankedOrder } from '../../../src/lib/core/ordering/ranked-pairs.js'
 import { batchCases } from './batch-cases.js'
-import type { MicroCase, Work } from './micro.js'
+import { type MicroCase, uncached, type Work } from './micro.js'
 
 const CLUSTER_ID = 'ab'.repeat(32)
 const KEYS = ['a', 'b', 'c', 'd']
@@ -142,7 +142,7 @@ function codecCases(): MicroCase[] {
       name: 'decode a batch of 100 transfers and compute its id',
       make() {
         const { bytes } = batchOf(content())
-        return { work: () => decodeBatch(CLUSTER_ID, bytes), floor: hashing(bytes) }
+        return { work: uncached((clusterId) => () => decodeBatch(clusterId, bytes)), floor: hashing(bytes) }
       },
     },
     {

@@ -2,6 +2,7 @@
  * Runs microbenchmarks. Reports the median time of each, and its ratio to a baseline that is
  * measured immediately afterwards.
  */
+import type { Id } from '../../../src/lib/base/bytes.js'
 import { medianUs } from './measure.js'
 
 export type Work = (run: number) => unknown
@@ -30,6 +31,15 @@ export interface MicroRow {
 
 /** The titles of the table's columns. */
 export const MICRO_HEAD = ['group', 'operation', 'µs', 'baseline', 'baseline µs', 'ratio to baseline']
+
+/**
+ * Returns work that decodes a batch for two clusters in turns. A process caches the batch that it
+ * has decoded for a cluster, so work for a single cluster would measure only that cache.
+ */
+export function uncached(decoderFor: (clusterId: Id) => () => unknown): Work {
+  const [even, odd] = [decoderFor('ab'.repeat(32)), decoderFor('cd'.repeat(32))]
+  return (run) => (run % 2 === 0 ? even() : odd())
+}
 
 /** Returns the benchmarks whose group or name contains `word`. Throws if there are none. */
 export function selectCases(cases: readonly MicroCase[], word: string | undefined): MicroCase[] {
