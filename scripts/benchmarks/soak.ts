@@ -18,7 +18,6 @@ import { CONNECTIONS, openBenchTarget } from '../../src/lib/bench/benchmark.js'
 import { BENCH_DEFAULTS, type BenchSettings } from '../../src/lib/bench/benchmark-settings.js'
 import { BenchWorkload } from '../../src/lib/bench/benchmark-workload.js'
 import { LoadGenerator } from '../../src/lib/bench/load-generator.js'
-import { killNodes, restartNodes } from '../../src/lib/cluster/local/kill-pause-restart.js'
 import { startGcEpoch } from '../../src/lib/cluster/reconfiguration/reconfigure-local-cluster.js'
 import { Client } from '../../src/lib/node/client/client.js'
 import { MACHINE_NAMES } from '../../src/lib/state-machines/built-in-machines.js'
@@ -167,10 +166,10 @@ async function renewing(cluster: TemporaryCluster, over: AbortSignal, signal: Ab
 }
 
 async function restarts(cluster: TemporaryCluster) {
-  const { home, cluster: name, folder } = cluster
-  await killNodes(home, name, [0])
+  const { folder } = cluster
+  await cluster.kill(0)
   const one = Date.now()
-  await restartNodes(home, name, [0], new AbortController().signal)
+  await cluster.restart(0)
   const [oneMs] = startsSince(folder, one)
   const processor = await processorSeconds(folder, 0)
   await cluster.down()
