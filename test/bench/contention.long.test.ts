@@ -100,4 +100,10 @@ test('an aborted run keeps the finished cells, drops the current cell and remove
   assert.is(told.length, 2)
 })
 
+test('conflicting transactions leave the fast path when they enter through several signers', async () => {
+  const settings = { n: 4, seconds: 10, warmUp: 0, clients: 16 }
+  const [row] = await contention(cellsOf(4, [1], [4]), settings, new AbortController().signal, () => {})
+  assert.ok(row && row.perSecond > 0 && row.fastShare < 0.9, JSON.stringify(row))
+})
+
 test.run()

@@ -70,7 +70,7 @@ export async function contention(
           log(`${i + 1} of ${cells.length}: ${percent(cell.conflicts)} conflicts, ${cell.entries} entry signers`)
           const result = await bench(
             measured,
-            { ...BENCH_DEFAULTS, ...settings, ...cell, seed: 'contention' },
+            { ...BENCH_DEFAULTS, ...settings, ...cell, inTurn: true, seed: 'contention' },
             signal,
             () => {},
           )
