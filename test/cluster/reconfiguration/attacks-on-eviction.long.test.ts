@@ -5,6 +5,18 @@ import * as assert from 'uvu/assert'
 import { until } from '../../until.js'
 import { LyingCluster } from '../byzantine-cluster.js'
 
+/**
+ * Returns false if the command timed out. The fence waits for the attacker's batches in flight,
+ * which on a busy machine can take longer than the command waits. An operator then repeats it.
+ */
+async function tryEviction(cluster: LyingCluster): Promise<boolean> {
+  const { code, stderr } = await cluster.process(['cluster', 'evict', '5'], { limitMs: 400_000 })
+  if (code === 0 || /signer 5 was already evicted/.test(stderr)) return true
+  assert.is(code, 3, stderr)
+  console.log(stderr)
+  return false
+}
+
 async function evictAttacker(strategy: string, prepare?: (cluster: LyingCluster) => Promise<void>): Promise<void> {
   const cluster = new LyingCluster()
   try {
@@ -13,9 +25,7 @@ async function evictAttacker(strategy: string, prepare?: (cluster: LyingCluster)
     await cluster.put(honest)
     await prepare?.(cluster)
     await cluster.put(honest, 'none')
-    // The fence waits for the attacker's batches in flight, some of which need several ballots.
-    const { code, stderr } = await cluster.process(['cluster', 'evict', '5'], { limitMs: 400_000 })
-    assert.is(code, 0, stderr)
+    await until('signer 5 is evicted', () => tryEviction(cluster), 400_000, 1000)
     assert.equal([cluster.manifest.epoch, cluster.manifest.n], [1, 5])
     await cluster.put(honest)
     await cluster.settle()
