@@ -10,6 +10,7 @@ import * as assert from 'uvu/assert'
 import { type BenchResult, bench, openBenchTarget } from '../../src/lib/bench/benchmark.js'
 import { BENCH_DEFAULTS, type BenchSettings } from '../../src/lib/bench/benchmark-settings.js'
 import { benchRows } from '../../src/lib/bench/format-benchmark-results.js'
+import { until } from '../until.js'
 import { LiveCluster } from './live-cluster.js'
 import { jsonOf } from './musig.js'
 
@@ -90,11 +91,19 @@ test('a run on a temporary cluster leaves nothing behind', async () => {
 
 test('an abort during the measurement ends the run at once, with the figures so far', async () => {
   const { signal, abort } = controlled()
+  const client = cluster.client()
+  const batches = async () => (await client.status({ from: 0 })).executed
+  // A client submits again only after a result, so many more batches than clients imply a result.
+  const awaitResult = async () => {
+    const before = await batches()
+    await until('a client has a result', async () => (await batches()) > before + 4 * settings.clients)
+  }
   const say = (detail: string) => {
-    if (detail.startsWith('measuring')) setTimeout(abort, 700)
+    if (detail.startsWith('measuring')) void awaitResult().finally(abort)
   }
   const settings: BenchSettings = { ...BENCH_DEFAULTS, seconds: 3600, warmUp: 0, clients: 4, entries: 4, seed: 'off' }
   const result = await bench(openBenchTarget(cluster.home, 'default'), settings, signal, say)
+  client.close()
   assert.ok(result.interrupted && result.executed > 0 && result.seconds < settings.seconds)
   assert.ok(benchRows(result).some(([what]) => what === 'interrupted'))
 })
