@@ -1,6 +1,8 @@
 /**
- * A verification cache for signers that share a process, so that each signature is verified only
- * once for all of them. That is safe, because the result depends on the bytes alone.
+ * A cache with which a process verifies each signature only once. That is safe, because the result
+ * depends on the bytes alone. Signers that share a process receive the same signatures. A single
+ * signer needs the cache in a recovery: the promises for each of k conflicting batches repeat the
+ * justifications of the others, so it would verify each signature up to n · k times per ballot.
  */
 import { concatTransient, type Id, toHex, utf8 } from '../base/bytes.js'
 import { sha256Id } from '../base/hash.js'

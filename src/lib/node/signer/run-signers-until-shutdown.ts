@@ -79,13 +79,12 @@ async function startAll(
   makers: IoFactories | undefined,
   { crypto: own, log, version, failed }: ProcessContext,
 ): Promise<HostedSigner[]> {
-  const shared = signers.length > 1 ? withVerificationCache(own) : undefined
-  const crypto = shared ?? own
+  const crypto = withVerificationCache(own)
   // A single signer does not saturate a core, so it needs no signing thread. The thread works only
   // with the native BLS implementation.
   const signingThread =
-    shared?.bls.name === 'blst' && availableParallelism() > 1
-      ? new SigningThread({ verdicts: shared, failed })
+    signers.length > 1 && crypto.bls.name === 'blst' && availableParallelism() > 1
+      ? new SigningThread({ verdicts: crypto, failed })
       : undefined
   const manifests = new ManifestCache(crypto)
   const configs = await Promise.all(
