@@ -158,7 +158,9 @@ class ModelVersion implements RunningVersion {
     return number >= this.position && this.disk.log[number]?.batchId === batchId
   }
 
+  /** Like a closed value store, a closed version cannot change what its successor has stored. */
   discardStored(): void {
+    if (this.#isClosed) throw new MusigError('STORE_FAILED', 'the store is closed')
     this.disk.log.length = this.position
   }
 

@@ -116,9 +116,11 @@ export class TestNode {
   async settle(): Promise<void> {
     for (let quiet = 0; quiet < 3; ) {
       if (this.hasCrashed) await this.restart()
+      // After a crash nothing commits, so a whole-state runtime never becomes idle.
+      const crash = this.queue.until(() => this.hasCrashed)
+      await Promise.race([this.#version.repairable?.idle(), crash])
       // A query waits for the pending steps, or fails if they are halted.
-      await this.#version.repairable?.idle()
-      await Promise.race([this.runtime.query(KEYS[0] ?? '').catch(() => {}), this.queue.until(() => this.hasCrashed)])
+      await Promise.race([this.runtime.query(KEYS[0] ?? '').catch(() => {}), crash])
       await nextTurn()
       if (this.#error) throw this.#error
       quiet = !this.hasCrashed && (this.queue.lag === 0 || this.queue.isHalted) ? quiet + 1 : 0
