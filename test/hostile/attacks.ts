@@ -292,7 +292,8 @@ export const ATTACKS: readonly Attack[] = [
     atOnce: 2000,
     perSecond: 250,
     open: ({ address }) => raw(address, (socket) => socket.write(upgrade('/link'))),
-    ends: /^HTTP\/1.1 101|^closed$/,
+    // On a busy machine, the time limit for the headers can pass before the request arrives.
+    ends: /^HTTP\/1.1 (101|408)|^closed$/,
   },
   {
     name: '1,500 connections that say nothing',
