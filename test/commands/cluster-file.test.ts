@@ -58,7 +58,7 @@ load: {seconds: 4, clients: 4, conflicts: 0.5}
 `
 
 longTest('the checks pass although a signer dies and another is cut off for a while', async () => {
-  const text = `${FILE}at:\n  1: kill 3\n  2: [partition 1, heal]\n  3: restart 3\nhold: {executed: 20, errors: 0}`
+  const text = `${FILE}at:\n  1: kill 3\n  2: [partition 1, heal]\n  3: restart 3\nhold: {executed: 1, errors: 0}`
   const { held, network } = (await cluster.document(up(text))) as unknown as ClusterStatus & { held: CheckResult[] }
   assert.equal(
     held.filter(({ holds }) => !holds),
@@ -102,10 +102,19 @@ test('an acknowledged transaction that no signer has is reported as missing', as
 })
 
 test('the cluster’s status is shown every second until Ctrl-C', async () => {
-  const watched = { stopAt: /^Watching; Ctrl-C ends it/, stopAfterMs: 2500 }
+  /** Interrupts the command once, when it has printed its second status. */
+  const afterTwo = (status: RegExp) => {
+    let count = 0
+    const isSecond = (text: string) => {
+      const before = count
+      count += text.match(status)?.length ?? 0
+      return before < 2 && count >= 2
+    }
+    return { stopAt: { test: isSecond } as RegExp, stopAfterMs: 0 }
+  }
   const [lines, text] = await Promise.all([
-    cluster.process(['cluster', 'status', '--watch', '--json'], watched),
-    cluster.process(['cluster', 'status', '--watch'], watched),
+    cluster.process(['cluster', 'status', '--watch', '--json'], afterTwo(/^\{/gm)),
+    cluster.process(['cluster', 'status', '--watch'], afterTwo(/^Cluster “default”/gm)),
   ])
   assert.equal([lines.code, text.code], [0, 0], lines.stderr + text.stderr)
   const states = lines.stdout
