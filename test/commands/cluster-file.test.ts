@@ -58,7 +58,9 @@ load: {seconds: 4, clients: 4, conflicts: 0.5}
 `
 
 longTest('the checks pass although a signer dies and another is cut off for a while', async () => {
-  const text = `${FILE}at:\n  1: kill 3\n  2: [partition 1, heal]\n  3: restart 3\nhold: {executed: 1, errors: 0}`
+  // The load lasts long enough for 20 transactions on a busy machine.
+  const longer = FILE.replace('seconds: 4', 'seconds: 15')
+  const text = `${longer}at:\n  1: kill 3\n  2: [partition 1, heal]\n  3: restart 3\nhold: {executed: 20, errors: 0}`
   const { held, network } = (await cluster.document(up(text))) as unknown as ClusterStatus & { held: CheckResult[] }
   assert.equal(
     held.filter(({ holds }) => !holds),

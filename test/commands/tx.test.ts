@@ -259,9 +259,8 @@ test('--batch: errors come first with their line numbers, however many lines suc
   const outcome = await cluster.musig(['tx', 'submit', '--batch', file, '--rest', rest, '--to', 'any'])
   assert.is(outcome.code, 1)
   const [, first, second] = outcome.stdout.split('\n')
-  // The second column is the signer, which changes if the first signer responds too slowly.
-  assert.match(first ?? '', /^ *45 +[0-3] +[0-9a-f]{8} .*holds/, outcome.stdout)
-  assert.match(second ?? '', /^ *48 +[0-3] +[0-9a-f]{8} .*not JSON/, outcome.stdout)
+  assert.match(first ?? '', /^ *45 +0 +[0-9a-f]{8} .*holds/, outcome.stdout)
+  assert.match(second ?? '', /^ *48 +3 +[0-9a-f]{8} .*not JSON/, outcome.stdout)
   assert.match(
     outcome.stdout,
     /50 sent in [\d.]+ s: 48 succeeded, 1 failed \(ordered, but declined by the state machine\), 1 rejected \(invalid, never ordered\)\n/,
