@@ -57,10 +57,10 @@ test.after(async () => {
 })
 
 /** The HTTP status of the response to a request with this token. */
-function answerOf(method: string, path: string, { token }: { token?: string } = {}) {
+function answerOf(method: string, path: string, { token, from = 0 }: { token?: string; from?: number } = {}) {
   const headers = token === undefined ? {} : { authorization: `Bearer ${token}` }
   return new Promise<number | undefined>((resolve, reject) => {
-    const sent = request(new URL(path, addresses[0]), { method, headers, rejectUnauthorized: false }, (response) => {
+    const sent = request(new URL(path, addresses[from]), { method, headers, rejectUnauthorized: false }, (response) => {
       response.resume()
       resolve(response.statusCode)
     })
@@ -127,7 +127,9 @@ function connect(name: string, token: string) {
 test('if one signer does not know a token, the other signers serve the request', async () => {
   await give('late', 'submit')
   const token = tokenOf('late')
-  await until('it is known', async () => (await answerOf('GET', '/api/status', { token })) === 200)
+  // Each signer reloads the token file at its own time.
+  for (let from = 0; from < OTHER; from++)
+    await until(`signer ${from} knows it`, async () => (await answerOf('GET', '/api/status', { token, from })) === 200)
   const client = clientOf({ token })
   try {
     const refused = await client.status({ from: OTHER }).catch(String)
@@ -140,7 +142,7 @@ test('if one signer does not know a token, the other signers serve the request',
   assert.is((await connect('late', tokenFile('late'))).code, 0)
   const shown = await bench.musig(['cluster', 'status', '--cluster', 'late'])
   assert.is(shown.code, 0, shown.stdout)
-  assert.match(shown.stdout, /your token is not known to signer 3/)
+  assert.match(shown.stdout, /your token is not known to signer 3/, shown.stdout)
   const { signers } = jsonOf(await bench.musig(['cluster', 'status', '--cluster', 'late', '--json']))
   const said = (signers as { state: string; knowsToken: boolean }[]).map(({ state, knowsToken }) => [state, knowsToken])
   assert.equal(said, [...Array(N - 1).fill(['ready', true]), ['ready', false]])
