@@ -6,9 +6,9 @@ import { changing, crashAtEach, pointsOf, RETURNS_MS } from './epoch-crashes.js'
 for (const seed of [1, 3])
   for (const type of ['evict', 'admit'] as const)
     for (const deltaMs of [0, 50])
-      test(`${type}, Δ ${deltaMs}, seed ${seed}: a signer crashes at every record and every send, and comes back`, () => {
+      test(`${type}, Δ ${deltaMs}, seed ${seed}: a signer crashes at every record and every send, and comes back`, async () => {
         const scenario = changing(type, deltaMs, seed)
-        crashAtEach(
+        await crashAtEach(
           scenario,
           pointsOf(scenario).flatMap((point) =>
             RETURNS_MS.map((backAfterMs): [typeof point, number] => [point, backAfterMs]),

@@ -16,12 +16,12 @@ for (const [type, deltaMs] of [
   ['evict', 50],
   ['admit', 0],
 ] as const)
-  test(`${type}, Δ ${deltaMs}: a signer crashes at any record or send, and comes back: CRASH_SEED=${seed}`, () => {
+  test(`${type}, Δ ${deltaMs}: a signer crashes at any record or send, and comes back: CRASH_SEED=${seed}`, async () => {
     console.log(`${type}, Δ ${deltaMs}: CRASH_SEED=${seed}`)
     const scenario = changing(type, deltaMs, 1)
     const random = new SeededRandom(`crashes/${seed}/${type}/${deltaMs}`)
     const points = pointsOf(scenario)
-    crashAtEach(scenario, [[random.pick(points), random.pick(RETURNS_MS)]])
+    await crashAtEach(scenario, [[random.pick(points), random.pick(RETURNS_MS)]])
   })
 
 const FOUND: [wrong: string, scenario: Scenario, point: Point, backAfterMs: number][] = [

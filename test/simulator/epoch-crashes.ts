@@ -7,6 +7,7 @@
  * identical up to that point. In addition to the checkers' invariants, no signer may lack an
  * acknowledged transaction.
  */
+import { setImmediate } from 'node:timers/promises'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import { isReconfiguration } from '../../src/lib/core/model/dependency-keys.js'
@@ -133,15 +134,20 @@ export function faultsAt(scenario: Scenario, { signer, release, losesRecord }: P
  * Runs a scenario with a crash at each of these points, and prints their number. A failure lists
  * the failing points as arguments for `faultsAt`.
  */
-export function crashAtEach(scenario: Scenario, crashes: readonly [point: NamedPoint, backAfterMs: number][]): void {
+export async function crashAtEach(
+  scenario: Scenario,
+  crashes: readonly [point: NamedPoint, backAfterMs: number][],
+): Promise<void> {
   const counts = new Map<string, number>()
-  const broken = crashes.flatMap(([point, backAfterMs]) => {
+  const broken: string[] = []
+  for (const [point, backAfterMs] of crashes) {
     counts.set(point.role, (counts.get(point.role) ?? 0) + 1)
     const faults = faultsAt(scenario, point, backAfterMs)
-    return faults.length === 0
-      ? []
-      : [`${JSON.stringify(point)}, back after ${backAfterMs} ms: ${faults.slice(0, 3).join('; ')}`]
-  })
+    if (faults.length > 0)
+      broken.push(`${JSON.stringify(point)}, back after ${backAfterMs} ms: ${faults.slice(0, 3).join('; ')}`)
+    // The weak references to a run's batches keep them in memory until the event loop turns.
+    await setImmediate()
+  }
   console.log([...counts].map(([role, count]) => `${role} ${count}`).join(', '))
   assert.equal(broken, [], `seed ${scenario.seed}`)
 }
