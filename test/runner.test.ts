@@ -78,6 +78,12 @@ test('long files run only when asked for', () => {
   assert.is(run('slow', '--long').last, '1 passed, 0 failed')
 })
 
+test('--safety runs only the long files that are marked for CI', () => {
+  const { text, last } = run('--safety')
+  assert.match(text, 'marked.long.test.ts')
+  assert.is(last, '1 passed, 0 failed')
+})
+
 test('unknown flags are refused', () => {
   const result = run('--lnog')
   assert.is(result.status, 1)

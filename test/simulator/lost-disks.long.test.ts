@@ -1,20 +1,4 @@
-// time limit: 900 s
-/**
- * Signers that lose their disks while the others prune, at thirty fresh seeds for each kind of
- * fault. Also runs `lost-disks.test.ts` in full.
- */
-import { test } from 'uvu'
-import * as assert from 'uvu/assert'
-import { begins, KINDS } from './lost-disks.js'
-
+// time limit: 600 s
+// runs in CI
+/** Runs `lost-disks.test.ts` in full (see `long-run.ts`). */
 await import('./lost-disks.test.js')
-
-for (const [name, more] of KINDS)
-  test(name, () => {
-    const first = Date.now() % 100_000
-    console.log(`${name}: seeds ${first} to ${first + 29}`)
-    const begun = Array.from({ length: 30 }, (_, i) => begins(first + i, more)).filter((one) => one).length
-    assert.ok(begun > 0, 'nobody began from a snapshot')
-  })
-
-test.run()

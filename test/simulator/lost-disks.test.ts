@@ -1,6 +1,6 @@
 /**
  * Simulated signers lose their disks while the others prune. No invariant is violated and no honest
- * signer is accused. The seeds are fixed here; `lost-disks.long.test.ts` adds fresh ones.
+ * signer is accused. The seeds are fixed here; `lost-disks-sweep.long.test.ts` has fresh ones.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

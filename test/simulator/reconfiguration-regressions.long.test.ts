@@ -1,4 +1,5 @@
 // time limit: 600 s
+// runs in CI
 /** Runs with reconfigurations that once failed, each with its cause. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

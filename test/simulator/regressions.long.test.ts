@@ -1,4 +1,5 @@
 // time limit: 600 s
+// runs in CI
 /**
  * Runs that once failed, each with its cause. They are added from the output of sweeps and swarms,
  * and never removed.
