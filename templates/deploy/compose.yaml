@@ -6,12 +6,15 @@ services:
     hostname: "{{member}}"
     # The owner of the files in this folder. Only this user can read the keys.
     user: "{{user}}"
+    # An init process reaps the orphaned child processes of a state machine.
+    init: true
     command:
       - signer
       - start
       - --manifest=/etc/musig/manifest.json
       - --addresses=/etc/musig/addresses.json
       - --access=/etc/musig/access.json
+      - --listed-peers-only
       - --key=/run/musig/key.json
       - --token-file=/run/secrets/token
       - --store=/var/lib/musig/store

@@ -1,18 +1,19 @@
-/** `musig access list`: lists the holders of API tokens, with their roles and limits. */
+/** `musig access list`: lists the holders of API tokens, and the admitted peers. */
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
-import { readTokens } from '../../lib/node/api/token-file.js'
+import { readAccess } from '../../lib/node/api/token-file.js'
 
 export default class AccessList extends MusigCommand {
-  static override summary = 'List the holders of API tokens, with their roles and limits.'
+  static override summary = 'List the holders of API tokens with their roles and limits, and the admitted peers.'
   static override examples = ['<%= config.bin %> access list --file access.json']
   static override flags = {
-    file: fileFlag({ description: 'The signer’s token file.', default: 'access.json' }),
+    file: fileFlag({ description: 'The signer’s access file.', default: 'access.json' }),
   }
 
   async run(): Promise<object> {
     const { flags } = await this.parse(AccessList)
-    const tokens = readTokens(flags.file).map(({ name, role, perSecond = 0, origins = [] }) => {
+    const { tokens: known, peers } = readAccess(flags.file)
+    const tokens = known.map(({ name, role, perSecond = 0, origins = [] }) => {
       return { name, role, perSecond, origins }
     })
     if (tokens.length === 0) this.log(`There are no tokens in ${flags.file}; create one with: musig access add NAME`)
@@ -21,6 +22,11 @@ export default class AccessList extends MusigCommand {
         ['name', 'role', 'per second', 'web pages'],
         tokens.map(({ name, role, perSecond, origins }) => [name, role, perSecond || 'any', origins.join(' ')]),
       )
-    return { file: flags.file, tokens }
+    if (peers.length > 0)
+      this.table(
+        ['peer', 'key'],
+        peers.map(({ name, key }) => [name, key]),
+      )
+    return { file: flags.file, tokens, peers }
   }
 }

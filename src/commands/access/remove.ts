@@ -1,23 +1,27 @@
-/** `musig access remove`: revokes an API token. */
+/** `musig access remove`: revokes an API token, or removes a peer. */
 import { Args } from '@oclif/core'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
-import { removeToken } from '../../lib/node/api/token-file.js'
+import { removeAccess } from '../../lib/node/api/token-file.js'
 
 export default class AccessRemove extends MusigCommand {
-  static override summary = 'Revoke an API token; a running signer stops accepting it within a second.'
+  static override summary = 'Revoke an API token or a peer’s key; a running signer stops accepting it within a second.'
   static override examples = ['<%= config.bin %> access remove alice --file access.json']
   static override args = {
-    name: Args.string({ ignoreStdin: true, description: 'The name of the token’s holder.', required: true }),
+    name: Args.string({
+      ignoreStdin: true,
+      description: 'The name of the token’s holder, or of the peer.',
+      required: true,
+    }),
   }
   static override flags = {
-    file: fileFlag({ description: 'The signer’s token file.', default: 'access.json' }),
+    file: fileFlag({ description: 'The signer’s access file.', default: 'access.json' }),
   }
 
   async run(): Promise<object> {
     const { args, flags } = await this.parse(AccessRemove)
-    await removeToken(flags.file, args.name)
-    this.log(`Revoked the token of ${args.name}.`)
+    const kind = await removeAccess(flags.file, args.name)
+    this.log(`Revoked the ${kind === 'peer' ? 'peer key' : 'token'} of ${args.name}.`)
     return { name: args.name, file: flags.file }
   }
 }

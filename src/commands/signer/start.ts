@@ -63,7 +63,13 @@ export default class SignerStart extends MusigCommand {
       helpValue: 'IP:PORT',
     }),
     access: fileFlag({
-      description: 'The file with the access tokens of remote clients and web pages; see “musig access add --help”.',
+      description:
+        'The file with the access tokens of remote clients and web pages, and the keys of admitted peers; see “musig access add --help”.',
+    }),
+    'listed-peers-only': Flags.boolean({
+      description:
+        'Admit only the peers that the --access file lists. Without this flag, anyone who reaches the link port can read every transaction. Signers need no entry.',
+      exclusive: ['pack'],
     }),
     'web-certificate': fileFlag({
       description:
@@ -154,6 +160,7 @@ type SingleSignerFlags = {
   [F in (typeof REQUIRED_FLAGS)[number] | (typeof OPTIONAL_FLAGS)[number] | 'passphrase-file']?: string | undefined
 } & {
   joins: boolean
+  'listed-peers-only': boolean
   'accept-lost-history'?: string | undefined
   'batch-size': number
   'machine-workers'?: number | undefined
@@ -183,6 +190,7 @@ function configFromFlags(flags: SingleSignerFlags): SignerConfig {
     listen: flags.listen,
     apiListen: flags['api-listen'],
     access: flags.access,
+    listedPeersOnly: flags['listed-peers-only'],
     webCertificate: flags['web-certificate'],
     passphraseFile: flags['passphrase-file'],
     machineFiles: flags['machine-file'],

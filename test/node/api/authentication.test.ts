@@ -16,7 +16,7 @@ import { WebSocket } from 'ws'
 import { toJson } from '../../../src/lib/base/codec.js'
 import { transactionCodec } from '../../../src/lib/core/model/transaction.js'
 import { ROUTES } from '../../../src/lib/node/api/routes.js'
-import { addToken, type KnownToken, removeToken } from '../../../src/lib/node/api/token-file.js'
+import { addToken, type KnownToken, removeAccess } from '../../../src/lib/node/api/token-file.js'
 import type { RunningSigner } from '../../../src/lib/node/signer/running-signer.js'
 import { chromiumPath, withChromium } from '../../library/chromium.js'
 import { isLongRun, longTest } from '../../long-run.js'
@@ -139,7 +139,7 @@ test('every route rejects callers without a valid token, and pages from other or
   const forPages = await give('for pages', { origins: [PAGE] })
   const known = async (token: string) => (await ask('GET', '/api/manifest', { token })).status === 200
   await until('the tokens are known', async () => (await known(withdrawn)) && (await known(forPages)))
-  await removeToken(access, 'withdrawn')
+  await removeAccess(access, 'withdrawn')
   await until('one of them is taken away', async () => !(await known(withdrawn)))
   const callers: [who: string, status: number, asking: Asking][] = [
     ['without a token', 401, {}],

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { WebSocket } from 'ws'
-import { addToken, removeToken } from '../../../src/lib/node/api/token-file.js'
+import { addToken, removeAccess } from '../../../src/lib/node/api/token-file.js'
 import type { RunningSigner } from '../../../src/lib/node/signer/running-signer.js'
 import { transactionToJson } from '../../../src/pure.js'
 import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
@@ -86,7 +86,7 @@ test('a subscription does not echo the token, and ends when the token or its ori
   await Promise.all(sockets.map((socket) => once(socket, 'open')))
   assert.is(sockets[0]?.protocol, 'musig')
   const closed = Promise.all(sockets.map(async (socket) => (await once(socket, 'close'))[0]))
-  for (const name of ['reader', 'other']) await removeToken(access, name)
+  for (const name of ['reader', 'other']) await removeAccess(access, name)
   assert.equal(await closed, [1008, 1008])
 })
 

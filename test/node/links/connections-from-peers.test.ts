@@ -8,15 +8,18 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
 import { type ClientOptions, WebSocket } from 'ws'
+import { toHex } from '../../../src/lib/base/bytes.js'
 import type { Effect, Event } from '../../../src/lib/core/events-and-effects.js'
 import { encodeMessage, messageCodec } from '../../../src/lib/core/model/message.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { nodeEd25519 } from '../../../src/lib/node/keys/ed25519.js'
 import { PeerTransport } from '../../../src/lib/node/links/connections-from-peer-to-signers.js'
+import { endorse } from '../../../src/lib/node/links/endorsement.js'
 import { PEER_PACK, pack } from '../../../src/lib/node/links/framing.js'
 import { DiallerHandshake, peerIdentity, signerIdentity } from '../../../src/lib/node/links/handshake.js'
 import { linkCertificate } from '../../../src/lib/node/links/self-signed-tls-certificate.js'
 import { createTransport } from '../../../src/lib/node/links/transport.js'
+import type { TransportOptions } from '../../../src/lib/node/links/transport-options.js'
 import { Driver } from '../../../src/lib/node/real-time-protocol-driver.js'
 import { until } from '../../until.js'
 import { HeldStore } from '../memory-ports.js'
@@ -42,10 +45,15 @@ test.after.each(async () => {
 })
 
 /** Starts only signer 2, and returns it with its address. */
-async function target(): Promise<{ node: TestNode; address: string }> {
+async function target(
+  options: Pick<TransportOptions, 'peerList' | 'log'> = {},
+): Promise<{ node: TestNode; address: string }> {
   const { server, port } = await listen()
   const address = `http://127.0.0.1:${port}`
-  return { node: await startNode(cluster, 2, { server, addresses: [nobody, nobody, address], timing }), address }
+  return {
+    node: await startNode(cluster, 2, { server, addresses: [nobody, nobody, address], timing, ...options }),
+    address,
+  }
 }
 
 interface Stranger {
@@ -183,6 +191,75 @@ test('a peer beyond the limit is told why, and is admitted once a slot is free',
   const { server } = await listen()
   const honest = await startNode(cluster, 0, { server, addresses: [nobody, nobody, address], timing })
   await until('the link of a signer', () => honest.links.includes('+2'))
+})
+
+const newKey = () => Uint8Array.from(randomBytes(32))
+const publicHex = (secret: Uint8Array) => toHex(nodeEd25519.publicKey(secret))
+const refusal = (secret: Uint8Array) =>
+  `4000 refused: not listed; run musig access add NAME --peer ${publicHex(secret)}`
+const outcome = ({ welcomed, ended }: Stranger) => Promise.race([welcomed.then(() => 'welcomed'), ended])
+
+function endorsement(key: Uint8Array, owner: Uint8Array, manifest = cluster.manifest): Record<string, string> {
+  const self = peerIdentity(nodeEd25519.publicKey(key))
+  return endorse({ self, manifest, ed25519: nodeEd25519, linkSecretKey: key }, owner)
+}
+
+function temporaryLink(address: string, owner: Uint8Array, key = newKey()): Stranger {
+  return stranger(address, key, { headers: endorsement(key, owner) })
+}
+
+test('only a listed peer gets a link, and removing it closes its links, also those of temporary keys', async () => {
+  const [listed, kept, unlisted] = [newKey(), newKey(), newKey()]
+  const peerList = new Set([listed, kept].map(publicHex))
+  const { node, address } = await target({ peerList })
+  assert.is(await outcome(stranger(address, unlisted)), refusal(unlisted))
+  assert.equal(node.links, [])
+  const links = [stranger(address, listed), temporaryLink(address, listed)]
+  for (const link of [...links, stranger(address, kept)]) assert.is(await outcome(link), 'welcomed')
+  peerList.delete(publicHex(listed))
+  await until('the links are closed', () => node.transport.peers === 1)
+  for (const { ended } of links) assert.is(await ended, refusal(listed))
+})
+
+test('a temporary key is admitted only if a current signer has endorsed it for this cluster', async () => {
+  const { address } = await target({ peerList: new Set() })
+  const [signer = newKey()] = cluster.linkSecretKeys
+  const [key, outsider] = [newKey(), newKey()]
+  assert.is(await outcome(temporaryLink(address, signer)), 'welcomed')
+  assert.is(await outcome(temporaryLink(address, outsider)), refusal(outsider))
+  for (const headers of [
+    endorsement(newKey(), signer),
+    endorsement(key, signer, { ...cluster.manifest, clusterId: 'ab'.repeat(32) }),
+    { 'musig-endorsement': `${publicHex(signer)}.${'0'.repeat(128)}` },
+    { 'musig-endorsement': `${'f'.repeat(64)}.${'f'.repeat(128)}` },
+    { 'musig-endorsement': publicHex(signer) },
+  ])
+    assert.is(await outcome(stranger(address, key, { headers })), refusal(key))
+})
+
+test('one node cannot occupy more than four links with temporary keys', async () => {
+  const owner = newKey()
+  const { node, address } = await target({ peerList: new Set([publicHex(owner)]) })
+  await Promise.all(Array.from({ length: 9 }, () => outcome(temporaryLink(address, owner))))
+  assert.is(node.transport.peers, 4)
+})
+
+test('the log has the key and address of each peer, and a limited number of refusals', async () => {
+  const [listed, unlisted] = [newKey(), newKey()]
+  const [infos, warnings]: [object[], object[]] = [[], []]
+  const { address } = await target({
+    peerList: new Set([publicHex(listed)]),
+    log: {
+      debug: () => {},
+      info: (fields) => infos.push(fields),
+      warn: (fields) => 'key' in fields && warnings.push(fields),
+    },
+  })
+  for (const key of [listed, unlisted, unlisted]) await outcome(stranger(address, key))
+  assert.equal(infos, [{ peer: 3, key: publicHex(listed), address: '127.0.0.1' }])
+  assert.equal(warnings, [{ key: publicHex(unlisted), address: '127.0.0.1' }])
+  await Promise.all(Array.from({ length: 20 }, () => outcome(stranger(address))))
+  assert.is(warnings.length, 16)
 })
 
 test('the newer session of a key replaces the older one', async () => {

@@ -6,7 +6,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { readJson } from '../../../src/lib/cluster/cluster-folder.js'
 import { webCertificate } from '../../../src/lib/node/api/browser-tls-certificate.js'
-import { readTokens } from '../../../src/lib/node/api/token-file.js'
+import { readAccess } from '../../../src/lib/node/api/token-file.js'
 import { readToken, watchCluster } from '../../../src/lib/node/client/read-cluster-addresses.js'
 import { readJsonFile } from '../../../src/lib/node/process/config-files.js'
 import { MAX_FILE_BYTES, readLimited, readLimitedSync } from '../../../src/lib/node/system/size-limited-read.js'
@@ -33,7 +33,7 @@ test('the readers of configuration files name the file and the limit', async () 
     readJsonFile,
     watchCluster,
     readToken,
-    readTokens,
+    readAccess,
     (path: string) => readJson(path, () => undefined),
     (path: string) => webCertificate(path, () => {}),
   ])

@@ -1,7 +1,7 @@
 /**
  * The link key of a peer. It is created at the first start, stored in the peer's folder (mode
- * 0600), and not listed in any manifest. Its only purpose is to let a signer recognize a peer that
- * reconnects. An attacker who steals it can only take over that peer's connection to a signer.
+ * 0600), and not listed in any manifest. Signers recognize and admit the peer by this key, so an
+ * attacker who steals it can read everything that the peer can.
  */
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'

@@ -9,10 +9,11 @@
 import type { IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { TLSSocket } from 'node:tls'
-import { WebSocketServer } from 'ws'
-import { equalBytes } from '../../base/bytes.js'
+import { type WebSocket, WebSocketServer } from 'ws'
+import { equalBytes, type Id, toHex } from '../../base/bytes.js'
 import { capabilitiesOf, LINK_HEADERS } from '../supported-api-features.js'
 import { isLoopback } from '../system/address-validation.js'
+import { ownerOf } from './endorsement.js'
 import { AcceptorHandshake, HANDSHAKE_BYTES, type HandshakeContext, type Identity } from './handshake.js'
 import { HandshakeGuard } from './handshake-limits.js'
 import { provedKey, signerOfSocket } from './link-tls.js'
@@ -26,6 +27,14 @@ export const LINK_PATHS: Record<Identity['role'], string> = { signer: '/link', p
 export function isLinkTarget(target: string): boolean {
   const [path] = target.split('?', 1)
   return Object.values(LINK_PATHS).some((known) => known === path)
+}
+
+/** An authenticated dialler. */
+export interface Dialler extends Identity {
+  /** The link key of the node behind the link: the endorser of a temporary key, or else `key`. */
+  owner: Id
+  /** The IP address from which the node has connected. */
+  address: string
 }
 
 export interface LinkAcceptorOptions {
@@ -44,12 +53,12 @@ export interface LinkAcceptorOptions {
   /** Called when the link handshake fails with a signer that TLS had already authenticated. */
   failed?(signer: number, reason: string): void
   /** Resolves with the reason for rejecting an authenticated dialler, or undefined to admit it. */
-  checkAdmission(dialler: Identity): Promise<string | undefined>
+  checkAdmission(dialler: Dialler): Promise<string | undefined>
   /**
    * Opens the link. Returns false if the dialler has obtained another link in the meantime. The
    * welcome message is sent in the same event loop turn, before any frame.
    */
-  opened(dialler: Identity, connection: Connection): boolean
+  opened(dialler: Dialler, connection: Connection): boolean
 }
 
 /** Accepts link connections on one path until `stop` is called. */
@@ -98,10 +107,7 @@ export class LinkAcceptor {
       return true
     }
     this.#server.handleUpgrade(request, socket, head, (webSocket) =>
-      this.#runHandshake(
-        { webSocket, socket: request.socket, capabilities: capabilitiesOf(request.headers) },
-        head.length,
-      ),
+      this.#runHandshake(webSocket, request, head.length),
     )
     return true
   }
@@ -129,8 +135,8 @@ export class LinkAcceptor {
     return isSigner === (this.#options.role === 'signer')
   }
 
-  #runHandshake(connection: Connection, early: number): void {
-    const { webSocket, socket } = connection
+  #runHandshake(webSocket: WebSocket, { socket, headers }: IncomingMessage, early: number): void {
+    const connection = { webSocket, socket, capabilities: capabilitiesOf(headers) }
     const { context, role, handshakeMs, maxPendingHandshakes: cap, metrics, log } = this.#options
     const acceptor = new AcceptorHandshake(context, role)
     const signer = socket instanceof TLSSocket ? signerOfSocket(context.manifest, socket) : undefined
@@ -152,7 +158,8 @@ export class LinkAcceptor {
           if (socket instanceof TLSSocket && !equalBytes(provedKey(socket) ?? new Uint8Array(), dialler.key))
             throw new Error(`handshake refused: the TLS key does not belong to ${nameOf(dialler)}`)
           step = 'done'
-          void this.#admit(dialler, connection, guard, acceptor)
+          const owner = role === 'peer' ? ownerOf(context, dialler.key, headers) : toHex(dialler.key)
+          void this.#admit({ ...dialler, owner, address: socket.remoteAddress ?? '' }, connection, guard, acceptor)
         } else throw new Error('received a message before the handshake completed')
       },
     })
@@ -164,7 +171,7 @@ export class LinkAcceptor {
   }
 
   async #admit(
-    dialler: Identity,
+    dialler: Dialler,
     connection: Connection,
     guard: HandshakeGuard,
     acceptor: AcceptorHandshake,
@@ -174,9 +181,9 @@ export class LinkAcceptor {
     if (!this.#pending.has(guard)) return
     if (problem || !opened(dialler, connection)) {
       const reason = problem ?? 'another session with the same key connected first'
-      // Anyone can connect as a peer at any rate, so rejected peers are logged at debug level only.
+      // Anyone can dial as a peer at any rate, so rejected peers are logged at debug level only.
       if (dialler.role === 'signer') log?.warn({ signer: dialler.index, reason }, 'link refused')
-      else log?.debug({ reason }, 'rejected a link from a peer')
+      else log?.debug({ key: dialler.owner, address: dialler.address, reason }, 'rejected a link from a peer')
       guard.reject(reason)
       return
     }

@@ -8,6 +8,7 @@ import type { Ed25519 } from '../../bls/backend.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { Transport, TransportHandlers } from '../store-and-transport-interfaces.js'
 import { linkUrl } from '../system/address-validation.js'
+import { endorse } from './endorsement.js'
 import { PEER_PACK } from './framing.js'
 import { type HandshakeContext, peerIdentity } from './handshake.js'
 import { LinkDialler, type LinkDiallerOptions } from './link-dialler.js'
@@ -21,6 +22,8 @@ export interface PeerTransportOptions {
   crypto: { ed25519: Ed25519 }
   /** The secret seed (32 bytes) of the peer's link key. */
   linkSecretKey: Uint8Array
+  /** If that key is temporary: the secret of the node's own link key, which endorses it. */
+  ownerSecretKey?: Uint8Array
   /**
    * The address of each signer by index, as for a signer's transport: `http://127.0.0.1:port` or
    * `wss://host:port`.
@@ -46,12 +49,14 @@ export class PeerTransport implements Transport {
    * Throws `BAD_INPUT` if an address is not allowed for links, or if the link key belongs to a
    * signer.
    */
-  constructor({ manifest, crypto, linkSecretKey, addresses, follow, log, timing: given }: PeerTransportOptions) {
+  constructor(options: PeerTransportOptions) {
+    const { manifest, crypto, linkSecretKey, ownerSecretKey, addresses, follow, log, timing: given } = options
     const { metrics } = this
     const self = peerIdentity(crypto.ed25519.publicKey(linkSecretKey))
     if (manifest.signers.some(({ linkKey }) => equalBytes(linkKey, self.key)))
       throw new MusigError('BAD_INPUT', 'the peer’s link key belongs to a signer; a peer needs its own link key')
     const context: HandshakeContext = { self, manifest, ed25519: crypto.ed25519, linkSecretKey }
+    const headers = ownerSecretKey && endorse(context, ownerSecretKey)
     const timing = { ...LINK_TIMING, ...given }
     const problems = new LinkProblems(log)
     this.problems = problems
@@ -78,7 +83,7 @@ export class PeerTransport implements Transport {
       const url = linkUrl(addresses[signer] ?? '', `the address of signer ${signer}`)
       const opened: LinkDiallerOptions['opened'] = (connection) =>
         this.#links.open(signer, (link) => new WebSocketLink(connection, link))
-      this.#diallers.set(signer, new LinkDialler({ signer, url, context, timing, metrics, problems, opened }))
+      this.#diallers.set(signer, new LinkDialler({ signer, url, context, timing, metrics, problems, headers, opened }))
     }
   }
 

@@ -26,6 +26,8 @@ export interface LinkDiallerOptions {
   timing: LinkTiming
   metrics: TransportMetrics
   problems: LinkProblems
+  /** Additional headers of the upgrade request. */
+  headers?: Record<string, string> | undefined
   /** Called when the handshake has completed, at most once for each dial. */
   opened(connection: Connection): void
 }
@@ -78,7 +80,7 @@ export class LinkDialler {
     const address = new URL(LINK_PATHS[context.self.role], url)
     const webSocket = new WebSocket(address, {
       agent: this.#agent,
-      headers: LINK_HEADERS,
+      headers: { ...LINK_HEADERS, ...this.#options.headers },
       perMessageDeflate: false,
       maxPayload: PACKED_BYTES,
       handshakeTimeout: timing.handshakeMs,

@@ -1,6 +1,7 @@
 /** The options of transports, with their default timeouts and limits. */
 import type { Server } from 'node:http'
 import type { Server as TlsServer } from 'node:https'
+import type { Id } from '../../base/bytes.js'
 import type { Ed25519 } from '../../bls/backend.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { LocalLinks } from './in-process-links.js'
@@ -61,6 +62,11 @@ export interface TransportLog {
   warn(fields: object, message: string): void
 }
 
+/** The link keys of the peers that a signer admits. The list may change at any time. */
+export interface PeerList {
+  has(key: Id): boolean
+}
+
 export interface TransportOptions {
   /** The index of this signer, or −1 if it is not in the signer set. */
   self: number
@@ -86,6 +92,8 @@ export interface TransportOptions {
   server?: Server | LinkServer
   /** The cluster's signers in this process, including this one. They are linked without sockets. */
   local?: LocalLinks | undefined
+  /** Without a list, anyone may connect as a peer. */
+  peerList?: PeerList | undefined
   log?: TransportLog
   /**
    * Called when a signer authenticates a second session while its first session is alive, which

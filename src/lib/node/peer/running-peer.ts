@@ -7,6 +7,7 @@ import { rmSync } from 'node:fs'
 import type { Server } from 'node:http'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
+import { toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import type { Effect, Event } from '../../core/events-and-effects.js'
 import { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
@@ -194,6 +195,7 @@ export class RunningPeer {
       log.info(
         {
           url: config.url.origin,
+          key: toHex(config.key.linkKey),
           follow: followed.follow,
           confirm: config.confirm,
           records: records.length,
@@ -286,6 +288,7 @@ export class RunningPeer {
     this.#discovery = new SignerDiscovery({
       ...{ crypto, log, addresses: config.addresses, discovered: options.latestKnown, restart: options.restart },
       journal: () => learner.journal,
+      ownerSecretKey: config.key.linkSecretKey,
       isNeeded: (hasUnknownSigners) => hasUnknownSigners && this.#activeNode.linked.size < enoughLinks,
     })
     const measured = { folder: config.store, executor, checkpoints: parts.checkpoints }

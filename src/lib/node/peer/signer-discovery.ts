@@ -31,6 +31,8 @@ export interface SignerDiscoveryOptions {
   addresses: () => Promise<AddressBook>
   journal: () => Journal
   discovered: Discovered
+  /** The secret of the node's own link key, which endorses the temporary key. */
+  ownerSecretKey: Uint8Array
   /** The keys of the node if it is a signer. A signer looks only for epochs that include it. */
   signer?: { publicKey: Uint8Array; linkKey: Uint8Array }
   /**
@@ -106,7 +108,7 @@ export class SignerDiscovery {
 
   /** Asks all addresses at once, and returns as soon as a later epoch has enough witnesses. */
   async #findLaterEpoch(book: AddressBook): Promise<Manifest | undefined> {
-    const { crypto, journal, discovered, signer, log } = this.#options
+    const { crypto, journal, discovered, signer, ownerSecretKey, log } = this.#options
     const { manifest } = journal()
     const witnesses = new EpochWitnesses(crypto, epochAhead(discovered, manifest) ?? manifest, signer?.linkKey)
     const ownKey = signer && toHex(signer.publicKey)
@@ -119,7 +121,8 @@ export class SignerDiscovery {
     const ask = async (publicKey: Id, address: string): Promise<void> => {
       const linkKey = await claimedLinkKey(linkUrl(address), publicKey, linkSecretKey, search.signal)
       if (!linkKey || search.signal.aborted) return
-      const changes = await requestChanges({ manifest, crypto, linkSecretKey }, address, linkKey, search.signal)
+      const own = { manifest, crypto, linkSecretKey, ownerSecretKey }
+      const changes = await requestChanges(own, address, linkKey, search.signal)
       const later = changes && witnesses.report(linkKey, changes)
       if (!later || (ownKey && !later.signers.some((entry) => toHex(entry.publicKey) === ownKey))) return
       found ??= later
@@ -153,7 +156,7 @@ const NO_EPOCH = 2 ** 32 - 1
  * undefined if `signal` ends the wait, and throws if the response is malformed.
  */
 async function requestChanges(
-  own: { manifest: Manifest; crypto: Crypto; linkSecretKey: Uint8Array },
+  own: { manifest: Manifest; crypto: Crypto; linkSecretKey: Uint8Array; ownerSecretKey: Uint8Array },
   address: string,
   linkKey: Uint8Array,
   signal: AbortSignal,

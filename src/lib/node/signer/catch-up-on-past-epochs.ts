@@ -29,7 +29,8 @@ export function peerLinksTo(
     addresses[signer] === '' || equalBytes(publicKey, config.key.publicKey) ? [] : [signer],
   )
   const linkSecretKey = new Uint8Array(randomBytes(LINK_KEY_BYTES))
-  return new PeerTransport({ manifest, crypto, linkSecretKey, addresses, follow, log })
+  const ownerSecretKey = config.key.linkSecretKey
+  return new PeerTransport({ manifest, crypto, linkSecretKey, ownerSecretKey, addresses, follow, log })
 }
 
 export class EpochFollower implements Steppable {

@@ -316,6 +316,7 @@ export class CurrentEpoch {
       server,
       log,
       secondSession,
+      peerList: config.peerList,
     })
   }
 
