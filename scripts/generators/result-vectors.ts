@@ -37,7 +37,7 @@ function receiptFacts(batchId: Id): ReceiptFact[] {
 
 /** A result certificate of four signers over five subjects, the last of which nobody retains. */
 export function resultVectors(
-  { bls }: Crypto,
+  { bls, ed25519 }: Crypto,
   { manifest, keys }: Signing,
   { id: batchId, initiator, sequence }: Batch,
 ) {
@@ -70,6 +70,10 @@ export function resultVectors(
       { type: 'result-share', request, summaries, signature: shares[0] ?? null },
       { type: 'result-share', request, summaries: [], signature: null },
     ],
+    'link-result-request': [{ type: 'link-result-request', epoch, subjects }],
+    'link-result-share': keys
+      .slice(0, 1)
+      .map(({ link }) => ({ type: 'link-result-share', request, summaries, signature: ed25519.sign(link, digest) })),
     'result-certificate': [{ type: 'result-certificate', ...certificate.content }],
     'leaves-request': [{ type: 'leaves-request', subject: { type: 'receipts', batchId } }],
     leaves: [

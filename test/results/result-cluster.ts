@@ -7,7 +7,7 @@ import { decodeMessage, encodeMessage, messageCodec } from '../../src/lib/core/m
 import type { ResultMessage, Subject } from '../../src/lib/core/model/result-messages.js'
 import type { ReceiptFact } from '../../src/lib/results/facts.js'
 import type { ResultCertificate } from '../../src/lib/results/result-certificate.js'
-import type { CertifyFailure, NodeAddress } from '../../src/lib/results/result-host.js'
+import type { CertifyFailure, NodeAddress, ShareKeys } from '../../src/lib/results/result-host.js'
 import { ResultProtocol } from '../../src/lib/results/result-protocol.js'
 import type { ResultRules } from '../../src/lib/results/result-rules.js'
 import { receiptsSubtree, type Subtree, subjectName } from '../../src/lib/results/subjects.js'
@@ -56,6 +56,9 @@ export class ResultCluster {
   readonly signers: Signers
   readonly sent: Sent[] = []
   readonly disconnected = new Set<number>()
+  /** The keys that calls prefer, and the signers that give only BLS shares. */
+  preferred: ShareKeys = 'bls'
+  readonly withoutLinkShares = new Set<number>()
   /** Changes a message in flight, or drops it by returning undefined. */
   intercept = ({ message }: Sent): ResultMessage | undefined => message
   readonly #nodes = new Map<NodeAddress, TestNode>()
@@ -90,10 +93,14 @@ export class ResultCluster {
   certify(address: NodeAddress, ...subjects: Subject[]) {
     const call: { outcome?: ResultCertificate | CertifyFailure; tookMs?: number } = {}
     const startedAt = this.timeline.now
-    this.node(address).protocol.certify(subjects, (outcome) => {
-      if (call.outcome) throw new Error('a call got two outcomes')
-      Object.assign(call, { outcome, tookMs: this.timeline.now - startedAt })
-    })
+    this.node(address).protocol.certify(
+      subjects,
+      (outcome) => {
+        if (call.outcome) throw new Error('a call got two outcomes')
+        Object.assign(call, { outcome, tookMs: this.timeline.now - startedAt })
+      },
+      this.preferred,
+    )
     return call
   }
 
@@ -125,6 +132,14 @@ export class ResultCluster {
       rules: this.rules,
       host: {
         bls: fake,
+        link:
+          self === undefined
+            ? undefined
+            : {
+                sign: (digest) => fakeEd25519.sign(this.signers.keys[self]?.link as Uint8Array, digest),
+                verify: fakeEd25519.verify,
+                isSupportedBy: (signer) => !this.withoutLinkShares.has(signer),
+              },
         subtreeOf: (subject) => node().subtrees.get(subjectName(subject)) ?? 'later',
         isLogVerified: () => node().isLogVerified,
         isConnected: (signer) => !this.disconnected.has(signer),

@@ -6,17 +6,19 @@ import type {
   ReceiptProofFields,
 } from '../../../src/lib/node/api/proved-responses.js'
 import type { Proof } from '../../../src/lib/results/proof.js'
-import { bitmap, blsSignature } from './protocol-schemas.js'
+import { bitmap } from './protocol-schemas.js'
 import {
   anyOf,
   component,
   count,
   type Fields,
+  hex,
   id,
   list,
   named,
   nullable,
   object,
+  oneOf,
   optional,
   reference,
   text,
@@ -34,7 +36,8 @@ const proof = component<Proof>(
   {
     epoch: [count, 'The epoch of the signers who signed. The facts may be older.'],
     signers: [bitmap, 'The signers who signed.'],
-    signature: [blsSignature, 'Their aggregate signature.'],
+    keys: optional(oneOf('link'), 'Only with `linkProof`: the signers signed with their link keys.'),
+    signature: [hex(), 'Their aggregate BLS signature, or with `keys` their concatenated Ed25519 signatures.'],
     tree: [proofTree, 'The paths from the facts to the signed root.'],
   },
 )

@@ -21,6 +21,8 @@ export interface CertifiedResults {
   subjects: Subject[]
   summaries: (SubjectSummary | null)[]
   signers: Bitmap
+  /** Present if the shares are signed with link keys. Such a certificate is never announced. */
+  keys?: 'link'
   signature: Uint8Array
 }
 
@@ -71,8 +73,9 @@ export class ResultCertificate {
       invariant(leaf !== undefined, 'a fact that is proved belongs to a certified subject')
       if (!kept.has(leaf)) kept.set(leaf, number)
     }
-    const { epoch, signers, signature } = this.content
-    return { epoch, signers: toHex(signers), signature: toHex(signature), tree: pruneTree(this.#tree, kept) }
+    const { epoch, signers, keys, signature } = this.content
+    const tree = pruneTree(this.#tree, kept)
+    return { epoch, signers: toHex(signers), ...(keys && { keys }), signature: toHex(signature), tree }
   }
 
   #leafInBatch(

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { bitmapOf } from '../../../src/lib/base/bitmap.js'
-import { toHex, utf8 } from '../../../src/lib/base/bytes.js'
+import { fromHex, toHex, utf8 } from '../../../src/lib/base/bytes.js'
 import type { MusigError } from '../../../src/lib/base/errors.js'
 import { type Manifest, makeManifest, manifestToJson } from '../../../src/lib/core/model/manifest.js'
 import { approve, makeReconfigurationTransaction, manifestAfter } from '../../../src/lib/core/model/reconfiguration.js'
@@ -33,12 +33,14 @@ const PARTS = { 'content-type': 'application/x-ndjson' }
 const crypto = loadCrypto()
 let cluster: ProxiedCluster
 let secrets: Uint8Array[]
+let linkSecrets: Uint8Array[]
 let documents = 0
 
 test.before(async () => {
   cluster = await startProxiedCluster('verifying-sender', { machine: 'documents/3' })
   const configs = cluster.files.configs.map((config) => loadConfig(config, crypto, new ManifestCache(crypto)))
   secrets = (await Promise.all(configs)).map(({ key }) => key.secretKey)
+  linkSecrets = (await Promise.all(configs)).map(({ key }) => key.linkSecretKey)
   await cluster.put('first', {})
 })
 test.after.each(() => cluster.reset())
@@ -100,7 +102,14 @@ function signedForgery(
   const shares = signers.map((signer) => crypto.bls.sign(secrets[signer] as Uint8Array, digest))
   const signature = toHex(crypto.bls.aggregate(shares) as Uint8Array)
   const proof = { epoch: manifest.epoch, signers: toHex(bitmapOf(manifest.n, signers)), signature, tree: [0, 1] }
-  return { places: [0], results: [{ ...fields, status: 'executed' }], batches: [batch], proof }
+  return { places: [0], results: [{ ...fields, status: 'executed' }], batches: [batch], proof, digest: toHex(digest) }
+}
+
+/** An invented result, with a link proof that `signed` have signed and that names `claimed`. */
+function linkForgery(txId: string, manifest: Manifest, signed: number[], claimed = signed): Respond {
+  const { digest, proof, ...part } = signedForgery(txId, manifest, claimed)
+  const shares = signed.map((signer) => toHex(crypto.ed25519.sign(linkSecrets[signer] as Uint8Array, fromHex(digest))))
+  return async () => stream([{ ...part, proof: { ...proof, keys: 'link', signature: shares.join('') } }])
 }
 
 async function assertTrue(result: ClientResult, transaction: Transaction, what = ''): Promise<void> {
@@ -130,6 +139,8 @@ export function testForgedResults(): void {
     const transaction = put()
     lie(async () => stream([signedForgery(idOf(transaction), cluster.files.manifest, [0, 1])]))
     assert.equal((await cluster.connect().client.submit(transaction, { to: 0 })).receipt, FORGED)
+    lie(linkForgery(idOf(transaction), cluster.files.manifest, [0, 1]))
+    assert.equal((await cluster.connect().client.submit(transaction, { to: 0 })).receipt, FORGED)
   })
 
   test('submit returns the true result and names the signer, whatever that signer forges', async () => {
@@ -137,6 +148,7 @@ export function testForgedResults(): void {
     let other: Part | undefined
     lie(changeParts((part) => (other = part)))
     await cluster.connect().client.submit(put(), { to: 0 })
+    assert.is(other?.proof?.keys, 'link')
     const invented = (txId: string, fields: object) => async () =>
       stream([{ ...signedForgery(txId, manifest, [0]), ...fields }])
     const forgeries: Record<string, (txId: string) => Respond> = {
@@ -149,6 +161,15 @@ export function testForgedResults(): void {
         stream([signedForgery(txId, makeManifest({ ...manifest, name: 'other' }), [0, 1, 2])]),
       'a proof of a later epoch': () =>
         changeParts((part) => ({ ...part, receipts: [FORGED], proof: { ...(part.proof as object), epoch: 2 ** 30 } })),
+      'a link proof of one signer': (txId) => linkForgery(txId, manifest, [0]),
+      'a link proof that lacks a signature': (txId) => linkForgery(txId, manifest, [0], [0, 1]),
+      'a link proof with one signature twice': (txId) => linkForgery(txId, manifest, [0, 0], [0, 1]),
+      'a link proof of another cluster': (txId) =>
+        linkForgery(txId, makeManifest({ ...manifest, name: 'other' }), [0, 1, 2]),
+      'a changed receipt under a BLS proof': () => (url, forward) => {
+        url.searchParams.delete('linkProof')
+        return changeParts((part) => ({ ...part, receipts: [FORGED] }))(url, () => forward(url))
+      },
       'a malformed proof': () => changeParts((part) => ({ ...part, proof: 'none' })),
       'a changed batch': () => changeParts((part) => ({ ...part, batches: [{ ...part.batches?.[0], sequence: 999 }] })),
       'no batch': () => changeParts((part) => ({ ...part, batches: [] })),
