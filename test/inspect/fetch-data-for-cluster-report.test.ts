@@ -36,7 +36,14 @@ test('fifty transactions of a batch need as many requests for the batch as one t
     const asking: ReportSource = {
       manifestOf: () => manifest,
       numberOf: (_, index) => index,
-      client: { batch, group: unknown, certificate: unknown, timeline: unknown, show: unknown },
+      client: {
+        batch,
+        group: unknown,
+        certificate: unknown,
+        timeline: unknown,
+        briefStatus: async () => ({}),
+        show: unknown,
+      },
       everyone: (all, ask) => Promise.all(all.signers.map((_, from) => ask({ from, timeoutMs: 1 }))),
       rootView: unknown,
     }

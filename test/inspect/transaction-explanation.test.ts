@@ -106,4 +106,17 @@ test('with fair order, no explanation speaks of a signer’s own queue or of a v
   assert.match(sentenceOf({ ...waiting, status: 'executed' }), /only from a snapshot/)
 })
 
+test('a halt explains a committed transaction if most signers report it', () => {
+  const halt = { fatal: [{ txId: 'cd'.repeat(32), reason: 'exit code 3' }], blocked: null }
+  const explain = (txId: string, halted: number) =>
+    explainPosition(
+      facts({ status: 'committed', txId, halts: Array.from({ length: 7 }, (_, i) => (i < halted ? halt : undefined)) }),
+    )
+  assert.match(explain('cd'.repeat(32), 7).sentence, /is fatal: .* at 7 of 7 signers \(exit code 3\)/)
+  assert.match(explain('ef'.repeat(32), 4).sentence, /is held, .*transaction cdcdcdcd is fatal/)
+  const { sentence, details } = explain('cd'.repeat(32), 1)
+  assert.match(sentence, /waits for the state machine/)
+  assert.is(details[0], 'signers that have stopped executing: 0')
+})
+
 test.run()

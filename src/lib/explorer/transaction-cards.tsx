@@ -1,4 +1,5 @@
 /** The cards about a transaction and its batch, which the explorer's pages and reports share. */
+
 import type { ComponentChildren } from 'preact'
 import { useContext } from 'preact/hooks'
 import { Badge, Card, Diagram, Facts, Preformatted, Table, type Tone } from '../design/components.js'
@@ -11,6 +12,7 @@ import { displayStatusOf, type TransactionData, transactionFacts } from '../insp
 import { signerRanges } from '../inspect/multi-signature-diagram-layout.js'
 import { drawSignatureSvg } from '../inspect/multi-signature-diagram-svg.js'
 import { orderSentences } from '../inspect/order-explanations.js'
+import { stepSummaryOf } from '../inspect/step-summary.js'
 import { count } from '../inspect/terminal-formatting.js'
 import { drawTimelineSvg } from '../inspect/timeline-svg.js'
 import { ageText, dateText, encoded, Fields, Fold, Id, IsReport, PageLink, Sentences } from './values.js'
@@ -49,7 +51,8 @@ export function Sender({ of: { client }, copy }: { of: TransactionData; copy?: s
 }
 
 /** A summary of the payload. */
-export function Operation({ of: { json, payload } }: { of: TransactionData }) {
+export function Operation({ of }: { of: TransactionData }) {
+  const { keys, payload, json = stepSummaryOf(keys, payload) } = of
   if (json === undefined && !payload) return <small>{payload === '' ? 'empty' : 'not shown'}</small>
   return <Fields value={json === undefined ? payloadText(payload ?? '') : json} />
 }

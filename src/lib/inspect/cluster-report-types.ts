@@ -3,6 +3,7 @@
  * state. These types have no fields for sensitive data such as keys, tokens, addresses, folders or
  * processes.
  */
+
 import { toHex } from '../base/bytes.js'
 import { fromJson } from '../base/codec.js'
 import { MusigError } from '../base/errors.js'
@@ -13,6 +14,7 @@ import { DIAGRAM_LIMITS } from './diagram-data.js'
 import type { BatchDiagrams } from './fetch-batch-diagrams.js'
 import type { TransactionData } from './format-transaction.js'
 import type { FaultsData } from './merge-fault-reports.js'
+import { stepSummaryOf } from './step-summary.js'
 import type { Explanation } from './transaction-explanation.js'
 
 /** One transaction in a report. `content` is undefined if no node returned the payload. */
@@ -108,8 +110,8 @@ export function contentOf(json: unknown): TransactionContent | undefined {
  * Summarizes a payload in a few words, such as `transfer alice bob 5`. Uses the string and number
  * values of a JSON payload, or else the payload's text. Returns undefined if the summary is empty.
  */
-export function summarizePayload({ payload }: TransactionContent): string | undefined {
-  const words = valuesIn(payload).join(' ').replace(/\s+/g, ' ').trim()
+export function summarizePayload({ deps, payload }: TransactionContent): string | undefined {
+  const words = stepSummaryOf(deps, payload)?.op ?? valuesIn(payload).join(' ').replace(/\s+/g, ' ').trim()
   return words === '' ? undefined : cut(words, DIAGRAM_LIMITS.sayingColumns)
 }
 

@@ -19,6 +19,7 @@ import {
   type Explanation,
   type ExplanationFacts,
   explainPosition,
+  type ReportedHalt,
   type SignerProgress,
 } from './transaction-explanation.js'
 import {
@@ -62,6 +63,7 @@ export interface BatchSource extends Numbering {
     group(id: string, from: From): Promise<{ batches: readonly (DescribedBatch & { readonly epoch: number })[] }>
     certificate(id: string, from: From): Promise<{ certificate: unknown }>
     batch(id: string, from: From & { timeoutMs?: number }): Promise<BatchResponse>
+    briefStatus(from: From & { timeoutMs?: number }): Promise<{ machine?: Partial<ReportedHalt> }>
     show(id: string, from: From & { timeoutMs?: number }): Promise<unknown>
     timeline(id: string, from: From & { timeoutMs?: number }): Promise<TimelineReport>
   }
@@ -188,7 +190,7 @@ export async function fetchDiagrams(
  */
 export type BatchFacts = Pick<
   ExplanationFacts,
-  'manifest' | 'numbers' | 'initiator' | 'waitingFor' | 'waitsForFence' | 'neighbours' | 'signers'
+  'manifest' | 'numbers' | 'initiator' | 'waitingFor' | 'waitsForFence' | 'neighbours' | 'signers' | 'halts'
 >
 
 /** Fetches the facts about a transaction's batch. Pass `order` if it is already known. */
@@ -220,7 +222,29 @@ export async function fetchBatchFacts(
       ? await client.batch(waitingFor.batchId, { from }).catch(() => undefined)
       : undefined
   const numbers = manifest.signers.map((_, index) => source.numberOf(manifest, index))
-  return { manifest, numbers, initiator, waitingFor, waitsForFence: isFence(awaited?.keys ?? []), neighbours, signers }
+  // A node reports a transaction in its execution backlog as pending without a batch.
+  const mayBeHeld = status === 'committed' ? waitingFor === null : status === 'pending' && batchId === null
+  const halts = mayBeHeld
+    ? await everyone(manifest, async (one) => haltIn((await client.briefStatus(one)).machine))
+    : []
+  return {
+    manifest,
+    numbers,
+    initiator,
+    waitingFor,
+    waitsForFence: isFence(awaited?.keys ?? []),
+    neighbours,
+    signers,
+    halts,
+  }
+}
+
+/** Reads the halt in a signer's status, and ignores its malformed parts. */
+function haltIn(machine: Partial<ReportedHalt> | undefined): ReportedHalt | undefined {
+  const listed: ReportedHalt['fatal'] = Array.isArray(machine?.fatal) ? machine.fatal : []
+  const fatal = listed.filter((one) => typeof one?.txId === 'string' && typeof one.reason === 'string')
+  const blocked = typeof machine?.blocked === 'string' ? machine.blocked : null
+  return fatal.length > 0 || blocked !== null ? { fatal, blocked } : undefined
 }
 
 /**
@@ -229,12 +253,12 @@ export async function fetchBatchFacts(
  */
 export function explainTransaction(
   batchFacts: BatchFacts,
-  { batchId, status, reason, path, ballot, votes, position }: TransactionData,
+  { txId, batchId, status, reason, path, ballot, votes, position }: TransactionData,
   arrivalTimes?: ArrivalTimes | null,
 ): Explanation {
   const ofReports = arrivalTimes === null ? [NO_REPORTS] : (arrivalTimes?.sentences ?? [])
   const neighbours = [...ofReports, ...batchFacts.neighbours]
-  return explainPosition({ ...batchFacts, neighbours, batchId, status, reason, path, ballot, votes, position })
+  return explainPosition({ ...batchFacts, neighbours, txId, batchId, status, reason, path, ballot, votes, position })
 }
 
 /** Extracts a signer's progress on a batch from its response. */

@@ -5,6 +5,7 @@
 
 import { type Painted, plain, type TextOptions } from '../base/sanitize-output.js'
 import { wrap } from '../base/terminal-width.js'
+import { stepSummaryOf } from './step-summary.js'
 import { count, type Line, milliseconds, printLines, shortId } from './terminal-formatting.js'
 
 /** A transaction as a signer reports it. */
@@ -33,6 +34,7 @@ export interface TransactionData {
   readonly verified?: boolean
   /** The sender's public key. This field and the following are known while the batch is stored. */
   readonly client?: string | null
+  readonly keys?: readonly string[]
   readonly payload?: string
   readonly json?: unknown
   /** The batch's timestamp in Unix seconds. */
@@ -146,7 +148,7 @@ function timeText({ time, timeMs, verified }: TransactionData): string {
   return verified ? `${text} (not verified)` : text
 }
 
-function payloadText({ payload, json }: TransactionData): string {
+function payloadText({ keys, payload, json = stepSummaryOf(keys, payload) }: TransactionData): string {
   if (payload === undefined) return ''
   const text = json !== undefined ? JSON.stringify(json) : payload === '' ? 'empty' : `${payload} (hex)`
   if (text.length <= PAYLOAD_CHARACTERS) return text

@@ -16,11 +16,18 @@ export interface SignerProgress {
   accepted: number | null
 }
 
+/** One signer's report that it has stopped executing. */
+export interface ReportedHalt {
+  fatal: readonly { txId: string; reason: string }[]
+  blocked: string | null
+}
+
 /** The known facts about a transaction's batch. */
 export interface ExplanationFacts {
   manifest: Manifest
   /** The stable numbers of the manifest's signers, if they differ from their indexes. */
   numbers?: readonly number[]
+  txId?: string
   batchId: string | null
   initiator: number | null
   status: 'executed' | 'committed' | 'pending' | 'rejected'
@@ -32,6 +39,8 @@ export interface ExplanationFacts {
   waitingFor: { batchId: string } | { key: string; height: number } | null
   /** Whether `waitingFor` names a fence, which may be the transaction's own batch. */
   waitsForFence?: boolean
+  /** Each signer's halt: null if it does not respond, and undefined if it is not halted. */
+  halts?: readonly (ReportedHalt | null | undefined)[]
   /** For an executed transaction, one sentence on each of its neighbours in the order. */
   neighbours: readonly string[]
   /**
@@ -71,7 +80,32 @@ export function explainPosition(facts: ExplanationFacts): Explanation {
   const batch = batchId === null || initiator === null ? null : { id: batchId, initiator }
   const coordinator = batch && numberOf(facts, coordinatorOf(manifest, batch, ballot))
   const why = { notVoted, notAccepted, silent: unresponsive, ballot: batchId === null ? null : ballot, coordinator }
-  return { sentence: sentenceOf(facts, why), details: detailsOf(facts, why), ...why }
+  const halt = explainHalt(facts)
+  const details = [...halt.details, ...detailsOf(facts, why)]
+  return { sentence: halt.sentence ?? sentenceOf(facts, why), details, ...why }
+}
+
+/** A halt is the explanation if most responding signers report it, and otherwise a detail. */
+function explainHalt(facts: ExplanationFacts): { sentence?: string; details: string[] } {
+  const { halts = [], txId } = facts
+  const halted = halts.flatMap((halt, i) => (halt ? [{ ...halt, signer: numberOf(facts, i) }] : []))
+  if (halted.length === 0) return { details: [] }
+  const isMost = ({ length }: readonly unknown[]) => 2 * length > halts.filter((halt) => halt !== null).length
+  const details = [`signers that have stopped executing: ${halted.map(({ signer }) => signer).join(', ')}`]
+  if (!isMost(halted)) return { details }
+  const wayOut = 'musig cluster status shows how to resume.'
+  const reasons = halted.flatMap(({ fatal }) => fatal.find((one) => one.txId === txId)?.reason ?? [])
+  if (isMost(reasons)) {
+    const reason = reasons.sort()[reasons.length >> 1]
+    const sentence = `The transaction is fatal: it has halted the state machine at ${reasons.length} of ${halts.length} signers (${reason}). It keeps its position, and is executed after a repair; ${wayOut}`
+    return { sentence, details }
+  }
+  const causes = halted.map(({ fatal: [first], blocked }) =>
+    first ? `transaction ${first.txId.slice(0, SHORT_ID_DIGITS)} is fatal` : blocked,
+  )
+  const cause = causes.sort()[causes.length >> 1]
+  const sentence = `The transaction is held, because execution has stopped at ${halted.length} of ${halts.length} signers (${cause}); ${wayOut}`
+  return { sentence, details }
 }
 
 function numberOf({ numbers }: ExplanationFacts, index: number): number {
@@ -112,7 +146,7 @@ function sentenceOf(
   }
   if (waitingFor)
     return `The transaction is committed and waits until key ${waitingFor.key} is executed up to height ${waitingFor.height}.`
-  if (status === 'committed') return 'The transaction is committed and about to be executed.'
+  if (status === 'committed') return 'The transaction is committed and waits for the state machine.'
   if (manifest.n - unresponsive.length < manifest.quorum) return noQuorumSentence(manifest, unresponsive)
   if ((ballot ?? 0) > 0)
     return `Signer ${coordinator} is coordinating ballot ${ballot}, because root signer ${root} did not finish in time.`
