@@ -2,6 +2,7 @@
  * A caller that waits for an unresponsive signer fails over, unless all signers are unresponsive.
  * Any number of waiting callers share one probe.
  */
+import { once } from 'node:events'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { FailureDetector } from '../../../src/lib/node/client/failure-detector.js'
@@ -51,6 +52,16 @@ test('if no signer responds, no caller fails over, because every signer would re
   await later(12 * EVERY_MS)
   assert.ok(waits.every(({ signal }) => signal.aborted))
   for (const { end } of waits) end()
+})
+
+test('a check probes at most three alternatives, and the only responsive one gets its turn', async () => {
+  const others = Array.from({ length: 30 }, (_, i) => `other${i}`)
+  const { of, looks } = lookout(new Set(['other13']))
+  const { signal, end } = of.wait('a', others, 1)
+  await once(signal, 'abort')
+  end()
+  const checks = looks.filter((place) => place === 'a').length
+  assert.ok(looks.length <= 4 * checks, `${looks.length} probes in ${checks} checks`)
 })
 
 test('a thousand waiting callers cause as many probes as one, and no callers cause no probes', async () => {

@@ -99,13 +99,19 @@ test('an idle link carries one request and one response in each direction in 30 
 })
 
 test('in a large cluster, overdue responses cause no more requests than usual, and each clock has its turn', () => {
-  const n = 20
-  const clocks = new SimulatedClocks({ n, quorum: 16, timeBoundMs: 10_000 })
+  const n = 40
+  const clocks = new SimulatedClocks({ n, quorum: 31, timeBoundMs: 10_000 })
   clocks.delayMs = () => Number.POSITIVE_INFINITY
   clocks.link('connected').sent = 0
   assert.is(clocks.run(5_000).sent, 5 * n)
   clocks.delayMs = () => 1
-  assert.not.ok(clocks.run(20_000).signer(0).status().skewMs.includes(null))
+  assert.not.ok(
+    clocks
+      .run(n * 1000)
+      .signer(0)
+      .status()
+      .skewMs.includes(null),
+  )
 })
 
 test('without a time bound a signer keeps using its own clock', () => {
