@@ -27,7 +27,7 @@ try {
   process.env['HOME'] ||= '/'
 }
 
-// The build bundles oclif into one file, which loads twice as fast as oclif's own files.
+// The build bundles oclif with the commands, because one file loads much faster than many.
 const oclif = new URL('../dist/oclif.js', import.meta.url)
 if (existsSync(oclif)) {
   /** @type {{ default: typeof import('@oclif/core') }} */
