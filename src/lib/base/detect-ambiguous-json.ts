@@ -23,26 +23,51 @@ export function findAmbiguity(
 ): { type: Ambiguity; token: string; at: number } | undefined {
   /** For each open object, the names seen so far; for each open list, undefined. */
   const open: (Set<string> | undefined)[] = []
-  /** The most recent string token: its value, its source text and its offset. */
-  let [last, written, at] = ['', '', 0]
-  for (const match of text.matchAll(TOKEN)) {
-    const [token] = match
-    if (token === '{' || token === '[') {
-      open.push(token === '{' ? new Set() : undefined)
-      if (open.length > MAX_JSON_DEPTH) return { type: 'nested too deep', token, at: match.index }
-    } else if (token === '}' || token === ']') open.pop()
-    else if (token === ':') {
+  const isPlain = !MAY_HIDE_SURROGATE.test(text)
+  /** The most recent string: its value, and the offsets of its quotation marks. */
+  let last = ''
+  let start = 0
+  let end = 0
+  // Every signer runs this for every transaction, so it allocates no match objects.
+  for (let at = 0; at < text.length; at++) {
+    const token = text.charAt(at)
+    if (token === '"') {
+      start = at
+      end = endOfString(text, at)
+      at = end
+      last = isPlain ? text.slice(start + 1, end) : JSON.parse(text.slice(start, end + 1))
+      if (!isPlain && /\p{Surrogate}/u.test(last))
+        return { type: 'half a surrogate pair', token: text.slice(start, end + 1), at: start }
+    } else if (token === ':') {
       const names = open.at(-1)
-      if (names?.has(last)) return { type: 'name twice', token: written, at }
+      if (names?.has(last)) return { type: 'name twice', token: text.slice(start, end + 1), at: start }
       names?.add(last)
-    } else if (token.startsWith('"')) {
-      last = token.includes('\\') ? JSON.parse(token) : token.slice(1, -1)
-      written = token
-      at = match.index
-      if (/\p{Surrogate}/u.test(last)) return { type: 'half a surrogate pair', token, at }
-    } else if (!accepts(token)) return { type: 'number not kept', token, at: match.index }
+    } else if (token === '{' || token === '[') {
+      if (open.push(token === '{' ? new Set() : undefined) > MAX_JSON_DEPTH)
+        return { type: 'nested too deep', token, at }
+    } else if (token === '}' || token === ']') open.pop()
+    else if (token === '-' || (token >= '0' && token <= '9')) {
+      NUMBER_TAIL.lastIndex = at + 1
+      NUMBER_TAIL.test(text)
+      const number = text.slice(at, NUMBER_TAIL.lastIndex)
+      if (!accepts(number)) return { type: 'number not kept', token: number, at }
+      at += number.length - 1
+    }
   }
   return undefined
+}
+
+const MAY_HIDE_SURROGATE = /[\\\ud800-\udfff]/
+const NUMBER_TAIL = /[\d.eE+-]*/y
+
+/** Returns the offset of the quotation mark that closes the string at `start`. */
+function endOfString(text: string, start: number): number {
+  for (let end = text.indexOf('"', start + 1); end >= 0; end = text.indexOf('"', end + 1)) {
+    let backslashes = 0
+    while (text[end - 1 - backslashes] === '\\') backslashes++
+    if (backslashes % 2 === 0) return end
+  }
+  return text.length
 }
 
 /** Whether a text is JSON. */
