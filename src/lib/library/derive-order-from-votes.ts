@@ -169,7 +169,9 @@ export function buildTree(manifest: TreeParameters, batchId: Id, root: number): 
     )
   if (!Number.isInteger(root) || root < 0 || root >= manifest.n)
     throw new MusigError('BAD_INPUT', `there is no signer ${root}; the signers are numbered 0 to ${manifest.n - 1}`)
-  const tree = treeOf(batchId, root, manifest)
+  // The core caches by object, and the caller may have changed this one.
+  const parameters = { ...manifest }
+  const tree = treeOf(batchId, root, parameters)
   const nodes = tree.permutation.map((signer) => ({
     signer,
     parent: tree.parentOf(signer) ?? null,
@@ -178,7 +180,7 @@ export function buildTree(manifest: TreeParameters, batchId: Id, root: number): 
     state: 'unknown' as const,
     region: manifest.signers[signer]?.region || undefined,
   }))
-  const coordinators = coordinatorsOf(manifest, { id: batchId, initiator: root })
+  const coordinators = coordinatorsOf(parameters, { id: batchId, initiator: root })
   return { batchId, ballot: 0, root, depth: tree.depth, nodes, permutation: [...tree.permutation], coordinators }
 }
 

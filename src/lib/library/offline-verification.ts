@@ -10,7 +10,7 @@ import type { Crypto } from '../bls/backend.js'
 import type { MultiSignature } from '../bls/multi-signature.js'
 import { noble, nobleEd25519 } from '../bls/noble-backend.js'
 import type { Certificate } from '../core/model/certificate.js'
-import { loadManifest as loadProved, type Manifest, publicKeysOf } from '../core/model/manifest.js'
+import { loadManifest as loadProved, type Manifest } from '../core/model/manifest.js'
 import { readOrderFile } from '../core/model/order-file.js'
 import { manifestOfEpoch } from '../core/model/reconfiguration.js'
 import { acceptDigest, valueDigest } from '../core/model/signed-statement-digests.js'
@@ -110,16 +110,18 @@ function requireProved(manifests: Manifests): readonly [ProvedManifest, ...Prove
     ? (manifests as readonly ProvedManifest[])
     : [manifests as ProvedManifest]
   if (!first) throw new MusigError('BAD_INPUT', 'cannot verify without a manifest: the list of manifests is empty')
-  for (const manifest of [first, ...others]) assertProved(manifest)
-  return [first, ...others]
+  return [copyProved(first), ...others.map(copyProved)]
 }
 
-function assertProved({ proved, name }: ProvedManifest): void {
+/** Returns a copy, because the core caches by object, and the caller may change its manifest. */
+function copyProved(manifest: ProvedManifest): ProvedManifest {
+  const { proved, name } = manifest
   if (proved !== true)
     throw new MusigError(
       'BAD_INPUT',
       `cannot verify with the manifest of “${name}”, because its proofs of possession were not checked: use loadManifest`,
     )
+  return { ...manifest }
 }
 
 /**
@@ -140,8 +142,7 @@ export function verifyProof(
   proofFile: unknown,
   { crypto = nobleCrypto }: CryptoOptions = {},
 ): ProofVerdict {
-  assertProved(genesis)
-  return verifyProofFile(crypto, genesis, readProofFile(proofFile, 'the document'))
+  return verifyProofFile(crypto, copyProved(genesis), readProofFile(proofFile, 'the document'))
 }
 
 /**
@@ -161,8 +162,7 @@ export function verifyOrder(
   orderFile: unknown,
   { crypto = nobleCrypto }: CryptoOptions = {},
 ): OrderVerdict {
-  assertProved(genesis)
-  return verifyOrderFile(crypto, genesis, readOrderFile(orderFile, 'the document'))
+  return verifyOrderFile(crypto, copyProved(genesis), readOrderFile(orderFile, 'the document'))
 }
 
 /**
@@ -225,8 +225,8 @@ export function verifySignature(
   claim: SignatureClaim,
   { manifest, crypto = nobleCrypto }: SignatureOptions = {},
 ): SignatureVerdict {
-  if (manifest) assertProved(manifest)
-  return verifyClaim(crypto.bls, readClaim(claim, 'the claim'), manifest)
+  const proved = manifest && copyProved(manifest)
+  return verifyClaim(crypto.bls, readClaim(claim, 'the claim'), proved)
 }
 
 /**
@@ -241,14 +241,13 @@ export function verifySignature(
 export function signatureClaim(manifest: Manifest, certificate: unknown): SignatureClaim {
   const read = readCertificateFile(certificate, 'the document')
   const { entries, signature } = multiSignatureIn(manifest, read.certificate)
-  const keys = publicKeysOf(manifest)
   const signed = entries.flatMap(({ message, signers }) =>
     setBitsOf(signers).map((signer) => ({ message: `0x${toHex(message)}`, signer })),
   )
   signed.sort((a, b) => a.signer - b.signer)
   return {
     publicKeys: signed.map(({ signer }) => {
-      const key = keys[signer]
+      const key = manifest.signers[signer]?.publicKey
       if (!key)
         throw new MusigError(
           'BAD_INPUT',
@@ -284,5 +283,6 @@ export function readBatch(cluster: ForCluster, batch: string | Uint8Array): Batc
   // The argument may be missing, because a certificate file need not include its batch.
   if (!(bytes instanceof Uint8Array))
     throw new MusigError('BAD_INPUT', 'there is no batch to read: give the encoded batch as hex or a Uint8Array')
-  return decodeBatch(cluster.clusterId, bytes)
+  // A decoded batch is cached, and shares the memory of its encoding.
+  return decodeBatch(cluster.clusterId, new Uint8Array(bytes))
 }

@@ -62,7 +62,7 @@ export function newTransaction(cluster: ForCluster, content: NewTransaction, opt
   const now = Math.floor(Date.now() / 1000)
   const transaction: Transaction = {
     deps,
-    payload,
+    payload: new Uint8Array(payload),
     client: null,
     nonce: randomBytes(NONCE_BYTES),
     expiry: expiresIn === undefined ? defaultExpiry(cluster, now) : now + Math.round(expiresIn),
@@ -99,7 +99,8 @@ export function signTransaction(
  */
 export function transactionId(cluster: ForCluster, transaction: Transaction): Id {
   core.assertDecoded(transaction)
-  return core.transactionId(cluster.clusterId, transaction)
+  // The core caches the id of each object, and the caller may have changed this one.
+  return core.transactionId(cluster.clusterId, { ...transaction })
 }
 
 /**

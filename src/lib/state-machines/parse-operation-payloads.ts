@@ -95,11 +95,19 @@ function codecOf(operations: Operations, op: unknown): ObjectCodec<unknown> | un
   return typeof op === 'string' && Object.hasOwn(operations, op) ? operations[op] : undefined
 }
 
+/** An operation with the keys that it touches, or the reason why a payload is invalid. */
+type Parsed<Operation> = { operation: Operation; keys: readonly string[] } | string
+
 /**
  * Cache of the parsed operation of each transaction, because every signer in a process both checks
- * and applies it. `operations` identifies the state machine version that parsed it.
+ * and applies it. `operations` identifies the state machine version that parsed it. `text`
+ * is the payload at that time, because a user of the library may change a transaction.
  */
-const parsedOperations = createAnnotations<{ operations: Operations; read: { operation: unknown } | string }>()
+const parsedOperations = createAnnotations<{
+  operations: Operations
+  text: string | undefined
+  read: Parsed<unknown>
+}>()
 
 /**
  * Parses a transaction's operation and checks its dependency keys. Returns the reason as a string
@@ -110,29 +118,32 @@ export function operationOf<O extends Operations>(
   keysOf: (operation: OperationOf<O>) => string[],
   transaction: Transaction,
 ): { operation: OperationOf<O> } | string {
-  const before = parsedOperations.get(transaction)
-  if (before?.operations === operations) return before.read as { operation: OperationOf<O> } | string
-  const read = parseOperation(operations, keysOf, transaction)
-  parsedOperations.set(transaction, { operations, read })
-  return read
+  const text = fromUtf8(transaction.payload)
+  let known = parsedOperations.get(transaction)
+  if (known?.operations !== operations || known.text !== text) {
+    known = { operations, text, read: parseOperation(operations, keysOf, transaction.payload) }
+    parsedOperations.set(transaction, known)
+  }
+  const read = known.read as Parsed<OperationOf<O>>
+  if (typeof read === 'string') return read
+  const missing = read.keys.find((key) => !transaction.deps.includes(key))
+  // Without the key, signers would not agree on this transaction's order relative to others on that
+  // key, and its result depends on that order.
+  return missing === undefined ? read : `“${missing}” is touched and not among the dependency keys`
 }
 
 function parseOperation<O extends Operations>(
   operations: O,
   keysOf: (operation: OperationOf<O>) => string[],
-  transaction: Transaction,
-): { operation: OperationOf<O> } | string {
-  let operation: OperationOf<O>
+  payload: Uint8Array,
+): Parsed<OperationOf<O>> {
   try {
-    operation = operationIn(operations, readJson(transaction.payload, isExecutableNumber))
+    const operation = operationIn(operations, readJson(payload, isExecutableNumber))
+    return { operation, keys: keysOf(operation) }
   } catch (error) {
     if (error instanceof MusigError && error.code === 'BAD_ENCODING') return shorten(error.message, 200)
     throw error
   }
-  const missing = keysOf(operation).find((key) => !transaction.deps.includes(key))
-  // Without the key, signers would not agree on this transaction's order relative to others on that
-  // key, and its result depends on that order.
-  return missing === undefined ? { operation } : `“${missing}” is touched and not among the dependency keys`
 }
 
 /** The fields of a new operation, with normalised names. `prefix` is removed from each name. */

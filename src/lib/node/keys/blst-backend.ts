@@ -9,6 +9,7 @@ import { dropOldest } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
 import type { Bls, SignedBy } from '../../bls/backend.js'
 import { arePartsWellFormed, checkedSecretKey, PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from '../../bls/input-validation.js'
+import { cachePerKey } from '../../bls/key-cache.js'
 
 type Native = typeof import('@chainsafe/blst')
 type KeyPoint = InstanceType<Native['PublicKey']>
@@ -38,9 +39,6 @@ export function blstLoadError(): string | undefined {
   }
 }
 
-/** Caches of decoded public and secret keys, keyed by their byte arrays. */
-const keyPoints = new WeakMap<Uint8Array, KeyPoint>()
-const secretPoints = new WeakMap<Uint8Array, SecretPoint>()
 /**
  * Cache of recently created, aggregated or decoded signatures, keyed by hex, because signers in one
  * process use each other's signatures. The oldest entry is evicted first.
@@ -48,28 +46,18 @@ const secretPoints = new WeakMap<Uint8Array, SecretPoint>()
 const signaturePoints = new Map<string, SignaturePoint>()
 const MAX_SIGNATURES = 1024
 
-function keyPoint(bytes: Uint8Array): KeyPoint | undefined {
-  const known = keyPoints.get(bytes)
-  if (known) return known
+const keyPoint = cachePerKey((bytes): KeyPoint | undefined => {
   // Check the length, because blst would also accept the longer, uncompressed form.
   if (bytes.length !== PUBLIC_KEY_BYTES) return undefined
   const { PublicKey } = native()
   try {
-    const point = PublicKey.fromBytes(bytes, true)
-    keyPoints.set(bytes, point)
-    return point
+    return PublicKey.fromBytes(bytes, true)
   } catch {
     return undefined
   }
-}
+})
 
-function secretPoint(secretKey: Uint8Array): SecretPoint {
-  const known = secretPoints.get(secretKey)
-  if (known) return known
-  const point = native().SecretKey.fromBytes(checkedSecretKey(secretKey))
-  secretPoints.set(secretKey, point)
-  return point
-}
+const secretPoint = cachePerKey((secretKey): SecretPoint => native().SecretKey.fromBytes(checkedSecretKey(secretKey)))
 
 function signaturePoint(bytes: Uint8Array): SignaturePoint | undefined {
   if (bytes.length !== SIGNATURE_BYTES) return undefined
