@@ -140,7 +140,7 @@ test('the default queries read a key, or list a prefix in pages in UTF-8 order',
   assert.is((start({}, { a: large, b: large, c: 1 }).machine.query('*') as Page).next, '*,b')
 })
 
-test('query answers the paths that keysOf claims, and a failure has no value', () => {
+test('query answers the paths that keysOf claims, and a failure is an error', () => {
   const reads: Record<string, unknown> = {
     pair: ['b', 'none', 'a', 'b'],
     top: { prefix: '', after: 'a', limit: 1 },
@@ -155,14 +155,12 @@ test('query answers the paths that keysOf claims, and a failure has no value', (
     ['pair', 'top', 'c'].map((path) => machine.query(path)),
     [['b', 'a'], ['b'], 3],
   )
-  assert.equal(
-    [machine.query('throws'), machine.query('invalid'), failures],
-    [undefined, undefined, ['query', 'query']],
-  )
+  for (const path of ['throws', 'invalid']) assert.throws(() => machine.query(path), /failed in a query/)
+  assert.equal(failures, ['query', 'query'])
   assert.equal(start({ query }, values).machine.query('*'), ['a', 'b', 'c'])
   assert.equal(start({ keysOf }, values).machine.query('pair'), { b: 2, a: 1 })
   const large = Object.fromEntries(Array.from({ length: 17 }, (_, i) => [`k${i}`, 'x'.repeat(MAX_VALUE_BYTES - 2)]))
-  assert.is(start({ query }, large).machine.query('*'), undefined)
+  assert.throws(() => start({ query }, large).machine.query('*'), /reads more than 16777216 bytes/)
 })
 
 test('the digest follows the writes, and only a valid snapshot is restored', () => {

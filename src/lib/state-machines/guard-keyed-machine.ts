@@ -10,12 +10,20 @@ import { defaultKeysOf, startDefaultQuery } from './default-keyed-queries.js'
 import { IsolatedState } from './isolated-keyed-state.js'
 import { type EntryReader, failedResult, type KeyedApplication, type QueryReads } from './keyed-application.js'
 import type { KeyedResult, KeyedStateMachine, KeyRange, StoredEntry, StoredValue } from './keyed-state-machine.js'
-import { jsonCopy, MAX_REASON, readReceipt } from './receipt-validation.js'
+import { copyAnswer, queryFailure } from './query-answers.js'
+import { MAX_REASON, readReceipt } from './receipt-validation.js'
 import { type Position, withTimeMs } from './state-machine.js'
-import { exceedsBytes, isStorableKey, MAX_VALUE_BYTES, toStoredText, validateStoredEntry } from './stored-values.js'
+import {
+  exceedsBytes,
+  isStorableKey,
+  LONE_SURROGATE,
+  MAX_VALUE_BYTES,
+  toStoredText,
+  validateStoredEntry,
+} from './stored-values.js'
 import { copyTransaction, requireSynchronous } from './untrusted-calls.js'
 
-/** The maximum number of keys that a user's query reads. It is also a range's default limit. */
+/** The maximum number of keys that a user's query reads. */
 export const MAX_QUERY_KEYS = 10_000
 /** The maximum total size of the values that a user's query reads, in bytes. */
 export const MAX_QUERY_READ_BYTES = 16 * MAX_VALUE_BYTES
@@ -26,8 +34,8 @@ export const MAX_ANSWER_BYTES = 4 * MAX_VALUE_BYTES
 export type FailureListener = (call: 'check' | 'apply' | 'query', error: unknown, txId: Id | null) => void
 
 /**
- * Converts a user's state machine to the form in which a node calls it. Only the migrations throw,
- * apart from a `MACHINE_FAILED` error, which means that the state machine's process has ended.
+ * Converts a user's state machine to the form in which a node calls it. Migrations and queries
+ * throw if they fail. The other functions throw only if the state machine's process has ended.
  */
 export function guardKeyedMachine(machine: KeyedStateMachine, onFailure: FailureListener): KeyedApplication {
   const { migrate, migrateSnapshot } = machine
@@ -111,12 +119,16 @@ function ownKeysOf(machine: KeyedStateMachine, path: string): QueryReads | undef
     return [...new Set(given.filter(isStorableKey))]
   }
   const { prefix, after, limit } = given as Partial<Record<keyof KeyRange, unknown>>
-  const count = limit ?? MAX_QUERY_KEYS
   if (typeof prefix !== 'string' || typeof (after ?? '') !== 'string')
     throw new TypeError('keysOf must return a list of keys, or a range whose prefix and after are strings')
-  if (typeof count !== 'number' || !Number.isInteger(count) || count < 1 || count > MAX_QUERY_KEYS)
+  if (LONE_SURROGATE.test(`${prefix} ${after}`))
+    throw new TypeError('the prefix and after of a range cannot contain half a surrogate pair')
+  const range = { prefix, ...(typeof after === 'string' && { after }) }
+  // One more key shows whether the range has too many.
+  if (limit === undefined || limit === null) return { ...range, limit: MAX_QUERY_KEYS + 1 }
+  if (typeof limit !== 'number' || !Number.isInteger(limit) || limit < 1 || limit > MAX_QUERY_KEYS)
     throw new TypeError(`the limit of a range must be a whole number from 1 to ${MAX_QUERY_KEYS}`)
-  return { prefix, ...(typeof after === 'string' && { after }), limit: count }
+  return { ...range, limit }
 }
 
 /**
@@ -129,7 +141,7 @@ function startQuery(machine: KeyedStateMachine, path: string, report: FailureLis
     if (!isOwn) return startDefaultQuery(path)
   } catch (error) {
     report('query', error, null)
-    return { add: () => false, finish: () => undefined }
+    throw queryFailure(error)
   }
   const values = new Map<string, Json>()
   let bytes = 0
@@ -141,13 +153,16 @@ function startQuery(machine: KeyedStateMachine, path: string, report: FailureLis
     },
     finish() {
       try {
+        const advice = 'read it in pages, with “limit” and “after” in the range that keysOf returns'
+        if (values.size > MAX_QUERY_KEYS)
+          throw new RangeError(`the query reads more than ${MAX_QUERY_KEYS} keys; ${advice}`)
         if (bytes > MAX_QUERY_READ_BYTES)
-          throw new RangeError(`the query reads more than ${MAX_QUERY_READ_BYTES} bytes`)
+          throw new RangeError(`the query reads more than ${MAX_QUERY_READ_BYTES} bytes; ${advice}`)
         const answer = machine.query ? machine.query(path, values) : Object.fromEntries(values)
-        return jsonCopy(requireSynchronous(answer), 'value', MAX_ANSWER_BYTES)
+        return copyAnswer(answer, MAX_ANSWER_BYTES)
       } catch (error) {
         report('query', error, null)
-        return undefined
+        throw queryFailure(error)
       }
     },
   }

@@ -22,10 +22,15 @@ const MAX_DEPTH = 500
  * Copies a value through a JSON round trip; returns undefined if it has no JSON form. Throws
  * `BAD_ENCODING` if it cannot be serialized, exceeds `maxBytes` or is nested too deeply.
  */
-export function jsonCopy(value: unknown, path: string, maxBytes: number): unknown {
+export function jsonCopy(
+  value: unknown,
+  path: string,
+  maxBytes: number,
+  replacer?: (name: string, value: unknown) => unknown,
+): unknown {
   let text: string | undefined
   try {
-    text = JSON.stringify(value)
+    text = JSON.stringify(value, replacer)
   } catch (error) {
     rejectValue(path, `not JSON: ${shorten(error instanceof Error ? error.message : String(error), 100)}`)
   }

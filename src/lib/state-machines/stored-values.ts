@@ -12,7 +12,8 @@ export const MAX_WRITTEN_BYTES = 4 * MAX_VALUE_BYTES
 /** The maximum nesting depth of a value. The engine's own limit differs between nodes. */
 export const MAX_VALUE_DEPTH = 100
 
-const LONE_SURROGATE = /\p{Surrogate}/u
+/** Matches half of a surrogate pair, which has no encoding in UTF-8. */
+export const LONE_SURROGATE = /\p{Surrogate}/u
 
 /**
  * Returns the canonical text of a value, without fields that are undefined. Throws a `TypeError` if

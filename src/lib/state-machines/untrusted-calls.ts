@@ -23,3 +23,12 @@ export function requireSynchronous<T>(given: T): T {
   Promise.resolve(given).catch(() => {})
   throw new TypeError('the method returned a promise, but state machines must be synchronous')
 }
+
+/** The message of anything that the user's code may have thrown. */
+export function messageOf(error: unknown): string {
+  try {
+    return String(error instanceof Error ? error.message : error)
+  } catch {
+    return 'a value that cannot be converted to text'
+  }
+}

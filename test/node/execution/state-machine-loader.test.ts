@@ -246,7 +246,7 @@ test('an exception fails the transaction, and is counted and logged with it', as
   const machine = await load(path, { log: { error: (...line) => lines.push(line), warn() {}, info() {} } })
   assert.is(machine.check(transaction), 'the state machine fails on it')
   assert.equal(machine.apply(transaction, position), { ok: false, reason: 'the state machine failed' })
-  assert.is(machine.query('x'), undefined)
+  assert.throws(() => machine.query('x'), /failed in a query: 1$/)
   const { failures, lastFailure } = machine.watch.report()
   assert.equal(failures, { check: 1, apply: 1, query: 1 })
   assert.equal(lastFailure, { call: 'query', txId: null, error: '1' })
@@ -319,7 +319,7 @@ test('a rejected promise from any method does not end the process', async () => 
     ),
   )
   assert.is(machine.check(transaction), 'the state machine fails on it')
-  assert.is(machine.query('a'), undefined)
+  assert.throws(() => machine.query('a'), /returned a promise/)
   assert.equal(machine.digest(), new Uint8Array(32))
   assert.throws(() => machine.snapshot(), /returned a promise, but state machines must be synchronous/)
   assert.throws(() => machine.restore(new Uint8Array()), /returned a promise/)

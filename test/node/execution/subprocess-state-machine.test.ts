@@ -235,7 +235,7 @@ test('an oversized read response fails only that call, so reads and state sync c
   const large = 'x'.repeat(40_000)
   for (let i = 0; i < 6; i++) assert.ok(apply(machine, large).ok)
   assert.match(
-    errorOf(machine, () => machine.query('texts')),
+    errorOf(machine, () => assert.throws(() => machine.query('texts'), /more than 100000 bytes/)),
     /^its response has more than 100000 bytes$/,
   )
   assert.match(

@@ -9,7 +9,7 @@ import type { LoadOptions } from '../blocking-state-machine.js'
 import type { MachineCode } from '../machine-code.js'
 import { MachineMonitor } from '../state-machine-monitor.js'
 import { MachineThread } from '../threads/machine-thread.js'
-import { type ApplyResult, CallGroupBuilder } from './call-group.js'
+import { type ApplyResult, answerIn, CallGroupBuilder } from './call-group.js'
 import { GroupProgress } from './group-progress.js'
 import type { KeyedCalls } from './keyed-calls.js'
 
@@ -64,7 +64,7 @@ function remoteApplication(run: (addTo: (group: CallGroupBuilder) => void) => un
           entries.push([key, value])
           return true
         },
-        finish: () => read((group) => group.addQuery(path, entries)),
+        finish: () => answerIn(read((group) => group.addQuery(path, entries))),
       }
     },
   }

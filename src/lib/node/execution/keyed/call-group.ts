@@ -2,6 +2,7 @@
  * The calls that a worker receives in one message, and their results. Sending many calls at once
  * spreads the cost of a message over all of them.
  */
+import { MusigError } from '../../../base/errors.js'
 import type { Transaction } from '../../../core/model/transaction.js'
 import type { StoredEntry, StoredValue } from '../../../state-machines/keyed-state-machine.js'
 import { type Position, type Receipt, withTimeMs } from '../../../state-machines/state-machine.js'
@@ -101,4 +102,16 @@ export function readCallGroup(group: CallGroup): { calls: Call[]; values: Map<st
     }
   }
   return { calls, values }
+}
+
+/** The result of a query call: the answer, which is absent for "not found", or why it failed. */
+export interface QueryResult {
+  answer?: unknown
+  failure?: string
+}
+
+/** Returns the answer of a query call. Throws `MACHINE_FAILED` if the query failed. */
+export function answerIn({ answer, failure }: QueryResult): unknown {
+  if (failure !== undefined) throw new MusigError('MACHINE_FAILED', failure, { isMaybe: false })
+  return answer
 }

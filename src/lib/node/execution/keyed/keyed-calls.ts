@@ -1,8 +1,9 @@
 /** The calls that a machine thread offers for a keyed state machine. They run in that thread. */
 import { MusigError, unreachable } from '../../../base/errors.js'
 import type { KeyedResult, StoredEntry, StoredValue } from '../../../state-machines/keyed-state-machine.js'
-import { type MachineHost, messageOf } from '../threads/machine-host.js'
-import { type ApplyResult, type Call, type CallGroup, readCallGroup } from './call-group.js'
+import { messageOf } from '../../../state-machines/untrusted-calls.js'
+import type { MachineHost } from '../threads/machine-host.js'
+import { type ApplyResult, type Call, type CallGroup, type QueryResult, readCallGroup } from './call-group.js'
 import { GroupProgress } from './group-progress.js'
 import { type KeyedFunctions, keyedFunctionsOf, type OptionalFunction } from './keyed-functions.js'
 
@@ -67,9 +68,23 @@ function startCall(functions: KeyedFunctions, call: Call, read: (key: string) =>
     case 'keysOf':
       return functions.keysOf(call.path)
     case 'query':
-      return functions.query(call.path, call.entries)
+      return runQuery(functions, call.path, call.entries)
     default:
       return unreachable(call)
+  }
+}
+
+/** A failure is a result, because an error would end the group and its thread. */
+async function runQuery(
+  functions: KeyedFunctions,
+  path: string,
+  entries: readonly StoredEntry[],
+): Promise<QueryResult> {
+  try {
+    return { answer: await functions.query(path, entries) }
+  } catch (error) {
+    if (error instanceof MusigError && error.definite) return { failure: error.message }
+    throw error
   }
 }
 

@@ -31,7 +31,7 @@ const MAX_MIGRATED_SNAPSHOT_BYTES = 256 * 1024 * 1024
 
 type Eventually<T> = T | Promise<T>
 
-/** Only the migrations throw, unless the state machine has ended. */
+/** Only migrations and queries throw, unless the state machine has ended. */
 export interface KeyedFunctions {
   /** The optional functions that the state machine has. */
   provided: OptionalFunction[]

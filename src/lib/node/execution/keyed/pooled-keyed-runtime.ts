@@ -13,7 +13,7 @@ import type { BatchTasks, RepairableRuntime } from '../machine-runtime.js'
 import type { MachineLog, MachineMonitor } from '../state-machine-monitor.js'
 import type { MachineLimits } from '../threads/thread-protocol.js'
 import type { DurableValueStore } from '../value-store.js'
-import type { CallGroupBuilder } from './call-group.js'
+import { answerIn, type CallGroupBuilder } from './call-group.js'
 import { committedKeyedMachine } from './committed-keyed-machine.js'
 import { Job } from './job-queue.js'
 import { KeyedRuntime } from './keyed-runtime.js'
@@ -115,7 +115,7 @@ export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntim
     if (this.hasDefaultQueries)
       return readConsistentEntries(this.state, this.#scheduler, defaultKeysOf(path), startDefaultQuery(path))
     const entries = await readConsistentEntries(this.state, this.#scheduler, await this.keysOf(path), collectEntries())
-    return this.#callForQuery((group) => group.addQuery(path, entries))
+    return answerIn(await this.#callForQuery((group) => group.addQuery(path, entries)))
   }
 
   hold(txIds: Iterable<Id>): void {

@@ -3,8 +3,8 @@ import { resolve } from 'node:path'
 import { threadId } from 'node:worker_threads'
 import { shorten } from '../../../base/bytes.js'
 import { MusigError } from '../../../base/errors.js'
+import { messageOf } from '../../../state-machines/untrusted-calls.js'
 import type { MachineCode } from '../machine-code.js'
-import { messageOf } from './machine-host.js'
 import type { MachineOutput } from './machine-output.js'
 
 /**

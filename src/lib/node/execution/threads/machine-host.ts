@@ -19,12 +19,3 @@ export interface MachineHost {
    */
   failed(call: MachineCall, error: unknown, txId?: Id): void
 }
-
-/** The message of anything that the user's code may have thrown. */
-export function messageOf(error: unknown): string {
-  try {
-    return String(error instanceof Error ? error.message : error)
-  } catch {
-    return 'a value that cannot be converted to text'
-  }
-}

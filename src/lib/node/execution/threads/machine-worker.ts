@@ -4,11 +4,12 @@
  */
 import { workerData } from 'node:worker_threads'
 import { MusigError } from '../../../base/errors.js'
+import { messageOf } from '../../../state-machines/untrusted-calls.js'
 import { createKeyedCalls } from '../keyed/keyed-calls.js'
 import { readMachineCode } from '../machine-code.js'
 import { createDescribeCalls } from './describe-calls.js'
 import { captureOutput, importModule, loadError } from './import-module.js'
-import { type MachineHost, messageOf } from './machine-host.js'
+import type { MachineHost } from './machine-host.js'
 import { MachineOutput } from './machine-output.js'
 import { Program } from './program.js'
 import {

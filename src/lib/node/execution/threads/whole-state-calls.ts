@@ -6,10 +6,11 @@
 import { type Id, shorten, toHex } from '../../../base/bytes.js'
 import { invariant, MusigError } from '../../../base/errors.js'
 import type { Transaction } from '../../../core/model/transaction.js'
+import { queryFailure } from '../../../state-machines/query-answers.js'
 import { type Position, type Receipt, withTimeMs } from '../../../state-machines/state-machine.js'
-import { copyTransaction } from '../../../state-machines/untrusted-calls.js'
+import { copyTransaction, messageOf } from '../../../state-machines/untrusted-calls.js'
 import type { MachineCall } from '../state-machine-monitor.js'
-import { type MachineHost, messageOf } from './machine-host.js'
+import type { MachineHost } from './machine-host.js'
 import { type PackedTransactions, unpackTransactions } from './packed-transactions.js'
 import { wholeStateMethodsOf } from './whole-state-methods.js'
 
@@ -49,6 +50,7 @@ export interface WholeStateCalls {
   initialDigest(): Uint8Array | undefined
   check(transactions: PackedTransactions): Promise<(string | undefined)[]>
   apply(request: ApplyRequest): Promise<ApplyResult>
+  /** Throws `MACHINE_FAILED` if the state machine fails. */
   query(path: string): Promise<unknown>
   keysOf(path: string): Promise<readonly string[] | undefined>
   /** Returns 32 zero bytes if the state machine fails. */
@@ -75,12 +77,16 @@ export async function createWholeStateCalls(host: MachineHost): Promise<WholeSta
     }
   }
 
-  async function orThrow<T>(call: 'snapshot' | 'restore' | 'migrate', work: () => T | Promise<T>): Promise<T> {
+  async function orThrow<T>(
+    call: 'query' | 'snapshot' | 'restore' | 'migrate',
+    work: () => T | Promise<T>,
+  ): Promise<T> {
     host.begin(call)
     try {
       return await work()
     } catch (error) {
       if (call !== 'migrate') host.failed(call, error)
+      if (call === 'query') throw queryFailure(error)
       throw new MusigError('MACHINE_FAILED', `the state machine failed in ${call}: ${shorten(messageOf(error), 200)}`)
     }
   }
@@ -126,7 +132,7 @@ export async function createWholeStateCalls(host: MachineHost): Promise<WholeSta
       }
       return { applied, digest: digests === 'none' ? undefined : await digest() }
     },
-    query: (path) => orDefault('query', () => machine.query(path), undefined),
+    query: (path) => orThrow('query', () => machine.query(path)),
     keysOf: (path) => orDefault('query', () => machine.keysOf(path), undefined),
     digest,
     snapshot: () => orThrow('snapshot', machine.snapshot),

@@ -2,15 +2,17 @@
  * Gives a whole-state module and a whole-state program the same methods. A method throws if the
  * state machine fails or returns an invalid value.
  */
+
 import { shorten } from '../../../base/bytes.js'
 import { toJson } from '../../../base/codec.js'
 import { MusigError } from '../../../base/errors.js'
 import { type Transaction, transactionCodec } from '../../../core/model/transaction.js'
-import { jsonCopy, MAX_REASON, MAX_RECEIPT_BYTES, readReceipt } from '../../../state-machines/receipt-validation.js'
+import { copyAnswer } from '../../../state-machines/query-answers.js'
+import { MAX_REASON, MAX_RECEIPT_BYTES, readReceipt } from '../../../state-machines/receipt-validation.js'
 import { type Position, type Receipt, type StateMachine, withTimeMs } from '../../../state-machines/state-machine.js'
-import { requireSynchronous } from '../../../state-machines/untrusted-calls.js'
+import { messageOf, requireSynchronous } from '../../../state-machines/untrusted-calls.js'
 import { MACHINE_CALLS } from '../state-machine-monitor.js'
-import { type MachineHost, messageOf } from './machine-host.js'
+import type { MachineHost } from './machine-host.js'
 import type { Program } from './program.js'
 import type { MachineLimits, StepCall } from './thread-protocol.js'
 
@@ -60,7 +62,7 @@ function moduleMethods(machine: StateMachine): WholeStateMethods {
       throw new TypeError('the method returned neither a reason nor undefined')
     },
     apply: (transaction, position) => readReceipt(requireSynchronous(machine.apply(transaction, position))),
-    query: (path) => jsonCopy(requireSynchronous(machine.query(path)), 'value', MAX_RECEIPT_BYTES),
+    query: (path) => copyAnswer(machine.query(path), MAX_RECEIPT_BYTES),
     keysOf(path) {
       const keys: unknown = requireSynchronous(machine.keysOf?.(path))
       return Array.isArray(keys) && keys.every((key) => typeof key === 'string') ? [...keys] : undefined
@@ -109,7 +111,7 @@ function programMethods(program: Program, { stateBytes, lineBytes }: MachineLimi
         return program.rejectResponse('apply', messageOf(error))
       }
     },
-    query: async (path) => jsonCopy((await program.call('query', { path })) ?? undefined, 'value', MAX_RECEIPT_BYTES),
+    query: async (path) => copyAnswer((await program.call('query', { path })) ?? undefined, MAX_RECEIPT_BYTES),
     keysOf: () => undefined,
     async digest() {
       const digest = bytesOf('digest', await program.call('digest', {}))
