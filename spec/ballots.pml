@@ -55,6 +55,7 @@ byte forcedSets[2 * 3], unforcedFlags[2 * 3], forcedEver[2], slowCertificates[2]
  * SELECT-5, SELECT-6: the other batch may be added to a value for b, if a valid ORDER or
  * certificate of the other batch omits b. A Byzantine signer can always report such a blocker, and
  * a coordinator can always withhold its justification, so both choices are open.
+ * SELECT-11, SELECT-12: a stated base adds the other batch only if its certificate omits b.
  */
 #define isJustified(b) \
   (!RULE(SELECT_6) || followsFromVotes(other(b), OMIT) || isCertified(other(b), OMIT) || \

@@ -62,7 +62,7 @@ export const LIMITS = {
    */
   reachBackPerKey: 32,
   /**
-   * A vote is too old to be counted if, on any one dependency key, the counting node has executed
+   * A vote is too old for ballot 0 if, on any one dependency key, the counting node has executed
    * more than this many batches beyond those that the vote reports as executed.
    */
   heightsBack: 1024,
