@@ -38,19 +38,26 @@ interface Comparison {
 }
 
 const COMPARISONS: readonly Comparison[] = [
-  { name: 'four signers', cluster: '-n 4 --pack 1 --machine append', callers: 1000, baselines: ['etcd'] },
-  { name: 'one process', cluster: '-n 4 --pack 4 --machine append', callers: 1000, baselines: ['etcd'] },
-  { name: 'seven signers', cluster: '-n 7 --pack 1 --machine append', callers: 1000, baselines: ['etcd'] },
-  { name: '31 signers', cluster: '-n 31 --pack 16 --machine append', callers: 1000, baselines: ['etcd'] },
+  { name: 'four signers', cluster: '-n 4 --pack 1 --machine append', callers: 1000, baselines: ['earlier', 'etcd'] },
+  { name: 'documents', cluster: '-n 4 --pack 1 --machine documents', callers: 1000, baselines: ['earlier'] },
+  {
+    name: 'deployed',
+    cluster: '-n 5 --pack 1 --machine documents --retention 1d',
+    callers: 1000,
+    baselines: ['earlier'],
+  },
   { name: 'signed transfers', cluster: '-n 4 --pack 1 --machine ledger', callers: 1000, baselines: ['earlier'] },
+  { name: '31 signers', cluster: '-n 31 --machine append', callers: 1000, baselines: ['earlier'] },
   { name: 'lone transaction', cluster: '-n 4 --pack 1 --machine append', callers: 1, baselines: ['earlier', 'etcd'] },
 ]
 
-/** The figures of one run. The latency and the client's time per transaction are in ms. */
+/** The figures of one run. The latency and the processor times per transaction are in ms. */
 interface Run {
   perSecond: number
   p50: number
   clientCpuMs: number
+  /** Summed over the signers. */
+  signersCpuMs?: number
 }
 
 /** One of the systems that take turns. */
@@ -74,9 +81,10 @@ async function musigSide(name: string, cluster: TemporaryCluster, comparison: Co
   await cluster.up(comparison.cluster.split(' '))
   await load(FIRST_WARM_UP_SECONDS)
   const measure = async (): Promise<Run> => {
-    const { perSecond, latencyMs, clientCpuMsPerTransaction, errors } = await load(seconds)
+    const { n, perSecond, perSigner, latencyMs, clientCpuMsPerTransaction, errors } = await load(seconds)
     if (Object.keys(errors).length > 0) console.log(`  ${name} had errors: ${JSON.stringify(errors)}`)
-    return { perSecond, p50: latencyMs?.p50 ?? Number.NaN, clientCpuMs: clientCpuMsPerTransaction }
+    const signersCpuMs = n * (perSigner?.cpuMsPerTransaction ?? Number.NaN)
+    return { perSecond, signersCpuMs, p50: latencyMs?.p50 ?? Number.NaN, clientCpuMs: clientCpuMsPerTransaction }
   }
   return { name, measure, runs: [] }
 }
@@ -93,9 +101,11 @@ function print(sides: readonly Side[], { callers }: Comparison): void {
     const figures = figuresOf(side)
     const figure = callers === 1 ? `${medianAndRange(figures, 1)} ms` : `${medianAndRange(figures, 0)} per second`
     const clientUs = side.runs.map(({ clientCpuMs }) => 1000 * clientCpuMs)
+    const signersUs = side.runs.flatMap(({ signersCpuMs }) => (signersCpuMs ? [1000 * signersCpuMs] : []))
+    const signers = signersUs.length > 0 ? `signers ${quantile(signersUs, 0.5).toFixed(0)} µs and ` : ''
     const ratios = figures.map((other, turn) => (own[turn] ?? Number.NaN) / other)
     const ratio = index === 0 ? '' : `, ratio ${medianAndRange(ratios, 2)}`
-    console.log(`  ${side.name}: ${figure}, client ${quantile(clientUs, 0.5).toFixed(0)} µs each${ratio}`)
+    console.log(`  ${side.name}: ${figure}, ${signers}client ${quantile(clientUs, 0.5).toFixed(0)} µs each${ratio}`)
   }
 }
 

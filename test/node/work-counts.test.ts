@@ -1,0 +1,87 @@
+/**
+ * Bounds the work of four signers and a verifying client for each batch and each transaction.
+ * Background work, such as an audit, adds to some batches, so each bound applies to the least count.
+ */
+import crypto from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { Client } from '../../src/lib/node/client/client.js'
+import type { RunningSigner } from '../../src/lib/node/signer/running-signer.js'
+import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from './cluster-fixture.js'
+import { startSigner } from './signers-fixture.js'
+
+const N = 4
+const MAX_TRIES = 20
+const METRICS = {
+  signatures: 'musig_bls_signatures_total',
+  verifications: 'musig_bls_verifications_total',
+  fsyncs: 'musig_store_append_seconds_count',
+  messages: 'musig_link_sent_messages_total',
+}
+
+let files: ClusterFiles
+let signers: RunningSigner[]
+let client: Client
+let hashes = 0
+
+test.before(async () => {
+  const { hash } = crypto
+  crypto.hash = ((...args: Parameters<typeof hash>) => {
+    hashes++
+    return hash(...args)
+  }) as typeof hash
+  files = await clusterFiles(N, 'work-counts', undefined, 0, { machine: 'documents/5' })
+  signers = await Promise.all(files.addresses.map((_, index) => startSigner(files, index)))
+  client = new Client({ addresses: files.addresses, manifest: files.manifest, token: TOKEN })
+})
+
+test.after(async () => {
+  client.close()
+  await Promise.all(signers.map((signer) => signer.stop()))
+  files.remove()
+})
+
+async function readCounts(): Promise<Record<string, number>> {
+  const texts = await Promise.all(files.addresses.map(async (url) => (await fetch(new URL('/metrics', url))).text()))
+  const lines = texts.join('\n').split('\n')
+  const sum = (metric: string) =>
+    lines
+      .filter((line) => line.startsWith(`${metric}{`))
+      .map((line) => Number(line.split(' ').at(-1)))
+      .reduce((a, b) => a + b)
+  return { hashes, ...Object.fromEntries(Object.entries(METRICS).map(([name, metric]) => [name, sum(metric)])) }
+}
+
+/** Repeats `work` until each count has been within its bound once. */
+async function assertAtMost(bounds: Record<string, number>, work: () => Promise<unknown>) {
+  const least = new Map(Object.keys(bounds).map((name) => [name, Number.POSITIVE_INFINITY]))
+  const exceeded = () => [...least].filter(([name, count]) => !(count <= Number(bounds[name])))
+  for (let tries = 0; tries < MAX_TRIES && exceeded().length > 0; tries++) {
+    const before = await readCounts()
+    await work()
+    const after = await readCounts()
+    for (const [name, count] of least) least.set(name, Math.min(count, Number(after[name]) - Number(before[name])))
+  }
+  assert.equal(exceeded(), [])
+}
+
+/** Writes one batch, and waits until every signer has executed it. */
+async function write(count: number) {
+  const puts = Array.from({ length: count }, (_, i) => putDocument(files.manifest, `d${i}`, { i }))
+  const [result] = await Promise.all(puts.map((put) => client.submit(put, { to: 0, timeoutMs: 60_000 })))
+  assert.ok(result?.verified)
+  for (const url of files.addresses)
+    await (await fetch(new URL(`/api/transactions/${result.txId}?timeoutMs=60000`, url))).text()
+}
+
+test('a verified batch costs each signer one BLS signature, one verification and two fsyncs', () =>
+  assertAtMost({ signatures: N, verifications: N, fsyncs: 2 * N, messages: 13 }, () => write(1)))
+
+test('a transaction costs the signers and the client at most 17 hashes in all', () =>
+  assertAtMost({ hashes: 17 * 100 }, () => write(100)))
+
+test('idle signers send nothing between their periodic checks', () =>
+  assertAtMost({ messages: 0, signatures: 0, fsyncs: 0 }, () => sleep(500)))
+
+test.run()
