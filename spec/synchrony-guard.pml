@@ -257,7 +257,7 @@ byte inquiry[2];       /* The state of its INQUIRE about each batch, like that o
 byte inquiryAnswer[4]; /* The certificates in flight to it. */
 bit isCaughtUp;
 byte ownLog;           /* The batches that it had executed before the restart, as a set. */
-bit isUncontradicted;  /* Whether f_s + 1 logs did not contradict its own when it asked. */
+bit isUncontradicted;  /* Whether f_s logs did not contradict its own when it asked. */
 byte confirmed;        /* The batches whose position in its log the others have confirmed. */
 
 /* GUARD-14, condition 1: no NOTICE of a later round. */
@@ -409,7 +409,7 @@ inline start() {
   for (i : 0 .. HONEST - 1) {
     x = x + (i != s && !(isFirst(s, 0) && isFirst(i, 1)) && !(isFirst(s, 1) && isFirst(i, 0)))
   };
-  isUncontradicted = (status(s) == VERIFYING && x > F_S)
+  isUncontradicted = (status(s) == VERIFYING && x >= F_S)
 }
 
 /* The winner of a cycle is chosen here, because only the comparison of logs depends on it. */
@@ -486,17 +486,20 @@ inline catchUp() {
   }
 }
 
-/* RESTART-6: f_s + 1 others have executed b in the same position. Without it, fewer suffice. */
+/*
+ * RESTART-6, RESTART-17: f_s others have executed b in the same position. The model does not wait
+ * for one more first. Without the rule, fewer suffice.
+ */
 #define confirms(i, b) (isExecuted(i, b) && isFirst(i, b) == isFirst(s, b))
 #define confirms0(i) confirms(i, 0)
 #define confirms1(i) confirms(i, 1)
 #define isConfirmed(b) \
   (((b) == 0 -> countOthers(s, confirms0) : countOthers(s, confirms1)) + BYZANTINE > \
-   (RULE(RESTART_6) -> F_S : BYZANTINE - 1))
+   (RULE(RESTART_6) -> F_S - 1 : BYZANTINE - 1))
 
 /*
- * RESTART-8: f_s + 1 others have answered without contradiction, and the certificate is still
- * final.
+ * RESTART-8, RESTART-17: f_s others have answered without contradiction, and the certificate is
+ * still final.
  */
 #define isStillFinal(b) \
   (uptime == 2 && isUncontradicted && \

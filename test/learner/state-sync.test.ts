@@ -7,6 +7,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../src/lib/base/prng.js'
+import { SNAPSHOT_REFUSAL } from '../../src/lib/learner/snapshot-refusal.js'
 import { SmallCluster } from '../core/small-cluster.js'
 import { isLongRun } from '../long-run.js'
 import { BeginningBeside, type BesideOptions } from './joining-peer.js'
@@ -155,6 +156,18 @@ test('a transaction without keys that two signers admitted has no position in a 
   })
   assert.ok(learner.journal.hasExecuted(txId))
   assert.ok(cluster.settle(cluster.propose(1, ['k1']).id))
+  isTrue(beside, cluster)
+})
+
+test('a peer asks the next signer after a refusal, and soon asks again if all have refused', () => {
+  const cluster = withBatches(2)
+  let refusals = 0
+  const beside = new BeginningBeside(cluster, {
+    bend: (_, message) => (message.type === 'snapshot' && refusals++ < N ? SNAPSHOT_REFUSAL : message),
+  })
+  beside.run(10_000)
+  assert.ok(beside.isOver)
+  assert.equal(beside.suspected, [])
   isTrue(beside, cluster)
 })
 

@@ -21,6 +21,7 @@ import { stateDigest } from '../core/model/signed-statement-digests.js'
 import { NodeContext } from '../core/node-context.js'
 import { Learner, type LearnerOptions } from './learner.js'
 import { SnapshotParser } from './snapshot-parser.js'
+import { SNAPSHOT_REFUSAL } from './snapshot-refusal.js'
 import { SnapshotVerification } from './snapshot-verification.js'
 import type { VerificationMachine } from './state-machine-for-verifying-snapshots.js'
 import { ReconfigurationChain } from './verify-chain-of-reconfigurations.js'
@@ -78,6 +79,8 @@ const PART_MS = 30_000
 const FETCH_MS = 600_000
 /** How long the node avoids a signer whose snapshot failed, in milliseconds. */
 const RETRY_SIGNER_MS = 60_000
+/** How long the node avoids a signer that has refused to make a snapshot, in milliseconds. */
+const RETRY_REFUSED_MS = 2_000
 
 export class StateSync implements Steppable {
   readonly #ctx: NodeContext
@@ -85,8 +88,8 @@ export class StateSync implements Steppable {
   /** An empty journal, because the node exposes no state before the snapshot is confirmed. */
   readonly journal: Journal
   readonly #linked = new Set<number>()
-  /** For each signer, the time at which its snapshot last failed. */
-  readonly #failedAt = new Map<number, number>()
+  /** For each signer, the time until which the node does not ask it again. */
+  readonly #avoidedUntil = new Map<number, number>()
   #turn: number
   /**
    * Whether the node requests only the retained history rather than the whole history. Signers of
@@ -181,6 +184,8 @@ export class StateSync implements Steppable {
       case 'snapshot':
         return phase.type === 'asking' && phase.signer === from ? this.#onSnapshot(phase, message) : undefined
       case 'part':
+        if (phase.type === 'asking' && phase.signer === from && message.snapshot === SNAPSHOT_REFUSAL.snapshot)
+          return this.#onRefusal(from)
         return phase.type === 'fetching' && phase.signer === from && message.snapshot === phase.snapshot
           ? this.#onPart(phase, message)
           : undefined
@@ -193,7 +198,7 @@ export class StateSync implements Steppable {
 
   #choose(): void {
     const candidates = [...this.#linked].filter(
-      (signer) => this.#ctx.now - (this.#failedAt.get(signer) ?? Number.NEGATIVE_INFINITY) >= RETRY_SIGNER_MS,
+      (signer) => this.#ctx.now >= (this.#avoidedUntil.get(signer) ?? Number.NEGATIVE_INFINITY),
     )
     candidates.sort((a, b) => a - b)
     const signer = candidates.find((candidate) => candidate > this.#turn) ?? candidates[0]
@@ -207,6 +212,12 @@ export class StateSync implements Steppable {
       if (!this.#hasRetention) this.#wantsRetainedHistory = !this.#wantsRetainedHistory
       this.#giveUp(signer)
     })
+  }
+
+  #onRefusal(signer: number): void {
+    // Every release that refuses also knows the retained history.
+    this.#wantsRetainedHistory = true
+    this.#giveUp(signer, RETRY_REFUSED_MS)
   }
 
   #wait(name: string, ms: number, onTimeout: () => void): void {
@@ -343,7 +354,7 @@ export class StateSync implements Steppable {
     else if ('signer' in phase && phase.signer === signer) {
       this.#giveUp(signer)
       // Every signer closes its links at the end of an epoch, which under retention is routine.
-      if (this.#hasRetention) this.#failedAt.delete(signer)
+      if (this.#hasRetention) this.#avoidedUntil.delete(signer)
     }
   }
 
@@ -366,10 +377,10 @@ export class StateSync implements Steppable {
   }
 
   /** Abandons the current snapshot and tries the next signer. */
-  #giveUp(signer: number): void {
+  #giveUp(signer: number, avoidMs = RETRY_SIGNER_MS): void {
     this.#stopWaiting()
     if (this.#phase.type === 'rehearsing') this.#phase.trial.stop()
-    this.#failedAt.set(signer, this.#ctx.now)
+    this.#avoidedUntil.set(signer, this.#ctx.now + avoidMs)
     this.#ctx.journal = this.journal
     this.#phase = { type: 'choosing' }
     this.#choose()

@@ -10,6 +10,7 @@ import type { Message, MessageOf } from '../../../src/lib/core/model/message.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { stateDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import { SnapshotParser } from '../../../src/lib/learner/snapshot-parser.js'
+import { SNAPSHOT_REFUSAL } from '../../../src/lib/learner/snapshot-refusal.js'
 import { Executor } from '../../../src/lib/node/execution/executor.js'
 import { SnapshotServer } from '../../../src/lib/node/signer/snapshot-server.js'
 import { summarizeBatch } from '../../../src/lib/node/store/build-and-restore-checkpoints.js'
@@ -314,7 +315,7 @@ test('a request for a nonexistent chunk gets no response, and a chunk of a disca
   assert.is(serving.take('part')[0]?.message.bytes.length, 0)
 })
 
-test('a signer that may have to roll back its log responds only once the log is verified', () => {
+test('a signer that may have to roll back its log refuses snapshots, and makes no statement, until the log is verified', () => {
   for (const silent of ['hasLostRecords', 'isVerifyingLog'] as const) {
     const serving = new Serving()
     serving.execute(2)
@@ -322,8 +323,9 @@ test('a signer that may have to roll back its log responds only once the log is 
     serving.snapshots.onRequest(ALICE, { type: 'state-request', from: 0 })
     serving.snapshots.onRequest(ALICE, { type: 'snapshot-request' })
     serving.pass(MINUTE_MS)
-    assert.is(serving.sent.length, 0)
+    assert.equal(serving.sent, [{ peer: ALICE, message: SNAPSHOT_REFUSAL }])
     serving.signer[silent] = false
+    serving.snapshots.onRequest(ALICE, { type: 'snapshot-request' })
     serving.pass(MINUTE_MS)
     assert.is(serving.take('snapshot').length, 1)
   }
@@ -337,7 +339,10 @@ test('a state machine that fails to produce a snapshot does not stop its signer'
   }
   serving.snapshots.onRequest(ALICE, { type: 'snapshot-request' })
   serving.pass(2 * MINUTE_MS)
-  assert.equal([serving.sent, serving.warnings], [[], ['cannot create a snapshot for peers: no room']])
+  assert.equal(
+    [serving.sent, serving.warnings],
+    [[{ peer: ALICE, message: SNAPSHOT_REFUSAL }], ['cannot create a snapshot for peers: no room']],
+  )
 })
 
 test('no statement is made for a state machine without a digest', () => {
@@ -388,7 +393,10 @@ test('a halted signer makes statements, but takes no snapshot', async () => {
   serving.pass(1000)
   assert.equal(
     serving.sent.map(({ peer, message }) => [peer, message.type]),
-    [[BOB, 'state']],
+    [
+      [ALICE, SNAPSHOT_REFUSAL.type],
+      [BOB, 'state'],
+    ],
   )
 })
 

@@ -101,6 +101,13 @@ export class EpochCloser {
     if (epoch !== manifest.epoch || journal.closingReconfiguration !== undefined) return
     this.conditions.reports.set(from, { epoch, executed, digest })
     if (fence) this.#onSignedReport(from, { epoch, executed, digest, ...fence })
+    // A decided fence is in no log yet, so nothing else tells a signer that was away (EPOCH-57).
+    if (
+      fence &&
+      !journal.hasArrived(fence.batchId) &&
+      this.ctx.passesRateLimit('fence', from, manifest.timing.hopTimeoutMs)
+    )
+      this.ctx.send(from, { type: 'fetch', ids: [fence.batchId] })
     // Wait before catching up, because the missing certificates are usually in flight.
     timers.setIfEarlier('compare reports', now + manifest.timing.catchUpWaitMs, () => this.#catchUp())
     this.onChange()

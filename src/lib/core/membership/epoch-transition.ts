@@ -3,7 +3,7 @@
  * the reconfiguration that ends the current epoch. With the synchrony guard on, the signer also
  * waits until a quorum has executed the reconfiguration, because slower signers may need its help
  * to finalize their batches. Any batch that the signer votes on during this wait is ordered after
- * the reconfiguration.
+ * the reconfiguration. After a fence, the wait for a quorum has a time limit.
  */
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
@@ -17,6 +17,8 @@ export class EpochTransition {
   readonly #reports = new Map<Id, Map<number, Id>>()
   /** The signers that have sent messages about batches of a later epoch. */
   readonly #advancedSigners = new Set<number>()
+  /** When this signer first announced that it has executed the reconfiguration. */
+  #announcedAt: number | undefined
 
   /**
    * `onLogDiverged` is called if the other signers finalized the reconfiguration with a different
@@ -45,7 +47,18 @@ export class EpochTransition {
     const advanced = agreeing.filter(
       (signer) => this.#advancedSigners.has(signer) && signer !== this.guard.evictedSigner,
     )
-    return agreeing.length + 1 >= this.ctx.manifest.quorum || advanced.length >= this.guard.requiredConfirmations
+    return agreeing.length + 1 >= this.#requiredReports || advanced.length >= this.guard.requiredConfirmations
+  }
+
+  /**
+   * How many signers, including this one, must have executed the reconfiguration. The rest of a
+   * running quorum may be waiting for a snapshot, which exists only in the next epoch. But more
+   * than f_s signers of every quorum have signed the closing certificate of a fence (EPOCH-56).
+   */
+  get #requiredReports(): number {
+    const { manifest, journal, now } = this.ctx
+    const isOverdue = this.#announcedAt !== undefined && now >= this.#announcedAt + manifest.timing.recoveryTimeoutMs
+    return isOverdue && journal.closing ? manifest.syncByzantineBound + 1 : manifest.quorum
   }
 
   /** Records that another signer has sent a message about a batch of a later epoch. */
@@ -60,6 +73,7 @@ export class EpochTransition {
   announceReconfiguration(): void {
     const { manifest, self, timers, now } = this.ctx
     if (!this.#executedReconfiguration() || !this.ctx.isGuarded) return
+    this.#announcedAt ??= now
     for (let signer = 0; signer < manifest.n; signer++) if (signer !== self) this.announceTo(signer)
     timers.set('epoch', now + manifest.timing.hopTimeoutMs, () => this.announceReconfiguration())
   }

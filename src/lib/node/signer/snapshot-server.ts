@@ -17,6 +17,7 @@ import { LIMITS } from '../../core/model/protocol-limits.js'
 import { type StateStatement, stateDigest } from '../../core/model/signed-statement-digests.js'
 import type { KeyLogs } from '../../core/ordering/dependency-key-logs.js'
 import type { Signer } from '../../core/signer.js'
+import { SNAPSHOT_REFUSAL } from '../../learner/snapshot-refusal.js'
 import { captureSnapshotOf, slicedDigestOf } from '../../state-machines/key-value-table-with-digest.js'
 import type { Executor } from '../execution/executor.js'
 import type { AppendOnlyFile } from '../store/append-only-file.js'
@@ -27,6 +28,8 @@ import { KeyedSnapshotWriter } from './write-keyed-snapshot.js'
 export interface SnapshotServerOptions {
   manifest: Pick<Manifest, 'clusterId' | 'epoch'>
   signer: Pick<Signer, 'journal' | 'hasLostRecords' | 'isVerifyingLog'>
+  /** Whether the signer needs a snapshot itself, so that its own state is outdated. */
+  isLeftBehind?: () => boolean
   executor: Executor
   ed25519: Ed25519
   linkSecretKey: Uint8Array
@@ -57,8 +60,8 @@ interface HistoryRequests {
    * The peers that wait for a statement, each with the log position from which it wants batch ids.
    */
   states: Map<number, number>
-  /** Peers that wait for a snapshot. */
-  snapshots: Set<number>
+  /** The peers that wait for a snapshot, each with the time of its request. */
+  snapshots: Map<number, number>
   history?: StateSyncHistory | undefined
   signed?: SignedStatement | undefined
   response?: PendingResponse | undefined
@@ -93,6 +96,8 @@ interface CachedSnapshot {
 const SLICE_MS = 10
 /** The delay before retrying when the signer cannot respond yet, in milliseconds. */
 const RETRY_MS = 100
+/** How long a request for a snapshot waits for an obstacle that usually passes, in milliseconds. */
+const REFUSE_AFTER_MS = 3_000
 /**
  * Each response is followed by a pause of this many times its duration, so that peers get at most a
  * tenth of the signer's time.
@@ -112,12 +117,14 @@ export class SnapshotServer {
   readonly #options: SnapshotServerOptions
   readonly #later: (work: () => void, ms: number) => () => void
   readonly #now: () => number
-  readonly #fullHistory: HistoryRequests = { usesRetainedHistory: false, states: new Map(), snapshots: new Set() }
-  readonly #retainedHistory: HistoryRequests = { usesRetainedHistory: true, states: new Map(), snapshots: new Set() }
+  readonly #fullHistory: HistoryRequests = { usesRetainedHistory: false, states: new Map(), snapshots: new Map() }
+  readonly #retainedHistory: HistoryRequests = { usesRetainedHistory: true, states: new Map(), snapshots: new Map() }
   readonly #snapshots = new Map<Id, CachedSnapshot>()
   /** The epoch to which all cached snapshots and histories belong. */
   #epoch = 0
   #notBefore = 0
+  /** The end of the pause that follows a failure. */
+  #failedUntil = 0
   #lastRequestAt = 0
   #cancelWork: (() => void) | undefined
   #cancelCleanup: (() => void) | undefined
@@ -139,12 +146,30 @@ export class SnapshotServer {
         return this.#scheduleWork()
       case 'snapshot-request':
       case 'lasting-snapshot-request':
-        if (snapshots.size < LIMITS.peers) snapshots.add(peer)
+        if (snapshots.size >= LIMITS.peers || this.#isUnableToServe) return this.#options.send(peer, SNAPSHOT_REFUSAL)
+        snapshots.set(peer, this.#now())
         return this.#scheduleWork()
       case 'part-request':
         return this.#sendPart(peer, request)
       default:
         return unreachable(request)
+    }
+  }
+
+  get #isUnableToServe(): boolean {
+    const { signer, isLeftBehind } = this.#options
+    return signer.hasLostRecords || isLeftBehind?.() === true || this.#now() < this.#failedUntil
+  }
+
+  /** Refuses the requests for a snapshot that have waited for at least `waitedMs`. */
+  #refuse(waitedMs: number, forms = [this.#fullHistory, this.#retainedHistory]): void {
+    for (const requests of forms) {
+      for (const [peer, requestedAt] of requests.snapshots) {
+        if (this.#now() - requestedAt < waitedMs) continue
+        requests.snapshots.delete(peer)
+        this.#options.send(peer, SNAPSHOT_REFUSAL)
+        dropResponse(requests)
+      }
     }
   }
 
@@ -207,10 +232,11 @@ export class SnapshotServer {
     } catch (error) {
       // A state machine that fails here must not stop the signer, because anyone can connect as a
       // peer and send this request.
+      this.#refuse(0)
       for (const requests of [this.#fullHistory, this.#retainedHistory]) clearRequests(requests)
       // A history file may be only partly written.
       this.#discardAll()
-      this.#notBefore = this.#now() + FRESH_MS
+      this.#notBefore = this.#failedUntil = this.#now() + FRESH_MS
       this.#options.warn(
         `cannot create a snapshot for peers: ${error instanceof Error ? error.message : String(error)}`,
       )
@@ -228,14 +254,17 @@ export class SnapshotServer {
       warn(
         'cannot serve a snapshot to a peer of an older version: it needs history that this signer has garbage-collected (cluster renew); upgrade the peer',
       )
+      this.#refuse(0, [this.#fullHistory])
       clearRequests(this.#fullHistory)
     }
     for (const requests of [this.#retainedHistory, this.#fullHistory]) {
       if (requests.states.size + requests.snapshots.size === 0) continue
-      // Do not respond until this signer's log is verified; peers wait long enough. Also wait while
-      // an epoch is ending, because its reconfiguration is reported with the next epoch.
-      if (signer.hasLostRecords || signer.isVerifyingLog || signer.journal.closingReconfiguration !== undefined)
+      // Do not respond until this signer's log is verified. Also wait while an epoch is ending,
+      // because its reconfiguration is reported with the next epoch.
+      if (signer.hasLostRecords || signer.isVerifyingLog || signer.journal.closingReconfiguration !== undefined) {
+        this.#refuse(REFUSE_AFTER_MS)
         return this.#scheduleWorkAfter(RETRY_MS)
+      }
       if (this.#epoch !== manifest.epoch) this.#discardAll()
       this.#epoch = manifest.epoch
       if (requests.response?.logs !== signer.journal.logs && !this.#canFixState(requests)) return
@@ -246,13 +275,15 @@ export class SnapshotServer {
   }
 
   /** Whether a response may describe the committed state now. If not, schedules another try. */
-  #canFixState({ states, snapshots }: HistoryRequests): boolean {
+  #canFixState(requests: HistoryRequests): boolean {
+    const { states, snapshots } = requests
     const { signer, executor } = this.#options
     const { queue, runtime } = executor
     // A statement names the journal's epoch, so it must not describe a state of an earlier one.
     const isAllowed = executor.executedBatches >= signer.journal.epochStartPosition && runtime.canCapture !== false
     // A halted signer reaches no commit boundary, but its statements are still useful.
-    if (queue.isHalted && !queue.isAtCommitBoundary) snapshots.clear()
+    if (queue.isHalted && !queue.isAtCommitBoundary) this.#refuse(0, [requests])
+    if (!isAllowed) this.#refuse(REFUSE_AFTER_MS, [requests])
     if (states.size + snapshots.size === 0) this.#scheduleWorkAfter(RETRY_MS)
     // A busy whole-state machine can be captured only directly after a commit.
     else if (!isAllowed || (snapshots.size > 0 && !queue.isAtCommitBoundary)) this.#scheduleWorkAtCommit()
@@ -320,7 +351,7 @@ export class SnapshotServer {
    * response describes, so the signer may execute batches between the later ones.
    */
   *#responseSteps(requests: HistoryRequests, history: StateSyncHistory): ResponseSteps {
-    const [states, snapshots] = [[...requests.states], [...requests.snapshots]]
+    const [states, snapshots] = [[...requests.states], [...requests.snapshots.keys()]]
     let offer = snapshots.length > 0 ? this.#reusableOffer(history) : undefined
     const captured = snapshots.length > 0 && !offer ? this.#captureSnapshot(requests, history) : undefined
     if (states.length > 0 || captured) {
@@ -329,7 +360,7 @@ export class SnapshotServer {
       const file = captured && (yield* captured)
       if (file) offer = this.#cacheSnapshot(statement, history, file)
     }
-    if (offer) for (const peer of snapshots) this.#options.send(peer, offer)
+    for (const peer of snapshots) this.#options.send(peer, offer ?? SNAPSHOT_REFUSAL)
     for (const [peer] of states) requests.states.delete(peer)
     for (const peer of snapshots) requests.snapshots.delete(peer)
   }

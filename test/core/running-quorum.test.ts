@@ -1,0 +1,112 @@
+// not a unit test: it runs many clusters
+/**
+ * A quorum resumes service although one of its signers is far behind and another signer is dead
+ * (protocol/waiting.md). Signer 0 is behind, and signer 4 dies.
+ */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { change } from './membership/eviction.js'
+import { HOP_MS, type Sent, SmallCluster } from './small-cluster.js'
+
+const CURRENT = [1, 2, 3]
+const LONG_MS = 12_000
+
+function withoutSignerZero(batches = 2): SmallCluster {
+  const cluster = new SmallCluster({ n: 5, deltaMs: 50 })
+  cluster.crash(0)
+  for (let i = 0; i < batches; i++) assert.ok(cluster.settle(cluster.propose(1, ['k']).id))
+  return cluster
+}
+
+function dropping(isLost: (sent: Sent) => boolean): SmallCluster['delay'] {
+  return (sent) => (isLost(sent) ? undefined : HOP_MS)
+}
+
+function endEpoch(cluster: SmallCluster, version: 1 | 2 = 2): void {
+  cluster.submit(1, change(cluster, { type: 'renew', time: 1 }, cluster.manifest, version).transaction)
+}
+
+function inNextEpoch(cluster: SmallCluster): number[] {
+  return CURRENT.filter((signer) => cluster.recordsOf(signer, 'epoch').length > 0)
+}
+
+function verifying(cluster: SmallCluster): number[] {
+  return CURRENT.filter((signer) => cluster.signers[signer]?.isVerifyingLog)
+}
+
+/** Ends the epoch. The `dead` signers die before they report that they have executed its end. */
+function dieAtEpochEnd(dead: number[], version: 1 | 2): SmallCluster {
+  const cluster = withoutSignerZero()
+  cluster.delay = dropping(({ from, message }) => dead.includes(from) && message.type === 'finals')
+  endEpoch(cluster, version)
+  assert.ok(cluster.runUntil(() => CURRENT.every((signer) => cluster.signers[signer]?.journal.closingReconfiguration)))
+  for (const signer of dead) cluster.crash(signer)
+  cluster.run(LONG_MS)
+  return cluster
+}
+
+test('more than f_s signers that have executed a fence enter the next epoch without a quorum', () => {
+  assert.equal(inNextEpoch(dieAtEpochEnd([4], 2)), CURRENT)
+})
+
+test('f_s signers do not enter the next epoch, nor do more without a closing certificate', () => {
+  assert.equal(inNextEpoch(dieAtEpochEnd([3, 4], 2)), [])
+  assert.equal(inNextEpoch(dieAtEpochEnd([4], 1)), [])
+})
+
+test('a signer that was away while a fence was decided completes its closing certificate', () => {
+  const cluster = withoutSignerZero()
+  cluster.delay = dropping(
+    ({ from, to, message }) => (from === 4 || to === 4) && message.type === 'executed' && message.fence !== null,
+  )
+  endEpoch(cluster)
+  cluster.run(LONG_MS)
+  cluster.crash(4)
+  assert.equal(inNextEpoch(cluster), [])
+  cluster.restart(0)
+  assert.ok(cluster.runUntil(() => inNextEpoch(cluster).length === CURRENT.length))
+})
+
+/** Crashes all signers, and starts these. */
+function outage(cluster: SmallCluster, returning: number[]): void {
+  for (const signer of [1, 2, 3, 4]) cluster.crash(signer)
+  for (const signer of returning) cluster.restart(signer)
+}
+
+test('after an outage, logs are verified without a signer that waits for a snapshot', () => {
+  const cluster = withoutSignerZero()
+  outage(cluster, CURRENT)
+  assert.equal(verifying(cluster), CURRENT)
+  assert.ok(cluster.runUntil(() => verifying(cluster).length === 0))
+})
+
+test('a signer that is far behind does not make the others check their whole history again', () => {
+  // With this many missing batches, a comparison is abandoned.
+  const batches = 256
+  const cluster = withoutSignerZero(batches)
+  cluster.delay = dropping(({ to, message }) => to === 0 && ['page', 'have'].includes(message.type))
+  outage(cluster, [0, ...CURRENT])
+  cluster.reads = 0
+  assert.ok(cluster.runUntil(() => verifying(cluster).length === 0))
+  assert.ok(cluster.reads < batches, `${cluster.reads} records were read`)
+})
+
+test('fewer than f_s other signers never verify a log', () => {
+  const cluster = withoutSignerZero()
+  outage(cluster, [1, 2])
+  cluster.run(LONG_MS)
+  assert.equal(verifying(cluster), [1, 2])
+})
+
+test('f_s other signers verify a log only if at most n − q signers contradict it', () => {
+  for (const contradicting of [[4], [0, 4]]) {
+    const cluster = withoutSignerZero()
+    outage(cluster, CURRENT)
+    const items = cluster.orderAt(1).map((batchId) => ({ batchId, valueDigest: 'f'.repeat(64) }))
+    for (const from of contradicting) cluster.inject(from, 1, { type: 'finals', items })
+    cluster.run(LONG_MS)
+    assert.equal(verifying(cluster), contradicting.length > 1 ? [1] : [])
+  }
+})
+
+test.run()
