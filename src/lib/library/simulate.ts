@@ -2,7 +2,8 @@
 import { shorten } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
 import type { Violation } from '../simulator/history-of-simulated-run.js'
-import { DEFAULT_SCENARIO, type Scenario } from '../simulator/scenario.js'
+import { DEFAULT_SCENARIO } from '../simulator/scenario.js'
+import type { Scenario } from '../simulator/settings.js'
 import { simulateWithPlainMemory } from '../simulator/simulate.js'
 
 /** The result of a simulated run: the stable subset of the output of `musig sim run --json`. */
@@ -54,5 +55,6 @@ export interface SimulationResult {
 export function simulate(settings: Partial<Scenario> = {}): SimulationResult {
   const unknown = Object.keys(settings).find((name) => !Object.hasOwn(DEFAULT_SCENARIO, name))
   if (unknown !== undefined) throw new MusigError('BAD_INPUT', `“${shorten(unknown)}” is not a setting of a scenario`)
-  return simulateWithPlainMemory({ ...DEFAULT_SCENARIO, ...settings })
+  const given = Object.entries(settings).filter(([, value]) => value !== undefined)
+  return simulateWithPlainMemory({ ...DEFAULT_SCENARIO, ...Object.fromEntries(given) })
 }
