@@ -56,8 +56,11 @@ function packed(shared: string): string {
 function copyPackage(folder: string): void {
   const { files } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { files: string[] }
   const present = ['package.json', ...files].filter((name) => existsSync(join(ROOT, name)))
-  mkdirSync(folder)
-  execFileSync('cp', ['-R', ...present, folder], { cwd: ROOT })
+  for (const name of present) {
+    const parent = dirname(join(folder, name))
+    mkdirSync(parent, { recursive: true })
+    execFileSync('cp', ['-R', name, parent], { cwd: ROOT })
+  }
 }
 
 export class Project {

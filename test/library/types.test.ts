@@ -3,6 +3,7 @@
  * resolving modules, and can load both from ESM and CommonJS.
  */
 // time limit: 300 s
+import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -146,6 +147,12 @@ test('no other module of the package can be imported', async () => {
   assert.match(stderr, /ERR_PACKAGE_PATH_NOT_EXPORTED/)
 })
 
+test('the script that npm runs for a project that depends on the installed folder succeeds', () => {
+  const { scripts } = JSON.parse(readFileSync(join(project.installed, 'package.json'), 'utf8'))
+  const { status, stderr } = spawnSync(scripts.prepare, { cwd: project.installed, shell: true, encoding: 'utf8' })
+  assert.is(status, 0, stderr)
+})
+
 longTest('the tarball contains no sources', async () => {
   const { stdout } = await project.node([
     '--eval',
@@ -153,7 +160,7 @@ longTest('the tarball contains no sources', async () => {
   ])
   assert.is(
     stdout.trim(),
-    'CHANGELOG.md,CONTRIBUTING.md,LICENSE,README.md,SECURITY.md,bin,dist,docs,examples,oclif.manifest.json,openapi.json,package.json,spec,templates',
+    'CHANGELOG.md,CONTRIBUTING.md,LICENSE,README.md,SECURITY.md,bin,dist,docs,examples,oclif.manifest.json,openapi.json,package.json,scripts,spec,templates',
   )
 })
 
