@@ -1,11 +1,10 @@
 /** Runs a benchmark on a temporary cluster in a temporary folder, and removes both afterwards. */
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { rmSync } from 'node:fs'
 import { ClusterFolder } from '../cluster/cluster-folder.js'
 import type { RequestedSettings } from '../cluster/local/create-cluster.js'
 import { startCluster, type UpStep } from '../cluster/local/start-cluster.js'
 import { stopCluster } from '../cluster/local/stop-cluster.js'
+import { makeTemporaryFolder } from '../node/system/temporary-folder.js'
 
 const NAME = 'bench'
 
@@ -29,7 +28,7 @@ export async function withTemporaryCluster<T>(
   { signal, show, warn }: TemporaryClusterOptions,
   work: (home: string, cluster: string) => Promise<T>,
 ): Promise<T> {
-  const home = mkdtempSync(join(tmpdir(), 'musig-bench-'))
+  const home = makeTemporaryFolder('musig-bench-')
   try {
     const { folder } = await startCluster({ home, name: NAME, wanted, signal, warn: () => {} }, show)
     return await work(home, folder.name)
