@@ -1,7 +1,7 @@
 /** A printed time is parsed to the same instant, wherever and however it is pasted. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { readTime, timeText } from '../../src/lib/base/time.js'
+import { readDurationSeconds, readTime, timeText } from '../../src/lib/base/time.js'
 
 const NOW = Date.parse('2026-11-28T12:00:00.500Z')
 const read = (typed: string) => readTime(typed, NOW)
@@ -48,6 +48,38 @@ test('a duration is read as a time that long ago', () =>
     ['90s', '10m', '2h', '1 d'].map(read),
     [90, 600, 7200, 86_400].map((ago) => NOW - ago * 1000),
   ))
+
+test('durations are read as people write them', () => {
+  const spellings = {
+    604800: ['7d', '7 days', '1w', '1 Week', '7D', ' “7\u00a0days”.', '168h0m0s'],
+    5400: ['1h30m', '1h 30min', '1 hour, 30 minutes', '1 hr and 30 mins', '1.5h', '90 Minutes'],
+    1800: ['.5h', '0.5 hours'],
+    2: ['2 sec', '2000ms'],
+    31536000: ['1 year'],
+  }
+  for (const [seconds, all] of Object.entries(spellings))
+    for (const typed of all) assert.is(readDurationSeconds(typed), Number(seconds), typed)
+  assert.is(read('2 hours ago'), NOW - 7_200_000)
+})
+
+test('an ambiguous or incomplete duration is not guessed', () => {
+  for (const typed of [
+    '',
+    '7',
+    'd',
+    '1h30',
+    '1M',
+    '1 month',
+    '1,5h',
+    '1.000s',
+    '1.5s',
+    '500ms',
+    '1h1h',
+    '30m1h',
+    '1 0s',
+  ])
+    assert.is(readDurationSeconds(typed), undefined, typed)
+})
 
 test('an invalid time is rejected with an example', () => {
   for (const typed of [

@@ -11,7 +11,22 @@ export const MAX_TIME_BOUND_MS = 86_400_000
 export const SKEW_WARNING_MS = 1000
 
 const UNITS_MS: Record<string, number> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
-const DURATION = /^(\d{1,9})\s?([smhd])$/
+/** The units that users write, largest first, each with its length in seconds. */
+const TYPED_UNITS = Object.entries({
+  'y|yrs?|years?': 365 * 86_400,
+  'w|wks?|weeks?': 7 * 86_400,
+  'd|days?': 86_400,
+  'h|hrs?|hours?': 3600,
+  'm|mins?|minutes?': 60,
+  's|secs?|seconds?': 1,
+  'ms|milliseconds?': 0.001,
+})
+/** Three decimals are not accepted, because `1.000` means a thousand in many countries. */
+const AMOUNT = String.raw`(\d{1,9}(?:\.\d\d?)?)`
+const DURATION = new RegExp(
+  `^${TYPED_UNITS.map(([names]) => `(?:${AMOUNT} ?(?:${names})(?:,? (?:and )?)?)?`).join('')}$`,
+  'i',
+)
 const WRITTEN =
   /^(\d{4}-\d\d-\d\d)(?:[T ]+(\d\d:\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)?)? ?(?:Z|UTC|GMT|([+-])(\d\d):?(\d\d)?)?$/i
 
@@ -32,7 +47,7 @@ export function timeText(time: number | string | null, precision: 's' | 'ms' = '
  */
 export function readTime(typed: string, now: number): number {
   const text = trimPasted(typed).replace(/\s/g, ' ')
-  const seconds = readDurationSeconds(text)
+  const seconds = readDurationSeconds(typed.replace(/\sago\b/i, ''))
   if (seconds !== undefined) return now - seconds * 1000
   const time = readDate(text)
   if (time === undefined)
@@ -40,10 +55,18 @@ export function readTime(typed: string, now: number): number {
   return time
 }
 
-/** Parses a duration such as `30s`, `10m`, `12h` or `7d` into seconds; undefined if it is none. */
+/**
+ * Parses a duration such as `30s`, `1h30m`, `1.5h` or `7 days` into seconds. Returns undefined
+ * unless the text is a duration of whole seconds.
+ */
 export function readDurationSeconds(typed: string): number | undefined {
-  const [, number, unit = ''] = DURATION.exec(trimPasted(typed).replace(/\s/g, ' ')) ?? []
-  return number === undefined ? undefined : (Number(number) * (UNITS_MS[unit] ?? 0)) / 1000
+  const text = trimPasted(typed.replace(/^(\D*)\.(?=\d)/, (_, before) => `${before}0.`)).replace(/\s+/g, ' ')
+  const amounts = DURATION.exec(text)
+  // A capital M often stands for months, which have no fixed length.
+  if (text === '' || !amounts || /M(?![a-zA-Z])/.test(text)) return undefined
+  const sum = TYPED_UNITS.reduce((total, [, seconds], i) => total + Number(amounts[i + 1] ?? 0) * seconds, 0)
+  const ms = Math.round(sum * 1000)
+  return ms % 1000 === 0 ? ms / 1000 : undefined
 }
 
 /** Formats whole seconds in the largest unit that divides them, such as `90s` or `7d`. */

@@ -8,6 +8,7 @@ import { dirname, resolve } from 'node:path'
 import { type Command, Parser } from '@oclif/core'
 import { MusigError } from '../base/errors.js'
 import { excerpt, listOf, normalized } from '../base/normalize-user-input.js'
+import { readDurationSeconds } from '../base/time.js'
 import { MACHINE_NAMES } from '../state-machines/built-in-machines.js'
 import { isBuiltInVersion } from '../state-machines/state-machine-versions.js'
 import { parseNodes } from './parse-node-names.js'
@@ -199,7 +200,7 @@ async function loadIn(field: Field | undefined, { command }: PlanRules): Promise
 /** Parses the events, which are keyed by seconds: `5: kill 3`, or a list of such commands. */
 async function eventsIn(field: Field | undefined, rules: PlanRules, count: number): Promise<PlannedEvent[]> {
   const events = (field?.fields() ?? []).flatMap(({ name, value, location }): PlannedEvent[] => {
-    const seconds = Number(name)
+    const seconds = (/^\d/.test(name) ? readDurationSeconds(name) : undefined) ?? Number(name)
     if (!(seconds >= 0 && seconds <= MAX_SECONDS)) throwAt(location, `it is not a time from 0 to ${MAX_SECONDS} s`)
     return (value === null ? [] : [value].flat()).map((text) => {
       if (typeof text !== 'string') throwAt(location, 'it needs a command of musig cluster, as in “kill 3”')
