@@ -9,7 +9,7 @@ import musig_paxos
 from helpers import FOLDER, KEY, PATIENT, SETTINGS, Liar, addresses, connect, genesis, opening, payment
 from musig_paxos import (BadInput, Client, CursorLost, NotFound, Rejected, SigningKey, Transaction, Unauthorized,
                          VerificationFailed, verify_proof)
-from musig_paxos.encoding import canonical_json
+from musig_paxos.encoding import canonical_json, parse_json
 
 
 def inflate(line): return re.sub(r'(balance\\?":)100\b', r'\g<1>999', line)
@@ -18,6 +18,10 @@ def inflate(line): return re.sub(r'(balance\\?":)100\b', r'\g<1>999', line)
 class Offline(unittest.TestCase):
     def test_the_installed_package_is_tested(self):
         self.assertIn('site-packages', musig_paxos.__file__)
+
+    def test_the_deepest_receipt_is_read_and_written(self):
+        for text in ('{"a":' * 500 + '1' + '}' * 500, '[' * 500 + ']' * 500):
+            self.assertEqual(canonical_json(parse_json(text)), text)
 
     def test_canonical_json_is_that_of_javascript(self):
         for text, canonical in SETTINGS['canonical']:

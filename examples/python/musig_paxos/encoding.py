@@ -47,11 +47,16 @@ def canonical_json(value: Any) -> str:
         text = json.dumps(value, ensure_ascii=False)
         return re.sub('[\ud800-\udfff]', lambda half: f'\\u{ord(half[0]):04x}', text)
     if isinstance(value, float): return _number_text(value)
-    if isinstance(value, (list, tuple)): return '[' + ','.join(map(canonical_json, value)) + ']'
+    # Plain loops take one stack frame for each level, so that a receipt's 500 levels fit Python's limit.
+    parts = []
+    if isinstance(value, (list, tuple)):
+        for item in value: parts.append(canonical_json(item))
+        return '[' + ','.join(parts) + ']'
     if isinstance(value, dict):
         require(all(isinstance(name, str) for name in value), 'the names in a JSON object must be text')
         names = sorted(value, key=lambda name: name.encode('utf-16-be', 'surrogatepass'))
-        return '{' + ','.join(f'{canonical_json(name)}:{canonical_json(value[name])}' for name in names) + '}'
+        for name in names: parts.append(f'{canonical_json(name)}:{canonical_json(value[name])}')
+        return '{' + ','.join(parts) + '}'
     require(value is None or isinstance(value, int), f'JSON cannot hold a value of the type {type(value).__name__}')
     return json.dumps(value)
 
