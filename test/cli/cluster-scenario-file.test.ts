@@ -17,6 +17,7 @@ const flags = {
   seconds: Flags.integer(),
   seed: text(),
   regions: text(),
+  archive: text(),
   machine: text(),
   ...sinkFlag,
 }
@@ -39,6 +40,20 @@ test('each item of a list of sinks is one sink, and relative paths start at the 
     `--sink=postgres:@${folder}/url,password-file=${folder}/../pw`,
     '--sink=none',
   ])
+})
+
+test('archive signers are a list, one signer, or text with commas', async () => {
+  for (const list of ['[0, 2]', '\n  - 0\n  - 2', '0,2'])
+    assert.equal((await plan(`archive: ${list}`)).up, ['--archive=0,2'])
+  assert.equal([(await plan('archive: 0')).up, (await plan('archive: []')).up], [['--archive=0'], []])
+})
+
+test('the time of an event is a number of seconds or a duration', async () => {
+  const { events } = await plan('at: {0.5: heal, 5s: heal, 1m30s: heal}')
+  assert.equal(
+    events.map(({ afterMs }) => afterMs),
+    [500, 5000, 90_000],
+  )
 })
 
 test('a built-in state machine is accepted with and without a version', async () => {

@@ -32,7 +32,7 @@ async function advance(epochs: number): Promise<string> {
 }
 
 test('a period is a duration or off', async () => {
-  for (const period of ['0s', '5', '1.5h', '3651d'])
+  for (const period of ['0s', '5', '1.5s', '3651d'])
     await cluster.refused(['cluster', 'up', '--retention', period], 2, 'BAD_INPUT', /is not a retention period/)
 })
 

@@ -3,6 +3,7 @@
  * numbers with too many digits, whose meaning RFC 8259 leaves open. The caller rejects such JSON
  * with its own message.
  */
+import { parseJson } from './json-depth.js'
 
 /** A reason why a text is ambiguous. */
 export type Ambiguity = 'nested too deep' | 'name twice' | 'half a surrogate pair' | 'number not kept'
@@ -70,10 +71,10 @@ function endOfString(text: string, start: number): number {
   return text.length
 }
 
-/** Whether a text is JSON. */
+/** Whether a text is JSON that `parseJson` accepts. */
 export function isJson(text: string): boolean {
   try {
-    JSON.parse(text)
+    parseJson(text)
     return true
   } catch {
     return false

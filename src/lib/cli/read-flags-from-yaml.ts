@@ -3,7 +3,20 @@
  * Errors name the line and the field.
  */
 import { type Interfaces, Parser } from '@oclif/core'
-import { type Document, isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseDocument, visit } from 'yaml'
+import {
+  CST,
+  type Document,
+  isAlias,
+  isMap,
+  isNode,
+  isScalar,
+  isSeq,
+  Lexer,
+  LineCounter,
+  parseDocument,
+  visit,
+  Parser as YamlParser,
+} from 'yaml'
 import { MusigError } from '../base/errors.js'
 import { excerpt, typedText } from '../base/normalize-user-input.js'
 import { failureOf } from './base-command.js'
@@ -25,10 +38,12 @@ export interface Field {
 
 /** The size limit of a YAML file, in characters. The parser is too slow for much larger files. */
 const MAX_CHARACTERS = 1024 * 1024
+/** The maximum nesting depth of lists and maps. */
+const MAX_DEPTH = 64
 /** The key that merges the fields of other maps into a map: `<<: *common`. */
 const MERGE = '<<'
 /** The flags that take a list as one value with commas. */
-const COMMA_LISTS = ['regions']
+const COMMA_LISTS = ['regions', 'archive']
 
 /** Whether a value is missing or has no entries, as when all its lines are commented out. */
 export function isEmpty(value: unknown): boolean {
@@ -38,6 +53,7 @@ export function isEmpty(value: unknown): boolean {
 /** Parses the top-level fields of a YAML document. Throws `BAD_INPUT` with the line number. */
 export function parseFields(text: string, file: string): Field[] {
   if (text.length > MAX_CHARACTERS) throwAt(file, `it is longer than ${MAX_CHARACTERS} characters`)
+  checkNesting(text, file)
   const lineCounter = new LineCounter()
   const document = parseDocument(text, { lineCounter, merge: false, logLevel: 'error' })
   const lineAt = (offset: number) => `${file}:${lineCounter.linePos(offset).line}`
@@ -81,6 +97,16 @@ export function parseFields(text: string, file: string): Field[] {
   // An empty file is more likely a failed download or export than a wish for the defaults.
   if (document.contents === null) throwAt(file, 'it is empty; it needs fields, as in “name: value”')
   return read(document.contents, file)
+}
+
+/** Rejects deep nesting token by token, before it can exhaust the stack or the memory. */
+function checkNesting(text: string, file: string): void {
+  const parser = new YamlParser()
+  for (const token of new Lexer().lex(text)) {
+    Array.from(parser.next(token))
+    if (parser.stack.filter(CST.isCollection).length > MAX_DEPTH)
+      throwAt(`${file}:${text.slice(0, parser.offset).split('\n').length}`, `it is nested more than ${MAX_DEPTH} deep`)
+  }
 }
 
 /**

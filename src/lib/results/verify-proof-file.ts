@@ -5,6 +5,7 @@ import { canonicalJson, type Json } from '../base/canonical-json.js'
 import { fromJson } from '../base/codec.js'
 import { MusigError } from '../base/errors.js'
 import { entryHash } from '../base/hash.js'
+import { parseJson } from '../base/json-depth.js'
 import type { Crypto } from '../bls/backend.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { followChain } from '../core/model/reconfiguration-chain.js'
@@ -119,7 +120,7 @@ function provedValues({ values }: ValuesClaim): ProvedValues {
 
 function parse(text: string | null): Json {
   try {
-    return text === null ? null : (JSON.parse(text) as Json)
+    return text === null ? null : (parseJson(text) as Json)
   } catch {
     return fail('a receipt or a value is not JSON')
   }

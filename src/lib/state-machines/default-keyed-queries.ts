@@ -3,6 +3,7 @@
  * *Queries*): `KEY` returns a value, and `PREFIX*` returns a page of entries.
  */
 import type { Json } from '../base/canonical-json.js'
+import { parseJson } from '../base/json-depth.js'
 import type { EntryReader, QueryReads } from './keyed-application.js'
 import { isStorableKey } from './stored-values.js'
 
@@ -27,7 +28,7 @@ export function startDefaultQuery(path: string): EntryReader<unknown> {
   let found: Json | undefined
   return {
     add(_key, value) {
-      found = JSON.parse(value)
+      found = parseJson(value)
       return false
     },
     finish: () => found,
@@ -44,7 +45,7 @@ function startListing(prefix: string): EntryReader<unknown> {
         next = `${prefix}*,${entries.at(-1)?.key}`
         return false
       }
-      entries.push({ key, value: JSON.parse(value) })
+      entries.push({ key, value: parseJson(value) })
       characters += value.length
       return true
     },

@@ -3,6 +3,7 @@
  * all documents with an id prefix, and the versions of deleted documents.
  */
 
+import { parseJson } from '../base/json-depth.js'
 import { type Entry, entryAt, type ShownExpiry, showExpiry } from './apply-document-change.js'
 import type { Json } from './deterministic-json.js'
 import type { Table } from './key-value-table-with-digest.js'
@@ -133,7 +134,7 @@ function startLookup(ids: readonly string[], answer: (found: Found) => unknown):
 }
 
 function documentResult(id: string, { version, text, expiry } = NO_ENTRY): DocumentResult {
-  return { id, version, ...(text !== null && { document: JSON.parse(text) }), ...expiry }
+  return { id, version, ...(text !== null && { document: parseJson(text) }), ...expiry }
 }
 
 /** Returns the documents with these ids, including entries for missing ones. */

@@ -119,6 +119,8 @@ test('signers under Compose and Kubernetes come up, and are upgraded one by one 
   const containers = composeServices(compose, at('containers'), apis)
   const pods = kubernetesServices(kubernetes, at('pods'), apis, isRoot)
   assert.equal([containers.length, pods.length], [N, N])
+  for (const { args } of [...containers, ...pods]) assert.ok(args.includes('--listed-peers-only'))
+  assert.is(parse(readFileSync(join(compose, 'compose.yaml'), 'utf8')).services['the-bank-0'].init, true)
   // The services of both targets form one cluster, because they have the same configuration.
   const upgraded = pods.slice(3)
   const all = [...containers.slice(0, 3), ...upgraded]

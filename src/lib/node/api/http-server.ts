@@ -2,11 +2,12 @@
  * Creates the HTTP server for a node's API: plain HTTP for loopback, or TLS with the signer's link
  * key.
  */
-import { createServer, IncomingMessage, type Server } from 'node:http'
+import { createServer, IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http'
 import { createServer as createSecureServer } from 'node:https'
+import type { Duplex } from 'node:stream'
 import { tlsOptionsFor } from '../links/link-tls.js'
 import { preferWebCertificate, type SniCallback } from './browser-tls-certificate.js'
-import { API_LIMITS } from './request-validation.js'
+import { API_LIMITS, errorResponse, HttpError } from './request-validation.js'
 
 /**
  * A request that counts as an upgrade only if it asks for a WebSocket. Some clients offer other
@@ -43,12 +44,35 @@ export function createApiServer(
     maxHeaderSize: API_LIMITS.headerBytes,
     connectionsCheckingInterval: API_LIMITS.lookMs,
   }
-  if (protocol !== 'https:' || !linkSecretKey) return createServer(common)
+  if (protocol !== 'https:' || !linkSecretKey) return createServer(common).on('clientError', rejectUnreadable)
   return createSecureServer({
     ...common,
     // The timeout for headers starts only after the TLS handshake, so the handshake needs its own.
     handshakeTimeout: API_LIMITS.headersMs,
     ...tlsOptionsFor(linkSecretKey, hosts),
     ...(byHost && preferWebCertificate(byHost)),
-  })
+  }).on('clientError', rejectUnreadable)
+}
+
+/** The status and message for each error of the HTTP parser that stands for a limit. */
+const EXCEEDED_LIMITS: Readonly<Record<string, [number, string]>> = {
+  HPE_HEADER_OVERFLOW: [
+    431,
+    `the URL and the headers have more than ${API_LIMITS.headerBytes} bytes; send fewer keys or headers`,
+  ],
+  HPE_CHUNK_EXTENSIONS_OVERFLOW: [413, 'the chunk extensions of the body are too large; leave them out'],
+}
+
+/** Responds as Node.js does to a request that it cannot read, but explains an exceeded limit. */
+function rejectUnreadable(
+  { code = '' }: NodeJS.ErrnoException,
+  socket: Duplex & { _httpMessage?: ServerResponse },
+): void {
+  const [status, message] = EXCEEDED_LIMITS[code] ?? [code === 'ERR_HTTP_REQUEST_TIMEOUT' ? 408 : 400]
+  const body = message === undefined ? '' : JSON.stringify(errorResponse(new HttpError(status, message)).document)
+  const headers = body && `Content-Type: application/json\r\nContent-Length: ${body.length}\r\n`
+  // A response to an earlier request on this connection may be partly sent.
+  if (socket.writable && !socket._httpMessage?.headersSent)
+    socket.write(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nConnection: close\r\n${headers}\r\n${body}`)
+  socket.destroy()
 }

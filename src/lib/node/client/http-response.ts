@@ -1,6 +1,7 @@
 /** Reads the response to an HTTP call, and defines the errors with which a call fails. */
 import { concatAll } from '../../base/bytes.js'
 import { type ErrorCode, MusigError } from '../../base/errors.js'
+import { parseJson } from '../../base/json-depth.js'
 import { HTTP_STATUS, PARTS_TYPE } from '../api/api-constants.js'
 import type { CallOptions } from './platform/platform.js'
 
@@ -124,7 +125,7 @@ function documentOf(
 function parseDocument(chunks: Uint8Array[]): object {
   let document: unknown
   try {
-    document = JSON.parse(decoder.decode(chunks.length === 1 ? chunks[0] : concatAll(chunks)))
+    document = parseJson(decoder.decode(chunks.length === 1 ? chunks[0] : concatAll(chunks)))
   } catch {
     throw new MusigError(
       'BAD_ENCODING',

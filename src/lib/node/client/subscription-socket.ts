@@ -2,6 +2,8 @@
  * One WebSocket connection of a subscription: the handshake, the check that the node's process
  * still responds, and the reason why the connection ended.
  */
+
+import { parseJson } from '../../base/json-depth.js'
 import { safeReason } from '../../base/sanitize-output.js'
 import type { Cursor } from '../execution/subscription-cursor.js'
 import { capabilitiesOf } from '../supported-api-features.js'
@@ -149,7 +151,7 @@ async function readError(chunks: AsyncIterable<Uint8Array>): Promise<{ message?:
       body += decoder.decode(chunk, { stream: true })
       if (body.length > MAX_REJECTION_BYTES) return {}
     }
-    return JSON.parse(body).error ?? {}
+    return parseJson(body).error ?? {}
   } catch {
     return {}
   }

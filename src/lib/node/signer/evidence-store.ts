@@ -13,6 +13,7 @@ import { type Id, toHex } from '../../base/bytes.js'
 import { fromJson, toCbor, toJson } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import { digestOf } from '../../base/hash.js'
+import { parseJson } from '../../base/json-depth.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import { type Evidence, type EvidenceKind, type EvidenceVerdict, evidenceCodec } from '../../core/model/evidence.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
@@ -101,7 +102,7 @@ export class EvidenceStore {
     const { size, mtime } = await stat(path)
     if (size > MAX_FILE_BYTES)
       throw new MusigError('BAD_INPUT', `${path} has ${size} bytes, which is too large for a proof`)
-    const json = JSON.parse(String(await readLimited(path, MAX_FILE_BYTES)))
+    const json = parseJson(String(await readLimited(path, MAX_FILE_BYTES)))
     const evidence = fromJson(evidenceCodec(this.#clusterId), json?.evidence, name)
     const verdict = verify(evidence, Number.isInteger(json.epoch) ? json.epoch : undefined)
     if (verdict.type === 'fault') throw new MusigError('BAD_INPUT', `${path} is not a valid proof: ${verdict.fault}`)
@@ -118,7 +119,7 @@ export class EvidenceStore {
   async read(name: string): Promise<object> {
     await this.#writes
     if (!this.#holds(name)) throw new MusigError('NOT_FOUND', `this signer holds no proof named ${excerpt(name)}`)
-    return JSON.parse(String(await readLimited(join(this.#folder, name), MAX_FILE_BYTES)))
+    return parseJson(String(await readLimited(join(this.#folder, name), MAX_FILE_BYTES)))
   }
 
   #holds(name: string): boolean {

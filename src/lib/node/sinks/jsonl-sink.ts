@@ -6,6 +6,7 @@
 import { constants } from 'node:fs'
 import { type FileHandle, open, stat } from 'node:fs/promises'
 import { invariant, MusigError } from '../../base/errors.js'
+import { parseJson } from '../../base/json-depth.js'
 import { systemCode, writePrivateFile } from '../system/files-with-owner-only-permissions.js'
 import { takeLock } from '../system/lock-file.js'
 import { findTail, linesOf, readFully, readLine, UNSYNCED_BYTES } from './repair-truncated-jsonl-file.js'
@@ -173,7 +174,7 @@ export class JsonlSink implements Sink {
 
 function readHeader(line: string): { clusterId: string } | undefined {
   try {
-    const header: { type?: unknown; schema?: unknown; clusterId?: unknown } | null = JSON.parse(line)
+    const header: { type?: unknown; schema?: unknown; clusterId?: unknown } | null = parseJson(line)
     const { type, schema, clusterId } = header ?? {}
     return type === TYPE && schema === 1 && typeof clusterId === 'string' ? { clusterId } : undefined
   } catch {

@@ -4,6 +4,7 @@
  */
 import type { FileHandle } from 'node:fs/promises'
 import { MusigError } from '../../base/errors.js'
+import { parseJson } from '../../base/json-depth.js'
 import type { SinkPosition, SinkRecord } from './sink-interface.js'
 
 /**
@@ -29,7 +30,7 @@ export interface Tail extends SinkPosition {
 /** Parses a line of a JSON Lines sink. Returns undefined if the line is not a sink record. */
 export function readLine(line: string): ReadLine | undefined {
   try {
-    const read: Partial<ReadLine> | null = JSON.parse(line)
+    const read: Partial<ReadLine> | null = parseJson(line)
     const { index, txId, batchId, position, logDigest } = read ?? {}
     if (
       typeof index !== 'number' ||

@@ -8,6 +8,7 @@ import { dirname } from 'node:path'
 import type { Id } from '../../base/bytes.js'
 import { fromJson, id, nullable, object, uint } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
+import { parseJson } from '../../base/json-depth.js'
 import { readPrivateFile, writePrivateFile } from '../system/files-with-owner-only-permissions.js'
 import type { SinkPosition } from './sink-interface.js'
 
@@ -54,7 +55,7 @@ export class PositionFile {
 
   #decode(text: string) {
     try {
-      return fromJson(fileCodec, JSON.parse(text), this.#path)
+      return fromJson(fileCodec, parseJson(text), this.#path)
     } catch (error) {
       throw new MusigError(
         'CHECK_FAILED',

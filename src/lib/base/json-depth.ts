@@ -1,0 +1,39 @@
+/**
+ * Limits the nesting of JSON from outside before it is parsed. `JSON.parse` accepts any depth, and
+ * needs about a hundred bytes of memory for each level.
+ */
+
+/** The limit for documents that wrap receipts or values, which have at most 500 levels. */
+const MAX_DOCUMENT_DEPTH = 1000
+
+const [QUOTE, BACKSLASH] = [0x22, 0x5c]
+const [OPEN_LIST, CLOSE_LIST, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d]
+
+/** Returns the offset at which a text, valid JSON or not, first exceeds `maxDepth` levels. */
+export function findExcessiveNesting(text: string, maxDepth: number): number | undefined {
+  if (text.length <= maxDepth) return undefined
+  for (let at = 0, depth = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at)
+    if (code === QUOTE) at = endOfString(text, at)
+    else if (code === CLOSE_LIST || code === CLOSE_OBJECT) depth--
+    else if ((code === OPEN_LIST || code === OPEN_OBJECT) && ++depth > maxDepth) return at
+  }
+  return undefined
+}
+
+/** Like `JSON.parse`, but also throws a `SyntaxError` for a text that is nested too deeply. */
+export function parseJson(text: string): ReturnType<typeof JSON.parse> {
+  if (findExcessiveNesting(text, MAX_DOCUMENT_DEPTH) !== undefined)
+    throw new SyntaxError(`the JSON is nested more than ${MAX_DOCUMENT_DEPTH} deep`)
+  return JSON.parse(text)
+}
+
+/** Returns the offset of the quote that closes a string, or the length of the text if none does. */
+function endOfString(text: string, start: number): number {
+  for (let at = text.indexOf('"', start + 1); at >= 0; at = text.indexOf('"', at + 1)) {
+    let backslashes = 0
+    while (text.charCodeAt(at - 1 - backslashes) === BACKSLASH) backslashes++
+    if (backslashes % 2 === 0) return at
+  }
+  return text.length
+}
