@@ -9,6 +9,7 @@ import type { Effect, ExecutedBatch, SuspicionKind } from './events-and-effects.
 import { Journal } from './journal/journal.js'
 import type { JournalMemory } from './journal/storage-interfaces.js'
 import type { ArrivalView } from './model/arrival-view.js'
+import { ClockJumps } from './model/clock-jumps.js'
 import type { Manifest } from './model/manifest.js'
 import type { Message } from './model/message.js'
 import type { DurableRecord, ExecutingRecord, NonExecutingRecord } from './model/write-ahead-log-records.js'
@@ -43,6 +44,7 @@ export class NodeContext {
   #effects: Effect[] = []
   /** The wall clock in Unix milliseconds at its last reading, and the monotonic time of that. */
   #clock = { timeMs: 0, at: 0 }
+  readonly #jumps = new ClockJumps()
 
   constructor({ manifest, crypto, journal, memory, rules }: NodeContextOptions) {
     this.crypto = crypto
@@ -52,7 +54,14 @@ export class NodeContext {
 
   /** Notes a reading of the wall clock, in Unix seconds. */
   setClock(time: number): void {
-    this.#clock = { timeMs: Math.round(time * 1000), at: this.now }
+    const timeMs = Math.round(time * 1000)
+    if (this.#clock.timeMs > 0) this.#jumps.note(timeMs - this.#clock.timeMs - (this.now - this.#clock.at), this.now)
+    this.#clock = { timeMs, at: this.now }
+  }
+
+  /** Whether the wall clock has recently jumped ahead, and may still be corrected. */
+  get isClockOnProbation(): boolean {
+    return this.#jumps.isOnProbation(this.now)
   }
 
   /**

@@ -21,9 +21,8 @@ export function refusalOf(ctx: SignerContext, transaction: Transaction): SubmitR
   const busy = (reason: string): SubmitResult => ({ status: 'busy', reason })
   if (isFutureReconfiguration(manifest, transaction))
     return busy(`this signer is still in epoch ${manifest.epoch}; submit to a signer that has reached a later epoch`)
-  const { expiry } = transaction
   const problem =
-    (expiry !== null && expiry < Math.max(time, journal.epochs.renewedAt) ? 'past its expiry' : undefined) ??
+    validateExpiry(ctx, transaction) ??
     options.objection?.(transaction) ??
     ctx.validateTransaction(transaction) ??
     validateRetentionOnSubmission(manifest, journal.epochs.renewedAt, transaction, time) ??
@@ -33,4 +32,24 @@ export function refusalOf(ctx: SignerContext, transaction: Transaction): SubmitR
   if (hasLostRecords)
     return busy('this signer has lost part of its records and only follows the others; submit to another signer')
   return undefined
+}
+
+function validateExpiry({ journal, time }: SignerContext, { expiry }: Transaction): string | undefined {
+  const { renewedAt } = journal.epochs
+  if (expiry === null || expiry >= Math.max(time, renewedAt)) return undefined
+  return expiry < time
+    ? 'past its expiry'
+    : `past its expiry, because the cluster’s cut-off time is ${renewedAt - time} s ahead of this signer’s clock; for the way out, run: musig cluster status`
+}
+
+/**
+ * Whether a clock that has just jumped ahead makes all these accepted transactions expired. A batch
+ * of them would execute nothing, and would fix that time on their keys (CLOCK-11).
+ */
+export function isOutrunByClock(ctx: SignerContext, queued: readonly { transaction: Transaction }[]): boolean {
+  return (
+    ctx.isClockOnProbation &&
+    queued.length > 0 &&
+    queued.every(({ transaction: { expiry } }) => expiry !== null && expiry < ctx.time)
+  )
 }

@@ -7,6 +7,7 @@
 import { bitmapOf } from '../../base/bitmap.js'
 import type { BatchProposer } from '../batching/batch-proposer.js'
 import { nextRenewalAt } from '../journal/next-garbage-collection-time.js'
+import { CLOCK_PROBATION_MS } from '../model/clock-jumps.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
 import { validateSignatures } from '../model/manifest.js'
 import type { MessageOf } from '../model/message.js'
@@ -29,6 +30,8 @@ interface Attempt {
 
 export class AutomaticRenewal {
   #attempt: Attempt | undefined
+  /** When this signer started or entered the epoch, on the events' clock. */
+  #startedAt: number | undefined
   /** Since when a garbage-collection epoch has been due, on the events' clock. */
   #dueSince: number | undefined
   /** Until when this signer leaves the garbage-collection epoch to another that has asked. */
@@ -46,6 +49,7 @@ export class AutomaticRenewal {
     const { manifest, timers, now, connected } = this.ctx
     const { retentionSeconds, timing, quorum } = manifest
     if (retentionSeconds === undefined) return
+    this.#startedAt ??= now
     timers.set('renewal', now + timing.hopTimeoutMs, () => this.poll())
     if (this.#attempt && now >= this.#attempt.until) this.#attempt = undefined
     if (!this.#isDue(retentionSeconds) || connected.size + 1 < quorum) {
@@ -112,7 +116,22 @@ export class AutomaticRenewal {
   #isDue(retentionSeconds: number): boolean {
     const { journal, isNonVoting } = this.ctx
     if (isNonVoting || this.ctx.time < renewalDueAt(retentionSeconds, journal.epochs.renewedAt)) return false
-    return (this.proposer.awaitsRenewal || nextRenewalAt(journal) !== undefined) && !this.#isReconfiguring
+    const isScheduled = nextRenewalAt(journal) !== undefined && this.#trustsClock(retentionSeconds)
+    return (isScheduled || this.#isAwaited) && !this.#isReconfiguring
+  }
+
+  /** Whether a transaction waits for the epoch. Its expiry shows that its client has this time. */
+  get #isAwaited(): boolean {
+    const { ctx, proposer } = this
+    if (!proposer.awaitsRenewal) return false
+    return !ctx.isClockOnProbation || proposer.waiting.some(({ expiry }) => expiry !== null && expiry >= ctx.time)
+  }
+
+  /** Whether the clock has run long enough since a jump or the start to set a cut-off time alone. */
+  #trustsClock(retentionSeconds: number): boolean {
+    const { isClockOnProbation, journal, now } = this.ctx
+    const waitMs = Math.min(1000 * clockMarginSeconds(retentionSeconds), CLOCK_PROBATION_MS)
+    return !isClockOnProbation && (journal.epochs.renewedAt === 0 || now >= (this.#startedAt ?? now) + waitMs)
   }
 
   /** Whether some reconfiguration of this epoch is queued, in flight or executed. */
