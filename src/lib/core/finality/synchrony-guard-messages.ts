@@ -116,12 +116,12 @@ export class GuardMessages implements NoticeUpcalls {
     if (!this.ctx.isGuarded) return
     const known = this.certificates.requireBatch(notice.batchId)
     if (!known) {
-      this.guard.recordUnknownBatchNotice(from, notice.batchId)
       // Do not keep the notice's log heights while waiting for the batch: they may be large, and
       // the batch may never arrive.
-      return this.certificates.missing.afterArrival([notice.batchId], [from], () =>
+      const isNeeded = this.certificates.fetchFromHolder(notice.batchId, from, () =>
         this.onNotice(from, { ...notice, heights: new Map() }),
       )
+      return this.guard.recordUnknownBatchNotice(from, notice.batchId, isNeeded)
     }
     // A NOTICE carries proof that its ballot has started. Verify that proof only once per ballot.
     if (!this.guard.hasSeenProof(notice.batchId, notice.ballot) && !this.#hasValidProof(known, notice))

@@ -1,0 +1,111 @@
+/**
+ * Decides which valid batches a signer turns away for now, so that Byzantine root signers cannot
+ * prolong a chain of dependencies without end (protocol/ballot-0.md, *Pausing admission*). Nothing
+ * here is durable: after a restart, the same chain causes the same pause again.
+ */
+import type { Id } from '../../base/bytes.js'
+import { dropOldest, getOrAdd } from '../../base/collections.js'
+import { isFence } from '../model/dependency-keys.js'
+import type { Batch } from '../model/transaction.js'
+import type { SignerContext } from '../shared-signer-state.js'
+
+/** How many missing batches are remembered for each holder, and how many refused ones in all. */
+const MAX_REMEMBERED_BATCHES = 16_384
+
+export class ChainLimiter {
+  /** When each unexecuted batch arrived, or when this signer started if that was later. */
+  readonly #arrivedAt = new Map<Id, number>()
+  /** The missing batches that a verified certificate or value names. */
+  readonly #named = new Set<Id>()
+  /** For each signer, the missing batches that it claims to hold. */
+  readonly #heldBy = new Map<number, Set<Id>>()
+  readonly #refused = new Set<Id>()
+
+  constructor(private readonly ctx: SignerContext) {}
+
+  start(): void {
+    const { journal, now } = this.ctx
+    for (const batchId of [...journal.undecided, ...journal.waiting.keys()]) this.#arrivedAt.set(batchId, now)
+  }
+
+  onBatchArrived({ id }: Batch): void {
+    this.#arrivedAt.set(id, this.ctx.now)
+    for (const ids of [this.#named, this.#refused, ...this.#heldBy.values()]) ids.delete(id)
+  }
+
+  onBatchesExecuted(ids: readonly Id[]): void {
+    for (const batchId of ids) this.#arrivedAt.delete(batchId)
+  }
+
+  /** Exempts batches from all limits. A verified certificate or value must name them. */
+  markNeeded(ids: readonly Id[], holders: readonly number[]): void {
+    for (const batchId of ids) {
+      if (this.ctx.journal.hasArrived(batchId) || this.#named.has(batchId)) continue
+      this.#named.add(batchId)
+      this.fetchIfRefused(batchId, holders)
+    }
+  }
+
+  /** Notes that a signer has sent HAVE, TIMEOUT or NOTICE for a missing batch. */
+  addHolder(batchId: Id, signer: number): void {
+    dropOldest(getOrAdd(this.#heldBy, signer, () => new Set()).add(batchId), MAX_REMEMBERED_BATCHES)
+  }
+
+  /** Requests a refused batch again now, because the fetcher may have backed off for long. */
+  fetchIfRefused(batchId: Id, holders: readonly number[]): void {
+    if (!this.#refused.has(batchId)) return
+    for (const signer of new Set(holders)) this.ctx.send(signer, { type: 'fetch', ids: [batchId] })
+  }
+
+  /**
+   * Whether an honest signer holds the batch, provided that a quorum is honest. The synchrony guard
+   * is safe only if no more holders than these are required (protocol/why.md, *Pausing admission*).
+   */
+  isNeeded(batchId: Id): boolean {
+    const holders = [...this.#heldBy.values()].filter((ids) => ids.has(batchId))
+    return this.#named.has(batchId) || holders.length > this.ctx.manifest.crashBound
+  }
+
+  /**
+   * Whether to turn a batch away for now. `forwarder` is the signer that has supplied it, if the
+   * batch exceeds the limit on its root signer's undecided batches.
+   */
+  refuses({ id, keys, initiator }: Batch, forwarder: number | undefined): boolean {
+    const { journal, manifest, rules } = this.ctx
+    const holdsFence = journal.fences.length > 0
+    // The first fence always passes. So do the ordinary batches after it, because an accept of the
+    // fence may wait for them (EPOCH-43), and the end of the epoch ends their chains.
+    if (!rules.chainsLimited || isFence(keys) !== holdsFence || this.isNeeded(id)) return false
+    const isRefused =
+      (holdsFence ? this.#hasCertifiedFence() : this.#prolongsChain(initiator)) ||
+      (forwarder !== undefined && !this.ctx.passesRateLimit('excess batch', forwarder, manifest.timing.hopTimeoutMs))
+    if (isRefused) dropOldest(this.#refused.add(id), MAX_REMEMBERED_BATCHES)
+    return isRefused
+  }
+
+  #hasCertifiedFence(): boolean {
+    const { journal } = this.ctx
+    return journal.fences.some((fenceId) => journal.isDecided(fenceId) || journal.get(fenceId)?.lock)
+  }
+
+  /** Whether a committed batch waits for a batch of this root signer that arrived much later. */
+  #prolongsChain(root: number): boolean {
+    const { journal, manifest, now } = this.ctx
+    const seen = new Set<Id>()
+    // The oldest batch comes first, so no batch has to be visited twice.
+    for (const [first, firstAt] of this.#arrivedAt) {
+      const lateFrom = firstAt + manifest.timing.recoveryTimeoutMs
+      if (lateFrom >= now) break
+      const open = [first]
+      for (let batchId = open.pop(); batchId !== undefined; batchId = open.pop()) {
+        const arrivedAt = this.#arrivedAt.get(batchId)
+        if (arrivedAt === undefined || seen.has(batchId)) continue
+        seen.add(batchId)
+        const known = journal.get(batchId)
+        if (known?.batch.initiator === root && arrivedAt > lateFrom) return true
+        open.push(...(known?.committed?.value.predecessors ?? []))
+      }
+    }
+    return false
+  }
+}
