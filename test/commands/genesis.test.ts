@@ -5,8 +5,10 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { parseAllDocuments } from 'yaml'
 import { toHex } from '../../src/lib/base/bytes.js'
+import { settingsOf } from '../../src/lib/cluster/state-export/cluster-settings.js'
 import { makeManifest, manifestToJson, nextEpochManifest, readManifest } from '../../src/lib/core/model/manifest.js'
 import { writeExportFile } from '../../src/lib/node/execution/state-export-file.js'
+import type { ExportHeader } from '../../src/lib/node/execution/state-export-format.js'
 import { Ledger } from '../../src/lib/state-machines/ledger.js'
 import { kubernetesFaults } from '../cluster/deployment-schemas.js'
 import { Bench, jsonOf } from './musig.js'
@@ -16,7 +18,7 @@ const at = (...path: string[]) => join(bench.folder, ...path)
 const textOf = (...path: string[]) => readFileSync(at(...path), 'utf8')
 const digest = toHex(new Ledger().digest())
 
-async function writeExport(name: string, header: { machine?: string; digest?: string } = {}): Promise<void> {
+async function writeExport(name: string, header: Partial<ExportHeader> = {}): Promise<void> {
   const source = { cluster: 'old', clusterId: '11'.repeat(32), epoch: 0, batches: 0, transactions: 0, isCurrent: true }
   const snapshot = new Ledger().snapshot()
   await writeExportFile(at(name), {
@@ -60,6 +62,17 @@ test('the manifest names the export and its exact state machine, and its id cove
   assert.is.not(made.clusterId, plain.clusterId)
   assert.is(makeManifest({ ...made, genesisState: undefined }).clusterId, plain.clusterId)
   assert.equal(nextEpochManifest(made, made.signers).genesisState, made.genesisState)
+})
+
+test('an import names each setting that differs, and warns about an unconfirmed export', async () => {
+  const made = readManifest(JSON.parse(textOf('made', 'manifest.json')))
+  const settings = settingsOf({ ...made, order: 'fair', retentionSeconds: undefined })
+  await writeExport('fair.jsonl', { settings, confirmation: { signers: [0], needed: 1 } })
+  const { stderr } = await bench.here(create('unfair', '--genesis', at('fair.jsonl')))
+  assert.equal(stderr.match(/“\w+”|was \w+|UNCONFIRMED/g), ['“order”', 'was fair', '“retentionSeconds”', 'was none'])
+  const old = await bench.here(create('unknown', '--genesis', at('state.jsonl')))
+  assert.match(old.stderr, /UNCONFIRMED.*does not record the settings/s)
+  assert.match((await bench.here(['verify', 'state', at('state.jsonl')])).stdout, /UNCONFIRMED/)
 })
 
 test('another state machine and a false digest are refused before anything is created', async () => {

@@ -198,6 +198,7 @@ export const reconfigurationChain = component<ReconfigurationsResponse>(
   {
     epoch: [count, 'The epoch to which the chain leads.'],
     reconfigurations: [list(reconfiguration), 'The steps, oldest first.'],
+    heightOffset: optional(count, 'The height at which the key logs of this epoch begin, if it is the current one.'),
   },
 )
 

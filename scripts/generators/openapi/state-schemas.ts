@@ -1,5 +1,6 @@
 /** The schemas of what is read from the state machine: queries, values, exports and digests. */
 import type { KeyValue, ValuesResponse } from '../../../src/lib/node/api/proved-responses.js'
+import type { StateDigestResponse } from '../../../src/lib/node/api/state-witness.js'
 import type { HistoryResponse } from '../../../src/lib/node/execution/state-digest-history.js'
 import {
   EXPORT_FORMAT,
@@ -94,6 +95,17 @@ export const exportLine = named<unknown>(
     }),
   ),
 )
+
+/** The response to `GET /api/state-digest`. */
+export const stateDigest = component<StateDigestResponse>('StateDigest', 'The digest of a recent state.', {
+  at: [
+    oneOf('cursor', 'current', 'stale'),
+    '`cursor` for the requested state. Otherwise the state is the node’s own, and `current` if the node has caught up.',
+  ],
+  machine: [text, 'The state machine, as a manifest names it.'],
+  digest: [nullable(id), 'The digest, or null if the state machine has none at the moment.'],
+  batches: [count, 'The state includes this many of the first batches in the node’s order.'],
+})
 
 /** The response to `GET /api/machine`. */
 export const machineHistory = component<HistoryResponse>(

@@ -35,6 +35,10 @@ export default class TxWatch extends MusigCommand {
       multipleNonGreedy: true,
       helpValue: 'TEXT',
     }),
+    cursors: Flags.boolean({
+      description:
+        'While --key or --prefix skips transactions, print {"cursor":…} on standard output once a second, so that a watcher of a quiet key can resume. Without this flag, --json prints these lines on standard error, unless that is a terminal.',
+    }),
     'fail-on-gap': Flags.boolean({
       description:
         'Fail if the nodes no longer have transactions that were not printed, instead of warning and continuing with new ones.',
@@ -66,6 +70,12 @@ export default class TxWatch extends MusigCommand {
                 after,
                 keys: flags.key,
                 prefixes: flags.prefix,
+                onCursor: (cursor) => {
+                  if (hasGap || printed === limit) return
+                  if (flags.cursors) this.logJsonLine({ cursor })
+                  // Programs rely on every line of standard output being a transaction.
+                  else if (this.jsonEnabled() && !process.stderr.isTTY) this.note(JSON.stringify({ cursor }))
+                },
                 missed: (reason) => {
                   hasGap = flags['fail-on-gap']
                   if (hasGap) reject(reason)

@@ -1,13 +1,13 @@
 /** `musig verify state`: verifies a state export offline. */
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
-import { exportRows } from '../../lib/cluster/state-export/describe-export.js'
+import { exportRows, unconfirmedWarnings } from '../../lib/cluster/state-export/describe-export.js'
 import { verifyExportFile } from '../../lib/cluster/state-export/verify-export.js'
 
 export default class VerifyState extends MusigCommand {
   static override summary = 'Verify a state export: its format, its checksum and its digest.'
   static override description =
-    'This shows that the file is complete and that its content has the digest in its header. It does not show that a cluster ever had this state; for that, compare the digest with those of other signers. Exit code 1: the digest is wrong. Exit code 2: the file is malformed, cut off or damaged.'
+    'This shows that the file is complete and that its content has the digest in its header. It also shows whether the signers confirmed that digest to “state export”, and warns if not. That record is not signed, so rely on it only in a file that you exported and kept yourself. Exit code 1: the digest is wrong. Exit code 2: the file is malformed, cut off or damaged.'
   static override examples = [
     '<%= config.bin %> verify state state.jsonl',
     '<%= config.bin %> verify state state.jsonl --machine dist/machine.js --json',
@@ -25,6 +25,11 @@ export default class VerifyState extends MusigCommand {
     const summary = await verifyExportFile(args.file, flags.machine)
     this.log(`${args.file} is a complete export.`)
     this.table(['field', 'value'], exportRows(summary))
+    if (summary.isConfirmed)
+      this.log(
+        'The confirmation is the file’s own record, and is not signed. Rely on it only if you exported and kept the file.',
+      )
+    for (const line of unconfirmedWarnings(summary)) this.warn(line)
     if (!summary.isDigestVerified)
       this.warn('only the state machine can verify the digest of its snapshot; give its file with --machine')
     return summary

@@ -17,10 +17,11 @@ import { applyProposal, fetchCurrentManifest } from '../../../src/lib/cluster/re
 import { evictSigner } from '../../../src/lib/cluster/reconfiguration/reconfigure-local-cluster.js'
 import { type ClusterStatus, clusterStatus } from '../../../src/lib/cluster/status/collect-status.js'
 import { FaultReportCollector } from '../../../src/lib/cluster/status/fault-reports.js'
-import { pollManifest } from '../../../src/lib/cluster/status/find-current-manifest.js'
+import { pollCluster, pollManifest } from '../../../src/lib/cluster/status/find-current-manifest.js'
 import { machineWarnings } from '../../../src/lib/cluster/status/state-machine-warnings.js'
 import { type Manifest, manifestToJson, nextEpochManifest } from '../../../src/lib/core/model/manifest.js'
-import { manifestAfter } from '../../../src/lib/core/model/reconfiguration.js'
+import { makeReconfigurationTransaction, manifestAfter } from '../../../src/lib/core/model/reconfiguration.js'
+import { chainBetween } from '../../../src/lib/core/model/reconfiguration-chain.js'
 import { transactionId, transactionsCodec } from '../../../src/lib/core/model/transaction.js'
 import { Client } from '../../../src/lib/node/client/client.js'
 import { openKeyFile } from '../../../src/lib/node/keys/keystore.js'
@@ -194,12 +195,46 @@ test('a signer that alone responds is not believed by propose or change', async 
   assert.match(await fetchCurrentManifest(target, crypto).then(() => 'believed', String), /claims epoch 2/)
 })
 
-test('a manifest with other proofs is another manifest, and a signer may report its own eviction', async () => {
+test('a manifest with other proofs is another manifest, and evictions do not lower the threshold', async () => {
   const forged = { ...renewed, signers: renewed.signers.map((signer) => ({ ...signer, proof: new Uint8Array(96) })) }
   overrides = [claims(0, forged), claims(1, renewed), claims(2, renewed), DOWN, DOWN]
   assert.not.ok((await pollManifest(client, ALL, genesis)).manifest)
   overrides[0] = overrides[3] = { ...DOWN, healthz: { status: 'evicted' } }
-  assert.ok((await pollManifest(client, ALL, genesis)).isConfirmed)
+  assert.equal(await pollManifest(client, ALL, genesis), { manifest: undefined, isConfirmed: false, claimedEpoch: 1 })
+})
+
+test('a manifest of few signers needs an approved chain, and is confirmed only by its own signers', async () => {
+  let manifest = genesis
+  const reconfigurations = []
+  const manifests = [genesis]
+  for (const { publicKey } of genesis.signers.slice(3).reverse()) {
+    const step = { type: 'evict', publicKey } as const
+    const subject = approvalSubjectOf({ manifest, version: 2, steps: [step] })
+    const approvals = new Map<number, Uint8Array>()
+    for (const { index, key: path } of record.signers.slice(0, manifest.n)) {
+      const key = await openKeyFile(folder.resolve(path), crypto)
+      assert.ok(key.kind === 'signer')
+      for (const signature of signApproval(crypto.bls, subject, key).signatures) approvals.set(index, signature)
+    }
+    const transaction = makeReconfigurationTransaction(crypto, manifest, step, approvals, new Uint8Array(16), 2)
+    assert.ok(transaction)
+    reconfigurations.push({ transaction })
+    manifest = manifestAfter(manifest, step)
+    manifests.push(manifest)
+  }
+  const chain = chainBetween({ manifests, reconfigurations }, 0, 2)
+  const pollWith = async (signers: number[], steps: unknown[]) => {
+    overrides = ALL.map((index) =>
+      signers.includes(index)
+        ? { ...claims(index, manifest), reconfigurations: { reconfigurations: steps } }
+        : { ...DOWN, healthz: { status: 'evicted' } },
+    )
+    const poll = await pollCluster(client, record, genesis)
+    return [poll.manifest?.n, poll.isConfirmed]
+  }
+  assert.equal(await pollWith([0, 1], chain), [3, true])
+  assert.equal(await pollWith([3, 4], chain), [3, false])
+  assert.equal(await pollWith([0, 1], chain.toReversed()), [undefined, false])
 })
 
 test('a malformed status counts as no response of that signer', async () => {

@@ -72,6 +72,7 @@ async function checkReads(url: string, txId: string): Promise<void> {
   const statuses = ['', '?brief', '?incremental'].map((query) => `/api/status${query}`)
   const others = ['/api/batches', '/api/conduct', '/api/manifest', '/api/reconfigurations', '/api/state']
   for (const path of [...lists, ...statuses, ...others, '/metrics', '/']) await check(url + path, 200)
+  await check(`${url}/api/state-digest?cursor=start`, 200)
   await checkUntil(`${url}/healthz?within=1000`, ({ status }) => status === 'ready' || status === 'level')
   await checkUntil(`${url}/api/transactions/${txId}?prove`, ({ proof }) => Boolean(proof))
   await check(`${url}/api/events?after=start`, 200, { until: has('txId') })
@@ -152,6 +153,7 @@ longTest('every read of a signer and of a peer, after a reconfiguration', async 
     await check(`${url}/api/values?key=a&key=nothing&prove`, 200)
     await check(`${url}/api/machine`, 200)
     await check(`${url}/api/signer-set`, url === peer ? 404 : 200)
+    await check(`${url}/api/identity?challenge=${UNKNOWN}`, url === peer ? 404 : 200)
     await check(`${url}/api/evidence/nothing.json`, 404)
     await check(`${url}/api/reconfigurations?until=9`, 404)
     await check(`${url}/api/subscribe`, 404)

@@ -2,8 +2,8 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { MusigError } from '../../../src/lib/base/errors.js'
-import type { SubscribeFilter } from '../../../src/lib/node/client/client.js'
 import type { ReceivedTransaction } from '../../../src/lib/node/client/subscription.js'
+import type { SubscribeFilter } from '../../../src/lib/node/client/subscription-filter.js'
 import { until } from '../../until.js'
 import { putDocument } from '../cluster-fixture.js'
 import type { Lies } from '../lying-proxy.js'
@@ -31,7 +31,7 @@ async function subscribe(options: { after?: string | undefined; from?: number } 
     assert.equal(received.map(shown), expected.map(shown))
     assert.equal([missed, received.filter(({ verified }) => !verified)], [[], []])
   }
-  return { received, culprits, warnings, expect }
+  return { received, culprits, warnings, missed, expect }
 }
 
 /** Writes a batch of three transactions and then two batches of one, all on one key. */
@@ -89,6 +89,7 @@ export function defineSubscriptionTests(isLong: boolean): void {
   else {
     defineHonestTest()
     defineContentTests()
+    defineExceptionTests()
   }
 }
 
@@ -107,12 +108,68 @@ function defineContentTests(): void {
       assert.equal(json, JSON.parse(Buffer.from(payload, 'hex').toString()))
   })
 
+  test('the cursor of a filter moves past skipped transactions, and not past a wanted one', async () => {
+    const cursors: string[] = []
+    await subscribe({ keys: ['doc:quiet'], onCursor: (cursor) => cursors.push(cursor) })
+    await cluster.put('busy', 1)
+    await until('a cursor has arrived', () => cursors.length > 0)
+    const wanted = await cluster.put('quiet', 1)
+    await (await subscribe({ after: cursors[0] })).expect([wanted])
+  })
+
   test('with requirePayloads, a subscription leaves a signer that withholds them', async () => {
     cluster.liar.lies = { stream: changed({ payload: undefined }) }
     const { received, expect } = await subscribe({ requirePayloads: true })
     await expect([await cluster.put('withheld', 1)])
     assert.equal(received[0]?.keys, ['doc:withheld'])
   })
+}
+
+/** Signer 0 sends the heights 2, 5 and 4 of a key, and the other signers serve no witnesses. */
+function defineExceptionTests(): void {
+  let after: string | undefined
+  const subscribeWhile = async (statuses: number[], from?: number) => {
+    if (after === undefined) {
+      const { received, expect } = await subscribe()
+      await expect([await cluster.put('archived', 1)])
+      after = received[0]?.cursor
+      for (const step of [2, 3, 4, 5]) await cluster.put('archived', step)
+      cluster.reset()
+    }
+    const batches: Message[][] = []
+    cluster.liar.lies.stream = perBatch((batch) =>
+      batches.push(batch) === 4 ? [0, 3, 2].flatMap((i) => batches[i] ?? []) : [],
+    )
+    for (const [i, proxy] of cluster.proxies.slice(1).entries()) proxy.lies.subscribe = () => statuses[i] ?? 503
+    return subscribe({ after, ...(from !== undefined && { from }) })
+  }
+
+  test('the claim of one signer to have pruned does not replace the witnesses', async () => {
+    const { received, warnings } = await subscribeWhile([410, 503])
+    await until('the subscription has a problem', () => warnings.length + received.length > 0)
+    assert.match(warnings[0]?.message ?? '', /leaves signer 0: cannot verify transaction/)
+    assert.equal(received, [])
+  })
+
+  for (const [name, statuses, from] of [
+    ['an archive node', [410, 410]],
+    ['a named node', [503, 503], 0],
+  ] as const)
+    test(`what only ${name} sends is not called verified, and its heights never decrease`, async () => {
+      const { received, warnings, missed } = await subscribeWhile([...statuses], from)
+      await until('the third batch is handled', () => received.length + warnings.length + missed.length > 3)
+      assert.equal(
+        received.map(({ position, verified, resultVerified }) => [position['doc:archived'], verified, resultVerified]),
+        [
+          [2, false, true],
+          [5, false, true],
+        ],
+      )
+      assert.match(warnings[0]?.message ?? '', /cannot verify that signer 0 omits no transaction/)
+      for (const proxy of cluster.proxies) proxy.lies = {}
+      await until('the gap is reported', () => missed.length > 0)
+      assert.match(String(missed[0]), /arrived after a later one/)
+    })
 }
 
 function defineHonestTest(): void {
@@ -211,6 +268,8 @@ function defineOtherTests(): void {
       /^no node serves a verified subscription: signer 0: .*2 signers must agree.*--no-verify/,
     )
     const pinned = await subscribe({ from: 0 })
-    await pinned.expect([await cluster.put('old', 6)])
+    await cluster.put('old', 6)
+    await until('the transaction has arrived', () => pinned.received.length > 0)
+    assert.equal([pinned.received[0]?.verified, pinned.received[0]?.resultVerified], [false, true])
   })
 }

@@ -7,6 +7,8 @@ import { copyPrivateFile } from '../../node/system/files-with-owner-only-permiss
 import { isBuiltInVersion, isMachineFile, parseMachineName } from '../../state-machines/state-machine-versions.js'
 import { type ClusterFolder, clusterFlagSuffix, clustersOf } from '../cluster-folder.js'
 import { CLIENT_KEY_FILE } from '../submission/client-key.js'
+import { settingDifferences } from './cluster-settings.js'
+import { unconfirmedWarnings } from './describe-export.js'
 import { type ExportSummary, verifyExportFile } from './verify-export.js'
 
 /** The state machine that the user chose: a built-in one by name, a file, or neither. */
@@ -46,6 +48,11 @@ function checkChoice({ machine, machineFile }: ChosenMachine, exported: string, 
 /** Returns the fields of the manifest that a genesis state determines. */
 export function genesisFields({ machine, digest, checksum }: Genesis): Pick<Manifest, 'machine' | 'genesisState'> {
   return { machine, genesisState: { digest, checksum } }
+}
+
+/** Returns what an operator must know about a cluster that starts from an export. */
+export function genesisWarnings(genesis: Genesis, manifest: Manifest): string[] {
+  return [...unconfirmedWarnings(genesis), ...settingDifferences(genesis, manifest)]
 }
 
 /** Throws `BAD_INPUT` unless an existing cluster was created from this export. */

@@ -14,6 +14,8 @@ export interface ExportSummary extends ExportHeader {
   entries: number | null
   /** False for the snapshot of a custom state machine whose file was not available. */
   isDigestVerified: boolean
+  /** Whether the content has the digest, and the header records enough confirmations. */
+  isConfirmed: boolean
 }
 
 /** Combines what is known about an export once it has been read to its end. */
@@ -22,7 +24,9 @@ export function summarizeExport(
   { checksum, lines }: ExportTrailer,
   isDigestVerified: boolean,
 ): ExportSummary {
-  return { ...header, checksum, entries: type === 'entries' ? lines : null, isDigestVerified }
+  const { signers = [], needed = 1 } = header.confirmation ?? {}
+  const isConfirmed = isDigestVerified && new Set(signers).size >= Math.max(1, needed)
+  return { ...header, checksum, entries: type === 'entries' ? lines : null, isDigestVerified, isConfirmed }
 }
 
 /**

@@ -18,13 +18,7 @@ import type { ClockStatus } from '../../node/process/cluster-time.js'
 import type { Suspicion } from '../../node/process/suspected-signers.js'
 import type { SinkStatus } from '../../node/sinks/deliver-transactions-to-sink.js'
 import { isMachineFile } from '../../state-machines/state-machine-versions.js'
-import {
-  activeSigners,
-  type ClusterFolder,
-  type ClusterRecord,
-  type PeerRecord,
-  type SignerRecord,
-} from '../cluster-folder.js'
+import type { ClusterFolder, ClusterRecord, PeerRecord, SignerRecord } from '../cluster-folder.js'
 import { attackOf, processName } from '../local/configure-byzantine-signers.js'
 import { type NetworkState, networkOf } from '../local/inject-network-faults.js'
 import { peerProcessName, peerStatusOf } from '../local/launch-peers.js'
@@ -36,7 +30,7 @@ import { findLimitWarnings, type NodeLimitWarning, readLimits } from './capacity
 import { medianSkewMs, type SignerClock } from './clock-skew.js'
 import { NO_DIGESTS, type NodeDigests, withDigests } from './collect-digests.js'
 import { type ConnectionProblems, readLinkProblems, reasonOfFailure } from './connection-problems.js'
-import { pollManifest } from './find-current-manifest.js'
+import { pollCluster } from './find-current-manifest.js'
 import { type Software, softwareOf } from './node-versions.js'
 import { findDivergentOrders } from './order-divergence.js'
 import { type Agreement, type ComparedNode, compareMachines } from './state-machine-divergence.js'
@@ -322,8 +316,7 @@ async function currentManifest(
   signers: readonly Pick<SignerStatus, 'epoch'>[],
 ): Promise<Manifest> {
   if (signers.every(({ epoch }) => (epoch ?? 0) <= known.epoch)) return known
-  const active = activeSigners(record).map(({ index }) => index)
-  const { manifest } = await pollManifest(client, active, known)
+  const { manifest } = await pollCluster(client, record, known)
   return manifest && manifest.epoch > known.epoch ? manifest : known
 }
 

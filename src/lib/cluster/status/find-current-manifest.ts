@@ -1,54 +1,116 @@
 /**
- * Finds out which manifest the signers have now. A manifest carries no proof that it took effect,
- * so any signer can invent one. Only a manifest that more than half of the signers report counts.
+ * Finds out which manifest the signers have now (protocol/epochs.md, *The chain for clients*). Any
+ * signer can invent a manifest, so one counts only if the chain of approved steps leads to it from
+ * the stored one, or if more signers of the stored one report it than may be Byzantine.
  */
-import type { Id } from '../../base/bytes.js'
+import { type Id, toHex } from '../../base/bytes.js'
+import { getOrAdd } from '../../base/collections.js'
 import { type Manifest, manifestToJson } from '../../core/model/manifest.js'
+import { manifestOfEpoch } from '../../core/model/reconfiguration.js'
+import { followChain } from '../../core/model/reconfiguration-chain.js'
 import type { Client } from '../../node/client/client.js'
 import { Unauthorized } from '../../node/client/http-call.js'
 import { RESPONSE_TIMEOUT_MS } from '../../node/client/query-all-nodes.js'
+import { loadCrypto } from '../../node/keys/select-crypto-backend.js'
+import { resultThreshold } from '../../results/proof.js'
+import { activeSigners, type ClusterRecord } from '../cluster-folder.js'
 
 /** What the signers have reported about their manifest. */
 export interface ManifestPoll {
   /**
-   * The manifest of more than half of the signers that the caller may ask. Signers that do not
-   * respond count against it. Signers that reject the caller's token do not count, so an operator
-   * with access to a single signer can rely on that one.
+   * The confirmed manifest, or else an approved one that more than half of the signers report.
+   * Signers that are evicted, reject the caller's token or cannot show the approvals do not count,
+   * so an operator with access to a single signer can rely on that one.
    */
   manifest: Manifest | undefined
-  /** Whether more than half of all signers of the stored manifest report it. */
+  /** Whether an honest signer reports it, so that it has taken effect and may be stored. */
   isConfirmed: boolean
   /** The latest epoch that any signer claims, for messages only; undefined if none responded. */
   claimedEpoch: number | undefined
 }
 
-/** An evicted signer serves no manifest. A false claim of eviction only costs it its vote. */
-type Response = Manifest | 'evicted' | 'unauthorized' | 'unresponsive'
+interface PollOptions {
+  /** The signers' public keys in hex, by the client's index. The default is those of `stored`. */
+  endpoints?: readonly { publicKey: string | undefined }[]
+  /** A manifest whose approvals the caller has verified. */
+  approved?: Manifest
+}
+
+/** A manifest, and the signers that report it. */
+interface Claim {
+  manifest: Manifest
+  signers: number[]
+}
+
+/** Asks the signers of a cluster's folder, whose latest manifest is `stored`. */
+export function pollCluster(client: Client, record: ClusterRecord, stored: Manifest): Promise<ManifestPoll> {
+  const endpoints = record.signers.map(({ publicKey }) => ({ publicKey: toHex(publicKey) }))
+  const signers = activeSigners(record).map(({ index }) => index)
+  return pollManifest(client, signers, stored, { endpoints })
+}
 
 /**
- * Asks signers, given by the client's indexes, for their manifest. `stored` is the latest manifest
- * in the cluster's folder, if the caller has one.
+ * Asks signers, given by the client's indexes, for their manifest. `stored` is the manifest that
+ * the caller trusts. Without one, the caller trusts the signers that it has named.
  */
 export async function pollManifest(
   client: Client,
   signers: readonly number[],
   stored: Manifest | undefined,
+  { endpoints = [], approved }: PollOptions = {},
 ): Promise<ManifestPoll> {
-  const responses: Response[] = []
-  const count = (): ManifestPoll => countResponses(responses, signers.length, stored)
-  // A frozen signer must not delay a result that it cannot change.
-  await new Promise<void>((resolve) => {
-    if (signers.length === 0) resolve()
-    for (const from of signers)
-      void responseOf(client, from, stored?.clusterId).then((response) => {
-        responses.push(response)
-        if (responses.length === signers.length || count().isConfirmed) resolve()
-      })
-  })
-  return count()
+  const hasHonestSigner = (claim: Claim, manifest: Manifest): boolean => {
+    if (claim.signers.length < resultThreshold(manifest)) return false
+    const keys = new Set(manifest.signers.map(({ publicKey }) => toHex(publicKey)))
+    const isMember = (key: string | undefined) => (key === undefined ? manifest === stored : keys.has(key))
+    return claim.signers.filter((from) => isMember(endpoints[from]?.publicKey)).length >= resultThreshold(manifest)
+  }
+  const isSettled = (claim: Claim): boolean =>
+    stored ? hasHonestSigner(claim, stored) : 2 * claim.signers.length > signers.length
+  const { claims, unresponsive } = await collectClaims(client, signers, stored?.clusterId, isSettled)
+  const claimedEpoch = claims.length === 0 ? undefined : Math.max(...claims.map(({ manifest }) => manifest.epoch))
+  const settled = claims.find(isSettled)
+  if (settled || !stored) return { manifest: settled?.manifest, isConfirmed: settled !== undefined, claimedEpoch }
+
+  const follows = await Promise.all(
+    claims.map((claim) => (approved && isRenewalOf(approved, claim)) || followsFrom(stored, claim, client)),
+  )
+  const genuine = claims.filter((_, i) => follows[i])
+  // An approved step may never have been ordered, so the signers after it must confirm it.
+  const confirmed = genuine.find((claim) => hasHonestSigner(claim, claim.manifest))
+  const counted = genuine.reduce((sum, claim) => sum + claim.signers.length, unresponsive)
+  const chosen = confirmed ?? genuine.find((claim) => 2 * claim.signers.length > counted)
+  return { manifest: chosen?.manifest, isConfirmed: confirmed !== undefined, claimedEpoch }
 }
 
-async function responseOf(client: Client, from: number, clusterId: Id | undefined): Promise<Response> {
+/** Ends as soon as a claim `isSettled`, so that a frozen signer does not delay the result. */
+function collectClaims(
+  client: Client,
+  signers: readonly number[],
+  clusterId: Id | undefined,
+  isSettled: (claim: Claim) => boolean,
+): Promise<{ claims: Claim[]; unresponsive: number }> {
+  const claims = new Map<string, Claim>()
+  let unresponsive = 0
+  return new Promise((resolve, reject) => {
+    const end = () => resolve({ claims: [...claims.values()], unresponsive })
+    const ask = async (from: number) => {
+      const manifest = await responseOf(client, from, clusterId)
+      if (manifest === 'unresponsive') unresponsive++
+      if (typeof manifest === 'string') return
+      const claim = getOrAdd(claims, textOf(manifest), () => ({ manifest, signers: [] }))
+      claim.signers.push(from)
+      if (isSettled(claim)) end()
+    }
+    Promise.all(signers.map(ask)).then(end, reject)
+  })
+}
+
+async function responseOf(
+  client: Client,
+  from: number,
+  clusterId: Id | undefined,
+): Promise<Manifest | 'evicted' | 'unauthorized' | 'unresponsive'> {
   const options = { from, timeoutMs: RESPONSE_TIMEOUT_MS }
   const deadline = performance.now() + RESPONSE_TIMEOUT_MS
   try {
@@ -62,23 +124,27 @@ async function responseOf(client: Client, from: number, clusterId: Id | undefine
   }
 }
 
-/** Manifests are compared as text, because their ids omit the proofs. */
-const TEXTS = new WeakMap<Manifest, string>()
+/** Whether a claim is this manifest, possibly after garbage-collection epochs under retention. */
+function isRenewalOf(trusted: Manifest, { manifest }: Claim): boolean {
+  const renewed = manifestOfEpoch([trusted], manifest.epoch)
+  return renewed !== undefined && textOf(renewed) === textOf(manifest)
+}
 
-function countResponses(responses: readonly Response[], asked: number, stored: Manifest | undefined): ManifestPoll {
-  const manifests = responses.filter((response) => typeof response !== 'string')
-  const groups = new Map<string, Manifest[]>()
-  for (const manifest of manifests) {
-    const text = TEXTS.get(manifest) ?? JSON.stringify(manifestToJson(manifest))
-    TEXTS.set(manifest, text)
-    groups.set(text, [...(groups.get(text) ?? []), manifest])
-  }
-  const [largest = []] = [...groups.values()].sort((a, b) => b.length - a.length)
-  const numberOf = (kind: Response): number => responses.filter((response) => response === kind).length
-  const hasMajorityOf = (signers: number): boolean => largest.length > 0 && 2 * largest.length > signers
-  return {
-    manifest: hasMajorityOf(asked - numberOf('evicted') - numberOf('unauthorized')) ? largest[0] : undefined,
-    isConfirmed: hasMajorityOf(Math.max(asked, stored?.n ?? 0) - numberOf('evicted')),
-    claimedEpoch: manifests.length === 0 ? undefined : Math.max(...manifests.map(({ epoch }) => epoch)),
-  }
+/** Whether one of the signers of a claim has a chain that leads to it from a trusted manifest. */
+async function followsFrom(trusted: Manifest, claim: Claim, client: Client): Promise<boolean> {
+  if (isRenewalOf(trusted, claim)) return true
+  const { epoch } = claim.manifest
+  for (const from of epoch > trusted.epoch ? claim.signers : [])
+    try {
+      const chain = await client.reconfigurations(trusted.epoch, epoch, { from, timeoutMs: RESPONSE_TIMEOUT_MS })
+      if (isRenewalOf(followChain(loadCrypto(), trusted, chain.reconfigurations, epoch), claim)) return true
+    } catch {
+      // A Byzantine signer may report the true manifest with a false chain.
+    }
+  return false
+}
+
+/** Manifests are compared as text, because their ids omit the proofs. */
+function textOf(manifest: Manifest): string {
+  return JSON.stringify(manifestToJson(manifest))
 }

@@ -1,9 +1,8 @@
 /** Finds out which state machine a cluster runs now, for commands that build its transactions. */
 import { isMachineFile } from '../../state-machines/state-machine-versions.js'
-import { activeSigners } from '../cluster-folder.js'
 import type { ClusterConnection } from '../open-cluster-client.js'
 import { isRemoteCluster } from '../remote-cluster.js'
-import { pollManifest } from '../status/find-current-manifest.js'
+import { pollCluster } from '../status/find-current-manifest.js'
 
 /**
  * Returns the saved name, unless it is a built-in state machine that other operators have since
@@ -12,6 +11,5 @@ import { pollManifest } from '../status/find-current-manifest.js'
 export async function findCurrentMachine({ folder, manifest, client }: ClusterConnection): Promise<string> {
   const record = folder.read()
   if (isMachineFile(manifest.machine) || !isRemoteCluster(record)) return manifest.machine
-  const signers = activeSigners(record).map(({ index }) => index)
-  return ((await pollManifest(client, signers, manifest)).manifest ?? manifest).machine
+  return ((await pollCluster(client, record, manifest)).manifest ?? manifest).machine
 }

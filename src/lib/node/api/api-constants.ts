@@ -62,6 +62,9 @@ export const HTTP_STATUS: Record<ActiveErrorCode, number> = {
 /** The header with the node's executed watermark. Clients send its value back as `after`. */
 export const REACHED_HEADER = 'musig-reached'
 
+/** The response header that says which batches a state export includes. */
+export const CURSOR_HEADER = 'musig-cursor'
+
 /** The content type of bodies in CBOR. */
 export const CBOR_TYPE = 'application/cbor'
 

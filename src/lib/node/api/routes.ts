@@ -18,7 +18,7 @@ import {
   showStatus,
   showTransaction,
 } from './route-handlers.js'
-import { listReconfigurations } from './serve-chain-of-reconfigurations.js'
+import { reconfigurationsResponse } from './serve-chain-of-reconfigurations.js'
 import { descriptionResponse, groupResponse, timelineResponse } from './serve-data-for-batch-diagrams.js'
 import { listExecutedBatches } from './serve-executed-batches.js'
 import { readOpenApiDescription } from './serve-openapi-description.js'
@@ -88,6 +88,14 @@ export const ROUTES: readonly Route[] = [
     path: '/api/state',
     summary: 'Export the whole state of the state machine.',
     handler: ({ exports, request }) => exports.respondTo(request),
+    servesResults: true,
+    needsCurrentState: true,
+  },
+  {
+    method: 'GET',
+    path: '/api/state-digest',
+    summary: 'Get the digest of a recent state, to confirm an export.',
+    handler: json(({ witness, url, request }) => witness.respondTo(url, () => request.socket.destroyed)),
     servesResults: true,
     needsCurrentState: true,
   },
@@ -169,6 +177,12 @@ export const ROUTES: readonly Route[] = [
   },
   {
     method: 'GET',
+    path: '/api/identity',
+    summary: 'Get a proof of which signer listens at this loopback address, and the addresses of the others.',
+    handler: json(({ node, url }) => node.identity?.(url)),
+  },
+  {
+    method: 'GET',
     path: '/api/machine',
     summary: 'Get the recent results of a user-defined state machine.',
     handler: json(({ node }) => machineHistoryResponse(node.state)),
@@ -184,7 +198,7 @@ export const ROUTES: readonly Route[] = [
     method: 'GET',
     path: '/api/reconfigurations',
     summary: 'Get the chain of reconfigurations that leads from one epoch to a later one.',
-    handler: json(({ node, url }) => listReconfigurations(node.state.journal.epochs, url)),
+    handler: json(({ node, url }) => reconfigurationsResponse(node.state.journal, url)),
   },
   {
     method: 'POST',

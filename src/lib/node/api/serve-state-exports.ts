@@ -7,6 +7,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
 import { encodeExport, type OpenState } from '../execution/state-export-format.js'
+import { CURSOR_HEADER } from './api-constants.js'
 import { API_LIMITS, PARTS_TYPE } from './request-validation.js'
 
 /** A response that writes itself. */
@@ -50,7 +51,7 @@ export class StateExports {
     try {
       const state = await this.options.capture()
       try {
-        await this.#stream(encodeExport(state), response)
+        await this.#stream(state, response)
       } finally {
         await state.close()
       }
@@ -59,11 +60,12 @@ export class StateExports {
     }
   }
 
-  async #stream(chunks: AsyncIterable<string>, response: ServerResponse): Promise<void> {
+  async #stream(state: OpenState, response: ServerResponse): Promise<void> {
     // The client may have lost its access during the capture, and got an error already.
     if (response.headersSent) return
+    if (state.cursor && state.cursor.length <= API_LIMITS.reachedBytes) response.setHeader(CURSOR_HEADER, state.cursor)
     response.writeHead(200, HEADERS)
-    for await (const chunk of chunks) {
+    for await (const chunk of encodeExport(state)) {
       if (response.destroyed) return
       if (!response.write(chunk)) await this.#drained(response)
       // A socket that accepts a chunk at once drains without a turn of the event loop.

@@ -5,8 +5,8 @@
 import type { Id } from '../../base/bytes.js'
 import { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
 import { decodeReconfiguration } from '../../core/model/reconfiguration.js'
-import { isAhead, parseWatermark } from '../execution/session-token-format.js'
-import { type Cursor, historyBits } from '../execution/subscription-cursor.js'
+import { formatWatermark, isAhead, parseWatermark } from '../execution/session-token-format.js'
+import { type Cursor, cursorText, historyBits, historyText } from '../execution/subscription-cursor.js'
 import type { AwaitCaughtUp } from './read-consistency.js'
 import { API_LIMITS, HttpError } from './request-validation.js'
 import type { NodeState } from './response-builders.js'
@@ -61,6 +61,18 @@ export async function findResumePoint(
   return caughtUp
 }
 
+/** Returns the cursor after the committed batches, unless this node cannot describe them. */
+export function presentCursor(state: NodeState): string | undefined {
+  const { journal, executor } = state
+  if (!executor.reached || journal.logs.count < executor.executedBatches) return undefined
+  const history = historyText(presentHistory(state))
+  return cursorText({ reached: formatWatermark(executor.reached), history, partial: new Map() })
+}
+
+function presentHistory({ journal, executor, manifest }: NodeState): bigint {
+  return historyBits(manifest.clusterId) ^ historyBits(journal.logs.digestAt(executor.executedBatches))
+}
+
 function unavailable(reason: string): HttpError {
   return new HttpError(503, `${reason}; try again, or subscribe to another node`, {}, { code: 'UNREACHABLE' })
 }
@@ -72,7 +84,7 @@ function locate(state: NodeState, cursor: Cursor | undefined, isCaughtUp: boolea
   const next = executor.executedBatches
   if (!executor.reached) throw unavailable('this node started from a snapshot that does not list its batches')
   if (logs.count < next) throw unavailable('this node is rebuilding its log')
-  let history = historyBits(manifest.clusterId) ^ historyBits(logs.digestAt(next))
+  let history = presentHistory(state)
   if (!cursor) return { backlog: [], next, received: { reached: executor.reached, history } }
 
   const reached = parseWatermark(cursor.reached)

@@ -11,7 +11,6 @@ import type { Transaction } from '../../core/model/transaction.js'
 import type { ProofFile } from '../../results/proof-file.js'
 import type { TransactionResult } from '../api/response-builders.js'
 import type { TransactionPage } from '../api/serve-transaction-list.js'
-import { keyFilter } from '../execution/key-filter.js'
 import { type ClientOptions, DEFAULT_TIMEOUT_MS, type ReadOptions, resolveOptions } from './client-options.js'
 import { CopySender } from './copy-sender.js'
 import { FailureDetector } from './failure-detector.js'
@@ -25,6 +24,7 @@ import { clientClosedError } from './retry-policy.js'
 import { SignerSelector } from './signer-selection.js'
 import { linearizableRead, plainRead, type ReadResponse } from './state-queries.js'
 import { type ReceivedTransaction, type SubscribeOptions, Subscription } from './subscription.js'
+import { type SubscribeFilter, SubscriptionFilter } from './subscription-filter.js'
 import { TransactionSender, type TransactionSenderOptions } from './transaction-sender.js'
 import { VerifiedReads } from './verified-reads.js'
 import { lookUpVerified } from './verify-lookups.js'
@@ -61,19 +61,6 @@ export interface ListOptions extends ReadOptions {
    * Lists only transactions of the sender whose public key starts with these 6 to 64 hex digits.
    */
   client?: string | undefined
-}
-
-/** The options of `Client.subscribe` that select what is delivered. */
-export interface SubscribeFilter {
-  /** Delivers only transactions that have one of these dependency keys, or match `prefixes`. */
-  keys?: readonly string[] | undefined
-  /** Delivers only transactions with a key that starts with one of these texts, or is in `keys`. */
-  prefixes?: readonly string[] | undefined
-  /**
-   * Makes a client that verifies leave a node that does not say what its transactions were. Set
-   * this if you act on `payload` or `client`, because a Byzantine node can pose as an older one.
-   */
-  requirePayloads?: boolean | undefined
 }
 
 /** Options of `Client.submit` and `Client.submitAll`. */
@@ -126,7 +113,8 @@ const TRANSACTION_READ = {
  */
 export class Client extends InspectionClient {
   readonly #nodes: NodeConnections
-  readonly #subscriptions = new Set<Subscription>()
+  /** The functions that end the running subscriptions. */
+  readonly #subscriptions = new Set<() => void>()
   readonly #selector: SignerSelector
   readonly #sender: TransactionSender
   readonly #failover: ReadFailover
@@ -354,7 +342,8 @@ export class Client extends InspectionClient {
    *
    * A client that verifies delivers only what a proof or other signers have confirmed, and leaves a
    * node that forges, omits or reorders transactions. That needs more than half of the signers.
-   * With `from`, it goes on without them, and `verified` says what was confirmed.
+   * It goes on without them with `from`, or if they have pruned what an archive node sends. It then
+   * calls `warning`, and `verified` is false wherever an earlier transaction may be missing.
    *
    * `after: 'start'` begins with the cluster's first transaction. The client applies `keys` and
    * `prefixes` itself to the whole stream, so that a node cannot hide an omission behind a filter.
@@ -365,34 +354,27 @@ export class Client extends InspectionClient {
    */
   async subscribe(
     onTransaction: (result: ReceivedTransaction) => void,
-    {
-      from,
-      keys = [],
-      prefixes = [],
-      requirePayloads = false,
-      ...options
-    }: Pick<ReadOptions, 'from'> & SubscribeOptions & SubscribeFilter = {},
+    { from, requirePayloads = false, ...options }: Pick<ReadOptions, 'from'> & SubscribeOptions & SubscribeFilter = {},
   ): Promise<() => void> {
     if (this.#nodes.isClosed) throw clientClosedError(false)
     const [nodes, verifier] = [this.#nodes, this.#verifier]
     const verification = verifier && { nodes, verifier, isPinned: from !== undefined, requirePayloads }
-    const isWanted = keyFilter(keys, prefixes)
-    // The keys are taken from the position, which is verified, and which older nodes send too.
-    const deliver = (result: ReceivedTransaction) => {
-      if (!isWanted || isWanted(Object.keys(result.position))) onTransaction(result)
-    }
+    const filter = new SubscriptionFilter(onTransaction, options)
+    const deliver = (result: ReceivedTransaction) => filter.receive(result)
     const subscription = new Subscription(() => nodes.order(from), deliver, options, {}, verification)
-    this.#subscriptions.add(subscription)
+    const end = () => {
+      this.#subscriptions.delete(end)
+      subscription.close()
+      filter.close()
+    }
+    this.#subscriptions.add(end)
     try {
       await subscription.opened
     } catch (error) {
-      this.#subscriptions.delete(subscription)
+      this.#subscriptions.delete(end)
       throw error
     }
-    return () => {
-      this.#subscriptions.delete(subscription)
-      subscription.close()
-    }
+    return end
   }
 
   /**
@@ -403,8 +385,8 @@ export class Client extends InspectionClient {
     this.#nodes.close()
     this.#sender.close()
     this.#selector.close()
-    for (const subscription of this.#subscriptions) subscription.close()
-    this.#subscriptions.clear()
+    this.#verifier?.signers.close()
+    for (const end of this.#subscriptions) end()
   }
 
   async #lookUp(

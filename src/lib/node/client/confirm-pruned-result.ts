@@ -8,7 +8,6 @@ import type { TransactionResult } from '../api/response-builders.js'
 import { DEFAULT_TIMEOUT_MS } from './client-options.js'
 import type { Endpoint } from './endpoints.js'
 import { readMajorityValue } from './majority-read.js'
-import { currentSigners } from './matching-replies.js'
 import { keysOf, type StreamedResult } from './subscription-messages.js'
 import type { Verification } from './verify-results.js'
 
@@ -22,7 +21,7 @@ export async function confirmPrunedResult({ nodes, verifier }: Verification, res
     const path = `/api/transactions/${result.txId}?brief`
     return replyOf((await nodes.request({ method: 'GET', path, timeoutMs, order: [endpoint] })) as TransactionResult)
   }
-  const [signers, { needed }] = [currentSigners(verifier.manifest, nodes.order()), verifier.replies()]
+  const [signers, { needed }] = [verifier.signers.list(), verifier.replies()]
   try {
     return (await readMajorityValue(signers, readFrom, DEFAULT_TIMEOUT_MS, { needed })) === replyOf(result)
   } catch (error) {

@@ -19,6 +19,7 @@ import type { NodeConnections, NodeRequest } from './node-connections.js'
 import { platform } from './platform/node.js'
 import type { ResultVerifier } from './result-verifier.js'
 import { isBefore } from './seen-heights.js'
+import { ADDRESSES_ADVICE } from './signer-finder.js'
 
 /** A proof file with its verdict. */
 type Verified = { file: ProofFile; verdict: ProofVerdict & { valid: true } }
@@ -64,10 +65,12 @@ export class ProofFileFetcher {
     const order = this.nodes.order(this.options.from)
     if (this.options.from !== undefined) return (await this.#values(keys, order)).file
     // One of these signers is honest, so its values are current. Those of the others may be old.
-    const seen = await this.#valuesOfEnoughSigners(keys, order)
+    await this.verifier?.signers.find()
+    const signers = this.verifier?.signers.list() ?? order
+    const seen = await this.#valuesOfEnoughSigners(keys, signers)
     const isCurrent = ({ values }: VerifiedValues) =>
       seen.every((other) => other.values.every((value, i) => !isBefore(values[i] as ProvedValue, value)))
-    return (seen.find(isCurrent) ?? (await this.#values(keys, order, isCurrent))).file
+    return (seen.find(isCurrent) ?? (await this.#values(keys, signers, isCurrent))).file
   }
 
   #valuesOfEnoughSigners(keys: readonly string[], signers: readonly Endpoint[]): Promise<VerifiedValues[]> {
@@ -79,7 +82,10 @@ export class ProofFileFetcher {
       })
       void Promise.allSettled(requests).then((outcomes) => {
         const failed = outcomes.find((outcome) => outcome.status === 'rejected')
-        reject(failed?.reason ?? new Unproved('the client knows too few signers to tell whether a value is current'))
+        reject(
+          failed?.reason ??
+            new Unproved(`the client knows too few signers to tell whether a value is current; ${ADDRESSES_ADVICE}`),
+        )
       })
     })
   }

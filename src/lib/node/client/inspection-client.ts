@@ -6,9 +6,11 @@ import type { Brief, NodeStatus } from '../api/node-status.js'
 import type { ParticipationResponse } from '../api/participation-statistics.js'
 import type { PeerStatusResponse } from '../api/peer-status.js'
 import type { BatchResponse, CertificateResponse } from '../api/response-builders.js'
+import type { ReconfigurationsResponse } from '../api/serve-chain-of-reconfigurations.js'
 import type { SignerSetResponse } from '../api/serve-current-signer-set.js'
 import type { DescriptionResponse, GroupResponse, TimelineResponse } from '../api/serve-data-for-batch-diagrams.js'
 import type { Health, SignerStatusResponse } from '../api/signer-status.js'
+import type { StateDigestResponse } from '../api/state-witness.js'
 import type { HistoryResponse } from '../execution/state-digest-history.js'
 import type { ExportedState } from '../execution/state-export-format.js'
 import type { LinkFault } from '../links/link-fault-injection.js'
@@ -84,14 +86,36 @@ export class InspectionClient {
 
   /**
    * Streams the whole state of one node, as of one point of its execution. This needs no quorum,
-   * and nothing shows that the node is honest or up to date. A remote signer requires a token with
-   * the role `operate`. `timeoutMs`, two minutes by default, limits the wait for the first byte.
+   * and nothing shows that the node is honest or up to date; `musig state export` checks that. A
+   * remote signer requires a token with the role `operate`. `timeoutMs`, two minutes by default,
+   * limits the wait for the first byte.
    *
    * The entries of a keyed state machine arrive as you iterate over them, and the iteration throws
    * at its end if their checksum or digest is wrong. Throws `UNSUPPORTED` if the nodes are too old.
    */
   exportState(options: ReadOptions & { signal?: AbortSignal | undefined } = {}): Promise<ExportedState> {
     return downloadState(this.#nodes, options)
+  }
+
+  /**
+   * Returns the digest of a node's state at the `cursor` of an export, or else of its present
+   * state. A node knows the states since a call in the last minute. Throws `NOT_FOUND` if it is too
+   * old for this.
+   */
+  async stateDigest(options: ReadOptions & { cursor?: string | undefined } = {}): Promise<StateDigestResponse> {
+    const query = options.cursor === undefined ? '' : `?cursor=${encodeURIComponent(options.cursor)}`
+    return (await this.#read(`/api/state-digest${query}`, options)) as StateDigestResponse
+  }
+
+  /**
+   * Returns the chain of approved reconfigurations between two epochs. Throws `NOT_FOUND` if the
+   * node has not passed through both.
+   */
+  async reconfigurations(after: number, until: number, options: ReadOptions = {}): Promise<ReconfigurationsResponse> {
+    return (await this.#read(
+      `/api/reconfigurations?after=${after}&until=${until}`,
+      options,
+    )) as ReconfigurationsResponse
   }
 
   /**

@@ -90,3 +90,9 @@ export function clientClosedError(mayBeSubmitted: boolean): MusigError {
       )
     : new MusigError('UNREACHABLE', 'the client was closed')
 }
+
+/** Ignores the failure of a request, but not a bug. */
+export function ignoreFailure(error: unknown): undefined {
+  if (error instanceof MusigError) return undefined
+  throw error
+}

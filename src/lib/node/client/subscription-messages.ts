@@ -35,7 +35,7 @@ const batchCodec = object({
 
 /** Throws a `MusigError` if no honest node sends this message. */
 export function readStreamMessage(verification: Verification, sender: Endpoint, text: string): StreamMessage {
-  const { reached, history, batch, repeated, proof, ...fields } = parseObject(text)
+  const { reached, history, batch, repeated, proof, resultVerified: _, ...fields } = parseObject(text)
   if (reached !== undefined && (typeof reached !== 'string' || typeof (history ?? '') !== 'string'))
     rejectValue('reached', 'not a cursor')
   const claim = reached === undefined ? undefined : readCursor(`${reached}~${history ?? ''}`)

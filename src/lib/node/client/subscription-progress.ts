@@ -16,14 +16,22 @@ import { hasKeys } from './verify-results.js'
 
 /** How many of the latest transaction ids are remembered. */
 const MAX_RECENT = 8 * LIMITS.transactionsPerBatch
-/** The number of keys after which the remembered heights are dropped. */
+/** How many of the latest keys have their heights remembered. */
 const MAX_HEIGHTS = 65_536
 const BATCH_ID = /^[0-9a-f]{64}$/
 
 /** A transaction as a subscriber receives it. */
 export interface ReceivedTransaction extends TransactionResult {
-  /** Whether a proof or matching replies confirm the transaction, its position and its receipt. */
+  /**
+   * Whether the transaction, its position and its receipt are confirmed, and also that the
+   * subscriber has received every earlier transaction on its keys since its cursor.
+   */
   verified: boolean
+  /**
+   * Present only if nothing confirms that no earlier transaction is missing, so that `verified` is
+   * false. Says whether the transaction, its position and its receipt are confirmed.
+   */
+  resultVerified?: boolean
   /**
    * An opaque string. Pass it as `after` to resume a subscription after this transaction, at any
    * node. Absent only if the node is too old to issue cursors.
@@ -44,8 +52,11 @@ export class SubscriptionProgress {
   readonly #recent = new Set<Id>()
   /** The partly received batches of the cursor that the caller gave. */
   readonly #savedPartial: ReadonlyMap<string, number>
-  /** The height of the latest delivered transaction on each key, if the stream is verified. */
-  readonly #heights = new Map<string, number>()
+  /**
+   * The height of the latest delivered transaction on each key, if the stream is verified.
+   * `isComplete` is false if earlier transactions may be missing.
+   */
+  readonly #heights = new Map<string, { height: number; isComplete: boolean }>()
 
   /** Throws `BAD_INPUT` if `after` is neither empty nor a cursor. */
   constructor(after = '') {
@@ -58,7 +69,7 @@ export class SubscriptionProgress {
    * repeat. Throws if the message is malformed, and then changes nothing.
    */
   receive(message: string): ReceivedTransaction | undefined {
-    const { reached, history, cursor: _, ...result } = JSON.parse(message)
+    const { reached, history, cursor: _, resultVerified: __, ...result } = JSON.parse(message)
     if (typeof result.txId !== 'string' && (result.txId !== undefined || reached === undefined))
       throw new TypeError('the message has neither a transaction nor a cursor')
     const next = reached === undefined ? undefined : readCursor(`${reached}~${history ?? ''}`)
@@ -79,7 +90,7 @@ export class SubscriptionProgress {
 
   /** Whether the subscriber has received this transaction. */
   isRepeat(result: TransactionResult): boolean {
-    if (this.#isKnown(result, this.#savedPartial)) return true
+    if (this.#isKnown(result, this.#savedPartial) || this.#isBelow(result, true)) return true
     // A node may skip a transaction without keys, so a later index does not show that it was sent.
     return hasKeys(result.position) && this.#isKnown(result, this.cursor?.partial)
   }
@@ -94,17 +105,32 @@ export class SubscriptionProgress {
     return (this.cursor?.partial.size ?? 0) >= MAX_PARTIAL_BATCHES
   }
 
-  /** Whether the heights alone show that every earlier batch on the keys was delivered. */
-  isNextOnKeys({ position }: TransactionResult): boolean {
-    if (this.cursor?.partial.size !== 0) return false
-    return Object.entries(position).every(([key, height]) => height === (this.#heights.get(key) ?? 0) + 1)
+  /** Whether this transaction precedes one that was delivered without a check for omissions. */
+  isOvertaken(result: TransactionResult): boolean {
+    return this.#isBelow(result, false)
   }
 
-  /** Records a verified transaction. `isPlaced` says whether its batch and index are verified. */
-  record(result: TransactionResult, isPlaced: boolean): void {
+  /**
+   * Whether the heights alone show that every earlier batch on the keys was delivered. `offset` is
+   * the height at which the key logs of the cursor's epoch begin, or 0 if that is unknown.
+   */
+  isNextOnKeys({ position }: TransactionResult, offset: number): boolean {
+    if (this.cursor?.partial.size !== 0) return false
+    return Object.entries(position).every(([key, height]) => {
+      const last = this.#heights.get(key) ?? { height: 0, isComplete: true }
+      return last.isComplete && height === Math.max(last.height, offset) + 1
+    })
+  }
+
+  /** Records a delivered transaction. `isPlaced` says whether its batch and index are verified. */
+  record(result: ReceivedTransaction, isPlaced: boolean): void {
     this.#remember(isPlaced ? result : { ...result, index: null })
-    if (this.#heights.size > MAX_HEIGHTS) this.#heights.clear()
-    for (const [key, height] of Object.entries(result.position)) this.#heights.set(key, height)
+    for (const [key, height] of Object.entries(result.position)) {
+      this.#heights.delete(key)
+      this.#heights.set(key, { height, isComplete: result.verified })
+    }
+    if (this.#heights.size > 2 * MAX_HEIGHTS)
+      for (const old of [...this.#heights.keys()].slice(0, -MAX_HEIGHTS)) this.#heights.delete(old)
   }
 
   /** Moves to a verified cursor, whose watermark covers these batches. */
@@ -112,6 +138,13 @@ export class SubscriptionProgress {
     const partial = this.cursor?.partial ?? new Map()
     for (const batchId of covered) partial.delete(prefixOf(batchId))
     this.cursor = { reached, history, partial }
+  }
+
+  #isBelow({ position }: TransactionResult, isComplete: boolean): boolean {
+    return Object.entries(position).some(([key, height]) => {
+      const last = this.#heights.get(key)
+      return last?.isComplete === isComplete && height < last.height
+    })
   }
 
   #isKnown(result: TransactionResult, partial: ReadonlyMap<string, number> | undefined): boolean {

@@ -7,8 +7,8 @@ import { parseWatermark } from '../execution/session-token-format.js'
 import type { Cursor } from '../execution/subscription-cursor.js'
 import type { Endpoint } from './endpoints.js'
 import { readMajorityValue } from './majority-read.js'
-import { currentSigners } from './matching-replies.js'
 import { platform } from './platform/node.js'
+import { ADDRESSES_ADVICE } from './signer-finder.js'
 import { keysOf, type StreamedResult } from './subscription-messages.js'
 import type { SubscriptionProgress } from './subscription-progress.js'
 import { healthOf } from './subscription-stall-detector.js'
@@ -24,8 +24,8 @@ const IDLE_MS = 10_000
  * What the witnesses say:
  * - `confirmed`: enough signers agree on `value`;
  * - `refuted`: enough signers contradict the serving node;
- * - `pruned`, `unavailable`: too few signers serve the cursor, because some have pruned it or for
- *   the given reason;
+ * - `pruned`: enough signers say that they have pruned the batches after the cursor;
+ * - `unavailable`: too few signers serve the cursor, for another reason;
  * - `unconfirmed`: enough signers serve the cursor, but did not agree in time.
  */
 export type Verdict<Value> =
@@ -135,7 +135,7 @@ export class Witnesses {
   }
 
   #signers(): Endpoint[] {
-    return currentSigners(this.options.verifier.manifest, this.options.nodes.order())
+    return this.options.verifier.signers.list()
   }
 
   #needed(): number {
@@ -171,7 +171,8 @@ export class Witnesses {
       if (verdict) return verdict
       if (!cursor || this.#isClosed) return { type: 'unconfirmed', reason: 'the connection has ended' }
       const connected = this.#connect(others, waitedMs < ALL_AFTER_MS ? missing : others.length, cursor, tried)
-      if (connected < missing && (connected === 0 || waitedMs >= ALL_AFTER_MS)) return this.#unavailable(needed)
+      const hasWaited = waitedMs >= ALL_AFTER_MS && (isLast || !this.#awaitsPruned(needed))
+      if (connected < missing && (connected === 0 || hasWaited)) return this.#unavailable(needed)
       if (isLast) return { type: 'unconfirmed', reason: `fewer than ${needed} signers agree within ${patienceMs} ms` }
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, (waitedMs < ALL_AFTER_MS ? ALL_AFTER_MS : patienceMs) - waitedMs)
@@ -197,11 +198,22 @@ export class Witnesses {
     return connected
   }
 
+  /** Whether the witnesses that have not responded yet decide if the verdict is `pruned`. */
+  #awaitsPruned(needed: number): boolean {
+    const witnesses = [...this.#witnesses.values()]
+    const pruned = witnesses.filter(({ ended }) => ended?.type === 'pruned').length
+    return pruned < needed && pruned + witnesses.filter(({ ended, cursor }) => !ended && !cursor).length >= needed
+  }
+
   #unavailable(needed: number): Verdict<never> {
     const failures = [...this.#witnesses].flatMap(([{ name }, { ended }]) => (ended ? [{ name, ...ended }] : []))
-    const pruned = failures.find(({ type }) => type === 'pruned')
-    const { name, reason } = pruned ?? failures[0] ?? { name: 'the client', reason: 'it has too few addresses' }
-    return { type: pruned ? 'pruned' : 'unavailable', reason: `${needed} signers must agree (${name}: ${reason})` }
+    const pruned = failures.filter(({ type }) => type === 'pruned')
+    const failure = pruned[0] ?? failures[0]
+    const cause = failure ? `${failure.name}: ${failure.reason}` : ADDRESSES_ADVICE
+    return {
+      type: pruned.length >= needed ? 'pruned' : 'unavailable',
+      reason: `${needed} signers must agree (${cause})`,
+    }
   }
 
   #drop(signer: Endpoint, witness: Witness): void {

@@ -53,8 +53,8 @@ export interface SubscribeOptions {
    * Called with problems after which the subscription keeps trying: no node accepts it
    * (`UNREACHABLE`), every node rejects its token (`BAD_INPUT`), the node is too old to check the
    * cursor (`UNSUPPORTED`), the node that `from` names is cut off (`NO_QUORUM` or `UNREACHABLE`),
-   * or a node has sent something that cannot be verified (`CHECK_FAILED`). By default they become
-   * process warnings, the first one only after 5 seconds.
+   * or a node has sent something that cannot be verified or may be incomplete (`CHECK_FAILED`). By
+   * default they become process warnings, the first one only after 5 seconds.
    */
   warning?: ((problem: MusigError) => void) | undefined
 }
@@ -189,6 +189,14 @@ export class Subscription {
         advanced: () => this.#stalls.progressed(),
         deliver: (result) => this.#deliver(result),
         setPaused: (isPaused) => this.#socket?.setPaused(isPaused),
+        unwitnessed: (reason) =>
+          this.#warn(
+            new MusigError('CHECK_FAILED', `cannot verify that ${server.name} omits no transaction: ${reason}`),
+          ),
+        missed: (reason) => {
+          this.#restart(reason)
+          this.#socket?.close(reason, 'unconfirmed')
+        },
         failed: (reason) => this.#socket?.close(reason, 'unconfirmed'),
       })
     )

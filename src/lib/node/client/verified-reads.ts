@@ -10,13 +10,14 @@ import { OPT_OUT_ADVICE } from './culprits.js'
 import type { Endpoint } from './endpoints.js'
 import { answerOf, dependsOnTime, keyOfPath } from './key-of-path.js'
 import { readMajorityValue } from './majority-read.js'
-import { currentSigners } from './matching-replies.js'
 import type { NodeConnections } from './node-connections.js'
 import { type ReadFailover, within } from './read-failover.js'
 import { type AgreedKey, readKeyFromSigners } from './read-key-from-signers.js'
 import { type KeyReply, olderValueError, requestKey } from './request-key.js'
 import type { ResultVerifier } from './result-verifier.js'
+import { ignoreFailure } from './retry-policy.js'
 import { type Floor, isBefore } from './seen-heights.js'
+import { ADDRESSES_ADVICE } from './signer-finder.js'
 import {
   coverUntracked,
   isRecent,
@@ -194,7 +195,7 @@ export class VerifiedReads {
 
   async #askSigners({ path, key, fresh, leftMs }: KeyRead): Promise<AgreedKey> {
     const { clusterId } = this.verifier.manifest
-    const read = { path, key, fresh, ...this.#quorum(), timeoutMs: leftMs() }
+    const read = { path, key, fresh, ...(await this.#quorum()), timeoutMs: leftMs() }
     const agreed = await readKeyFromSigners(this.nodes, this.verifier, read)
     const { stored, queries } = agreed
     this.#confirmed = queries === 'own' ? undefined : { clusterId, epoch: stored.epoch, queries }
@@ -203,7 +204,7 @@ export class VerifiedReads {
   }
 
   async #readMatching({ path, fresh, leftMs }: Read): Promise<ReadResponse> {
-    const { signers, needed } = this.#quorum()
+    const { signers, needed } = await this.#quorum()
     const firstReplies = new Map<Endpoint, Pick<ReadResponse, 'ageMs' | 'executed'>>()
     const readFrom = async (endpoint: Endpoint, timeoutMs: number) => {
       const { value, ...reported } = await requestQuery(this.nodes, endpoint, { path, fresh, timeoutMs })
@@ -235,16 +236,17 @@ export class VerifiedReads {
   /** The current signers that the client can ask, the most promising first. */
   #signers(): Endpoint[] {
     const rank = (endpoint: Endpoint) => (this.#responsive.has(endpoint) ? 0 : 1)
-    const signers = currentSigners(this.verifier.manifest, this.nodes.order())
+    const signers = this.verifier.signers.list()
     return this.nodes.culprits.last(signers.toSorted((a, b) => rank(a) - rank(b)))
   }
 
-  #quorum(): { signers: Endpoint[]; needed: number } {
+  async #quorum(): Promise<{ signers: Endpoint[]; needed: number }> {
+    await this.verifier.signers.find()
     const [signers, { needed }] = [this.#signers(), this.verifier.replies()]
     if (signers.length >= needed) return { signers, needed }
     throw new MusigError(
       'CHECK_FAILED',
-      `cannot verify the read: ${needed} signers must agree, but the client has the addresses of ${signers.length} current ones; ${OPT_OUT_ADVICE}`,
+      `cannot verify the read: ${needed} signers must agree, but the client has the addresses of ${signers.length} current ones; ${ADDRESSES_ADVICE}; ${OPT_OUT_ADVICE}`,
     )
   }
 
@@ -278,10 +280,5 @@ function positionOf({ key, epoch, height }: KeyValue): NonNullable<ReadResponse[
 /** Ignores the error of a node that has no keyed state, or is too old to serve its values. */
 function unlessUnsupported(error: unknown): undefined {
   if (error instanceof MusigError && error.code === 'UNSUPPORTED') return undefined
-  throw error
-}
-
-function ignoreFailure(error: unknown): undefined {
-  if (error instanceof MusigError) return undefined
   throw error
 }

@@ -14,6 +14,7 @@ import { type Cursor, historyBits, historyText } from '../execution/subscription
 import { confirmPrunedResult } from './confirm-pruned-result.js'
 import { FalseResponse, Unproved } from './culprits.js'
 import type { Endpoint } from './endpoints.js'
+import { HeightOffset } from './height-offset.js'
 import { keysOf, readStreamMessage, type StreamedResult, type StreamMessage } from './subscription-messages.js'
 import type { ReceivedTransaction, SubscriptionProgress } from './subscription-progress.js'
 import { type Verdict, Witnesses } from './subscription-witnesses.js'
@@ -50,6 +51,10 @@ export interface StreamOptions extends StreamVerification {
   advanced: () => void
   deliver: (result: ReceivedTransaction) => void
   setPaused: (isPaused: boolean) => void
+  /** Called before the first of a series of transactions that no witnesses confirm. */
+  unwitnessed: (reason: string) => void
+  /** Called instead of `failed` if the subscriber turns out to have missed a transaction. */
+  missed: (reason: string) => void
   /** Called if the connection must end. Nothing is delivered afterwards. */
   failed: (reason: string) => void
 }
@@ -62,6 +67,8 @@ interface StreamedBatch extends Omit<StreamMessage, 'result'> {
 
 export class VerifiedStream {
   readonly #witnesses: Witnesses
+  readonly #offset: HeightOffset
+  #isUnwitnessed = false
   readonly #waiting: StreamedBatch[] = []
   #incomplete: Pick<StreamedBatch, 'results' | 'characters'> = { results: [], characters: 0 }
   #waitingCharacters = 0
@@ -76,6 +83,7 @@ export class VerifiedStream {
 
   constructor(private readonly options: StreamOptions) {
     this.#witnesses = new Witnesses(options)
+    this.#offset = new HeightOffset(options)
     this.#startTimer = setTimeout(() => {
       if (this.#waiting.length === 0) options.failed(`it sent no cursor within ${START_MS} ms`)
     }, START_MS)
@@ -140,6 +148,8 @@ export class VerifiedStream {
   async #start({ results, end, claim }: StreamedBatch): Promise<void> {
     const { progress, started } = this.options
     if (!claim || end || results.length > 0) throw this.#report('the subscription does not start with a cursor')
+    await this.options.verifier.signers.find()
+    if (this.#isClosed) return
     if (!progress.cursor) {
       const verdict = await this.#ask(() => this.#witnesses.confirmStart(claim))
       if (verdict.type !== 'confirmed' && !this.#mayTrust(verdict)) throw this.#errorFor(verdict, 'its cursor')
@@ -164,17 +174,20 @@ export class VerifiedStream {
       throw new Unproved(`other signers have confirmed none of its last ${MAX_UNSETTLED_BATCHES} cursors`)
     const proved = await this.#verifyProof(batch)
     const built = proved && this.#cursorWith(batch, proved)
-    const isSelfEvident = built !== undefined && this.#isSelfEvident(batch)
+    const offset = proved ? await this.#offset.of(proved.epoch) : 0
+    const isSelfEvident = built !== undefined && this.#isSelfEvident(batch, offset)
     const fresh = results.filter((result) => !progress.isRepeat(result))
     let isTrusted = false
     for (const result of fresh) {
       const checked = isSelfEvident ? { ...result, verified: true } : await this.#confirm(result, proved !== undefined)
       if (this.#isClosed) return
+      if (progress.isOvertaken(result))
+        return this.options.missed(`transaction ${result.txId} arrived after a later one on its keys`)
       isTrusted ||= !isSelfEvident && this.#outage !== undefined
       this.#witnesses.release(result.txId)
       const isLast = result === fresh.at(-1)
       const isPlaced = proved !== undefined || keysOf(result).length > 0
-      progress.record(result, isPlaced)
+      progress.record(checked, isPlaced)
       this.#recordSeen(checked, proved)
       if (isLast) this.#settle(batchId, built, claim && (isTrusted ? claim : this.#witnesses.agreedCursor(claim)))
       this.options.deliver(progress.withCursor(checked, isLast))
@@ -239,10 +252,10 @@ export class VerifiedStream {
   }
 
   /** Whether a proved batch needs no witness: it directly follows what each of its keys had. */
-  #isSelfEvident({ results, claim }: StreamedBatch): boolean {
+  #isSelfEvident({ results, claim }: StreamedBatch, offset: number): boolean {
     const { progress } = this.options
     if (this.#unsettled.size > 0 || (claim?.history !== undefined && !progress.cursor?.history)) return false
-    return results.every((result) => keysOf(result).length > 0 && progress.isNextOnKeys(result))
+    return results.every((result) => keysOf(result).length > 0 && progress.isNextOnKeys(result, offset))
   }
 
   async #confirm(result: StreamedResult, isProved: boolean): Promise<ReceivedTransaction> {
@@ -250,13 +263,20 @@ export class VerifiedStream {
     if (!isHashedExactly({ ...receiptFactOf(result), receipt: result.receipt }))
       throw this.#report('a receipt is not plain JSON')
     const verdict = await this.#ask(() => this.#witnesses.confirmResult(result))
-    if (verdict.type === 'confirmed')
+    if (verdict.type === 'confirmed') {
+      this.#isUnwitnessed = false
       return { ...result, receipt: verdict.value ?? result.receipt, verified: verdict.value !== undefined }
+    }
     const mayTrust = this.#mayTrust(verdict)
     if (mayTrust || verdict.type === 'pruned') {
       const hasProof = isProved && keysOf(result).length > 0
-      const verified = hasProof || (verdict.type === 'pruned' && (await confirmPrunedResult(this.options, result)))
-      if (verified || mayTrust) return { ...result, verified }
+      const resultVerified =
+        hasProof || (verdict.type === 'pruned' && (await confirmPrunedResult(this.options, result)))
+      if (resultVerified || mayTrust) {
+        if (!this.#isUnwitnessed) this.options.unwitnessed(verdict.reason)
+        this.#isUnwitnessed = true
+        return { ...result, verified: false, resultVerified }
+      }
     }
     throw this.#errorFor(verdict, `transaction ${result.txId.slice(0, 8)}`)
   }
@@ -288,9 +308,9 @@ export class VerifiedStream {
   }
 
   /** Makes later reads of this client include a transaction. */
-  #recordSeen({ position, verified }: ReceivedTransaction, proved: ProvedBatch | undefined): void {
+  #recordSeen({ position, verified, resultVerified }: ReceivedTransaction, proved: ProvedBatch | undefined): void {
     if (proved) this.options.nodes.session.recordProved(proved)
-    if (verified) this.options.verifier.heights.recordPosition(position, proved?.epoch)
+    if (verified || resultVerified) this.options.verifier.heights.recordPosition(position, proved?.epoch)
   }
 
   #errorFor({ type, reason }: Exclude<Verdict<unknown>, { type: 'confirmed' }>, what: string): MusigError {

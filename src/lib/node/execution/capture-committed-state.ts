@@ -17,23 +17,26 @@ const POLL_MS = 50
 
 /**
  * Captures the state at the next moment between two batches, or at which the node is halted.
- * `isCurrent` goes into the header. Throws `MACHINE_FAILED` or `TIMED_OUT`.
+ * `isCurrent` goes into the header, and `cursorNow` is called at that moment. Throws
+ * `MACHINE_FAILED` or `TIMED_OUT`.
  */
 export async function captureCommittedState(
   executor: Executor,
   { name: cluster, clusterId, epoch, machine }: Manifest,
   isCurrent: boolean,
+  cursorNow: () => string | undefined,
 ): Promise<OpenState> {
   const { queue, runtime } = executor
   let captured: Promise<OpenState> | undefined
   const tryCapture = () => {
     if (captured || runtime.canCapture === false || !(queue.isAtCommitBoundary || queue.isHalted)) return
     const { executedBatches: batches, executedTransactions: transactions } = executor
+    const cursor = cursorNow()
     captured = captureNow(executor, {
       // The manifest names the next version before execution reaches it.
       machine: runtime.name ?? machine,
       source: { cluster, clusterId, epoch, batches, transactions, isCurrent },
-    })
+    }).then((state) => ({ ...state, cursor }))
     // The caller gets the error, but only after the queue has reported its progress.
     captured.catch(() => {})
   }

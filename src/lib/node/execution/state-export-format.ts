@@ -5,7 +5,8 @@
  */
 import { createHash } from 'node:crypto'
 import type { Id } from '../../base/bytes.js'
-import { bool, id, object, oneOf, text, toJson, uint } from '../../base/codec.js'
+import { bool, id, list, object, objectWith, oneOf, text, toJson, uint } from '../../base/codec.js'
+import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { StoredEntry } from '../../state-machines/keyed-state-machine.js'
 
 /** The name and the version of the format, with which every header begins. */
@@ -35,6 +36,13 @@ export interface ExportHeader {
    * state includes everything that was committed before the request. Nothing verifies these fields.
    */
   source: { cluster: string; clusterId: Id; epoch: number; batches: number; transactions: number; isCurrent: boolean }
+  /** The settings of the cluster, as `musig state export` has recorded them. */
+  settings?: { name: string; value: string }[] | undefined
+  /**
+   * The signers that confirmed the digest to `musig state export`, and how many are needed so that
+   * one is honest. The record is not signed.
+   */
+  confirmation?: { signers: number[]; needed: number } | undefined
 }
 
 /**
@@ -46,7 +54,11 @@ export type StateContent =
   | { type: 'entries'; entries: AsyncIterable<readonly StoredEntry[]> }
 
 /** The state of a node at one point of its execution. */
-export type ExportedState = StateContent & { header: ExportHeader }
+export type ExportedState = StateContent & {
+  header: ExportHeader
+  /** The node's claim of which batches the state includes, as a subscription's cursor. */
+  cursor?: string | undefined
+}
 
 /** A state that holds resources until it is closed. */
 export type OpenState = ExportedState & { close(): Promise<void> }
@@ -57,8 +69,7 @@ export interface ExportTrailer {
   checksum: Id
 }
 
-/** The codec of a header without the fields of `EXPORT_FORMAT`. */
-export const headerCodec = object({
+const headerFields = {
   machine: text(128, 1),
   content: oneOf(['entries', 'snapshot']),
   digest: id,
@@ -70,7 +81,18 @@ export const headerCodec = object({
     transactions: uint(),
     isCurrent: bool,
   }),
-})
+}
+
+/** Only files have these fields, because clients of earlier releases reject them in a response. */
+const fileFields = {
+  settings: list(object({ name: text(64, 1), value: text(64, 1) }), 64),
+  confirmation: object({ signers: list(uint(), LIMITS.signers), needed: uint(LIMITS.signers) }),
+}
+
+/** Returns the codec of a header without the fields of `EXPORT_FORMAT`. */
+export function headerCodecOf(header: object) {
+  return objectWith(headerFields, fileFields, header)
+}
 
 /** The codec of a trailer. */
 export const trailerCodec = object({ lines: uint(), checksum: id })
@@ -106,7 +128,7 @@ export async function* encodeExport(
   state: ExportedState,
   onEnd?: (trailer: ExportTrailer) => void,
 ): AsyncGenerator<string> {
-  const header = toJson(headerCodec, { ...state.header, content: state.type }) as object
+  const header = toJson(headerCodecOf(state.header), { ...state.header, content: state.type }) as object
   yield `${JSON.stringify({ ...EXPORT_FORMAT, ...header })}\n`
   const checksum = new ContentChecksum()
   let chunk = ''

@@ -21,7 +21,7 @@ import {
   type ExportedState,
   type ExportHeader,
   type ExportTrailer,
-  headerCodec,
+  headerCodecOf,
   trailerCodec,
 } from './state-export-format.js'
 
@@ -85,7 +85,7 @@ function parseHeader(line: Line | undefined, what: string) {
       `${what} has version ${version} of the export format, but this release reads only version ${EXPORT_FORMAT.version}; upgrade musig`,
     )
   const path = `${what}, line ${line.number}: header`
-  const header = fromJson(headerCodec, fields, path)
+  const header = fromJson(headerCodecOf(fields), fields, path)
   if (isKeyedMachine(header.machine) !== (header.content === 'entries'))
     rejectValue(path, `the content “${header.content}” does not fit the state machine ${header.machine}`)
   return header
