@@ -102,7 +102,7 @@ export default class SignerStart extends MusigCommand {
     }),
     'accept-lost-history': Flags.string({
       description:
-        'Accept, for this start only, that the signer’s records are lost. The signer resumes signing as soon as all other signers have returned the statements that it signed earlier. A new signer needs this flag if the other signers prune, because it then starts from a snapshot. If several signers share one command line, give SIGNER so that only that signer acts on the flag. SIGNER is a name or index in the manifest, or the first 6 or more digits of a public key.',
+        'Accept, for this start only, that the signer’s records are lost. The signer resumes signing as soon as all other signers have returned the statements that it signed earlier. For a new signer, run “signer init” instead. If several signers share one command line, give SIGNER so that only that signer acts on the flag. SIGNER is a name or index in the manifest, or the first 6 or more digits of a public key.',
       helpValue: '[SIGNER]',
     }),
     'batch-size': Flags.integer({

@@ -8,7 +8,7 @@
  */
 import type { Id } from '../base/bytes.js'
 import type { Journal } from '../core/journal/journal.js'
-import { encodeSnapshot } from '../core/journal/snapshot.js'
+import { encodeSnapshot, type Snapshot } from '../core/journal/snapshot.js'
 import type { GcHorizon } from './garbage-collection.js'
 
 /** The part of a signer's state that pruning reads. */
@@ -137,7 +137,7 @@ export class Pruning<Machine = Uint8Array> {
     const early = now < this.#quietFrom ? 0 : (1 - IDLE_SNAPSHOT_FRACTION) * this.#every
     if (this.#candidate || executed < this.#dueAt - early) return ready
     this.#dueAt = executed + this.#every
-    const snapshot = journal.snapshot()
+    const snapshot = intactSnapshotOf(journal)
     const open = snapshot.open.flatMap(({ batch }) => (batch.epoch === journal.manifest.epoch ? [batch.id] : []))
     if (journal.logs.store.size <= MAX_SNAPSHOT_HEADS) snapshot.heads = journal.logs.latestHeads()
     this.#candidate = { records, executed, open, journal: encodeSnapshot(this.#clusterId, snapshot) }
@@ -184,6 +184,14 @@ export class Pruning<Machine = Uint8Array> {
     this.#candidate = undefined
     return { records, journal: candidate.journal, machine, batches }
   }
+}
+
+/**
+ * Takes a snapshot while `canSnapshot` holds. A history from state sync would look like a loss of
+ * records after a restart, so the snapshot then states that the records are intact.
+ */
+export function intactSnapshotOf(journal: Journal): Snapshot {
+  return { ...journal.snapshot(), ...(journal.stateSyncedCount > 0 && !journal.hasRejoined && { isIntact: true }) }
 }
 
 /**

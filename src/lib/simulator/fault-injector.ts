@@ -19,8 +19,6 @@ export interface FaultInjectorOptions {
   /** The signer hosts, followed by the peer hosts, which are numbered from n upwards. */
   hosts: readonly Host[]
   n: number
-  /** Whether signers prune their records, in which case a new signer may need state sync. */
-  prunes: boolean
   network: Pick<Network<unknown>, 'drop' | 'silence' | 'slow' | 'signal'>
   random: SeededRandom
   /** Called with a description each time a fault starts or ends. */
@@ -149,12 +147,10 @@ export class FaultInjector {
     this.#start(signer)
   }
 
-  /**
-   * Starts a new signer. If signers prune, its operator declares that it has signed nothing yet.
-   */
+  /** Starts a new signer. */
   join(signer: number): void {
     this.#log(`signer ${signer} joins`)
-    this.#start(signer, this.#options.prunes)
+    this.#start(signer)
   }
 
   #inject(fault: Fault): void {

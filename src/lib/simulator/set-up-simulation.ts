@@ -179,7 +179,7 @@ function makeSigner(
   scenario: Scenario,
   options: RunOptions,
   { manifest, keys }: Signers,
-  { self, crypto, records, hasLostRecords, arrivals }: { self: number; crypto: Crypto } & StartingState,
+  { self, crypto, records, hasLostRecords, isFirstStore, arrivals }: { self: number; crypto: Crypto } & StartingState,
   group: ByzantineGroup,
 ): SimulatedSigner {
   const makeMemory = options.memory ?? plainMemory
@@ -195,6 +195,7 @@ function makeSigner(
     linkSecretKey: link,
     check: checkTransaction,
     hasLostRecords,
+    isFirstStore,
     arrivals,
     rules: options.rules ?? {},
     // A Byzantine signer does not read batches back from disk, because its records may not match

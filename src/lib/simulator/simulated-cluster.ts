@@ -344,7 +344,6 @@ export class World {
       timeline: this.timeline,
       hosts: this.hosts,
       n: this.#options.signers.keys.length,
-      prunes: this.#options.scenario.snapshotEvery > 0,
       network: this.#network,
       random: this.#random,
       onFault: (fault) => {

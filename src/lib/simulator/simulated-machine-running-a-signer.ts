@@ -40,6 +40,7 @@ export interface SimulatedSigner extends Steppable {
 export interface StartingState {
   records: RecordReader
   hasLostRecords: boolean
+  isFirstStore: boolean
   arrivals: readonly CarriedArrival[] | undefined
 }
 
@@ -135,6 +136,7 @@ export class Host {
   #manifest: Manifest
   /** Whether the signer has lost records and its operator has not yet accepted the loss. */
   #hasLostRecords = false
+  #isFirstStore = true
   /** The arrivals of the epoch that has just ended, until the next epoch's signer has them. */
   #arrivals: readonly CarriedArrival[] | undefined
   /** The number of times that a snapshot replaced records. */
@@ -198,6 +200,7 @@ export class Host {
   lose(keptFraction: number): readonly DurableRecord[] {
     this.#disk.lose(keptFraction)
     this.#hasLostRecords = true
+    this.#isFirstStore = false
     const { records } = this.#disk
     this.known = new Set(records.flatMap((record) => (record.type === 'batch' ? [record.batch.id] : [])))
     return records
@@ -231,6 +234,7 @@ export class Host {
     const signer = this.#ports.make({
       records: this.#disk,
       hasLostRecords: this.#hasLostRecords,
+      isFirstStore: this.#isFirstStore,
       arrivals: this.#arrivals,
     })
     this.#arrivals = undefined
@@ -285,12 +289,13 @@ export class Host {
     }
     const before = renewal ? retainedBeforeHorizon(journal, executed, renewal) : []
     const discardedCount = renewal ? journal.epochStartPosition : 0
+    const isIntact = this.#isFirstStore && this.#manifest.epoch < manifest.epoch
     this.#disk.base = {
       records: records.length,
       before: before.map((entry, i) => ({ ...entry, isFromStateSync: i === before.length - 1 })),
       discardedCount,
       history: executed.slice(discardedCount).map((one) => ({ ...summarizeBatch(one), isFast: null })),
-      journal: encodeSnapshot(manifest.clusterId, snapshotAfterStateSync(begun)),
+      journal: encodeSnapshot(manifest.clusterId, { ...snapshotAfterStateSync(begun), ...(isIntact && { isIntact }) }),
     }
     if (lossRecord?.type === 'loss') records.push(lossRecord)
     this.#executed = [...executed]

@@ -4,6 +4,7 @@ import * as assert from 'uvu/assert'
 import { encodeSnapshot, snapshotAfterStateSync, summarizeBatch } from '../../../src/lib/core/journal/snapshot.js'
 import { Signer } from '../../../src/lib/core/signer.js'
 import { judgeReturn, ownUnexecutedBatches } from '../../../src/lib/core/state-loss/return-by-state-sync.js'
+import { intactSnapshotOf } from '../../../src/lib/memory/record-pruning.js'
 import { journalWhen, renewedCluster } from '../renewed-records.js'
 import { FAKE } from '../small-cluster.js'
 
@@ -27,6 +28,13 @@ test('an empty store, or an own batch that the store does not know, requires a r
   assert.is(judgeReturn(inEpochOne(), { epoch: 2, hasOwnBatch: true }), 'recover')
 })
 
+test('an empty first store lets the signer vote, unless the snapshot shows that the key has signed', () => {
+  const empty = journalWhen(() => true)
+  assert.is(judgeReturn(empty, { epoch: 2, hasOwnBatch: false }, true), 'vote')
+  assert.is(judgeReturn(empty, { epoch: 2, hasOwnBatch: true }, true), 'recover')
+  assert.is(judgeReturn(empty, { epoch: 0, hasOwnBatch: false }, true), 'discard')
+})
+
 test('a signer that starts from a snapshot has lost its records, unless the snapshot says otherwise', () => {
   const { manifest, keys, executed, signers } = renewedCluster
   const history = (executed[1] ?? []).slice(0, 3).map((one) => ({ ...summarizeBatch(one), isFast: null }))
@@ -47,6 +55,8 @@ test('a signer that starts from a snapshot has lost its records, unless the snap
   }
   assert.is(restored(begun).hasLostRecords, true)
   assert.is(restored({ ...begun, isIntact: true }).hasLostRecords, false)
+  const later = intactSnapshotOf(restored({ ...begun, isIntact: true }).journal)
+  assert.is(restored(later).hasLostRecords, false, 'its own later snapshots say so too')
 })
 
 test('the signer keeps its own unexecuted batches, without its statements about them', () => {

@@ -1,5 +1,5 @@
 /**
- * Decides whether a signer that was left behind may vote as soon as it has started from a snapshot
+ * Decides whether a signer that is new or was left behind may vote straight after state sync
  * (protocol/loss.md, *Returning with an intact store*). Statements count only in their own epoch,
  * so a signer needs no recovery in an epoch in which it has provably signed nothing.
  */
@@ -22,12 +22,19 @@ export interface SnapshotFacts {
  */
 export type ReturnVerdict = 'discard' | 'vote' | 'recover'
 
-/** Judges a snapshot for a signer that is not aware of having lost records. */
-export function judgeReturn(journal: Journal, { epoch, hasOwnBatch }: SnapshotFacts): ReturnVerdict {
+/**
+ * Judges a snapshot for a signer that is not aware of having lost records. `isFirstStore` means
+ * that its store was created before its key had signed anything.
+ */
+export function judgeReturn(
+  journal: Journal,
+  { epoch, hasOwnBatch }: SnapshotFacts,
+  isFirstStore = false,
+): ReturnVerdict {
   if (epoch <= latestEpochIn(journal)) return 'discard'
   // A store without executed batches may have replaced a lost one. If this signer proposed a batch
   // in the later epoch, the store was rolled back together with its rollback-protection file.
-  return journal.logs.count === 0 || hasOwnBatch ? 'recover' : 'vote'
+  return (journal.logs.count === 0 && !isFirstStore) || hasOwnBatch ? 'recover' : 'vote'
 }
 
 /** The latest epoch of which the journal holds anything. A rollback may have left that epoch. */

@@ -25,6 +25,7 @@ import type { LinkServer } from '../links/transport-options.js'
 import { epochAhead } from '../peer/signer-discovery.js'
 import type { AddressBook } from '../process/config-files.js'
 import { Driver, type DriverObserver, type Reply } from '../real-time-protocol-driver.js'
+import { isFirstStore } from '../store/first-store.js'
 import type { SignerStore } from '../store/leveldb-record-store.js'
 import type { Signing } from '../store-and-transport-interfaces.js'
 import { EpochFollower } from './catch-up-on-past-epochs.js'
@@ -267,6 +268,7 @@ export class CurrentEpoch {
       check,
       objection,
       hasLostRecords,
+      isFirstStore: isFirstStore(config.store),
       memory,
       hasSigningThread: honest && signing !== undefined,
       ...(journal && { journal }),

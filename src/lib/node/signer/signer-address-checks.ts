@@ -5,6 +5,7 @@ import { MusigError } from '../../base/errors.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { checkAddressFile } from '../process/config-files.js'
 import { checkListeners, type Listener } from '../process/validate-advertised-addresses.js'
+import { FIRST_STORE_FILE } from '../store/first-store.js'
 import { linkUrl } from '../system/address-validation.js'
 
 /** The paths of a signer's files, and the sockets on which it will listen. */
@@ -30,7 +31,8 @@ export async function checkSignerAddresses(
     await checkAddressFile(addresses, manifest, linkUrl)
     checkListeners(api, links)
   } catch (error) {
-    const hasRun = existsSync(history) || (await readdir(store).catch(() => [])).length > 0
+    const hasRun =
+      existsSync(history) || (await readdir(store).catch(() => [])).some((name) => name !== FIRST_STORE_FILE)
     if (!hasRun || !(error instanceof MusigError)) throw error
     warn(error.message)
   }

@@ -1,7 +1,7 @@
 /**
  * The first incarnation of a signer that has neither records nor its cluster's genesis state. It
  * could execute no batch, so it only fetches a snapshot (protocol/execution.md, *Genesis state*).
- * The next incarnation starts from that snapshot, and recovers like any signer that lost its store.
+ * The next incarnation starts from that snapshot.
  */
 import { decodeRecord, encodeRecord, recordCodec } from '../../core/model/write-ahead-log-records.js'
 import type { Incarnation } from '../process/node-supervisor.js'
@@ -11,8 +11,9 @@ import type { RunningSignerOptions } from './running-signer-options.js'
 import { type ConfirmedSnapshot, SignerStateSync } from './signer-state-sync.js'
 
 /**
- * Starts the state sync. The operator must have accepted the loss of the records. Throws
- * `NOT_FOUND` if the store has records, which a snapshot must not replace.
+ * Starts the state sync. The operator must have accepted the loss of the records, unless the signer
+ * has its first store. Throws `NOT_FOUND` if the store has records, which a snapshot must not
+ * replace.
  */
 export async function startWithoutGenesisState(options: RunningSignerOptions): Promise<Incarnation> {
   const { config, log, restart, failed } = options
@@ -24,8 +25,11 @@ export async function startWithoutGenesisState(options: RunningSignerOptions): P
   try {
     for (const record of await store.read())
       if (decodeRecord(codec, record).type !== 'loss') throw missingGenesisState(config)
-    await store.append([loss])
-    store.acceptLoss()
+    if (config.acceptLostHistory) {
+      await store.append([loss])
+      store.acceptLoss()
+    }
+    if (store.lost !== undefined) throw missingGenesisState(config)
   } catch (error) {
     await store.close()
     throw error
@@ -45,8 +49,9 @@ export async function startWithoutGenesisState(options: RunningSignerOptions): P
       if (snapshot) {
         // The record of the accepted loss must follow the snapshot, which replaces all before it.
         const records = store.written
-        await store.append([loss])
-        await store.installSnapshot(records, snapshot.makeBase(records))
+        if (records > 0) await store.append([loss])
+        const own = records === 0 && !snapshot.hasOwnBatch ? { open: [], isIntact: true as const } : undefined
+        await store.installSnapshot(records, snapshot.makeBase(records, own))
       }
       await store.close()
     },

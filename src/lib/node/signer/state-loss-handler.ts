@@ -7,6 +7,7 @@ import { MusigError } from '../../base/errors.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
 import { encodeRecord, recordCodec } from '../../core/model/write-ahead-log-records.js'
 import { judgeReturn, ownUnexecutedBatches } from '../../core/state-loss/return-by-state-sync.js'
+import { isFirstStore } from '../store/first-store.js'
 import type { SignerStore } from '../store/leveldb-record-store.js'
 import type { CurrentEpoch } from './components-of-current-epoch.js'
 import type { RunningSignerOptions } from './running-signer-options.js'
@@ -79,7 +80,9 @@ export class StateLossHandler {
   async replaceRecords(snapshot: ConfirmedSnapshot): Promise<void> {
     const { hasLostRecords, isInSignerSet, journal } = this.epoch.signer
     const { makeBase } = snapshot
-    if (journal.manifest.retentionSeconds !== undefined && !hasLostRecords) return this.#returnWithIntactStore(snapshot)
+    const isNewcomer = !isInSignerSet && isFirstStore(this.options.config.store)
+    if ((journal.manifest.retentionSeconds !== undefined || isNewcomer) && !hasLostRecords)
+      return this.#returnWithIntactStore(snapshot)
     // The signer has recovered in the meantime and no longer needs the snapshot.
     if (isInSignerSet && !hasLostRecords) return
     const records = this.store.written
@@ -90,7 +93,7 @@ export class StateLossHandler {
   async #returnWithIntactStore(snapshot: ConfirmedSnapshot): Promise<void> {
     const { config, log } = this.options
     const { journal } = this.epoch.signer
-    const verdict = judgeReturn(journal, snapshot)
+    const verdict = judgeReturn(journal, snapshot, isFirstStore(config.store))
     log.info({ epoch: journal.manifest.epoch, snapshotEpoch: snapshot.epoch }, RETURN_MESSAGES[verdict])
     if (verdict === 'discard') return
     const indexIn = (epoch: number) =>

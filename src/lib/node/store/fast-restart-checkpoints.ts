@@ -20,7 +20,13 @@ import type { Signer } from '../../core/signer.js'
 import { archivedBatchesIn } from '../../memory/disk-backed-batch-table.js'
 import { compactKeyLogsOf } from '../../memory/memory-efficient-dependency-key-logs.js'
 import { PagedNumbers } from '../../memory/paged-uint32-array.js'
-import { canSnapshot, IDLE_SNAPSHOT_FRACTION, PRUNING_POLL_MS, QUIET_MS } from '../../memory/record-pruning.js'
+import {
+  canSnapshot,
+  IDLE_SNAPSHOT_FRACTION,
+  intactSnapshotOf,
+  PRUNING_POLL_MS,
+  QUIET_MS,
+} from '../../memory/record-pruning.js'
 import { isCheckpointable } from '../../state-machines/state-machine.js'
 import type { Executor } from '../execution/executor.js'
 import { runInBackground } from './background-task-scheduler.js'
@@ -233,7 +239,7 @@ export class FastRestartCheckpoints {
     const isRestarted = journal.logs.acrossRestarts.offset > 0
     if (this.#work + (isRestarted ? 0 : logs.hashed - this.#heads.hashed) / HEADS_PER_TRANSACTION < work) return
     const executed = journal.logs.count
-    const snapshot = encodeSnapshot(journal.manifest.clusterId, journal.snapshot())
+    const snapshot = encodeSnapshot(journal.manifest.clusterId, intactSnapshotOf(journal))
     const later = archivedBatchesIn(journal).takeLater(executed)
     const heads = isRestarted
       ? finalDigestsOf(journal.logs)
