@@ -3,7 +3,7 @@
  * numbers with too many digits, whose meaning RFC 8259 leaves open. The caller rejects such JSON
  * with its own message.
  */
-import { parseJson } from './json-depth.js'
+import { endOfString, parseJson } from './json-depth.js'
 
 /** A reason why a text is ambiguous. */
 export type Ambiguity = 'nested too deep' | 'name twice' | 'half a surrogate pair' | 'number not kept'
@@ -60,16 +60,6 @@ export function findAmbiguity(
 
 const MAY_HIDE_SURROGATE = /[\\\ud800-\udfff]/
 const NUMBER_TAIL = /[\d.eE+-]*/y
-
-/** Returns the offset of the quotation mark that closes the string at `start`. */
-function endOfString(text: string, start: number): number {
-  for (let end = text.indexOf('"', start + 1); end >= 0; end = text.indexOf('"', end + 1)) {
-    let backslashes = 0
-    while (text[end - 1 - backslashes] === '\\') backslashes++
-    if (backslashes % 2 === 0) return end
-  }
-  return text.length
-}
 
 /** Whether a text is JSON that `parseJson` accepts. */
 export function isJson(text: string): boolean {

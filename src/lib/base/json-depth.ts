@@ -29,7 +29,7 @@ export function parseJson(text: string): ReturnType<typeof JSON.parse> {
 }
 
 /** Returns the offset of the quote that closes a string, or the length of the text if none does. */
-function endOfString(text: string, start: number): number {
+export function endOfString(text: string, start: number): number {
   for (let at = text.indexOf('"', start + 1); at >= 0; at = text.indexOf('"', at + 1)) {
     let backslashes = 0
     while (text.charCodeAt(at - 1 - backslashes) === BACKSLASH) backslashes++
