@@ -3,6 +3,7 @@
  * values and names. Also shortens invalid values for error messages.
  */
 import { MusigError } from './errors.js'
+import { toNfc } from './nfc.js'
 
 export const ID_DIGITS = 64
 /** The minimum number of digits in an id prefix. */
@@ -93,7 +94,7 @@ const NAMES: Readonly<Record<string, string>> = {
 
 /** The normalised form of a name: NFC, without white space around it. */
 export function normalized(name: string): string {
-  return name.normalize('NFC').replace(/^[\s\u200b]+|[\s\u200b]+$/g, '')
+  return toNfc(name).replace(/^[\s\u200b]+|[\s\u200b]+$/g, '')
 }
 
 /**

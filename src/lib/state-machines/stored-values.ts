@@ -3,6 +3,7 @@
  * and hashed. A value that JSON would silently change, such as `NaN` or a `Map`, is an error.
  */
 import { shorten, utf8Length } from '../base/bytes.js'
+import { isNfc } from '../base/nfc.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 
 /** The maximum size of one value as canonical JSON, in bytes. */
@@ -17,21 +18,40 @@ export const LONE_SURROGATE = /\p{Surrogate}/u
 
 /**
  * Returns the canonical text of a value, without fields that are undefined. Throws a `TypeError` if
- * the value is not JSON or is nested too deeply. The caller checks the size.
+ * the value is not JSON or is nested too deeply. The caller checks the size. With `callsToJson`,
+ * an object is stored as its method `toJSON` describes it, as in a receipt.
  */
-export function toStoredText(value: unknown, depth = 0): string {
+export function toStoredText(value: unknown, callsToJson = false): string {
+  const convert: Convert = callsToJson ? jsonFormOf : (item) => item
+  return textOf(convert(value, ''), convert, 0)
+}
+
+type Convert = (value: unknown, name: string | number) => unknown
+
+/** A `Date` and a `Buffer` also have `toJSON`, but remain errors. */
+function jsonFormOf(value: unknown, name: string | number): unknown {
+  if (typeof value !== 'object' || value === null) return value
+  const { toJSON } = value as { toJSON?: unknown }
+  if (typeof toJSON !== 'function') return value
+  return Array.isArray(value) || classOf(value) === 'Object' ? toJSON.call(value, String(name)) : value
+}
+
+function classOf(value: object): string {
+  return Object.prototype.toString.call(value).slice('[object '.length, -1)
+}
+
+function textOf(value: unknown, convert: Convert, depth: number): string {
   if (typeof value === 'string') return quote(value)
   if (value === null || typeof value === 'boolean' || Number.isFinite(value)) return String(value)
   if (typeof value !== 'object')
     return rejectPart(typeof value === 'number' ? String(value) : `a ${typeof value} value`)
   if (depth === MAX_VALUE_DEPTH) return rejectPart(`more than ${MAX_VALUE_DEPTH} levels of nesting`)
-  if (Array.isArray(value)) return `[${Array.from(value, (item) => toStoredText(item, depth + 1)).join(',')}]`
-  const tag = Object.prototype.toString.call(value)
-  if (tag !== '[object Object]') return rejectPart(`an object of the class ${tag.slice('[object '.length, -1)}`)
+  if (Array.isArray(value)) return `[${Array.from(value, (item, i) => textOf(convert(item, i), convert, depth + 1)).join(',')}]`
+  if (classOf(value) !== 'Object') return rejectPart(`an object of the class ${classOf(value)}`)
   let fields = ''
   for (const name of Object.keys(value).sort()) {
-    const item: unknown = Reflect.get(value, name)
-    if (item !== undefined) fields += `${fields && ','}${quote(name)}:${toStoredText(item, depth + 1)}`
+    const item = convert(Reflect.get(value, name), name)
+    if (item !== undefined) fields += `${fields && ','}${quote(name)}:${textOf(item, convert, depth + 1)}`
   }
   return `{${fields}}`
 }
@@ -52,7 +72,7 @@ export function exceedsBytes(text: string, maxBytes: number): boolean {
 /** Whether a transaction could declare this key. */
 export function isStorableKey(key: unknown): key is string {
   if (typeof key !== 'string' || key === '' || LONE_SURROGATE.test(key)) return false
-  return !exceedsBytes(key, LIMITS.keyBytes) && key.normalize('NFC') === key
+  return !exceedsBytes(key, LIMITS.keyBytes) && isNfc(key)
 }
 
 /** Returns why an entry from outside, such as an imported one, cannot be stored, or undefined. */

@@ -7,6 +7,7 @@ import { fromUtf8, utf8 } from '../base/bytes.js'
 import { canonicalJson, type Json } from '../base/canonical-json.js'
 import { fromJson } from '../base/codec.js'
 import { MusigError } from '../base/errors.js'
+import { toNfc } from '../base/nfc.js'
 import { readJsonDocuments, readJsonText, readText } from '../base/text-decoding.js'
 import { normalizeKeys } from '../core/model/dependency-keys.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
@@ -60,7 +61,7 @@ export function readTransactionLines(text: string, machine: string, what: string
 export function trimmedLines(lines: readonly TransactionLine[]): number[] {
   const isTrimmed = ({ json, content }: TransactionLine) => {
     const { deps } = json as { deps?: unknown }
-    return Array.isArray(deps) && deps.some((key) => !content.deps.includes(String(key).normalize('NFC')))
+    return Array.isArray(deps) && deps.some((key) => !content.deps.includes(toNfc(String(key))))
   }
   return lines.filter(isTrimmed).map(({ line }) => line)
 }

@@ -1,6 +1,7 @@
 /** Selects the transactions of a subscription by their dependency keys (api.md, *Filters*). */
 import { utf8Length } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
+import { toNfc } from '../../base/nfc.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 
@@ -23,14 +24,14 @@ export function keyFilter(keys: readonly string[], prefixes: readonly string[]):
       'BAD_INPUT',
       `the filter has ${terms.length} keys and prefixes, but the limit is ${MAX_FILTER_TERMS}; use a shorter common prefix`,
     )
-  const invalid = terms.find((term) => term === '' || utf8Length(term.normalize('NFC')) > LIMITS.keyBytes)
+  const invalid = terms.find((term) => term === '' || utf8Length(toNfc(term)) > LIMITS.keyBytes)
   if (invalid !== undefined)
     throw new MusigError(
       'BAD_INPUT',
       `cannot filter by “${excerpt(invalid)}”: give a key or prefix of 1 to ${LIMITS.keyBytes} bytes`,
     )
   // Dependency keys are in NFC, so text in another form would never match.
-  const exact = new Set(keys.map((key) => key.normalize('NFC')))
-  const starts = prefixes.map((prefix) => prefix.normalize('NFC'))
+  const exact = new Set(keys.map(toNfc))
+  const starts = prefixes.map(toNfc)
   return (candidates) => candidates.some((key) => exact.has(key) || starts.some((start) => key.startsWith(start)))
 }
