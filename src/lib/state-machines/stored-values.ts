@@ -46,7 +46,8 @@ function textOf(value: unknown, convert: Convert, depth: number): string {
   if (typeof value !== 'object')
     return rejectPart(typeof value === 'number' ? String(value) : `a ${typeof value} value`)
   if (depth === MAX_VALUE_DEPTH) return rejectPart(`more than ${MAX_VALUE_DEPTH} levels of nesting`)
-  if (Array.isArray(value)) return `[${Array.from(value, (item, i) => textOf(convert(item, i), convert, depth + 1)).join(',')}]`
+  if (Array.isArray(value))
+    return `[${Array.from(value, (item, i) => textOf(convert(item, i), convert, depth + 1)).join(',')}]`
   if (classOf(value) !== 'Object') return rejectPart(`an object of the class ${classOf(value)}`)
   let fields = ''
   for (const name of Object.keys(value).sort()) {
