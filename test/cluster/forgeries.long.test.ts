@@ -230,7 +230,7 @@ forgery('invent-transaction', async () => {
 async function statusWithForgedTokens(): Promise<number> {
   const [liar, honest] = [LIAR, HONEST].map((index) => cluster.files.read().signers[index]?.url)
   const tokens: string[] = []
-  for (let i = 0; i < 3; i++) tokens.push((await fetch(`${liar}/api/status?brief`)).headers.get('musig-reached') ?? '')
+  for (let i = 0; i < 8; i++) tokens.push((await fetch(`${liar}/api/status?brief`)).headers.get('musig-reached') ?? '')
   const union = formatWatermark(tokens.map(parseWatermark).reduce((a, b) => a.union(b)))
   return (await fetch(`${honest}/api/query?path=documents&timeoutMs=300&after=${union}`)).status
 }
@@ -240,7 +240,7 @@ async function assertUnharmed(): Promise<void> {
   const client = open()
   const { id, transaction } = put()
   await client.submit(transaction, { to: LIAR, timeoutMs })
-  for (let i = 0; i < 4; i++) await client.briefStatus({ from: LIAR })
+  for (let i = 0; i < 8; i++) await client.briefStatus({ from: LIAR })
   const truth = await open().query(`doc:${id}`, { fresh: true })
   for (const from of [HONEST, undefined]) assert.equal(await client.query(`doc:${id}`, { from }), truth)
   assert.is(await client.query('documents', { from: HONEST }).then(Boolean), true)

@@ -14,7 +14,7 @@ export const FORGERY_DESCRIPTIONS = {
   'stale-value': 'repeats its first response to each read, with the valid proof of that old value',
   'invent-transaction': 'sends subscribers transactions that nobody submitted',
   'forge-cursor': 'issues cursors and session tokens that no node can ever reach',
-  'long-session-token': 'issues long session tokens, of which three together exceed the size of a request',
+  'long-session-token': 'issues long session tokens, of which eight together exceed the size of a request',
 } as const
 
 /** The name of a forgery. */

@@ -5,7 +5,8 @@ import type { ActiveErrorCode } from '../../base/errors.js'
 export const API_LIMITS = {
   /** The largest request body. It fits a transaction with the largest payload, encoded in hex. */
   bodyBytes: 768 * 1024,
-  headerBytes: 16 * 1024,
+  /** Fits a URL with 64 percent-encoded keys of the largest size, and a session token or cursor. */
+  headerBytes: 48 * 1024,
   /** The time allowed for receiving a request's headers, and (below) the whole request. */
   headersMs: 5_000,
   requestMs: 15_000,

@@ -5,6 +5,7 @@
 import type { Id } from '../../base/bytes.js'
 import { fromJson, id, list, object, rejectValue, uint } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
+import { parseJson } from '../../base/json-depth.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { EndOfBatch } from '../api/proved-responses.js'
 import { type Cursor, readCursor } from '../execution/subscription-cursor.js'
@@ -61,7 +62,7 @@ function readStreamedResult(verification: Verification, sender: Endpoint, fields
 
 function parseObject(text: string): Record<string, unknown> {
   try {
-    const parsed: unknown = JSON.parse(text)
+    const parsed: unknown = parseJson(text)
     if (isObject(parsed)) return parsed
   } catch {
     // The error below also describes text that is not JSON.

@@ -3,6 +3,7 @@
  * transactions that a node sends again after a reconnect.
  */
 import type { Id } from '../../base/bytes.js'
+import { parseJson } from '../../base/json-depth.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { TransactionResult } from '../api/response-builders.js'
 import {
@@ -69,7 +70,7 @@ export class SubscriptionProgress {
    * repeat. Throws if the message is malformed, and then changes nothing.
    */
   receive(message: string): ReceivedTransaction | undefined {
-    const { reached, history, cursor: _, resultVerified: __, ...result } = JSON.parse(message)
+    const { reached, history, cursor: _, resultVerified: __, ...result } = parseJson(message)
     if (typeof result.txId !== 'string' && (result.txId !== undefined || reached === undefined))
       throw new TypeError('the message has neither a transaction nor a cursor')
     const next = reached === undefined ? undefined : readCursor(`${reached}~${history ?? ''}`)

@@ -6,6 +6,7 @@
 import { compareText, type Id, shorten, toHex } from '../../base/bytes.js'
 import { fromJson, object, quoted, rejectValue, text } from '../../base/codec.js'
 import { MusigError, reasonOf } from '../../base/errors.js'
+import { parseJson } from '../../base/json-depth.js'
 import { type Line, readLines } from '../../base/text-decoding.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { keyedBuiltIn } from '../../state-machines/built-in-machines.js'
@@ -94,7 +95,7 @@ function parseHeader(line: Line | undefined, what: string) {
 /** Returns the JSON object on a line, or undefined if the line holds anything else. */
 function objectIn(line: Line): Fields | undefined {
   try {
-    const value: unknown = JSON.parse(line.text)
+    const value: unknown = parseJson(line.text)
     return typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Fields) : undefined
   } catch {
     return undefined
