@@ -54,6 +54,15 @@ test('f_s signers do not enter the next epoch, nor do more without a closing cer
   assert.equal(inNextEpoch(dieAtEpochEnd([4], 1)), [])
 })
 
+test('an evicted signer stays in its epoch until a quorum has executed the fence', () => {
+  const cluster = withoutSignerZero()
+  cluster.delay = dropping(({ from, message }) => from === 4 && message.type === 'finals')
+  const publicKey = cluster.manifest.signers[3]?.publicKey ?? new Uint8Array()
+  cluster.submit(1, change(cluster, { type: 'evict', publicKey }, cluster.manifest, 2).transaction)
+  cluster.run(LONG_MS)
+  assert.equal(inNextEpoch(cluster), [1, 2])
+})
+
 test('a signer that was away while a fence was decided completes its closing certificate', () => {
   const cluster = withoutSignerZero()
   cluster.delay = dropping(

@@ -10,6 +10,7 @@ import { getOrAdd } from '../../base/collections.js'
 import type { SynchronyGuard } from '../finality/synchrony-guard.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
 import type { MessageOf } from '../model/message.js'
+import { decodeReconfiguration, removedKeyOf, signerIndexOf } from '../model/reconfiguration.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
 export class EpochTransition {
@@ -56,9 +57,13 @@ export class EpochTransition {
    * than f_s signers of every quorum have signed the closing certificate of a fence (EPOCH-56).
    */
   get #requiredReports(): number {
-    const { manifest, journal, now } = this.ctx
+    const { manifest, journal, now, self } = this.ctx
     const isOverdue = this.#announcedAt !== undefined && now >= this.#announcedAt + manifest.timing.recoveryTimeoutMs
-    return isOverdue && journal.closing ? manifest.syncByzantineBound + 1 : manifest.quorum
+    const fence = isOverdue && journal.closing && journal.get(journal.closing.batchId)?.batch.transactions[0]
+    if (!fence) return manifest.quorum
+    // An evicted signer serves nobody in the next epoch, so it stays to help slower signers.
+    const removed = removedKeyOf(decodeReconfiguration(fence).step)
+    return removed && signerIndexOf(manifest, removed) === self ? manifest.quorum : manifest.syncByzantineBound + 1
   }
 
   /** Records that another signer has sent a message about a batch of a later epoch. */
