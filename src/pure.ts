@@ -35,8 +35,10 @@ export type { DescribedBatch } from './lib/inspect/build-diagram-data.js'
 export type { OrderDoubt } from './lib/inspect/check-order-of-batches.js'
 export type {
   AskedBatch,
+  Finding,
   NodeState,
   NodeTimes,
+  Numbered,
   OrderBatch,
   OrderData,
   OrderPair,
@@ -44,6 +46,7 @@ export type {
   OrderView,
   Path,
   Role,
+  SignerFindings,
   TreeData,
   TreeNode,
 } from './lib/inspect/diagram-data.js'

@@ -33,6 +33,14 @@ async function followPrintedCommands(strategy: string, signer: number, machine: 
     assert.is(provoked.code, 0, provoked.stdout + provoked.stderr)
     const { evidence } = jsonOf(await cluster.process([...inspect, '--json'])) as unknown as FaultsData
     assert.equal([...new Set(evidence.flatMap(({ signers }) => signers))], [signer], 'the provably faulty signers')
+    const views = (await cluster.musig(inspect)).stdout.match(/(?<=musig )inspect (order|sig|tree) \w+/g) ?? []
+    assert.ok(views.length >= 3, 'the commands that show the first proof')
+    for (const command of views.slice(0, 3)) {
+      const { code, stdout, stderr } = await cluster.musig(command.split(' '))
+      assert.is(code, 0, `${command}: ${stdout}${stderr}`)
+      assert.ok(stdout.startsWith(`✗ Signer ${signer} is provably faulty: it `), stdout)
+      for (const [marked] of stdout.matchAll(/(?<=✗)\d+|\d+(?= ✗ provably)/g)) assert.is(Number(marked), signer, stdout)
+    }
     return `${[...new Set(evidence.map(({ kind }) => kind))].join(', ')}. ${provoked.stdout.split('\n')[0]}`
   } finally {
     await cluster.end()

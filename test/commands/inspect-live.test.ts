@@ -109,7 +109,7 @@ test('sig: an invalid aggregate exits with 1, and bisection of the signers’ sh
     const { stdout } = await cluster.musig(['inspect', 'sig', slowId()])
     assert.match(
       stdout,
-      /^faulty {4}none of the returned shares \(1 check of 4 shares, by bisection\); the signature is not their aggregate$/m,
+      /^bad share none of the returned shares \(1 check of 4 shares, by bisection\); the signature is not their aggregate$/m,
     )
   })
   await withLies(
@@ -171,19 +171,13 @@ longTest(
       ['signer-3', 'told'],
     ])
     assert.is((await cluster.document(['inspect', 'order', txId]))['n'], 3)
-    for (const what of ['tree', 'order', 'sig', 'timeline']) {
-      const { stderr } = await cluster.good(['inspect', what, txId])
-      assert.is(
-        stderr,
-        'Warning: signers are numbered here as in epoch 1: 0 is signer 1, 1 is signer 2, 2 is signer 3\n',
-      )
-      assert.is((await cluster.good(['inspect', what, slowId()])).stderr, '')
-      // A file is shared without the command's other output.
+    const axis = /^signer +\??1 +\??2 +\??3$/m
+    for (const [what, named] of Object.entries({ tree: / root 3 /, order: axis, sig: axis, timeline: / root 3 / })) {
+      assert.match((await cluster.good(['inspect', what, txId])).stdout, named)
       const { stdout } = await cluster.good(['inspect', what, txId, '--svg', '-'])
-      assert.match(stdout, />signers are numbered here as in epoch 1: 0 is signer 1, /)
+      assert.match(stdout, /signer 3|root 3/)
+      assert.not.match(stdout, /signer 0/)
     }
-    const { stdout } = await cluster.good(['inspect', 'report', txId, '-o', '-'])
-    assert.is(stdout.match(/signers are numbered here as in epoch 1/g)?.length, 4, 'in each of its drawings')
     // Earlier certificates say nothing about the signer that has this number now.
     const { seen } = (await cluster.document(['inspect', 'signer', '3'])) as unknown as SignerData
     assert.equal(

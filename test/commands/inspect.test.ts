@@ -58,7 +58,9 @@ test('tree: the document, the same tree offline, text, SVG and DOT', async () =>
   const text = await cluster.good(['inspect', 'tree', slowId().slice(0, 6)])
   assert.match(
     text.stdout,
-    new RegExp(`^Tree of batch ${slowId().slice(0, 8)} · ballot 0 · root ${tree.root} · depth 2 · 4 signers\n`),
+    new RegExp(
+      `^[✓?] .*\nVotes counted: 4 of 4.\n\nTree of batch ${slowId().slice(0, 8)} \\(tx .*\\) · ballot 0 · root ${tree.root} · depth 2 · 4 signers\n`,
+    ),
   )
   const dot = await cluster.good(['inspect', 'tree', slowId(), '--dot', '-'])
   assert.match(dot.stdout, /^digraph "batch [0-9a-f]{64}" \{\n/)
@@ -108,8 +110,8 @@ test('order: the order derived from the votes matches the log of every key', asy
       [...touched],
     )
   }
-  const text = await cluster.good(['inspect', 'order', slowId()])
-  for (const part of [/arrival position/, /^Pairs /m, /^Scores /m, /^Components /m, /^Order\n/m])
+  const text = await cluster.good(['inspect', 'order', slowId(), '--details'])
+  for (const part of [/arrival position/, /^Pairs /m, /^Score: /m, /^Components /m, /^Order\n/m])
     assert.match(text.stdout, part)
   const why = (await cluster.document(['tx', 'why', slow?.txId ?? ''])) as { details: string[] }
   const narrow = await cluster.process(['tx', 'why', slow?.txId ?? ''], { env: { COLUMNS: '80' } })
@@ -122,6 +124,12 @@ test('order: the order derived from the votes matches the log of every key', asy
   )
   const svg = await cluster.good(['inspect', 'order', slowId(), '--svg', '-'])
   assert.match(svg.stdout, /^<svg [\s\S]*<\/svg>\s*$/)
+})
+
+test('without an id, each view shows the latest transaction together with its batch', async () => {
+  const { txId, batchId } = await cluster.tx(['open', 'latest', '--to', '0'])
+  for (const view of ['tree', 'order', 'sig'])
+    assert.match((await cluster.good(['inspect', view])).stdout, `${batchId.slice(0, 8)} (tx ${txId.slice(0, 8)})`)
 })
 
 const VOTES = {
@@ -143,7 +151,7 @@ test('order --votes: offline, from a file or stdin, also without a cluster', asy
   assert.equal(data['order'], ['T1', 'T2', 'T3'])
   assert.is((data['pairs'] as unknown[]).length, 2)
   const piped = await cluster.good(['inspect', 'order', '--votes', '-'], JSON.stringify(VOTES))
-  assert.match(piped.stdout, /^Order of 3 batches · 5 signers/)
+  assert.match(piped.stdout, /^Order: T1 → T2 → T3\.\n\nOrder of 3 batches · 5 signers/)
 })
 
 test('sig: both signatures of the slow path, verified here, with bitmaps', async () => {
@@ -176,7 +184,7 @@ test('sig: both signatures of the slow path, verified here, with bitmaps', async
       )
   }
   const text = await cluster.good(['inspect', 'sig', slowId(), '--phase', 'accept'])
-  assert.match(text.stdout, /^Signature of batch [0-9a-f]{8} · phase accept · ✓ valid\n/)
+  assert.match(text.stdout, /^Signature of batch [0-9a-f]{8} \(tx .*\) · phase accept · ✓ valid$/m)
   const file = join(cluster.folder, 'sig.svg')
   await cluster.good(['inspect', 'sig', slowId(), '--svg', file])
   assert.ok(existsSync(file))
@@ -236,7 +244,7 @@ test('bad input ends in one line and exit code 2', async () => {
     /no signer 4/,
   )
   await cluster.refused(['inspect', 'tree', slowId(), '--root', '1'], 2, 'BAD_INPUT', /--manifest/)
-  await cluster.refused(['inspect', 'order'], 2, 'BAD_INPUT', /id of a batch or transaction, or --votes/)
+  await cluster.refused(['inspect', 'tree', '--manifest', manifestFile()], 2, 'BAD_INPUT', /give the full id/)
   await cluster.refused(
     ['inspect', 'order', slowId(), '--votes', '-'],
     2,

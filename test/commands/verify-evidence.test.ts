@@ -8,7 +8,6 @@ import * as assert from 'uvu/assert'
 import { toJson } from '../../src/lib/base/codec.js'
 import { evidenceCodec } from '../../src/lib/core/model/evidence.js'
 import { manifestToJson } from '../../src/lib/core/model/manifest.js'
-import { evidenceText, verifyEvidenceFile } from '../../src/lib/inspect/verify-evidence.js'
 import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
 import { Liars } from '../core/model/evidence-samples.js'
 import { isLongRun } from '../long-run.js'
@@ -56,18 +55,6 @@ test('every kind of evidence verifies, from a file or stdin, with either impleme
   assert.is(bare.code, 0)
   assert.match(bare.stdout, /^Valid: double-vote, by signer 1\n/)
   assert.match(bare.stdout, /signed two different views for one batch/)
-})
-
-test('after a reconfiguration the verdict says which epoch’s signer numbers it uses', () => {
-  const [proof] = liars.samples()
-  const verdict = verifyEvidenceFile(
-    liars.crypto,
-    liars.manifest,
-    toJson(evidenceCodec(clusterId), proof?.evidence),
-    'the sample',
-  )
-  const text = evidenceText(verdict, { ...liars.manifest, epoch: 2 }, { color: false, width: 80 })
-  assert.match(text, /^Valid: double-vote, by signer 1 of epoch 2\nwho +\S/)
 })
 
 test('tampered evidence proves nothing: exit code 1 with the reason', async () => {

@@ -27,7 +27,7 @@ test('a valid file exits with 0, and shows the order, gaps, evidence and what is
   for (const line of [
     /^Valid +2 transactions in 2 batches/m,
     /^gap +between/m,
-    /^EVIDENCE +signer 3 of epoch 0/m,
+    /^EVIDENCE +signer 3 gave two reports one sequence number in epoch 0/m,
     /^not proved +that the file omits no batch/m,
   ])
     assert.match(stdout, line)
@@ -35,7 +35,7 @@ test('a valid file exits with 0, and shows the order, gaps, evidence and what is
   const evidence = await bench.here(['verify', 'evidence', '-', '--manifest', genesis], JSON.stringify(proof?.document))
   assert.match(
     evidence.stdout,
-    /^Valid: double-report, by signer 3\nwho .*\nwhat +gave two arrival reports the sequence number 0\n$/,
+    /^Valid: double-report, by signer 3\nwho .*\nwhat +gave two arrival reports the sequence number 0\n(signed +its arrival report number 0: .*\n){2}$/,
   )
 })
 

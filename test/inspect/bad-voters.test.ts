@@ -101,9 +101,9 @@ test('a signer that returned no share is not named, valid shares put the blame o
   assert.equal([found.faulty, found.search?.shares], [[other], N - 1])
   const said = `${other} (found in ${found.search?.checks} checks of 63 shares, by bisection)`
   assert.is(faultText(found), said)
-  assert.ok(drawSignatureText(found, { color: false, width: 120 }).includes(`faulty    ${said}\n`))
+  assert.ok(drawSignatureText([found], { color: false, width: 120 }).includes(`bad share ${said}\n`))
   const { texts } = readSvg(drawSignatureSvg([found]))
-  assert.ok(texts.some(({ content }) => content === `Faulty: ${said}`))
+  assert.ok(texts.some(({ content }) => content === `Bad share: ${said}`))
 
   const honest = withBadVoters(verifying, signature, new Map(right.map((share, i) => [i, toHex(share)])))
   assert.equal([honest.faulty, honest.search], [[], { shares: N, checks: 1 }])

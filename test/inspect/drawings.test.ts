@@ -88,7 +88,7 @@ function hostileDrawings(options = { color: false, width: 100 }): { svgs: string
       drawTreeText({ ...tree, nodes }, options),
       drawOrderText(order, options),
       explainOrderText(order, options),
-      drawSignatureText(signature, options),
+      drawSignatureText([signature], options),
     ],
   }
 }
@@ -126,7 +126,7 @@ test('no line of text exceeds the requested width', () => {
       drawTreeText(sampleTree(n), options),
       drawOrderText(sampleOrder(n, 12, 3), options),
       explainOrderText(sampleOrder(n, 12, 3), options),
-      drawSignatureText(sampleSignature(n, 5), options),
+      drawSignatureText([sampleSignature(n, 5)], options),
     ])
     for (const line of texts.join('').split('\n')) assert.ok([...line].length <= width, `${width}: ${line}`)
   }

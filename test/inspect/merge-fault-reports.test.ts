@@ -237,7 +237,7 @@ test('the text separates proofs from suspicions, shows a few proofs of one kind 
   assert.match(text, /^Faults · 1 of 1 node responded/)
   assert.match(
     text,
-    /Proved: \d+ proofs?, verified here[\s\S]*--export DIR[\s\S]*Suspected: reported without proof[\s\S]*a false report\)\n[\s\S]*→ the signer is slow, overloaded/,
+    /Proved: \d+ proofs?, verified here[\s\S]*--export\s+DIR[\s\S]*Suspected: reported without proof[\s\S]*a false report\)\n[\s\S]*→ the signer is slow, overloaded/,
   )
   assert.match(text, /signer 2 · late in 1b .* · once\n +20\S+Z to 20\S+Z\n/)
   assert.not.ok(text.includes('\u001b'))

@@ -22,14 +22,24 @@ const PLAIN = { color: false, width: 80 }
 
 test('the original design’s example of five signers and three transactions is drawn in a terminal', () => {
   const expected = `
-Order of 3 batches · 5 signers · quorum 4 · inclusion 1
+Order: T1 → T3 → T4.
 
+Order of 3 batches · 5 signers · quorum 4
 arrival position, first at the bottom
-   3 │ T4 T4 T4 T3 T4
-   2 │ T3 T3 T1 T4 T3
-   1 │ T1 T1 T3 T1 T1
-     └────────────────
-        0  1  2  3  4  signer
+   3 │   T4   T4   T4   T3   T4
+   2 │   T3   T3   T1   T4   T3
+   1 │   T1   T1   T3   T1   T1
+     └──────────────────────────
+signer    0    1    2    3    4
+
+Decided order: T1 → T3 → T4
+batch  score                  decided by      after
+T1     ███████████┃░░ 4 of 5  its votes
+T3     ███████████┃░░ 4 of 5  its votes       T1
+T4     ███████████┃░░ 4 of 5  its votes       T3
+
+Score: how many votes agree on a batch’s most disputed pair. Below 4 (the tick),
+the batch needs a second round (phase 3).
 `
   assert.equal(drawOrderText(seedOrder(), PLAIN), expected.slice(1))
 })
@@ -40,14 +50,11 @@ test('batches are labelled by their content, and the requested batch is marked',
   const batches = seed.batches.map((batch) => ({ ...batch, transactions: first(batch.id) }))
   const asked = { batchId: 'T3', txId: 'fedcba' }
   const text = drawOrderText({ ...seed, batches, asked }, { ...PLAIN, width: 120 })
-  assert.match(
-    text,
-    /^batches are named by their first transaction, and \+N counts their other transactions; ▸ marks the requested batch$/m,
-  )
-  assert.match(text, /^A 1abcdef0 +B ▸fedcba\+2 +C 4abcdef0$/m)
+  assert.match(text, /^▸ the requested batch · \+N more transactions$/m)
+  assert.match(text, /^A {2}T1 \(tx 1abcdef0\) .*\nB ▸T3 \(tx fedcba\+2\) /m)
   assert.match(
     explainOrderText({ ...seed, batches, asked }, PLAIN),
-    /^ 1abcdef0 before ▸fedcba\+2: 4 of 5 saw it first/m,
+    /^ T1 \(tx 1abcdef0\) before ▸T3 \(tx fedcba\+2\): 4 of 5 saw it first/m,
   )
 })
 
@@ -64,7 +71,7 @@ test('batches are labelled by the content of their first transactions, if it is 
   })
   assert.match(
     drawOrderText({ ...seed, batches }, { ...PLAIN, width: 120 }),
-    /A open alice \(1abcdef0\)\+1 +B open alice \(3abcdef0\)\+1 +C open carol\+1/,
+    /^B {2}T3 \(tx 3abcdef0\+1: open alice\) .*\nC {2}T4 \(tx 4abcdef0\+1: open carol\)/m,
   )
 })
 
@@ -74,12 +81,12 @@ test('batches that begin with the same transaction are told apart by their ids',
     ...batch,
     transactions: { first: (batch.id === 'T4' ? 'b' : 'a').repeat(64), count: 2 },
   }))
-  assert.match(drawOrderText({ ...seed, batches }, PLAIN), /A a{8}\+1 in T1 +B a{8}\+1 in T3 +C b{8}\+1$/m)
+  assert.match(drawOrderText({ ...seed, batches }, PLAIN), /^A {2}T1 \(tx a{8}\+1\).*\nB {2}T3 \(tx a{8}\+1\)/m)
 })
 
-test('the original design’s example is explained: votes, pairs, scores, predecessors, components, order', () => {
+test('the original design’s example is explained: votes, pairs, predecessors, components, order', () => {
   const expected = `
-Votes  arrival position at each signer; · means no vote
+Votes  arrival position at each signer, equal if unordered; · means no vote
 signer    T1  T3  T4
   0, 1     1   2   3
      2     2   1   3
@@ -95,16 +102,12 @@ Distinct votes  number of signers, and the batches they received earlier
  T4         4 ███████████████████       T1 T3  —
             1 █████                     T1  ·  —
 
-Pairs  votes that list the other as earlier; support for a first : for b first
+Pairs  votes that list the other as earlier; support for a first : for b first;
+       decisive if a quorum agrees
  a       b       a lists b  b lists a      support
  T1      T3            1/5        4/5        8 : 2  ✓ decisive
  T1      T4            0/5        5/5       10 : 0  ✓ decisive
  T3      T4            1/5        4/5        8 : 2  ✓ decisive
-
-Scores  votes that agree on the weakest pair; 4 of 5 (the tick) skips phase 3
- T1      ███████████████████┃░░░░       4/5  0.80     5 votes  fast
- T3      ███████████████████┃░░░░       4/5  0.80     5 votes  fast
- T4      ███████████████████┃░░░░       4/5  0.80     5 votes  fast
 
 Predecessors  batches that 2 or more votes list as earlier
  T1 after none of these
@@ -187,7 +190,7 @@ test('a batch that did not reach a signer leaves a gap, in text and in the line'
     ],
   )
   const text = drawOrderText(data, PLAIN)
-  assert.match(text, / {3}4 │ T4 {2}· T4 T4 {2}·\n {3}3 │ T3 T4 T3 T2 T3\n/)
+  assert.match(text, /4 │ +T4 +· +T4 +T4 +·\n +3 │ +T3 +T4 +T3 +T2 +T3\n/)
   const { titles } = readSvg(drawOrderSvg(data))
   assert.is(titles.filter((tip) => / arrived at position \d$/.test(tip)).length, 18)
   assert.ok(titles.includes('signer 1: T4 arrived at position 3'))
@@ -226,7 +229,7 @@ test('one sentence explains the order of each adjacent pair', () => {
       two({ a: 'T3', b: 'T1', before: [22, 9], support: [18, 44] }),
       'T1 before T3: 22 of 31 saw it first; 24 are needed to skip phase 3.',
     ],
-    [two(undefined), 'T1 before T3: they share no key, so their relative order does not matter.'],
+    [two(undefined), 'T1 and T3 share no key, so no vote compares them.'],
     [
       two({ before: [21, 10], support: [20, 42] }),
       'T1 before T3: only 10 of 31 saw it first, but the majorities form a cycle, and stronger pairs in the cycle take precedence; 24 are needed to skip phase 3.',
@@ -370,13 +373,13 @@ test('the text says so if there is no decision, no conflict or no arrival', () =
 test('31 signers and 12 batches fit into 80 columns; more signers are summarised, and none is lost', () => {
   const grid = drawOrderText(sampleOrder(31, 12, 3), PLAIN)
   assert.match(grid, / {2}12 │/)
-  assert.not.match(grid, /do not fit/)
+  assert.not.match(grid, /first arrival on the left/)
   const text = drawOrderText(sampleOrder(127, 12), PLAIN)
-  assert.match(text, /^127 signers do not fit into 80 columns\.$/m)
-  const listed = [...text.matchAll(/^ {2}(?:(\d+) signers|signer \d+) {2,}/gm)].reduce(
-    (sum, [, number]) => sum + Number(number ?? 1),
-    0,
-  )
+  assert.match(text, /^arrival orders, first arrival on the left$/m)
+  const sizeOf = (range: string) => Number(range.split('–').at(-1)) - Number.parseInt(range, 10) + 1
+  const listed = [...text.matchAll(/^ {2}(?:(\d+) signers|signers? ([\d–, ]+?)) +[A-L] /gm)]
+    .flatMap(([, number, ranges]) => ranges?.split(', ').map(sizeOf) ?? Number(number))
+    .reduce((sum, size) => sum + size, 0)
   const rest = Number(/(\d+) more signers in \d+ other orders/.exec(text)?.[1])
   assert.is(listed + rest, 127)
 })
@@ -408,7 +411,7 @@ test('ids with the same prefix are distinguished', () => {
     assert.ok(text.includes(` ${name} `), name)
 })
 
-test('ids that are not batches of the group are still named', () => {
+test('ids that are not batches of the group are still named or counted', () => {
   const data = {
     ...seedOrder(),
     components: [['T1'], ['a1'.repeat(32)]],
@@ -416,15 +419,15 @@ test('ids that are not batches of the group are still named', () => {
     arrivals: [['T1', 'c3', 'T3', 'T1']],
   }
   assert.match(explainOrderText(data, PLAIN), /\{T1\} \{a1a1a1a1\}/)
-  assert.match(explainOrderText(data, PLAIN), /T1 → b2b2b2b2 → T3/)
-  assert.match(drawOrderText(data, PLAIN), / {3}2 │ T3\n {3}1 │ T1\n/)
+  assert.match(explainOrderText(data, PLAIN), /T1 → T3 and 1 more/)
+  assert.match(drawOrderText(data, PLAIN), / {3}2 │ +T3\n {3}1 │ +T1\n/)
 })
 
 test('batches, pairs and signers that are not drawn are counted in the text', () => {
   const many = sampleOrder(7, 45)
   assert.match(drawOrderText(many, PLAIN), /5 more batches are not drawn/)
   assert.match(explainOrderText(many, PLAIN), /930 more pairs/)
-  assert.match(explainOrderText(many, PLAIN), /→ 5 more/)
+  assert.match(explainOrderText(many, PLAIN), /→ \S+\s+and\s+5\s+more/)
   assert.match(drawOrderSvg(many), /5 more batches not drawn/)
   assert.match(drawOrderSvg(sampleOrder(300, 3)), /45 more signers not drawn/)
 })

@@ -44,12 +44,15 @@ export function readSvg(svg: string): ReadSvg {
   const titles: string[] = []
   const open: { name: string; attributes: Record<string, string>; content: string }[] = []
   let [width, height] = [0, 0]
+  /** How far the open groups move their contents down. */
+  const shift = () =>
+    open.reduce((sum, one) => sum + Number(/translate\(0,(\d+)/.exec(one.attributes['transform'] ?? '')?.[1] ?? 0), 0)
   parser.on('error', (error) => {
     throw error
   })
   parser.on('opentag', ({ name, attributes }) => {
     names.push(name)
-    if (name === 'path') segments.push(...segmentsOf(attributes, names.length))
+    if (name === 'path') segments.push(...segmentsOf(attributes, names.length, shift()))
     open.push({ name, attributes, content: '' })
     if (open.length === 1) [width, height] = [Number(attributes['width']), Number(attributes['height'])]
   })
@@ -59,7 +62,14 @@ export function readSvg(svg: string): ReadSvg {
   })
   parser.on('closetag', () => {
     const element = open.pop()
-    if (element?.name === 'text') texts.push(boxOf(element.attributes, element.content, names.length))
+    if (element?.name === 'text')
+      texts.push(
+        boxOf(
+          { ...element.attributes, y: String(Number(element.attributes['y']) + shift()) },
+          element.content,
+          names.length,
+        ),
+      )
     if (element?.name === 'title') titles.push(element.content)
   })
   parser.write(svg).close()
@@ -67,10 +77,12 @@ export function readSvg(svg: string): ReadSvg {
 }
 
 /** The segments of an open line. Markers have none, because they are closed or filled. */
-function segmentsOf({ d = '', fill }: Record<string, string>, order: number): Segment[] {
+function segmentsOf({ d = '', fill }: Record<string, string>, order: number, shift: number): Segment[] {
   if (fill !== 'none' || d.includes('Z')) return []
   return d.split('M').flatMap((line) => {
-    const points = [...line.matchAll(/(-?[\d.]+),(-?[\d.]+)/g)].map(([, x, y]) => [Number(x), Number(y)] as const)
+    const points = [...line.matchAll(/(-?[\d.]+),(-?[\d.]+)/g)].map(
+      ([, x, y]) => [Number(x), Number(y) + shift] as const,
+    )
     return points.slice(1).map((to, i) => ({ order, from: points[i] ?? to, to }))
   })
 }

@@ -81,7 +81,6 @@ function report(more: Partial<ReportData> = {}): ReportData {
       {
         batchId: BATCH,
         pictures: {
-          numbers: [],
           tree: sampleTree(5),
           order: sampleOrder(5, 4),
           signatures: [signature],
@@ -225,7 +224,6 @@ function hostile(evil: string): ReportData {
       {
         batchId: evil,
         pictures: {
-          numbers: [evil],
           tree: { ...tree, batchId: evil, nodes: tree.nodes.map((node) => ({ ...node, ...named })) },
           order,
           signatures: [signature],

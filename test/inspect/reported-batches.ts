@@ -29,7 +29,7 @@ export function sourceOf(manifest: Manifest, batches: readonly Batch[]): Arrival
   const group = async () => ({
     batches: batches.map(({ id, keys }) => ({ batchId: id, keys, status: 'executed' as const })),
   })
-  return { manifestOf: () => manifest, client: { batch, group } }
+  return { manifestOf: () => manifest, numberOf: (_, index) => index, client: { batch, group } }
 }
 
 /** A cluster with fair order. A transaction's name is its only key, followed by a number. */

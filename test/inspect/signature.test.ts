@@ -6,8 +6,8 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { SignatureData } from '../../src/lib/inspect/diagram-data.js'
 import { drawSignatureText } from '../../src/lib/inspect/format-multi-signature.js'
-import { signerRanges } from '../../src/lib/inspect/multi-signature-diagram-layout.js'
 import { drawSignatureSvg } from '../../src/lib/inspect/multi-signature-diagram-svg.js'
+import { signerRanges } from '../../src/lib/inspect/signer-numbers.js'
 import { overlaps, readSvg } from './read-svg.js'
 import { sampleSignature } from './sample-data.js'
 
@@ -30,29 +30,32 @@ const EXAMPLE: SignatureData = {
 
 test('the terminal diagram has a row for each message, most signers first, and lists the missing signers', () => {
   const expected = `
+The aggregate signature is valid: 5 of 7 voted; 6 make a quorum.
+
 Signature of batch a1b2c3d4 · phase vote · ✓ valid
-
-signer        0
-after T1, T3  ●●●···●     4  aabbccdd
-after T1      ····●··     1  ffee0011
-missing       ···○·○·     2
-
+signer         0  1  2  3  4  5  6
+after T1, T3   ●  ●  ●  ·  ·  ·  ●     4  aabbccdd
+after T1       ·  ·  ·  ·  ●  ·  ·     1  ffee0011
+missing        ·  ·  ·  ○  ·  ○  ·     2
 quorum    █████████████████░░░│░░░  5 of 7 signed, 6 make a quorum: too few
 pairings  3 pairings for 2 distinct messages, verified in 4.2 ms
 missing   3, 5
+
+Each row is one signed message. A vote names the batches that arrived earlier,
+beyond the past that is common to all votes; honest votes may differ.
 `
-  assert.equal(drawSignatureText(EXAMPLE, PLAIN), expected.slice(1))
+  assert.equal(drawSignatureText([EXAMPLE], PLAIN), expected.slice(1))
 })
 
-test('faulty signers are crossed out and named, in text and in the SVG', () => {
+test('bad shares are marked and named, in text and in the SVG', () => {
   const bad = { ...EXAMPLE, valid: false, faulty: [2, 6] }
-  const text = drawSignatureText(bad, PLAIN)
+  const text = drawSignatureText([bad], PLAIN)
   assert.match(text, /✗ not valid/)
-  assert.match(text, /^after T1, T3 {2}●●✗···✗ /m)
-  assert.match(text, /^faulty {4}2, 6$/m)
+  assert.match(text, /^after T1, T3 {3}● {2}● {2}▲( {2}·){3} {2}▲ /m)
+  assert.match(text, /^bad share 2, 6$/m)
   const { texts, titles } = readSvg(drawSignatureSvg([bad]))
-  assert.ok(titles.includes('signer 2: after T1, T3, faulty'))
-  assert.ok(texts.some(({ content }) => content === 'Faulty: 2, 6'))
+  assert.ok(titles.includes('signer 2: after T1, T3, bad share'))
+  assert.ok(texts.some(({ content }) => content === 'Bad share: 2, 6'))
 })
 
 test('both signatures of a batch appear one below the other in one diagram', () => {
@@ -75,7 +78,7 @@ test('both signatures of a batch appear one below the other in one diagram', () 
 test('every signer appears in exactly one row, as signed or missing', () => {
   for (const n of [5, 31, 127]) {
     const data = sampleSignature(n, 4, n)
-    const marks = drawSignatureText(data, PLAIN).match(/[●○]/g)?.length
+    const marks = drawSignatureText([data], PLAIN).match(/[●○]/g)?.length
     assert.is(marks, n)
     const { titles } = readSvg(drawSignatureSvg([data]))
     const signers = titles.flatMap((tip) => /^signer (\d+)/.exec(tip)?.[1] ?? [])
@@ -88,7 +91,7 @@ test('messages and signers that are not drawn are counted in the text', () => {
   const many = sampleSignature(1500, 60)
   const beyond = many.entries.length - 40
   assert.ok(beyond > 0)
-  for (const drawn of [drawSignatureText(many, PLAIN), drawSignatureSvg([many])]) {
+  for (const drawn of [drawSignatureText([many], PLAIN), drawSignatureSvg([many])]) {
     assert.match(drawn, new RegExp(`${beyond} more messages of \\d+ signers`))
     assert.match(drawn, /signers from 1023 on are counted, not drawn/)
   }

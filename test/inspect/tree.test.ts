@@ -40,17 +40,22 @@ const EXAMPLE: TreeData = {
 
 test('the terminal tree shows parents above children, states by mark and word, regions, names and times', () => {
   const expected = `
+Votes counted: 3 of 7; reported as invalid: signer 4; missing: signer 0;
+reported as late: signer 6.
+
 Tree of batch a1b2c3d4 · ballot 0 · root 3 · depth 3 · 7 signers
 
-● 3 · A eu · root · 0 ms → 140 ms
-├─○ 0 · B us · silent
-│ ├─■ 2 · B us · 132 ms · adopted · contacted by 3
-│ │ └─◆ 6 · 0.42 ms · late
-│ └─✗ 4 · invalid
-└─● 5 · berlin · 4.3 ms
-  └─? 1 · not known
+● signer 3 · A eu · root · 0 ms → 140 ms
+├─○ signer 0 · B us · silent
+│ ├─■ signer 2 · B us · 132 ms · adopted · contacted by 3
+│ │ └─◆ signer 6 · 0.42 ms · late
+│ └─▲ signer 4 · invalid
+└─● signer 5 · berlin · 4.3 ms
+  └─□ signer 1 · not known
 
-● voted 2   ◆ late 1   ■ adopted 1   ✗ invalid 1   ○ silent 1   ? not known 1
+● voted 2   ◆ late 1   ■ adopted 1   ▲ invalid 1   ○ silent 1   □ not known 1
+The batch travels down the tree, and the votes travel up. Times: voted →
+executed.
 `
   assert.equal(drawTreeText(EXAMPLE, PLAIN), expected.slice(1))
 })
@@ -58,13 +63,13 @@ Tree of batch a1b2c3d4 · ballot 0 · root 3 · depth 3 · 7 signers
 test('the SVG names every signer once, and shows states by shape and in a tooltip', () => {
   const { texts, titles } = readSvg(drawTreeSvg(EXAMPLE))
   for (const label of [
-    '3 · root · 0 ms → 140 ms',
-    '0',
-    '2 · 132 ms · contacted by 3',
-    '6 · 0.42 ms',
-    '4',
-    '5 · berlin · 4.3 ms',
-    '1',
+    'signer 3 · root · 0 ms → 140 ms',
+    'signer 0 · silent',
+    'signer 2 · 132 ms · adopted · contacted by 3',
+    'signer 6 · 0.42 ms · late',
+    'signer 4 · invalid',
+    'signer 5 · berlin · 4.3 ms',
+    'signer 1 · not known',
     'eu 1',
     'us 2',
   ])
@@ -88,7 +93,7 @@ test('children are drawn to the right of their parent', () => {
   const { texts } = readSvg(drawTreeSvg(tree))
   const left = new Map(texts.map(({ content, left: x }) => [content.split(' · ')[0], x]))
   for (const { signer, parent } of tree.nodes)
-    if (typeof parent === 'number') assert.ok((left.get(`${signer}`) ?? 0) > (left.get(`${parent}`) ?? 0))
+    if (typeof parent === 'number') assert.ok((left.get(`signer ${signer}`) ?? 0) > (left.get(`signer ${parent}`) ?? 0))
 })
 
 test('a tree of more signers than fit is drawn by whole levels, and the rest is counted', () => {

@@ -223,6 +223,7 @@ export const evidenceFile = untypedComponent('EvidenceFile', 'The file that `mus
   schema: [oneOf(1), 'The version of the format.'],
   clusterId: [id, 'The id of the cluster.'],
   epoch: optional(count, 'The epoch under whose manifest the evidence is valid.'),
+  reconfigurations: optional(list(reconfiguration), 'The chain from the genesis manifest to that epoch.'),
   evidence: [
     { ...untypedObject({ type: [evidenceKind, 'The kind of violation.'] }), additionalProperties: true },
     'The signed statements, in further fields that the specification defines for each kind.',

@@ -1,4 +1,5 @@
 /** `musig inspect faults`: lists faulty signers, and separates proven faults from suspicions. */
+
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -9,6 +10,7 @@ import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { folderFlag } from '../../lib/cli/path-flags.js'
 import { printNote } from '../../lib/cli/terminal-output.js'
 import { writeOutput } from '../../lib/cli/write-output-file.js'
+import { clusterFlagSuffix } from '../../lib/cluster/cluster-folder.js'
 import { type ClusterConnection, withCluster } from '../../lib/cluster/open-cluster-client.js'
 import { FaultReportCollector, type NodeFaultReport } from '../../lib/cluster/status/fault-reports.js'
 import { verifiedEpochs } from '../../lib/cluster/status/load-and-verify-manifests.js'
@@ -25,7 +27,7 @@ const WATCH_MS = 1000
 export default class InspectFaults extends MusigCommand {
   static override summary = 'List the signers that are provably faulty or suspected, with advice on what to do.'
   static override description =
-    'Queries all signers and peers. Evidence is a proof that anyone can verify: this command fetches it from the nodes and verifies it against the manifest and its proofs of possession. --export writes each proof to a file for musig verify evidence. A suspicion is what a node reports to have observed: late or missing votes, invalid signature shares or rejected messages. It proves nothing, because a Byzantine node can accuse any signer. Exit code 1: at least one signer is provably faulty.'
+    'Queries all signers and peers. Evidence is a proof that anyone can verify: this command fetches it from the nodes and verifies it against the manifest and its proofs of possession. --export writes each proof to a file for musig verify evidence. A suspicion is what a node reports to have observed: late or missing votes, invalid signature shares or rejected messages. It proves nothing, because a Byzantine node can accuse any signer. Each finding comes with the commands that show it. Exit code 1: at least one signer is provably faulty, even if it has been evicted.'
   static override examples = [
     '<%= config.bin %> inspect faults',
     '<%= config.bin %> inspect faults --since 10m --json',
@@ -69,7 +71,7 @@ export default class InspectFaults extends MusigCommand {
       return undefined
     }
     const data = await withCluster(clusterLocation, async (connection) => this.report(live(connection), flags))
-    this.draw((options) => faultsText(data, options, flags.since))
+    this.draw((options) => faultsText(data, options, flags.since, clusterFlagSuffix(flags.cluster)))
     return data
   }
 
@@ -78,7 +80,7 @@ export default class InspectFaults extends MusigCommand {
     { since, export: folder }: { since?: number | undefined; export?: string | undefined },
   ): Promise<FaultsData> {
     const data = await this.fetchFaults(faults, since)
-    if (folder !== undefined) exportTo(folder, data, faults)
+    if (folder !== undefined) await exportTo(folder, data, faults)
     return data
   }
 
@@ -91,7 +93,7 @@ export default class InspectFaults extends MusigCommand {
   /** Prints all faults whenever they change. */
   private async watch(
     faults: FaultSource,
-    flags: { since?: number | undefined; export?: string | undefined },
+    flags: { cluster: string; since?: number | undefined; export?: string | undefined },
     signal: AbortSignal,
   ): Promise<void> {
     let shown = ''
@@ -100,7 +102,7 @@ export default class InspectFaults extends MusigCommand {
     while (!signal.aborted) {
       const data = await this.fetchFaults(faults, flags.since)
       const proofs = JSON.stringify(data.evidence.map(({ file }) => file))
-      if (flags.export !== undefined && proofs !== exported) exportTo(flags.export, data, faults)
+      if (flags.export !== undefined && proofs !== exported) await exportTo(flags.export, data, faults)
       exported = proofs
       const state = JSON.stringify([
         data.evidence.map(({ kind, signers, batchIds }) => [kind, signers, batchIds]),
@@ -111,7 +113,7 @@ export default class InspectFaults extends MusigCommand {
       if (state !== shown) {
         if (this.jsonEnabled()) this.logJsonLine(data)
         else {
-          this.draw((options) => faultsText(data, options, flags.since))
+          this.draw((options) => faultsText(data, options, flags.since, clusterFlagSuffix(flags.cluster)))
           this.log()
         }
       }
@@ -122,13 +124,13 @@ export default class InspectFaults extends MusigCommand {
 }
 
 /** Writes each proof to a file in `folder`. Throws `BAD_INPUT` if the folder is not writable. */
-function exportTo(folder: string, { evidence }: FaultsData, faults: FaultSource): void {
+async function exportTo(folder: string, { evidence }: FaultsData, faults: FaultSource): Promise<void> {
   try {
     mkdirSync(folder, { recursive: true })
   } catch (error) {
     throw new MusigError('BAD_INPUT', `cannot create the folder ${folder}: ${reasonOf(error)}`, { cause: error })
   }
   for (const { file } of evidence)
-    writeOutput(join(folder, file), `${JSON.stringify(faults.document(file), null, 2)}\n`)
+    writeOutput(join(folder, file), `${JSON.stringify(await faults.exportable(file), null, 2)}\n`)
   printNote(`Proofs written to ${folder}: ${evidence.length}`)
 }

@@ -2,28 +2,24 @@
 import { Args, Flags } from '@oclif/core'
 import { toHex } from '../../lib/base/bytes.js'
 import { MusigError } from '../../lib/base/errors.js'
-import { idPrefix } from '../../lib/base/normalize-user-input.js'
-import { joined } from '../../lib/base/sanitize-output.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { fromFlag } from '../../lib/cli/transaction-flags.js'
 import { writeOutput } from '../../lib/cli/write-output-file.js'
-import { withCluster } from '../../lib/cluster/open-cluster-client.js'
-import { numberLines } from '../../lib/inspect/explain-signer-numbers-in-diagrams.js'
+import { withBatch } from '../../lib/explorer/open-batch.js'
 import { fetchSignatures } from '../../lib/inspect/fetch-batch-diagrams.js'
 import { drawSignatureText } from '../../lib/inspect/format-multi-signature.js'
 import { drawSignatureSvg } from '../../lib/inspect/multi-signature-diagram-svg.js'
-import { requestedBatch } from '../../lib/inspect/terminal-formatting.js'
 import type { BatchSignature } from '../../lib/inspect/verify-batch-signatures.js'
-import { signerQueries } from '../../lib/node/client/query-all-nodes.js'
 import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 
 export default class InspectSig extends MusigCommand {
   static override summary =
     'Show the aggregate signatures of a batch: which signers signed which message, the quorum, and the verification cost.'
   static override description =
-    'Shows the aggregate signature of the votes. If the batch needed a second round (phase 3) or a later ballot, the command also shows the aggregate signature of that round’s accept messages. A vote lists the conflicting batches that its signer received earlier; the output omits the history that is common to all votes. This command verifies both signatures. If the aggregate signature of the votes is invalid, the command requests the individual votes to find the faulty signers. Exit code 1: a signature does not verify.'
+    'Begins with the signers that are provably faulty (✗) or suspected (?). Shows the aggregate signature of the votes. If the batch needed a second round (phase 3) or a later ballot, the command also shows the aggregate signature of that round’s accept messages. A vote lists the conflicting batches that its signer received earlier; the output omits the history that is common to all votes. This command verifies both signatures. If the aggregate signature of the votes is invalid, the command requests the individual votes to find the bad shares. Exit code 1: a signature does not verify.'
   static override examples = [
+    '<%= config.bin %> inspect sig',
     '<%= config.bin %> inspect sig 3f2a91',
     '<%= config.bin %> inspect sig 3f2a91 --svg signature.svg',
     '<%= config.bin %> inspect sig 3f2a91 --phase accept --json',
@@ -31,8 +27,7 @@ export default class InspectSig extends MusigCommand {
   static override args = {
     id: Args.string({
       ignoreStdin: true,
-      description: 'The id of a batch or transaction, or a prefix of it.',
-      required: true,
+      description: 'The id of a batch or transaction, or a prefix of it (default: the latest transaction).',
     }),
   }
   static override flags = {
@@ -48,42 +43,28 @@ export default class InspectSig extends MusigCommand {
   async run(): Promise<object> {
     const { args, flags } = await this.parse(InspectSig)
     const { phase, svg, cluster, from } = flags
-    const id = idPrefix(args.id, 'batch or transaction')
     if (svg === '-' && this.jsonEnabled())
       throw new MusigError(
         'BAD_INPUT',
         'the diagram and --json cannot both go to stdout; give a file name for the diagram',
       )
-    const notes: string[] = []
-    const { batch, signatures } = await withCluster(
-      { home: this.home(flags), cluster },
-      async ({ client, numbering }) => {
-        const verifier = { bls: loadCrypto().bls, now: () => performance.now() }
-        const batch = await client.description(id, { from })
-        notes.push(...numberLines(numbering, batch.epoch))
-        for (const note of notes) this.warn(note)
-        const signatures = await fetchSignatures(signerQueries(client, numbering), verifier, batch, from)
-        return { batch, signatures: signatures.filter((signature) => phase === undefined || signature.phase === phase) }
-      },
-    )
-    if (signatures.length === 0)
+    const request = { home: this.home(flags), cluster, from, id: args.id, draw: this.draw.bind(this) }
+    const { batch, asked, signers, signatures } = await withBatch(request, async (open) => {
+      const { source, batch } = open
+      const all = await fetchSignatures(source, { bls: loadCrypto().bls, now: () => performance.now() }, batch, from)
+      const signatures = all.filter((signature) => phase === undefined || signature.phase === phase)
+      if (signatures.length > 0) return { ...open, signatures }
       throw new MusigError(
         'NOT_FOUND',
         `this signer holds no ${phase ?? 'vote'} signature of batch ${batch.batchId.slice(0, 12)}${batch.status === 'pending' ? ': it is not decided yet' : ''}`,
       )
+    })
     if (signatures.some(({ valid }) => !valid)) this.markCheckFailed()
-    const named = signatures.map((signature) => ({ ...signature, ...requestedBatch(batch.batchId, id) }))
+    const named = signatures.map((signature) => ({ ...signature, ...asked, ...signers }))
     if (svg !== undefined) {
-      writeOutput(svg, drawSignatureSvg(named, notes))
+      writeOutput(svg, drawSignatureSvg(named))
       if (svg !== '-') this.note(`The signatures are in ${svg}`)
-    } else {
-      this.draw((options) =>
-        joined(
-          named.map((signature) => drawSignatureText(signature, options)),
-          '\n',
-        ),
-      )
-    }
+    } else this.draw((options) => drawSignatureText(named, options))
     const { batchId, path, ballot } = batch
     return {
       batchId,
@@ -91,6 +72,7 @@ export default class InspectSig extends MusigCommand {
       ballot,
       valid: signatures.every(({ valid }) => valid),
       signatures: signatures.map(signatureJson),
+      ...signers,
     }
   }
 }

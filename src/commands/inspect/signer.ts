@@ -2,8 +2,10 @@
  * `musig inspect signer`: shows what a signer reports about itself and what other nodes report
  * about it.
  */
+
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { signerArg } from '../../lib/cli/parse-node-names.js'
+import { clusterFlagSuffix } from '../../lib/cluster/cluster-folder.js'
 import { withCluster } from '../../lib/cluster/open-cluster-client.js'
 import { ClusterInspector } from '../../lib/explorer/cluster-data-source.js'
 import { type SignerData, signerText } from '../../lib/inspect/format-signer-report.js'
@@ -27,7 +29,7 @@ export default class InspectSigner extends MusigCommand {
       new ClusterInspector(clusterLocation, connection, loadCrypto()).signer(args.index),
     )
     if (data.faults.evidence.length > 0) this.markCheckFailed()
-    this.draw((options) => signerText(data, options))
+    this.draw((options) => signerText(data, options, clusterFlagSuffix(flags.cluster)))
     return data
   }
 }

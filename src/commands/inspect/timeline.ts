@@ -1,4 +1,5 @@
 /** `musig inspect timeline`: shows the phases of a batch over time at each signer. */
+
 import { Args } from '@oclif/core'
 import { MusigError } from '../../lib/base/errors.js'
 import { idPrefix } from '../../lib/base/normalize-user-input.js'
@@ -7,9 +8,9 @@ import { fileFlag } from '../../lib/cli/path-flags.js'
 import { writeOutput } from '../../lib/cli/write-output-file.js'
 import { withCluster } from '../../lib/cluster/open-cluster-client.js'
 import type { TimelineData } from '../../lib/inspect/diagram-data.js'
-import { numberLines } from '../../lib/inspect/explain-signer-numbers-in-diagrams.js'
 import { fetchTimeline } from '../../lib/inspect/fetch-batch-diagrams.js'
 import { drawTimelineText } from '../../lib/inspect/format-timeline.js'
+import { numbersIn } from '../../lib/inspect/signer-numbers.js'
 import { requestedBatch } from '../../lib/inspect/terminal-formatting.js'
 import { drawTimelineSvg } from '../../lib/inspect/timeline-svg.js'
 import { signerQueries } from '../../lib/node/client/query-all-nodes.js'
@@ -45,15 +46,16 @@ export default class InspectTimeline extends MusigCommand {
         'BAD_INPUT',
         'the diagram and --json cannot both go to stdout; give a file name for the diagram',
       )
-    const notes: string[] = []
     const data = await withCluster({ home: this.home(flags), cluster }, async ({ client, numbering }) => {
       const batch = await client.timeline(id)
-      notes.push(...numberLines(numbering, batch.epoch))
-      for (const note of notes) this.warn(note)
-      return { ...(await fetchTimeline(signerQueries(client, numbering), batch)), ...requestedBatch(batch.batchId, id) }
+      return {
+        ...(await fetchTimeline(signerQueries(client, numbering), batch)),
+        ...requestedBatch(batch.batchId, id),
+        numbers: numbersIn(numbering, batch.epoch),
+      }
     })
     if (svg !== undefined) {
-      writeOutput(svg, drawTimelineSvg(data, notes))
+      writeOutput(svg, drawTimelineSvg(data))
       if (svg !== '-') this.note(`The timeline is in ${svg}`)
     } else this.draw((options) => drawTimelineText(data, options))
     return data

@@ -10,26 +10,24 @@ import { fileFlag } from '../../lib/cli/path-flags.js'
 import { readJsonInput } from '../../lib/cli/read-input.js'
 import { fromFlag } from '../../lib/cli/transaction-flags.js'
 import { writeOutput } from '../../lib/cli/write-output-file.js'
-import { withCluster } from '../../lib/cluster/open-cluster-client.js'
+import { readNumbers } from '../../lib/cluster/open-cluster-client.js'
 import { treeOf } from '../../lib/core/model/aggregation-tree.js'
-import { readManifest } from '../../lib/core/model/manifest.js'
+import { type Manifest, readManifest } from '../../lib/core/model/manifest.js'
+import { withBatch } from '../../lib/explorer/open-batch.js'
 import { drawTreeDot } from '../../lib/inspect/aggregation-tree-graphviz.js'
 import { drawTreeSvg } from '../../lib/inspect/aggregation-tree-svg.js'
 import { roleOf, treeDataOf } from '../../lib/inspect/build-diagram-data.js'
 import type { TreeData } from '../../lib/inspect/diagram-data.js'
-import { numberLines } from '../../lib/inspect/explain-signer-numbers-in-diagrams.js'
 import { fetchTimeline } from '../../lib/inspect/fetch-batch-diagrams.js'
 import { drawTreeText } from '../../lib/inspect/format-aggregation-tree.js'
-import { requestedBatch } from '../../lib/inspect/terminal-formatting.js'
-import { describeAtRoot } from '../../lib/node/client/fetch-batch-description.js'
-import { signerQueries } from '../../lib/node/client/query-all-nodes.js'
 
 export default class InspectTree extends MusigCommand {
   static override summary =
     'Show the aggregation tree of a batch: which signer forwards to which, and the outcome of each vote.'
   static override description =
-    'Takes the id of a batch or of a transaction in it. The outcome of each vote comes from the root signer, which proposed the batch; --from queries another signer, which may not know about late votes. Each signer reports when it voted and when it executed the batch. A signer whose parent in the tree was bypassed also reports which signer contacted it instead. Letters and colours show regions, and symbols show the state of each vote. With --manifest, the tree is derived offline from the full batch id and the root signer.'
+    'Begins with the signers that are provably faulty (✗) or suspected (?). The outcome of each vote comes from the root signer, which proposed the batch, unless it is provably faulty; --from queries another signer, which may not know about late votes. Each signer reports when it voted and when it executed the batch. A signer whose parent in the tree was bypassed also reports which signer contacted it instead. Letters and colours show regions, and symbols show the state of each vote. With --manifest, the tree is derived offline from the full batch id and the root signer.'
   static override examples = [
+    '<%= config.bin %> inspect tree',
     '<%= config.bin %> inspect tree 3f2a91',
     '<%= config.bin %> inspect tree 3f2a91 --svg tree.svg',
     '<%= config.bin %> inspect tree 3f2a91 --dot - | dot -Tpng > tree.png',
@@ -38,8 +36,7 @@ export default class InspectTree extends MusigCommand {
   static override args = {
     id: Args.string({
       ignoreStdin: true,
-      description: 'The id of a batch or transaction, or a prefix of it.',
-      required: true,
+      description: 'The id of a batch or transaction, or a prefix of it (default: the latest transaction).',
     }),
   }
   static override flags = {
@@ -60,20 +57,26 @@ export default class InspectTree extends MusigCommand {
     const { args, flags } = await this.parse(InspectTree)
     const { manifest, root = 0, from, cluster, svg, dot } = flags
     const notes: string[] = []
-    const data =
-      manifest === undefined
-        ? await withCluster({ home: this.home(flags), cluster }, async ({ client, numbering }) => {
-            const source = signerQueries(client, numbering)
-            const id = idPrefix(args.id, 'batch or transaction')
-            const batch = await describeAtRoot(source, id, from)
-            notes.push(...numberLines(numbering, batch.epoch))
-            for (const note of notes) this.warn(note)
-            return {
-              ...treeDataOf(batch, numbering.manifestOf(batch.epoch), await fetchTimeline(source, batch)),
-              ...requestedBatch(batch.batchId, id),
-            }
-          })
-        : offlineTree(args.id, await readJsonInput(manifest), root)
+    const location = { home: this.home(flags), cluster }
+    let data: TreeData
+    if (manifest === undefined) {
+      data = await withBatch(
+        { ...location, from, id: args.id, draw: this.draw.bind(this) },
+        async ({ source, asked, signers }) => {
+          const batch = await source.rootView(asked.batchId)
+          return {
+            ...treeDataOf(batch, source.manifestOf(batch.epoch), await fetchTimeline(source, batch)),
+            ...asked,
+            ...signers,
+          }
+        },
+      )
+    } else {
+      const given = readManifest(await readJsonInput(manifest))
+      data = { ...offlineTree(args.id, given, root), numbers: readNumbers(location, given) }
+      if (!data.numbers) notes.push(`the numbers are indexes in the manifest of epoch ${given.epoch}; go by the names`)
+      for (const note of notes) this.warn(note)
+    }
     const file = svg ?? dot
     if (file === undefined) {
       this.draw((options) => drawTreeText(data, options))
@@ -94,8 +97,8 @@ export default class InspectTree extends MusigCommand {
  * Derives the tree of a batch from the manifest. Throws `BAD_INPUT` if the batch id is incomplete
  * or the root signer does not exist.
  */
-function offlineTree(typed: string, json: unknown, root: number): TreeData {
-  const manifest = readManifest(json)
+function offlineTree(typed: string | undefined, manifest: Manifest, root: number): TreeData {
+  if (typed === undefined) throw new MusigError('BAD_INPUT', 'with --manifest, give the full id of a batch')
   const batchId = idPrefix(typed, 'batch')
   if (batchId.length !== 64)
     throw new MusigError(

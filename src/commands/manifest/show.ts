@@ -43,7 +43,9 @@ export default class ManifestShow extends MusigCommand {
     const { bls } = loadCrypto()
     const manifest = loadManifest(json, bls, file)
     for (const line of manifestLines(manifest)) this.log(line)
-    this.table(['signer', 'name', 'region', 'public key'], signerRows(manifest))
+    // A signer's index is its number only in the genesis manifest.
+    const shown = <T>(cells: T[]) => cells.slice(manifest.epoch === 0 ? 0 : 1)
+    this.table(shown(['signer', 'name', 'region', 'public key']), signerRows(manifest).map(shown))
     const warning = spellingWarning(manifest)
     if (warning !== undefined) this.warn(warning)
     const { clusterId, quorum } = manifest

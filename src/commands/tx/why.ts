@@ -6,7 +6,6 @@ import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { textOptions } from '../../lib/cli/terminal-output.js'
 import { fromFlag } from '../../lib/cli/transaction-flags.js'
 import { withCluster } from '../../lib/cluster/open-cluster-client.js'
-import { numberLines } from '../../lib/inspect/explain-signer-numbers-in-diagrams.js'
 import { ArrivalTimesFetcher } from '../../lib/inspect/fetch-arrival-times.js'
 import { explainTransaction, fetchBatchFacts } from '../../lib/inspect/fetch-batch-diagrams.js'
 import { drawArrivalsText } from '../../lib/inspect/format-arrival-times.js'
@@ -31,7 +30,7 @@ export default class TxWhy extends MusigCommand {
     const { args, flags } = await this.parse(TxWhy)
     const id = idPrefix(args.id, 'transaction')
     const { cluster, from } = flags
-    const { result, why, arrivalTimes, notes } = await withCluster(
+    const { result, why, arrivalTimes } = await withCluster(
       { home: this.home(flags), cluster },
       async ({ client, numbering }) => {
         const result = await client.show(id, { from })
@@ -41,7 +40,6 @@ export default class TxWhy extends MusigCommand {
           result,
           why: explainTransaction(await fetchBatchFacts(source, result, from), result, arrivalTimes),
           arrivalTimes,
-          notes: arrivalTimes ? numberLines(numbering, arrivalTimes.epoch) : [],
         }
       },
     )
@@ -53,7 +51,7 @@ export default class TxWhy extends MusigCommand {
     for (const line of [...wrap(why.sentence, width), ...details]) this.log(line)
     if (arrivalTimes) {
       this.log()
-      this.draw((options) => drawArrivalsText(arrivalTimes, notes, options))
+      this.draw((options) => drawArrivalsText(arrivalTimes, [], options))
     }
     return { txId: result.txId, batchId: result.batchId, status: result.status, ...why, arrivalTimes }
   }

@@ -1,12 +1,13 @@
 /** `musig verify cert`: verifies a certificate offline, using only the manifest. */
+
 import { Flags } from '@oclif/core'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
-import { readNumbering } from '../../lib/cluster/open-cluster-client.js'
+import { readNumbers } from '../../lib/cluster/open-cluster-client.js'
 import { verifiedManifest } from '../../lib/cluster/status/load-and-verify-manifests.js'
-import { numberLines } from '../../lib/inspect/explain-signer-numbers-in-diagrams.js'
 import { certificateText } from '../../lib/inspect/format-certificate.js'
+import { listSigners } from '../../lib/inspect/signer-numbers.js'
 import { readCertificateFile, verifyCertificate } from '../../lib/inspect/verify-certificate.js'
 import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 
@@ -37,8 +38,8 @@ export default class VerifyCert extends MusigCommand {
     const manifest = verifiedManifest(given, clusterLocation, crypto.bls, epoch)
     const verdict = verifyCertificate(crypto, manifest, file)
     if (!verdict.valid) this.markCheckFailed()
-    this.draw((options) => certificateText(verdict, manifest.n, options, epoch))
-    if (given === undefined) for (const line of numberLines(readNumbering(clusterLocation), epoch)) this.log(line)
+    const signers = listSigners(verdict.signers, manifest, readNumbers(clusterLocation, manifest))
+    this.draw((options) => certificateText(verdict, manifest.n, options, signers))
     return { ...verdict, epoch }
   }
 }

@@ -5,7 +5,7 @@ import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
 import { verifiedManifest } from '../../lib/cluster/status/load-and-verify-manifests.js'
 import { readOrderFile } from '../../lib/core/model/order-file.js'
-import { orderVerdictText } from '../../lib/inspect/format-order-verdict.js'
+import { orderVerdictText, withSignerNumbers } from '../../lib/inspect/format-order-verdict.js'
 import { verifyOrderFile } from '../../lib/inspect/verify-order.js'
 import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 
@@ -13,7 +13,7 @@ export default class VerifyOrder extends MusigCommand {
   static override summary =
     'Derive the order of transactions offline from the signed arrival reports, using only the genesis manifest.'
   static override description =
-    'Takes a file from tx export, of a cluster with fair order: at most 1,000 batches and 64 MiB. Verifies the reconfigurations in the file, each batch’s certificate and reports, and that its transactions are exactly the first in the order of these reports. Prints that order with the majority times, and marks duplicates. Batches that their certificates put in another order make the file invalid. The file cannot prove that it omits no batch; signs of a gap are listed, as are two reports with one sequence number, and neither changes the exit code. Signers are numbered as in the manifest of the epoch shown. Without --manifest, the genesis manifest is read from the cluster’s folder; no signer is contacted. Exit code 1: the file is invalid. Exit code 2: it is malformed, or the cluster does not have fair order.'
+    'Takes a file from tx export, of a cluster with fair order: at most 1,000 batches and 64 MiB. Verifies the reconfigurations in the file, each batch’s certificate and reports, and that its transactions are exactly the first in the order of these reports. Prints that order with the majority times, and marks duplicates. Batches that their certificates put in another order make the file invalid. The file cannot prove that it omits no batch; signs of a gap are listed, as are two reports with one sequence number, and neither changes the exit code. Without --manifest, the genesis manifest is read from the cluster’s folder; no signer is contacted. Exit code 1: the file is invalid. Exit code 2: it is malformed, or the cluster does not have fair order.'
   static override examples = [
     '<%= config.bin %> tx export order.json && <%= config.bin %> verify order order.json',
     '<%= config.bin %> verify order order.json --manifest manifest.json --json',
@@ -34,7 +34,7 @@ export default class VerifyOrder extends MusigCommand {
     const genesis = verifiedManifest(given, { home: this.home(flags), cluster: flags.cluster }, crypto.bls, 0)
     const verdict = verifyOrderFile(crypto, genesis, file)
     if (!verdict.valid) this.markCheckFailed()
-    this.draw((options) => orderVerdictText(verdict, options))
+    this.draw((options) => orderVerdictText(withSignerNumbers(verdict, genesis, file), options))
     return verdict
   }
 }

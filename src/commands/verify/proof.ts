@@ -1,10 +1,12 @@
 /** `musig verify proof`: verifies a proof file offline, using only the genesis manifest. */
+
 import { Flags } from '@oclif/core'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
 import { verifiedManifest } from '../../lib/cluster/status/load-and-verify-manifests.js'
 import { proofVerdictText } from '../../lib/inspect/format-proof-verdict.js'
+import { numbersAfter } from '../../lib/inspect/signer-numbers.js'
 import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 import { readProofFile } from '../../lib/results/proof-file.js'
 import { verifyProofFile } from '../../lib/results/verify-proof-file.js'
@@ -34,7 +36,8 @@ export default class VerifyProof extends MusigCommand {
     const genesis = verifiedManifest(given, { home: this.home(flags), cluster: flags.cluster }, crypto.bls, 0)
     const verdict = verifyProofFile(crypto, genesis, file)
     if (!verdict.valid) this.markCheckFailed()
-    this.draw((options) => proofVerdictText(verdict, options))
+    const numbers = verdict.valid ? numbersAfter(genesis, file.reconfigurations) : undefined
+    this.draw((options) => proofVerdictText(verdict, options, numbers))
     return verdict
   }
 }

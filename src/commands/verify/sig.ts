@@ -2,6 +2,7 @@
  * `musig verify sig`: verifies signatures from flags, a file, stdin or a transaction's certificate.
  * Lists the signers, and identifies the faulty signers where possible.
  */
+
 import { fstatSync } from 'node:fs'
 import { Flags } from '@oclif/core'
 import { toHex } from '../../lib/base/bytes.js'
@@ -11,13 +12,13 @@ import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput, readTextInput } from '../../lib/cli/read-input.js'
 import { ClusterFolder, clusterFlagSuffix } from '../../lib/cluster/cluster-folder.js'
-import { type ClusterLocation, readNumbering, withCluster } from '../../lib/cluster/open-cluster-client.js'
+import { type ClusterLocation, readNumbers, withCluster } from '../../lib/cluster/open-cluster-client.js'
 import { verifiedManifest } from '../../lib/cluster/status/load-and-verify-manifests.js'
 import { latestTransaction } from '../../lib/cluster/submission/find-last-executed-transaction.js'
 import { exampleSubmitCommand } from '../../lib/cluster/submission/suggest-command-for-first-transaction.js'
 import { loadManifest } from '../../lib/core/model/manifest.js'
-import { numberLines } from '../../lib/inspect/explain-signer-numbers-in-diagrams.js'
 import { certificateText } from '../../lib/inspect/format-certificate.js'
+import { listSigners } from '../../lib/inspect/signer-numbers.js'
 import {
   type CertificateFile,
   isCertificateFile,
@@ -111,15 +112,16 @@ export default class VerifySig extends MusigCommand {
         'proofs of possession were not checked: without them a multi-signature can be forged with a rogue key; --manifest checks them',
       )
     }
-    if (manifest && manifest.epoch > 0 && !this.jsonEnabled())
-      this.note(`Signers are numbered as in the manifest of epoch ${manifest.epoch}.`)
+    const numbers = manifest && readNumbers(location, manifest)
+    const signerName: SignerName = (index) => (manifest ? listSigners([index], manifest, numbers) : String(index))
     const [verdict] = verdicts
     const [claim] = claims
     if (single && verdict && claim) {
-      this.show(claim, verdict)
+      this.show(claim, verdict, signerName)
       return verdict
     }
-    if (!this.jsonEnabled()) for (const [i, one] of verdicts.entries()) this.log(`${i}: ${describeVerdict(one)}`)
+    if (!this.jsonEnabled())
+      for (const [i, one] of verdicts.entries()) this.log(`${i}: ${describeVerdict(one, signerName)}`)
     if (!this.jsonEnabled()) this.log(`${verdicts.filter((one) => one.valid).length} of ${verdicts.length} valid`)
     return { valid, results: verdicts }
   }
@@ -153,20 +155,20 @@ export default class VerifySig extends MusigCommand {
     )
     const verdict = verifyCertificate(crypto, manifest, file)
     if (!verdict.valid) this.markCheckFailed()
-    this.draw((options) => certificateText(verdict, manifest.n, options, epoch))
-    if (manifestFile === undefined) for (const line of numberLines(readNumbering(location), epoch)) this.log(line)
+    const signers = listSigners(verdict.signers, manifest, readNumbers(location, manifest))
+    this.draw((options) => certificateText(verdict, manifest.n, options, signers))
     return { ...verdict, epoch }
   }
 
-  private show(claim: SignatureClaim, verdict: SignatureVerdict): void {
+  private show(claim: SignatureClaim, verdict: SignatureVerdict, signerName: SignerName): void {
     if (this.jsonEnabled()) return
-    this.log(describeVerdict(verdict))
+    this.log(describeVerdict(verdict, signerName))
     const keys = claim.publicKeys.slice(0, MAX_LISTED_SIGNERS)
     if (verdict.signers.length < claim.publicKeys.length) return
     this.table(
       ['signer', 'public key', 'message', ...(verdict.faulty ? ['share'] : [])],
       keys.map((key, i) => [
-        verdict.signers[i],
+        signerName(verdict.signers[i] ?? i),
         toHex(key),
         short(claim.messages[i]),
         ...(verdict.faulty ? [shareOf(verdict, i)] : []),
@@ -175,6 +177,8 @@ export default class VerifySig extends MusigCommand {
     if (keys.length < claim.publicKeys.length) this.log(`and ${claim.publicKeys.length - keys.length} more`)
   }
 }
+
+type SignerName = (index: number) => string
 
 interface Documents {
   what: string
@@ -257,17 +261,12 @@ function short(message: Uint8Array | undefined): string {
   return hex.length <= 32 ? `0x${hex}` : `0x${hex.slice(0, 31)}…`
 }
 
-function describeVerdict({
-  valid,
-  signers,
-  distinctMessages,
-  quorum,
-  reachesQuorum,
-  faulty,
-  reason,
-}: SignatureVerdict): string {
+function describeVerdict(
+  { valid, signers, distinctMessages, quorum, reachesQuorum, faulty, reason }: SignatureVerdict,
+  signerName: SignerName,
+): string {
   const who = `${signers.length} ${signers.length === 1 ? 'signer' : 'signers'}, ${distinctMessages} distinct ${distinctMessages === 1 ? 'message' : 'messages'}`
   const against = quorum === undefined ? '' : `, ${reachesQuorum ? 'a quorum' : 'no quorum'} (${quorum} needed)`
-  const blame = faulty && faulty.length > 0 ? `; faulty signers: ${faulty.join(', ')}` : ''
+  const blame = faulty && faulty.length > 0 ? `; faulty signers: ${faulty.map(signerName).join(', ')}` : ''
   return valid ? `Valid: ${who}${against}` : `INVALID: ${reason}${blame} (${who}${against})`
 }

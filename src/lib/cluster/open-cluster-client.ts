@@ -59,12 +59,17 @@ export async function withCluster<T>(
 }
 
 /**
- * Reads the stable numbers of a cluster's signers from its files, without contacting a node. Throws
- * `NOT_FOUND` if there is no such cluster.
+ * Returns the numbers of a manifest's signers, by index. Those of a later epoch come from the
+ * cluster's folder, and are undefined if no folder of that cluster lists them all.
  */
-export function readNumbering({ home, cluster }: ClusterLocation): Numbering {
+export function readNumbers({ home, cluster }: ClusterLocation, manifest: Manifest): number[] | undefined {
+  if (manifest.epoch === 0) return [...manifest.signers.keys()]
   const folder = new ClusterFolder(home, cluster)
-  return numberingOf(folder, folder.read())
+  const record = folder.hasRecord() ? folder.read() : undefined
+  if (record?.id !== manifest.clusterId) return undefined
+  const keys = record.signers.map(({ publicKey }) => toHex(publicKey))
+  const numbers = manifest.signers.map(({ publicKey }) => keys.indexOf(toHex(publicKey)))
+  return numbers.includes(-1) ? undefined : numbers
 }
 
 function numberingOf(folder: ClusterFolder, record: ClusterRecord): Numbering {

@@ -28,6 +28,7 @@ import {
 import { writePrivateFile } from '../node/system/files-with-owner-only-permissions.js'
 import { packageFolder } from '../node/system/package-folder.js'
 import { proofFileText } from '../results/proof-file.js'
+import { batchPage } from './batch-views.js'
 import { ClusterInspector, type Overview, type SearchResult } from './cluster-data-source.js'
 import { overviewPage } from './overview-page.js'
 import { errorPage, POLICY } from './page-layout.js'
@@ -207,6 +208,8 @@ export class Explorer {
         const { found, count } = await view.find(wanted, PAGE_SIZE)
         return { body: transactionPage(cluster, await view.explain(found), count) }
       }
+      case 'batch':
+        return { body: batchPage(cluster, await view.batch(wanted)) }
       case 'transactions': {
         const page = await view.list({ limit: PAGE_SIZE, before, client: sender, prefix })
         return { body: listPage(cluster, page, { before, sender, prefix }) }

@@ -2,22 +2,25 @@
 import { timeText } from '../base/time.js'
 import { Badge, Card, Table } from '../design/components.js'
 import type { FaultsData } from '../inspect/merge-fault-reports.js'
-import { signerRanges } from '../inspect/multi-signature-diagram-layout.js'
+import { signerRanges } from '../inspect/signer-numbers.js'
 import { count, shortId } from '../inspect/terminal-formatting.js'
 import { encoded, Fold, PageLink } from './values.js'
 
 /** The most nodes that are listed by name, and the most suspicions that are shown unfolded. */
 const MAX_LISTED = 9
 
-/** The card of faults, with a download link for each proof. */
+/** The card of faults, with links to the views of each batch and to each proof. */
 export function FaultsCard({ faults }: { faults: FaultsData }) {
-  const { evidence, suspicion, asked: queried, silent: unresponsive, advice } = faults
+  const { evidence, suspicion, asked: queried, silent: unresponsive, advice, evicted = [] } = faults
   const proved = evidence.map(({ signers, kind, reason, batchIds, since, heldBy, file }) => [
-    <Badge tone="bad">signer {signerRanges(signers)}</Badge>,
+    <Badge tone="bad">
+      signer {signerRanges(signers)}
+      {signers.every((signer) => evicted.includes(signer)) && ' (evicted)'}
+    </Badge>,
     <>
       <strong>{kind}</strong>: {reason}
     </>,
-    <code>{batchIds.map((id) => shortId(id)).join(', ')}</code>,
+    <BatchLinks of={batchIds} />,
     <time>{timeText(since)}</time>,
     nodeListText(heldBy),
     <PageLink to={`/evidence/${encoded(file)}`}>{file}</PageLink>,
@@ -25,10 +28,11 @@ export function FaultsCard({ faults }: { faults: FaultsData }) {
   const suspected = (
     <Table
       class="stacked"
-      head={['who', 'reason', 'times', 'since', 'last', 'seen by', 'what to do']}
+      head={['who', 'reason', 'batches', 'times', 'since', 'last', 'seen by', 'what to do']}
       rows={suspicion.map((one) => [
         <Badge tone="warn">signer {one.signer}</Badge>,
         one.reason,
+        <BatchLinks of={one.batchIds.slice(0, 2)} />,
         one.count,
         <time>{timeText(one.since)}</time>,
         <time>{timeText(one.last)}</time>,
@@ -60,6 +64,14 @@ export function FaultsCard({ faults }: { faults: FaultsData }) {
         suspicion.length > 0 && suspected
       )}
     </Card>
+  )
+}
+
+function BatchLinks({ of }: { of: readonly string[] }) {
+  return (
+    <code>
+      {of.flatMap((id, i) => [i > 0 && ', ', <PageLink to={`/batch/${encoded(id)}`}>{shortId(id)}</PageLink>])}
+    </code>
   )
 }
 

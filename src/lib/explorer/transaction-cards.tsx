@@ -3,18 +3,18 @@
 import type { ComponentChildren } from 'preact'
 import { useContext } from 'preact/hooks'
 import { Badge, Card, Diagram, Facts, Preformatted, Table, type Tone } from '../design/components.js'
-import { drawTreeSvg } from '../inspect/aggregation-tree-svg.js'
+import { treeDrawing } from '../inspect/aggregation-tree-svg.js'
 import { ARRIVALS_CHECKED, arrivalsFacts, arrivalsTable } from '../inspect/arrival-times-layout.js'
 import { drawArrivalLinesSvg } from '../inspect/arrival-times-svg.js'
-import { drawOrderCountsSvg, drawOrderLinesSvg } from '../inspect/batch-order-diagram-svg.js'
+import { drawOrderCountsSvg, orderDrawing } from '../inspect/batch-order-diagram-svg.js'
 import { payloadText, type ReportBatch, type ReportTransaction } from '../inspect/cluster-report-types.js'
 import { displayStatusOf, type TransactionData, transactionFacts } from '../inspect/format-transaction.js'
-import { signerRanges } from '../inspect/multi-signature-diagram-layout.js'
-import { drawSignatureSvg } from '../inspect/multi-signature-diagram-svg.js'
 import { orderSentences } from '../inspect/order-explanations.js'
+import { signerRanges, toNumber } from '../inspect/signer-numbers.js'
 import { stepSummaryOf } from '../inspect/step-summary.js'
 import { count } from '../inspect/terminal-formatting.js'
 import { drawTimelineSvg } from '../inspect/timeline-svg.js'
+import { SignatureView, View } from './batch-views.js'
 import { ageText, dateText, encoded, Fields, Fold, Id, IsReport, PageLink, Sentences } from './values.js'
 
 /** The maximum number of characters of a payload or result that are shown. */
@@ -107,20 +107,21 @@ export function PositionCard({ one, children }: { one: ReportTransaction; childr
     <Card title={data.status === 'executed' ? 'Why it has this position' : 'Why it is not executed'}>
       <p>{why.sentence}</p>
       <Sentences of={why.details.map((detail) => detail.replace(/\b([0-9a-f]{8})[0-9a-f]{56}\b/g, '$1'))} />
-      {arrivals && <Arrivals {...arrivals} />}
+      {arrivals && <Arrivals times={arrivals} />}
       {children}
     </Card>
   )
 }
 
-function Arrivals({ times, numbers }: NonNullable<ReportTransaction['arrivals']>) {
+function Arrivals({ times }: { times: NonNullable<ReportTransaction['arrivals']> }) {
   const { head, rows } = arrivalsTable(times)
   const neighbours = (['before', 'after'] as const).flatMap((side) => {
     const txId = times[side]?.txId
     return txId === undefined ? [] : [' ', <Id id={txId} under="/tx/" />, ` ${side} it.`]
   })
   return (
-    <Figure title="Arrival: when each signer received the transaction" svg={drawArrivalLinesSvg(times, numbers)}>
+    <Figure title="Arrival: when each signer received the transaction">
+      <Diagram svg={drawArrivalLinesSvg(times)} />
       {neighbours.length > 0 && <p>Its neighbours:{neighbours}</p>}
       <Sentences of={arrivalsFacts(times)} />
       <small>{ARRIVALS_CHECKED}</small>
@@ -135,17 +136,18 @@ function Arrivals({ times, numbers }: NonNullable<ReportTransaction['arrivals']>
 export function OrderFigure({ batch: { pictures } }: { batch: ReportBatch }) {
   if (typeof pictures === 'string') return <p>{pictures}</p>
   return (
-    <Figure title="Order: why the batch has this position" svg={drawOrderLinesSvg(pictures.order, pictures.numbers)} />
+    <Figure title="Order: why the batch has this position">
+      <View of={orderDrawing(pictures.order)} />
+    </Figure>
   )
 }
 
-function Figure({ title, svg, children }: { title: string; svg: string; children?: ComponentChildren }) {
+function Figure({ title, children }: { title: string; children?: ComponentChildren }) {
   return (
     <figure class="stack">
       <figcaption>
         <h3>{title}</h3>
       </figcaption>
-      <Diagram svg={svg} />
       {children}
     </figure>
   )
@@ -188,30 +190,26 @@ function Raw({ text, name }: { text: string; name: string }) {
 export function BatchDetails({ batch: { pictures } }: { batch: ReportBatch }) {
   const verified = useContext(IsReport) ? 'verified when this report was generated' : 'verified by the explorer'
   if (typeof pictures === 'string') return null
-  const { numbers, tree, order, signatures, timeline } = pictures
+  const { tree, order, signatures, timeline } = pictures
   const verdicts = signatures.map(({ phase, valid, missing, reason }) => {
     const verdict = valid ? verified : `invalid: ${reason ?? 'no reason is known'}`
-    return `${phase}: ${verdict}; missing: ${signerRanges(missing) || 'nobody'}`
+    return `${phase}: ${verdict}; missing: ${signerRanges(missing.map(toNumber(tree))) || 'nobody'}`
   })
   return (
     <>
-      <Fold title="Scores, votes and pairs">
+      <Fold title="Votes and pairs">
         <Sentences of={orderSentences(order)} />
         <Diagram svg={drawOrderCountsSvg(order)} />
       </Fold>
       <Fold title="Tree: how the batch and its votes were forwarded">
-        <Diagram svg={drawTreeSvg(tree, numbers)} />
+        <View of={treeDrawing(tree)} />
       </Fold>
       <Fold title="Signatures: who signed what">
-        {signatures.length > 0 ? (
-          <Diagram svg={drawSignatureSvg(signatures, numbers)} />
-        ) : (
-          <p>The queried node returned no signature for this batch.</p>
-        )}
+        <SignatureView of={signatures} />
         <Sentences of={verdicts} />
       </Fold>
       <Fold title="Timeline: the phases at each signer">
-        <Diagram svg={drawTimelineSvg(timeline, numbers)} />
+        <Diagram svg={drawTimelineSvg(timeline)} />
       </Fold>
     </>
   )

@@ -5,27 +5,30 @@
 
 import { plain } from '../base/sanitize-output.js'
 import { wrap } from '../base/terminal-width.js'
-import { tooltipOf } from './aggregation-tree-layout.js'
+import { numberedTree, tagOf, tooltipOf, treeVerdict } from './aggregation-tree-layout.js'
 import type { TreeData } from './diagram-data.js'
+import { findingOn } from './verdict.js'
 
-/** The width of the notes below the graph, in columns. */
+/** The width of the verdict above the graph, in columns. */
 const NOTE = 80
 
 /**
  * Returns a directed graph with one node per signer and an edge to each child. Dashed edges show
  * where a parent was bypassed.
  */
-export function drawTreeDot({ batchId, nodes }: TreeData, notes: readonly string[] = []): string {
-  const below = notes.flatMap((note) => wrap(note, NOTE))
+export function drawTreeDot(indexed: TreeData, notes: readonly string[] = []): string {
+  const data = numberedTree(indexed)
+  const { batchId, nodes } = data
+  const label = [...treeVerdict(data).map(({ text }) => text), ...notes].flatMap((note) => wrap(note, NOTE))
   const lines = nodes.flatMap((node) => {
     const { signer, name, region, children, adoptedBy } = node
     return [
-      `  ${signer} [label=${quoted(String(signer), name, region)}, tooltip=${quoted(tooltipOf(node))}]`,
+      `  ${signer} [label=${quoted(String(signer), name, region, tagOf(findingOn(data, signer)))}, tooltip=${quoted(tooltipOf(node))}]`,
       ...children.map((child) => `  ${signer} -> ${child}`),
       ...(adoptedBy === undefined ? [] : [`  ${adoptedBy} -> ${signer} [style=dashed, constraint=false]`]),
     ]
   })
-  return `digraph ${quoted(`batch ${batchId}`)} {\n  node [shape=circle]\n${below.length > 0 ? `  label=${quoted(...below)}\n` : ''}${lines.join('\n')}\n}\n`
+  return `digraph ${quoted(`batch ${batchId}`)} {\n  node [shape=circle]\n  labelloc=t\n  label=${quoted(...label)}\n${lines.join('\n')}\n}\n`
 }
 
 /** Returns a quoted DOT string with one line for each non-empty part. */

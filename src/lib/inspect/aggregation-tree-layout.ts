@@ -6,15 +6,18 @@
 
 import { MusigError } from '../base/errors.js'
 import { cut } from '../base/terminal-width.js'
-import { DIAGRAM_LIMITS, type NodeState, type TreeData, type TreeNode } from './diagram-data.js'
+import { DIAGRAM_LIMITS, type Finding, type NodeState, type TreeData, type TreeNode } from './diagram-data.js'
+import { signersText, toNumber } from './signer-numbers.js'
 import type { Ink, Shape } from './svg-primitives.js'
 import { batchText, count, milliseconds, type Tone } from './terminal-formatting.js'
+import { FINDING_STYLES, findingOn, type Sentence, verdictOf } from './verdict.js'
 
 /** A signer with the children that are drawn. `below` lists its descendants that are not drawn. */
 export interface TreeLayout {
   readonly node: TreeNode
   readonly children: readonly TreeLayout[]
   readonly below: readonly TreeNode[]
+  readonly finding: Finding | undefined
 }
 
 /** The symbol, colour and label of a vote state in the text and SVG diagrams. */
@@ -30,9 +33,41 @@ export const STATES: Record<NodeState, StateStyle> = {
   voted: { mark: '●', shape: 'disc', tone: 'good', word: 'voted' },
   late: { mark: '◆', shape: 'diamond', tone: 'warn', word: 'late' },
   adopted: { mark: '■', shape: 'square', tone: 'info', word: 'adopted' },
-  invalid: { mark: '✗', shape: 'cross', tone: 'bad', word: 'invalid' },
+  invalid: { mark: '▲', shape: 'up', tone: 'warn', word: 'invalid' },
   silent: { mark: '○', shape: 'ring', tone: 'faint', word: 'silent' },
-  unknown: { mark: '?', shape: 'box', tone: 'faint', word: 'not known' },
+  unknown: { mark: '□', shape: 'box', tone: 'faint', word: 'not known' },
+}
+
+/** Returns the tree with the signers' numbers in place of their indexes. */
+export function numberedTree(data: TreeData): TreeData {
+  const numberOf = toNumber(data)
+  const nodes = data.nodes.map((node) => ({
+    ...node,
+    signer: numberOf(node.signer),
+    parent: typeof node.parent === 'number' ? numberOf(node.parent) : null,
+    children: node.children.map(numberOf),
+    adoptedBy: node.adoptedBy === undefined ? undefined : numberOf(node.adoptedBy),
+  }))
+  return { ...data, root: numberOf(data.root), nodes, numbers: undefined }
+}
+
+/** Returns the verdict on a numbered tree: the findings, and whose votes were not counted. */
+export function treeVerdict(data: TreeData): Sentence[] {
+  const { nodes, root } = data
+  const inState = (...states: NodeState[]) =>
+    nodes.flatMap(({ state, signer }) => (states.includes(state) ? [signer] : []))
+  if (inState('unknown').length === nodes.length)
+    return verdictOf(data, `Signer ${root} is the root; what became of the votes is not known.`)
+  const exceptions = (['invalid', 'silent', 'late'] as const)
+    .filter((state) => inState(state).length > 0)
+    .map((state) => `; ${state === 'silent' ? 'missing' : `reported as ${state}`}: ${signersText(inState(state))}`)
+  const counted = inState('voted', 'adopted').length
+  return verdictOf(data, `Votes counted: ${counted} of ${nodes.length}${exceptions.join('')}.`)
+}
+
+/** Returns the tag of a signer with a finding, such as “✗ provably faulty”, or an empty string. */
+export function tagOf(finding: Finding | undefined): string {
+  return finding ? `${FINDING_STYLES[finding.type].mark} ${FINDING_STYLES[finding.type].word}` : ''
 }
 
 /**
@@ -52,8 +87,9 @@ export function layOutTree(data: TreeData): TreeLayout {
     if (node.depth !== depth) throw notATree(`signer ${signer} has depth ${node.depth}, not ${depth}`)
     reached += 1
     const children = node.children.map((child) => nest(child, signer, depth + 1))
-    if (depth < deepest) return { node, children, below: [] }
-    return { node, children: [], below: children.flatMap((child) => [child.node, ...child.below]) }
+    const finding = findingOn(data, signer)
+    if (depth < deepest) return { node, finding, children, below: [] }
+    return { node, finding, children: [], below: children.flatMap((child) => [child.node, ...child.below]) }
   }
   const shape = nest(data.root, undefined, 0)
   if (reached < nodes.size)
@@ -111,11 +147,11 @@ export function regionsOf(nodes: readonly TreeNode[]): ReadonlyMap<string, Regio
  * Returns the details that follow a signer's number in a tree diagram: whether it is the root, its
  * name, and when it voted and executed the batch.
  */
-export function detailsOf({ role, name = '', timeMs, times }: TreeNode): string[] {
+export function detailsOf({ signer, role, name = '', timeMs, times }: TreeNode): string[] {
   const executed = times?.executed
   return [
     ...(role === 'root' ? ['root'] : []),
-    ...(name === '' ? [] : [cut(name, DIAGRAM_LIMITS.nameColumns)]),
+    ...(name === '' || name === `signer-${signer}` ? [] : [cut(name, DIAGRAM_LIMITS.nameColumns)]),
     ...(timeMs === undefined
       ? []
       : [`${milliseconds(timeMs)}${executed === undefined ? '' : ` → ${milliseconds(executed)}`}`]),

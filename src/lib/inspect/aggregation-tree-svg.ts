@@ -2,6 +2,7 @@
  * Draws the aggregation tree of a batch as SVG, with the root on the left. d3-hierarchy computes
  * the coordinates of the signers.
  */
+
 import { type HierarchyPointNode, hierarchy, tree } from 'd3-hierarchy'
 import { cut } from '../base/terminal-width.js'
 import {
@@ -9,16 +10,20 @@ import {
   belowText,
   detailsOf,
   layOutTree,
+  numberedTree,
   type RegionStyle,
   regionsOf,
   STATES,
   statesOf,
   type TreeLayout,
+  tagOf,
   tooltipOf,
   treeTitle,
+  treeVerdict,
 } from './aggregation-tree-layout.js'
 import { DIAGRAM_LIMITS, type TreeData } from './diagram-data.js'
-import { box, mark, polyline, svgDocument, text, textWidth } from './svg-primitives.js'
+import { box, type DrawingParts, findingFrame, mark, polyline, svgDocument, text, textWidth } from './svg-primitives.js'
+import { FINDING_STYLES } from './verdict.js'
 import { element } from './xml-elements.js'
 
 type Placed = HierarchyPointNode<TreeLayout>
@@ -43,6 +48,12 @@ type Regions = ReadonlyMap<string, RegionStyle>
  * the data is not a tree.
  */
 export function drawTreeSvg(data: TreeData, notes: readonly string[] = []): string {
+  return svgDocument({ ...treeDrawing(data), notes })
+}
+
+/** Returns the verdict and the picture of a tree. Throws like `drawTreeSvg`. */
+export function treeDrawing(indexed: TreeData): DrawingParts {
+  const data = numberedTree(indexed)
   const root = tree<TreeLayout>()
     .nodeSize([ROW, 1])
     .separation(() => 1)(hierarchy(layOutTree(data), (shape) => [...shape.children]))
@@ -65,8 +76,8 @@ export function drawTreeSvg(data: TreeData, notes: readonly string[] = []): stri
       key.right,
       regionKey.right,
     ) + MARGIN
-  return svgDocument({
-    notes,
+  return {
+    verdict: treeVerdict(data),
     title,
     description: `Signer ${data.root} is the root; edges go from parent to child. ${statesOf(data.nodes)
       .map(([state, number]) => `${number} ${STATES[state].word}`)
@@ -82,7 +93,7 @@ export function drawTreeSvg(data: TreeData, notes: readonly string[] = []): stri
       key.body,
       regionKey.body,
     ],
-  })
+  }
 }
 
 /** Returns the left edge of each tree level, followed by the right edge of the last level. */
@@ -96,14 +107,21 @@ function levels(placed: readonly Placed[], hasRegions: boolean): number[] {
 }
 
 function labelOf(shape: TreeLayout): string {
-  const { node, below } = shape
-  return [String(node.signer), ...detailsOf(node), adoptionOf(node), belowText(below)]
+  const { node, below, finding } = shape
+  const state = node.state === 'voted' ? '' : STATES[node.state].word
+  return [
+    `signer ${node.signer} ${tagOf(finding)}`.trim(),
+    ...detailsOf(node),
+    state,
+    adoptionOf(node),
+    belowText(below),
+  ]
     .filter((part) => part !== '')
     .join(' · ')
 }
 
 function signer(node: Placed, [x, y]: [number, number], regions: Regions): string {
-  const { node: data } = node.data
+  const { node: data, finding } = node.data
   const style = STATES[data.state]
   const label = labelOf(node.data)
   const shape = mark(style.shape, x, y, RADIUS, style.tone, tooltipOf(data))
@@ -116,12 +134,18 @@ function signer(node: Placed, [x, y]: [number, number], regions: Regions): strin
   return element(
     'g',
     { 'data-voted': data.timeMs ?? (data.state === 'voted' ? '' : undefined) },
+    finding ? findingFrame(finding.type, left - 3, y + raised - 12, textWidth(label, SIZE) + 7, 16) : '',
     shape,
     region ? badge(region, x + RADIUS + 4, y + raised) : '',
     text(left, y + raised, label, {
       size: SIZE,
       halo: true,
-      tone: data.state === 'silent' || data.state === 'unknown' ? 'faint' : 'ink',
+      strong: finding?.type === 'proof',
+      tone: finding
+        ? FINDING_STYLES[finding.type].tone
+        : data.state === 'silent' || data.state === 'unknown'
+          ? 'faint'
+          : 'ink',
     }),
   )
 }
@@ -155,7 +179,7 @@ function edge([x0, y0]: [number, number], [x1, y1]: [number, number], child: Tre
     [x1 - RADIUS, y1],
   ]
   if (state === 'voted' || state === 'late') return polyline(points, 'faint', { 'stroke-width': 1.2 })
-  return polyline(points, state === 'invalid' ? 'bad' : 'faint', { 'stroke-width': 1.2, 'stroke-dasharray': '2 3' })
+  return polyline(points, state === 'invalid' ? 'warn' : 'faint', { 'stroke-width': 1.2, 'stroke-dasharray': '2 3' })
 }
 
 /**
@@ -194,7 +218,7 @@ function adoption(node: Placed, at: (node: Placed) => [number, number]): string 
 function noteOf(data: TreeData): string {
   const states = new Set(data.nodes.map(({ state }) => state))
   return [
-    '1a down: left to right; 1b up: right to left',
+    'the batch travels from the root, and the votes back',
     ...(states.has('silent') || states.has('unknown') || states.has('adopted') ? ['dotted: no vote on this edge'] : []),
     ...(data.nodes.some(({ adoptedBy }) => adoptedBy !== undefined) ? ['dashed arrow: parent bypassed'] : []),
     ...(data.nodes.some(({ timeMs }) => timeMs !== undefined) ? ['times: voted → executed'] : []),

@@ -3,7 +3,7 @@
  * position of each batch at each signer. Used by `batch-order-diagram-svg.ts`.
  */
 
-import { type ArrivalColumn, type OrderLayout, positionDiagram } from './batch-order-diagram-layout.js'
+import { type ArrivalColumn, type OrderLayout, positionDiagram, positionIn } from './batch-order-diagram-layout.js'
 import { DIAGRAM_LIMITS } from './diagram-data.js'
 import { DIGITS, drawLines, LABEL, type Scales } from './line-diagram-svg.js'
 import { lineColorOf, nameOf, type Part, sample, shapeOf } from './line-styles-for-order-diagrams.js'
@@ -13,8 +13,8 @@ import { mark, text, textWidth } from './svg-primitives.js'
 const LOW = 240
 const TALL = 420
 
-/** Draws the line diagram and the vote matrix below it. */
-export function lineDiagram(shape: OrderLayout, all: readonly ArrivalColumn[]): Part {
+/** Draws the line diagram and, if wanted, the vote matrix below it. */
+export function lineDiagram(shape: OrderLayout, all: readonly ArrivalColumn[], withMatrix: boolean): Part {
   const sorted = all.length > DIAGRAM_LIMITS.unsortedSigners
   const order = sorted ? [...all].sort(byArrival) : all
   const signers = order.slice(0, DIAGRAM_LIMITS.orderSigners)
@@ -23,7 +23,7 @@ export function lineDiagram(shape: OrderLayout, all: readonly ArrivalColumn[]): 
   const step = Math.max(
     8,
     Math.min(64, Math.floor(1000 / signers.length)),
-    hasMatrix ? Math.ceil(textWidth(String(diagram.levels), DIGITS)) + 4 : 0,
+    hasMatrix ? Math.ceil(textWidth(String(shape.lines.length), DIGITS)) + 4 : 0,
   )
   const rise = Math.max(22, Math.min(48, Math.floor((sorted ? TALL : LOW) / diagram.levels)))
   const caption = [
@@ -33,14 +33,15 @@ export function lineDiagram(shape: OrderLayout, all: readonly ArrivalColumn[]): 
     ...(shape.hidden > 0 ? [`${shape.hidden} more batches not drawn`] : []),
   ].join(' · ')
   const chart = drawLines({ ...diagram, caption }, step, rise)
-  if (!hasMatrix) return chart
+  if (!hasMatrix || !withMatrix) return chart
   const below = matrix(shape, signers, chart.scales, chart.bottom + 34)
   return { body: [...chart.body, ...below.body], width: Math.max(chart.width, below.width), bottom: below.bottom }
 }
 
 function byArrival(a: ArrivalColumn, b: ArrivalColumn): number {
-  for (let i = 0; i < Math.max(a.lines.length, b.lines.length); i++) {
-    const difference = (a.lines[i]?.line ?? -1) - (b.lines[i]?.line ?? -1)
+  const [first, second] = [a.groups.flat(), b.groups.flat()]
+  for (let i = 0; i < Math.max(first.length, second.length); i++) {
+    const difference = (first[i]?.line ?? -1) - (second[i]?.line ?? -1)
     if (difference !== 0) return difference
   }
   return a.signer - b.signer
@@ -54,11 +55,11 @@ function matrix(
   top: number,
 ): Part {
   const start = right + 26
-  const head = 'Votes: arrival position at each signer (· means no vote)'
+  const head = 'Votes: arrival position at each signer (equal if unordered; · means no vote)'
   const rows = lines.map((line, i) => {
     const y = top + 22 + i * LABEL
     const cells = signers.map((column, at) => {
-      const position = column.lines.indexOf(line) + 1
+      const position = positionIn(column.groups, line) ?? 0
       const style = { size: DIGITS, anchor: 'middle', tone: position === 0 ? 'faint' : 'ink' } as const
       return text(x(at), y + 4, position === 0 ? '·' : String(position), style)
     })

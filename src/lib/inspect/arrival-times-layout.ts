@@ -2,13 +2,15 @@
  * Prepares the arrival times of a transaction and its neighbours for drawing: the line diagram, the
  * table of exact times, and the notes that the text, the SVG and the explorer share.
  */
+
 import { timeText } from '../base/time.js'
 import { millisecondsOf } from '../core/model/fair-order.js'
 import { type Band, timeAxisOf } from './arrival-time-axis.js'
 import { type ArrivalTimes, durationText, namesOf, transactionsOf } from './arrival-times.js'
 import type { DiagramLine, DiagramPoint, DiagramTick, LineDiagram } from './line-diagram.js'
-import { signerRanges } from './multi-signature-diagram-layout.js'
+import { signersText, toNumber } from './signer-numbers.js'
 import { count, shortId } from './terminal-formatting.js'
+import { findingOn } from './verdict.js'
 
 /** An arrival, as an offset from the majority time of the requested transaction. */
 type Arrival = Omit<DiagramPoint, 'level'> & { readonly offsetUs: number }
@@ -39,6 +41,7 @@ function linesOf(data: ArrivalTimes): DiagramLine[] {
 export function arrivalsDiagram(data: ArrivalTimes, scale: 'continuous' | 'rows'): LineDiagram {
   const { majorityTimeUs: originUs, watermarkUs, reportedUpToUs } = data.transaction
   const lines = linesOf(data)
+  const numberOf = toNumber(data)
   const arrivals = reportedUpToUs.map((_, signer) =>
     lines
       .flatMap((line): Arrival[] => {
@@ -46,7 +49,7 @@ export function arrivalsDiagram(data: ArrivalTimes, scale: 'continuous' | 'rows'
         const timeUs = arrivalsUs[signer]
         if (typeof timeUs !== 'number') return []
         const isHighlighted = signer === majoritySigner
-        const tip = `signer ${signer}: ${line.name} arrived at ${offsetText(timeUs - originUs)}${isHighlighted ? ', which completed the majority' : ''}`
+        const tip = `signer ${numberOf(signer)}: ${line.name} arrived at ${offsetText(timeUs - originUs)}${isHighlighted ? ', which completed the majority' : ''}`
         return [{ line, offsetUs: timeUs - originUs, tip, isHighlighted }]
       })
       .sort((a, b) => a.offsetUs - b.offsetUs),
@@ -55,11 +58,14 @@ export function arrivalsDiagram(data: ArrivalTimes, scale: 'continuous' | 'rows'
   return {
     caption: `arrival time${scale === 'rows' ? ', rounded up' : ''}, first at the bottom`,
     lines,
-    columns: arrivals.map((column, signer) => ({
-      signer,
-      points: column.map((arrival) => ({ ...arrival, level: axis.levelOf(arrival, column) })),
-      isAbsent: reportedUpToUs[signer] === null,
-    })),
+    columns: arrivals
+      .map((column, signer) => ({
+        signer: numberOf(signer),
+        finding: findingOn(data, numberOf(signer))?.type,
+        points: column.map((arrival) => ({ ...arrival, level: axis.levelOf(arrival, column) })),
+        isAbsent: reportedUpToUs[signer] === null,
+      }))
+      .sort((a, b) => a.signer - b.signer),
     ticks: axis.ticks,
     levels: axis.levels,
   }
@@ -144,7 +150,7 @@ export function arrivalsTable(data: ArrivalTimes): { head: string[]; rows: strin
   const { majorityTimeUs: originUs, watermarkUs, reportedUpToUs } = data.transaction
   const transactions = transactionsOf(data)
   const rows = reportedUpToUs.map((upToUs, signer) => [
-    String(signer),
+    String(toNumber(data)(signer)),
     ...transactions.map(({ arrivalsUs, reportedUpToUs: ends, majoritySigner }) => {
       const timeUs = arrivalsUs[signer]
       if (typeof timeUs !== 'number') return ends[signer] === null ? 'no report' : 'not listed'
@@ -155,7 +161,10 @@ export function arrivalsTable(data: ArrivalTimes): { head: string[]; rows: strin
   const majorityTimes = transactions.map(({ majorityTimeUs }) => offsetText(majorityTimeUs - originUs))
   return {
     head: ['signer', ...linesOf(data).map(({ name }) => name), 'report ends'],
-    rows: [...rows, ['majority', ...majorityTimes, `watermark ${offsetText(watermarkUs - originUs)}`]],
+    rows: [
+      ...rows.sort(([a], [b]) => Number(a) - Number(b)),
+      ['majority', ...majorityTimes, `watermark ${offsetText(watermarkUs - originUs)}`],
+    ],
   }
 }
 
@@ -166,9 +175,9 @@ export function arrivalsFacts(data: ArrivalTimes): string[] {
   const name = nameOf(txId)
   const signersWhere = (holds: (signer: number) => boolean) => [...arrivalsUs.keys()].filter(holds)
   const listed = (what: string, signers: readonly number[]) =>
-    signers.length === 0 ? [] : [`${what} ${signers.length === 1 ? 'signer' : 'signers'} ${signerRanges(signers)}.`]
+    signers.length === 0 ? [] : [`${what} ${signersText(signers.map(toNumber(data)))}.`]
   return [
-    `Signer ${majoritySigner} completed the majority of ${data.majority} for ${name} at ${timeText(millisecondsOf({ timeUs: majorityTimeUs }), 'ms')}. All times count from then.`,
+    `Signer ${toNumber(data)(majoritySigner)} completed the majority of ${data.majority} for ${name} at ${timeText(millisecondsOf({ timeUs: majorityTimeUs }), 'ms')}. All times count from then.`,
     `${data.quorum} signers had reported up to the watermark, ${offsetText(watermarkUs - majorityTimeUs)}. Later arrivals do not count in this batch.`,
     ...listed(
       'The batch has no report (×) from',

@@ -2,6 +2,7 @@
  * Explains the position of a transaction in a cluster with fair order (protocol/fair-order.md):
  * when each signer received it and its neighbours, according to the reports in their batches.
  */
+
 import type { Id } from '../base/bytes.js'
 import { invariant, MusigError } from '../base/errors.js'
 import type { Ed25519 } from '../bls/backend.js'
@@ -16,6 +17,8 @@ import {
 } from '../core/model/fair-order.js'
 import type { Manifest } from '../core/model/manifest.js'
 import type { Batch } from '../core/model/transaction.js'
+import type { SignerFindings } from './diagram-data.js'
+import { toNumber } from './signer-numbers.js'
 import { shortIds } from './terminal-formatting.js'
 
 /**
@@ -38,7 +41,7 @@ export interface TransactionArrivals {
 }
 
 /** A transaction and its neighbours in the order. `sentences` explains each neighbour. */
-export interface ArrivalTimes {
+export interface ArrivalTimes extends SignerFindings {
   readonly epoch: number
   readonly n: number
   readonly quorum: number
@@ -96,9 +99,13 @@ export class ReportedBatch {
 type Neighbourhood = Pick<ArrivalTimes, 'before' | 'transaction' | 'after'>
 
 /** Adds the thresholds and the explanations to a transaction and its neighbours. */
-export function explainArrivals(manifest: Manifest, neighbourhood: Neighbourhood): ArrivalTimes {
+export function explainArrivals(
+  manifest: Manifest,
+  neighbourhood: Neighbourhood,
+  numbers?: readonly number[],
+): ArrivalTimes {
   const { before, transaction, after } = neighbourhood
-  const bounds = { epoch: manifest.epoch, n: manifest.n, ...fairThresholdsOf(manifest) }
+  const bounds = { epoch: manifest.epoch, n: manifest.n, ...fairThresholdsOf(manifest), ...(numbers && { numbers }) }
   const nameOf = namesOf(neighbourhood)
   const sentences = [
     ...(before ? [explainPair(bounds, before, transaction, nameOf)] : []),
@@ -118,7 +125,7 @@ export function namesOf(neighbourhood: Neighbourhood): (txId: Id) => string {
 }
 
 function explainPair(
-  { n, majority }: Pick<ArrivalTimes, 'n' | 'majority'>,
+  { n, majority, numbers }: Pick<ArrivalTimes, 'n' | 'majority' | 'numbers'>,
   first: TransactionArrivals,
   second: TransactionArrivals,
   nameOf: (txId: Id) => string,
@@ -136,7 +143,8 @@ function explainPair(
       ? `${start} it is in an earlier batch, and ${earlier}${end}`
       : `${start} it is in an earlier batch, whose reports do not show that a majority had ${other} first${end}`
   if (leadUs > 0) return `${start} ${earlier}${end}`
-  return `${start} both have the same majority time, and the tie goes to the lower signer that completed a majority (${first.majoritySigner}, not ${second.majoritySigner})${end}`
+  const [winner, loser] = [first.majoritySigner, second.majoritySigner].map(toNumber({ numbers }))
+  return `${start} both have the same majority time, and the tie goes to the manifest’s earlier signer that completed a majority (${winner}, not ${loser})${end}`
 }
 
 /** The units of long durations, each with the number of seconds from which it is used. */

@@ -2,8 +2,10 @@
  * Prepares a group of conflicting batches for drawing: their final order, labels, arrival positions
  * and pairs. `order-explanations.ts` writes the explanations.
  */
+import { getOrAdd } from '../base/collections.js'
 import {
   DIAGRAM_LIMITS,
+  type Finding,
   type OrderBatch,
   type OrderData,
   type OrderPair,
@@ -11,20 +13,26 @@ import {
   type OrderView,
 } from './diagram-data.js'
 import type { DiagramLine, LineDiagram } from './line-diagram.js'
-import { count, shortId, shortIds } from './terminal-formatting.js'
+import { ancestorsOf, orderedGroups } from './partial-order.js'
+import { toNumber } from './signer-numbers.js'
+import { contentText, count, shortIds } from './terminal-formatting.js'
+import { findingOn } from './verdict.js'
 
 /** One batch in an order diagram. Undecided batches come last. */
 export interface OrderLine extends DiagramLine {
   readonly batch: OrderBatch
 }
 
-/**
- * One signer's column in the line diagram: the batches in the order in which the signer received
- * them.
- */
+/** Batches in a partial order: each group precedes the next, and is itself not in one order. */
+export type LineGroups = readonly (readonly OrderLine[])[]
+
+/** One signer's column in the line diagram. `signer` is its number. */
 export interface ArrivalColumn {
   readonly signer: number
-  readonly lines: readonly OrderLine[]
+  readonly groups: LineGroups
+  readonly finding: Finding['type'] | undefined
+  /** The batches that the proof against the signer is about. */
+  readonly contradicted: readonly OrderLine[]
 }
 
 /**
@@ -34,6 +42,9 @@ export interface ArrivalColumn {
 export interface OrderLayout {
   readonly lines: readonly OrderLine[]
   readonly hidden: number
+  /** The decided order, and the batches that each decided batch must follow. */
+  readonly decided: LineGroups
+  readonly ancestors: ReadonlyMap<OrderLine, ReadonlySet<OrderLine>>
   readonly columns: readonly ArrivalColumn[] | undefined
   readonly nameOf: (id: string) => string
 }
@@ -57,68 +68,126 @@ export function layOutOrder(data: OrderData): OrderLayout {
       : []
   })
   const lineOf = new Map(lines.map((line) => [line.batch.id, line]))
-  const columns = data.arrivals?.map((list, signer) => ({
-    signer,
-    lines: [...new Set(list)].flatMap((id) => lineOf.get(id) ?? []),
-  }))
-  return { lines, hidden: ids.length - lines.length, columns, nameOf }
+  const arrivals = data.arrivalGroups ?? data.arrivals?.map((list) => [...new Set(list)].map((id) => [id]))
+  const columns = arrivals?.map((groups, index) => columnOf(data, toNumber(data)(index), groups, lineOf))
+  const conflicts = new Set(
+    data.pairs.flatMap(({ a, b }) => (lineOf.has(a) && lineOf.has(b) ? [`${a}\n${b}`, `${b}\n${a}`] : [])),
+  )
+  const precedes = (a: OrderLine, b: OrderLine) => a.line < b.line && conflicts.has(`${a.batch.id}\n${b.batch.id}`)
+  const ordered = lines.filter(({ batch }) => data.order.includes(batch.id))
+  return {
+    lines,
+    hidden: ids.length - lines.length,
+    decided: orderedGroups(ordered, precedes),
+    ancestors: ancestorsOf(ordered, precedes),
+    columns: columns?.sort((a, b) => a.signer - b.signer),
+    nameOf,
+  }
+}
+
+function columnOf(
+  data: OrderData,
+  signer: number,
+  arrived: readonly (readonly string[])[],
+  lineOf: ReadonlyMap<string, OrderLine>,
+): ArrivalColumn {
+  const linesOf = (ids: readonly string[]) => ids.flatMap((id) => lineOf.get(id) ?? [])
+  const groups = arrived.map(linesOf).filter(({ length }) => length > 0)
+  const finding = findingOn(data, signer)
+  const proof = finding?.type === 'proof' ? finding : undefined
+  const contradicted = linesOf(proof?.batchIds ?? [])
+  // The votes that were counted may look coherent, although the signer has also signed others.
+  const isInvolved = (group: readonly OrderLine[]) => group.some((line) => contradicted.includes(line))
+  const [from, to] = [groups.findIndex(isInvolved), groups.findLastIndex(isInvolved)]
+  if (proof?.kind === 'incoherent-votes' && from < to)
+    groups.splice(from, to - from + 1, groups.slice(from, to + 1).flat())
+  for (const group of groups) group.sort((a, b) => a.line - b.line)
+  return { signer, groups, finding: finding?.type, contradicted }
+}
+
+/** Returns a batch's position, counted from 1, which the batches of one group share. */
+export function positionIn(groups: LineGroups, line: OrderLine): number | null {
+  let position = 1
+  for (const group of groups) {
+    if (group.includes(line)) return position
+    position += group.length
+  }
+  return null
+}
+
+/** Writes a partial order as `{A B} → C`. */
+export function groupsText(groups: LineGroups, label: (line: OrderLine) => string, separator = ' '): string {
+  const parts = groups.map((group) => group.map(label).join(separator))
+  return parts.map((part, i) => (groups[i]?.length === 1 ? part : `{${part}}`)).join(' → ')
+}
+
+/** Writes the decided order with the names of the batches. */
+export function decidedText({ order }: OrderData, { decided }: OrderLayout): string {
+  const more = order.length - decided.flat().length
+  const listed = groupsText(decided, ({ name }) => name, ', ')
+  return order.length === 0 ? 'no batch is ordered yet' : `${listed}${more > 0 ? ` and ${more} more` : ''}`
 }
 
 /** Returns the line diagram of these signers' arrival orders, with one level for each position. */
-export function positionDiagram({ lines }: OrderLayout, signers: readonly ArrivalColumn[]): LineDiagram {
-  const levels = Math.max(1, ...signers.map((column) => column.lines.length))
+export function positionDiagram({ lines, decided }: OrderLayout, signers: readonly ArrivalColumn[]): LineDiagram {
+  const used = signers.flatMap(({ groups }) => lines.flatMap((line) => positionIn(groups, line) ?? []))
+  const positions = [...new Set([1, ...used])].sort((a, b) => a - b)
+  const pointsOf = ({ signer, groups, contradicted }: ArrivalColumn) =>
+    groups.flatMap((group) =>
+      group.map((line) => {
+        const position = positionIn(groups, line) ?? 1
+        const range = group.length === 1 ? '' : ` to ${position + group.length - 1}`
+        const tip = `signer ${signer}: ${line.name} arrived at position ${position}${range}`
+        return { line, level: positions.indexOf(position), tip, isContradicted: contradicted.includes(line) }
+      }),
+    )
   return {
     caption: 'arrival position, first at the bottom',
     lines,
-    columns: signers.map(({ signer, lines: arrived }) => ({
-      signer,
-      points: arrived.map((line, level) => ({
-        line,
-        level,
-        tip: `signer ${signer}: ${line.name} arrived at position ${level + 1}`,
-      })),
-    })),
-    ticks: Array.from({ length: levels }, (_, level) => ({ level, label: String(level + 1) })),
-    levels,
+    columns: signers.map((column) => ({ signer: column.signer, finding: column.finding, points: pointsOf(column) })),
+    ticks: positions.map((position, level) => ({ level, label: String(position) })),
+    levels: positions.length,
+    decided: lines.map((line) => positionIn(decided, line)),
   }
 }
 
 /**
- * Labels each batch with its first transaction, if known: by a payload summary, or else by the
- * transaction id. `3f2a91cd+2` means that the batch has two more transactions. The requested batch
- * is marked with ▸. Batches that begin with the same transaction also get their own ids.
+ * Labels each batch with its id and, if known, its first transaction: `3f2a91cd (tx 7c2fdc06+2)`
+ * has two more transactions. The requested batch is marked with ▸.
  */
 function namesOf({ batches, asked: requested }: OrderData, ids: readonly string[]): (id: string) => string {
   const contents = new Map(batches.map(({ id, transactions }) => [id, transactions]))
-  const knownAs = (id: string) =>
-    (requested?.batchId === id ? requested.txId : undefined) ?? contents.get(id)?.first ?? id
-  const short = shortIds(ids.map(knownAs))
-  const summaryOf = (id: string) => contents.get(id)?.says
-  const isUnique = (id: string) => ids.every((other) => other === id || summaryOf(other) !== summaryOf(id))
-  const uses = new Map<string, number>()
-  for (const id of ids) uses.set(knownAs(id), (uses.get(knownAs(id)) ?? 0) + 1)
-  const sharesFirst = (id: string) => (uses.get(knownAs(id)) ?? 0) > 1
+  const short = shortIds(ids)
   return (id) => {
-    const others = (contents.get(id)?.count ?? 1) - 1
-    const words = summaryOf(id)
-    const name = words === undefined ? short(knownAs(id)) : isUnique(id) ? words : `${words} (${short(knownAs(id))})`
-    const where = sharesFirst(id) ? ` in ${shortId(id)}` : ''
-    return `${requested?.batchId === id ? '▸' : ''}${name}${others > 0 ? `+${others}` : ''}${where}`
+    const transactions = contents.get(id)
+    const isRequested = requested?.batchId === id
+    return `${isRequested ? '▸' : ''}${short(id)}${contentText({ txId: isRequested ? requested.txId : undefined, transactions })}`
   }
 }
 
-/** Returns a note that explains the batch labels, if batches are labelled with transactions. */
-export function orderNotes({ batches, asked: requested }: OrderData): string[] {
-  if (!batches.some(({ transactions }) => transactions?.first)) return []
-  const others = batches.some(({ transactions }) => (transactions?.count ?? 1) > 1)
-    ? ', and +N counts their other transactions'
-    : ''
-  return [`batches are named by their first transaction${others}${requested ? '; ▸ marks the requested batch' : ''}`]
+/** Explains the marks that occur in a diagram. `marks` says how it draws two of them. */
+export function orderNotes(
+  { batches, asked }: OrderData,
+  { columns = [], decided }: OrderLayout,
+  marks: { group: string; proof: string },
+): string[] {
+  const notes: [boolean, string][] = [
+    [asked !== undefined, '▸ the requested batch'],
+    [batches.some(({ transactions }) => (transactions?.count ?? 1) > 1), '+N more transactions'],
+    [
+      [decided, ...columns.map(({ groups }) => groups)].flat().some(({ length }) => length > 1),
+      `${marks.group} the votes give no single order`,
+    ],
+    [columns.some(({ contradicted }) => contradicted.length > 0), `${marks.proof} named in the proof`],
+    [columns.some(({ finding }) => finding === 'suspicion'), '? suspected'],
+  ]
+  const line = notes.flatMap(([applies, note]) => (applies ? [note] : [])).join(' · ')
+  return line === '' ? [] : [line]
 }
 
 /** Returns the title of the text and SVG diagrams of an order. */
 export function orderTitle(data: OrderData): string {
-  return `Order of ${data.batches.length} batch${data.batches.length === 1 ? '' : 'es'} · ${count(data.n, 'signer')} · quorum ${data.quorum} · inclusion ${data.inclusion}`
+  return `Order of ${data.batches.length} batch${data.batches.length === 1 ? '' : 'es'} · ${count(data.n, 'signer')} · quorum ${data.quorum}`
 }
 
 /** Returns the same pair with `a` and `b` swapped. */
@@ -190,18 +259,14 @@ export function scoreVotes(data: OrderData, batch: OrderBatch): number {
   return Math.round(batch.score * data.n)
 }
 
-/** Groups columns with equal arrival orders, most frequent first. */
-export function arrivalOrders(
-  columns: readonly ArrivalColumn[],
-): { readonly lines: readonly OrderLine[]; readonly signers: readonly number[] }[] {
-  const orders = new Map<string, { lines: readonly OrderLine[]; signers: number[] }>()
-  for (const { lines, signer } of columns) {
-    const key = lines.map(({ letter }) => letter).join('')
-    const known = orders.get(key)
-    if (known) known.signers.push(signer)
-    else orders.set(key, { lines, signers: [signer] })
+/** Groups columns with equal arrival orders: signers with a finding first, then by frequency. */
+export function arrivalOrders(columns: readonly ArrivalColumn[]): { column: ArrivalColumn; signers: number[] }[] {
+  const orders = new Map<string, { column: ArrivalColumn; signers: number[] }>()
+  for (const column of columns) {
+    const order = groupsText(column.groups, ({ letter }) => letter)
+    const key = column.finding === 'proof' ? String(column.signer) : `${column.finding} ${order}`
+    getOrAdd(orders, key, () => ({ column, signers: [] })).signers.push(column.signer)
   }
-  return [...orders.values()].sort(
-    (a, b) => b.signers.length - a.signers.length || (a.signers[0] ?? 0) - (b.signers[0] ?? 0),
-  )
+  const weight = ({ finding }: ArrivalColumn) => [undefined, 'suspicion', 'proof'].indexOf(finding)
+  return [...orders.values()].sort((a, b) => weight(b.column) - weight(a.column) || b.signers.length - a.signers.length)
 }

@@ -4,14 +4,16 @@
  * ranked pairs and all pairs. Each batch has the same dash pattern, marker, colour and label
  * throughout.
  */
+
 import { wrap } from '../base/terminal-width.js'
 import { lineDiagram } from './arrival-order-chart-svg.js'
-import { layOutOrder, type OrderLayout, orderNotes, orderTitle } from './batch-order-diagram-layout.js'
-import { DIAGRAM_LIMITS, type OrderData } from './diagram-data.js'
+import { decidedText, layOutOrder, type OrderLayout, orderNotes, orderTitle } from './batch-order-diagram-layout.js'
+import type { OrderData } from './diagram-data.js'
 import type { Part } from './line-styles-for-order-diagrams.js'
-import { orderSentences } from './order-explanations.js'
+import { orderSentences, orderVerdict } from './order-explanations.js'
 import { pairRows, rankRows, scoreRows, viewRows } from './ordering-score-tables-svg.js'
-import { svgDocument, text, textWidth } from './svg-primitives.js'
+import { type DrawingParts, svgDocument, text, textWidth } from './svg-primitives.js'
+import { quotesOf } from './verdict.js'
 
 const LEFT = 20
 const HEAD = 50
@@ -26,25 +28,28 @@ const READABLE = 560
  * are printed below the diagram.
  */
 export function drawOrderSvg(data: OrderData, notes: readonly string[] = []): string {
-  return drawParts(data, [diagram, sentences, ...COUNTS], [...orderNotes(data), ...notes])
+  const drawing = drawParts(data, [diagram(true), scoreRows, sentences, ...COUNTS])
+  // The tables are long, so the quotes stand at the top.
+  const verdict = [...drawing.verdict, ...drawing.quotes]
+  return svgDocument({ ...drawing, verdict, quotes: [], notes: [...drawing.notes, ...notes] })
 }
 
-/** Draws only the line diagram, for pages that show the explanations as text. */
-export function drawOrderLinesSvg(data: OrderData, notes: readonly string[] = []): string {
-  return drawParts(data, [diagram], [...orderNotes(data), ...notes])
+/** Returns the verdict, the line diagram and the scores, for pages that fold the rest away. */
+export function orderDrawing(data: OrderData): DrawingParts {
+  return drawParts(data, [diagram(false), scoreRows])
 }
 
-/** Draws only the scores, votes and pairs from which the order is derived. */
+/** Draws only the votes and pairs from which the order is derived. */
 export function drawOrderCountsSvg(data: OrderData): string {
-  return drawParts(data, COUNTS, [])
+  return svgDocument({ ...drawParts(data, COUNTS), verdict: [], quotes: [], notes: [] })
 }
 
 /** A function that draws one part of the diagram, starting at the y coordinate `top`. */
 type MakePart = (data: OrderData, shape: OrderLayout, top: number) => Part
 
-const COUNTS: readonly MakePart[] = [scoreRows, viewRows, rankRows, pairRows]
+const COUNTS: readonly MakePart[] = [viewRows, rankRows, pairRows]
 
-function drawParts(data: OrderData, makers: readonly MakePart[], notes: readonly string[]): string {
+function drawParts(data: OrderData, makers: readonly MakePart[]): Required<DrawingParts> {
   const shape = layOutOrder(data)
   const title = orderTitle(data)
   const parts: Part[] = []
@@ -52,24 +57,25 @@ function drawParts(data: OrderData, makers: readonly MakePart[], notes: readonly
     const part = make(data, shape, (parts.at(-1)?.bottom ?? HEAD - GAP / 2) + GAP)
     if (part.body.length > 0) parts.push(part)
   }
-  return svgDocument({
-    notes,
+  return {
+    verdict: orderVerdict(data, shape),
+    quotes: quotesOf(data),
+    notes: orderNotes(data, shape, { group: 'boxed:', proof: 'ringed:' }),
     title,
-    description: `Final order: ${
-      data.order
-        .slice(0, DIAGRAM_LIMITS.batches)
-        .map((id) => shape.nameOf(id))
-        .join(', ') || 'none yet'
-    }. ${orderSentences(data).join(' ')}`,
+    description: `Final order: ${decidedText(data, shape)}. ${orderSentences(data).join(' ')}`,
     width: Math.max(...parts.map(({ width }) => width), LEFT + textWidth(title, 15)) + LEFT,
-    height: (parts.at(-1)?.bottom ?? 0) + 20,
+    height: (parts.at(-1)?.bottom ?? HEAD) + 24,
     body: [text(LEFT, 28, title, { size: 15, strong: true }), ...parts.flatMap(({ body }) => body)],
-  })
+  }
 }
 
 /** Draws the line diagram, which always starts at the top of the SVG. */
-function diagram(_: OrderData, shape: OrderLayout): Part {
-  if (shape.columns && shape.lines.length > 0) return lineDiagram(shape, shape.columns)
+function diagram(withMatrix: boolean): MakePart {
+  return (_, shape) =>
+    shape.columns && shape.lines.length > 0 ? lineDiagram(shape, shape.columns, withMatrix) : withoutArrivals()
+}
+
+function withoutArrivals(): Part {
   return {
     body: [
       text(LEFT, HEAD, 'The arrival orders are not known; only the votes on pairs are available.', {
@@ -83,12 +89,7 @@ function diagram(_: OrderData, shape: OrderLayout): Part {
 }
 
 function sentences(data: OrderData, shape: OrderLayout, top: number): Part {
-  const names = data.order.slice(0, DIAGRAM_LIMITS.batches).map((id) => shape.nameOf(id))
-  const more = data.order.length - names.length
-  const orderText =
-    names.length === 0
-      ? 'Order: no batch is ordered yet'
-      : `Order: ${(more > 0 ? [...names, `${more} more`] : names).join(' → ')}`
+  const orderText = `Order: ${decidedText(data, shape)}`
   const perLine = Math.floor(READABLE / textWidth('x'))
   const order = wrap(orderText, perLine)
   const lines = [...order, ...orderSentences(data).flatMap((sentence) => wrap(sentence, perLine))]

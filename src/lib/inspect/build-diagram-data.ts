@@ -3,6 +3,7 @@
  * and its group of conflicting batches with pairs, components and order. The order is derived again
  * from the votes and decided values, and must equal the executed order.
  */
+
 import type { Id } from '../base/bytes.js'
 import { conflictsWith } from '../core/model/dependency-keys.js'
 import type { Bounds, Manifest } from '../core/model/manifest.js'
@@ -23,6 +24,7 @@ import type {
   TimelineSigner,
   TreeData,
 } from './diagram-data.js'
+import { orderedGroups } from './partial-order.js'
 import { shortId } from './terminal-formatting.js'
 
 /** The maximum number of batches that the summary of a vote lists. */
@@ -147,6 +149,7 @@ export function orderDataOf(batches: readonly DescribedBatch[], bounds: Bounds):
   const { n, quorum, inclusion } = bounds
   // The score and the vote count cover the whole history, not only the batches in the group.
   const shown = batches.map((batch) => toOrderBatch(batch, tallyOf(batch), bounds, known))
+  const arrivalGroups = arrivalGroupsOf(batches, known, n)
   return {
     n,
     quorum,
@@ -160,7 +163,8 @@ export function orderDataOf(batches: readonly DescribedBatch[], bounds: Bounds):
     components,
     order: components.flat(),
     ranked: ordered.flatMap(({ pairs }) => pairs.map((pair) => rankOf(pair))),
-    arrivals: arrivalsOf(batches, known, n),
+    arrivals: arrivalGroups.map((groups) => groups.flat()),
+    arrivalGroups,
   }
 }
 
@@ -248,9 +252,10 @@ export function pairsOf(
 
 /**
  * Derives each signer's arrival order from its votes: a batch arrived after every batch that the
- * signer's vote on it lists as earlier.
+ * signer's vote on it lists as earlier. An omission establishes nothing, because the describing
+ * node may lack the log that the vote refers to.
  */
-function arrivalsOf(batches: readonly BatchDescription[], known: ReadonlySet<Id>, n: number): Id[][] {
+function arrivalGroupsOf(batches: readonly BatchDescription[], known: ReadonlySet<Id>, n: number): Id[][][] {
   const votes = Array.from({ length: n }, () => new Map<Id, readonly Id[]>())
   for (const { batchId, votes: set } of batches) {
     for (const { signers, before } of set?.entries ?? []) {
@@ -258,7 +263,7 @@ function arrivalsOf(batches: readonly BatchDescription[], known: ReadonlySet<Id>
       for (const signer of signers) votes[signer]?.set(batchId, named)
     }
   }
-  return votes.map(sortByArrival)
+  return votes.map((own) => orderedGroups(sortByArrival(own), (a, b) => own.get(b)?.includes(a) === true))
 }
 
 /**
@@ -266,7 +271,7 @@ function arrivalsOf(batches: readonly BatchDescription[], known: ReadonlySet<Id>
  * would not suffice, because a vote lists only conflicting batches.
  */
 function sortByArrival(votes: ReadonlyMap<Id, readonly Id[]>): Id[] {
-  const left = new Map([...votes].sort(([a, x], [b, y]) => x.length - y.length || (a < b ? -1 : 1)))
+  const left = new Map(votes)
   const arrived: Id[] = []
   while (left.size > 0) {
     // The votes of a Byzantine signer may form a cycle. In that case, take the first remaining

@@ -22,8 +22,8 @@ export interface ReportTransaction {
   readonly data: TransactionData
   readonly why: Pick<Explanation, 'sentence' | 'details'>
   readonly content: TransactionContent | undefined
-  /** With fair order, the arrival times and the notes on the numbers of the signers. */
-  readonly arrivals?: { readonly times: ArrivalTimes; readonly numbers: readonly string[] }
+  /** With fair order, the arrival times. */
+  readonly arrivals?: ArrivalTimes
 }
 
 /**

@@ -2,7 +2,37 @@
  * The JSON data of `inspect tree`, `order`, `sig` and `timeline`, and the limits on how much of it
  * one diagram shows. The data comes from a signer, a file or a simulation.
  */
+import type { EvidenceKind } from '../core/model/evidence.js'
 import type { TimelineEventKind } from '../diagnostics/batch-timeline.js'
+
+/** Data that identifies signers by their indexes in the manifest of one epoch. */
+export interface Numbered {
+  /** The number by which text and commands name each signer, by index. The default is the index. */
+  readonly numbers?: readonly number[] | undefined
+}
+
+/**
+ * What is held against a signer: a `proof` that was verified, or a node's unproved `suspicion`.
+ * `signer` is the signer's number, and `statements` says what it has signed.
+ */
+export type Finding =
+  | {
+      readonly type: 'proof'
+      readonly signer: number
+      readonly kind: EvidenceKind
+      readonly batchIds: readonly string[]
+      readonly statements: readonly string[]
+      /** Whether the proof involves the requested batch. */
+      readonly isAboutBatch: boolean
+      readonly isEvicted: boolean
+    }
+  | { readonly type: 'suspicion'; readonly signer: number; readonly reason: string }
+
+/** What the tree, order and signature views of a batch know about its signers. */
+export interface SignerFindings extends Numbered {
+  /** At most one finding for each signer. Absent if no node was asked for faults. */
+  readonly findings?: readonly Finding[] | undefined
+}
 
 /**
  * The outcome of a signer's vote:
@@ -56,10 +86,11 @@ export interface TreeNode {
 export interface AskedBatch {
   readonly batchId: string
   readonly txId?: string | undefined
+  readonly transactions?: OrderBatch['transactions']
 }
 
 /** The aggregation tree of a batch, with the outcome of each signer's vote. */
-export interface TreeData extends AskedBatch {
+export interface TreeData extends AskedBatch, SignerFindings {
   readonly ballot: number
   readonly root: number
   readonly depth: number
@@ -136,10 +167,10 @@ export interface OrderRank {
 
 /**
  * A group of conflicting batches and their order. `ranked` lists the ranked pairs of components
- * with more than one batch, strongest first. `arrivals` lists each signer's arrival order, if
- * known.
+ * with more than one batch, strongest first. `arrivals` lists, for each signer, an arrival order
+ * that fits its votes.
  */
-export interface OrderData {
+export interface OrderData extends SignerFindings {
   readonly n: number
   readonly quorum: number
   readonly inclusion: number
@@ -149,6 +180,11 @@ export interface OrderData {
   readonly order: readonly string[]
   readonly ranked?: readonly OrderRank[] | undefined
   readonly arrivals?: readonly (readonly string[])[] | undefined
+  /**
+   * What each signer's votes establish of `arrivals`: every batch of a group arrived before all
+   * batches of later groups. Absent if the arrival orders themselves are known.
+   */
+  readonly arrivalGroups?: readonly (readonly (readonly string[])[])[] | undefined
   readonly asked?: AskedBatch | undefined
 }
 
@@ -163,7 +199,7 @@ export interface SignatureEntry {
 }
 
 /** The entries of a multi-signature over the votes or accepts of a batch. */
-export interface SignatureData extends AskedBatch {
+export interface SignatureData extends AskedBatch, SignerFindings {
   readonly phase: 'vote' | 'accept'
   readonly n: number
   readonly quorum: number
@@ -263,7 +299,7 @@ export interface TimelineRetry {
  * The phases of a batch over time, as its signers report them. `signers` lists the upper levels of
  * the tree first.
  */
-export interface TimelineData extends AskedBatch {
+export interface TimelineData extends AskedBatch, Numbered {
   readonly root: number
   readonly n: number
   readonly status: 'pending' | 'committed' | 'executed'

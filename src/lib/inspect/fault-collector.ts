@@ -16,7 +16,8 @@ import {
   mergeFaultReports,
   type NodeSuspicions,
 } from './merge-fault-reports.js'
-import { type EvidenceVerdict, manifestsForEvidence, verifyEvidenceFile } from './verify-evidence.js'
+import { signedStatements } from './signed-statements.js'
+import { judgeUnder, manifestAtEnd, manifestsForEvidence } from './verify-evidence.js'
 
 /** A node's report on faults. */
 export interface Report {
@@ -53,6 +54,8 @@ export interface FaultReportSource<R extends Report> {
   reports(): Promise<R[]>
   /** Fetches a proof from a node. Returns undefined if the node does not provide the file. */
   proof(name: string, file: string): Promise<unknown>
+  /** Fetches a node's chain of reconfigurations from the genesis manifest to an epoch. */
+  chain?(name: string, epoch: number): Promise<unknown>
 }
 
 /** The data that is needed to verify evidence and to identify signers. */
@@ -78,8 +81,10 @@ export class FaultCollector<R extends Report> {
   readonly #context: EvidenceContext
   readonly #nodes: FaultReportSource<R>
   /** One valid proof of each fault. Further proofs of the same fault are not fetched. */
-  readonly #proofs = new Map<string, { file: string; document: unknown; verdict: EvidenceVerdict }>()
-  readonly #documents = new Map<string, unknown>()
+  readonly #proofs = new Map<string, Pick<CheckedEvidence, 'file' | 'verdict'>>()
+  readonly #documents = new Map<string, { document: unknown; manifest: Manifest }>()
+  /** The verified chain of reconfigurations to each epoch from which a proof was exported. */
+  readonly #chains = new Map<number, unknown>()
   /** Copies of evidence that failed verification, keyed by node and file name. */
   readonly #invalidCopies = new Map<string, CheckedEvidence>()
   #reports: readonly R[] = []
@@ -136,6 +141,7 @@ export class FaultCollector<R extends Report> {
     const faults = mergeFaultReports(checked, suspicions, {
       maxByzantine: manifest.syncByzantineBound,
       silent: unresponsive,
+      evicted: [...(this.#context.numbers?.values() ?? [])].filter((number) => this.#isEvicted(`signer ${number}`)),
       at,
       ...(since !== undefined && { since }),
     })
@@ -146,7 +152,34 @@ export class FaultCollector<R extends Report> {
 
   /** Returns a verified proof by file name, exactly as it was received. */
   document(file: string): unknown {
-    return this.#documents.get(file)
+    return this.#documents.get(file)?.document
+  }
+
+  /**
+   * Returns a verified proof with the chain of reconfigurations that leads to its epoch. The chain
+   * is fetched, because the node that held the proof may have left it out or falsified it.
+   */
+  async exportable(file: string): Promise<unknown> {
+    const { document, manifest } = this.#documents.get(file) ?? {}
+    if (!manifest || manifest.epoch === 0) return document
+    const reconfigurations = this.#chains.get(manifest.epoch) ?? (await this.#fetchChain(manifest))
+    if (reconfigurations === undefined) return document
+    const { clusterId, epoch } = manifest
+    this.#chains.set(epoch, reconfigurations)
+    const { schema = 1, ...rest } = document as Record<string, unknown>
+    return { schema, clusterId, epoch, reconfigurations, evidence: rest['evidence'] ?? rest }
+  }
+
+  async #fetchChain({ epoch, manifestId }: Manifest): Promise<unknown> {
+    const { manifest, earlier = [] } = this.#context
+    const genesis = [manifest, ...earlier].find((one) => one.epoch === 0)
+    if (!genesis) return undefined
+    for (const { name } of this.#reports.filter(({ status }) => status !== null)) {
+      const chain = await this.#nodes.chain?.(name, epoch)
+      const end = manifestAtEnd(this.#crypto, genesis, chain, epoch)
+      if (typeof end !== 'string' && end.manifestId === manifestId) return chain
+    }
+    return undefined
   }
 
   /**
@@ -167,39 +200,41 @@ export class FaultCollector<R extends Report> {
     for (const copy of copies) {
       const document = await this.#nodes.proof(copy.by, copy.file)
       if (document === undefined) continue
-      const verdict = this.#verifyCopy(document, copy)
-      if (verdict.valid) {
-        this.#proofs.set(copy.claim, { file: copy.file, document, verdict })
-        this.#documents.set(copy.file, document)
+      const { verdict, manifest } = this.#verifyCopy(document, copy)
+      if (manifest) {
+        this.#proofs.set(copy.claim, { file: copy.file, verdict })
+        this.#documents.set(copy.file, { document, manifest })
         return
       }
       this.#invalidCopies.set(keyOf(copy), { by: copy.by, file: copy.file, since: copy.since, verdict })
     }
   }
 
-  #verifyCopy(document: unknown, { file, claim }: EvidenceCopy): EvidenceVerdict {
-    const { manifest, earlier = [] } = this.#context
+  /** Returns the verdict on a copy and, if it is valid, the manifest of its epoch. */
+  #verifyCopy(
+    document: unknown,
+    { file, claim }: EvidenceCopy,
+  ): Pick<CheckedEvidence, 'verdict'> & { manifest?: Manifest } {
+    const known = [this.#context.manifest, ...(this.#context.earlier ?? [])]
+    const invalid = (kind: EvidenceKind, reason: string) => ({
+      verdict: { valid: false, kind, signers: [], batchIds: [], reason },
+    })
     try {
-      const context = manifestsForEvidence([manifest, ...earlier], document).map((one) => ({
-        one,
-        verdict: verifyEvidenceFile(this.#crypto, one, document, file),
-      }))
-      const found = context.find(({ verdict }) => verdict.valid) ?? context[0]
-      if (!found) throw new MusigError('INTERNAL', 'there is no manifest')
-      const { one, verdict } = found
-      if (!verdict.valid) return verdict
+      const { verdict, evidence, manifest } = judgeUnder(
+        this.#crypto,
+        manifestsForEvidence(known, document),
+        document,
+        file,
+      )
+      if (!verdict.valid) return { verdict }
       if (nameOf(verdict) !== claim)
-        return {
-          ...verdict,
-          valid: false,
-          signers: [],
-          batchIds: [],
-          reason: 'the evidence proves a different fault than the node that holds it claims',
-        }
-      return { ...verdict, signers: verdict.signers.map((index) => this.#numberOf(one, index)) }
+        return invalid(verdict.kind, 'the evidence proves a different fault than the node that holds it claims')
+      const signers = verdict.signers.map((index) => this.#numberOf(manifest, index))
+      const statements = verdict.signers.map((index) => signedStatements(evidence, index))
+      return { verdict: { ...verdict, signers, statements }, manifest }
     } catch (error) {
       if (!(error instanceof MusigError) || error.code === 'INTERNAL') throw error
-      return { valid: false, kind: 'double-vote', signers: [], batchIds: [], reason: error.message }
+      return invalid('double-vote', error.message)
     }
   }
 

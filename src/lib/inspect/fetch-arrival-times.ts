@@ -12,8 +12,8 @@ import { MAX_BATCH_BYTES } from '../core/model/protocol-limits.js'
 import { decodeBatch } from '../core/model/transaction.js'
 import type { BatchDescription } from '../diagnostics/batch-description.js'
 import { type ArrivalTimes, explainArrivals, ReportedBatch, type TransactionArrivals } from './arrival-times.js'
-import type { Numbering } from './explain-signer-numbers-in-diagrams.js'
 import type { TransactionData } from './format-transaction.js'
+import { type Numbering, numbersIn } from './signer-numbers.js'
 
 /**
  * The most batches that are searched for a neighbour on each side. The first one has a neighbour,
@@ -27,7 +27,7 @@ type From = { readonly from?: number | { peer: number } | undefined }
 type NearbyBatch = Pick<BatchDescription, 'batchId' | 'keys' | 'status'>
 
 /** The queries that this file sends to a node. */
-export interface ArrivalSource extends Pick<Numbering, 'manifestOf'> {
+export interface ArrivalSource extends Numbering {
   readonly client: {
     batch(id: string, from: From): Promise<{ readonly bytes: string; readonly duplicates?: readonly number[] }>
     group(id: string, from: From): Promise<{ batches: readonly NearbyBatch[] }>
@@ -74,11 +74,15 @@ export class ArrivalTimesFetcher {
     const nearby = status === 'executed' ? await this.#executedAround(batchId) : []
     const at = nearby.findIndex((batch) => batch.batchId === batchId)
     const [earlier, later] = at < 0 ? [[], []] : [nearby.slice(0, at), nearby.slice(at + 1)]
-    return explainArrivals(own.reported.manifest, {
-      before: await this.#neighbour(transaction, own, earlier, 'before'),
-      transaction,
-      after: await this.#neighbour(transaction, own, later, 'after'),
-    })
+    return explainArrivals(
+      own.reported.manifest,
+      {
+        before: await this.#neighbour(transaction, own, earlier, 'before'),
+        transaction,
+        after: await this.#neighbour(transaction, own, later, 'after'),
+      },
+      numbersIn(this.source, own.reported.manifest.epoch),
+    )
   }
 
   /**

@@ -2,6 +2,7 @@
  * Fetches the data for batch diagrams from the nodes of a running cluster, through an interface
  * that the cluster's client implements.
  */
+
 import { fromJson } from '../base/codec.js'
 import { certificateCodec } from '../core/model/certificate.js'
 import { isFence, isReconfiguration } from '../core/model/dependency-keys.js'
@@ -11,10 +12,11 @@ import { phase3MsOf } from '../diagnostics/batch-timeline.js'
 import { type ArrivalTimes, NO_REPORTS } from './arrival-times.js'
 import { type DescribedBatch, orderDataOf, treeDataOf } from './build-diagram-data.js'
 import { buildTimeline, type TimelineReport } from './build-timeline.js'
-import type { OrderData, TimelineData, TreeData } from './diagram-data.js'
-import { type Numbering, numberLines } from './explain-signer-numbers-in-diagrams.js'
+import type { AskedBatch, OrderData, SignerFindings, TimelineData, TreeData } from './diagram-data.js'
 import type { TransactionData } from './format-transaction.js'
+import type { FaultsData } from './merge-fault-reports.js'
 import { sentencesAbout } from './order-explanations.js'
+import { type Numbering, numbersIn } from './signer-numbers.js'
 import {
   type Explanation,
   type ExplanationFacts,
@@ -22,6 +24,7 @@ import {
   type ReportedHalt,
   type SignerProgress,
 } from './transaction-explanation.js'
+import { findingsOf } from './verdict.js'
 import {
   type BatchSignature,
   batchSignatures,
@@ -59,6 +62,8 @@ export type BatchInEpoch = BatchDescription & { readonly epoch: number }
  * the batch.
  */
 export interface BatchSource extends Numbering {
+  /** The cluster's faults, if they were collected. */
+  readonly faults?: FaultsData | undefined
   readonly client: {
     group(id: string, from: From): Promise<{ batches: readonly (DescribedBatch & { readonly epoch: number })[] }>
     certificate(id: string, from: From): Promise<{ certificate: unknown }>
@@ -73,16 +78,21 @@ export interface BatchSource extends Numbering {
   ): Promise<(T | null | undefined)[]>
 }
 
-/**
- * The data of all diagrams of one batch. `numbers` holds notes on signers whose index in the
- * diagrams differs from their number in commands.
- */
+/** The data of all diagrams of one batch. */
 export interface BatchDiagrams {
-  readonly numbers: readonly string[]
   readonly tree: TreeData
   readonly order: OrderData
   readonly signatures: readonly BatchSignature[]
   readonly timeline: TimelineData
+}
+
+/** Returns the numbers of a batch's signers, and what is held against them. */
+export function signerFindings(
+  source: BatchSource,
+  { batchId, epoch }: Pick<BatchInEpoch, 'batchId' | 'epoch'>,
+): SignerFindings {
+  const numbers = numbersIn(source, epoch)
+  return { numbers, findings: source.faults && findingsOf(source.faults, batchId, numbers) }
 }
 
 /** Fetches the timeline of a batch from all signers. */
@@ -180,8 +190,15 @@ export async function fetchDiagrams(
     fetchOrder(source, batch.batchId, from, { batchId: batch.batchId }),
     fetchSignatures(source, verifier, batch, from),
   ])
-  const tree = treeDataOf(batch, source.manifestOf(batch.epoch), timeline)
-  return { numbers: numberLines(source, batch.epoch), tree, order, signatures, timeline }
+  const { transactions } = order.batches.find(({ id }) => id === batch.batchId) ?? {}
+  const signers = signerFindings(source, batch)
+  const subject: AskedBatch = { batchId: batch.batchId, transactions, ...signers }
+  return {
+    tree: { ...treeDataOf(batch, source.manifestOf(batch.epoch), timeline), ...subject },
+    order: { ...order, ...signers },
+    signatures: signatures.map((signature) => ({ ...signature, ...subject })),
+    timeline: { ...timeline, ...subject },
+  }
 }
 
 /**
@@ -221,7 +238,7 @@ export async function fetchBatchFacts(
     waitingFor && 'batchId' in waitingFor
       ? await client.batch(waitingFor.batchId, { from }).catch(() => undefined)
       : undefined
-  const numbers = manifest.signers.map((_, index) => source.numberOf(manifest, index))
+  const numbers = numbersIn(source, batch?.epoch)
   // A node reports a transaction in its execution backlog as pending without a batch.
   const mayBeHeld = status === 'committed' ? waitingFor === null : status === 'pending' && batchId === null
   const halts = mayBeHeld

@@ -14,7 +14,6 @@ import {
   type TransactionContent,
 } from './cluster-report-types.js'
 import { type AskedBatch, DIAGRAM_LIMITS, type OrderData } from './diagram-data.js'
-import { numberLines } from './explain-signer-numbers-in-diagrams.js'
 import { ArrivalTimesFetcher } from './fetch-arrival-times.js'
 import {
   type BatchFacts,
@@ -23,6 +22,7 @@ import {
   explainTransaction,
   fetchBatchFacts,
   fetchDiagrams,
+  signerFindings,
 } from './fetch-batch-diagrams.js'
 import type { TransactionData } from './format-transaction.js'
 import type { VerificationContext } from './verify-batch-signatures.js'
@@ -87,7 +87,10 @@ export async function fetchReport(
       data,
       why: typeof why === 'string' ? { sentence: why, details: [] } : why,
       content: contents.get(data.txId),
-      ...(times && typeof times !== 'string' && { arrivals: { times, numbers: numberLines(source, times.epoch) } }),
+      ...(times &&
+        typeof times !== 'string' && {
+          arrivals: { ...times, ...signerFindings(source, { ...times.transaction, epoch: times.epoch }) },
+        }),
     })
   }
   return { transactions, batches }

@@ -10,28 +10,36 @@ import {
   belowText,
   detailsOf,
   layOutTree,
+  numberedTree,
   type RegionStyle,
   regionsOf,
   STATES,
   statesOf,
   type TreeLayout,
+  tagOf,
   treeTitle,
+  treeVerdict,
 } from './aggregation-tree-layout.js'
 import { DIAGRAM_LIMITS, type TreeData } from './diagram-data.js'
-import { type Line, type Piece, printLines } from './terminal-formatting.js'
+import { type Line, type Piece, paragraph, printLines } from './terminal-formatting.js'
+import { FINDING_STYLES, sentenceLines } from './verdict.js'
 
 /**
  * Draws the tree of a batch as text, with each signer's vote state, region and times. Throws
  * `BAD_INPUT` if the data is not a tree.
  */
-export function drawTreeText(data: TreeData, options: TextOptions): Painted {
+export function drawTreeText(indexed: TreeData, options: TextOptions): Painted {
+  const data = numberedTree(indexed)
+  const times = data.nodes.some(({ timeMs }) => timeMs !== undefined) ? ' Times: voted → executed.' : ''
   return printLines(
     [
-      [['strong', treeTitle(data)]],
+      ...sentenceLines(treeVerdict(data), options.width),
+      ...paragraph(treeTitle(data), 'strong', options.width),
       [],
       ...branch(layOutTree(data), '', '', regionsOf(data.nodes)),
       [],
       ...legend(data, options.width),
+      ...paragraph(`The batch travels down the tree, and the votes travel up.${times}`, 'faint', options.width),
     ],
     options,
   )
@@ -54,7 +62,7 @@ function legend(data: TreeData, width: number): Line[] {
 }
 
 function branch(shape: TreeLayout, first: string, rest: string, regions: ReadonlyMap<string, RegionStyle>): Line[] {
-  const { node, children, below } = shape
+  const { node, children, below, finding } = shape
   const { mark, tone, word } = STATES[node.state]
   const region = regions.get(node.region ?? '')
   const state = node.state === 'voted' ? [] : [word]
@@ -63,7 +71,8 @@ function branch(shape: TreeLayout, first: string, rest: string, regions: Readonl
     ['faint', first],
     [tone, mark],
     ' ',
-    ['strong', String(node.signer)],
+    ['strong', `signer ${node.signer}`],
+    finding ? [FINDING_STYLES[finding.type].tone, ` ${tagOf(finding)}`] : '',
     ...(region
       ? [
           ['faint', ' · '] as const,

@@ -2,7 +2,7 @@
 
 import type { Painted, TextOptions } from '../base/sanitize-output.js'
 import { wrap } from '../base/terminal-width.js'
-import { signerRanges } from './multi-signature-diagram-layout.js'
+import { signerRanges } from './signer-numbers.js'
 import { type Line, printLines, shortId } from './terminal-formatting.js'
 import type { CertificateVerdict } from './verify-certificate.js'
 
@@ -11,10 +11,15 @@ const LABEL = 12
 const MAX_LISTED_TRANSACTIONS = 24
 
 /**
- * Describes what a certificate proves, or why it is invalid. `n` is the number of signers. Signer
- * indexes refer to the manifest of `epoch`, the certificate's epoch.
+ * Describes what a certificate proves, or why it is invalid. `n` is the number of signers. `names`
+ * lists the signers of the certificate.
  */
-export function certificateText(verdict: CertificateVerdict, n: number, options: TextOptions, epoch = 0): Painted {
+export function certificateText(
+  verdict: CertificateVerdict,
+  n: number,
+  options: TextOptions,
+  names = signerRanges(verdict.signers),
+): Painted {
   const { valid, signers, quorum, distinctMessages, path, ballot, reason, note, transactions, predecessors } = verdict
   const title: Line = valid
     ? [
@@ -27,12 +32,12 @@ export function certificateText(verdict: CertificateVerdict, n: number, options:
       'signed by',
       `${signers.length} of ${n} signers, ${quorum} make a quorum${signers.length < quorum ? ': too few' : ''}`,
     ],
-    ['signers', `${signerRanges(signers)}${epoch > 0 ? `, numbered as in the manifest of epoch ${epoch}` : ''}`],
+    ['signers', names],
     [
       'signature',
       `one aggregate, over ${distinctMessages} distinct ${distinctMessages === 1 ? 'message' : 'messages'}: ${distinctMessages + 1} pairings`,
     ],
-    ['decisive', decisiveText(verdict, n)],
+    ['order', decisiveText(verdict, n)],
     [
       'predecessors',
       predecessors === null
@@ -65,6 +70,8 @@ function idsText(ids: readonly string[]): string {
 
 function decisiveText({ path, decisive, score }: CertificateVerdict, n: number): string {
   const votes = score === null ? '' : `, score ${Math.round(score * n)} of ${n}`
-  if (path === 'slow') return `agreed in phase 3 or later${votes}`
-  return decisive === null ? '' : `${decisive ? 'every pair' : 'not every pair'}${votes}`
+  if (path === 'slow') return `agreed in a second round (phase 3) or later${votes}`
+  return decisive === null
+    ? ''
+    : `a quorum ${decisive ? 'agrees' : 'does not agree'} on which conflicting batches came first${votes}`
 }

@@ -1,22 +1,47 @@
 /**
  * Draws a line diagram (`line-diagram.ts`) for a terminal, as a grid with one row for each level.
- * The levels must be whole numbers, and no two points of a column may share one.
+ * The levels must be whole numbers. Points of a column that share a level are put in braces.
  */
 
 import { columns, pad } from '../base/terminal-width.js'
-import type { DiagramLine, LineDiagram } from './line-diagram.js'
+import type { DiagramColumn, DiagramLine, LineDiagram } from './line-diagram.js'
 import type { Line, Piece } from './terminal-formatting.js'
+import { FINDING_STYLES } from './verdict.js'
 
 const AXIS_NAME = 'signer'
 
-/** Returns the ANSI colour code of a line. */
+/** Returns the ANSI colour code of a line. Red is reserved for proofs. */
 export function lineColor({ line }: DiagramLine): number {
-  return 31 + (line % 6)
+  return 32 + (line % 5)
 }
 
-/** Returns the width of the grid if each signer gets `cell` columns. */
-export function gridWidth(diagram: LineDiagram, cell: number): number {
-  return labelWidth(diagram) + 2 + diagram.columns.length * cell
+type Label = (line: DiagramLine) => string
+type Cell = (readonly [number | 'bad' | 'ink', string])[]
+
+/** Returns the width of the grid if each signer gets at least `cell` columns. */
+export function gridWidth(diagram: LineDiagram, cell: number, label: Label = ({ letter }) => letter): number {
+  return diagram.columns.reduce((sum, column) => sum + columnWidth(column, cell, label), labelWidth(diagram) + 2)
+}
+
+function columnWidth(column: DiagramColumn, cell: number, label: Label): number {
+  const cells = column.points.map(({ level }) => cellAt(column, level, label))
+  return Math.max(cell, ...cells.map((one) => widthOf(one) + (one.length > 1 ? 1 : 0)))
+}
+
+function widthOf(cell: Cell): number {
+  return columns(cell.map(([, text]) => text).join(''))
+}
+
+function cellAt({ points }: DiagramColumn, level: number, label: Label): Cell {
+  const here = points.filter((point) => point.level === level)
+  const pieces = here.flatMap(
+    ({ line, isHighlighted, isContradicted }, i): Cell => [
+      ...(i > 0 ? [['ink', ' '] as const] : []),
+      ...(isContradicted ? [['bad', FINDING_STYLES.proof.mark] as const] : []),
+      [lineColor(line), `${isHighlighted ? '*' : ''}${label(line)}`],
+    ],
+  )
+  return here.length > 1 ? [['ink', '{'], ...pieces, ['ink', '}']] : pieces
 }
 
 function labelWidth({ ticks }: LineDiagram): number {
@@ -26,17 +51,18 @@ function labelWidth({ ticks }: LineDiagram): number {
 /**
  * Draws the grid. A highlighted point has a `*` before it, and an absent signer's cells are `×`.
  */
-export function grid(diagram: LineDiagram, cell: number, label: (line: DiagramLine) => string): Line[] {
+export function grid(diagram: LineDiagram, cell: number, label: Label): Line[] {
   const gutter = labelWidth(diagram)
+  const sized = diagram.columns.map((column) => ({ ...column, width: columnWidth(column, cell, label) }))
   const rows = Array.from({ length: diagram.levels }, (_, i): Line => {
     const level = diagram.levels - 1 - i
     const tick = diagram.ticks.find((one) => one.level === level)
-    const cells = diagram.columns.map(({ points, isAbsent }): Piece => {
-      const point = points.find((one) => one.level === level)
-      if (point)
-        return [lineColor(point.line), pad(`${point.isHighlighted ? '*' : ''}${label(point.line)}`, cell, 'right')]
-      if (tick?.type === 'threshold') return '┄'.repeat(cell)
-      return ['faint', pad(tick?.type === 'gap' ? '' : isAbsent ? '×' : '·', cell, 'right')]
+    const cells = sized.flatMap((column): Piece[] => {
+      const { width, isAbsent } = column
+      const content = cellAt(column, level, label)
+      if (content.length > 0) return aligned(content, widthOf(content), width)
+      if (tick?.type === 'threshold') return ['┄'.repeat(width)]
+      return aligned([['faint', tick?.type === 'gap' ? ' ' : isAbsent ? '×' : '·']], 1, width)
     })
     const name = pad(tick?.label ?? '', gutter, 'right')
     return [[tick?.type === 'threshold' ? 'ink' : 'faint', `${name} ${tick?.type === 'gap' ? '┊' : '│'}`], ...cells]
@@ -44,29 +70,42 @@ export function grid(diagram: LineDiagram, cell: number, label: (line: DiagramLi
   return [
     [['faint', diagram.caption]],
     ...rows,
-    [['faint', `${' '.repeat(gutter)} └${'─'.repeat(diagram.columns.length * cell + 1)}`]],
-    ...axis(diagram, cell),
+    [['faint', `${' '.repeat(gutter)} └${'─'.repeat(gridWidth(diagram, cell, label) - gutter - 1)}`]],
+    ...signerAxis(sized).map((cells, i, { length }): Line => {
+      const name = i === length - 1 ? AXIS_NAME : ''
+      return [['faint', pad(pad(name, gutter, 'right'), gutter + 2)], ...cells]
+    }),
   ]
 }
 
+/** The widest column whose content is aligned to the right. A wider one holds a group. */
+const NARROW = 5
+
+function aligned(pieces: readonly Piece[], used: number, width: number): Piece[] {
+  const spare = Math.max(0, width - used)
+  const after = width > NARROW ? Math.floor(spare / 2) : 0
+  return [' '.repeat(spare - after), ...pieces, ' '.repeat(after)]
+}
+
 /**
- * Draws the signer numbers under the grid. Digits are stacked vertically if the cells are too
- * narrow. The name of the axis is on the left if it fits there.
+ * Draws the numbers of signers, each after the mark of its finding. The characters are stacked
+ * vertically if the columns are too narrow.
  */
-function axis(diagram: LineDiagram, cell: number): Line[] {
-  const gutter = labelWidth(diagram)
-  const numbers = diagram.columns.map(({ signer }) => String(signer))
-  const digits = String(numbers.length - 1).length
-  const rows =
-    digits < cell
-      ? [numbers]
-      : Array.from({ length: digits }, (_, row) => numbers.map((number) => number.padStart(digits)[row] ?? ''))
-  return rows.map((row, i): Line => {
-    const name = i === rows.length - 1 ? AXIS_NAME : ''
-    const cells = row.map((text) => pad(text, cell, 'right')).join('')
-    const [left, right] = gutter >= AXIS_NAME.length ? [name, ''] : ['', name && `  ${name}`]
-    return [['faint', `${pad(left, gutter, 'right')}  ${cells}${right}`]]
+export function signerAxis(
+  signers: readonly (Pick<DiagramColumn, 'signer' | 'finding'> & { width: number })[],
+): Line[] {
+  const labels = signers.map(({ signer, finding, width }) => {
+    const { mark = '', tone = 'faint' as const } = finding ? FINDING_STYLES[finding] : {}
+    return { text: `${mark}${signer}`, tone, width }
   })
+  const isFlat = labels.every(({ text, width }) => text.length < width)
+  const height = isFlat ? 1 : Math.max(...labels.map(({ text }) => text.length))
+  return Array.from({ length: height }, (_, row) =>
+    labels.flatMap(({ text, tone, width }) => {
+      const part = isFlat ? text : text.padStart(height).charAt(row)
+      return aligned([part === ' ' ? part : [tone, part]], part.length, width)
+    }),
+  )
 }
 
 /** Draws the legend that maps letters to names, with several entries per line. */

@@ -3,67 +3,81 @@
  * followed by the missing signers, the quorum and the verification cost.
  */
 
+import { inChunks } from '../base/collections.js'
 import type { Painted, TextOptions } from '../base/sanitize-output.js'
 import { columns, pad, wrap } from '../base/terminal-width.js'
-import { DIAGRAM_LIMITS, type SignatureData } from './diagram-data.js'
+import type { SignatureData } from './diagram-data.js'
+import { signerAxis } from './format-line-diagram.js'
 import {
   faultText,
+  type NumberedSignature,
+  numberedSignature,
   pairingsText,
   quorumText,
-  type SignatureRow,
+  SIGNATURE_NOTE,
   signatureRows,
   signatureTitle,
+  signatureVerdict,
   signedCount,
-  signerRanges,
 } from './multi-signature-diagram-layout.js'
-import { bar, count, type Line, type Piece, printLines } from './terminal-formatting.js'
+import { signerRanges } from './signer-numbers.js'
+import { bar, count, type Line, type Piece, paragraph, printLines, type Tone } from './terminal-formatting.js'
+import { FINDING_STYLES, findingOn, quotesOf, sentenceLines } from './verdict.js'
 
-/**
- * Draws an aggregate signature of a batch as text. If the signers do not fit on one line, they are
- * split into blocks whose size is a multiple of ten.
- */
-export function drawSignatureText(data: SignatureData, options: TextOptions): Painted {
-  const { rows, hidden, hiddenSigners } = signatureRows(data)
-  const labels = Math.max(7, ...rows.map(({ label }) => columns(label))) + 2
-  // The count (6 columns) and the message (10 columns) come after the marks.
-  const room = options.width - labels - 16
-  const drawn = Math.min(data.n, DIAGRAM_LIMITS.signatureSigners)
-  const perBlock = drawn <= room ? drawn : Math.max(10, Math.floor(room / 10) * 10)
-  const blocks: Line[] = []
-  for (let from = 0; from < drawn; from += perBlock) {
-    const to = Math.min(drawn, from + perBlock)
-    blocks.push([], ...axis(from, to, labels), ...rows.map((row) => messageRow(data, row, from, to, labels)))
-    if (data.missing.length > 0) blocks.push(missingRow(data, from, to, labels))
-  }
-  if (drawn < data.n) blocks.push([['faint', `signers from ${drawn} on are counted, not drawn`]])
-  if (hidden > 0) blocks.push([['faint', `${count(hidden, 'more message')} of ${count(hiddenSigners, 'signer')}`]])
+/** Draws the verdict on the aggregate signatures of a batch, and then each signature, as text. */
+export function drawSignatureText(indexed: readonly SignatureData[], options: TextOptions): Painted {
+  const { width } = options
+  const signatures = indexed.map(numberedSignature)
+  const labels =
+    Math.max(7, ...signatures.flatMap((one) => signatureRows(one).rows.map(({ label }) => columns(label)))) + 1
   return printLines(
-    [[[data.valid ? 'good' : 'bad', signatureTitle(data)]], ...blocks, [], ...facts(data, options.width)],
+    [
+      ...sentenceLines(signatureVerdict(signatures), width),
+      ...sentenceLines(quotesOf(signatures[0] ?? {}), width),
+      ...signatures.flatMap((data) => [
+        ...paragraph(signatureTitle(data), data.valid ? 'strong' : 'bad', width),
+        ...matrix(data, labels, width),
+        ...facts(data, width),
+        [],
+      ]),
+      ...paragraph(SIGNATURE_NOTE, 'faint', width),
+    ],
     options,
   )
 }
 
-function axis(from: number, to: number, labels: number): Line[] {
-  let tens = ''
-  for (let at = from; at < to; at += 10) tens += pad(String(at), 10)
-  return [[['faint', `${pad('signer', labels)}${tens}`]]]
-}
-
-function messageRow(data: SignatureData, row: SignatureRow, from: number, to: number, labels: number): Line {
-  const marks = Array.from({ length: to - from }, (_, i): Piece => {
-    if (!row.signers.has(from + i)) return ['faint', '·']
-    return data.faulty?.includes(from + i) ? ['bad', '✗'] : ['good', '●']
-  })
-  return [pad(row.label, labels), ...marks, pad(String(row.signers.size), 6, 'right'), ['faint', `  ${row.message}`]]
-}
-
-function missingRow(data: SignatureData, from: number, to: number, labels: number): Line {
-  const missing = new Set(data.missing)
-  const marks = Array.from(
-    { length: to - from },
-    (_, i): Piece => (missing.has(from + i) ? ['warn', '○'] : ['faint', '·']),
-  )
-  return [pad('missing', labels), ...marks, pad(String(missing.size), 6, 'right')]
+/** Signers that do not fit on one line are split into blocks whose size is a multiple of ten. */
+function matrix(data: NumberedSignature, labels: number, width: number): Line[] {
+  const { rows, hidden, hiddenSigners } = signatureRows(data)
+  const drawn = data.columns.length
+  // The count (6 columns) and the message (10 columns) come after the marks.
+  const room = width - labels - 16
+  const cell = Math.max(1, Math.min(3, Math.floor(room / drawn)))
+  const missing = { label: 'missing', message: '', signers: new Set(data.missing) }
+  const markOf = (row: (typeof rows)[number], signer: number): [Tone, string] => {
+    if (!row.signers.has(signer)) return ['faint', '·']
+    if (row === missing) return ['warn', '○']
+    if (data.faulty?.includes(signer)) return ['warn', '▲']
+    const { tone, mark } = FINDING_STYLES.proof
+    return findingOn(data, signer)?.type === 'proof' ? [tone, mark] : ['good', '●']
+  }
+  const perBlock = drawn <= room ? drawn : Math.max(10, Math.floor(room / 10) * 10)
+  const lines = [...inChunks(data.columns, perBlock)].flatMap((block): Line[] => [
+    ...signerAxis(block.map((signer) => ({ signer, finding: findingOn(data, signer)?.type, width: cell }))).map(
+      (cells, i): Line => [['faint', pad(i === 0 ? 'signer' : '', labels)], ...cells],
+    ),
+    ...[...rows, ...(data.missing.length > 0 ? [missing] : [])].map(
+      (row): Line => [
+        pad(row.label, labels),
+        ...block.map((signer) => markOf(row, signer)).map(([tone, mark]): Piece => [tone, pad(mark, cell, 'right')]),
+        pad(String(row.signers.size), 6, 'right'),
+        ['faint', row.message && `  ${row.message}`],
+      ],
+    ),
+  ])
+  if (drawn < data.n) lines.push([['faint', `signers from ${drawn} on are counted, not drawn`]])
+  if (hidden > 0) lines.push([['faint', `${count(hidden, 'more message')} of ${count(hiddenSigners, 'signer')}`]])
+  return lines
 }
 
 function facts(data: SignatureData, width: number): Line[] {
@@ -71,7 +85,7 @@ function facts(data: SignatureData, width: number): Line[] {
   const { filled, rest } = bar(signed, data.quorum, data.n, 24)
   const lists = [
     ...(data.missing.length > 0 ? [`missing   ${signerRanges(data.missing)}`] : []),
-    ...(faultText(data) === '' ? [] : [`faulty    ${faultText(data)}`]),
+    ...(faultText(data) === '' ? [] : [`bad share ${faultText(data)}`]),
   ]
   return [
     ['quorum    ', [signed >= data.quorum ? 'good' : 'warn', filled], ['faint', rest], `  ${quorumText(data)}`],

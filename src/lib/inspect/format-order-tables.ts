@@ -1,5 +1,5 @@
 /**
- * Formats the derivation of an order as text tables: distinct votes, pairs, ordering scores,
+ * Formats the derivation of an order as text tables: distinct votes, pairs,
  * predecessors, components with their ranked pairs, and the final order with an explanation for
  * each pair of neighbours.
  */
@@ -8,23 +8,24 @@ import type { Painted, TextOptions } from '../base/sanitize-output.js'
 import { columns, pad, wrap } from '../base/terminal-width.js'
 import {
   type ArrivalColumn,
+  decidedText,
   drawnViews,
   layOutOrder,
   type OrderLayout,
   orderedPairs,
+  positionIn,
   rankText,
-  scoreVotes,
 } from './batch-order-diagram-layout.js'
-import { DIAGRAM_LIMITS, type OrderBatch, type OrderData } from './diagram-data.js'
+import { DIAGRAM_LIMITS, type OrderData } from './diagram-data.js'
 import { lineColor } from './format-line-diagram.js'
 import { markOf } from './format-order-diagram.js'
-import { signerRanges } from './multi-signature-diagram-layout.js'
 import { orderSentences } from './order-explanations.js'
-import { bar, count, type Line, type Piece, printLines } from './terminal-formatting.js'
+import { signerRanges } from './signer-numbers.js'
+import { count, type Line, type Piece, printLines } from './terminal-formatting.js'
 
 const BAR = 24
 
-/** Formats the tables for a group of batches. `inspect order` prints them below `drawOrderText`. */
+/** Formats the tables for a group of batches. `inspect order --details` prints them. */
 export function explainOrderText(data: OrderData, options: TextOptions): Painted {
   const shape = layOutOrder(data)
   const sections = [
@@ -33,7 +34,6 @@ export function explainOrderText(data: OrderData, options: TextOptions): Painted
       : []),
     distinctVotes(data, shape, options.width),
     pairs(data, shape, options.width),
-    scores(data, shape, options.width),
     predecessors(data, shape, options.width),
     components(data, shape, options.width),
     ranked(data, shape, options.width),
@@ -75,8 +75,8 @@ function votes(shape: OrderLayout, signers: readonly ArrivalColumn[], width: num
       ...across.map((line): Piece => [lineColor(line), pad(line.name, cell, 'right')]),
     ])
     const rows: { signers: number[]; places: string[] }[] = []
-    for (const { signer, lines } of signers) {
-      const positions = across.map((line) => String(lines.indexOf(line) + 1 || '·'))
+    for (const { signer, groups } of signers) {
+      const positions = across.map((line) => String(positionIn(groups, line) ?? '·'))
       const above = rows.at(-1)
       if (above?.places.join() === positions.join()) above.signers.push(signer)
       else rows.push({ signers: [signer], places: positions })
@@ -88,7 +88,7 @@ function votes(shape: OrderLayout, signers: readonly ArrivalColumn[], width: num
         ...row.places.map((position): Piece => [position === '·' ? 'faint' : 'ink', pad(position, cell, 'right')]),
       ])
   }
-  return [...heading('Votes', 'arrival position at each signer; · means no vote', width), ...blocks]
+  return [...heading('Votes', 'arrival position at each signer, equal if unordered; · means no vote', width), ...blocks]
 }
 
 /**
@@ -135,36 +135,12 @@ function pairs(data: OrderData, shape: OrderLayout, width: number): Line[] {
   })
   if (rows.length === 0) return heading('Pairs', 'no two of these batches share a key', width)
   const head = ` ${pad('a', wide)}  ${pad('b', wide)}  ${pad('a lists b', 9, 'right')}  ${pad('b lists a', 9, 'right')}  ${pad('support', 11, 'right')}`
-  const note = 'votes that list the other as earlier; support for a first : for b first'
+  const note = 'votes that list the other as earlier; support for a first : for b first; decisive if a quorum agrees'
   return [
     ...heading('Pairs', note, width),
     [['faint', head]],
     ...rows,
     ...(hidden > 0 ? [[['faint', ` ${count(hidden, 'more pair')}`] as const]] : []),
-  ]
-}
-
-function scores(data: OrderData, shape: OrderLayout, width: number): Line[] {
-  const wide = Math.max(6, ...shape.lines.map(({ name }) => columns(name)))
-  const rows = shape.lines.flatMap((line): Line[] => {
-    const { batch } = line
-    const reached = scoreVotes(data, batch)
-    const { filled, rest } = bar(reached, data.quorum, data.n, BAR)
-    const tone = reached >= data.quorum ? 'good' : 'warn'
-    const numbers = `${pad(`${reached}/${data.n}`, 10, 'right')}  ${batch.score.toFixed(2)}  ${pad(`${batch.votes} votes`, 10, 'right')}  `
-    return [
-      [' ', [lineColor(line), pad(line.name, wide)], '  ', [tone, filled], ['faint', rest], numbers, pathPiece(batch)],
-    ]
-  })
-  const hidden: Line[] = shape.hidden > 0 ? [[['faint', ` ${shape.hidden} more batches`]]] : []
-  return [
-    ...heading(
-      'Scores',
-      `votes that agree on the weakest pair; ${data.quorum} of ${data.n} (the tick) skips phase 3`,
-      width,
-    ),
-    ...rows,
-    ...hidden,
   ]
 }
 
@@ -185,11 +161,6 @@ function predecessors(data: OrderData, shape: OrderLayout, width: number): Line[
     ...heading('Predecessors', `batches that ${data.inclusion + 1} or more votes list as earlier`, width),
     ...rows,
   ]
-}
-
-function pathPiece(batch: OrderBatch): Piece {
-  if (batch.path === 'fast') return ['good', pad('fast', 9)]
-  return batch.path === 'slow' ? ['warn', pad('slow', 9)] : ['faint', pad('undecided', 9)]
 }
 
 function components(data: OrderData, shape: OrderLayout, width: number): Line[] {
@@ -222,12 +193,9 @@ function ranked({ ranked: all = [], batches }: OrderData, shape: OrderLayout, wi
 
 function finalOrder(data: OrderData, shape: OrderLayout, width: number): Line[] {
   if (data.order.length === 0) return heading('Order', 'no batch is ordered yet', width)
-  const names = data.order.slice(0, DIAGRAM_LIMITS.batches).map((id) => shape.nameOf(id))
-  const more = data.order.length - names.length
-  const listed = (more > 0 ? [...names, `${more} more`] : names).join(' → ')
   return [
     ...heading('Order', '', width),
-    ...indented(listed, width),
+    ...indented(decidedText(data, shape), width),
     ...orderSentences(data).flatMap((sentence) => indented(sentence, width)),
   ]
 }

@@ -1,8 +1,11 @@
 /** Prints the order that an order file proves, and says in plain words what it leaves open. */
+
 import { type Painted, plain, type TextOptions } from '../base/sanitize-output.js'
 import { wrap } from '../base/terminal-width.js'
 import { timeText } from '../base/time.js'
-import { signerRanges } from './multi-signature-diagram-layout.js'
+import type { Manifest } from '../core/model/manifest.js'
+import type { DecodedOrderFile } from '../core/model/order-file.js'
+import { numbersAfter, signerRanges, toNumber } from './signer-numbers.js'
 import { count, type Line, printLines, shortId, type Tone } from './terminal-formatting.js'
 import type { OrderedBatch, OrderVerdict, ProvedOrder } from './verify-order.js'
 
@@ -21,6 +24,27 @@ export function orderVerdictText(verdict: OrderVerdict, options: TextOptions): P
     return printLines([...verdict.batches.flatMap(batchLines), [], ...summaryRows(verdict).flatMap(linesOf)], options)
   const { batchId, reason } = verdict
   return printLines(linesOf(['bad', 'INVALID', batchId === null ? reason : `batch ${batchId}: ${reason}`]), options)
+}
+
+/** Replaces the signer indexes in the verdict on a file with the signers' numbers. */
+export function withSignerNumbers(
+  verdict: OrderVerdict,
+  genesis: Manifest,
+  { epochs }: DecodedOrderFile,
+): OrderVerdict {
+  if (!verdict.valid) return verdict
+  const chainTo = (last: number) => epochs.flatMap((one) => (one.epoch <= last ? one.reconfigurations : []))
+  const numbers = new Map(epochs.map(({ epoch }) => [epoch, numbersAfter(genesis, chainTo(epoch))]))
+  const numberIn = ({ epoch }: { epoch: number }) => toNumber({ numbers: numbers.get(epoch) })
+  return {
+    ...verdict,
+    batches: verdict.batches.map((batch) => ({
+      ...batch,
+      rootSigner: numberIn(batch)(batch.rootSigner),
+      reporters: batch.reporters.map(numberIn(batch)),
+    })),
+    evidence: verdict.evidence.map((one) => ({ ...one, signer: numberIn(one)(one.signer) })),
+  }
 }
 
 function batchLines({ batchId, epoch, rootSigner, reporters, transactions }: OrderedBatch): Line[] {
@@ -75,7 +99,7 @@ function summaryRows({ clusterId, batches, doubts, evidence }: ProvedOrder): Row
       ({ signer, epoch }): Row => [
         'bad',
         'EVIDENCE',
-        `signer ${signer} of epoch ${epoch} gave two reports one sequence number; --json has the proof, for musig verify evidence`,
+        `signer ${signer} gave two reports one sequence number in epoch ${epoch}; --json has the proof, for musig verify evidence`,
       ],
     ),
     ...unchecked,

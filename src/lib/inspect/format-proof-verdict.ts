@@ -2,7 +2,7 @@
 import { type Painted, plain, type TextOptions } from '../base/sanitize-output.js'
 import { wrap } from '../base/terminal-width.js'
 import type { ProofSigners, ProofVerdict, ProvedReceipt, ProvedValues } from '../results/verify-proof-file.js'
-import { signerRanges } from './multi-signature-diagram-layout.js'
+import { signerRanges, toNumber } from './signer-numbers.js'
 import { count, type Line, printLines, shortId } from './terminal-formatting.js'
 
 const LABEL = 13
@@ -12,10 +12,13 @@ const MAX_PAYLOAD_CHARACTERS = 400
 type Row = [label: string, text: string]
 
 /** Describes what a proof file proves, or why it is invalid. */
-export function proofVerdictText(verdict: ProofVerdict, options: TextOptions): Painted {
+export function proofVerdictText(verdict: ProofVerdict, options: TextOptions, numbers?: readonly number[]): Painted {
   const width = Math.max(20, options.width - LABEL)
   if (!verdict.valid) return printLines([[['bad', 'INVALID'], `: ${plain(verdict.reason)}`]], options)
-  const rows = [...(verdict.type === 'receipt' ? receiptRows(verdict) : valueRows(verdict)), ...signerRows(verdict)]
+  const rows = [
+    ...(verdict.type === 'receipt' ? receiptRows(verdict) : valueRows(verdict)),
+    ...signerRows({ ...verdict, signers: verdict.signers.map(toNumber({ numbers })) }),
+  ]
   const lines = rows.flatMap(([label, text]) =>
     wrap(plain(text), width).map((part, i): Line => [['faint', (i === 0 ? label : '').padEnd(LABEL)], part]),
   )

@@ -52,8 +52,8 @@ const LABEL = 12
 /** The maximum number of nodes that are listed by name. */
 const MAX_LISTED_NODES = 4
 
-/** Formats the data about one signer as text. */
-export function signerText(data: SignerData, options: TextOptions): Painted {
+/** Formats one signer as text. `at` holds the flags that select the cluster in commands. */
+export function signerText(data: SignerData, options: TextOptions, at = ''): Painted {
   const { index, name, region, state, executed, votes, latencyMs, seen } = data
   const rows: [string, string][] = [
     ['name', region === '' ? name : `${name} · ${region}`],
@@ -79,7 +79,7 @@ export function signerText(data: SignerData, options: TextOptions): Painted {
   const uncut = { ...options, width: Number.POSITIVE_INFINITY }
   return joined([
     printLines([[['strong', `Signer ${index}`]], ...lines, note, []], uncut),
-    faultsText(data.faults, options),
+    faultsText(data.faults, options, undefined, at),
   ])
 }
 

@@ -12,6 +12,7 @@ import {
   hasReportedTimes,
   kindsIn,
   labelOf,
+  numberedTimeline,
   pathPhrases,
   remarks,
   rowSuffix,
@@ -23,7 +24,8 @@ const LABEL = 20
 const MIN_BAR = 10
 
 /** Draws the timeline of a batch as text. */
-export function drawTimelineText(data: TimelineData, options: TextOptions): Painted {
+export function drawTimelineText(indexed: TimelineData, options: TextOptions): Painted {
+  const data = numberedTimeline(indexed)
   const drawn = drawnSigners(data)
   const onPath = new Set(data.criticalPath.map(({ signer }) => signer))
   const label = Math.min(LABEL, Math.max(...drawn.map((signer) => columns(labelOf(signer)))))

@@ -3,6 +3,7 @@
  * which is lower where a signer received it earlier. `line-diagram-svg.ts` and
  * `format-line-diagram.ts` draw it.
  */
+import type { Finding } from './diagram-data.js'
 
 /**
  * One batch or transaction in a diagram. `line` is its index in the final order. `name` is its
@@ -23,11 +24,14 @@ export interface DiagramPoint {
   /** The tooltip. */
   readonly tip: string
   readonly isHighlighted?: boolean
+  /** Whether the signer's statement on this batch is part of a proof against it. */
+  readonly isContradicted?: boolean
 }
 
 /** One signer's column. A line has a gap where a column has no point for it. */
 export interface DiagramColumn {
   readonly signer: number
+  readonly finding?: Finding['type'] | undefined
   readonly points: readonly DiagramPoint[]
   /** Whether the signer has made no statement, as opposed to one that omits the lines. */
   readonly isAbsent?: boolean
@@ -50,4 +54,9 @@ export interface LineDiagram {
   readonly columns: readonly DiagramColumn[]
   readonly ticks: readonly DiagramTick[]
   readonly levels: number
+  /**
+   * Each line's position in the decided order, or null if it has none. If this field is set,
+   * the levels are positions too, and the points that share one are drawn as an unordered group.
+   */
+  readonly decided?: readonly (number | null)[]
 }

@@ -17,9 +17,12 @@ export function lineColorOf({ line }: DiagramLine): Ink {
   return `line${line % 7}`
 }
 
+/** The cross is reserved for provably faulty signers. */
+const LINE_SHAPES = SHAPES.filter((shape) => shape !== 'cross')
+
 /** The marker shape of a line. */
 export function shapeOf({ line }: DiagramLine): Shape {
-  return SHAPES[line % SHAPES.length] ?? 'disc'
+  return LINE_SHAPES[line % LINE_SHAPES.length] ?? 'disc'
 }
 
 /** The dash pattern of a line. */

@@ -3,10 +3,12 @@
  * here, whereas a suspicion is only a node's claim. The two are kept separate, because a Byzantine
  * node can accuse any signer and can present invalid evidence.
  */
+
 import type { Id } from '../base/bytes.js'
 import { SKEW_WARNING_MS } from '../base/time.js'
 import type { SuspicionKind } from '../core/events-and-effects.js'
 import type { EvidenceKind } from '../core/model/evidence.js'
+import { signersText } from './signer-numbers.js'
 import type { EvidenceVerdict } from './verify-evidence.js'
 
 /** A suspicion that a node reports. Nodes that run musig 0.1.0 omit `kind`. */
@@ -42,7 +44,7 @@ export interface CheckedEvidence {
   readonly by: string
   readonly file: string
   readonly since: string
-  readonly verdict: EvidenceVerdict
+  readonly verdict: EvidenceVerdict & Pick<ProvedFault, 'statements'>
 }
 
 /**
@@ -55,6 +57,8 @@ export interface ProvedFault {
   readonly batchIds: readonly Id[]
   readonly reason: string
   readonly since: string
+  /** For each of `signers`, what it has signed, in words. */
+  readonly statements?: readonly (readonly string[])[] | undefined
   readonly heldBy: readonly string[]
   readonly file: string
 }
@@ -82,6 +86,8 @@ export interface FaultsData {
   /** The nodes that were queried (`asked`), and those that did not respond (`silent`). */
   readonly asked: readonly string[]
   readonly silent: readonly string[]
+  /** The signers that have left the signer set. Missing if there are none. */
+  readonly evicted?: readonly number[]
   /** Advice on handling the proven faults. Empty if there are none. */
   readonly advice: string
   /** How many recent batches were contested. Missing if no node reports this. */
@@ -99,8 +105,13 @@ export interface Contention {
  * Returns the advice for proven faults. `at` holds the flags that select the cluster in the
  * suggested commands.
  */
-const provedAdvice = (at: string) =>
-  `Keep the proofs (musig inspect faults --export DIR${at}): anyone can verify them with musig verify evidence FILE and the manifest. Evict these signers (in a local cluster: musig cluster evict I${at}). If a signer’s operator did not cause the fault, its key is compromised.`
+function provedAdvice(evidence: readonly ProvedFault[], evicted: readonly number[], at: string): string {
+  const keep = `Keep the proofs (musig inspect faults --export DIR${at}): anyone can verify them with musig verify evidence FILE and the genesis manifest.`
+  const voting = [...new Set(evidence.flatMap(({ signers }) => signers))].filter((signer) => !evicted.includes(signer))
+  if (voting.length === 0) return `Every provably faulty signer has been evicted. ${keep}`
+  const commands = voting.map((signer) => `musig cluster evict ${signer}${at}`).join('; ')
+  return `Evict ${signersText(voting)} (in a local cluster: ${commands}). If a signer’s operator did not cause the fault, its key is compromised. ${keep}`
+}
 
 /** A signer is reported as absent once it is missing from this many consecutive decisions. */
 const MISSING_IN_A_ROW = 32
@@ -131,6 +142,7 @@ const ADVICE: Readonly<Record<FaultKind, (at: string, signer: number) => string>
  * Merges verified evidence and reported suspicions.
  * - `maxByzantine`: the maximum number of Byzantine signers.
  * - `silent`: the nodes that did not respond.
+ * - `evicted`: the signers that have left, and are therefore not listed as suspects.
  * - `since`: faults before this time are omitted.
  * - `at`: the flags that select the cluster in suggested commands.
  */
@@ -140,9 +152,10 @@ export function mergeFaultReports(
   {
     maxByzantine,
     silent: unresponsive,
+    evicted = [],
     since = 0,
     at = '',
-  }: { maxByzantine: number; silent: readonly string[]; since?: number; at?: string },
+  }: { maxByzantine: number; silent: readonly string[]; evicted?: readonly number[]; since?: number; at?: string },
 ): FaultsData {
   const evidence = mergeProofs(checked).filter((fault) => Date.parse(fault.since) >= since)
   const invalidEvidence = checked.filter(({ verdict }) => !verdict.valid)
@@ -157,10 +170,11 @@ export function mergeFaultReports(
   ].filter(({ last }) => last === null || Date.parse(last) >= since)
   return {
     evidence,
-    suspicion: mergeSuspicions(observed, maxByzantine, at),
+    suspicion: mergeSuspicions(observed, maxByzantine, at).filter(({ signer }) => !evicted.includes(signer)),
+    ...(evicted.length > 0 && { evicted }),
     asked: [...reports.map(({ by }) => by), ...unresponsive],
     silent: unresponsive,
-    advice: evidence.length === 0 ? '' : provedAdvice(at),
+    advice: evidence.length === 0 ? '' : provedAdvice(evidence, evicted, at),
   }
 }
 
@@ -213,11 +227,11 @@ function mergeProofs(checked: readonly CheckedEvidence[]): ProvedFault[] {
   const groups = new Map<string, ProvedFault>()
   for (const { by, file, since, verdict } of checked) {
     if (!verdict.valid) continue
-    const { kind, signers, batchIds, reason } = verdict
+    const { kind, signers, batchIds, reason, statements } = verdict
     const name = JSON.stringify([kind, signers, batchIds])
     const known = groups.get(name)
     groups.set(name, {
-      ...(known ?? { kind, signers, batchIds, reason, file, since }),
+      ...(known ?? { kind, signers, batchIds, reason, statements, file, since }),
       since: known && known.since < since ? known.since : since,
       heldBy: [...new Set([...(known?.heldBy ?? []), by])],
     })

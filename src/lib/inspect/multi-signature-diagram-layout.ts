@@ -2,9 +2,12 @@
  * Prepares a multi-signature for drawing: its rows of signers, and the captions that the text and
  * SVG diagrams share.
  */
+
 import { cut } from '../base/terminal-width.js'
 import { DIAGRAM_LIMITS, type SignatureData } from './diagram-data.js'
+import { signerRanges, signersText, toNumber } from './signer-numbers.js'
 import { batchText, count, milliseconds, shortId } from './terminal-formatting.js'
+import { type Sentence, verdictOf } from './verdict.js'
 
 /**
  * One row of a signature diagram: a description of the message, a prefix of its digest, and its
@@ -74,15 +77,45 @@ export function faultText({ valid, phase, faulty = [], search }: SignatureData):
     : `none of the returned shares (${how}); the signature is not their aggregate`
 }
 
-/** Formats signer numbers as ranges, such as "0–3, 7". */
-export function signerRanges(signers: readonly number[]): string {
-  const ranges: [number, number][] = []
-  for (const signer of [...new Set(signers)].sort((a, b) => a - b)) {
-    const last = ranges.at(-1)
-    if (last && last[1] === signer - 1) last[1] = signer
-    else ranges.push([signer, signer])
+/** A signature whose signers are given by their numbers. `columns` lists the drawn signers. */
+export type NumberedSignature = SignatureData & { readonly columns: readonly number[] }
+
+/** Returns the signature with the signers' numbers in place of their indexes. */
+export function numberedSignature(data: SignatureData): NumberedSignature {
+  const numberOf = toNumber(data)
+  const all = Array.from({ length: data.n }, (_, index) => numberOf(index)).sort((a, b) => a - b)
+  return {
+    ...data,
+    numbers: undefined,
+    columns: all.slice(0, DIAGRAM_LIMITS.signatureSigners),
+    entries: data.entries.map((entry) => ({ ...entry, signers: entry.signers.map(numberOf) })),
+    missing: data.missing.map(numberOf),
+    faulty: data.faulty?.map(numberOf),
   }
-  return ranges
-    .map(([from, to]) => (from === to ? `${from}` : to === from + 1 ? `${from}, ${to}` : `${from}–${to}`))
-    .join(', ')
 }
+
+/** Returns the verdict on the signatures of one batch. */
+export function signatureVerdict(signatures: readonly NumberedSignature[]): Sentence[] {
+  const [first] = signatures
+  if (!first) return []
+  const invalid = signatures.find(({ valid }) => !valid)
+  if (invalid) {
+    const { phase, faulty = [] } = invalid
+    const shares = faulty.length === 0 ? '' : `; it does not match the share returned by ${signersText(faulty)}`
+    return [
+      ...verdictOf(first).filter(({ tone }) => tone !== 'good'),
+      { tone: 'bad', text: `The aggregate signature of the ${phase}s is not valid${shares}.` },
+    ]
+  }
+  const subject = signatures.length === 1 ? 'The aggregate signature is' : 'Both aggregate signatures are'
+  const counts = signatures.map(
+    (one) => `${signedCount(one)} of ${one.n} ${one.phase === 'vote' ? 'voted' : 'accepted'}`,
+  )
+  return verdictOf(first, `${subject} valid: ${counts.join(' and ')}; ${first.quorum} make a quorum.`)
+}
+
+/** Explains the rows of the diagram. */
+export const SIGNATURE_NOTE =
+  'Each row is one signed message. A vote names the batches that arrived earlier, beyond the past that is common to all votes; honest votes may differ.'
+
+export { signerRanges }

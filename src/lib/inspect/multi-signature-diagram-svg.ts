@@ -2,26 +2,40 @@
  * Draws a multi-signature as SVG: one row per distinct message with a marker for each signer,
  * followed by the missing signers, the quorum and the verification cost.
  */
+
 import { wrap } from '../base/terminal-width.js'
-import { DIAGRAM_LIMITS, type SignatureData } from './diagram-data.js'
+import type { SignatureData } from './diagram-data.js'
 import {
   faultText,
+  type NumberedSignature,
+  numberedSignature,
   pairingsText,
   quorumText,
+  SIGNATURE_NOTE,
   type SignatureRow,
   signatureRows,
   signatureTitle,
+  signatureVerdict,
   signedCount,
-  signerRanges,
 } from './multi-signature-diagram-layout.js'
-import { mark, polyline, quorumBar, svgDocument, text, textWidth } from './svg-primitives.js'
+import { signerRanges } from './signer-numbers.js'
+import {
+  type DrawingParts,
+  findingFrame,
+  mark,
+  polyline,
+  quorumBar,
+  svgDocument,
+  text,
+  textWidth,
+} from './svg-primitives.js'
 import { count } from './terminal-formatting.js'
+import { FINDING_STYLES, findingOn, quotesOf } from './verdict.js'
 
 const MARGIN = 20
-const CELL = 15
 const ROW = 20
 const SIZE = 11
-const PER_BLOCK = 64
+const PER_BLOCK = 40
 const BAR = 320
 /** The vertical gap between two signatures, in pixels. */
 const GAP = 24
@@ -29,36 +43,47 @@ const GAP = 24
 /**
  * Draws one or more aggregate signatures of a batch, stacked vertically, as a self-contained SVG.
  */
-export function drawSignatureSvg(signatures: readonly SignatureData[], notes: readonly string[] = []): string {
+export function drawSignatureSvg(signatures: readonly SignatureData[]): string {
+  return svgDocument(signatureDrawing(signatures))
+}
+
+/** Returns the verdict and the picture of a batch's signatures. */
+export function signatureDrawing(indexed: readonly SignatureData[]): DrawingParts {
+  const signatures = indexed.map(numberedSignature)
   const parts: { body: readonly string[]; right: number; bottom: number }[] = []
   for (const data of signatures) parts.push(signaturePart(data, (parts.at(-1)?.bottom ?? -GAP) + GAP))
-  return svgDocument({
-    notes,
+  return {
+    verdict: signatureVerdict(signatures),
+    quotes: quotesOf(signatures[0] ?? {}),
+    notes: [SIGNATURE_NOTE],
     title: signatures.map(signatureTitle).join('; '),
     description: signatures
       .map(
         (data) =>
-          `${quorumText(data)}. ${pairingsText(data)}. Missing: ${signerRanges(data.missing) || 'none'}. Faulty: ${faultText(data) || 'none'}.`,
+          `${quorumText(data)}. ${pairingsText(data)}. Missing: ${signerRanges(data.missing) || 'none'}. Bad share: ${faultText(data) || 'none'}.`,
       )
       .join(' '),
     width: Math.max(...parts.map(({ right }) => right)) + MARGIN,
     height: (parts.at(-1)?.bottom ?? 0) + 18,
     body: parts.flatMap(({ body }) => body),
-  })
+  }
 }
 
-function signaturePart(data: SignatureData, top: number): { body: readonly string[]; right: number; bottom: number } {
+function signaturePart(
+  data: NumberedSignature,
+  top: number,
+): { body: readonly string[]; right: number; bottom: number } {
   const { rows, hidden, hiddenSigners } = signatureRows(data)
   const title = signatureTitle(data)
-  const across = Math.min(data.n, data.n > PER_BLOCK ? 50 : PER_BLOCK)
+  const across = Math.min(data.n, PER_BLOCK)
   const left = MARGIN + Math.max(textWidth('missing'), ...rows.map(({ label }) => textWidth(label))) + 14
-  const right = left + across * CELL + 12
-  const body: string[] = [text(MARGIN, top + 28, title, { size: 15, strong: true, tone: data.valid ? 'good' : 'bad' })]
-  let y = top + 58
-  const drawn = Math.min(data.n, DIAGRAM_LIMITS.signatureSigners)
+  const cell = Math.max(22, Math.ceil(textWidth(String(data.columns.at(-1)), SIZE)) + 4)
+  const right = left + across * cell + 12
+  const body: string[] = [text(MARGIN, top + 28, title, { size: 15, strong: true, tone: data.valid ? 'ink' : 'bad' })]
+  let y = top + 64
+  const drawn = data.columns.length
   for (let from = 0; from < drawn; from += across) {
-    const to = Math.min(drawn, from + across)
-    body.push(...block(data, rows, from, to, { left, right, top: y }))
+    body.push(...block(data, rows, data.columns.slice(from, from + across), { cell, left, right, top: y }))
     y += ROW * (rows.length + (data.missing.length > 0 ? 2 : 1)) + 14
   }
   const notes = [
@@ -78,6 +103,7 @@ function signaturePart(data: SignatureData, top: number): { body: readonly strin
 }
 
 interface BlockBounds {
+  readonly cell: number
   readonly left: number
   readonly right: number
   readonly top: number
@@ -86,70 +112,45 @@ interface BlockBounds {
 function block(
   data: SignatureData,
   rows: readonly SignatureRow[],
-  from: number,
-  to: number,
-  { left, right, top }: BlockBounds,
+  signers: readonly number[],
+  { cell, left, right, top }: BlockBounds,
 ): string[] {
-  const x = (signer: number) => left + (signer - from) * CELL + CELL / 2
-  const body = [
+  const x = (column: number) => left + (column + 0.5) * cell
+  const missing = { label: 'missing', message: '', signers: new Set(data.missing) }
+  const all = data.missing.length > 0 ? [...rows, missing] : rows
+  const heads = signers.flatMap((signer, column) => {
+    const { type } = findingOn(data, signer) ?? {}
+    const style = { size: SIZE, tone: type ? FINDING_STYLES[type].tone : 'faint', anchor: 'middle' } as const
+    return [
+      type ? findingFrame(type, x(column) - cell / 2, top - 22, cell, ROW * all.length + 32) : '',
+      type ? text(x(column), top - 9, FINDING_STYLES[type].mark, style) : '',
+      text(x(column), top + 4, String(signer), style),
+    ]
+  })
+  const markOf = (row: SignatureRow, signer: number, at: number, y: number) => {
+    if (row === missing) return mark('ring', at, y, 5, 'warn', `signer ${signer} is missing`)
+    const tip = `signer ${signer}: ${row.label}`
+    if (data.faulty?.includes(signer)) return mark('up', at, y, 5, 'warn', `${tip}, bad share`)
+    const isFaulty = findingOn(data, signer)?.type === 'proof'
+    return isFaulty ? mark('cross', at, y, 5, 'bad', `${tip}, provably faulty`) : mark('disc', at, y, 5, 'good', tip)
+  }
+  const lines = all.map((row, i) => {
+    const y = top + ROW * (i + 1)
+    const ends = [left, left + signers.length * cell].map((end) => [end, y] as const)
+    return [
+      text(MARGIN, y + 4, row.label),
+      polyline(ends, 'rule', { 'stroke-width': 1, 'stroke-dasharray': row === missing ? '2 3' : undefined }),
+      ...signers.map((signer, column) => (row.signers.has(signer) ? markOf(row, signer, x(column), y) : '')),
+      text(right + 24, y + 4, String(row.signers.size), { anchor: 'end' }),
+      text(right + 34, y + 4, row.message, { tone: 'faint' }),
+    ].join('')
+  })
+  return [
     text(MARGIN, top + 4, 'signer', { tone: 'faint' }),
     text(right + 34, top + 4, 'message', { tone: 'faint' }),
+    ...heads,
+    ...lines,
   ]
-  for (let signer = from; signer < to; signer++)
-    if (to - from <= 10 || signer % 5 === 0)
-      body.push(text(x(signer), top + 4, String(signer), { size: SIZE, tone: 'faint', anchor: 'middle' }))
-  const line = (y: number, label: string, total: number, message: string, marks: string) => {
-    body.push(
-      text(MARGIN, y + 4, label) +
-        marks +
-        text(right + 24, y + 4, String(total), { anchor: 'end' }) +
-        text(right + 34, y + 4, message, { tone: 'faint' }),
-    )
-  }
-  rows.forEach((row, i) => {
-    const y = top + ROW * (i + 1)
-    let marks = polyline(
-      [
-        [left, y],
-        [x(to - 1) + CELL / 2, y],
-      ],
-      'rule',
-      { 'stroke-width': 1 },
-    )
-    for (let signer = from; signer < to; signer++) {
-      if (!row.signers.has(signer)) continue
-      const faulty = data.faulty?.includes(signer) === true
-      marks += mark(
-        faulty ? 'cross' : 'disc',
-        x(signer),
-        y,
-        5,
-        faulty ? 'bad' : 'good',
-        `signer ${signer}: ${row.label}${faulty ? ', faulty' : ''}`,
-      )
-    }
-    line(y, row.label, row.signers.size, row.message, marks)
-  })
-  if (data.missing.length > 0) {
-    const y = top + ROW * (rows.length + 1)
-    const here = data.missing.filter((signer) => signer >= from && signer < to)
-    const rule = polyline(
-      [
-        [left, y],
-        [x(to - 1) + CELL / 2, y],
-      ],
-      'rule',
-      { 'stroke-width': 1, 'stroke-dasharray': '2 3' },
-    )
-    line(
-      y,
-      'missing',
-      data.missing.length,
-      '',
-      rule + here.map((signer) => mark('ring', x(signer), y, 5, 'warn', `signer ${signer} is missing`)).join(''),
-    )
-  }
-  return body
 }
 
 function facts(data: SignatureData, top: number, width: number): { body: string[]; bottom: number; right: number } {
@@ -157,7 +158,7 @@ function facts(data: SignatureData, top: number, width: number): { body: string[
   const lists = [
     pairingsText(data),
     ...(data.missing.length > 0 ? [`Missing: ${signerRanges(data.missing)}`] : []),
-    ...(faultText(data) === '' ? [] : [`Faulty: ${faultText(data)}`]),
+    ...(faultText(data) === '' ? [] : [`Bad share: ${faultText(data)}`]),
   ].flatMap((list) => wrap(list, Math.floor((width - 40) / textWidth('x'))))
   const lines = lists.map((list, i) => text(MARGIN, top + 28 + i * ROW, list))
   return {

@@ -4,9 +4,41 @@
  * that conflict with it.
  */
 
-import { layOutOrder, type OrderLine, pairOf, tieBreakText } from './batch-order-diagram-layout.js'
+import {
+  decidedText,
+  layOutOrder,
+  type OrderLayout,
+  type OrderLine,
+  pairOf,
+  scoreVotes,
+  tieBreakText,
+} from './batch-order-diagram-layout.js'
 import type { OrderBatch, OrderData } from './diagram-data.js'
-import { milliseconds } from './terminal-formatting.js'
+import { batchText, milliseconds } from './terminal-formatting.js'
+import { type Sentence, verdictOf } from './verdict.js'
+
+/** Returns the verdict on an order: the findings, and the requested batch's score or the order. */
+export function orderVerdict(data: OrderData, shape: OrderLayout): Sentence[] {
+  const { asked, n, quorum } = data
+  const batch = data.batches.find(({ id }) => id === asked?.batchId)
+  if (!asked || !batch) return verdictOf(data, `Order: ${decidedText(data, shape)}.`)
+  const name = `B${batchText({ ...asked, transactions: batch.transactions }).slice(1)}`
+  if (batch.path === 'undecided')
+    return verdictOf(data, `${name} is not decided; the queried node holds ${batch.votes} of ${n} votes.`)
+  const outcome = `${deciderOf(batch)} decided it`
+  if (batch.votes === 0) return verdictOf(data, `${name} has no votes at the queried node; ${outcome}.`)
+  const score = scoreVotes(data, batch)
+  return verdictOf(
+    data,
+    `${name} scored ${score} of ${n}, ${score < quorum ? 'below' : 'reaching'} the threshold of ${quorum}; ${outcome}.`,
+  )
+}
+
+/** Names what decided a batch. */
+export function deciderOf({ path, ballot = 0 }: OrderBatch): string {
+  if (path === 'slow') return ballot === 0 ? 'a second round' : `ballot ${ballot}`
+  return path === 'fast' ? 'its votes' : 'undecided'
+}
 
 /**
  * Returns one sentence for each pair of neighbours in the final order, which explains why the first
@@ -22,10 +54,10 @@ export function orderSentences(data: OrderData): string[] {
 /**
  * Explains the order of one batch relative to the nearest conflicting batches before and after it,
  * and to the nearest batch on which the votes disagree, because that disagreement caused phase 3.
- * Returns nothing if the batch is not ordered yet.
+ * Returns nothing if the batch is not ordered yet. `label` names a batch.
  */
-export function sentencesAbout(data: OrderData, id: string): string[] {
-  const ordered = orderedLines(data)
+export function sentencesAbout(data: OrderData, id: string, label = ({ name }: OrderLine) => name): string[] {
+  const ordered = orderedLines(data).map((line) => ({ ...line, name: label(line) }))
   const at = ordered.findIndex(({ batch }) => batch.id === id)
   const self = ordered[at]
   if (!self) return []
@@ -49,7 +81,7 @@ function orderedLines(data: OrderData): OrderLine[] {
 function explainPair(data: OrderData, first: OrderLine, second: OrderLine): string {
   const start = `${first.name} before ${second.name}:`
   const pair = pairOf(data, first.batch.id, second.batch.id)
-  if (!pair) return `${start} they share no key, so their relative order does not matter.`
+  if (!pair) return `${first.name} and ${second.name} share no key, so no vote compares them.`
   const saw = `${pair.before[1]} of ${data.n} saw it first`
   const [support, against] = pair.support
   const end = pair.decisive

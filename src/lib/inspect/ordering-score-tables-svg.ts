@@ -13,6 +13,8 @@ import {
 } from './batch-order-diagram-layout.js'
 import { DIAGRAM_LIMITS, type OrderData } from './diagram-data.js'
 import { lineColorOf, nameOf, type Part, sample, shapeOf } from './line-styles-for-order-diagrams.js'
+import { deciderOf } from './order-explanations.js'
+import { signersText, toNumber } from './signer-numbers.js'
 import { box, mark, polyline, quorumBar, text, textWidth } from './svg-primitives.js'
 import { count } from './terminal-formatting.js'
 
@@ -49,8 +51,7 @@ function textRow(words: string, x: number, y: number): Row {
 }
 
 /**
- * Draws one row per batch: its ordering score relative to the quorum, how it was decided, and its
- * predecessors.
+ * Draws one row per batch: its ordering score relative to the quorum, and how it was decided.
  */
 export function scoreRows(data: OrderData, shape: OrderLayout, top: number): Part {
   const bars = LEFT + SAMPLE + widest(shape) + 16
@@ -58,11 +59,9 @@ export function scoreRows(data: OrderData, shape: OrderLayout, top: number): Par
     const { batch } = line
     const y = top + 24 + i * ROW
     const reached = scoreVotes(data, batch)
-    const before = batch.predecessors.slice(0, 6).map((id) => shape.nameOf(id))
-    const more = batch.predecessors.length - before.length
-    const after = before.length === 0 ? 'none' : `${before.join(', ')}${more > 0 ? ` and ${more} more` : ''}`
+    const how = `${batch.path === 'undecided' ? '' : 'decided by '}${deciderOf(batch)}`
     const words = textRow(
-      `${reached} of ${data.n} · ${batch.path} · ${batch.votes} votes · after ${after}`,
+      `${batch.votes === 0 ? 'votes not known' : `${reached} of ${data.n}`} · ${how}`,
       bars + BAR + 14,
       y,
     )
@@ -70,7 +69,7 @@ export function scoreRows(data: OrderData, shape: OrderLayout, top: number): Par
     return { body: sample(line, LEFT, y) + nameOf(line, LEFT + SAMPLE, y) + bar + words.body, right: words.right }
   })
   return section(
-    `Scores: ${data.quorum} of ${data.n} (the tick) skips phase 3; a predecessor needs ${data.inclusion + 1} or more votes`,
+    `Scores: votes that agree on the most disputed pair; ${data.quorum} (the tick) avoid a second round (phase 3)`,
     rows,
     top,
     ROW,
@@ -97,7 +96,10 @@ export function viewRows(data: OrderData, shape: OrderLayout, top: number): Part
       return {
         body: [
           ...(i === 0 ? [sample(line, LEFT, y), nameOf(line, LEFT + SAMPLE, y)] : []),
-          box(bars, y - 5, (NARROW * number) / data.n, 10, { fill: 'info', tip: `signers ${signers.join(', ')}` }),
+          box(bars, y - 5, (NARROW * number) / data.n, 10, {
+            fill: 'info',
+            tip: signersText(signers.map(toNumber(data))),
+          }),
           text(bars + NARROW + 36, y + 4, String(number), { anchor: 'end' }),
           ...marks,
         ].join(''),
@@ -156,7 +158,7 @@ export function pairRows(data: OrderData, shape: OrderLayout, top: number): Part
     )
     return { body: names.body + bar + words.body, right: words.right }
   })
-  const head = 'Pairs: support for this order : for the opposite order; the tick marks half'
+  const head = 'Pairs: support for this order : for the opposite order; decisive if a quorum agrees'
   return section(head, withOmittedCount(rows, hidden, top + 24 + rows.length * LOW), top, LOW)
 }
 

@@ -7,7 +7,9 @@
 import { columns, wrap } from '../base/terminal-width.js'
 import { PALETTE } from '../design/colours.js'
 import { inReadingOrder } from '../design/reading-order.js'
+import type { Finding } from './diagram-data.js'
 import type { Tone } from './terminal-formatting.js'
+import { FINDING_STYLES, type Sentence, wrapSentences } from './verdict.js'
 import { type Attributes, element, escapeXml, round } from './xml-elements.js'
 
 /**
@@ -18,6 +20,7 @@ export type Ink = Exclude<Tone, 'strong'> | `line${number}`
 
 const COLUMN = 0.602
 const NOTE = { margin: 20, size: 11, line: 18 }
+const VERDICT = { size: 13, minWidth: 640 }
 const FONT = "ui-monospace, SFMono-Regular, Menlo, Consolas, 'DejaVu Sans Mono', 'Liberation Mono', monospace"
 
 const rules = (side: 0 | 1) =>
@@ -72,7 +75,7 @@ export function polyline(
 }
 
 /**
- * The marker shapes that distinguish lines, states and signers without colour. The first twelve
+ * The marker shapes that distinguish lines, states and signers without colour. The first eleven
  * lines of a diagram all have different shapes.
  */
 export const SHAPES = [
@@ -94,8 +97,8 @@ export const SHAPES = [
 export type Shape = (typeof SHAPES)[number]
 
 /**
- * The dash patterns that distinguish lines without colour. Combined with the twelve shapes, they
- * give sixty different line styles.
+ * The dash patterns that distinguish lines without colour. Combined with the shapes, they
+ * give 55 different line styles.
  */
 export const DASHES = [undefined, '7 3', '2 3', '10 3 2 3', '5 2'] as const
 
@@ -160,6 +163,14 @@ export function box(
   )
 }
 
+/** Frames a signer that has a finding: solid for a proof, and dashed for a suspicion. */
+export function findingFrame(type: Finding['type'], x: number, y: number, width: number, height: number): string {
+  const { tone } = FINDING_STYLES[type]
+  const style = { class: `mp-f-${tone} mp-s-${tone}`, stroke: '#555', 'fill-opacity': 0.08, 'stroke-width': 1.5 }
+  const dash = type === 'proof' ? undefined : '4 3'
+  return element('rect', { x, y, width, height, rx: 4, ...style, 'stroke-dasharray': dash })
+}
+
 /** Draws a horizontal bar filled to value/total, with a tick at the quorum `at`. */
 export function quorumBar(
   x: number,
@@ -193,8 +204,8 @@ export function quorumBar(
 }
 
 /**
- * The contents of a diagram. `title` and `description` are for screen readers, and `notes` are
- * printed below the diagram.
+ * The contents of a diagram. `title` and `description` are for screen readers. `verdict` is
+ * printed above the diagram, and `quotes` and `notes` below it.
  */
 export interface DrawingParts {
   readonly title: string
@@ -203,6 +214,8 @@ export interface DrawingParts {
   readonly height: number
   readonly body: readonly string[]
   readonly notes?: readonly string[]
+  readonly verdict?: readonly Sentence[]
+  readonly quotes?: readonly Sentence[]
 }
 
 /**
@@ -213,11 +226,21 @@ const LARGE = 1400
 
 /** Renders a complete, self-contained SVG document. */
 export function svgDocument(parts: DrawingParts): string {
-  const width = Math.ceil(parts.width)
-  const notes = (parts.notes ?? []).flatMap((note) =>
-    wrap(note, Math.floor((width - 2 * NOTE.margin) / textWidth('x', NOTE.size))),
+  const { verdict = [], quotes = [], notes = [] } = parts
+  const width = Math.ceil(Math.max(parts.width, verdict.length > 0 ? VERDICT.minWidth : 0))
+  const perLine = (size: number) => Math.floor((width - 2 * NOTE.margin) / textWidth('x', size))
+  const above = wrapSentences(verdict, perLine(VERDICT.size)).map(({ tone, text: line }, i) =>
+    text(NOTE.margin, 28 + NOTE.line * i, line, { size: VERDICT.size, tone, strong: tone === 'bad' }),
   )
-  const height = Math.ceil(parts.height) + NOTE.line * notes.length
+  const below = [
+    ...wrapSentences(quotes, perLine(NOTE.size)),
+    ...notes.flatMap((note) => wrap(note, perLine(NOTE.size))).map((line) => ({ tone: 'faint' as const, text: line })),
+  ].map(({ tone, text: line }, i) =>
+    text(NOTE.margin, parts.height + 6 + NOTE.line * i, line, { size: NOTE.size, tone }),
+  )
+  const top = above.length === 0 ? 0 : NOTE.line * (above.length + 1)
+  const height = top + Math.ceil(parts.height) + NOTE.line * below.length
+  const body = [...parts.body, ...below].filter((part) => part !== '').map((part) => `\n${part}`)
   const svg = element(
     'svg',
     {
@@ -230,17 +253,11 @@ export function svgDocument(parts: DrawingParts): string {
       'font-family': FONT,
     },
     element('title', {}, escapeXml(parts.title)),
-    element('desc', {}, escapeXml(parts.description)),
+    element('desc', {}, escapeXml([...verdict.map((one) => one.text), parts.description].join(' '))),
     element('style', {}, STYLE),
     element('rect', { width, height, class: 'mp-f-paper', fill: '#fff' }),
-    ...[
-      ...parts.body,
-      ...notes.map((note, i) =>
-        text(NOTE.margin, parts.height + 6 + NOTE.line * i, note, { size: NOTE.size, tone: 'faint' }),
-      ),
-    ]
-      .filter((part) => part !== '')
-      .map((part) => `\n${part}`),
+    ...above,
+    ...(top === 0 ? body : [element('g', { transform: `translate(0,${top})` }, ...body)]),
   )
   return `${svg}\n`
 }

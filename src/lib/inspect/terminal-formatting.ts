@@ -4,7 +4,7 @@
  */
 
 import { joined, type Painted, paint, plain, type TextOptions, trimmed } from '../base/sanitize-output.js'
-import { columns, cut } from '../base/terminal-width.js'
+import { columns, cut, wrap } from '../base/terminal-width.js'
 import { type AskedBatch, DIAGRAM_LIMITS } from './diagram-data.js'
 
 /**
@@ -13,13 +13,17 @@ import { type AskedBatch, DIAGRAM_LIMITS } from './diagram-data.js'
  */
 export type Tone = 'ink' | 'strong' | 'faint' | 'good' | 'warn' | 'bad' | 'info'
 
-/** A piece of a line: plain text, or text with a tone or an ANSI colour code (30–37). */
-export type Piece = string | readonly [Tone | number, string]
+/**
+ * A piece of a line: plain text, or text with a tone or an ANSI colour code (30–37). A line with a
+ * `command` is never truncated, so that it can be copied.
+ */
+export type Piece = string | readonly [Tone | 'command' | number, string]
 
 /** One printed line. */
 export type Line = readonly Piece[]
 
-const CODES: Record<Tone, number | undefined> = {
+const CODES: Record<Tone | 'command', number | undefined> = {
+  command: 36,
   ink: undefined,
   strong: 1,
   faint: 2,
@@ -37,9 +41,14 @@ export function printLines(lines: readonly Line[], options: TextOptions): Painte
   return joined([...lines.map((line) => printLine(line, options)), paint('')], '\n')
 }
 
+/** Wraps a text into lines of one tone. */
+export function paragraph(text: string, tone: Tone, width: number): Line[] {
+  return wrap(text, Math.max(20, width)).map((line) => [[tone, line]])
+}
+
 function printLine(line: Line, { color, width }: TextOptions): Painted {
   const total = line.reduce((sum, piece) => sum + columns(textOf(piece)), 0)
-  let room = total <= width ? Number.POSITIVE_INFINITY : width
+  let room = total <= width || line.some((piece) => piece[0] === 'command') ? Number.POSITIVE_INFINITY : width
   const printed: Painted[] = []
   for (const piece of line) {
     if (room <= 0) break
@@ -76,11 +85,18 @@ export function requestedBatch(batchId: string, id: string): AskedBatch {
 }
 
 /**
- * Names a batch as `batch 3f2a91cd`, or as `7c2fdc06 in batch 3f2a91cd` if a transaction was
- * requested.
+ * Names a batch together with the requested or first transaction, if that is known, and the number
+ * of its other transactions: `batch 3f2a91cd (tx 7c2fdc06+2)`.
  */
-export function batchText({ batchId, txId }: AskedBatch): string {
-  return `${txId === undefined ? '' : `${shortId(txId)} in `}batch ${shortId(batchId)}`
+export function batchText(batch: AskedBatch): string {
+  return `batch ${shortId(batch.batchId)}${contentText(batch)}`
+}
+
+/** Returns the part of a batch's name that follows its id; empty if no transaction is known. */
+export function contentText({ txId, transactions }: Omit<AskedBatch, 'batchId'>): string {
+  const { first, count: total = 1, says } = transactions ?? {}
+  const named = txId ?? first
+  return named ? ` (tx ${shortId(named)}${total > 1 ? `+${total - 1}` : ''}${says ? `: ${says}` : ''})` : ''
 }
 
 /**

@@ -12,7 +12,7 @@ import {
   type TimelineData,
   type TimelineSigner,
 } from './diagram-data.js'
-import { signerRanges } from './multi-signature-diagram-layout.js'
+import { signerRanges, toNumber } from './signer-numbers.js'
 import type { Ink } from './svg-primitives.js'
 import { batchText, count, milliseconds } from './terminal-formatting.js'
 
@@ -122,4 +122,24 @@ export function remarks(data: TimelineData): string[] {
 
 function ballotText({ ballot, coordinator, fromMs, wanted, promised, accepted }: TimelineBallot): string {
   return `Ballot ${ballot} from ${milliseconds(fromMs)}, coordinator ${coordinator}: requested by ${wanted}, promised by ${promised}, accepted by ${accepted}`
+}
+
+/** Returns the timeline with the signers' numbers in place of their indexes. */
+export function numberedTimeline(data: TimelineData): TimelineData {
+  const numberOf = toNumber(data)
+  const numbered = <T extends { signer?: number | undefined }>(one: T): T =>
+    one.signer === undefined ? one : { ...one, signer: numberOf(one.signer) }
+  return {
+    ...data,
+    numbers: undefined,
+    root: numberOf(data.root),
+    signers: data.signers.map((one) => ({
+      ...numbered(one),
+      parent: one.parent === null ? null : numberOf(one.parent),
+      moments: one.moments.map(numbered),
+    })),
+    criticalPath: data.criticalPath.map(numbered),
+    ballots: data.ballots.map((one) => ({ ...one, coordinator: numberOf(one.coordinator) })),
+    retries: data.retries.map((one) => ({ ...numbered(one), by: numberOf(one.by) })),
+  }
 }

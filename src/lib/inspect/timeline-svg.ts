@@ -9,6 +9,7 @@ import {
   drawnSigners,
   kindsIn,
   labelOf,
+  numberedTimeline,
   pathPhrases,
   remarks,
   rowSuffix,
@@ -33,7 +34,8 @@ interface Scale {
 }
 
 /** Draws the timeline of a batch as a self-contained SVG. */
-export function drawTimelineSvg(data: TimelineData, notes: readonly string[] = []): string {
+export function drawTimelineSvg(indexed: TimelineData, notes: readonly string[] = []): string {
+  const data = numberedTimeline(indexed)
   const drawn = drawnSigners(data)
   const left = MARGIN + 14 + Math.max(...drawn.map((signer) => textWidth(labelOf(signer), SIZE))) + 10
   const scale: Scale = { left, row: drawn.length > 40 ? 15 : 20, pixelsPerMs: BAR / (data.totalMs || 1) }

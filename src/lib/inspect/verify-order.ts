@@ -101,7 +101,8 @@ function provedBy(crypto: Crypto, genesis: Manifest, { clusterId, epochs }: Deco
   for (const [i, { epoch, reconfigurations, batches }] of epochs.entries()) {
     if (i > 0 && epoch <= manifest.epoch) throw new Violation(`epoch ${epoch} is listed after epoch ${manifest.epoch}`)
     manifest = followChain(crypto, manifest, reconfigurations, epoch)
-    const observe = evidenceCollector(manifest, proved.evidence)
+    const chain = epochs.slice(0, i + 1).flatMap((one) => one.reconfigurations)
+    const observe = evidenceCollector(manifest, chain, proved.evidence)
     for (const certified of batches) {
       const { id } = certified.batch
       if (proved.batches.some(({ batchId }) => batchId === id))
@@ -159,12 +160,22 @@ function verifyBatch(
 /**
  * Returns an observer of one epoch's reports that adds the contradictions among them to `found`.
  */
-function evidenceCollector({ clusterId, epoch }: Manifest, found: ReportEvidence[]): ReportObserver {
+function evidenceCollector(
+  { clusterId, epoch }: Manifest,
+  reconfigurations: unknown[],
+  found: ReportEvidence[],
+): ReportObserver {
   const seen = new SeenReports(ORDER_FILE_LIMITS.batches)
   return (statement, signature) => {
     const evidence = seen.add(statement, signature)
     if (!evidence || found.some((one) => one.signer === evidence.signer && one.epoch === epoch)) return
-    const document = { schema: 1, clusterId, epoch, evidence: toJson(evidenceCodec(clusterId), evidence) }
+    const document = {
+      schema: 1,
+      clusterId,
+      epoch,
+      ...(epoch > 0 && { reconfigurations }),
+      evidence: toJson(evidenceCodec(clusterId), evidence),
+    }
     found.push({ signer: evidence.signer, epoch, document })
   }
 }

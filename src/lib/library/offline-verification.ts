@@ -21,7 +21,7 @@ import {
   readCertificateFile,
   verifyCertificate as verifyCertificateFile,
 } from '../inspect/verify-certificate.js'
-import { type EvidenceVerdict, verifyEvidenceFile } from '../inspect/verify-evidence.js'
+import { type EvidenceVerdict, judgeEvidence } from '../inspect/verify-evidence.js'
 import { type OrderVerdict, verifyOrderFile } from '../inspect/verify-order.js'
 import { readClaim, type SignatureVerdict, verifyClaim } from '../inspect/verify-signature.js'
 import { readProofFile } from '../results/proof-file.js'
@@ -190,7 +190,8 @@ export function verifyCertificate(
 
 /**
  * Verifies evidence of misbehaviour, such as a file from the `evidence` folder of a signer's store.
- * The verdict states which signers violated the protocol, and how.
+ * The verdict states which signers violated the protocol, and how. The genesis manifest is enough
+ * for a file that contains the reconfigurations up to its epoch.
  *
  * Throws `BAD_INPUT` or `BAD_ENCODING` if the input is not evidence, and `BAD_INPUT` if a manifest
  * did not come from `loadManifest`.
@@ -203,10 +204,7 @@ export function verifyEvidence(
   evidence: unknown,
   { crypto = nobleCrypto }: CryptoOptions = {},
 ): EvidenceVerdict {
-  const [first, ...others] = requireProved(manifests)
-  const verdict = verifyEvidenceFile(crypto, first, evidence, 'the document')
-  // Evidence belongs to one epoch and is valid only under its manifest, so try each manifest.
-  return verdict.valid || others.length === 0 ? verdict : verifyEvidence(others, evidence, { crypto })
+  return judgeEvidence(crypto, requireProved(manifests), evidence, 'the document').verdict
 }
 
 /**

@@ -70,5 +70,6 @@ function renamed(data: OrderData, nameOf: (id: string) => string): OrderData {
     order: all(data.order),
     ranked: data.ranked?.map((rank) => ({ ...rank, winner: nameOf(rank.winner), loser: nameOf(rank.loser) })),
     arrivals: data.arrivals?.map(all),
+    arrivalGroups: data.arrivalGroups?.map((groups) => groups.map(all)),
   }
 }

@@ -30,11 +30,14 @@ export class EpochsFixture {
   }
 
   /** Returns the BLS secret keys of a manifest's signers, by index. */
-  secretKeysOf({ signers }: Manifest): Uint8Array[] {
+  secretKeysOf(manifest: Manifest): Uint8Array[] {
+    return this.keysOf(manifest).map(({ bls }) => bls)
+  }
+
+  /** Returns both secret keys of a manifest's signers, by index. */
+  keysOf({ signers }: Manifest): SecretKeys[] {
     const { keys, publicKeys } = this.#signers
-    return signers.map(
-      ({ publicKey }) => (keys[publicKeys.findIndex((k) => equalBytes(k, publicKey))] as SecretKeys).bls,
-    )
+    return signers.map(({ publicKey }) => keys[publicKeys.findIndex((k) => equalBytes(k, publicKey))] as SecretKeys)
   }
 
   /** Returns the step that admits the spare signer 0 or 1. */

@@ -60,7 +60,7 @@ export class Liars {
       { deps: keys, payload: utf8('p'), client: null, nonce: utf8(nonce), expiry: null, signature: null },
     ]
     return makeBatch(this.crypto.ed25519, this.manifest.clusterId, this.#keys(initiator).link, {
-      epoch: 0,
+      epoch: this.manifest.epoch,
       initiator,
       sequence,
       time: 0,

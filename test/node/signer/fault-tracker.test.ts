@@ -32,7 +32,7 @@ test('a proof names its epoch, whose manifest a restarted signer and a command d
     assert.equal(held?.signers, sample.guilty)
     const json = JSON.parse(readFileSync(join(store, held?.file ?? ''), 'utf8'))
     const isValidUnder = (one: Manifest) => verifyEvidenceFile(FAKE, one, json, 'proof').valid
-    assert.equal([genesis, ...manifestsForEvidence([genesis], json)].map(isValidUnder), [false, true])
+    assert.equal([genesis, ...manifestsForEvidence([genesis], json)].map(isValidUnder), [true, true])
   } finally {
     rmSync(store, { recursive: true, force: true })
   }

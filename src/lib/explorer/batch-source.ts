@@ -1,0 +1,78 @@
+/**
+ * Chooses the nodes that describe a batch in its views. A description is the word of one node, so
+ * provably faulty signers are asked only if no other signer has the batch.
+ */
+import { MusigError } from '../base/errors.js'
+import type { ClusterConnection } from '../cluster/open-cluster-client.js'
+import type { BatchInEpoch } from '../inspect/fetch-batch-diagrams.js'
+import type { ReportSource } from '../inspect/fetch-data-for-cluster-report.js'
+import type { FaultsData } from '../inspect/merge-fault-reports.js'
+import { numbersIn } from '../inspect/signer-numbers.js'
+import type { NodeRef } from '../node/client/client.js'
+import { RESPONSE_TIMEOUT_MS, signerQueries } from '../node/client/query-all-nodes.js'
+
+/** A source of batches. `describe` asks any signer, and `rootView` prefers the root signer. */
+export interface ViewSource extends ReportSource {
+  describe(id: string): Promise<BatchInEpoch>
+}
+
+/** Returns the source for the views of batches. With `from`, only that node describes them. */
+export function batchSource(
+  { client, numbering }: ClusterConnection,
+  faults: FaultsData | undefined,
+  from: NodeRef | undefined,
+): ViewSource {
+  const faulty = new Set(faults?.evidence.flatMap(({ signers }) => signers))
+  const isUsable = (signer: number) =>
+    from === undefined && !faulty.has(signer) && !faults?.silent.includes(`signer ${signer}`)
+  const preferred = faulty.size === 0 ? [] : numbersIn(numbering, undefined)
+
+  async function ask<T>(
+    query: (options: { from?: NodeRef | undefined; timeoutMs?: number }) => Promise<T>,
+    signers = preferred,
+    otherwise = () => query({ from }),
+  ): Promise<T> {
+    for (const signer of signers.filter(isUsable)) {
+      try {
+        return await query({ from: signer, timeoutMs: RESPONSE_TIMEOUT_MS })
+      } catch (error) {
+        if (!(error instanceof MusigError) || error.code === 'INTERNAL') throw error
+      }
+    }
+    return otherwise()
+  }
+
+  const describe = (id: string) => ask((options) => client.description(id, options))
+  return {
+    ...signerQueries(client, numbering),
+    faults,
+    client: {
+      group: (id) => ask((options) => client.group(id, options)),
+      certificate: (id) => ask((options) => client.certificate(id, options)),
+      batch: (id, options) => client.batch(id, options),
+      show: (id, options) => client.show(id, options),
+      briefStatus: (options) => client.briefStatus(options),
+      timeline: (id, options) => client.timeline(id, options),
+    },
+    describe,
+    // The root signer knows the most about a batch, because it also saw late and invalid votes.
+    async rootView(id) {
+      const first = await describe(id)
+      const root = numbering.numberOf(numbering.manifestOf(first.epoch), first.initiator)
+      return ask<BatchInEpoch>(
+        (options) => client.description(first.batchId, options),
+        [root],
+        async () => (from === root ? first : withoutGuesses(first)),
+      )
+    },
+  }
+}
+
+/** Before a batch is decided, a signer other than the root knows only the votes of its subtree. */
+function withoutGuesses(batch: BatchInEpoch): BatchInEpoch {
+  if (batch.status !== 'pending') return batch
+  const nodes = batch.tree.nodes.map((node) =>
+    node.state === 'silent' ? { ...node, state: 'unknown' as const } : node,
+  )
+  return { ...batch, tree: { ...batch.tree, nodes } }
+}

@@ -1,0 +1,3 @@
+// time limit: 600 s
+/** Runs `arrival-orders.test.ts` in full (see `long-run.ts`). */
+await import('./arrival-orders.test.js')
