@@ -179,6 +179,14 @@ groups:
         annotations:
           summary: The node at {{ $labels.instance }} does not respond to Prometheus
           description: musig cluster status shows whether it runs; if it does, check the token and the certificate of the scrape job
+      - alert: MusigStalled
+        expr: count by (job) (max by (job, instance) (musig_overdue) == 1) >= quantile by (job) (0.5, max by (job, instance) (musig_stall_threshold_signers))
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The cluster of the job {{ $labels.job }} is stalled: accepted work has waited too long at {{ $value }} signers"
+          description: musig cluster status shows what waits for whom, and what to do
       - alert: MusigNoProgress
         expr: musig_undecided_batches > 0 unless on (job, instance) rate(musig_batches_total[5m]) > 0
         for: 5m
@@ -188,11 +196,11 @@ groups:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the signer has {{ $value | humanize }} undecided batches, and executes none"
           description: musig cluster status shows missing signers, and musig tx why ID what a transaction waits for
       - alert: MusigFaultySigner
-        expr: musig_evidence_total > 0
+        expr: musig_faulty_signers > 0 or (musig_evidence_total > 0 unless on (job) musig_faulty_signers)
         labels:
           severity: critical
         annotations:
-          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the node has evidence that a signer violated the protocol ({{ $labels.kind }})"
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the node has evidence that a signer violated the protocol"
           description: musig inspect faults names the signer; evict or replace it
       - alert: MusigPeerBehind
         expr: musig_behind_seconds unless musig_behind_seconds <= 30

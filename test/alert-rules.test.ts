@@ -28,7 +28,7 @@ function firing(time: string, ...names: string[]): object {
   return { expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: time, exp_samples: samples }
 }
 
-if (withoutPromtool) skipped(isLongRun ? 11 : 4, withoutPromtool)
+if (withoutPromtool) skipped(isLongRun ? 13 : 6, withoutPromtool)
 else {
   test('the rules are valid', () => promtool('check', RULES))
 
@@ -100,6 +100,25 @@ else {
     testRules({
       input_series: series({}, { musig_undecided_batches: '1x9' }),
       promql_expr_test: [firing('6m', 'MusigNoProgress')],
+    })
+  })
+
+  test('one signer can neither raise nor silence the alert of a stall', () => {
+    const signer = (instance: string, overdue: string, threshold = '2x14', self = instance) =>
+      series({ instance, self }, { musig_overdue: overdue, musig_stall_threshold_signers: threshold })
+    testRules({
+      input_series: [
+        ...['a', 'b', 'c'].flatMap((self) => signer('liar', '1x4 0x9', '1x4 99x9', self)),
+        ...['d', 'e'].flatMap((instance) => signer(instance, '0x4 1x4 0x4')),
+      ],
+      promql_expr_test: [firing('4m'), firing('8m', 'MusigStalled'), firing('12m')],
+    })
+  })
+
+  test('the alert about a faulty signer ends with its eviction', () => {
+    testRules({
+      input_series: series({}, { musig_evidence_total: '1x9', musig_faulty_signers: '1x4 0x4' }),
+      promql_expr_test: [firing('3m', 'MusigFaultySigner'), firing('6m')],
     })
   })
 

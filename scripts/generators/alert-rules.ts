@@ -101,6 +101,18 @@ const OTHER_ALERTS = [
     },
   },
   {
+    alert: 'MusigStalled',
+    // Each target counts once, whatever series it exports, and the threshold is their median.
+    expr: 'count by (job) (max by (job, instance) (musig_overdue) == 1) >= quantile by (job) (0.5, max by (job, instance) (musig_stall_threshold_signers))',
+    for: '1m',
+    labels: { severity: 'critical' },
+    annotations: {
+      summary:
+        'The cluster of the job {{ $labels.job }} is stalled: accepted work has waited too long at {{ $value }} signers',
+      description: 'musig cluster status shows what waits for whom, and what to do',
+    },
+  },
+  {
     alert: 'MusigNoProgress',
     // `unless` also covers a signer that has executed nothing since its start, and has no counter.
     expr: 'musig_undecided_batches > 0 unless on (job, instance) rate(musig_batches_total[5m]) > 0',
@@ -113,10 +125,11 @@ const OTHER_ALERTS = [
   },
   {
     alert: 'MusigFaultySigner',
-    expr: 'musig_evidence_total > 0',
+    // Peers and earlier releases have only the counter, which also covers evicted signers.
+    expr: 'musig_faulty_signers > 0 or (musig_evidence_total > 0 unless on (job) musig_faulty_signers)',
     labels: { severity: 'critical' },
     annotations: {
-      summary: `${NODE}: the node has evidence that a signer violated the protocol ({{ $labels.kind }})`,
+      summary: `${NODE}: the node has evidence that a signer violated the protocol`,
       description: 'musig inspect faults names the signer; evict or replace it',
     },
   },

@@ -82,8 +82,10 @@ const SECTIONS: Record<string, Panel[]> = {
     ),
     counter(
       'Nodes with evidence',
-      'Nodes that have obtained proof of a faulty signer since their start. musig inspect faults names it.',
-      countOf(`sum by (instance) (musig_evidence_total${CLUSTER}) > 0`),
+      'Signers that have proof against a current signer. musig inspect faults names it.',
+      countOf(
+        `(musig_faulty_signers${CLUSTER} or on (job) sum by (job, instance) (musig_evidence_total${CLUSTER})) > 0`,
+      ),
       'red',
     ),
     counter(
@@ -107,6 +109,9 @@ const SECTIONS: Record<string, Panel[]> = {
     }),
     chart('Waiting transactions', 'Submitted to the signer, and not yet executed.', 'short', {
       [NODE]: `musig_waiting_transactions${NODES}`,
+    }),
+    chart('Oldest wait', 'How long accepted work has waited. It keeps growing in a stalled cluster.', 's', {
+      [NODE]: `musig_oldest_wait_seconds${NODES}`,
     }),
     chart('Undecided batches', 'Stays near 0 while a quorum is available.', 'short', {
       [NODE]: `musig_undecided_batches${NODES}`,

@@ -66,6 +66,11 @@ test('faults: only the Byzantine signer is proved faulty, with exit code 1; each
   assert.equal([checked['valid'], checked['signers']], [true, [LIAR]])
 })
 
+test('cluster status names the faulty signer, and still exits with 0', async () => {
+  const { stdout } = await cluster.good(['cluster', 'status'])
+  assert.match(stdout, /^Degraded: signer 3 is provably faulty$[\s\S]*musig cluster evict 3/m)
+})
+
 test('faults: --since hides older entries, an invalid time is rejected, and there is text output', async () => {
   const later = await cluster.good(['inspect', 'faults', '--since', '2200-01-01', '--json'])
   assert.equal(jsonOf(later)['evidence'], [])

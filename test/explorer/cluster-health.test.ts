@@ -1,8 +1,8 @@
 /** The verdict on a cluster, and the samples of its load, from made-up polls. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { healthOf } from '../../src/lib/cluster/status/cluster-health.js'
 import type { Overview } from '../../src/lib/explorer/cluster-data-source.js'
-import { healthOf } from '../../src/lib/explorer/cluster-health.js'
 import { LoadHistory } from '../../src/lib/explorer/throughput-history.js'
 import { sampleOverview } from './sample-cluster.js'
 
@@ -35,6 +35,18 @@ test('the worst fact decides the verdict, and is named first', () => {
   assert.equal(verdictOn(changed({ orders: [[0], [1]] })), ['Diverged', 'bad', ''])
   const signers = healthy.status.signers.map((signer) => ({ ...signer, clockSkewMs: signer.index * 1000 }))
   assert.equal(verdictOn(changed({ signers })), ['Degraded', 'warn', ''])
+})
+
+test('a stall names what waits for whom, and an eviction is advised only if it can succeed', () => {
+  const adviceOn = (overview: Overview) => healthOf(overview).warnings.join('\n')
+  assert.match(adviceOn(sampleOverview(7, { proved: [3] })), /musig cluster evict 3/)
+  assert.not.match(adviceOn(sampleOverview(7, { proved: [3], down: [1] })), /cluster evict/)
+  const { status, ...rest } = sampleOverview(7, { proved: [3], down: [3] })
+  const overdue = { txId: 'ab'.repeat(32), awaits: 'epoch' as const, waitedMs: 20_000, signers: [0, 1] }
+  const stalled = { ...rest, status: { ...status, ready: false, stalled: true, overdue } }
+  assert.is(healthOf(stalled).verdict, 'Stalled')
+  assert.match(adviceOn(stalled), /waited 20 s for a quorum to end the epoch.*no votes from signer 3.*restart 3/s)
+  assert.not.match(adviceOn(stalled), /cluster evict/)
 })
 
 test('evidence against an evicted signer does not count against the cluster', () => {

@@ -1,6 +1,8 @@
 /** The schemas of the status of a signer and of a peer. */
+
 import type { StateSyncProgress } from '../../../src/lib/learner/state-sync.js'
 import type { Brief, MachineStatus, NodeStatus } from '../../../src/lib/node/api/node-status.js'
+import { AWAITED, type Wait } from '../../../src/lib/node/api/oldest-wait.js'
 import type { PeerHealth, PeerStatusResponse } from '../../../src/lib/node/api/peer-status.js'
 import {
   type EvidenceSummary,
@@ -204,6 +206,16 @@ const signerStatus = component<Brief<SignerStatusResponse>>('SignerStatus', 'The
     'Null unless the signer is recovering from state loss.',
   ],
   undecided: [count, 'The number of batches that are received, but not committed.'],
+  oldestWait: optional(
+    nullable(
+      object<Wait>({
+        txId: [id, 'The transaction, or the first transaction of the batch.'],
+        awaits: [oneOf(...(Object.keys(AWAITED) as Wait['awaits'][])), 'What it waits for.'],
+        waitedMs: [count, 'How long it has waited at this signer.'],
+      }),
+    ),
+    'The accepted work that has waited longest. Null if nothing waits.',
+  ),
   pruned: [count, 'The number of pruned batches.'],
   evidence: [list(evidenceSummary), 'The evidence against provably faulty signers.'],
   faults: [list(linkFault), 'The faults that were injected into the signer’s links.'],

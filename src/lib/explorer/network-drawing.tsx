@@ -3,10 +3,10 @@
  * together, and a thick line cuts each smaller group off from the rest.
  */
 import type { NetworkState } from '../cluster/local/inject-network-faults.js'
+import type { ClusterHealth } from '../cluster/status/cluster-health.js'
 import { Badge, Card } from '../design/components.js'
 import { signerRanges } from '../inspect/multi-signature-diagram-layout.js'
 import { round } from '../inspect/xml-elements.js'
-import type { ClusterHealth } from './cluster-health.js'
 
 /** Half of the drawing's width, and the radius of the circle. */
 const HALF = 170

@@ -1,11 +1,12 @@
 /** Renders the overview page of a cluster: health, network, load, signers and transactions. */
+import { networkLines } from '../cluster/local/inject-network-faults.js'
+import { type ClusterHealth, healthOf, rankOf } from '../cluster/status/cluster-health.js'
 import { Badge, Card, Icon, Notice, Table } from '../design/components.js'
 import { boundsText } from '../inspect/format-fault-bounds.js'
 import { count } from '../inspect/terminal-formatting.js'
 import { USAGE_FORMATS } from '../node/process/capacity-limit-warnings.js'
 import { ActionsCard } from './cluster-action-forms.js'
 import type { Overview } from './cluster-data-source.js'
-import { type ClusterHealth, healthOf, rankOf } from './cluster-health.js'
 import { FaultsCard } from './faults-card.js'
 import { NetworkCard } from './network-drawing.js'
 import { explorerPage } from './page-layout.js'
@@ -56,11 +57,12 @@ export function overviewPage(overview: Overview, load: readonly LoadSample[]): s
 }
 
 function HealthCard({ overview: { status, reports }, health }: { overview: Overview; health: ClusterHealth }) {
-  const { verdict, tone, causes, details, voters } = health
+  const { verdict, tone, causes, warnings, voters } = health
   const { n, quorum, epoch, machine, ready, order } = status
   const spare = voters.length - quorum
   const margin = spare > 0 ? `can lose ${count(spare, 'more signer')}` : 'stops if one more signer fails'
-  const facts = [ready ? `Has a quorum, and ${margin}` : 'Executes nothing', machine.name]
+  const failure = status.stalled ? 'Has a quorum, but accepted work waits too long' : 'Executes nothing'
+  const facts = [ready ? `Has a quorum, and ${margin}` : failure, machine.name]
   return (
     <Card id="health" class={tone}>
       <Icon name={tone} />
@@ -78,7 +80,7 @@ function HealthCard({ overview: { status, reports }, health }: { overview: Overv
           Transactions: [executedTransactions(reports)?.toLocaleString('en-US')],
         }}
       />
-      <Sentences of={details} />
+      <Sentences of={[...warnings, ...networkLines(status.network)]} />
     </Card>
   )
 }

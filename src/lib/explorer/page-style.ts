@@ -31,7 +31,7 @@ search button{flex:none}
 .board{display:grid;grid-template-columns:repeat(3,minmax(0,1fr)) minmax(0,1.55fr);grid-template-rows:auto 1fr;gap:var(--gap)}
 #network{grid-area:1/4/3;grid-template-rows:auto 1fr auto;align-items:center}
 #signers{grid-area:2/1/3/4}
-#signers .wide{max-height:16.5rem}
+#signers .wide:has(tr:nth-child(17)){max-height:16.5rem}
 #signers th{position:sticky;top:0}
 #signers td{white-space:nowrap}
 #signers td:first-child a{display:inline-block;min-width:1.5rem;font-weight:600}

@@ -78,7 +78,7 @@ function StatusCard({ status }: { status: ReportStatus }) {
     [node.orderDigest, node.machineDigest].map((id) => id && shortId(id))
   return (
     <Card id="status" title="Cluster">
-      <p>{`${ready ? 'Ready' : 'Not ready: no quorum'} · ${count(n, 'signer')}, ${quorum} are a quorum. ${boundsText(status)}.`}</p>
+      <p>{`${ready ? 'Ready' : 'Not ready'} · ${count(n, 'signer')}, ${quorum} are a quorum. ${boundsText(status)}.`}</p>
       <Table
         head={['signer', 'name', 'state', 'attack strategy', 'executed', 'order', 'machine']}
         rows={signers.map((one) => [one.index, one.name, one.state, one.lie, one.executed, ...digests(one)])}

@@ -3,13 +3,13 @@
  * and its faults.
  */
 import { SKEW_WARNING_MS, skewText } from '../base/time.js'
+import { healthOf, type SignerHealth } from '../cluster/status/cluster-health.js'
 import { Badge, Card, Facts, Table } from '../design/components.js'
 import type { SignerData } from '../inspect/format-signer-report.js'
 import { milliseconds } from '../inspect/terminal-formatting.js'
 import { USAGE_FORMATS } from '../node/process/capacity-limit-warnings.js'
 import { ActionsCard } from './cluster-action-forms.js'
 import type { Overview } from './cluster-data-source.js'
-import { healthOf, type SignerHealth } from './cluster-health.js'
 import { FaultsCard } from './faults-card.js'
 import { explorerPage } from './page-layout.js'
 import { signerActions } from './run-actions-from-web-page.js'

@@ -64,4 +64,10 @@ test('a Byzantine report is bounded, is printed as text, and crowds out no other
   assert.match(lines.at(-2) ?? '', 'warning from signer 1: the disk')
 })
 
+test('after an eviction, a warning names the blocking signer by its number', () => {
+  const limits = [{ name: 'pruning-blocked', subject: 'signer 4', used: 9000, max: 600 }]
+  const [warning] = findLimitWarnings([{ index: 5, seat: 4, state: 'ready', limits }], [], 0)
+  assert.match(warning?.message ?? '', /^signer 5 has blocked/)
+})
+
 test.run()

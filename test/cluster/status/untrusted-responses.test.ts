@@ -326,4 +326,18 @@ test('malformed limits are dropped, and do not hide the warnings of other signer
   )
 })
 
+test('one signer can neither invent a stall nor hide or misdescribe one', async () => {
+  const waiting = (index: number, waitedMs: number, awaits = 'decision') => ({
+    status: statusOf(index, { oldestWait: { txId: 'ab'.repeat(32), awaits, waitedMs } }),
+  })
+  overrides = [waiting(0, 1e9, 'epoch'), waiting(1, 1000), waiting(2, 1000)]
+  const alone = await remoteStatus()
+  assert.equal([alone.ready, alone.stalled, alone.overdue?.signers], [true, false, [0]])
+  for (const liar of [{}, waiting(0, 1e9, 'epoch'), waiting(0, 1e9), waiting(0, -1)]) {
+    overrides = [liar, waiting(1, 60_000), waiting(2, 60_000)]
+    const { ready, stalled, overdue } = await remoteStatus()
+    assert.equal([ready, stalled, overdue?.awaits, overdue?.waitedMs], [false, true, 'decision', 60_000])
+  }
+})
+
 test.run()

@@ -63,6 +63,7 @@ function setUp() {
     isVoting: () => true,
     beyondReach: () => undefined,
     stateSyncProgress: () => undefined,
+    oldestWait: () => null,
     storeBytes: () => 0,
     machineFiles: () => [],
     limits: () => [],

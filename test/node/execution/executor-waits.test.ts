@@ -11,7 +11,7 @@ import { Executor } from '../../../src/lib/node/execution/executor.js'
 import { loadMachine } from '../../../src/lib/node/execution/state-machine-loader.js'
 
 const txId = 'ab'.repeat(32)
-const batch = { id: 'cd'.repeat(32), txIds: [txId] } as unknown as Batch
+const batch = { id: 'cd'.repeat(32), keys: [], txIds: [txId] } as unknown as Batch
 
 test('a wait for a transaction ends when its batch is permanently abandoned', async () => {
   const executor = new Executor(await loadMachine('ledger'))

@@ -12,6 +12,8 @@ export interface NodeLimitWarning extends LimitWarning {
 
 interface Node {
   index: number
+  /** A signer's index in the current manifest. */
+  seat?: number | null
   state: string
   limits: LimitUsage[] | null
 }
@@ -46,8 +48,13 @@ export function findLimitWarnings(signers: readonly Node[], peers: readonly Node
     ...signers.map((node) => ({ ...node, role: 'signer' as const })),
     ...peers.map((node) => ({ ...node, role: 'peer' as const })),
   ].filter(({ state }) => state !== 'evicted')
+  // A node names a signer by its index in the manifest, but people know it by its number.
+  const names = new Map(signers.map(({ seat, index }) => [`signer ${seat}`, `signer ${index}`]))
+  function messageOf({ subject, message }: LimitWarning): string {
+    return subject === null ? message : message.replace(subject, () => names.get(subject) ?? subject)
+  }
   return nodes.flatMap(({ role, index, limits }) =>
-    warningsOf(limits ?? [], now).map((warning) => ({ role, index, ...warning })),
+    warningsOf(limits ?? [], now).map((warning) => ({ role, index, ...warning, message: messageOf(warning) })),
   )
 }
 

@@ -9,6 +9,7 @@ import type { Manifest } from '../../core/model/manifest.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
 import type { StateRecoveryProgress } from '../../core/state-loss/state-recovery.js'
 import type { Brief, MachineStatus } from '../../node/api/node-status.js'
+import type { Wait } from '../../node/api/oldest-wait.js'
 import type { PeerHealth } from '../../node/api/peer-status.js'
 import type { Health, SignerStatusResponse } from '../../node/api/signer-status.js'
 import { Client } from '../../node/client/client.js'
@@ -33,6 +34,7 @@ import { type ConnectionProblems, readLinkProblems, reasonOfFailure } from './co
 import { pollCluster } from './find-current-manifest.js'
 import { type Software, softwareOf } from './node-versions.js'
 import { findDivergentOrders } from './order-divergence.js'
+import { findOverdue, type Overdue } from './stall.js'
 import { type Agreement, type ComparedNode, compareMachines } from './state-machine-divergence.js'
 import { readHealth, readMachineHistory, readSignerStatus } from './validate-status-responses.js'
 
@@ -67,6 +69,8 @@ export interface SignerStatus extends ConnectionProblems, Software, NodeDigests,
    * index.
    */
   returning: StateRecoveryProgress | null
+  /** The work that has waited longest; null if there is none, or the signer does not say. */
+  oldestWait: Wait | null
   /** The attack strategy; null for an honest signer. */
   lie: string | null
   executed: number | null
@@ -124,6 +128,9 @@ export interface ClusterStatus {
   ready: boolean
   /** Whether the cluster is not ready only because signers have stopped executing. */
   halted: boolean
+  /** Whether the cluster is not ready only because work has waited too long at enough signers. */
+  stalled: boolean
+  overdue: Overdue | null
   signers: SignerStatus[]
   /** The number of signers that an interrupted command admitted but did not start. */
   unstarted: number
@@ -152,19 +159,26 @@ export interface ClusterStatus {
  */
 type DigestChoice = 'none' | 'incremental' | 'all'
 
+export interface StatusOptions {
+  digests?: DigestChoice
+  client?: Client
+  /** Receives each signer's own status. */
+  onReport?: (signer: number, status: Brief<SignerStatusResponse>) => void
+}
+
 /**
  * Returns the status of a cluster. A caller that polls can pass its own `client`. Throws
  * `NOT_FOUND` for an unknown cluster, and an error for a damaged file.
  */
 export async function clusterStatus(
   folder: ClusterFolder,
-  { digests = 'all', client }: { digests?: DigestChoice; client?: Client } = {},
+  { client, ...options }: StatusOptions = {},
 ): Promise<ClusterStatus> {
   const record = folder.read()
-  if (client) return collectStatus(client, folder, record, digests)
+  if (client) return collectStatus(client, folder, record, options)
   const own = new Client({ clusterFile: folder.file })
   try {
-    return await collectStatus(own, folder, record, digests)
+    return await collectStatus(own, folder, record, options)
   } finally {
     own.close()
   }
@@ -174,7 +188,7 @@ async function collectStatus(
   client: Client,
   folder: ClusterFolder,
   record: ClusterRecord,
-  digests: DigestChoice,
+  { digests = 'all', onReport }: StatusOptions,
 ): Promise<ClusterStatus> {
   const running = new Map((await processesOf(folder)).map(({ name, pid }) => [name, pid]))
   const isRemote = isRemoteCluster(record)
@@ -188,6 +202,7 @@ async function collectStatus(
       const paused = pid !== null && (await isPaused(pid))
       const runs = pid !== null || isRemote
       const { status, health, unreachable = null } = !runs || paused ? {} : await querySigner(client, signer)
+      if (status) onReport?.(signer.index, status)
       if (status?.clock) clocks.push({ epoch: status.epoch, clock: status.clock })
       return {
         index: signer.index,
@@ -204,6 +219,7 @@ async function collectStatus(
         epoch: status?.epoch ?? null,
         evictedIn: signer.evictedIn,
         returning: status?.returning ?? null,
+        oldestWait: status?.oldestWait ?? null,
         lie: attackOf(signer.index, record)?.strategy ?? null,
         knowsClusterTime: status?.clock?.confirmed ?? null,
         executed: status?.executed ?? null,
@@ -237,8 +253,9 @@ async function collectStatus(
   })
   const count = (...states: SignerState[]) => briefSigners.filter(({ state }) => states.includes(state)).length
   // A diverged signer votes, so the cluster commits as long as another signer accepts transactions.
-  const ready = count('ready') > 0 && count('ready', 'diverged') >= quorum
-  const halted = !ready && count('halted') > 0 && count('ready', 'halted', 'diverged') >= quorum
+  const hasQuorum = count('ready') > 0 && count('ready', 'diverged') >= quorum
+  const { overdue, isConfirmed } = findOverdue(manifest, briefSigners)
+  const halted = !hasQuorum && count('halted') > 0 && count('ready', 'halted', 'diverged') >= quorum
   const bounds = { n, quorum, crashBound, asyncByzantineBound, syncByzantineBound, deltaMs }
   const briefPeers = (await peerResponses).map((peer) => ({
     ...peer,
@@ -255,8 +272,10 @@ async function collectStatus(
     timeBoundMs: manifest.timeBoundMs ?? null,
     order: orderModeOf(manifest),
     ...bounds,
-    ready,
+    ready: hasQuorum && !isConfirmed,
     halted,
+    stalled: hasQuorum && isConfirmed,
+    overdue,
     signers,
     unstarted: n - signers.filter(({ seat: manifestIndex }) => manifestIndex !== null).length,
     ended: record.signers.flatMap(({ index, pid }) =>

@@ -34,6 +34,17 @@ export interface NodeFaultReport {
   proofs: EvidenceSummary[]
 }
 
+/** Combines the responses of one node. */
+export function faultReportOf(
+  node: NodeRef,
+  status: NodeFaultReport['status'],
+  conduct: NodeFaultReport['conduct'],
+): NodeFaultReport {
+  const held = status && 'evidence' in status ? status.evidence.slice(0, MAX_PROOFS) : []
+  const proofs = held.map((one) => ({ ...one, file: basename(one.file) }))
+  return { node, name: nodeName(node), status, conduct, proofs }
+}
+
 export class FaultReportCollector {
   readonly #client: Client
   readonly #nodes: ReadonlyMap<string, NodeRef>
@@ -62,17 +73,9 @@ export class FaultReportCollector {
     if (statuses.every((status) => status === undefined)) await this.#client.briefStatus()
     if (statuses.every((status) => !status))
       throw new MusigError('UNREACHABLE', `none of ${nodes.length} signers and peers answers; is the cluster up?`)
-    return [...this.#nodes].flatMap(([name, node], i) => {
+    return nodes.flatMap((node, i) => {
       if (statuses[i] === undefined) return []
-      const status = statuses[i] ?? null
-      const held = status && 'evidence' in status ? status.evidence.slice(0, MAX_PROOFS) : []
-      return {
-        node,
-        name,
-        status,
-        conduct: conducts[i] ?? null,
-        proofs: held.map((one) => ({ ...one, file: basename(one.file) })),
-      }
+      return faultReportOf(node, statuses[i] ?? null, conducts[i] ?? null)
     })
   }
 

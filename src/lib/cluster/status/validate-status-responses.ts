@@ -90,6 +90,7 @@ const SIGNER_STATUS: Fields = {
   publicKey: isText,
   epoch: optional(isCount),
   undecided: optional(isCount),
+  oldestWait: optional(nullable(objectOf({ txId: isId, awaits: isState, waitedMs: isCount }))),
   returning: optional(nullable(objectOf({ awaits: listOf(isCount), lacks: isCount }))),
   evidence: optional(listOf(objectOf({ file: isText, signers: listOf(isCount) }))),
   faults: optional(listOf(isObject)),

@@ -11,7 +11,10 @@ import type { ClusterStatus, SignerStatus } from './collect-status.js'
  * Returns warnings about nodes that are paused, recovering or unable to vote. With `among`, only
  * these signers are described.
  */
-export function nonVotingWarnings({ cluster, signers, peers }: ClusterStatus, among?: readonly number[]): string[] {
+export function nonVotingWarnings(
+  { cluster, signers, peers, ready }: ClusterStatus,
+  among?: readonly number[],
+): string[] {
   const acceptLoss = (index: number) =>
     isRemoteCluster({ signers })
       ? 'have its operator accept the loss, with: musig signer start --accept-lost-history'
@@ -25,12 +28,13 @@ export function nonVotingWarnings({ cluster, signers, peers }: ClusterStatus, am
     if (among?.includes(index) === false) return []
     if (state === 'returns' && recovery) {
       const gone = recovery.awaits.filter((awaited) => isGone(signers[awaited]))
-      const hint = gone.length > 0 ? `; start ${gone.join(', ')}, or evict the signers that will not return` : ''
+      const orEvict = ready ? ', or evict the signers that will not return' : ''
+      const hint = gone.length > 0 ? `; start ${gone.join(', ')}${orEvict}` : ''
       return [`signer ${index} has lost records and signs nothing yet; ${describeRecoveryWait(recovery)}${hint}`]
     }
     if (state === 'begins')
       return [
-        `signer ${index} is syncing from a snapshot, because the other signers have pruned batches that it lacks; no action is needed`,
+        `signer ${index} is syncing from a snapshot, because the other signers have pruned batches that it lacks; it votes again by itself once enough of them have served and confirmed one`,
       ]
     if (state === 'follows')
       return [`signer ${index} signs nothing, because it has lost records; restore its store, or ${acceptLoss(index)}`]

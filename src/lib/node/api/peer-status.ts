@@ -99,6 +99,13 @@ export function peerHealthOf(state: PeerStatusSource): PeerHealth {
   return performance.now() - (caughtUpAt() ?? Number.NEGATIVE_INFINITY) < CAUGHT_UP_GRACE_MS ? 'level' : 'behind'
 }
 
+/** Whether a peer has a state to read, and is not known to lag behind the signers. */
+export function peerServesReads(state: PeerStatusSource): boolean {
+  const health = peerHealthOf(state)
+  if (health === 'diverged' || health === 'left behind' || state.beginning()) return false
+  return health === 'level' || health === 'halted' || (!behindOf(state) && state.executor.executedBatches > 0)
+}
+
 export function peerStatusResponse(state: PeerStatusSource): Brief<PeerStatusResponse> {
   const { learner, executor, journal } = state
   return {

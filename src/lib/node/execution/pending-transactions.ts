@@ -2,8 +2,10 @@
  * Tracks the transactions that a node knows but has not executed: transactions in received batches,
  * transactions that clients submitted, and the most recently rejected transactions.
  */
+
 import type { Id } from '../../base/bytes.js'
 import type { ArrivalPool } from '../../core/fair/arrival-pool.js'
+import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import type { Batch } from '../../core/model/transaction.js'
 import { notifyWaiters, type TrackedTransaction, TransactionWaiters } from './clients-waiting-for-transactions.js'
 
@@ -17,9 +19,11 @@ export class PendingTransactions {
    * The received but unexecuted batches, with their transactions. A transaction may be in several
    * batches. `lookup` is built on first use.
    */
-  readonly #batches = new Map<Id, { txIds: readonly Id[]; lookup?: ReadonlySet<Id> }>()
+  readonly #batches = new Map<Id, { txIds: readonly Id[]; since: number; lookup?: ReadonlySet<Id> }>()
   readonly #waiters = new TransactionWaiters()
   readonly #rejected = new Map<Id, string>()
+  /** When a reconfiguration last stopped being pending, by the clock of `performance.now()`. */
+  reconfiguredAt = performance.now()
   /**
    * With fair order, a signer also holds copies and relayed transactions, which only this lists.
    */
@@ -31,17 +35,23 @@ export class PendingTransactions {
     this.#isExecuted = isExecuted
   }
 
+  /** The pending batches, each with the time of its arrival or of the start of its execution. */
+  get batches(): ReadonlyMap<Id, { txIds: readonly Id[]; since: number }> {
+    return this.#batches
+  }
+
   /** Called when a batch has arrived. */
   onBatchArrived(batch: Batch): void {
-    this.#batches.set(batch.id, { txIds: batch.txIds })
+    this.#batches.set(batch.id, { txIds: batch.txIds, since: performance.now() })
   }
 
   /**
    * Called when a batch is executed or will never be executed. With a `reason`, its unexecuted
    * transactions are rejected; without one, they may still be executed in other batches.
    */
-  onBatchRemoved({ id, txIds }: Batch, reason?: string): void {
+  onBatchRemoved({ id, txIds, keys }: Batch, reason?: string): void {
     this.#batches.delete(id)
+    if (isReconfiguration(keys)) this.reconfiguredAt = performance.now()
     if (reason !== undefined) for (const txId of txIds) if (!this.#isExecuted(txId)) this.reject(txId, reason)
   }
 

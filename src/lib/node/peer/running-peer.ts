@@ -23,6 +23,7 @@ import {
   type PeerHealth,
   type PeerStatusSource,
   peerHealthOf,
+  peerServesReads,
   peerStatusResponse,
 } from '../api/peer-status.js'
 import { Api } from '../api/request-dispatcher.js'
@@ -305,7 +306,11 @@ export class RunningPeer {
       status: () => peerStatusResponse(this.#nodeState),
       health: () => {
         const status = peerHealthOf(this.#nodeState)
-        return { isReady: status === 'level', document: { status, connected: this.#activeNode.linked.size } }
+        return {
+          isReady: status === 'level',
+          servesReads: peerServesReads(this.#nodeState),
+          document: { status, connected: this.#activeNode.linked.size },
+        }
       },
       writes: {
         async post() {

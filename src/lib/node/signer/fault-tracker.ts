@@ -25,6 +25,8 @@ export class FaultTracker {
   readonly evidence: EvidenceStore
   readonly suspicions = new Suspicions()
   readonly #options: FaultTrackerOptions
+  /** The public keys, in hex, of the signers against which evidence was verified. */
+  readonly #faultyKeys = new Set<string>()
 
   constructor(options: FaultTrackerOptions) {
     const { store, manifests, log } = options
@@ -33,6 +35,12 @@ export class FaultTracker {
     this.evidence = new EvidenceStore(store, clusterId, (error) =>
       log.error({ err: error }, 'could not write or load an evidence file'),
     )
+  }
+
+  /** The number of current signers against which this signer has evidence. */
+  get faultySigners(): number {
+    const signers = this.#options.manifests().at(-1)?.signers ?? []
+    return signers.filter(({ publicKey }) => this.#faultyKeys.has(toHex(publicKey))).length
   }
 
   /** Loads the proofs that were stored before a restart. */
@@ -71,7 +79,11 @@ export class FaultTracker {
     let failure: EvidenceVerdict | undefined
     for (const manifest of named ? [named] : manifests().toReversed()) {
       const verdict = verifyEvidence(crypto, manifest, evidence)
-      if (verdict.type === 'guilty') return { verdict, manifest }
+      if (verdict.type === 'guilty') {
+        for (const { publicKey } of verdict.signers.flatMap((index) => manifest.signers[index] ?? []))
+          this.#faultyKeys.add(toHex(publicKey))
+        return { verdict, manifest }
+      }
       failure ??= verdict
     }
     return { verdict: failure as EvidenceVerdict }

@@ -1,9 +1,16 @@
 /** Registers the signer's metrics whose values are read at each scrape. */
+import { isOverdue, stallThresholdOf } from '../api/oldest-wait.js'
 import { healthOf, type SignerStatusSource } from '../api/signer-status.js'
 import type { Metrics } from '../process/metrics.js'
 import type { CurrentEpoch } from './components-of-current-epoch.js'
+import type { FaultTracker } from './fault-tracker.js'
 
-export function registerSignerMetrics(metrics: Metrics, state: SignerStatusSource, epoch: CurrentEpoch): void {
+export function registerSignerMetrics(
+  metrics: Metrics,
+  state: SignerStatusSource,
+  epoch: CurrentEpoch,
+  faults: FaultTracker,
+): void {
   metrics.watch({
     state,
     queuedEffects: () => epoch.driver.queueLength,
@@ -15,6 +22,24 @@ export function registerSignerMetrics(metrics: Metrics, state: SignerStatusSourc
   metrics.gauge('musig_connected_peers', 'Peers with a link to this one', () => epoch.transport.peers)
   metrics.gauge('musig_ready', 'Whether this signer is ready to commit transactions (1) or not (0)', () =>
     Number(healthOf(state) === 'ready'),
+  )
+  metrics.gauge(
+    'musig_oldest_wait_seconds',
+    'How long the oldest unfinished work of this signer has waited',
+    () => (state.oldestWait()?.waitedMs ?? 0) / 1000,
+  )
+  metrics.gauge('musig_overdue', 'Whether work has waited too long although this signer is ready (1) or not (0)', () =>
+    Number(isOverdue(state.manifest, healthOf(state), state.oldestWait())),
+  )
+  metrics.gauge(
+    'musig_stall_threshold_signers',
+    'How many signers must have overdue work for the cluster to count as stalled',
+    () => stallThresholdOf(state.manifest),
+  )
+  metrics.gauge(
+    'musig_faulty_signers',
+    'Current signers against which this signer has evidence',
+    () => faults.faultySigners,
   )
   metrics.gauge(
     'musig_clock_skew_seconds',

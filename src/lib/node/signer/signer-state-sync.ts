@@ -41,7 +41,8 @@ interface Attempt {
  * open, which can make a snapshot unnecessary.
  */
 const START_DELAY_MS = 2_000
-const INITIAL_PROGRESS: StateSyncProgress = {
+/** The progress of a state sync that has not contacted a signer yet. */
+export const INITIAL_PROGRESS: StateSyncProgress = {
   phase: 'choosing',
   signer: null,
   bytes: 0,

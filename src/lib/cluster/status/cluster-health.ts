@@ -2,18 +2,27 @@
  * Judges the health of a cluster and of each signer. The worst fact decides, so a cluster that
  * commits is not called healthy while a signer is down, cut off or provably faulty.
  */
-import { clusterFlagSuffix } from '../cluster/cluster-folder.js'
-import { networkLines } from '../cluster/local/inject-network-faults.js'
-import { limitLines } from '../cluster/status/capacity-limit-reports.js'
-import { clockWarnings } from '../cluster/status/clock-skew.js'
-import type { ClusterStatus, SignerStatus } from '../cluster/status/collect-status.js'
-import { orderWarnings } from '../cluster/status/order-divergence.js'
-import { divergedWarnings, machineWarnings } from '../cluster/status/state-machine-warnings.js'
-import { nonVotingWarnings } from '../cluster/status/warn-about-non-participating-nodes.js'
-import type { Tone } from '../design/components.js'
-import { signerRanges } from '../inspect/multi-signature-diagram-layout.js'
-import type { Overview } from './cluster-data-source.js'
-import { median } from './throughput-history.js'
+
+import { signerRanges } from '../../inspect/multi-signature-diagram-layout.js'
+import { clusterFlagSuffix } from '../cluster-folder.js'
+import { isRemoteCluster } from '../remote-cluster.js'
+import { limitLines } from './capacity-limit-reports.js'
+import { clockWarnings } from './clock-skew.js'
+import type { ClusterStatus, SignerStatus } from './collect-status.js'
+import type { NodeFaultReport } from './fault-reports.js'
+import { orderWarnings } from './order-divergence.js'
+import { overdueLines } from './stall.js'
+import { divergedWarnings, machineWarnings } from './state-machine-warnings.js'
+import { nonVotingWarnings } from './warn-about-non-participating-nodes.js'
+
+type Tone = 'good' | 'warn' | 'bad'
+
+/** The results of one poll of a cluster. `faults` holds only verified evidence. */
+export interface Poll {
+  readonly status: ClusterStatus
+  readonly faults: { readonly evidence: readonly { readonly signers: readonly number[] }[] }
+  readonly reports: readonly NodeFaultReport[]
+}
 
 /** A current signer, with the worst fact about it. */
 export interface SignerHealth extends SignerStatus {
@@ -28,12 +37,12 @@ export interface SignerHealth extends SignerStatus {
 
 /** The verdict on a cluster. */
 export interface ClusterHealth {
-  readonly verdict: 'Healthy' | 'Degraded' | 'No quorum' | 'Halted' | 'Diverged' | 'Down'
+  readonly verdict: 'Healthy' | 'Degraded' | 'Stalled' | 'No quorum' | 'Halted' | 'Diverged' | 'Down'
   readonly tone: Tone
   /** Names the signers and peers that are not well, the worst first. Empty if all are. */
   readonly causes: string
-  /** Further facts, with the way out. */
-  readonly details: readonly string[]
+  /** What needs attention, with the way out. */
+  readonly warnings: readonly string[]
   readonly signers: readonly SignerHealth[]
   /** The sets of signers that reach each other, the largest first. */
   readonly groups: readonly (readonly number[])[]
@@ -64,8 +73,8 @@ export function rankOf({ condition, tone }: SignerHealth): number {
 }
 
 /** Judges a cluster by the results of one poll. */
-export function healthOf({ status, faults, reports }: Omit<Overview, 'latest'>): ClusterHealth {
-  const current = status.signers.filter(({ evictedIn }) => evictedIn === null)
+export function healthOf({ status, faults, reports }: Poll): ClusterHealth {
+  const current = status.signers.filter(({ evictedIn, seat }) => evictedIn === null && seat !== null)
   const reported = new Map(reports.map(({ node, status: own }) => [node, own]))
   const connected = new Map(current.map(({ index }) => [index, new Set(reported.get(index)?.connected)]))
   const reaches = (from: SignerStatus, to: SignerStatus) => connected.get(from.index)?.has(to.seat ?? -1)
@@ -73,7 +82,8 @@ export function healthOf({ status, faults, reports }: Omit<Overview, 'latest'>):
     current.filter((other) => reaches(one, other) && reaches(other, one)).map(({ index }) => index)
   const links = new Map(current.filter(({ index }) => reported.get(index)).map((one) => [one.index, linksOf(one)]))
   const groups = groupsOf(links)
-  const usual = median(current.flatMap(({ executed }) => executed ?? [])) ?? 0
+  const counts = current.flatMap(({ executed }) => executed ?? []).sort((a, b) => a - b)
+  const usual = counts[counts.length >> 1] ?? 0
   const conditionOf = ({ index, state, lie: strategy, executed }: SignerStatus) => {
     if (faults.evidence.some((proof) => proof.signers.includes(index))) return 'provably faulty'
     // The largest group is only waiting for the signers that are cut off from it.
@@ -90,7 +100,10 @@ export function healthOf({ status, faults, reports }: Omit<Overview, 'latest'>):
     return { ...signer, condition, tone, links: links.get(signer.index), uptimeMs, storeBytes }
   })
   const causes = causesOf(signers, status.peers)
-  const warnings = warningsOf(status)
+  const voters = current
+    .filter(({ state }) => ['ready', 'diverged', 'halted'].includes(state))
+    .map(({ index }) => index)
+  const warnings = warningsOf(status, signers, voters)
   const failure = failureOf(status, signers)
   const isDegraded = causes !== '' || warnings.length > 0 || status.network.links.some(({ loss }) => loss > 0)
   const isGrave = failure !== undefined || signers.some(({ condition }) => condition === 'provably faulty')
@@ -98,10 +111,10 @@ export function healthOf({ status, faults, reports }: Omit<Overview, 'latest'>):
     verdict: failure ?? (isDegraded ? 'Degraded' : 'Healthy'),
     tone: isGrave ? 'bad' : isDegraded ? 'warn' : 'good',
     causes,
-    details: [...warnings, ...networkLines(status.network)],
+    warnings,
     signers,
     groups,
-    voters: current.filter(({ state }) => ['ready', 'diverged', 'halted'].includes(state)).map(({ index }) => index),
+    voters,
   }
 }
 
@@ -120,6 +133,7 @@ function groupsOf(links: ReadonlyMap<number, readonly number[]>): number[][] {
 function failureOf(status: ClusterStatus, signers: readonly SignerHealth[]): ClusterHealth['verdict'] | undefined {
   if (status.orders.length + status.machine.differing.length + divergedWarnings(status).length > 0) return 'Diverged'
   if (status.ready) return undefined
+  if (status.stalled) return 'Stalled'
   return signers.every(({ state }) => state === 'down') ? 'Down' : status.halted ? 'Halted' : 'No quorum'
 }
 
@@ -145,15 +159,32 @@ function causesOf(signers: readonly SignerHealth[], peers: ClusterStatus['peers'
   ].join('; ')
 }
 
-function warningsOf(status: ClusterStatus): string[] {
-  const down = status.signers.filter(({ state }) => state === 'down').map(({ index }) => index)
+/** Advises an eviction only if the cluster can order it, and keeps a quorum afterwards. */
+function evictionAdvice(status: ClusterStatus, signer: number, voters: readonly number[]): string {
+  const at = clusterFlagSuffix(status.cluster)
+  const fact = `There is evidence against signer ${signer} (musig inspect faults${at})`
+  const others = voters.filter((voter) => voter !== signer).length
+  if (!(status.ready || status.halted) || others < Math.min(status.quorum, status.n - 1))
+    return `${fact}; it can be evicted once a quorum of the other signers makes progress`
+  return isRemoteCluster(status)
+    ? `${fact}; propose its eviction with: musig manifest propose${at}`
+    : `${fact}; evict it with: musig cluster evict ${signer}${at}`
+}
+
+function warningsOf(status: ClusterStatus, signers: readonly SignerHealth[], voters: readonly number[]): string[] {
+  const where = (holds: (signer: SignerHealth) => boolean) => signers.filter(holds).map(({ index }) => index)
+  const down = where(({ state }) => state === 'down')
+  const absent = where(({ index }) => !voters.includes(index))
+  const faulty = where(({ condition }) => condition === 'provably faulty')
   const start = `musig cluster ${down.length === status.n ? 'up' : `restart ${down.join(' ')}`}`
   return [
     ...orderWarnings(status.orders),
     ...machineWarnings(status),
+    ...overdueLines(status, absent),
     ...(down.length > 0
       ? [`To start the signers that are down, run: ${start}${clusterFlagSuffix(status.cluster)}`]
       : []),
+    ...faulty.map((signer) => evictionAdvice(status, signer, voters)),
     ...nonVotingWarnings(status),
     ...clockWarnings(status),
     ...limitLines(status.limitWarnings),

@@ -1,0 +1,59 @@
+/** Polls a cluster once for everything that decides its health. */
+import { FaultCollector } from '../../inspect/fault-collector.js'
+import { Client } from '../../node/client/client.js'
+import { loadCrypto } from '../../node/keys/select-crypto-backend.js'
+import { ClusterFolder } from '../cluster-folder.js'
+import type { ClusterLocation } from '../open-cluster-client.js'
+import type { Poll } from './cluster-health.js'
+import { clusterStatus, type StatusOptions } from './collect-status.js'
+import { FaultReportCollector, faultReportOf, type NodeFaultReport } from './fault-reports.js'
+import { verifiedEpochs } from './load-and-verify-manifests.js'
+
+/** A signer whose proofs have taken this long in total is asked for no more of them. */
+const PROOF_BUDGET_MS = 3000
+
+/** Throws the errors of `clusterStatus`. */
+export async function pollCluster(location: ClusterLocation, options: Pick<StatusOptions, 'digests'>): Promise<Poll> {
+  const folder = new ClusterFolder(location.home, location.cluster)
+  const { signers } = folder.read()
+  const client = new Client({ clusterFile: folder.file })
+  try {
+    const reports: NodeFaultReport[] = []
+    const status = await clusterStatus(folder, {
+      ...options,
+      client,
+      onReport: (signer, own) => reports.push(faultReportOf(signer, own, null)),
+    })
+    const nodes = new FaultReportCollector(client, signers.length, 0)
+    return { status, reports, faults: await verifyClaims(location, nodes, reports) }
+  } finally {
+    client.close()
+  }
+}
+
+async function verifyClaims(
+  location: ClusterLocation,
+  nodes: FaultReportCollector,
+  reports: NodeFaultReport[],
+): Promise<Poll['faults']> {
+  if (reports.every(({ proofs }) => proofs.length === 0)) return { evidence: [] }
+  const spentMs = new Map<string, number>()
+  async function proof(name: string, file: string): Promise<unknown> {
+    if ((spentMs.get(name) ?? 0) >= PROOF_BUDGET_MS) return undefined
+    const startedAt = performance.now()
+    // An error that a signer returns for its own proof must not hide the cluster's status.
+    const document = await nodes.proof(name, file).catch(() => undefined)
+    spentMs.set(name, (spentMs.get(name) ?? 0) + performance.now() - startedAt)
+    return document
+  }
+  // One proof against each signer comes before further ones, which the budget may leave out.
+  const sorted = reports.map((report) => {
+    const distinct = new Map(report.proofs.map((claim) => [String(claim.signers), claim])).values()
+    return { ...report, proofs: [...new Set([...distinct, ...report.proofs])] }
+  })
+  const crypto = loadCrypto()
+  return new FaultCollector(crypto, verifiedEpochs(location, crypto.bls), {
+    reports: async () => sorted,
+    proof,
+  }).collect()
+}

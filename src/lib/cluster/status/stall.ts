@@ -1,0 +1,64 @@
+/** Decides from the signers' reports whether a cluster is stalled, and says what waits for whom. */
+import type { Manifest } from '../../core/model/manifest.js'
+import { signerRanges } from '../../inspect/multi-signature-diagram-layout.js'
+import { AWAITED, isOverdue, stallThresholdOf, type Wait } from '../../node/api/oldest-wait.js'
+import { clusterFlagSuffix } from '../cluster-folder.js'
+
+/** Work that has waited too long. */
+export interface Overdue extends Wait {
+  /** The signers that report overdue work. */
+  signers: number[]
+}
+
+interface Reporter {
+  index: number
+  state: string
+  knowsToken: boolean
+  oldestWait: Wait | null
+}
+
+const SHOWN_ID_DIGITS = 16
+
+/** Returns the overdue work that most signers name, and whether enough signers report any. */
+export function findOverdue(
+  manifest: Manifest,
+  signers: readonly Reporter[],
+): { overdue: Overdue | null; isConfirmed: boolean } {
+  const reports = signers.flatMap(({ index, state, oldestWait }) =>
+    isOverdue(manifest, state, oldestWait) ? [{ ...oldestWait, index }] : [],
+  )
+  const [alike = []] = reports
+    .map(({ txId, awaits }) => reports.filter((other) => other.txId === txId && other.awaits === awaits))
+    .sort((a, b) => b.length - a.length)
+  const median = alike.sort((a, b) => a.waitedMs - b.waitedMs)[(alike.length - 1) >> 1]
+  if (!median) return { overdue: null, isConfirmed: false }
+  const { txId, awaits, waitedMs } = median
+  // An operator whose token only its own signer accepts relies on that signer.
+  const accessible = signers.filter(({ knowsToken, state }) => knowsToken && state === 'ready').length
+  return {
+    overdue: { txId, awaits, waitedMs, signers: reports.map(({ index }) => index) },
+    isConfirmed: reports.length >= Math.min(accessible, stallThresholdOf(manifest)),
+  }
+}
+
+/** Describes overdue work. `absent` lists the current signers that do not vote. */
+export function overdueLines(
+  { cluster, overdue, stalled }: { cluster: string; overdue: Overdue | null; stalled: boolean },
+  absent: readonly number[],
+): string[] {
+  if (!overdue) return []
+  const { awaits, waitedMs, signers } = overdue
+  const [txId, at] = [overdue.txId.slice(0, SHOWN_ID_DIGITS), clusterFlagSuffix(cluster)]
+  const named = (list: readonly number[]) => `signer${list.length > 1 ? 's' : ''} ${signerRanges(list)}`
+  // A later release may wait for other things.
+  const what = Object.hasOwn(AWAITED, awaits) ? AWAITED[awaits] : awaits
+  const wait = `Work is overdue at ${named(signers)}: transaction ${txId} has waited ${Math.round(waitedMs / 1000)} s for ${what}; for details, run: musig tx why ${txId}${at}`
+  if (!stalled) return [wait]
+  if (awaits === 'execution') return [wait, 'A migration or slow transactions keep the state machine busy.']
+  return [
+    wait,
+    absent.length > 0
+      ? `The cluster gets no votes from ${named(absent)}, and makes no progress with the others alone.`
+      : `Every signer claims to vote. To see which ones the others find late or missing, run: musig inspect faults${at}`,
+  ]
+}
