@@ -3,6 +3,7 @@
  * and hashed. A value that JSON would silently change, such as `NaN` or a `Map`, is an error.
  */
 import { shorten, utf8Length } from '../base/bytes.js'
+import { parseJson } from '../base/json-depth.js'
 import { isNfc } from '../base/nfc.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 
@@ -86,7 +87,7 @@ export function validateStoredEntry(key: string, text: string): string | undefin
 
 function isCanonical(text: string): boolean {
   try {
-    return toStoredText(JSON.parse(text)) === text
+    return toStoredText(parseJson(text)) === text
   } catch {
     return false
   }

@@ -90,7 +90,7 @@ const HEALTH_MESSAGES: Record<PeerHealth, string> = {
   behind: 'behind the signers',
   'no signer': 'no link to any signer',
   'left behind':
-    'left behind: this peer cannot execute further batches, because every reachable signer has pruned batches that it lacks. Let it follow an archive node (--archive), or remove its folder and start it with --from-snapshot. Under retention, a peer starts from a snapshot by itself, unless it runs with --archive',
+    'left behind: this peer cannot execute further batches, because every reachable signer has pruned batches that it lacks. Let it follow an archive node (--archive), or empty its folder except for peer-key.json and start it with --from-snapshot. Under retention, a peer starts from a snapshot by itself, unless it runs with --archive',
   halted: 'halted: this peer keeps following the signers, but has stopped executing',
   diverged: 'diverged: this peer keeps following the signers, but serves no results',
   begins: 'starting from a snapshot; reads are unavailable until the snapshot is confirmed',
