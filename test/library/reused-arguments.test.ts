@@ -1,4 +1,4 @@
-/** A caller may change an array or an object between two calls. No cache may answer for the old one. */
+/** A caller may change an argument between two calls. No cache may answer for the old one. */
 import { readFileSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

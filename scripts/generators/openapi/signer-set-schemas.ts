@@ -37,6 +37,7 @@ export const signerSet = component<SignerSetResponse>('SignerSet', 'How one sign
   ],
   outdatedPeers: optional(list(connectedPeer), 'The peers that lack the capability `reconfiguration-v2`.'),
   peersWithoutUpgrades: optional(list(connectedPeer), 'The peers that lack the capability `machine-upgrade`.'),
+  peersWithOlderRules: optional(list(connectedPeer), 'The peers that lack the capability `keyed-rules-4`.'),
   version1Problem: optional(
     nullable(text),
     'Null unless the history is too large for a [version 1 reconfiguration](docs/operating/reconfiguration.md).',

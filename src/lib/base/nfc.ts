@@ -1,5 +1,5 @@
 /**
- * NFC as Unicode 15.0 defines it, whatever the version of the engine's tables (protocol/batches.md).
+ * NFC as Unicode 15.0 defines it, whatever tables the engine has (protocol/batches.md).
  * Unicode never changes how assigned characters normalize, so the engine may handle those that
  * version 15.0 had. Every other character stays as it is, and nothing combines across it.
  */

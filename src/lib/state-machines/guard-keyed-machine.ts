@@ -9,7 +9,7 @@ import type { Transaction } from '../core/model/transaction.js'
 import { defaultKeysOf, startDefaultQuery } from './default-keyed-queries.js'
 import { IsolatedState } from './isolated-keyed-state.js'
 import { type EntryReader, failedResult, type KeyedApplication, type QueryReads } from './keyed-application.js'
-import type { KeyedResult, KeyedStateMachine, KeyRange, StoredEntry, StoredValue } from './keyed-state-machine.js'
+import type { KeyedResult, KeyedStateMachine, KeyRange, StoredEntry } from './keyed-state-machine.js'
 import { copyAnswer, queryFailure } from './query-answers.js'
 import { MAX_REASON, readReceipt } from './receipt-validation.js'
 import { type Position, withTimeMs } from './state-machine.js'
@@ -36,8 +36,13 @@ export type FailureListener = (call: 'check' | 'apply' | 'query', error: unknown
 /**
  * Converts a user's state machine to the form in which a node calls it. Migrations and queries
  * throw if they fail. The other functions throw only if the state machine's process has ended.
+ * `callsToJson` is false under the rules of `sha256:HEX/keyed`.
  */
-export function guardKeyedMachine(machine: KeyedStateMachine, onFailure: FailureListener): KeyedApplication {
+export function guardKeyedMachine(
+  machine: KeyedStateMachine,
+  onFailure: FailureListener,
+  callsToJson = true,
+): KeyedApplication {
   const { migrate, migrateSnapshot } = machine
   const report: FailureListener = (call, error, txId) => {
     if (error instanceof MusigError && error.code === 'MACHINE_FAILED') throw error
@@ -47,7 +52,8 @@ export function guardKeyedMachine(machine: KeyedStateMachine, onFailure: Failure
     check: (transaction) => check(machine, transaction, report),
     apply(transaction, position, read) {
       const reason = check(machine, transaction, report)
-      return reason === undefined ? apply(machine, transaction, position, read, report) : failedResult(reason)
+      if (reason !== undefined) return failedResult(reason)
+      return apply(machine, transaction, position, new IsolatedState(transaction.deps, read, callsToJson), report)
     },
     keysOf(path) {
       try {
@@ -58,8 +64,12 @@ export function guardKeyedMachine(machine: KeyedStateMachine, onFailure: Failure
       }
     },
     startQuery: (path) => startQuery(machine, path, report),
-    ...(migrate && { migrate: (key, value) => [...toEntries(migrate.call(machine, key, JSON.parse(value)))] }),
-    ...(migrateSnapshot && { migrateSnapshot: (snapshot) => toEntries(migrateSnapshot.call(machine, snapshot)) }),
+    ...(migrate && {
+      migrate: (key, value) => [...toEntries(migrate.call(machine, key, JSON.parse(value)), callsToJson)],
+    }),
+    ...(migrateSnapshot && {
+      migrateSnapshot: (snapshot) => toEntries(migrateSnapshot.call(machine, snapshot), callsToJson),
+    }),
   }
 }
 
@@ -80,10 +90,9 @@ function apply(
   machine: KeyedStateMachine,
   transaction: Transaction,
   { batchId, index, heights, txId, timeMs }: Position,
-  read: (key: string) => StoredValue,
+  state: IsolatedState,
   report: FailureListener,
 ): KeyedResult {
-  const state = new IsolatedState(transaction.deps, read)
   const position = withTimeMs({ batchId, index, heights: heightsOf(transaction.deps, heights), txId }, timeMs)
   try {
     const given = machine.apply(copyTransaction(transaction), state.access, position)
@@ -169,15 +178,15 @@ function startQuery(machine: KeyedStateMachine, path: string, report: FailureLis
 }
 
 /** Validates the entries that a migration returns. An entry whose value is null is left out. */
-function* toEntries(given: Iterable<readonly [string, Json]>): Generator<StoredEntry> {
+function* toEntries(given: Iterable<readonly [string, Json]>, callsToJson: boolean): Generator<StoredEntry> {
   if (typeof requireSynchronous(given)?.[Symbol.iterator] !== 'function')
     throw new TypeError('a migration must return a list of [key, value] entries')
   for (const entry of given) {
     if (!Array.isArray(entry) || entry.length !== 2 || typeof entry[0] !== 'string')
       throw new TypeError('each entry that a migration returns must have the form [key, value]')
     const [key, value] = entry
-    if (value === null) continue
-    const text = toStoredText(value)
+    const text = toStoredText(value, callsToJson)
+    if (text === 'null') continue
     if (!isStorableKey(key) || exceedsBytes(text, MAX_VALUE_BYTES)) throw new TypeError(validateStoredEntry(key, text))
     yield [key, text]
   }

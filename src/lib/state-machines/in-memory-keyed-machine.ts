@@ -12,6 +12,7 @@ import { KeyedStateDigest, valueHash } from './keyed-state-digest.js'
 import type { KeyedStateMachine, StoredEntry, StoredValue } from './keyed-state-machine.js'
 import { decodeEntries, encodeEntries } from './keyed-state-snapshot.js'
 import type { Position, Receipt, StateMachine } from './state-machine.js'
+import { callsToJson } from './state-machine-versions.js'
 import { validateStoredEntry } from './stored-values.js'
 
 /** The position of a transaction for which the caller gives none. */
@@ -20,15 +21,17 @@ const NO_POSITION: Position = { batchId: '0'.repeat(64), index: 0, heights: new 
 /**
  * Runs a keyed state machine in memory, for tests. An error that a node would log, such as an
  * exception in `apply`, is thrown. To get a node's results instead, as when you replay a history,
- * pass an `onFailure` that returns.
+ * pass an `onFailure` that returns, and the manifest's `machine` as `name`, which selects the
+ * rules. A query that fails always throws.
  */
 export function inMemory(
   machine: KeyedStateMachine,
   onFailure: (call: 'check' | 'apply' | 'query', error: unknown) => void = (_call, error) => {
     throw error
   },
+  name?: string,
 ): StateMachine {
-  return new InMemoryKeyedMachine(guardKeyedMachine(machine, onFailure))
+  return new InMemoryKeyedMachine(guardKeyedMachine(machine, onFailure, name === undefined || callsToJson(name)))
 }
 
 export class InMemoryKeyedMachine implements StateMachine {

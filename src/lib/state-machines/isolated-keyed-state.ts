@@ -22,6 +22,7 @@ export class IsolatedState {
   constructor(
     private readonly keys: readonly string[],
     private readonly read: (key: string) => StoredValue,
+    private readonly callsToJson: boolean,
   ) {}
 
   /** Returns the reason why the transaction must fail, or undefined if it kept the rules. */
@@ -40,10 +41,10 @@ export class IsolatedState {
 
   #set(key: string, value: Json): void {
     this.#requireDeclared(key)
-    const text = value === null ? undefined : toStoredText(value)
-    if (text !== undefined && exceedsBytes(text, MAX_VALUE_BYTES))
+    const text = toStoredText(value, this.callsToJson)
+    if (exceedsBytes(text, MAX_VALUE_BYTES))
       this.#fail(`the value of “${key}” would have more than ${MAX_VALUE_BYTES} bytes`)
-    this.writes.set(key, text)
+    this.writes.set(key, text === 'null' ? undefined : text)
   }
 
   #requireDeclared(key: unknown): void {

@@ -7,7 +7,8 @@
  *
  * A user's file is named by its digest. `sha256:HEX` and `sha256:HEX/2` are whole-state machines of
  * a genesis manifest, `sha256:HEX/3` is one that came in by an upgrade or a repair, and
- * `sha256:HEX/keyed` is a keyed state machine.
+ * `sha256:HEX/keyed` and `sha256:HEX/4/keyed` are keyed state machines. Their names end alike,
+ * because clients of earlier releases recognize a keyed file by that ending.
  */
 import { MusigError } from '../base/errors.js'
 
@@ -34,6 +35,8 @@ const FIRST_INCREMENTAL: ReadonlyMap<string, number> = new Map([
 const NEWEST_FOR_FILES = 2
 /** The version of the rules for keyed files and upgrades, under which the core calls no `check`. */
 const CHECKED_AT_EXECUTION = 3
+/** The version of the rules for keyed files from which a stored object's `toJSON` is called. */
+export const CALLS_TO_JSON = 4
 
 /** A state machine as a manifest names it. */
 export interface MachineName {
@@ -56,8 +59,9 @@ export function isMachineFile(name: string): boolean {
  * unknown version.
  */
 export function parseMachineName(name: string): MachineName {
-  const [, keyed] = /^(sha256:[0-9a-f]+)\/keyed$/.exec(name) ?? []
-  if (keyed !== undefined) return { machine: keyed, version: CHECKED_AT_EXECUTION, isKeyed: true }
+  const [, keyed, rules] = /^(sha256:[0-9a-f]+)(\/4)?\/keyed$/.exec(name) ?? []
+  if (keyed !== undefined)
+    return { machine: keyed, version: rules ? CALLS_TO_JSON : CHECKED_AT_EXECUTION, isKeyed: true }
   const [, machine, digits] = /^(sha256:[0-9a-f]+|[a-z]+)\/(\d+)$/.exec(name) ?? []
   if (machine === undefined) return { machine: name, version: 1 }
   const version = Number(digits)
@@ -89,7 +93,17 @@ export function nameWithoutTimeBound(name: string): string {
 
 /** The name of the keyed state machine in the file with this digest. */
 export function keyedName(digest: string): string {
-  return `${digest}/keyed`
+  return `${digest}/${CALLS_TO_JSON}/keyed`
+}
+
+/** The name of a keyed file under the rules that do not call `toJSON`. */
+export function earlierKeyedName(name: string): string {
+  return `${parseMachineName(name).machine}/keyed`
+}
+
+/** Whether a manifest's state machine is a file whose objects are stored by their `toJSON`. */
+export function callsToJson(name: string): boolean {
+  return isMachineFile(name) && parseMachineName(name).version >= CALLS_TO_JSON
 }
 
 /** Converts a state machine's name for a new cluster to its name for an upgrade or a repair. */

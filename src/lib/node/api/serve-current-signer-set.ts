@@ -31,6 +31,8 @@ export interface SignerSetResponse {
   outdatedPeers?: { linkKey: string; address: string }[]
   /** The connected peers that cannot follow an upgrade or repair of the state machine. */
   peersWithoutUpgrades?: { linkKey: string; address: string }[]
+  /** The connected peers that cannot run a keyed file under the newest rules. */
+  peersWithOlderRules?: { linkKey: string; address: string }[]
   /** Why the history is too large for a version 1 reconfiguration; null if it is not. */
   version1Problem?: string | null
 }
@@ -69,6 +71,7 @@ export function signerSetResponse({
     })),
     outdatedPeers: peersWithout('reconfiguration-v2'),
     peersWithoutUpgrades: peersWithout('machine-upgrade'),
+    peersWithOlderRules: peersWithout('keyed-rules-4'),
     version1Problem: validateVersion1Limits(journal) ?? null,
   }
 }

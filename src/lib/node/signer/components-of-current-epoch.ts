@@ -5,6 +5,7 @@
  * Also performs the transition to the next epoch: it closes the links and creates a new core from
  * the same journal under the next manifest. Requests wait during the transition.
  */
+
 import type { Server } from 'node:http'
 import { type Id, toHex } from '../../base/bytes.js'
 import { invariant, MusigError } from '../../base/errors.js'
@@ -31,6 +32,7 @@ import type { Signing } from '../store-and-transport-interfaces.js'
 import { EpochFollower } from './catch-up-on-past-epochs.js'
 import type { ClockExchange } from './clock-exchange.js'
 import { doubtRejections } from './doubt-rejections-by-clock.js'
+import { validateKeysForOlderNodes } from './older-nodes.js'
 import type { IoFactories, RunningSignerOptions } from './running-signer-options.js'
 
 export interface CurrentEpochOptions {
@@ -266,7 +268,7 @@ export class CurrentEpoch {
       batchSize,
       ...keys,
       check,
-      objection,
+      objection: (transaction) => objection?.(transaction) ?? validateKeysForOlderNodes(transaction, this.transport),
       hasLostRecords,
       isFirstStore: isFirstStore(config.store),
       memory,

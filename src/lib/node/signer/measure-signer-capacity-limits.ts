@@ -10,6 +10,7 @@ import { type LimitUsage, usageOf } from '../process/capacity-limit-warnings.js'
 import { diskSpaceOf, type MeasuredNode, nodeLimitMeasures } from '../process/measure-node-capacity-limits.js'
 import type { CheckpointManager } from '../store/restart-replay-and-pruning.js'
 import { diskUsageOf } from '../store/store-folder.js'
+import { isLinkedToNodeWithout } from './older-nodes.js'
 
 /** The parts of a running signer whose limits are measured. */
 export interface MeasuredSigner extends MeasuredNode {
@@ -35,7 +36,7 @@ export function signerLimitMeasures(signer: MeasuredSigner): LimitMeasure[] {
       return [usageOf('unbounded-store', bytes, bytes + diskSpaceOf(folder).free)]
     },
     overdueEpochMeasure(journal),
-    () => (isLinkedToOlderNode(transport()) ? version1Limits(journal()) : []),
+    () => (isLinkedToNodeWithout('reconfiguration-v2', transport()) ? version1Limits(journal()) : []),
   ]
 }
 
@@ -54,14 +55,6 @@ function overdueEpochMeasure(journal: () => Journal): LimitMeasure {
     const max = Math.max(MIN_OVERDUE_SECONDS, OVERDUE_FRACTION * retentionSeconds)
     return [usageOf('garbage-collection-overdue', seconds, max)]
   }
-}
-
-/** Whether a linked signer or peer cannot follow a version 2 reconfiguration. */
-function isLinkedToOlderNode(transport: ReturnType<MeasuredSigner['transport']>): boolean {
-  return [
-    ...transport.connected().map((signer) => transport.capabilitiesOf(signer)),
-    ...transport.listPeers().map(({ capabilities }) => capabilities),
-  ].some((capabilities) => capabilities?.includes('reconfiguration-v2') === false)
 }
 
 /** Measures the limits of version 1 reconfigurations (protocol/epochs.md). */

@@ -16,6 +16,7 @@ import type {
   StoredValue,
 } from '../../../state-machines/keyed-state-machine.js'
 import type { Position, Receipt } from '../../../state-machines/state-machine.js'
+import { CALLS_TO_JSON } from '../../../state-machines/state-machine-versions.js'
 import type { MachineHost } from '../threads/machine-host.js'
 import type { Program } from '../threads/program.js'
 import type { StepCall } from '../threads/thread-protocol.js'
@@ -48,16 +49,20 @@ export async function keyedFunctionsOf(host: MachineHost): Promise<KeyedFunction
   const onFailure: FailureListener = (call, error, txId) => host.failed(call, error, txId ?? undefined)
   // The first step of a thread has a longer time limit, which no transaction may get.
   host.begin('describe')
-  if (host.code.kind === 'module') return moduleFunctions(host.code.exports, onFailure)
+  if (host.code.kind === 'module') return moduleFunctions(host.code.exports, host.version, onFailure)
   const { program } = host.code
   return new ProgramFunctions(program, readDescription(await program.call('describe', {})), onFailure)
 }
 
-function moduleFunctions(exports: Record<string, unknown>, onFailure: FailureListener): KeyedFunctions {
+function moduleFunctions(
+  exports: Record<string, unknown>,
+  version: number,
+  onFailure: FailureListener,
+): KeyedFunctions {
   const provided = OPTIONAL_FUNCTIONS.filter((name) => exports[name] !== undefined)
   const invalid = ['apply', ...provided].find((name) => typeof exports[name] !== 'function')
   if (invalid) throw new TypeError(`its export “${invalid}” is not a function`)
-  const application = guardKeyedMachine(exports as unknown as KeyedStateMachine, onFailure)
+  const application = guardKeyedMachine(exports as unknown as KeyedStateMachine, onFailure, version >= CALLS_TO_JSON)
   return {
     provided,
     check: application.check,

@@ -6,6 +6,8 @@ import type { MachineLimits, StepCall } from './thread-protocol.js'
 
 export interface MachineHost {
   readonly file: string
+  /** The version of the rules under which the file runs. */
+  readonly version: number
   readonly code: { kind: 'module'; exports: Record<string, unknown> } | { kind: 'program'; program: Program }
   readonly limits: MachineLimits
   /**

@@ -51,6 +51,7 @@ function end(reason: string): void {
 function hostOf(hosted: MachineHost['code']): MachineHost {
   return {
     file: code.file,
+    version: code.version,
     code: hosted,
     limits,
     begin(call, index = 0, txId) {
