@@ -12,6 +12,7 @@ import type { ProofFile } from '../../results/proof-file.js'
 import type { TransactionResult } from '../api/response-builders.js'
 import type { TransactionPage } from '../api/serve-transaction-list.js'
 import { type ClientOptions, DEFAULT_TIMEOUT_MS, type ReadOptions, resolveOptions } from './client-options.js'
+import { collectPages } from './collect-pages.js'
 import { CopySender } from './copy-sender.js'
 import { FailureDetector } from './failure-detector.js'
 import { ProofFileFetcher } from './fetch-proof-file.js'
@@ -251,14 +252,16 @@ export class Client extends InspectionClient {
 
   /**
    * Lists the latest transactions, newest first. The list is the report of one node, and is never
-   * verified. A search by `prefix` or `client` covers at most 10,000 transactions; use `listPage`
-   * to continue it.
+   * verified. A search by `prefix` or `client` goes on until it has `limit` transactions or the
+   * history ends, and throws `TIMED_OUT` if that takes too long; `listPage` searches in steps.
    *
    * Throws `BAD_INPUT` if an option is invalid, `NOT_FOUND` if `before` is unknown, and
    * `UNSUPPORTED` if all signers are too old to support `key`, `prefix` or `client`.
    */
   async list(options: ListOptions = {}): Promise<ClientResult[]> {
-    return (await this.listPage(options)).transactions.map((result) => ({ ...result, verified: false }))
+    const { limit = 20, timeoutMs = DEFAULT_TIMEOUT_MS, before } = options
+    const found = await collectPages({ limit, timeoutMs, before }, (page) => this.listPage({ ...options, ...page }))
+    return found.map((result) => ({ ...result, verified: false }))
   }
 
   /**
