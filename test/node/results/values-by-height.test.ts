@@ -36,7 +36,7 @@ class ScriptedRuntime extends KeyedRuntime {
   }
   check = async () => []
   keysOf = async () => []
-  query = async () => undefined
+  answer = async () => undefined
   stop = async () => {}
 }
 

@@ -14,6 +14,12 @@ export const API_LIMITS = {
   /** How often connections are checked against these timeouts. */
   lookMs: 1_000,
   connections: 2_048,
+  /** The largest JSON response, or part of a streamed one. Clients read no more than this. */
+  responseBytes: 64 * 1024 * 1024,
+  /** The most bytes of stored values in one response. */
+  valuesBytes: 16 * 1024 * 1024,
+  /** The most bytes of bodies and unsent responses: once for all reads, and once for all writes. */
+  inFlightBytes: 128 * 1024 * 1024,
   /** The longest wait that a client may request. */
   waitMs: 300_000,
   /** How long a read waits for the node to catch up if the request has no `timeoutMs`. */

@@ -74,12 +74,19 @@ export class ValuesByHeight {
   /**
    * Returns the values after the first `batches` batches, which must have started and must include
    * all committed ones. Returns undefined while a task that affects one of the keys is unfinished.
+   * `count` gets the size of each value in bytes, and may throw to end the read.
    */
-  read(keys: readonly string[], batches: number): KeyValue[] | undefined {
+  read(keys: readonly string[], batches: number, count?: (bytes: number) => void): KeyValue[] | undefined {
     const epoch = this.#epochAfter(this.state.executor.executedBatches)
     if (epoch !== this.#epochAfter(batches)) return undefined
-    const values = keys.flatMap((key) => this.#valueAfter(key, epoch, (_, position) => position < batches) ?? [])
-    return values.length === keys.length ? values : undefined
+    const values: KeyValue[] = []
+    for (const key of keys) {
+      const value = this.#valueAfter(key, epoch, (_, position) => position < batches)
+      if (!value) return undefined
+      count?.(Buffer.byteLength(value.text ?? ''))
+      values.push(value)
+    }
+    return values
   }
 
   /** Returns undefined if no committed batch above the height has changed the key. */

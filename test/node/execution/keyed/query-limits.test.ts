@@ -37,6 +37,11 @@ test('a query that exceeds a limit or throws names the cause, and the next one i
     assert.is(await ask({ prefix: 'a', after: 'a0' }), 10_000)
     assert.is(await ask({ prefix: 'a', limit: 10_000 }), 10_000)
     assert.is(await ask({ prefix: 'a0', answer: 'none' }), undefined)
+    const keys = large.slice(0, 8).map(([key]) => key)
+    const answers = await Promise.all(Array.from({ length: 17 }, () => ask(keys)))
+    for (const answer of answers) assert.match(String(answer), /^(8$|BUSY the queries in flight)/)
+    assert.is(new Set(answers).size, 2)
+    assert.is(await ask(keys), 8)
   } finally {
     await runtime.close()
   }

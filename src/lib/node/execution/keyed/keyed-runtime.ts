@@ -1,13 +1,18 @@
 /** What the runtimes of built-in keyed state machines and of users' keyed files have in common. */
 import type { Transaction } from '../../../core/model/transaction.js'
 import type { QueryReads } from '../../../state-machines/keyed-application.js'
+import { ByteBudget, type Lease } from '../../system/byte-budget.js'
 import type { LoadedMachine } from '../loaded-machine.js'
 import type { BatchTasks, MachineRuntime } from '../machine-runtime.js'
 import type { DurableValueStore } from '../value-store.js'
 import { UncommittedState } from './uncommitted-state.js'
 
+/** The most bytes of entries that all running queries hold. */
+const QUERY_BYTES = 128 * 1024 * 1024
+
 export abstract class KeyedRuntime implements MachineRuntime {
   protected readonly state: UncommittedState
+  readonly #queries = new ByteBudget(QUERY_BYTES, 'queries')
 
   constructor(
     readonly values: DurableValueStore,
@@ -30,7 +35,14 @@ export abstract class KeyedRuntime implements MachineRuntime {
 
   abstract check(transactions: readonly Transaction[]): Promise<(string | undefined)[]>
   abstract keysOf(path: string): Promise<QueryReads>
-  abstract query(path: string, timeMs?: number): Promise<unknown>
+
+  query(path: string, timeMs?: number): Promise<unknown> {
+    const lease = this.#queries.lease()
+    return this.answer(path, lease, timeMs).finally(lease.end)
+  }
+
+  /** Answers a query, and counts the entries that it holds in `lease`. */
+  protected abstract answer(path: string, lease: Lease, timeMs?: number): Promise<unknown>
 
   digest(): Uint8Array {
     return this.values.digest()

@@ -8,6 +8,7 @@ import { MAX_QUERY_READ_BYTES } from '../../../state-machines/guard-keyed-machin
 import type { EntryReader, QueryReads } from '../../../state-machines/keyed-application.js'
 import type { StoredEntry } from '../../../state-machines/keyed-state-machine.js'
 import { DEFAULT_MACHINE_WORKERS } from '../../../state-machines/worker-counts.js'
+import type { Lease } from '../../system/byte-budget.js'
 import type { MachineCode } from '../machine-code.js'
 import type { BatchTasks, RepairableRuntime } from '../machine-runtime.js'
 import type { MachineLog, MachineMonitor } from '../state-machine-monitor.js'
@@ -111,10 +112,16 @@ export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntim
     return !this.pool.provides('keysOf') && !this.pool.provides('query')
   }
 
-  async query(path: string): Promise<unknown> {
+  protected async answer(path: string, { take }: Lease): Promise<unknown> {
     if (this.hasDefaultQueries)
-      return readConsistentEntries(this.state, this.#scheduler, defaultKeysOf(path), startDefaultQuery(path))
-    const entries = await readConsistentEntries(this.state, this.#scheduler, await this.keysOf(path), collectEntries())
+      return readConsistentEntries(this.state, this.#scheduler, defaultKeysOf(path), startDefaultQuery(path), take)
+    const entries = await readConsistentEntries(
+      this.state,
+      this.#scheduler,
+      await this.keysOf(path),
+      collectEntries(),
+      take,
+    )
     return answerIn(await this.#callForQuery((group) => group.addQuery(path, entries)))
   }
 

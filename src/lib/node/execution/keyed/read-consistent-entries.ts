@@ -4,6 +4,7 @@
  * it actually reads, and no task waits for the query.
  */
 import { compareText } from '../../../base/bytes.js'
+import { MAX_QUERY_READ_BYTES } from '../../../state-machines/guard-keyed-machine.js'
 import { type EntryReader, isKeyRange, type QueryReads } from '../../../state-machines/keyed-application.js'
 import type { KeyRange, StoredValue } from '../../../state-machines/keyed-state-machine.js'
 import type { UncommittedState } from './uncommitted-state.js'
@@ -18,26 +19,31 @@ export interface BusyKeys {
   valueAfterTasks(key: string): Promise<StoredValue> | undefined
 }
 
-/** The most characters of values that are read for listed keys. More would be in vain. */
-const MAX_LISTED_CHARACTERS = 64 * 1024 * 1024
-
 type LaterEntry = readonly [key: string, value: StoredValue | Promise<StoredValue>]
 
-/** Passes the entries that exist among `reads` to a reader, and returns its result. */
+/**
+ * Passes the entries that exist among `reads` to a reader, and returns its result. `hold` gets the
+ * size of each entry that is read, and may throw to end the read.
+ */
 export async function readConsistentEntries<Result>(
   state: UncommittedState,
   tasks: BusyKeys | undefined,
   reads: QueryReads,
   reader: EntryReader<Result>,
+  hold: (size: number) => void = () => {},
 ): Promise<Result> {
   const entryOf = (key: string): LaterEntry => [key, tasks?.valueAfterTasks(key) ?? state.get(key)]
+  const add = (key: string, value: string) => {
+    hold(key.length + value.length)
+    return reader.add(key, value)
+  }
   if (isKeyRange(reads)) {
     const changed = new Set([...state.writtenKeys(), ...(tasks?.busyKeys() ?? [])].filter((key) => isIn(reads, key)))
-    await readRange(state, reads, [...changed].sort(compareText).map(entryOf), reader)
+    await readRange(state, reads, [...changed].sort(compareText).map(entryOf), { add })
   } else
-    for (const [key, later] of takeListed(reads, entryOf)) {
+    for (const [key, later] of takeListed(reads, entryOf, hold)) {
       const value = later instanceof Promise ? await later : later
-      if (value !== undefined && !reader.add(key, value)) break
+      if (value !== undefined && !(later instanceof Promise ? add(key, value) : reader.add(key, value))) break
     }
   return reader.finish()
 }
@@ -46,15 +52,21 @@ function isIn({ prefix, after }: KeyRange, key: string): boolean {
   return key.startsWith(prefix) && (after === undefined || compareText(key, after) > 0)
 }
 
-/** Every reader stops long before the limit, so the limit does not change any answer. */
-function takeListed(keys: readonly string[], entryOf: (key: string) => LaterEntry): LaterEntry[] {
+/** Every reader stops or fails at the limit, so the limit does not change any answer. */
+function takeListed(
+  keys: readonly string[],
+  entryOf: (key: string) => LaterEntry,
+  hold: (size: number) => void,
+): LaterEntry[] {
   const entries: LaterEntry[] = []
   let characters = 0
   for (const key of keys) {
     const entry = entryOf(key)
     entries.push(entry)
-    if (typeof entry[1] === 'string') characters += entry[1].length
-    if (characters > MAX_LISTED_CHARACTERS) break
+    if (typeof entry[1] !== 'string') continue
+    hold(key.length + entry[1].length)
+    characters += entry[1].length
+    if (characters > MAX_QUERY_READ_BYTES) break
   }
   return entries
 }
@@ -64,7 +76,7 @@ async function readRange(
   state: UncommittedState,
   { limit, ...range }: KeyRange,
   changed: readonly LaterEntry[],
-  reader: EntryReader<unknown>,
+  reader: Pick<EntryReader<unknown>, 'add'>,
 ): Promise<void> {
   let left = limit ?? Number.POSITIVE_INFINITY
   const add = (key: string, value: StoredValue) => value === undefined || (reader.add(key, value) && --left > 0)
