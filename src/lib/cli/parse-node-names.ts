@@ -22,13 +22,21 @@ export const signersFlag = Flags.custom<number[]>({
 export const nodeFlag = Flags.custom<NodeRef>({ parse: async (typed) => parseNode(typed) })
 export const nodeArg = Args.custom<NodeRef>({ parse: async (typed) => parseNode(typed) })
 
-/** A signer in an argument: `3`. */
-export const signerArg = Args.custom<number>({
-  parse: async (typed) =>
-    /^\d{1,9}$/.test(trimPasted(typed, '-'))
-      ? Number(trimPasted(typed, '-'))
-      : throwInvalid(typed, 'signer', 'its number, as in 3'),
+/** A signer in an argument: `3` or `signer 3`. */
+export const signerArg = Args.custom<number>({ parse: async (typed) => parseSigner(typed) })
+
+/** Like `signerArg`, but text that looks like neither a number nor a peer is a signer's name. */
+export const signerOrNameArg = Args.custom<number | string>({
+  parse: async (typed) => {
+    const text = trimPasted(typed, '-')
+    return /^(peer:|signer )?[-+.,\d]*$/i.test(text) ? parseSigner(typed) : text
+  },
 })
+
+function parseSigner(typed: string): number {
+  const [, number] = /^(?:signer )?(\d{1,9})$/i.exec(trimPasted(typed, '-')) ?? []
+  return number === undefined ? throwInvalid(typed, 'signer', 'its number, as in 3') : Number(number)
+}
 
 /**
  * Parses nodes given as separate arguments or with commas, and removes duplicates. Throws

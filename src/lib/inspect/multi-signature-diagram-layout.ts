@@ -117,5 +117,3 @@ export function signatureVerdict(signatures: readonly NumberedSignature[]): Sent
 /** Explains the rows of the diagram. */
 export const SIGNATURE_NOTE =
   'Each row is one signed message. A vote names the batches that arrived earlier, beyond the past that is common to all votes; honest votes may differ.'
-
-export { signerRanges }

@@ -200,7 +200,10 @@ test('a signer over TLS that has evidence and no quorum', async () => {
   const store = new EvidenceStore(configs[0]?.store ?? '', manifest.clusterId, (error) =>
     assert.unreachable(`${error}`),
   )
-  store.keep({ type: 'double-vote', batchId: UNKNOWN, first: vote([]), second: vote([UNKNOWN]) }, [1], [UNKNOWN], 0)
+  store.keep({ type: 'double-vote', batchId: UNKNOWN, first: vote([]), second: vote([UNKNOWN]) }, [1], [UNKNOWN], {
+    epoch: 0,
+    reconfigurations: [],
+  })
   await store.flushed()
   const signer = await startSigner({ configs }, 0)
   try {

@@ -1,4 +1,5 @@
 /** A proof from an automatic epoch stays verifiable after the journal has forgotten that epoch. */
+
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -6,10 +7,13 @@ import { pino } from 'pino'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
+import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { renewedManifest } from '../../../src/lib/core/model/reconfiguration.js'
+import { chainBetween } from '../../../src/lib/core/model/reconfiguration-chain.js'
 import { manifestsForEvidence, verifyEvidenceFile } from '../../../src/lib/inspect/verify-evidence.js'
 import { FaultTracker } from '../../../src/lib/node/signer/fault-tracker.js'
 import { getSigners } from '../../../src/lib/simulator/signer-keys.js'
+import { EpochsFixture } from '../../core/model/epochs-fixture.js'
 import { Liars } from '../../core/model/evidence-samples.js'
 import { FAKE } from '../../core/small-cluster.js'
 
@@ -21,7 +25,13 @@ test('a proof names its epoch, whose manifest a restarted signer and a command d
   assert.ok(sample)
   const store = mkdtempSync(join(tmpdir(), 'musig-faults-'))
   const trackerIn = (current: Manifest) =>
-    new FaultTracker({ manifests: () => [genesis, current], crypto: FAKE, store, log: pino({ enabled: false }) })
+    new FaultTracker({
+      manifests: () => [genesis, current],
+      chainTo: () => [],
+      crypto: FAKE,
+      store,
+      log: pino({ enabled: false }),
+    })
   try {
     const first = trackerIn(manifest)
     first.recordEvidence(sample.evidence)
@@ -33,6 +43,37 @@ test('a proof names its epoch, whose manifest a restarted signer and a command d
     const json = JSON.parse(readFileSync(join(store, held?.file ?? ''), 'utf8'))
     const isValidUnder = (one: Manifest) => verifyEvidenceFile(FAKE, one, json, 'proof').valid
     assert.equal([genesis, ...manifestsForEvidence([genesis], json)].map(isValidUnder), [true, true])
+  } finally {
+    rmSync(store, { recursive: true, force: true })
+  }
+})
+
+test('the proofs against an evicted signer leave room for the signer that inherits its index', async () => {
+  const cluster = new EpochsFixture(FAKE, 5)
+  const { epochs, genesis } = cluster
+  const store = mkdtempSync(join(tmpdir(), 'musig-faults-'))
+  const tracker = new FaultTracker({
+    manifests: () => epochs.manifests,
+    chainTo: (epoch) => chainBetween(epochs, 0, epoch),
+    crypto: FAKE,
+    store,
+    log: pino({ enabled: false }),
+  })
+  const accuseIndex1 = (sequence: number) => {
+    const liars = new Liars(FAKE, { manifest: epochs.manifest, keys: cluster.keysOf(epochs.manifest) })
+    const [a, b] = [liars.batch(1, ['a'], sequence), liars.batch(1, ['b'], sequence)]
+    const [first, second] = a.id < b.id ? [a, b] : [b, a]
+    tracker.recordEvidence({ type: 'double-batch', first, second })
+  }
+  try {
+    for (let sequence = 0; sequence <= LIMITS.proofsOfAKind; sequence++) accuseIndex1(sequence)
+    cluster.take(cluster.evict(1))
+    accuseIndex1(0)
+    await tracker.evidence.flushed()
+    const { held } = tracker.evidence
+    assert.is(held.length, LIMITS.proofsOfAKind + 1)
+    const json = JSON.parse(readFileSync(join(store, held.at(-1)?.file ?? ''), 'utf8'))
+    assert.equal([json.epoch, verifyEvidenceFile(FAKE, genesis, json, 'proof').valid], [1, true])
   } finally {
     rmSync(store, { recursive: true, force: true })
   }

@@ -90,6 +90,15 @@ export class FaultReportCollector {
     )
     return document ?? undefined
   }
+
+  /** Fetches a node's chain of reconfigurations up to an epoch, if the node delivers it. */
+  async chain(name: string, epoch: number): Promise<unknown> {
+    const node = this.#nodes.get(name)
+    const [response] = await queryAll(node === undefined ? [] : [node], (from) =>
+      this.#client.reconfigurations(0, epoch, { from, timeoutMs: PROOF_TIMEOUT_MS }).catch(blameNode),
+    )
+    return response?.reconfigurations
+  }
 }
 
 /** A request without parameters cannot be wrong, so `BAD_INPUT` is a failure of that node alone. */

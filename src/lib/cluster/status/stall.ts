@@ -1,6 +1,6 @@
 /** Decides from the signers' reports whether a cluster is stalled, and says what waits for whom. */
 import type { Manifest } from '../../core/model/manifest.js'
-import { signerRanges } from '../../inspect/multi-signature-diagram-layout.js'
+import { signerRanges } from '../../inspect/signer-numbers.js'
 import { AWAITED, isOverdue, stallThresholdOf, type Wait } from '../../node/api/oldest-wait.js'
 import { clusterFlagSuffix } from '../cluster-folder.js'
 

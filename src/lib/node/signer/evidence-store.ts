@@ -6,11 +6,13 @@
  * Proofs are never evicted. Their number is limited per signer and kind, so that one Byzantine
  * signer cannot crowd out the proofs against others.
  */
+
 import { existsSync, readdirSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type Id, toHex } from '../../base/bytes.js'
 import { fromJson, toCbor, toJson } from '../../base/codec.js'
+import { getOrAdd } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
 import { digestOf } from '../../base/hash.js'
 import { parseJson } from '../../base/json-depth.js'
@@ -25,10 +27,21 @@ import { readLimited } from '../system/size-limited-read.js'
 const MAX_FILE_BYTES = 3 * LIMITS.recordBytes
 
 /** Verifies a stored proof. `epoch` is the epoch that its file names, if any. */
-type VerifyStored = (evidence: Evidence, epoch: number | undefined) => EvidenceVerdict
+type VerifyStored = (evidence: Evidence, epoch: number | undefined) => EvidenceVerdict & Pick<EvidenceOrigin, 'keys'>
+
+/** The epoch of a proof. `epoch` and `reconfigurations` are written to its file. */
+interface EvidenceOrigin {
+  epoch?: number | undefined
+  /** The chain from the genesis manifest to `epoch`. */
+  reconfigurations?: unknown[] | undefined
+  /** The public keys of the accused signers, because an index may pass to another signer. */
+  keys?: readonly string[] | undefined
+}
 
 export class EvidenceStore {
   readonly held: EvidenceSummary[] = []
+  /** For each accused signer, the kind of each proof against it. */
+  readonly #kinds = new Map<string, EvidenceKind[]>()
   readonly #folder: string
   readonly #clusterId: Id
   readonly #failed: (error: unknown) => void
@@ -45,18 +58,20 @@ export class EvidenceStore {
 
   /**
    * Adds a proof to the index immediately, and writes its file in the background. Returns false if
-   * the limits leave no room for the proof. `epoch` is written to the file if it is given.
+   * the limits leave no room for the proof.
    */
-  keep(evidence: Evidence, signers: number[], batchIds: Id[], epoch?: number): boolean {
+  keep(evidence: Evidence, signers: number[], batchIds: Id[], origin: EvidenceOrigin = {}): boolean {
+    const { epoch, reconfigurations, keys = signers.map(String) } = origin
     const codec = evidenceCodec(this.#clusterId)
     const bytes = toCbor(codec, evidence)
     const name = `${evidence.type}-${toHex(digestOf(bytes)).slice(0, 16)}.json`
     if (this.#holds(name)) return true
     if (bytes.length > LIMITS.recordBytes) return false
-    const text = `${JSON.stringify({ schema: 1, clusterId: this.#clusterId, epoch, evidence: toJson(codec, evidence) }, null, 2)}\n`
-    if (!this.#hasRoom(evidence.type, signers, text.length)) return false
+    const text = `${JSON.stringify({ schema: 1, clusterId: this.#clusterId, epoch, reconfigurations, evidence: toJson(codec, evidence) }, null, 2)}\n`
+    if (!this.#hasRoom(evidence.type, keys, text.length)) return false
     this.#hold(
       { kind: evidence.type, signers, batchIds, file: join('evidence', name), since: new Date().toISOString() },
+      keys,
       text.length,
     )
     this.#writes = this.#writes.then(() => this.#write(name, text)).catch(this.#failed)
@@ -67,17 +82,18 @@ export class EvidenceStore {
    * Whether the limits allow another proof against these signers. The first proof against a signer
    * is always allowed.
    */
-  #hasRoom(kind: EvidenceKind, signers: readonly number[], bytes: number): boolean {
-    const against = signers.map((signer) => this.held.filter((one) => one.signers.includes(signer)))
+  #hasRoom(kind: EvidenceKind, keys: readonly string[], bytes: number): boolean {
+    const against = keys.map((key) => this.#kinds.get(key) ?? [])
     if (against.some(({ length }) => length === 0)) return true
     return (
       this.held.length < LIMITS.accusations &&
       this.#bytes + bytes <= LIMITS.evidenceBytes &&
-      against.some((held) => held.filter((one) => one.kind === kind).length < LIMITS.proofsOfAKind)
+      against.some((held) => held.filter((one) => one === kind).length < LIMITS.proofsOfAKind)
     )
   }
 
-  #hold(held: EvidenceSummary, bytes: number): void {
+  #hold(held: EvidenceSummary, keys: readonly string[], bytes: number): void {
+    for (const key of keys) getOrAdd(this.#kinds, key, () => []).push(held.kind)
     this.held.push(held)
     this.#bytes += bytes
   }
@@ -106,11 +122,12 @@ export class EvidenceStore {
     const evidence = fromJson(evidenceCodec(this.#clusterId), json?.evidence, name)
     const verdict = verify(evidence, Number.isInteger(json.epoch) ? json.epoch : undefined)
     if (verdict.type === 'fault') throw new MusigError('BAD_INPUT', `${path} is not a valid proof: ${verdict.fault}`)
-    const { signers, batchIds } = verdict
+    const { signers, batchIds, keys = signers.map(String) } = verdict
     // The signer may have obtained the same proof again while this file was being read.
-    if (this.#holds(name) || !this.#hasRoom(evidence.type, signers, size)) return
+    if (this.#holds(name) || !this.#hasRoom(evidence.type, keys, size)) return
     this.#hold(
       { kind: evidence.type, signers, batchIds, file: join('evidence', name), since: mtime.toISOString() },
+      keys,
       size,
     )
   }

@@ -15,6 +15,8 @@ import { EvidenceStore } from './evidence-store.js'
 export interface FaultTrackerOptions {
   /** The manifests that the journal lists, oldest first. */
   manifests: () => readonly Manifest[]
+  /** The chain of reconfigurations from the genesis manifest to an epoch. */
+  chainTo: (epoch: number) => unknown[]
   crypto: Crypto
   /** The path of the signer's store folder. */
   store: string
@@ -50,13 +52,14 @@ export class FaultTracker {
 
   /** Stores and logs a proof that the protocol core has reported. */
   recordEvidence(evidence: Evidence): void {
-    const { log } = this.#options
+    const { log, chainTo } = this.#options
     const { verdict, manifest } = this.#verify(evidence)
     invariant(verdict.type === 'guilty', 'the protocol core reported invalid evidence')
-    const { signers, batchIds, text } = verdict
-    // Under retention the journal forgets old epochs, so the proof must name its own.
-    const epoch = manifest?.retentionSeconds === undefined ? undefined : manifest.epoch
-    const stored = this.evidence.keep(evidence, signers, batchIds, epoch)
+    const { signers, batchIds, text, keys } = verdict
+    // Under retention the journal forgets old epochs, so even a proof of epoch 0 must name it.
+    const epoch = manifest?.epoch === 0 && manifest.retentionSeconds === undefined ? undefined : manifest?.epoch
+    const reconfigurations = epoch && this.#options.manifests()[0]?.epoch === 0 ? chainTo(epoch) : undefined
+    const stored = this.evidence.keep(evidence, signers, batchIds, { epoch, reconfigurations, keys })
     log.warn({ kind: evidence.type, guilty: signers, batchIds, kept: stored }, `evidence: ${text}`)
   }
 
@@ -73,16 +76,17 @@ export class FaultTracker {
   /**
    * Verifies evidence in the given epoch, or else in each listed epoch, and returns what it proves.
    */
-  #verify(evidence: Evidence, epoch?: number): { verdict: EvidenceVerdict; manifest?: Manifest } {
+  #verify(evidence: Evidence, epoch?: number): { verdict: EvidenceVerdict & { keys?: string[] }; manifest?: Manifest } {
     const { crypto, manifests } = this.#options
     const named = epoch === undefined ? undefined : manifestOfEpoch(manifests(), epoch)
     let failure: EvidenceVerdict | undefined
     for (const manifest of named ? [named] : manifests().toReversed()) {
       const verdict = verifyEvidence(crypto, manifest, evidence)
       if (verdict.type === 'guilty') {
-        for (const { publicKey } of verdict.signers.flatMap((index) => manifest.signers[index] ?? []))
-          this.#faultyKeys.add(toHex(publicKey))
-        return { verdict, manifest }
+        const accused = verdict.signers.flatMap((index) => manifest.signers[index] ?? [])
+        const keys = accused.map(({ publicKey }) => toHex(publicKey))
+        for (const key of keys) this.#faultyKeys.add(key)
+        return { verdict: { ...verdict, keys }, manifest }
       }
       failure ??= verdict
     }
