@@ -1,6 +1,6 @@
 /**
  * Bounds the work of four signers and a verifying client for each batch and each transaction.
- * Background work, such as an audit, adds to some batches, so each bound applies to the least count.
+ * Background work, such as an audit, adds to some batches, so a bound applies to the least count.
  */
 import crypto from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'

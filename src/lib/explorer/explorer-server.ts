@@ -10,7 +10,6 @@ import { readFile } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import open from 'open'
 import { MusigError } from '../base/errors.js'
 import type { Crypto } from '../bls/backend.js'
 import { ClusterFolder } from '../cluster/cluster-folder.js'
@@ -128,6 +127,8 @@ export class Explorer {
   async show(url: string): Promise<void> {
     const target = url.includes(this.#secret) ? await this.#writeRedirectFile(url) : url
     // Errors are ignored, because the user can still open the printed URL.
+    // The bundle of the commands cannot import this ES module statically.
+    const { default: open } = await import('open')
     await open(target).catch(() => undefined)
   }
 

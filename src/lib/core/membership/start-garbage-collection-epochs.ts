@@ -127,7 +127,7 @@ export class AutomaticRenewal {
     return !ctx.isClockOnProbation || proposer.waiting.some(({ expiry }) => expiry !== null && expiry >= ctx.time)
   }
 
-  /** Whether the clock has run long enough since a jump or the start to set a cut-off time alone. */
+  /** Whether the clock has run long enough since a jump or the start to set a cut-off time. */
   #trustsClock(retentionSeconds: number): boolean {
     const { isClockOnProbation, journal, now } = this.ctx
     const waitMs = Math.min(1000 * clockMarginSeconds(retentionSeconds), CLOCK_PROBATION_MS)
