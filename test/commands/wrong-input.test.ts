@@ -73,6 +73,11 @@ test('a command that is suggested acts on the folder that --home gave', async ()
   assert.match(here.stderr, /start one with: musig cluster up\n$/)
 })
 
+test('help lists the first commands and the everyday flags before the others', async () => {
+  assert.match((await bench.process(['--help'])).stdout, /keys gen.*cluster up.*tx submit.*verify sig.*\nTOPICS/s)
+  assert.match((await bench.process(['cluster', 'up', '--help'])).stdout, /--machine=.*\nPROTOCOL FLAGS.*--delta=/s)
+})
+
 test('the flags in help fit into 80 columns', async () => {
   const { stdout } = await bench.process(['cluster', 'up', '--help'])
   const flags = /\nFLAGS\n(.*?)\nDESCRIPTION\n/s.exec(stdout)?.[1] ?? ''
