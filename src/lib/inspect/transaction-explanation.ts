@@ -3,6 +3,7 @@
  * reports about its batch. The caller queries the signers.
  */
 
+import { FENCE_KEYS } from '../core/model/dependency-keys.js'
 import { fairThresholdsOf } from '../core/model/fair-order.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { coordinatorOf } from '../core/model/signer-priority.js'
@@ -133,6 +134,8 @@ function sentenceOf(
       return `${where}. Its batch was decided on the fast path: ${votes ?? 'a quorum'} of ${manifest.n} signers voted, and a quorum agrees on every pair.`
     if ((ballot ?? 0) > 0)
       return `${where}. Its batch was decided in ballot ${ballot}, coordinated by signer ${coordinator}, because root signer ${root} did not finish in time.`
+    if (FENCE_KEYS.every((key) => key in facts.position))
+      return `${where}. It is a reconfiguration, whose batch always needs one more round (phase 3).`
     const orTime = manifest.timeBoundMs === undefined || manifest.order === 'fair' ? '' : ', or about its timestamp'
     return `${where}. Its batch needed one more round (phase 3), because the votes disagree about which batches arrived earlier${orTime}.`
   }
