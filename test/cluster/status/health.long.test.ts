@@ -28,7 +28,7 @@ test('a cluster whose signers are all ready is stalled until the withheld votes 
     assert.is((await status()).code, 0)
   }))
 
-test('an upgrade whose signers die releases the lock, so that they can be started', () =>
+test('an upgrade releases the lock when it is interrupted, and when its signers die', () =>
   withCounters('interrupted', async (cluster) => {
     const apply = 'export const apply = ({ deps }, state) => (state.set(deps[0], 1), { ok: true, result: null })\n'
     const gate = bench.file('gate', 'closed')
@@ -47,8 +47,11 @@ test('an upgrade whose signers die releases the lock, so that they can be starte
       bench.file('1.mjs', apply),
     )
     await cluster.count('k')
-    const args = ['machine', 'upgrade', bench.file('2.mjs', waiting), '--skip-rehearsal', '--cluster', cluster.name]
-    const upgrade = bench.process([...args, '--json'], { limitMs: LIMIT_MS })
+    const args = ['machine', 'upgrade', bench.file('2.mjs', waiting), '--cluster', cluster.name]
+    // The limit is shorter than that of the migration, which never ends by itself.
+    const stopped = await bench.process(args, { stopAt: /Rehearsing/, stopAfterMs: 2000, limitMs: 50_000 })
+    assert.match(stopped.stderr, /^Stopped\.$/m)
+    const upgrade = bench.process([...args, '--skip-rehearsal', '--json'], { limitMs: LIMIT_MS })
     const epochs = () => JSON.parse(readFileSync(cluster.path('cluster.json'), 'utf8')).epochs
     await until('the upgrade is ordered', () => epochs().length > 0, LIMIT_MS)
     for (const { pid } of signers) if (pid) process.kill(pid, 'SIGKILL')
