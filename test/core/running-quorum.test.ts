@@ -11,8 +11,8 @@ import { HOP_MS, type Sent, SmallCluster } from './small-cluster.js'
 const CURRENT = [1, 2, 3]
 const LONG_MS = 12_000
 
-function withoutSignerZero(batches = 2): SmallCluster {
-  const cluster = new SmallCluster({ n: 5, deltaMs: 50 })
+function withoutSignerZero(batches = 2, deltaMs = 50): SmallCluster {
+  const cluster = new SmallCluster({ n: 5, deltaMs })
   cluster.crash(0)
   for (let i = 0; i < batches; i++) assert.ok(cluster.settle(cluster.propose(1, ['k']).id))
   return cluster
@@ -64,7 +64,8 @@ test('an evicted signer stays in its epoch until a quorum has executed the fence
 })
 
 test('a signer that was away while a fence was decided completes its closing certificate', () => {
-  const cluster = withoutSignerZero()
+  // Without the guard, no NOTICE mentions the fence.
+  const cluster = withoutSignerZero(2, 0)
   cluster.delay = dropping(
     ({ from, to, message }) => (from === 4 || to === 4) && message.type === 'executed' && message.fence !== null,
   )
