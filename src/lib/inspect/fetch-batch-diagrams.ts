@@ -92,7 +92,11 @@ export function signerFindings(
   { batchId, epoch }: Pick<BatchInEpoch, 'batchId' | 'epoch'>,
 ): SignerFindings {
   const numbers = numbersIn(source, epoch)
-  return { numbers, findings: source.faults && findingsOf(source.faults, batchId, numbers) }
+  const { faults } = source
+  if (!faults) return { numbers }
+  const findings = findingsOf(faults, batchId, numbers)
+  // An empty list clears the signers, which the responses of a few nodes cannot do.
+  return findings.length === 0 && 2 * faults.silent.length >= faults.asked.length ? { numbers } : { numbers, findings }
 }
 
 /** Fetches the timeline of a batch from all signers. */
