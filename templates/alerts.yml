@@ -43,6 +43,14 @@ groups:
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the next garbage-collection epoch is overdue by {{ $value | humanizeDuration }}"
           description: the stores grow meanwhile, and new transactions will have to wait; check that a quorum of signers is ready and that their clocks agree
+      - alert: MusigTimeAhead
+        expr: musig_limit_used{limit="time-ahead"} >= musig_limit_warning_threshold{limit="time-ahead"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the cut-off time or the time of a key is {{ $value | humanizeDuration }} ahead of the clocks"
+          description: "transactions and documents expire early meanwhile; if the clocks are behind, correct them, and otherwise wait for that time or start a new cluster from the file of: musig state export FILE"
       - alert: MusigHeap
         expr: musig_limit_used{limit="heap"} >= musig_limit_warning_threshold{limit="heap"}
         for: 5m

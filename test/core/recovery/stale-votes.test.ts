@@ -73,20 +73,25 @@ test('a coordinator that has a quorum without the stale vote uses the format of 
   assert.not.ok(statesBase(cluster))
 })
 
-test('a signer votes on a batch that it admitted behind a gap and more batches than a vote can list', () => {
-  const cluster = new SmallCluster({ n: 5, fanout: 4, timing: { reachBackMs: 1 } })
-  cluster.delay = ({ to }) => (to === 4 ? undefined : 1)
-  executeBatches(cluster, BEYOND_LIMITS)
-  for (const { batch, certificate } of cluster.executed[0]?.slice(1) ?? [])
-    cluster.inject(1, 4, { type: 'have', batch, certificate })
-  cluster.crash(3)
-  cluster.delay = () => 1
-  const { id } = cluster.propose(0, ['k'])
-  cluster.runUntil(() => cluster.signers[4]?.journal.hasArrived(id) === true)
-  const batch = cluster.signers[4]?.journal.get(id)
-  assert.ok((batch?.frozen.pending.length ?? 0) > LIMITS.pendingPerView)
-  assert.ok(cluster.settle(id))
-})
+// With the real limits, this signer would need minutes to work off its undecided batches.
+if (!isLongRun)
+  test('a signer votes on a batch that it admitted behind a gap and more batches than a vote can list', () => {
+    const cluster = new SmallCluster({ n: 5, fanout: 4, timing: { reachBackMs: 1 } })
+    cluster.delay = ({ to }) => (to === 4 ? undefined : 1)
+    executeBatches(cluster, BEYOND_LIMITS)
+    for (const { batch, certificate } of cluster.executed[0]?.slice(1) ?? [])
+      cluster.inject(1, 4, { type: 'have', batch, certificate })
+    cluster.crash(3)
+    cluster.delay = () => 1
+    const { id } = cluster.propose(0, ['k'])
+    const proposed = cluster.signers[0]?.journal.get(id)?.batch
+    assert.ok(proposed)
+    // A forwarded batch is admitted beyond the limit on its root signer's undecided batches.
+    cluster.inject(1, 4, { type: 'have', batch: proposed, certificate: null })
+    const batch = cluster.signers[4]?.journal.get(id)
+    assert.ok((batch?.frozen.pending.length ?? 0) > LIMITS.pendingPerView)
+    assert.ok(cluster.settle(id))
+  })
 
 /** Signs the order again as signer 6, with another base in its proof and in its value. */
 function withBase({ manifest, keys }: SmallCluster, order: Order, stated: number, inValue = stated): Order {

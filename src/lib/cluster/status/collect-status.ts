@@ -34,7 +34,7 @@ import { type ConnectionProblems, readLinkProblems, reasonOfFailure } from './co
 import { pollCluster } from './find-current-manifest.js'
 import { type Software, softwareOf } from './node-versions.js'
 import { findDivergentOrders } from './order-divergence.js'
-import { findOverdue, type Overdue } from './stall.js'
+import { expiresNewTransactions, findOverdue, type Overdue } from './stall.js'
 import { type Agreement, type ComparedNode, compareMachines } from './state-machine-divergence.js'
 import { readHealth, readMachineHistory, readSignerStatus } from './validate-status-responses.js'
 
@@ -128,7 +128,7 @@ export interface ClusterStatus {
   ready: boolean
   /** Whether the cluster is not ready only because signers have stopped executing. */
   halted: boolean
-  /** Whether the cluster is not ready only because work has waited too long at enough signers. */
+  /** Whether the cluster is not ready only because work waits too long, or expires at once. */
   stalled: boolean
   overdue: Overdue | null
   signers: SignerStatus[]
@@ -255,6 +255,7 @@ async function collectStatus(
   // A diverged signer votes, so the cluster commits as long as another signer accepts transactions.
   const hasQuorum = count('ready') > 0 && count('ready', 'diverged') >= quorum
   const { overdue, isConfirmed } = findOverdue(manifest, briefSigners)
+  const isStalled = isConfirmed || expiresNewTransactions(manifest, briefSigners)
   const halted = !hasQuorum && count('halted') > 0 && count('ready', 'halted', 'diverged') >= quorum
   const bounds = { n, quorum, crashBound, asyncByzantineBound, syncByzantineBound, deltaMs }
   const briefPeers = (await peerResponses).map((peer) => ({
@@ -272,9 +273,9 @@ async function collectStatus(
     timeBoundMs: manifest.timeBoundMs ?? null,
     order: orderModeOf(manifest),
     ...bounds,
-    ready: hasQuorum && !isConfirmed,
+    ready: hasQuorum && !isStalled,
     halted,
-    stalled: hasQuorum && isConfirmed,
+    stalled: hasQuorum && isStalled,
     overdue,
     signers,
     unstarted: n - signers.filter(({ seat: manifestIndex }) => manifestIndex !== null).length,

@@ -1,7 +1,9 @@
 /** Decides from the signers' reports whether a cluster is stalled, and says what waits for whom. */
 import type { Manifest } from '../../core/model/manifest.js'
+import { defaultExpiry } from '../../core/model/retention.js'
 import { signerRanges } from '../../inspect/signer-numbers.js'
 import { AWAITED, isOverdue, stallThresholdOf, type Wait } from '../../node/api/oldest-wait.js'
+import type { LimitUsage } from '../../node/process/capacity-limit-warnings.js'
 import { clusterFlagSuffix } from '../cluster-folder.js'
 
 /** Work that has waited too long. */
@@ -39,6 +41,20 @@ export function findOverdue(
     overdue: { txId, awaits, waitedMs, signers: reports.map(({ index }) => index) },
     isConfirmed: reports.length >= Math.min(accessible, stallThresholdOf(manifest)),
   }
+}
+
+/** Whether most signers report an agreed time by which new transactions have already expired. */
+export function expiresNewTransactions(
+  manifest: Manifest,
+  signers: readonly { limits: LimitUsage[] | null }[],
+): boolean {
+  const lifetimeSeconds = defaultExpiry(manifest, 0)
+  if (lifetimeSeconds === null) return false
+  const reports = signers.flatMap(({ limits }) => limits?.find(({ name }) => name === 'time-ahead') ?? [])
+  return (
+    reports.filter(({ used, max }) => used >= Math.max(max, lifetimeSeconds)).length >
+    signers.filter(({ limits }) => limits).length / 2
+  )
 }
 
 /** Describes overdue work. `absent` lists the current signers that do not vote. */

@@ -25,6 +25,8 @@ export interface LimitWarning extends LimitUsage {
 export interface LimitRule {
   /** A limit in seconds measures a delay, and its maximum is the longest delay that is normal. */
   unit: 'bytes' | 'count' | 'seconds'
+  /** Set if the seconds lie in the future instead. */
+  isLead?: true
   /** Returns the usage from which the limit causes a warning. */
   warnAt(max: number): number
   /** Describes the usage, which is already formatted with its unit. */
@@ -78,6 +80,14 @@ export const LIMIT_RULES = {
     describe: (used) => `the next garbage-collection epoch is overdue by ${used}`,
     advice:
       'the stores grow meanwhile, and new transactions will have to wait; check that a quorum of signers is ready and that their clocks agree',
+  },
+  'time-ahead': {
+    unit: 'seconds',
+    isLead: true,
+    warnAt: fraction(1),
+    describe: (used) => `the cut-off time or the time of a key is ${used} ahead of the clocks`,
+    advice:
+      'transactions and documents expire early meanwhile; if the clocks are behind, correct them, and otherwise wait for that time or start a new cluster from the file of: musig state export FILE',
   },
   heap: {
     unit: 'bytes',
@@ -164,10 +174,8 @@ export function warningsOf(limits: readonly LimitUsage[], now: number): LimitWar
     const rule = ruleOf(name)
     if (!rule || used < rule.warnAt(max)) return []
     const format = USAGE_FORMATS[rule.unit]
-    const context =
-      rule.unit === 'seconds'
-        ? `since ${timeText(now - 1000 * used)}`
-        : `${Math.floor((100 * used) / max)}% of ${format(max)}`
+    const period = () => (rule.isLead ? `until ${timeText(now + 1000 * used)}` : `since ${timeText(now - 1000 * used)}`)
+    const context = rule.unit === 'seconds' ? period() : `${Math.floor((100 * used) / max)}% of ${format(max)}`
     return [{ ...usage, message: `${rule.describe(format(used), subject ?? '')} (${context})`, advice: rule.advice }]
   })
 }

@@ -15,6 +15,8 @@ import { isLinkedToNodeWithout } from './older-nodes.js'
 /** The parts of a running signer whose limits are measured. */
 export interface MeasuredSigner extends MeasuredNode {
   checkpoints: CheckpointManager
+  /** Returns the time that the protocol uses, in Unix milliseconds. */
+  timeMs: () => number
   transport: () => Pick<LinkTransport, 'connected' | 'capabilitiesOf' | 'listPeers'>
 }
 
@@ -23,6 +25,8 @@ const SAMPLED_KEYS = 64
 /** A garbage-collection epoch is overdue after this part of the retention period, or this time. */
 const OVERDUE_FRACTION = 0.25
 const MIN_OVERDUE_SECONDS = 10
+/** How far an agreed time may be ahead, beyond the time bound, because clocks differ. */
+const CLOCK_SLACK_SECONDS = 10
 
 /** Returns the measures that apply to a signer. */
 export function signerLimitMeasures(signer: MeasuredSigner): LimitMeasure[] {
@@ -36,6 +40,7 @@ export function signerLimitMeasures(signer: MeasuredSigner): LimitMeasure[] {
       return [usageOf('unbounded-store', bytes, bytes + diskSpaceOf(folder).free)]
     },
     overdueEpochMeasure(journal),
+    () => [timeAhead(journal(), signer.timeMs())],
     () => (isLinkedToNodeWithout('reconfiguration-v2', transport()) ? version1Limits(journal()) : []),
   ]
 }
@@ -55,6 +60,12 @@ function overdueEpochMeasure(journal: () => Journal): LimitMeasure {
     const max = Math.max(MIN_OVERDUE_SECONDS, OVERDUE_FRACTION * retentionSeconds)
     return [usageOf('garbage-collection-overdue', seconds, max)]
   }
+}
+
+/** Measures how far the times that never decrease are ahead of the signer's time. */
+function timeAhead({ epochs, logs, manifest }: Journal, timeMs: number): LimitUsage {
+  const aheadMs = Math.max(1000 * epochs.renewedAt, logs.latestTimeMs) - timeMs
+  return usageOf('time-ahead', aheadMs / 1000, (manifest.timeBoundMs ?? 0) / 1000 + CLOCK_SLACK_SECONDS)
 }
 
 /** Measures the limits of version 1 reconfigurations (protocol/epochs.md). */
