@@ -52,6 +52,7 @@ class Serving {
   readonly signer = { journal: this.journal, hasLostRecords: false, isVerifyingLog: false }
   readonly snapshots: SnapshotServer
   now = 0
+  isLeftBehind = false
   #alarms: { at: number; work: () => void }[] = []
 
   constructor(lags = false) {
@@ -63,6 +64,7 @@ class Serving {
     this.snapshots = new SnapshotServer({
       manifest,
       signer: this.signer,
+      isLeftBehind: () => this.isLeftBehind,
       executor: this.executor,
       ed25519: FAKE.ed25519,
       linkSecretKey: keys[0]?.link ?? new Uint8Array(),
@@ -329,6 +331,14 @@ test('a signer that may have to roll back its log refuses snapshots, and makes n
     serving.pass(MINUTE_MS)
     assert.is(serving.take('snapshot').length, 1)
   }
+})
+
+test('a signer that needs a snapshot itself refuses at once', () => {
+  const serving = new Serving()
+  serving.execute(2)
+  serving.isLeftBehind = true
+  serving.snapshots.onRequest(ALICE, { type: 'lasting-snapshot-request' })
+  assert.equal(serving.sent, [{ peer: ALICE, message: SNAPSHOT_REFUSAL }])
 })
 
 test('a state machine that fails to produce a snapshot does not stop its signer', () => {
