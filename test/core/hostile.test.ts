@@ -101,7 +101,7 @@ test('batches with an unknown root signer, a wrong signature, another epoch or n
     batchOf(cluster, 2, { initiator: 4000 }),
     batchOf(cluster, 2, { initiator: 3 }),
     batchOf(cluster, 2, { epoch: 1 }),
-    { ...good, signature: new Uint8Array(64) },
+    { ...good, transactions: good.transactions, signature: new Uint8Array(64) },
   ]
   for (const batch of bad)
     for (let to = 0; to < 7; to++)

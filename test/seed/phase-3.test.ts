@@ -124,7 +124,7 @@ test('“such a transaction will never get accepted” (superseded: a failed pha
   const slow = cluster.delay
   // No accept of ballot 0 ever reaches a root.
   cluster.delay = (sent) => (sent.message.type === 'accept' && sent.message.ballot === 0 ? undefined : slow(sent))
-  cluster.run(2000)
+  assert.ok(cluster.runUntil(() => cluster.sentOf('prepare').length > 0))
   assert.equal(cluster.executed.flat(), [])
   assert.ok(cluster.settle(a, b))
   for (const { certificate } of cluster.executed.flat())

@@ -32,12 +32,12 @@ test('a signer starts from a snapshot although one of the others has not pruned'
 // The signer still had its vote on its own batch, and that vote had reached no other signer.
 longTest('a signer that lost some of its records and starts from a snapshot may vote again', () => {
   const more = { n: 7, deltaMs: 50, delay: '1-20', liars: 2, txs: 25, windowMs: 10_000 }
-  assert.ok(begins(3_200_495, more))
+  assert.ok(begins(3_200_495, more, { shortWaits: false }))
 })
 
 // The Byzantine signer claimed from the start that it had pruned everything.
 longTest('a signer that has voted keeps its records, whatever a single other signer claims', () => {
-  begins(258, { n: 8, liars: 1 })
+  begins(258, { n: 8, liars: 1 }, { shortWaits: false })
 })
 
 test.run()

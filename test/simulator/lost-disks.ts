@@ -35,8 +35,8 @@ export function run(seed: number, more: Partial<Scenario>, rules: Partial<Rules>
  * Runs one scenario and returns whether a signer started from a snapshot. Fails if a checker
  * reports a violation.
  */
-export function begins(seed: number, more: Partial<Scenario>): boolean {
-  const { violations, faults, command } = run(seed, more)
+export function begins(seed: number, more: Partial<Scenario>, rules: Partial<Rules> = {}): boolean {
+  const { violations, faults, command } = run(seed, more, rules)
   assert.equal(violations, [], command)
   return faults.some((fault) => fault.includes('begins from a snapshot'))
 }

@@ -14,7 +14,16 @@ import { longTest } from '../long-run.js'
 const BUSY: Partial<Scenario> = { signMs: 52, verifyMs: 152, messageMs: 2 }
 
 function overloaded(rules: Partial<Rules>): RunResult {
-  const scenario = { ...DEFAULT_SCENARIO, ...BUSY, txs: 40, contention: 1, hotKeys: 5, deltaMs: 50, limitMs: 30_000 }
+  const scenario = {
+    ...DEFAULT_SCENARIO,
+    ...BUSY,
+    seed: 2,
+    txs: 40,
+    contention: 1,
+    hotKeys: 5,
+    deltaMs: 50,
+    limitMs: 30_000,
+  }
   const result = simulate(scenario, {
     countBytes: false,
     rules,
@@ -34,7 +43,7 @@ longTest('busy signers wait for one another as long as they need, and do their w
 })
 
 test('with timeouts that are too short for the load, the signers stall because ballots add more work', () => {
-  const { verdict, batches } = overloaded({ measuredWaits: false })
+  const { verdict, batches } = overloaded({ measuredWaits: false, shortWaits: false })
   assert.is(verdict, 'stuck')
   assert.ok(batches.executed < 25)
 })

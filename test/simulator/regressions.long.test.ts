@@ -2,7 +2,7 @@
 // runs in CI
 /**
  * Runs that once failed, each with its cause. They are added from the output of sweeps and swarms,
- * and never removed.
+ * and never removed. Short waits are off, because early ballots could hide these causes.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -200,7 +200,7 @@ for (const [wrong, change] of REGRESSIONS) {
   // A run without a reconfiguration version was found when there was only version 1.
   const scenario: Scenario = { ...DEFAULT_SCENARIO, reconfigurationVersion: '1', ...change }
   test(`${wrong}: ${replayCommand(scenario)}`, () => {
-    const { verdict, violations } = simulate(scenario, { countBytes: false })
+    const { verdict, violations } = simulate(scenario, { countBytes: false, rules: { shortWaits: false } })
     assert.is(verdict, 'ok', JSON.stringify(violations))
   })
 }

@@ -8,7 +8,7 @@ import { simulate } from '../../src/lib/simulator/simulate.js'
 
 const BASE: Scenario = {
   ...DEFAULT_SCENARIO,
-  seed: 2,
+  seed: 11,
   n: 5,
   txs: 4,
   results: true,

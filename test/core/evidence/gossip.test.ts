@@ -325,8 +325,8 @@ test('a provably faulty signer is contacted last and not waited for, so that it 
     return small.now - at
   }
   const { hopTimeoutMs } = new SmallCluster({ n: N }).manifest.timing
-  assert.ok(took(false) >= hopTimeoutMs)
-  assert.ok(took(true) < hopTimeoutMs / 2)
+  assert.ok(took(false) >= hopTimeoutMs / 8)
+  assert.ok(took(true) < hopTimeoutMs / 8)
 })
 
 test.run()

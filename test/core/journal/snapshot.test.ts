@@ -91,12 +91,12 @@ for (const deltaMs of [0, 50]) {
   for (const seed of isLongRun ? [FIXED_SEED, freshSeed(1_000_000)] : [FIXED_SEED]) {
     test(`a snapshot at any moment restores the same journal, with Δ ${deltaMs}, seed ${seed}`, () => {
       const random = new SeededRandom(seed)
-      // No signer delays a proposal or a vote, so that as many batches as possible are open at
-      // once.
+      // No signer delays a proposal or recovers early, so that as many batches as possible are open
+      // at once.
       const cluster = new SmallCluster({
         n: 5,
         deltaMs,
-        rules: { holdBack: false },
+        rules: { holdBack: false, shortWaits: false },
         delay: () => (random.upTo(40) === 0 ? undefined : 1 + random.upTo(60)),
       })
       for (let i = 0; i < 40; i++) {

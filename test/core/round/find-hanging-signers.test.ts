@@ -47,6 +47,7 @@ test('a signer that responds to ASK and withholds its votes is bypassed when its
   const { id, child } = propose(cluster)
   cluster.delay = ({ from, message }) => (from === child && message.type !== 'shares' ? undefined : HOP_MS)
   assert.ok(cluster.runUntil(() => isExecutedBy(cluster, id, [child])))
+  cluster.run(4 * cluster.manifest.timing.hopTimeoutMs)
   assert.ok(cluster.suspicions.some(({ signer, reason }) => signer === child && reason === 'late in 1b'))
   assert.equal(cluster.sentOf('prepare'), [])
 })

@@ -21,10 +21,10 @@ function times(cluster: SmallCluster, count: number): number[] {
 
 test('each parent waits once for an unresponsive signer, and waits again after that signer has responded', () => {
   const cluster = new SmallCluster({ n: 5 })
-  const { hopTimeoutMs } = cluster.manifest.timing
+  const waitMs = cluster.manifest.timing.hopTimeoutMs / 16
   const speaks = cluster.delay
   cluster.delay = (sent) => (sent.from === MUTE ? undefined : speaks(sent))
-  const waited = times(cluster, BATCHES).filter((ms) => ms >= hopTimeoutMs)
+  const waited = times(cluster, BATCHES).filter((ms) => ms >= waitMs)
   console.log(`waited: ${waited.join(' ')} ms`)
   assert.ok(waited.length > 0, 'it was waited for')
   assert.ok(waited.length < cluster.manifest.n, `${waited.length} of ${BATCHES} batches waited for it`)
@@ -32,7 +32,7 @@ test('each parent waits once for an unresponsive signer, and waits again after t
   cluster.delay = speaks
   times(cluster, BATCHES)
   const sent = cluster.sent.length
-  assert.ok(times(cluster, BATCHES).every((ms) => ms < hopTimeoutMs))
+  assert.ok(times(cluster, BATCHES).every((ms) => ms < waitMs))
   const proposed = cluster.sent.slice(sent).filter(({ message }) => message.type === 'propose').length
   assert.is(
     proposed,

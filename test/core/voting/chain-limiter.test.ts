@@ -5,11 +5,12 @@ import * as assert from 'uvu/assert'
 import { digestsOf, signOrder } from '../../../src/lib/core/model/certificate.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { type Batch, makeBatch, type Transaction } from '../../../src/lib/core/model/transaction.js'
+import { change } from '../membership/eviction.js'
 import { FAKE, HOP_MS, SmallCluster, type SmallClusterOptions } from '../small-cluster.js'
 
 const BOUND_MS = 30_000
 /** Without early recovery, only the pause can end a chain. */
-const PAUSE_ONLY = { measuredWaits: false }
+const PAUSE_ONLY = { shortWaits: false }
 
 /** A cluster whose last n − q signers are silent, except for the batches that a test hands out. */
 class ChainAttack extends SmallCluster {
@@ -84,6 +85,14 @@ test('the chain ends although all signers restart during the pause', () => {
   assert.ok(attack.executes(victim))
 })
 
+test('the attacker is evicted although it prolongs a chain, and then copies the fence', () => {
+  const attack = new ChainAttack({ n: 5 })
+  attack.executes(attack.startChain(), 3000)
+  const publicKey = attack.manifest.signers[attack.root]?.publicKey ?? new Uint8Array()
+  const { transaction } = change(attack, { type: 'evict', publicKey }, attack.manifest, 2)
+  assert.ok(attack.executes(attack.submit(1, transaction), BOUND_MS, transaction))
+})
+
 test('a colluder can forward only one batch per hop timeout beyond the limit of its root signer', () => {
   const attack = new ChainAttack({ n: 10 })
   attack.fillLimitAt(0)
@@ -91,6 +100,12 @@ test('a colluder can forward only one batch per hop timeout beyond the limit of 
   assert.equal([forward(), forward()], [true, false])
   attack.run(attack.manifest.timing.hopTimeoutMs)
   assert.equal([forward(), forward()], [true, false])
+})
+
+test('a root signer cannot exceed its limit alone, even if a quorum consists of all signers', () => {
+  const attack = new ChainAttack({ n: 4 })
+  attack.fillLimitAt(0)
+  assert.not.ok(attack.supply(attack.root, 0, attack.batchOf(attack.transaction([]))))
 })
 
 test('a signer that turns a batch away objects at once when more than n − q signers announce it', () => {

@@ -63,7 +63,7 @@ export class ChainLimiter {
    */
   isNeeded(batchId: Id): boolean {
     const holders = [...this.#heldBy.values()].filter((ids) => ids.has(batchId))
-    return this.#named.has(batchId) || holders.length > this.ctx.manifest.crashBound
+    return this.#named.has(batchId) || holders.length > Math.max(1, this.ctx.manifest.crashBound)
   }
 
   /**

@@ -1,0 +1,64 @@
+/** A batch that holds up others is recovered early, but only a few such batches at a time. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
+import { makeBatch } from '../../../src/lib/core/model/transaction.js'
+import { MAX_RECOVERIES } from '../../../src/lib/core/recovery/early-recovery.js'
+import { FAKE, HOP_MS, SmallCluster } from '../small-cluster.js'
+
+const ROOT = 4
+
+/** Hands all other signers one batch for each key, about which its root signer does nothing. */
+function withAbandonedBatches(keys: readonly string[], length = 1, shortWaits = true): SmallCluster {
+  const cluster = new SmallCluster({ n: 5, rules: { shortWaits } })
+  const linkKey = cluster.keys[ROOT]?.link ?? new Uint8Array()
+  for (const [sequence, key] of keys.entries()) {
+    const transactions = Array.from({ length }, () => cluster.transaction([key]))
+    const body = { epoch: 0, initiator: ROOT, sequence, time: 0, transactions }
+    const batch = makeBatch(FAKE.ed25519, cluster.manifest.clusterId, linkKey, body)
+    for (let to = 0; to < ROOT; to++) cluster.inject(ROOT, to, { type: 'have', batch, certificate: null })
+  }
+  return cluster
+}
+
+/** Proposes a batch on these keys, and returns whether it is executed within a hop timeout. */
+function executesSoon(cluster: SmallCluster, keys: readonly string[]): boolean {
+  const { id } = cluster.propose(0, keys)
+  cluster.run(cluster.manifest.timing.hopTimeoutMs)
+  return cluster.orderAt(0).includes(id)
+}
+
+function countRecoveries(cluster: SmallCluster): number {
+  return new Set(cluster.sentOf('timeout').map(({ message }) => message.batchId)).size
+}
+
+const MANY_KEYS = Array.from({ length: 2 * MAX_RECOVERIES }, (_, i) => `k${i}`)
+
+test('only the abandoned batch for which another batch waits is recovered early', () => {
+  const cluster = withAbandonedBatches(['a', 'b'])
+  assert.ok(executesSoon(cluster, ['a']))
+  assert.is(countRecoveries(cluster), 1)
+})
+
+test('without short waits, the waiting batch is not executed soon', () => {
+  assert.not.ok(executesSoon(withAbandonedBatches(['a'], 1, false), ['a']))
+})
+
+test('a full batch gets more time', () => {
+  const cluster = withAbandonedBatches(['a'], LIMITS.transactionsPerBatch)
+  assert.not.ok(executesSoon(cluster, ['a']))
+  assert.is(countRecoveries(cluster), 0)
+})
+
+test('ballots that do not finish keep further early recoveries from starting', () => {
+  const cluster = withAbandonedBatches(MANY_KEYS)
+  cluster.delay = ({ message }) => (message.type === 'promise' ? undefined : HOP_MS)
+  assert.not.ok(executesSoon(cluster, MANY_KEYS))
+  assert.is(countRecoveries(cluster), MAX_RECOVERIES)
+})
+
+test('each finished recovery makes room for the next', () => {
+  assert.ok(executesSoon(withAbandonedBatches(MANY_KEYS), MANY_KEYS))
+})
+
+test.run()
