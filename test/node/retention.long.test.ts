@@ -80,6 +80,7 @@ for (const deltaMs of [0, 100]) {
     await awaitPruning([0, 1, 2, 3])
     await cluster.start(ABSENT)
     await awaitReturn()
+    assert.not.match(cluster.log.join(), /left behind: /)
     // The others now need its vote, also after it has restarted from the snapshot.
     await cluster.stop(ABSENT)
     await cluster.start(ABSENT)
