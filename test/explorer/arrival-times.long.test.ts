@@ -46,7 +46,7 @@ test('tx why and inspect order give the same arrival times, and a batch id still
   const svg = readSvg((await cluster.good(['inspect', 'order', txId, '--svg', '-'])).stdout)
   assert.match(svg.titles[0] ?? '', /^Arrival of /)
   assert.equal(overlaps(svg), [])
-  assert.match((await cluster.good(['inspect', 'order', times.transaction.batchId])).stdout, /^Order of \d+ batch/)
+  assert.match((await cluster.good(['inspect', 'order', times.transaction.batchId])).stdout, /^Order of \d+ batch/m)
 })
 
 if (chromiumPath === undefined) {

@@ -53,7 +53,7 @@ test('every part is shown with its command, and the certificate verifies with th
   const via = [...text.matchAll(/^ +\d+ +(\d+) {2}[0-9a-f]{8} {2}/gm)].map(([, signer]) => signer)
   assert.is(new Set(via).size, 4, 'transactions go through all signers, so that some meet')
   assert.match(text, /"sum": 603/)
-  assert.match(text, /^Tree of [0-9a-f]{8} in batch [0-9a-f]{8} .* 4 signers$/m)
+  assert.match(text, /^Tree of batch [0-9a-f]{8} \(tx [0-9a-f]{8}\S*\) .* 4 signers$/m)
   assert.match(text, /^arrival position, first at the bottom$/m)
   assert.match(text, /^Valid: batch [0-9a-f]{16} is committed/m)
   assert.equal(readdirSync(folder), [])

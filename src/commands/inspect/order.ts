@@ -68,16 +68,17 @@ export default class InspectOrder extends MusigCommand {
         'BAD_INPUT',
         'the diagram and --json cannot both go to stdout; give a file name for the diagram',
       )
+    const marked = arrivalTimes && { ...arrivalTimes, findings: data.findings }
     if (svg !== undefined) {
-      writeOutput(svg, arrivalTimes ? drawArrivalsSvg(arrivalTimes) : drawOrderSvg(data))
+      writeOutput(svg, marked ? drawArrivalsSvg(marked) : drawOrderSvg(data))
       if (svg !== '-') this.note(`The line diagram is in ${svg}`)
-    } else if (arrivalTimes) {
-      const batch = `musig inspect order ${shortId(arrivalTimes.transaction.batchId)} shows the votes on its batch.`
-      const verdict = verdictOf(arrivalTimes, ...arrivalTimes.sentences)
+    } else if (marked) {
+      const batch = `musig inspect order ${shortId(marked.transaction.batchId)} shows the votes on its batch.`
+      const verdict = verdictOf(marked, ...marked.sentences)
       this.draw((options) =>
         joined([
           printLines(sentenceLines(verdict, options.width), options),
-          drawArrivalsText(arrivalTimes, [batch], options),
+          drawArrivalsText(marked, [batch], options),
         ]),
       )
     } else if (!this.jsonEnabled()) {
@@ -105,7 +106,7 @@ async function fetchFrom({ connection, source, asked, signers }: OpenBatch, from
   if (source.manifestOf().order !== 'fair') return { data }
   const transaction = txId === undefined ? undefined : await connection.client.show(txId, { from })
   const times = transaction && (await new ArrivalTimesFetcher(source, nodeEd25519, from).fetch(transaction))
-  return { data, arrivalTimes: times && { ...times, findings: signers.findings }, hint: hintAbout(data, batchId) }
+  return { data, arrivalTimes: times, hint: hintAbout(data, batchId) }
 }
 
 /** Says where to find the arrival times of a batch that has fair order. */

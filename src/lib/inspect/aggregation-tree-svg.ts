@@ -40,6 +40,8 @@ const BEND = 40
 const ASIDE = 7
 // The size of the square that shows a region's letter between a signer's marker and number.
 const BADGE = 13
+// A deeper tree gets shorter labels, because each level adds the width of its longest label.
+const WORDY_DEPTH = 4
 
 type Regions = ReadonlyMap<string, RegionStyle>
 
@@ -100,17 +102,18 @@ export function treeDrawing(indexed: TreeData): DrawingParts {
 function levels(placed: readonly Placed[], hasRegions: boolean): number[] {
   const lefts = [MARGIN + RADIUS]
   for (let depth = 0; depth <= Math.max(...placed.map((node) => node.depth)); depth++) {
-    const widths = placed.filter((node) => node.depth === depth).map((node) => textWidth(labelOf(node.data), SIZE))
+    const widths = placed.filter((node) => node.depth === depth).map((node) => textWidth(labelOf(node), SIZE))
     lefts.push((lefts[depth] ?? 0) + RADIUS + (hasRegions ? BADGE + 3 : 0) + Math.max(...widths) + BEND)
   }
   return lefts
 }
 
-function labelOf(shape: TreeLayout): string {
-  const { node, below, finding } = shape
-  const state = node.state === 'voted' ? '' : STATES[node.state].word
+function labelOf(placed: Placed): string {
+  const { node, below, finding } = placed.data
+  const isBrief = placed.ancestors().some(({ height }) => height > WORDY_DEPTH)
+  const state = isBrief || node.state === 'voted' ? '' : STATES[node.state].word
   return [
-    `signer ${node.signer} ${tagOf(finding)}`.trim(),
+    `${isBrief ? '' : 'signer '}${node.signer} ${tagOf(finding)}`.trim(),
     ...detailsOf(node),
     state,
     adoptionOf(node),
@@ -123,7 +126,7 @@ function labelOf(shape: TreeLayout): string {
 function signer(node: Placed, [x, y]: [number, number], regions: Regions): string {
   const { node: data, finding } = node.data
   const style = STATES[data.state]
-  const label = labelOf(node.data)
+  const label = labelOf(node)
   const shape = mark(style.shape, x, y, RADIUS, style.tone, tooltipOf(data))
   // An inner signer's label is raised above its outgoing edge, so that no line crosses the label.
   const raised = node.children === undefined ? 4 : -4

@@ -168,7 +168,7 @@ function namesOf({ batches, asked: requested }: OrderData, ids: readonly string[
 /** Explains the marks that occur in a diagram. `marks` says how it draws two of them. */
 export function orderNotes(
   { batches, asked }: OrderData,
-  { columns = [], decided }: OrderLayout,
+  { columns = [], decided, lines }: OrderLayout,
   marks: { group: string; proof: string },
 ): string[] {
   const notes: [boolean, string][] = [
@@ -180,6 +180,10 @@ export function orderNotes(
     ],
     [columns.some(({ contradicted }) => contradicted.length > 0), `${marks.proof} named in the proof`],
     [columns.some(({ finding }) => finding === 'suspicion'), '? suspected'],
+    [
+      columns.some(({ groups }) => groups.flat().length < lines.length),
+      'positions count only the batches with a known vote of that signer',
+    ],
   ]
   const line = notes.flatMap(([applies, note]) => (applies ? [note] : [])).join(' · ')
   return line === '' ? [] : [line]

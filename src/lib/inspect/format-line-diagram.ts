@@ -88,24 +88,27 @@ function aligned(pieces: readonly Piece[], used: number, width: number): Piece[]
 }
 
 /**
- * Draws the numbers of signers, each after the mark of its finding. The characters are stacked
- * vertically if the columns are too narrow.
+ * Draws the numbers of signers, each after the mark of its finding. In narrow columns the marks
+ * get their own row, and in the narrowest the digits are stacked too.
  */
 export function signerAxis(
   signers: readonly (Pick<DiagramColumn, 'signer' | 'finding'> & { width: number })[],
 ): Line[] {
   const labels = signers.map(({ signer, finding, width }) => {
     const { mark = '', tone = 'faint' as const } = finding ? FINDING_STYLES[finding] : {}
-    return { text: `${mark}${signer}`, tone, width }
+    return { mark, number: String(signer), tone, width }
   })
-  const isFlat = labels.every(({ text, width }) => text.length < width)
-  const height = isFlat ? 1 : Math.max(...labels.map(({ text }) => text.length))
-  return Array.from({ length: height }, (_, row) =>
-    labels.flatMap(({ text, tone, width }) => {
-      const part = isFlat ? text : text.padStart(height).charAt(row)
-      return aligned([part === ' ' ? part : [tone, part]], part.length, width)
-    }),
-  )
+  const rowOf = (textOf: (label: (typeof labels)[number]) => string): Line =>
+    labels.flatMap((label) => {
+      const text = textOf(label).trim()
+      return aligned(text === '' ? [] : [[label.tone, text]], text.length, label.width)
+    })
+  if (labels.every(({ mark, number, width }) => mark.length + number.length < width))
+    return [rowOf(({ mark, number }) => mark + number)]
+  const marks = labels.some(({ mark }) => mark !== '') ? [rowOf(({ mark }) => mark)] : []
+  if (labels.every(({ number, width }) => number.length < width)) return [...marks, rowOf(({ number }) => number)]
+  const length = Math.max(...labels.map(({ number }) => number.length))
+  return [...marks, ...Array.from({ length }, (_, row) => rowOf(({ number }) => number.padStart(length).charAt(row)))]
 }
 
 /** Draws the legend that maps letters to names, with several entries per line. */
