@@ -1,14 +1,16 @@
 // runs in CI
 // time limit: 400 s
 /**
- * Signer 4 dies after each of its messages in turn while an epoch ends. Signer 0 is left behind,
- * and returns from a snapshot if the others still serve one (protocol/waiting.md).
+ * Signer 4 dies while an epoch ends or a batch is contested. Signer 0 is left behind, and returns
+ * from a snapshot if the others still serve one (protocol/waiting.md).
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { decodeSnapshot, encodeSnapshot } from '../../src/lib/core/journal/snapshot.js'
+import { signerEntry } from '../../src/lib/core/model/manifest.js'
+import type { ReconfigurationStep } from '../../src/lib/core/model/reconfiguration.js'
 import { change } from './membership/eviction.js'
-import { HOP_MS, SmallCluster } from './small-cluster.js'
+import { FAKE, HOP_MS, SmallCluster } from './small-cluster.js'
 
 const CURRENT = [1, 2, 3]
 const DYING = 4
@@ -20,6 +22,12 @@ function returnFromSnapshot(cluster: SmallCluster): void {
   assert.ok(base)
   base.journal = encodeSnapshot(clusterId, { ...decodeSnapshot(clusterId, base.journal), isIntact: true })
   cluster.restart(0)
+}
+
+function replacementOf({ manifest }: SmallCluster, signer: number): ReconfigurationStep {
+  const secretKey = new Uint8Array(32).fill(7)
+  const publicKey = manifest.signers[signer]?.publicKey ?? new Uint8Array()
+  return { type: 'replace', publicKey, signer: signerEntry(FAKE, secretKey, secretKey, 'new') }
 }
 
 /** Lets time pass, and starts each signer again that enters the next epoch. */
@@ -53,6 +61,47 @@ for (const hasOutage of [false, true])
       returnFromSnapshot(cluster)
       assert.ok(reachesNextEpoch(cluster, 120_000), where)
     }
+  })
+
+test('f_s reports do not finalize a contested batch, so a signer waits for the missing one', () => {
+  const cluster = new SmallCluster({ n: 5, deltaMs: 50 })
+  cluster.crash(0)
+  cluster.delay = ({ to, message }) =>
+    to === 3 && ['certificate', 'finals', 'page', 'have'].includes(message.type) ? undefined : HOP_MS
+  const { id } = cluster.propose(1, ['k'])
+  assert.ok(cluster.runUntil(() => cluster.sentOf('notice', id).some(({ from }) => from === 3)))
+  cluster.crash(DYING)
+  cluster.delay = () => HOP_MS
+  returnFromSnapshot(cluster)
+  cluster.run(120_000)
+  assert.equal(
+    CURRENT.map((signer) => cluster.orderAt(signer)),
+    [[id], [id], []],
+  )
+  assert.ok(cluster.signers[3]?.journal.get(id)?.lock)
+  cluster.submit(1, change(cluster, replacementOf(cluster, DYING), cluster.manifest, 2).transaction)
+  assert.not.ok(reachesNextEpoch(cluster, 60_000))
+  cluster.restart(DYING)
+  assert.ok(cluster.settle(id))
+})
+
+for (const [n, isEnough] of [
+  [5, false],
+  [7, true],
+] as const)
+  test(`a crash during a replacement leaves ${isEnough ? 'enough' : 'too few'} of ${n} signers to confirm a snapshot`, () => {
+    const cluster = new SmallCluster({ n, deltaMs: 50 })
+    cluster.crash(0)
+    cluster.delay = ({ from, message }) => (from === DYING && message.type === 'finals' ? undefined : HOP_MS)
+    const { transaction, next } = change(cluster, replacementOf(cluster, 3), cluster.manifest, 2)
+    cluster.submit(1, transaction)
+    assert.ok(cluster.runUntil(() => cluster.signers[1]?.journal.closingReconfiguration !== undefined))
+    cluster.crash(DYING)
+    cluster.run(60_000)
+    const entered = cluster.signers.filter(
+      (running, signer) => running && cluster.recordsOf(signer, 'epoch').length > 0,
+    )
+    assert.is(entered.length, next.syncByzantineBound + (isEnough ? 1 : 0))
   })
 
 test.run()
