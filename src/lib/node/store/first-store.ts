@@ -4,7 +4,7 @@
  * is lost with the store, and a starting signer never creates it.
  */
 import { existsSync } from 'node:fs'
-import { lchown, mkdir, readdir, stat } from 'node:fs/promises'
+import { chmod, lchown, mkdir, readdir, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { MusigError } from '../../base/errors.js'
 import { writePrivateFile } from '../system/files-with-owner-only-permissions.js'
@@ -26,8 +26,9 @@ export function isFirstStore(folder: string): boolean {
 export async function createFirstStore(folder: string): Promise<void> {
   const [parent, mark] = [dirname(resolve(folder)), join(folder, FIRST_STORE_FILE)]
   try {
-    // The signer's user must be able to pass through the parent folders.
-    await mkdir(parent, { recursive: true, mode: 0o755 })
+    // The signer's user must be able to pass through new parent folders, whatever root's umask is.
+    const outermost = await mkdir(parent, { recursive: true, mode: 0o755 })
+    for (let path = parent; outermost && path.startsWith(outermost); path = dirname(path)) await chmod(path, 0o755)
     const isNew = !existsSync(folder)
     await makeFolder(folder)
     if ((await readdir(folder)).some((name) => name !== FIRST_STORE_FILE))
