@@ -8,7 +8,13 @@ import { MusigError } from '../base/errors.js'
 import type { Transaction } from '../core/model/transaction.js'
 import { defaultKeysOf, startDefaultQuery } from './default-keyed-queries.js'
 import { IsolatedState } from './isolated-keyed-state.js'
-import { type EntryReader, failedResult, type KeyedApplication, type QueryReads } from './keyed-application.js'
+import {
+  type EntryReader,
+  failedResult,
+  isKeyRange,
+  type KeyedApplication,
+  type QueryReads,
+} from './keyed-application.js'
 import type { KeyedResult, KeyedStateMachine, KeyRange, StoredEntry } from './keyed-state-machine.js'
 import { copyAnswer, queryFailure } from './query-answers.js'
 import { MAX_REASON, readReceipt } from './receipt-validation.js'
@@ -56,6 +62,7 @@ export function guardKeyedMachine(
       return apply(machine, transaction, position, new IsolatedState(transaction.deps, read, callsToJson), report)
     },
     keysOf(path) {
+      if (machine.query && !machine.keysOf) return unpagedKeysOf(path)
       try {
         return ownKeysOf(machine, path) ?? defaultKeysOf(path)
       } catch {
@@ -115,6 +122,12 @@ function heightsOf(keys: readonly string[], heights: ReadonlyMap<string, number>
     if (height !== undefined) own.set(key, height)
   }
   return own
+}
+
+/** Returns what a `query` without `keysOf` reads. It could not tell a page from a whole range. */
+export function unpagedKeysOf(path: string): QueryReads {
+  const reads = defaultKeysOf(path)
+  return isKeyRange(reads) ? { ...reads, limit: MAX_QUERY_KEYS + 1 } : reads
 }
 
 /** Returns what the state machine says that a path reads. Throws if the result is invalid. */

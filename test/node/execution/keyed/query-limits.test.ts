@@ -47,4 +47,20 @@ test('a query that exceeds a limit or throws names the cause, and the next one i
   }
 })
 
+test('a query without keysOf gets all the keys of a prefix, or fails', async () => {
+  const values = await openValues()
+  await values.startFrom('1'.repeat(64), () => [Array.from({ length: 10_001 }, (_, i): StoredEntry => [`a${i}`, '1'])])
+  const source = 'export const apply = () => ({ ok: true }), query = (path, values) => values.size'
+  const runtime = await startPooled(await codeOf(source), { values })
+  try {
+    assert.equal(
+      [await runtime.query('a2'), await runtime.query('a2*'), await runtime.query('a*,a0')],
+      [1, 1111, 10_000],
+    )
+    assert.match(await runtime.query('a*').then(String, String), 'reads more than 10000 keys')
+  } finally {
+    await runtime.close()
+  }
+})
+
 test.run()

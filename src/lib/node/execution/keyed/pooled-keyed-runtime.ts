@@ -4,7 +4,7 @@ import { availableParallelism } from 'node:os'
 import type { Id } from '../../../base/bytes.js'
 import type { Transaction } from '../../../core/model/transaction.js'
 import { defaultKeysOf, startDefaultQuery } from '../../../state-machines/default-keyed-queries.js'
-import { MAX_QUERY_READ_BYTES } from '../../../state-machines/guard-keyed-machine.js'
+import { MAX_QUERY_READ_BYTES, unpagedKeysOf } from '../../../state-machines/guard-keyed-machine.js'
 import type { EntryReader, QueryReads } from '../../../state-machines/keyed-application.js'
 import type { StoredEntry } from '../../../state-machines/keyed-state-machine.js'
 import { DEFAULT_MACHINE_WORKERS } from '../../../state-machines/worker-counts.js'
@@ -105,7 +105,8 @@ export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntim
   }
 
   async keysOf(path: string): Promise<QueryReads> {
-    return this.pool.provides('keysOf') ? this.#callForQuery((group) => group.addKeysOf(path)) : defaultKeysOf(path)
+    if (this.pool.provides('keysOf')) return this.#callForQuery((group) => group.addKeysOf(path))
+    return this.hasDefaultQueries ? defaultKeysOf(path) : unpagedKeysOf(path)
   }
 
   get hasDefaultQueries(): boolean {
