@@ -210,4 +210,10 @@ test('signers without proofs give matching replies, and too few of them give an 
   assert.equal(await cluster.connect({ verify: false }).client.query('doc:a'), A)
 })
 
+test('the error of one signer does not show that a key has no value', async () => {
+  cluster.liar.lies = changing((response) => asError(response, 404, 'NOT_FOUND'))
+  const { client } = cluster.connect({ addresses: [cluster.liar.url] })
+  assert.match(await failureOf(client.query('doc:a')), /^CHECK_FAILED cannot verify the read/)
+})
+
 test.run()

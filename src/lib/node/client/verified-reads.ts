@@ -83,7 +83,7 @@ export class VerifiedReads {
     const read = { ...query, leftMs: () => Math.max(1, Math.round(deadline - performance.now())) }
     if (!read.fresh) await coverUntracked(this.nodes, read.timeoutMs / 2)
     const pinned = read.from === undefined ? undefined : this.nodes.endpointOf(read.from)
-    const response = await (pinned ? this.#readPinned(read, pinned) : this.#readAnywhere(read))
+    const response = await (pinned ? this.#readPinned(read, pinned) : this.#readAnywhere(read).catch(doubtAbsence))
     if (response.value === undefined) throw nothingAt(read.path)
     return response
   }
@@ -275,6 +275,13 @@ function isBelow(stored: KeyValue, floor: Floor | undefined): boolean {
 
 function positionOf({ key, epoch, height }: KeyValue): NonNullable<ReadResponse['at']> {
   return { key, epoch, height }
+}
+
+/** Callers take `NOT_FOUND` as a verified answer, so a signer's error must not have that code. */
+function doubtAbsence(error: unknown): never {
+  if (!(error instanceof MusigError) || error.code !== 'NOT_FOUND') throw error
+  const message = `cannot verify the read: a signer responds without a proof that it has found nothing; ${OPT_OUT_ADVICE}`
+  throw new MusigError('CHECK_FAILED', message, { cause: error })
 }
 
 /** Ignores the error of a node that has no keyed state, or is too old to serve its values. */
