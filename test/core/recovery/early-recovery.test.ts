@@ -11,14 +11,19 @@ const ROOT = 4
 /** Hands all other signers one batch for each key, about which its root signer does nothing. */
 function withAbandonedBatches(keys: readonly string[], length = 1, shortWaits = true): SmallCluster {
   const cluster = new SmallCluster({ n: 5, rules: { shortWaits } })
+  abandon(cluster, keys, length)
+  return cluster
+}
+
+function abandon(cluster: SmallCluster, keys: readonly string[], length = 1): void {
   const linkKey = cluster.keys[ROOT]?.link ?? new Uint8Array()
-  for (const [sequence, key] of keys.entries()) {
+  for (const key of keys) {
+    const sequence = cluster.signers[0]?.journal.nextSequence(ROOT) ?? 0
     const transactions = Array.from({ length }, () => cluster.transaction([key]))
     const body = { epoch: 0, initiator: ROOT, sequence, time: 0, transactions }
     const batch = makeBatch(FAKE.ed25519, cluster.manifest.clusterId, linkKey, body)
     for (let to = 0; to < ROOT; to++) cluster.inject(ROOT, to, { type: 'have', batch, certificate: null })
   }
-  return cluster
 }
 
 /** Proposes a batch on these keys, and returns whether it is executed within a hop timeout. */
@@ -59,6 +64,20 @@ test('ballots that do not finish keep further early recoveries from starting', (
 
 test('each finished recovery makes room for the next', () => {
   assert.ok(executesSoon(withAbandonedBatches(MANY_KEYS), MANY_KEYS))
+})
+
+test('a root signer is distrusted for one period, which its short waits do not renew', () => {
+  const cluster = new SmallCluster({ n: 5 })
+  const blockedMs = (key: string): number => {
+    const from = cluster.now
+    abandon(cluster, [key])
+    assert.ok(cluster.settle(cluster.propose(0, [key]).id))
+    return cluster.now - from
+  }
+  const trustedMs = blockedMs('a')
+  cluster.run(4 * cluster.manifest.timing.recoveryTimeoutMs - 12 * HOP_MS)
+  assert.ok(blockedMs('b') < trustedMs / 2)
+  assert.ok(blockedMs('c') > trustedMs / 2)
 })
 
 test.run()
