@@ -71,6 +71,7 @@ test('an ambiguous or incomplete duration is not guessed', () => {
     '1M',
     '1 month',
     '1,5h',
+    ',5h',
     '1.000s',
     '1.5s',
     '500ms',

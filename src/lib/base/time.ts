@@ -60,7 +60,10 @@ export function readTime(typed: string, now: number): number {
  * unless the text is a duration of whole seconds.
  */
 export function readDurationSeconds(typed: string): number | undefined {
-  const text = trimPasted(typed.replace(/^(\D*)\.(?=\d)/, (_, before) => `${before}0.`)).replace(/\s+/g, ' ')
+  const text = trimPasted(typed.replace(/^(\D*)([.,])(?=\d)/, (_, before, mark) => `${before}0${mark}`)).replace(
+    /\s+/g,
+    ' ',
+  )
   const amounts = DURATION.exec(text)
   // A capital M often stands for months, which have no fixed length.
   if (text === '' || !amounts || /M(?![a-zA-Z])/.test(text)) return undefined
