@@ -164,7 +164,8 @@ attack('stableBeforeFenceVote', 'recovery moves an executed batch behind the fen
 })
 
 attack('fencesOrdered', 'two signers end the epoch with different fences', (rules) => {
-  const story = new FenceAttack({ n: 5, liars: [3, 4], deltaMs: DELTA_MS, rules })
+  // The script decides both fences in ballot 0, which an early ballot would interrupt.
+  const story = new FenceAttack({ n: 5, liars: [3, 4], deltaMs: DELTA_MS, rules: { ...rules, shortWaits: false } })
   const [first, second] = [story.fence(0), story.fence(1)]
   story.arrive(first, story.honest)
   story.arrive(second, story.honest)

@@ -102,6 +102,13 @@ test('a colluder can forward only one batch per hop timeout beyond the limit of 
   assert.equal([forward(), forward()], [true, false])
 })
 
+test('further fences of one root signer are admitted at the same low rate', () => {
+  const attack = new ChainAttack({ n: 5 })
+  const { transaction } = change(attack, { type: 'renew', time: 1 }, attack.manifest, 2)
+  const admitted = [0, 1, 2].map((sequence) => attack.supply(attack.root, 0, attack.batchOf(transaction, sequence)))
+  assert.equal(admitted, [true, true, false])
+})
+
 test('a root signer cannot exceed its limit alone, even if a quorum consists of all signers', () => {
   const attack = new ChainAttack({ n: 4 })
   attack.fillLimitAt(0)

@@ -67,18 +67,20 @@ export class ChainLimiter {
   }
 
   /**
-   * Whether to turn a batch away for now. `forwarder` is the signer that has supplied it, if the
-   * batch exceeds the limit on its root signer's undecided batches.
+   * Whether to turn a batch away for now. `isExcess` means that it exceeds the limit on its root
+   * signer's undecided batches.
    */
-  refuses({ id, keys, initiator }: Batch, forwarder: number | undefined): boolean {
+  refuses({ id, keys, initiator }: Batch, from: number, isExcess: boolean): boolean {
     const { journal, manifest, rules } = this.ctx
     const holdsFence = journal.fences.length > 0
     // The first fence always passes. So do the ordinary batches after it, because an accept of the
     // fence may wait for them (EPOCH-43), and the end of the epoch ends their chains.
     if (!rules.chainsLimited || isFence(keys) !== holdsFence || this.isNeeded(id)) return false
+    // An honest root signer proposes one fence in an epoch.
+    const isRationed = isExcess || journal.fences.some((fenceId) => journal.get(fenceId)?.batch.initiator === initiator)
     const isRefused =
       (holdsFence ? this.#hasCertifiedFence() : this.#prolongsChain(initiator)) ||
-      (forwarder !== undefined && !this.ctx.passesRateLimit('excess batch', forwarder, manifest.timing.hopTimeoutMs))
+      (isRationed && !this.ctx.passesRateLimit('excess batch', from, manifest.timing.hopTimeoutMs))
     if (isRefused) dropOldest(this.#refused.add(id), MAX_REMEMBERED_BATCHES)
     return isRefused
   }
