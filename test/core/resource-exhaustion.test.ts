@@ -159,7 +159,8 @@ test('a vote that reaches too far back does not invalidate the votes with which 
 })
 
 longTest('batches that two Byzantine signers forward endlessly are not all checked at each execution', () => {
-  const cluster = new SmallCluster({ n: 15 })
+  // The limit on forwarded batches is off, so that they pile up at once.
+  const cluster = new SmallCluster({ n: 15, rules: { chainsLimited: false } })
   cluster.delay = ({ to }) => (to === 0 ? undefined : HOP_MS)
   for (let sequence = 0; sequence < 2000; sequence++) {
     const body = { epoch: 0, initiator: 13, sequence, time: 0, transactions: [cluster.transaction(['k'])] }

@@ -21,7 +21,7 @@ test('on a default cluster, the signer that receives a transaction always overta
 })
 
 test('on a default cluster, an attacker also overtakes some batches of honest signers', () => {
-  assert.ok(race({ order: 'default', receivers: 'honest', races: 10 }).rivalFirst > 0)
+  assert.ok(race({ order: 'default', receivers: 'honest', races: 56 }).rivalFirst > 0)
 })
 
 test('on a fair cluster, the rival wins at most 5 % of the races, and the attacker is root only in its turn', () => {

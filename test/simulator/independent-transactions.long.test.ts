@@ -40,6 +40,8 @@ function runBesideStalledBatch(seed: number): { key: number; latencyMs: number }
   const { world, manifest } = startRun(scenario, {
     countBytes: false,
     wrap: ignoreVotes,
+    // An early ballot would end the stall before it could delay anything.
+    rules: { shortWaits: false },
     viewer: { sent() {}, onEffect },
   })
   let requestId = 1_000_000
