@@ -4,7 +4,7 @@
  */
 
 /** The limit for documents that wrap receipts or values, which have at most 500 levels. */
-const MAX_DOCUMENT_DEPTH = 1000
+export const MAX_DOCUMENT_DEPTH = 1000
 
 const [QUOTE, BACKSLASH] = [0x22, 0x5c]
 const [OPEN_LIST, CLOSE_LIST, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d]

@@ -6,7 +6,7 @@
 import { compareText, type Id, shorten, toHex } from '../../base/bytes.js'
 import { fromJson, object, quoted, rejectValue, text } from '../../base/codec.js'
 import { MusigError, reasonOf } from '../../base/errors.js'
-import { parseJson } from '../../base/json-depth.js'
+import { findExcessiveNesting, MAX_DOCUMENT_DEPTH, parseJson } from '../../base/json-depth.js'
 import { type Line, readLines } from '../../base/text-decoding.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { keyedBuiltIn } from '../../state-machines/built-in-machines.js'
@@ -102,6 +102,12 @@ function objectIn(line: Line): Fields | undefined {
   }
 }
 
+function whyNoObject(line: Line): string {
+  return findExcessiveNesting(line.text, MAX_DOCUMENT_DEPTH) === undefined
+    ? 'not a JSON object, so the export is cut off or damaged'
+    : `more than ${MAX_DOCUMENT_DEPTH} levels of nesting`
+}
+
 /** Yields the parsed content lines in groups. Calls `end` if the trailer is the last line. */
 async function* readContent<T>(
   groups: AsyncIterable<readonly Line[]>,
@@ -115,8 +121,7 @@ async function* readContent<T>(
     for (const line of lines) {
       const path = `${what}, line ${line.number}`
       if (trailer) rejectValue(path, `text follows the trailer; ${ADVICE}`)
-      const fields =
-        objectIn(line) ?? rejectValue(path, `not a JSON object, so the export is cut off or damaged; ${ADVICE}`)
+      const fields = objectIn(line) ?? rejectValue(path, `${whyNoObject(line)}; ${ADVICE}`)
       if ('checksum' in fields) trailer = fromJson(trailerCodec, fields, `${path}: trailer`)
       else items.push(parse(fields, path))
     }
