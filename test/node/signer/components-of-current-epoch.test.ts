@@ -88,7 +88,7 @@ async function evicting(at: { epoch: number; doing: string }, happens: (epoch: C
   const epoch: CurrentEpoch = new CurrentEpoch({
     clock: { protocolTimeMs: Date.now(), read: () => ({ isConfirmed: true, ownSkewMs: 0 }) },
     running: {
-      config: { self: 0, manifest, key, addresses: async () => new Map() },
+      config: { self: 0, manifest, key, store: 'no-such-store', addresses: async () => new Map() },
       crypto: FAKE,
       tables: { ids: new IdTable(), keys: new KeyTable() },
       log,
