@@ -10,18 +10,18 @@ import { transactionId } from '../../core/model/transaction.js'
 import type { NodeState } from './response-builders.js'
 
 /** What a transaction can wait for, with the words that complete “it waits for …”. */
-export const AWAITED = {
+export const AWAITED: Record<Wait['awaits'], string> = {
   batch: 'a signer to propose it in a batch',
   decision: 'a quorum to decide its batch',
   predecessor: 'an earlier batch that is not decided or has not arrived',
   epoch: 'a quorum to end the epoch',
   execution: 'the state machine',
-} as const
+}
 
 /** A transaction that a signer has accepted and not finished. A batch is named by its first one. */
 export interface Wait {
   txId: Id
-  awaits: keyof typeof AWAITED
+  awaits: 'batch' | 'decision' | 'predecessor' | 'epoch' | 'execution'
   waitedMs: number
 }
 
