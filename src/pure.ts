@@ -101,16 +101,10 @@ export {
   transactionId,
   transactionToJson,
 } from './lib/library/transactions.js'
-export type { PrunedTree } from './lib/results/fact-tree.js'
-export type { Proof } from './lib/results/proof.js'
-export type { ProofFile, ProvedValue, ReceiptClaim, ValuesClaim } from './lib/results/proof-file.js'
-export type { ProofSigners, ProofVerdict, ProvedReceipt, ProvedValues } from './lib/results/verify-proof-file.js'
-export type { Violation } from './lib/simulator/history-of-simulated-run.js'
-export type { Scenario, Topology } from './lib/simulator/settings.js'
-export { Append } from './lib/state-machines/append-only-log-state-machine.js'
-export type { DocumentChange } from './lib/state-machines/apply-document-change.js'
-export { machineByName } from './lib/state-machines/built-in-machines.js'
-export { inMemory } from './lib/state-machines/in-memory-keyed-machine.js'
+export { Append } from './lib/machines/append-log.js'
+export type { DocumentChange } from './lib/machines/apply-document-change.js'
+export { machineByName } from './lib/machines/built-in-machines.js'
+export { inMemory } from './lib/machines/in-memory-keyed-machine.js'
 export {
   allPayload,
   createPayload,
@@ -120,8 +114,19 @@ export {
   patchPayload,
   putPayload,
   updatePayload,
-} from './lib/state-machines/json-document-store.js'
-export type { KeyedState, KeyedStateMachine, KeyRange, StoredEntry } from './lib/state-machines/keyed-state-machine.js'
-export { accountKey, Ledger, openPayload, transferPayload } from './lib/state-machines/ledger.js'
-export type { Draft } from './lib/state-machines/parse-operation-payloads.js'
-export type { Position, Receipt, StateMachine } from './lib/state-machines/state-machine.js'
+} from './lib/machines/json-document-store.js'
+export type { KeyedState, KeyedStateMachine, KeyRange, StoredEntry } from './lib/machines/keyed-state-machine.js'
+export { accountKey, Ledger, openPayload, transferPayload } from './lib/machines/ledger.js'
+export type { Draft } from './lib/machines/parse-operation-payloads.js'
+export type { Position, Receipt, StateMachine } from './lib/machines/state-machine.js'
+export type { PrunedTree } from './lib/protocols/results/fact-tree.js'
+export type { Proof } from './lib/protocols/results/proof.js'
+export type { ProofFile, ProvedValue, ReceiptClaim, ValuesClaim } from './lib/protocols/results/proof-file.js'
+export type {
+  ProofSigners,
+  ProofVerdict,
+  ProvedReceipt,
+  ProvedValues,
+} from './lib/protocols/results/verify-proof-file.js'
+export type { Violation } from './lib/simulator/history-of-simulated-run.js'
+export type { Scenario, Topology } from './lib/simulator/settings.js'

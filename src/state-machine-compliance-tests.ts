@@ -2,11 +2,11 @@
  * The package's exports for tests of new state machines: the compliance tests, and a function that
  * loads a machine from its file as a signer does.
  */
-import { startBlockingKeyedMachine } from './lib/node/execution/keyed/blocking-keyed-machine.js'
-import type { LoadedMachine } from './lib/node/execution/loaded-machine.js'
-import { machineFileName, readMachineCode } from './lib/node/execution/machine-code.js'
-import { loadMachine, newMachineName } from './lib/node/execution/state-machine-loader.js'
-import { isKeyedMachine } from './lib/state-machines/state-machine-versions.js'
+import { startBlockingKeyedMachine } from './lib/execution/keyed/blocking-keyed-machine.js'
+import type { LoadedMachine } from './lib/execution/loaded-machine.js'
+import { machineFileName, readMachineCode } from './lib/execution/machine-code.js'
+import { loadMachine, newMachineName } from './lib/execution/state-machine-loader.js'
+import { isKeyedMachine } from './lib/machines/state-machine-versions.js'
 
 export {
   clientKey,
@@ -14,8 +14,8 @@ export {
   type Sample,
   type Suite,
   transactionOf,
-} from './lib/state-machines/compliance-test-harness.js'
-export { complies } from './lib/state-machines/compliance-tests.js'
+} from './lib/machines/compliance-test-harness.js'
+export { complies } from './lib/machines/compliance-tests.js'
 export type { LoadedMachine }
 
 /** The names of files by their digests. Finding a name starts the file, which tests open often. */

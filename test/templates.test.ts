@@ -11,7 +11,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import PeerStart from '../src/commands/peer/start.js'
 import SignerStart from '../src/commands/signer/start.js'
-import { NO_RESTART_SIGNAL } from '../src/lib/node/system/force-exit.js'
+import { NO_RESTART_SIGNAL } from '../src/lib/system/force-exit.js'
 import { skipped } from './skip.js'
 
 const unitOf = (node: string) => fileURLToPath(new URL(`../templates/musig-${node}@.service`, import.meta.url))
@@ -35,7 +35,7 @@ for (const { node, command, needed } of [
   })
 
 test('a node whose disk hangs exits at once, under systemd with the signal that prevents a restart', () => {
-  const module = new URL('../dist/lib/node/system/force-exit.js', import.meta.url).href
+  const module = new URL('../dist/lib/system/force-exit.js', import.meta.url).href
   const endOf = (env: NodeJS.ProcessEnv) =>
     spawnSync(process.execPath, ['--input-type=module', '--eval', `(await import('${module}')).forceExit()`], {
       env,

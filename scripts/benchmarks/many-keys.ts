@@ -18,7 +18,7 @@ import { parseArgs } from 'node:util'
 import { allPayload, Client, newTransaction, openPayload, type Transaction } from '../../src/index.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
 import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
-import { parseMachineName } from '../../src/lib/state-machines/state-machine-versions.js'
+import { parseMachineName } from '../../src/lib/machines/state-machine-versions.js'
 import { TemporaryCluster } from '../fault-tests/chaos/temporary-cluster.js'
 
 const { values } = parseArgs({

@@ -14,7 +14,7 @@ const PROCESSES = {
   'src/lib/node/signer/signer-process-entry-point.ts': 'signer.js',
   'src/lib/node/peer/peer-process-entry-point.ts': 'peer.js',
   // Worker threads of the signer and peer, whose bundles must be in the same folder.
-  'src/lib/node/execution/threads/machine-worker.ts': 'machine-worker.js',
+  'src/lib/execution/threads/machine-worker.ts': 'machine-worker.js',
   'src/lib/node/keys/signing-worker.ts': 'signing-worker.js',
 }
 

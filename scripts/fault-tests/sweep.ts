@@ -8,7 +8,7 @@
  */
 import { parseArgs } from 'node:util'
 import { ALL_RULES } from '../../src/lib/core/rules-that-tests-can-disable.js'
-import { ALL_RESULT_RULES } from '../../src/lib/results/result-rules.js'
+import { ALL_RESULT_RULES } from '../../src/lib/protocols/results/result-rules.js'
 import { formatTraceLine, type TraceLine } from '../../src/lib/simulator/format-event-trace.js'
 import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import { SWEEP_SCENARIO } from '../../src/lib/simulator/seed-sweep.js'

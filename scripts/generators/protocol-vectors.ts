@@ -76,7 +76,7 @@ import { countedViews, type VoteSet, voteSetOf } from '../../src/lib/core/model/
 import { fastValue, slowValue, tallyOf, type Value, valueCodec } from '../../src/lib/core/model/vote-tally.js'
 import { KeyLogs } from '../../src/lib/core/ordering/dependency-key-logs.js'
 import { type DecidedBatch, rankedOrder } from '../../src/lib/core/ordering/ranked-pairs.js'
-import { framed } from '../../src/lib/learner/snapshot-parser.js'
+import { framed } from '../../src/lib/protocols/state-sync/snapshot-parser.js'
 import { fairOrderVectors } from './fair-order-vectors.js'
 import { priorityVectors } from './priority-vectors.js'
 import { changeVectors, closingVectors, evidenceVectors, handshakeVectors } from './rare-message-vectors.js'

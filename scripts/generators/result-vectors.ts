@@ -7,18 +7,18 @@ import type { Crypto } from '../../src/lib/bls/backend.js'
 import { jointSignature } from '../../src/lib/bls/multi-signature.js'
 import type { ResultMessage, ResultMessageOf, Subject } from '../../src/lib/core/model/result-messages.js'
 import type { Batch } from '../../src/lib/core/model/transaction.js'
-import { leavesOf } from '../../src/lib/results/fact-tree.js'
-import { leafHash, type ReceiptFact, type ValueFact } from '../../src/lib/results/facts.js'
-import { resultsDigest, resultThreshold } from '../../src/lib/results/proof.js'
-import { ResultCertificate } from '../../src/lib/results/result-certificate.js'
+import { valueHash } from '../../src/lib/machines/keyed-state-digest.js'
+import { leavesOf } from '../../src/lib/protocols/results/fact-tree.js'
+import { leafHash, type ReceiptFact, type ValueFact } from '../../src/lib/protocols/results/facts.js'
+import { resultsDigest, resultThreshold } from '../../src/lib/protocols/results/proof.js'
+import { ResultCertificate } from '../../src/lib/protocols/results/result-certificate.js'
 import {
   certifiedTree,
   receiptsSubtree,
   requestId,
   valueSubtree,
   writesSubtree,
-} from '../../src/lib/results/subjects.js'
-import { valueHash } from '../../src/lib/state-machines/keyed-state-digest.js'
+} from '../../src/lib/protocols/results/subjects.js'
 import type { Signing } from '../../test/core/model/evidence-samples.js'
 
 /** Returns the receipt facts of a batch whose transaction 2 is a duplicate, and 3 has no keys. */

@@ -20,7 +20,7 @@ import { verifyFlag } from '../lib/cli/transaction-flags.js'
 import { writeOutput } from '../lib/cli/write-output-file.js'
 import { DEFAULTS } from '../lib/cluster/local/start-cluster.js'
 import { LIMITS } from '../lib/core/model/protocol-limits.js'
-import { MACHINE_NAMES } from '../lib/state-machines/built-in-machines.js'
+import { MACHINE_NAMES } from '../lib/machines/built-in-machines.js'
 
 /** A numeric flag between 0 and a maximum. With `isAboveZero`, the value 0 is not allowed. */
 const number = Flags.custom<number, { most: number; isAboveZero?: boolean }>({

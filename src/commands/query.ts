@@ -9,7 +9,7 @@ import { fromFlag, verifyFlag, verifySettingsOf } from '../lib/cli/transaction-f
 import { type ClusterConnection, withCluster } from '../lib/cluster/open-cluster-client.js'
 import { proveQuery } from '../lib/cluster/prove-query.js'
 import type { Client, NodeRef, ReadResponse } from '../lib/node/client/client.js'
-import { proofFileText } from '../lib/results/proof-file.js'
+import { proofFileText } from '../lib/protocols/results/proof-file.js'
 
 /** Without `--fresh`, how long a linearizable read is tried before falling back to a plain read. */
 const FRESH_ATTEMPT_MS = 1_000

@@ -6,8 +6,8 @@ import { fromJson } from '../../src/lib/base/codec.js'
 import { toNfc } from '../../src/lib/base/nfc.js'
 import { normalizeKey } from '../../src/lib/core/model/dependency-keys.js'
 import { dependencyKeys } from '../../src/lib/core/model/transaction.js'
-import { keyFilter } from '../../src/lib/node/execution/key-filter.js'
-import { isStorableKey } from '../../src/lib/state-machines/stored-values.js'
+import { keyFilter } from '../../src/lib/execution/key-filter.js'
+import { isStorableKey } from '../../src/lib/machines/stored-values.js'
 
 /** What `normalize` gives on Node 22.9. Its Unicode 15.1 normalizes like 15.0. */
 const UNICODE_15_DIGEST = '3ddc70a957dc91bc5f51eb2b9db654ac405095b33e65d4412f92cfd303e008f1'

@@ -8,7 +8,7 @@ import * as assert from 'uvu/assert'
 import { withTemporaryCluster } from '../../src/lib/bench/temporary-cluster.js'
 import { ClusterFolder } from '../../src/lib/cluster/cluster-folder.js'
 import { stopCluster } from '../../src/lib/cluster/local/stop-cluster.js'
-import { takeLock } from '../../src/lib/node/system/lock-file.js'
+import { takeLock } from '../../src/lib/system/lock-file.js'
 
 const show = async (steps: readonly { run(say: (detail: string) => void): Promise<void> }[]) => {
   for (const step of steps) await step.run(() => {})

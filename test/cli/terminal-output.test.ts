@@ -14,7 +14,7 @@ const root = fileURLToPath(new URL('../../src', import.meta.url))
 const DOORS = [
   join('lib/cli/terminal-output.ts'),
   join('lib/node/client/platform/browser.ts'),
-  join('lib/node/execution/threads/machine-thread.ts'),
+  join('lib/execution/threads/machine-thread.ts'),
   join('lib', 'node', 'process', 'process-entry-point.ts'),
 ]
 const WRITES = /process\.std(out|err)\.write|console\.|super\.(log|warn)|\bux\./

@@ -11,7 +11,7 @@ import { createTransport } from '../../src/lib/node/links/transport.js'
 import { runSigners } from '../../src/lib/node/signer/run-signers-until-shutdown.js'
 import type { IoFactories } from '../../src/lib/node/signer/running-signer-options.js'
 import { readConfigs } from '../../src/lib/node/signer/signer-config.js'
-import { openStore } from '../../src/lib/node/store/leveldb-record-store.js'
+import { openStore } from '../../src/lib/storage/leveldb-record-store.js'
 
 const { values } = parseArgs({ options: { pack: { type: 'string' }, lie: { type: 'string' } } })
 const { pack, lie = '' } = values

@@ -21,6 +21,7 @@ import { type Manifest, readManifest, type SignerEntry, signerEntry } from '../.
 import { type ReconfigurationStep, signerIndexOf } from '../../src/lib/core/model/reconfiguration.js'
 import { signTransaction, type Transaction, transactionId } from '../../src/lib/core/model/transaction.js'
 import { decodeRecord, recordCodec } from '../../src/lib/core/model/write-ahead-log-records.js'
+import { openPayload, transferPayload } from '../../src/lib/machines/ledger.js'
 import type { TransactionResult } from '../../src/lib/node/api/response-builders.js'
 import type { SignerStatusResponse } from '../../src/lib/node/api/signer-status.js'
 import { Client } from '../../src/lib/node/client/client.js'
@@ -28,13 +29,12 @@ import { nodeEd25519 } from '../../src/lib/node/keys/ed25519.js'
 import { randomSecretKey } from '../../src/lib/node/keys/key-derivation.js'
 import { openSecret } from '../../src/lib/node/keys/keystore.js'
 import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
-import { openStore } from '../../src/lib/node/store/leveldb-record-store.js'
 import {
   findCombinedEvidence,
   type OwnedRecord,
   recordsOf,
 } from '../../src/lib/simulator/find-provable-misbehaviour.js'
-import { openPayload, transferPayload } from '../../src/lib/state-machines/ledger.js'
+import { openStore } from '../../src/lib/storage/leveldb-record-store.js'
 import { Bench } from '../commands/musig.js'
 import { bundleSigner } from '../node/bundle-signer.js'
 import { until } from '../until.js'

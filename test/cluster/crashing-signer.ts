@@ -25,8 +25,8 @@ import { createTransport } from '../../src/lib/node/links/transport.js'
 import { runSigners } from '../../src/lib/node/signer/run-signers-until-shutdown.js'
 import type { IoFactories } from '../../src/lib/node/signer/running-signer-options.js'
 import { readConfigs } from '../../src/lib/node/signer/signer-config.js'
-import { openStore } from '../../src/lib/node/store/leveldb-record-store.js'
-import type { TransportHandlers } from '../../src/lib/node/store-and-transport-interfaces.js'
+import type { TransportHandlers } from '../../src/lib/storage/interfaces.js'
+import { openStore } from '../../src/lib/storage/leveldb-record-store.js'
 import { FIRST_ORDER, type Met, type Order, type Point, type Said, type Wanted } from './crash-point.js'
 
 /**

@@ -10,7 +10,7 @@ import * as assert from 'uvu/assert'
 import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.js'
 import type { NodeStatus } from '../../src/lib/node/api/node-status.js'
 import { LiveCluster } from '../commands/live-cluster.js'
-import { get, type ProvedResult, subscribe } from '../node/results/proof-fixture.js'
+import { get, type ProvedResult, subscribe } from '../replica/results/proof-fixture.js'
 import { until } from '../until.js'
 
 const bench = new LiveCluster()

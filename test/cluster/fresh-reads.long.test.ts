@@ -11,8 +11,8 @@ import { type Access, findLinearizabilityViolations } from '../../scripts/fault-
 import { TemporaryCluster } from '../../scripts/fault-tests/chaos/temporary-cluster.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import { newTransaction } from '../../src/lib/library/transactions.js'
+import { putPayload } from '../../src/lib/machines/json-document-store.js'
 import { Client } from '../../src/lib/node/client/client.js'
-import { putPayload } from '../../src/lib/state-machines/json-document-store.js'
 
 const N = 5
 const KEYS = 4

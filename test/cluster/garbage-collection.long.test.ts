@@ -5,7 +5,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { startGcEpoch } from '../../src/lib/cluster/reconfiguration/reconfigure-local-cluster.js'
 import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.js'
-import { openPayload } from '../../src/lib/state-machines/ledger.js'
+import { openPayload } from '../../src/lib/machines/ledger.js'
 import { bench, cluster, Load, opened, sameAt, transactionOf } from './reconfiguration-fixture.js'
 
 const NAME = 'renew'

@@ -8,14 +8,9 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { newTransaction } from '../../src/lib/library/transactions.js'
+import { createPayload, deletePayload, putPayload, updatePayload } from '../../src/lib/machines/json-document-store.js'
+import type { Draft } from '../../src/lib/machines/parse-operation-payloads.js'
 import type { TransactionResult } from '../../src/lib/node/api/response-builders.js'
-import {
-  createPayload,
-  deletePayload,
-  putPayload,
-  updatePayload,
-} from '../../src/lib/state-machines/json-document-store.js'
-import type { Draft } from '../../src/lib/state-machines/parse-operation-payloads.js'
 import { until } from '../until.js'
 import { bench, clientOf, cluster, ready } from './reconfiguration-fixture.js'
 

@@ -14,8 +14,8 @@ import { Client, newTransaction, type Receipt, type Transaction, type Transactio
 import { toHex, utf8 } from '../../src/lib/base/bytes.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import { transactionId } from '../../src/lib/core/model/transaction.js'
+import { randomScript, scriptedMachine, serialMachine } from '../execution/keyed/scripted-machine.js'
 import { freshSeed } from '../fresh-seed.js'
-import { randomScript, scriptedMachine, serialMachine } from '../node/execution/keyed/scripted-machine.js'
 import { until } from '../until.js'
 
 const SIGNERS = [0, 1, 2]

@@ -18,7 +18,7 @@ import {
   encodeRecord,
   recordCodec,
 } from '../../src/lib/core/model/write-ahead-log-records.js'
-import { openStore } from '../../src/lib/node/store/leveldb-record-store.js'
+import { openStore } from '../../src/lib/storage/leveldb-record-store.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 
 const SIGNER = 3

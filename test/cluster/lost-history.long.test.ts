@@ -11,7 +11,7 @@ import * as assert from 'uvu/assert'
 import { fromHex } from '../../src/lib/base/bytes.js'
 import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.js'
 import { type DurableRecord, decodeRecord, recordCodec } from '../../src/lib/core/model/write-ahead-log-records.js'
-import { openStore } from '../../src/lib/node/store/leveldb-record-store.js'
+import { openStore } from '../../src/lib/storage/leveldb-record-store.js'
 import { LiveCluster, type TxDocument } from '../commands/live-cluster.js'
 import { until } from '../until.js'
 

@@ -16,7 +16,7 @@ import { loadManifest, verifyProof } from '../../src/pure.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 import { EpochsFixture } from '../core/model/epochs-fixture.js'
 import { freshSeed } from '../fresh-seed.js'
-import { receiptFile, tampered, valuesFile } from '../results/proof-file-fixture.js'
+import { receiptFile, tampered, valuesFile } from '../protocols/results/proof-file-fixture.js'
 import { skipped } from '../skip.js'
 import { until } from '../until.js'
 

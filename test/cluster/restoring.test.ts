@@ -10,7 +10,7 @@ import * as assert from 'uvu/assert'
 import { ClusterFolder, type ClusterRecord } from '../../src/lib/cluster/cluster-folder.js'
 import { awaitReady } from '../../src/lib/cluster/local/await-ready.js'
 import { restoreProgress } from '../../src/lib/cluster/local/launch-signers.js'
-import { restoreProgressLogger } from '../../src/lib/node/store/report-progress-during-restore.js'
+import { restoreProgressLogger } from '../../src/lib/replica/checkpoints/restore-progress.js'
 
 const STALL_MS = 400
 

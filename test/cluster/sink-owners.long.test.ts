@@ -8,10 +8,10 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.js'
-import type { SinkStatus } from '../../src/lib/node/sinks/deliver-transactions-to-sink.js'
+import type { SinkStatus } from '../../src/lib/replica/sinks/sink-delivery.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 
-import { assertWhole, recordsOf } from '../node/sinks/whole.js'
+import { assertWhole, recordsOf } from '../replica/sinks/whole.js'
 import { until } from '../until.js'
 
 const cluster = new LiveCluster()

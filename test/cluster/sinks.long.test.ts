@@ -21,8 +21,8 @@ import { processesOf } from '../../src/lib/cluster/local/process-control.js'
 import { clusterStatus } from '../../src/lib/cluster/status/collect-status.js'
 import { Client } from '../../src/lib/node/client/client.js'
 
-import { noServer, PostgresServer } from '../node/sinks/postgres-server.js'
-import { assertExact, type Judged, recordsOf, type ToldBatch, toldBatch } from '../node/sinks/whole.js'
+import { noServer, PostgresServer } from '../replica/sinks/postgres-server.js'
+import { assertExact, type Judged, recordsOf, type ToldBatch, toldBatch } from '../replica/sinks/whole.js'
 import { skipped } from '../skip.js'
 import { until } from '../until.js'
 

@@ -3,7 +3,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { readTimeBound } from '../../src/lib/cli/time-bound-flag.js'
 import { timeBoundFields } from '../../src/lib/cluster/time-bound.js'
-import { newestName } from '../../src/lib/state-machines/state-machine-versions.js'
+import { newestName } from '../../src/lib/machines/state-machine-versions.js'
 
 const fieldsOf = (machine: string, timeBoundMs?: number, distanceMs = 0) =>
   timeBoundFields({ machine, timeBoundMs, distanceMs }, newestName(machine), false)

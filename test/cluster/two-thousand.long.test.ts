@@ -17,10 +17,10 @@ import { noble, nobleEd25519 } from '../../src/lib/bls/noble-backend.js'
 import { certificateCodec, validateCertificate } from '../../src/lib/core/model/certificate.js'
 import { readManifest } from '../../src/lib/core/model/manifest.js'
 import { signTransaction } from '../../src/lib/core/model/transaction.js'
+import { putPayload } from '../../src/lib/machines/json-document-store.js'
 import type { TransactionResult } from '../../src/lib/node/api/response-builders.js'
 import { Client } from '../../src/lib/node/client/client.js'
 import { nodeEd25519 } from '../../src/lib/node/keys/ed25519.js'
-import { putPayload } from '../../src/lib/state-machines/json-document-store.js'
 import { Bench } from '../commands/musig.js'
 
 const N = 7

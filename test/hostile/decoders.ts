@@ -23,6 +23,11 @@ import { deriveFromVotes } from '../../src/lib/inspect/parse-votes-file.js'
 import { readCertificateFile, verifyCertificate } from '../../src/lib/inspect/verify-certificate.js'
 import { verifyEvidenceFile } from '../../src/lib/inspect/verify-evidence.js'
 import { readClaim, readDocuments } from '../../src/lib/inspect/verify-signature.js'
+import { readJson } from '../../src/lib/machines/deterministic-json.js'
+import { createPayload, Documents, deletePayload, putPayload } from '../../src/lib/machines/json-document-store.js'
+import { Ledger, openPayload, transferPayload } from '../../src/lib/machines/ledger.js'
+import type { StateMachine } from '../../src/lib/machines/state-machine.js'
+import { readTransactionLines } from '../../src/lib/machines/transaction-file-parser.js'
 import { readJsonTransaction } from '../../src/lib/node/api/read-json-transactions.js'
 import { readBody } from '../../src/lib/node/api/request-validation.js'
 import { nodeEd25519 } from '../../src/lib/node/keys/ed25519.js'
@@ -37,17 +42,7 @@ import {
 } from '../../src/lib/node/links/handshake.js'
 import { linkFaultsCodec } from '../../src/lib/node/links/link-fault-injection.js'
 import { readConfigs } from '../../src/lib/node/signer/signer-config.js'
-import { HeadFile, readHead } from '../../src/lib/node/store/marker-of-last-durable-record.js'
-import { readJson } from '../../src/lib/state-machines/deterministic-json.js'
-import {
-  createPayload,
-  Documents,
-  deletePayload,
-  putPayload,
-} from '../../src/lib/state-machines/json-document-store.js'
-import { Ledger, openPayload, transferPayload } from '../../src/lib/state-machines/ledger.js'
-import type { StateMachine } from '../../src/lib/state-machines/state-machine.js'
-import { readTransactionLines } from '../../src/lib/state-machines/transaction-file-parser.js'
+import { HeadFile, readHead } from '../../src/lib/storage/head-file.js'
 import { Liars } from '../core/model/evidence-samples.js'
 import { FAKE } from '../core/small-cluster.js'
 import { testCluster } from '../node/links/mesh.js'

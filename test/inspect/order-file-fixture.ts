@@ -17,7 +17,7 @@ import { getSigners } from '../../src/lib/simulator/signer-keys.js'
 import { Liars } from '../core/model/evidence-samples.js'
 import { FAKE } from '../core/small-cluster.js'
 import { freshSeed } from '../fresh-seed.js'
-import { tampered } from '../results/proof-file-fixture.js'
+import { tampered } from '../protocols/results/proof-file-fixture.js'
 
 export const START_US = 1_700_000_000_000_000
 

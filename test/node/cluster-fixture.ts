@@ -10,11 +10,11 @@ import { toHex, utf8 } from '../../src/lib/base/bytes.js'
 import { digestOf } from '../../src/lib/base/hash.js'
 import { type Manifest, type ManifestContent, manifestToJson, signerEntry } from '../../src/lib/core/model/manifest.js'
 import { signTransaction, type Transaction } from '../../src/lib/core/model/transaction.js'
+import type { Json } from '../../src/lib/machines/deterministic-json.js'
+import { putPayload } from '../../src/lib/machines/json-document-store.js'
 import { insecureKey, keyFileText, openSecret } from '../../src/lib/node/keys/keystore.js'
 import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
 import type { SignerConfig } from '../../src/lib/node/signer/signer-config.js'
-import type { Json } from '../../src/lib/state-machines/deterministic-json.js'
-import { putPayload } from '../../src/lib/state-machines/json-document-store.js'
 import { testManifest } from '../manifest.js'
 
 export const TOKEN = 'f'.repeat(64)

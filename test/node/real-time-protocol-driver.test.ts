@@ -10,8 +10,8 @@ import type { Effect, Event, ExecutedBatch, Steppable } from '../../src/lib/core
 import { decodeMessage, encodeMessage, type Message, messageCodec } from '../../src/lib/core/model/message.js'
 import { makeBatch, type Transaction } from '../../src/lib/core/model/transaction.js'
 import type { DurableRecord } from '../../src/lib/core/model/write-ahead-log-records.js'
-import { Driver, type DriverObserver } from '../../src/lib/node/real-time-protocol-driver.js'
-import type { Signing } from '../../src/lib/node/store-and-transport-interfaces.js'
+import { Driver, type DriverObserver } from '../../src/lib/replica/driver.js'
+import type { Signing } from '../../src/lib/storage/interfaces.js'
 import { until } from '../until.js'
 import { HeldStore, RecordingTransport } from './memory-ports.js'
 

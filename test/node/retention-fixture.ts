@@ -10,7 +10,7 @@ import { NodeSupervisor } from '../../src/lib/node/process/node-supervisor.js'
 import { RunningSigner } from '../../src/lib/node/signer/running-signer.js'
 import type { RunningSignerOptions } from '../../src/lib/node/signer/running-signer-options.js'
 import { loadConfig, type SignerConfig } from '../../src/lib/node/signer/signer-config.js'
-import { SharedTables } from '../../src/lib/node/store/id-tables-shared-within-process.js'
+import { SharedTables } from '../../src/lib/storage/shared-id-tables.js'
 import { until } from '../until.js'
 import { type ClusterFiles, clusterFiles, TOKEN } from './cluster-fixture.js'
 

@@ -7,11 +7,11 @@ import { cpSync, mkdirSync, rmdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
+import { WebhookServer } from '../replica/sinks/webhook-server.js'
+import { recordsOf } from '../replica/sinks/whole.js'
 import { until } from '../until.js'
 import { RetentionCluster } from './retention-fixture.js'
 import { peerStatus, startPeer } from './signers-fixture.js'
-import { WebhookServer } from './sinks/webhook-server.js'
-import { recordsOf } from './sinks/whole.js'
 
 const RETENTION_SECONDS = 10
 const LIMIT_MS = 120_000

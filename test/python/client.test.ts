@@ -15,7 +15,7 @@ import { Project } from '../library/packed.js'
 import { isLongRun, longTest } from '../long-run.js'
 import { clusterFiles } from '../node/cluster-fixture.js'
 import { startSigner } from '../node/signers-fixture.js'
-import { hasOpenssl, OwnAuthority } from '../node/sinks/own-authority.js'
+import { hasOpenssl, OwnAuthority } from '../replica/sinks/own-authority.js'
 import { skipped } from '../skip.js'
 import { installClient, pythonProblem } from './installed-client.js'
 

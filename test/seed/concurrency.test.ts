@@ -11,7 +11,7 @@ import {
   deletePayload,
   patchPayload,
   updatePayload,
-} from '../../src/lib/state-machines/json-document-store.js'
+} from '../../src/lib/machines/json-document-store.js'
 import { HOP_MS, SmallCluster } from '../core/small-cluster.js'
 
 test('“Transactions from MuSig can be configured as events to the state machine”: create, update, patch, delete', () => {

@@ -2,7 +2,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { resultRun } from '../../scripts/fault-tests/result-scenarios.js'
-import type { ResultRules } from '../../src/lib/results/result-rules.js'
+import type { ResultRules } from '../../src/lib/protocols/results/result-rules.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { simulate } from '../../src/lib/simulator/simulate.js'
 

@@ -28,18 +28,18 @@ import {
 import { encodeRecord, recordCodec } from '../../../src/lib/core/model/write-ahead-log-records.js'
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
 import { BatchTimeline } from '../../../src/lib/diagnostics/batch-timeline.js'
+import { Executor } from '../../../src/lib/execution/executor.js'
+import { MachineMonitor } from '../../../src/lib/execution/state-machine-monitor.js'
+import { machineByName } from '../../../src/lib/machines/built-in-machines.js'
 import {
   type NodeState,
   type SharedBatchFields,
   transactionResponse,
 } from '../../../src/lib/node/api/response-builders.js'
-import { Executor } from '../../../src/lib/node/execution/executor.js'
-import { MachineMonitor } from '../../../src/lib/node/execution/state-machine-monitor.js'
 import { Metrics } from '../../../src/lib/node/process/metrics.js'
 import { reportCommits } from '../../../src/lib/node/process/supervise-execution.js'
-import { extend } from '../../../src/lib/node/store/hash-chain-of-records.js'
 import { getSigners } from '../../../src/lib/simulator/signer-keys.js'
-import { machineByName } from '../../../src/lib/state-machines/built-in-machines.js'
+import { extend } from '../../../src/lib/storage/record-chain.js'
 import { type MicroCase, uncached } from './micro.js'
 
 const SIZE = 250

@@ -10,10 +10,10 @@ import { voteDigest } from '../../../src/lib/core/model/signed-statement-digests
 import { type Batch, makeBatch, signTransaction, type Transaction } from '../../../src/lib/core/model/transaction.js'
 import { voteSetOf } from '../../../src/lib/core/model/vote-set.js'
 import { type DurableRecord, encodeRecord, recordCodec } from '../../../src/lib/core/model/write-ahead-log-records.js'
+import { putPayload } from '../../../src/lib/machines/json-document-store.js'
 import { type OpenKey, openKeyFile } from '../../../src/lib/node/keys/keystore.js'
 import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
-import { openStore, type SignerStore } from '../../../src/lib/node/store/leveldb-record-store.js'
-import { putPayload } from '../../../src/lib/state-machines/json-document-store.js'
+import { openStore, type SignerStore } from '../../../src/lib/storage/leveldb-record-store.js'
 
 export interface HistoryOptions {
   /** The total number of transactions, and the mean number of transactions per batch. */

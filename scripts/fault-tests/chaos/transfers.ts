@@ -6,10 +6,10 @@ import { randomBytes } from 'node:crypto'
 import { MusigError } from '../../../src/lib/base/errors.js'
 import type { SeededRandom } from '../../../src/lib/base/prng.js'
 import { signTransaction, type Transaction, transactionId } from '../../../src/lib/core/model/transaction.js'
+import { openPayload, transferPayload } from '../../../src/lib/machines/ledger.js'
 import type { TransactionResult } from '../../../src/lib/node/api/response-builders.js'
 import type { Client } from '../../../src/lib/node/client/client.js'
 import { nodeEd25519 } from '../../../src/lib/node/keys/ed25519.js'
-import { openPayload, transferPayload } from '../../../src/lib/state-machines/ledger.js'
 import type { Call, LogPosition, Operation } from './checker.js'
 
 export interface TransferOptions {

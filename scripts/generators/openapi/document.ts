@@ -1,7 +1,7 @@
 /** Builds the OpenAPI document from the route table and the descriptions of its routes. */
 import { API_LIMITS } from '../../../src/lib/node/api/api-constants.js'
 import { ROUTES, type Route } from '../../../src/lib/node/api/routes.js'
-import { packageVersion } from '../../../src/lib/node/system/package-folder.js'
+import { packageVersion } from '../../../src/lib/system/package-folder.js'
 import { CLIENT_OPERATIONS } from './client-operations.js'
 import { CLUSTER_OPERATIONS } from './cluster-operations.js'
 import { errorResponse } from './error-schemas.js'

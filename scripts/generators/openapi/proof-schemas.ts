@@ -5,7 +5,7 @@ import type {
   ProvedBatch,
   ReceiptProofFields,
 } from '../../../src/lib/node/api/proved-responses.js'
-import type { Proof } from '../../../src/lib/results/proof.js'
+import type { Proof } from '../../../src/lib/protocols/results/proof.js'
 import { bitmap } from './protocol-schemas.js'
 import {
   anyOf,

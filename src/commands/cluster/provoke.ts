@@ -14,7 +14,7 @@ import { PROVABLE_STRATEGIES } from '../../lib/byzantine/when-attacks-leave-evid
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { clusterFlagSuffix } from '../../lib/cluster/cluster-folder.js'
 import { count } from '../../lib/inspect/terminal-formatting.js'
-import { plainDraft } from '../../lib/state-machines/transaction-file-parser.js'
+import { plainDraft } from '../../lib/machines/transaction-file-parser.js'
 
 export default class ClusterProvoke extends MusigCommand {
   static override summary =

@@ -13,7 +13,7 @@ import { fileFlag } from '../../lib/cli/path-flags.js'
 import { Keyring, publicKeyFile, publicKeyJson, type StoredKey } from '../../lib/node/keys/keyring.js'
 import { encryptKey, insecureKey, type KeyFile, keyFileText } from '../../lib/node/keys/keystore.js'
 import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
-import { writePrivateFile } from '../../lib/node/system/files-with-owner-only-permissions.js'
+import { writePrivateFile } from '../../lib/system/private-files.js'
 
 export default class KeysExport extends MusigCommand {
   static override summary = 'Print the public part of a key, or its encrypted keystore.'

@@ -27,7 +27,7 @@ import {
 import { Keyring, type PublicKeyFile, publicKeyFields, publicKeyFile } from '../../lib/node/keys/keyring.js'
 import { insecureKey, type KeyFile, type KeyKind, openSecret } from '../../lib/node/keys/keystore.js'
 import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
-import { readPrivateFile, writePrivateFile } from '../../lib/node/system/files-with-owner-only-permissions.js'
+import { readPrivateFile, writePrivateFile } from '../../lib/system/private-files.js'
 
 export default class KeysGen extends MusigCommand {
   static override summary = 'Generate keys: BLS keys for signers, ed25519 keys for clients.'

@@ -9,7 +9,7 @@ import { nameOf, readTextInput } from '../../lib/cli/read-input.js'
 import { Keyring, publicKeyFile, publicKeyJson } from '../../lib/node/keys/keyring.js'
 import { parseKeyFile, unlockKey } from '../../lib/node/keys/keystore.js'
 import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
-import { checkPrivateFile, readPrivateFile } from '../../lib/node/system/files-with-owner-only-permissions.js'
+import { checkPrivateFile, readPrivateFile } from '../../lib/system/private-files.js'
 
 export default class KeysImport extends MusigCommand {
   static override summary = 'Import an EIP-2335 keystore or a musig key file.'

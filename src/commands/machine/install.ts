@@ -3,8 +3,8 @@ import { existsSync } from 'node:fs'
 import { MusigError } from '../../lib/base/errors.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileArg, folderFlag } from '../../lib/cli/path-flags.js'
-import { installMachineFile } from '../../lib/node/execution/machine-files.js'
-import { databasePath } from '../../lib/node/store/store-folder.js'
+import { installMachineFile } from '../../lib/execution/machine-files.js'
+import { databasePath } from '../../lib/storage/store-folder.js'
 
 export default class MachineInstall extends MusigCommand {
   static override summary =

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { Args, Flags } from '@oclif/core'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
-import { MACHINE_LANGUAGES, writeMachineProject } from '../../lib/node/execution/generate-state-machine-project.js'
+import { MACHINE_LANGUAGES, writeMachineProject } from '../../lib/execution/starter-project.js'
 
 export default class MachineNew extends MusigCommand {
   static override summary = 'Create a project for a keyed state machine, with example code, tests and instructions.'

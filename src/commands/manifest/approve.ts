@@ -20,7 +20,7 @@ import { Keyring } from '../../lib/node/keys/keyring.js'
 import { approvalJson, signApproval } from '../../lib/node/keys/manifest-approvals.js'
 import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 import { addAddresses, readAddressBook } from '../../lib/node/process/config-files.js'
-import { writeDocument } from '../../lib/node/system/files-with-owner-only-permissions.js'
+import { writeDocument } from '../../lib/system/private-files.js'
 
 export default class ManifestApprove extends MusigCommand {
   static override summary = 'Approve a genesis manifest or a reconfiguration proposal with your signer’s key.'

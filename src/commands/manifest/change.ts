@@ -14,7 +14,7 @@ import { isMachineStep } from '../../lib/core/model/state-machine-steps.js'
 import { nextStepsText } from '../../lib/inspect/format-reconfiguration.js'
 import { readApprovals } from '../../lib/node/keys/manifest-approvals.js'
 import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
-import { writeDocument } from '../../lib/node/system/files-with-owner-only-permissions.js'
+import { writeDocument } from '../../lib/system/private-files.js'
 
 export default class ManifestChange extends MusigCommand {
   static override summary = 'Submit a reconfiguration that a quorum of signers has approved.'

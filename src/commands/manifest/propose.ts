@@ -32,7 +32,7 @@ import {
 import type { Manifest } from '../../lib/core/model/manifest.js'
 import { reconfigurationLines } from '../../lib/inspect/format-reconfiguration.js'
 import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
-import { writeDocument } from '../../lib/node/system/files-with-owner-only-permissions.js'
+import { writeDocument } from '../../lib/system/private-files.js'
 
 export default class ManifestPropose extends MusigCommand {
   static override summary = 'Propose a reconfiguration of the signer set or the state machine to the other operators.'

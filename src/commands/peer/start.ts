@@ -10,7 +10,7 @@ import { sinkFlag } from '../../lib/cli/transaction-sink-flag.js'
 import { LIMITS } from '../../lib/core/model/protocol-limits.js'
 import { runPeer } from '../../lib/node/peer/run-peer-until-shutdown.js'
 import { LOG_LEVELS } from '../../lib/node/process/process-lifecycle.js'
-import { checkSinks } from '../../lib/node/sinks/sink-flag-parser.js'
+import { checkSinks } from '../../lib/replica/sinks/sink-flag-parser.js'
 
 export default class PeerStart extends MusigCommand {
   static override summary =

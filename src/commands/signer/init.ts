@@ -2,7 +2,7 @@
 import { resolve } from 'node:path'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { folderFlag } from '../../lib/cli/path-flags.js'
-import { createFirstStore } from '../../lib/node/store/first-store.js'
+import { createFirstStore } from '../../lib/storage/first-store.js'
 
 export default class SignerInit extends MusigCommand {
   static override summary = 'Create the store of a new signer, whose key has never signed.'

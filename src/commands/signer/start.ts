@@ -13,7 +13,7 @@ import { MAX_SNAPSHOT_EVERY } from '../../lib/node/process/common-signer-and-clu
 import { LOG_LEVELS } from '../../lib/node/process/process-lifecycle.js'
 import { runSigners } from '../../lib/node/signer/run-signers-until-shutdown.js'
 import { readConfigs, type SignerConfig } from '../../lib/node/signer/signer-config.js'
-import { checkSinks } from '../../lib/node/sinks/sink-flag-parser.js'
+import { checkSinks } from '../../lib/replica/sinks/sink-flag-parser.js'
 
 const REQUIRED_FLAGS = ['manifest', 'key', 'store', 'addresses', 'token-file'] as const
 const OPTIONAL_FLAGS = [

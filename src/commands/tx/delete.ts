@@ -4,8 +4,8 @@ import { MusigCommand } from '../../lib/cli/base-command.js'
 import { sendFlags, submitSettingsOf } from '../../lib/cli/transaction-flags.js'
 import { isAccepted, submitOne } from '../../lib/cluster/submission/submit-one.js'
 import { transactionText } from '../../lib/inspect/format-transaction.js'
-import { deletePayload } from '../../lib/state-machines/json-document-store.js'
-import { typedName } from '../../lib/state-machines/parse-operation-payloads.js'
+import { deletePayload } from '../../lib/machines/json-document-store.js'
+import { typedName } from '../../lib/machines/parse-operation-payloads.js'
 
 export default class TxDelete extends MusigCommand {
   static override summary = 'Delete a document.'

@@ -6,8 +6,8 @@ import { readInput } from '../../lib/cli/read-input.js'
 import { sendFlags, submitSettingsOf } from '../../lib/cli/transaction-flags.js'
 import { isAccepted, submitOne } from '../../lib/cluster/submission/submit-one.js'
 import { transactionText } from '../../lib/inspect/format-transaction.js'
-import { documentsDraft } from '../../lib/state-machines/json-document-store.js'
-import { readTypedJson } from '../../lib/state-machines/transaction-file-parser.js'
+import { documentsDraft } from '../../lib/machines/json-document-store.js'
+import { readTypedJson } from '../../lib/machines/transaction-file-parser.js'
 
 export default class TxPatch extends MusigCommand {
   static override summary = 'Change parts of a document with a JSON merge patch (RFC 7386).'

@@ -13,9 +13,9 @@ import { isAccepted, type SubmitSettings, submitOne } from '../../lib/cluster/su
 import { exampleSubmitCommand } from '../../lib/cluster/submission/suggest-command-for-first-transaction.js'
 import { RetryFile } from '../../lib/cluster/submission/unfinished-transactions-file.js'
 import { NARROW, TRANSACTION_COLUMNS, transactionRow, transactionText } from '../../lib/inspect/format-transaction.js'
-import { hasEmptyTransactions, isEmptyTransaction } from '../../lib/state-machines/no-op-transaction.js'
-import { parseMachineName } from '../../lib/state-machines/state-machine-versions.js'
-import { plainDraft, readTransactionLines, trimmedLines } from '../../lib/state-machines/transaction-file-parser.js'
+import { hasEmptyTransactions, isEmptyTransaction } from '../../lib/machines/no-op-transaction.js'
+import { parseMachineName } from '../../lib/machines/state-machine-versions.js'
+import { plainDraft, readTransactionLines, trimmedLines } from '../../lib/machines/transaction-file-parser.js'
 
 /** How many transactions of a file are listed individually. Unsuccessful ones are always listed. */
 const MAX_LISTED = 40

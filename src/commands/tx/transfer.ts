@@ -4,8 +4,8 @@ import { MusigCommand } from '../../lib/cli/base-command.js'
 import { sendFlags, submitSettingsOf, wholeNumberArg } from '../../lib/cli/transaction-flags.js'
 import { isAccepted, submitOne } from '../../lib/cluster/submission/submit-one.js'
 import { transactionText } from '../../lib/inspect/format-transaction.js'
-import { transferPayload } from '../../lib/state-machines/ledger.js'
-import { typedName } from '../../lib/state-machines/parse-operation-payloads.js'
+import { transferPayload } from '../../lib/machines/ledger.js'
+import { typedName } from '../../lib/machines/parse-operation-payloads.js'
 
 export default class TxTransfer extends MusigCommand {
   static override summary = 'Transfer an amount between two accounts of the ledger.'

@@ -8,8 +8,8 @@ import { verifiedManifest } from '../../lib/cluster/status/load-and-verify-manif
 import { proofVerdictText } from '../../lib/inspect/format-proof-verdict.js'
 import { numbersAfter } from '../../lib/inspect/signer-numbers.js'
 import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
-import { readProofFile } from '../../lib/results/proof-file.js'
-import { verifyProofFile } from '../../lib/results/verify-proof-file.js'
+import { readProofFile } from '../../lib/protocols/results/proof-file.js'
+import { verifyProofFile } from '../../lib/protocols/results/verify-proof-file.js'
 
 export default class VerifyProof extends MusigCommand {
   static override summary =

@@ -4,7 +4,7 @@ import { ClusterFolder } from '../cluster/cluster-folder.js'
 import type { RequestedSettings } from '../cluster/local/create-cluster.js'
 import { startCluster, type UpStep } from '../cluster/local/start-cluster.js'
 import { stopCluster } from '../cluster/local/stop-cluster.js'
-import { makeTemporaryFolder } from '../node/system/temporary-folder.js'
+import { makeTemporaryFolder } from '../system/temporary-folder.js'
 
 const NAME = 'bench'
 

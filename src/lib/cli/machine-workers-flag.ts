@@ -1,6 +1,6 @@
 /** The flag `--machine-workers`, which the commands that start nodes share. */
 import { Flags } from '@oclif/core'
-import { DEFAULT_MACHINE_WORKERS, MAX_MACHINE_WORKERS } from '../state-machines/worker-counts.js'
+import { DEFAULT_MACHINE_WORKERS, MAX_MACHINE_WORKERS } from '../machines/worker-counts.js'
 
 export const machineWorkersFlag = {
   'machine-workers': Flags.integer({

@@ -2,8 +2,8 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { MusigError } from '../base/errors.js'
-import { MACHINE_NAMES } from '../state-machines/built-in-machines.js'
-import { isBuiltInVersion } from '../state-machines/state-machine-versions.js'
+import { MACHINE_NAMES } from '../machines/built-in-machines.js'
+import { isBuiltInVersion } from '../machines/state-machine-versions.js'
 import { fileFlag, pathOf } from './path-flags.js'
 
 /**

@@ -3,8 +3,8 @@
  * cluster's folder.
  */
 
-import { systemCode } from '../node/system/files-with-owner-only-permissions.js'
-import { findLockHolder, takeLock } from '../node/system/lock-file.js'
+import { findLockHolder, takeLock } from '../system/lock-file.js'
+import { systemCode } from '../system/private-files.js'
 import { ClusterFolder, type ClusterRecord, makeClustersFolder } from './cluster-folder.js'
 import { requireLocalCluster } from './remote-cluster.js'
 

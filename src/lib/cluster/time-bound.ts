@@ -1,7 +1,7 @@
 /** Chooses a new cluster's time bound, and the state machine version that suits it. */
 import { MusigError } from '../base/errors.js'
 import type { Manifest } from '../core/model/manifest.js'
-import { isBuiltInVersion, nameWithoutTimeBound, newestName } from '../state-machines/state-machine-versions.js'
+import { isBuiltInVersion, nameWithoutTimeBound, newestName } from '../machines/state-machine-versions.js'
 
 const DEFAULT_TIME_BOUND_MS = 10_000
 /** The default leaves a batch time for this many hops between the two most distant signers. */

@@ -24,9 +24,9 @@ import {
   READ_METHODS,
   readBody,
 } from '../node/api/request-validation.js'
-import { writePrivateFile } from '../node/system/files-with-owner-only-permissions.js'
-import { packageFolder } from '../node/system/package-folder.js'
-import { proofFileText } from '../results/proof-file.js'
+import { proofFileText } from '../protocols/results/proof-file.js'
+import { packageFolder } from '../system/package-folder.js'
+import { writePrivateFile } from '../system/private-files.js'
 import { batchPage } from './batch-views.js'
 import { ClusterInspector, type Overview, type SearchResult } from './cluster-data-source.js'
 import { overviewPage } from './overview-page.js'

@@ -7,8 +7,8 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { h } from 'preact'
 import { renderDocument } from '../design/render-document.js'
-import { packageFolder } from '../node/system/package-folder.js'
 import type { Recording } from '../playground/recording-player.js'
+import { packageFolder } from '../system/package-folder.js'
 
 /** Assembles the HTML document of the Play page. Called by the build. */
 export function playDocument(script: string, style: string): string {

@@ -11,11 +11,11 @@ import { killNodes, pauseNodes, restartNodes, resumeNodes } from '../cluster/loc
 import type { ClusterLocation } from '../cluster/open-cluster-client.js'
 import { admitSigner, evictSigner } from '../cluster/reconfiguration/reconfigure-local-cluster.js'
 import { submitOne, type TransactionInput } from '../cluster/submission/submit-one.js'
-import { deletePayload, documentsDraft } from '../state-machines/json-document-store.js'
-import { openPayload, transferPayload } from '../state-machines/ledger.js'
-import { typedName } from '../state-machines/parse-operation-payloads.js'
-import { parseMachineName } from '../state-machines/state-machine-versions.js'
-import { plainDraft, readTypedJson } from '../state-machines/transaction-file-parser.js'
+import { deletePayload, documentsDraft } from '../machines/json-document-store.js'
+import { openPayload, transferPayload } from '../machines/ledger.js'
+import { typedName } from '../machines/parse-operation-payloads.js'
+import { parseMachineName } from '../machines/state-machine-versions.js'
+import { plainDraft, readTypedJson } from '../machines/transaction-file-parser.js'
 
 type Values = Readonly<Record<string, string>>
 

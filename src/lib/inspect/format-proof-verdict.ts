@@ -1,7 +1,7 @@
 /** Says in plain words what a proof file proves, for a terminal and for the explorer. */
 import { type Painted, plain, type TextOptions } from '../base/sanitize-output.js'
 import { wrap } from '../base/terminal-width.js'
-import type { ProofSigners, ProofVerdict, ProvedReceipt, ProvedValues } from '../results/verify-proof-file.js'
+import type { ProofSigners, ProofVerdict, ProvedReceipt, ProvedValues } from '../protocols/results/verify-proof-file.js'
 import { signerRanges, toNumber } from './signer-numbers.js'
 import { count, type Line, printLines, shortId } from './terminal-formatting.js'
 

@@ -24,8 +24,8 @@ import {
 import { type EvidenceVerdict, judgeEvidence } from '../inspect/verify-evidence.js'
 import { type OrderVerdict, verifyOrderFile } from '../inspect/verify-order.js'
 import { readClaim, type SignatureVerdict, verifyClaim } from '../inspect/verify-signature.js'
-import { readProofFile } from '../results/proof-file.js'
-import { type ProofVerdict, verifyProofFile } from '../results/verify-proof-file.js'
+import { readProofFile } from '../protocols/results/proof-file.js'
+import { type ProofVerdict, verifyProofFile } from '../protocols/results/verify-proof-file.js'
 
 /**
  * A manifest whose proofs of possession `loadManifest` has verified. The verification functions

@@ -9,7 +9,7 @@ import { MusigError } from '../base/errors.js'
 import { defaultExpiry } from '../core/model/retention.js'
 import * as core from '../core/model/transaction.js'
 import { type Transaction, transactionCodec } from '../core/model/transaction.js'
-import { plainDraft } from '../state-machines/transaction-file-parser.js'
+import { plainDraft } from '../machines/transaction-file-parser.js'
 import { type CryptoOptions, type ForCluster, nobleCrypto } from './offline-verification.js'
 
 /** The fields from which `newTransaction` creates a transaction. */

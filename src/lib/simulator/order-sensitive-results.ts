@@ -6,8 +6,14 @@ import type { Id } from '../base/bytes.js'
 import { sha256OfText } from '../base/hash.js'
 import { type ExecutedBatch, hasOutcome } from '../core/events-and-effects.js'
 import type { Subject } from '../core/model/result-messages.js'
-import type { ReceiptFact } from '../results/facts.js'
-import { receiptsSubtree, type Subtree, subjectName, valueSubtree, writesSubtree } from '../results/subjects.js'
+import type { ReceiptFact } from '../protocols/results/facts.js'
+import {
+  receiptsSubtree,
+  type Subtree,
+  subjectName,
+  valueSubtree,
+  writesSubtree,
+} from '../protocols/results/subjects.js'
 
 /** The results of one node. */
 export class NodeResults {

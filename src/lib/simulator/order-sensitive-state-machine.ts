@@ -6,7 +6,7 @@
 import { toHex, utf8 } from '../base/bytes.js'
 import { digestOf } from '../base/hash.js'
 import type { Transaction } from '../core/model/transaction.js'
-import type { Position, Receipt, StateMachine } from '../state-machines/state-machine.js'
+import type { Position, Receipt, StateMachine } from '../machines/state-machine.js'
 
 /** The payload that marks a transaction as invalid, so that signers reject it. */
 export const INVALID_PAYLOAD = utf8('invalid')

@@ -9,9 +9,9 @@ import type { SeededRandom } from '../base/prng.js'
 import type { Bls } from '../bls/backend.js'
 import type { Manifest } from '../core/model/manifest.js'
 import type { ResultMessage, ResultMessageOf, Subject, SubjectSummary } from '../core/model/result-messages.js'
-import { resultsDigest } from '../results/proof.js'
-import type { Subtree } from '../results/subjects.js'
-import { certifiedTree, requestId, subjectName } from '../results/subjects.js'
+import { resultsDigest } from '../protocols/results/proof.js'
+import type { Subtree } from '../protocols/results/subjects.js'
+import { certifiedTree, requestId, subjectName } from '../protocols/results/subjects.js'
 
 /** What a Byzantine signer knows and can do. */
 export interface ResultAttacker {

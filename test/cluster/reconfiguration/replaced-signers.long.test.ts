@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { ClusterStatus } from '../../../src/lib/cluster/status/collect-status.js'
-import { transferPayload } from '../../../src/lib/state-machines/ledger.js'
+import { transferPayload } from '../../../src/lib/machines/ledger.js'
 import { until } from '../../until.js'
 import { bench, clientOf, cluster, Load, opened, sameAt, transactionOf } from '../reconfiguration-fixture.js'
 

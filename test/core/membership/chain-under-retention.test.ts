@@ -19,8 +19,8 @@ import {
 import { validateRetentionInBatch } from '../../../src/lib/core/model/retention.js'
 import { type Transaction, transactionId } from '../../../src/lib/core/model/transaction.js'
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
-import { ReconfigurationChain } from '../../../src/lib/learner/verify-chain-of-reconfigurations.js'
-import { retainedEntryFilter } from '../../../src/lib/node/store/history-after-garbage-collection.js'
+import { ReconfigurationChain } from '../../../src/lib/protocols/following/chain-verification.js'
+import { retainedEntryFilter } from '../../../src/lib/replica/checkpoints/retained-history.js'
 import { getSigners } from '../../../src/lib/simulator/signer-keys.js'
 import { FAKE } from '../small-cluster.js'
 

@@ -5,7 +5,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Message, MessageOf } from '../../../src/lib/core/model/message.js'
-import { Alone, batchOn, chained, fast, idsOf, manifest } from '../../learner/lone-learner.js'
+import { Alone, batchOn, chained, fast, idsOf, manifest } from '../../protocols/following/lone-learner.js'
 import { HOP_MS, SmallCluster } from '../small-cluster.js'
 
 const { timing } = manifest

@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { NodeContext } from '../../../src/lib/core/node-context.js'
 import { LogPages, MAX_PAGES_PER_RESPONSE } from '../../../src/lib/core/sync/serve-log-pages.js'
-import { manifest } from '../../learner/lone-learner.js'
+import { manifest } from '../../protocols/following/lone-learner.js'
 import { FAKE } from '../small-cluster.js'
 
 const { catchUpWaitMs, hopTimeoutMs } = manifest.timing

@@ -20,11 +20,11 @@ import { addToken, type KnownToken, removeAccess } from '../../../src/lib/node/a
 import type { RunningSigner } from '../../../src/lib/node/signer/running-signer.js'
 import { chromiumPath, withChromium } from '../../library/chromium.js'
 import { isLongRun, longTest } from '../../long-run.js'
+import { hasOpenssl, OwnAuthority } from '../../replica/sinks/own-authority.js'
 import { skipped } from '../../skip.js'
 import { until } from '../../until.js'
 import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
 import { startSigner } from '../signers-fixture.js'
-import { hasOpenssl, OwnAuthority } from '../sinks/own-authority.js'
 
 const PAGE = 'https://app.example'
 const FOREIGN = 'https://elsewhere.example'

@@ -5,9 +5,9 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { newTransaction } from '../../../src/lib/library/transactions.js'
 import { API_LIMITS } from '../../../src/lib/node/api/api-constants.js'
+import { get, post, startCluster, submit } from '../../replica/results/proof-fixture.js'
 import { until } from '../../until.js'
 import { TOKEN } from '../cluster-fixture.js'
-import { get, post, startCluster, submit } from '../results/proof-fixture.js'
 
 const SOURCE = `export function apply({ deps, payload }, state) {
   const text = 'x'.repeat(payload[0] * 1e6)

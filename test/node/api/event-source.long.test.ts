@@ -10,11 +10,11 @@ import * as assert from 'uvu/assert'
 import { addToken } from '../../../src/lib/node/api/token-file.js'
 import { Client } from '../../../src/lib/node/client/client.js'
 import { chromiumPath, withChromium } from '../../library/chromium.js'
+import { hasOpenssl, OwnAuthority } from '../../replica/sinks/own-authority.js'
 import { skipped } from '../../skip.js'
 import { until } from '../../until.js'
 import { clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
 import { startSigner } from '../signers-fixture.js'
-import { hasOpenssl, OwnAuthority } from '../sinks/own-authority.js'
 
 if (chromiumPath === undefined || !hasOpenssl()) skipped(1, 'no chromium or openssl on this machine')
 else

@@ -2,9 +2,9 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
+import { MAX_FILTER_TERMS } from '../../../src/lib/execution/key-filter.js'
 import { API_LIMITS } from '../../../src/lib/node/api/api-constants.js'
 import { createApiServer } from '../../../src/lib/node/api/http-server.js'
-import { MAX_FILTER_TERMS } from '../../../src/lib/node/execution/key-filter.js'
 import { listen } from '../../../src/lib/node/process/bind-server.js'
 import { freePorts } from '../cluster-fixture.js'
 

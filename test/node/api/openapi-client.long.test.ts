@@ -11,8 +11,8 @@ import { canonicalJson } from '../../../src/lib/base/canonical-json.js'
 import { toJson } from '../../../src/lib/base/codec.js'
 import { signTransaction, transactionCodec, transactionId } from '../../../src/lib/core/model/transaction.js'
 import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
+import { assertProvedResult, assertProvedValues, startCluster } from '../../replica/results/proof-fixture.js'
 import { putDocument, TOKEN } from '../cluster-fixture.js'
-import { assertProvedResult, assertProvedValues, startCluster } from '../results/proof-fixture.js'
 
 const PACKAGES = fileURLToPath(new URL('../../../node_modules', import.meta.url))
 

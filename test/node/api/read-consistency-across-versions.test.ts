@@ -1,8 +1,8 @@
 /** A linearizable read whose barrier reveals an upgrade, after which its path reads other keys. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import type { Executor } from '../../../src/lib/execution/executor.js'
 import { ReadConsistency } from '../../../src/lib/node/api/read-consistency.js'
-import type { Executor } from '../../../src/lib/node/execution/executor.js'
 
 async function barriersOfRead(duringBarrier: { name?: string; pendingSteps?: number }) {
   const runtime = { name: 'old', pendingSteps: 0, keysOf: async () => ['a'] }

@@ -10,9 +10,9 @@ import { encodeCbor } from '../../../src/lib/base/cbor.js'
 import { sha256Id, statementId } from '../../../src/lib/base/hash.js'
 import type { Transaction } from '../../../src/lib/core/model/transaction.js'
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
+import { machineByName } from '../../../src/lib/machines/built-in-machines.js'
+import { slicedDigestOf } from '../../../src/lib/machines/table.js'
 import { StatusDigests } from '../../../src/lib/node/api/status-digests.js'
-import { machineByName } from '../../../src/lib/state-machines/built-in-machines.js'
-import { slicedDigestOf } from '../../../src/lib/state-machines/key-value-table-with-digest.js'
 import { until } from '../../until.js'
 
 const clusterId = sha256Id(utf8('cluster'))

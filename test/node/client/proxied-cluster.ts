@@ -1,7 +1,7 @@
 /** A cluster in the test's process whose clients reach every signer through a `LyingProxy`. */
 import type { ManifestContent } from '../../../src/lib/core/model/manifest.js'
+import type { Json } from '../../../src/lib/machines/deterministic-json.js'
 import { Client, type ClientOptions } from '../../../src/lib/node/client/client.js'
-import type { Json } from '../../../src/lib/state-machines/deterministic-json.js'
 import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
 import { LyingProxy } from '../lying-proxy.js'
 import { startSigner } from '../signers-fixture.js'

@@ -6,6 +6,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { MusigError } from '../../../src/lib/base/errors.js'
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
+import { parseWatermark } from '../../../src/lib/execution/session-token-format.js'
 import { HttpError } from '../../../src/lib/node/api/request-validation.js'
 import { CursorGone } from '../../../src/lib/node/api/subscription-resume-point.js'
 import { Client } from '../../../src/lib/node/client/client.js'
@@ -15,7 +16,6 @@ import {
   type SubscribeOptions,
   Subscription,
 } from '../../../src/lib/node/client/subscription.js'
-import { parseWatermark } from '../../../src/lib/node/execution/session-token-format.js'
 import { until } from '../../until.js'
 import { afterTest, cleanUp, honestNode, newBatch, scriptedNode, txIdsOf } from '../subscription-fixture.js'
 

@@ -54,11 +54,7 @@ import {
   writeKeyFile,
 } from '../../../src/lib/node/keys/keystore.js'
 import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
-import {
-  makePrivateFolder,
-  readPrivateFile,
-  writePrivateFile,
-} from '../../../src/lib/node/system/files-with-owner-only-permissions.js'
+import { makePrivateFolder, readPrivateFile, writePrivateFile } from '../../../src/lib/system/private-files.js'
 import { longTest } from '../../long-run.js'
 import { skipped } from '../../skip.js'
 
@@ -408,7 +404,7 @@ test('the next writer removes a partial file that a killed process left', async 
     import { syncBuiltinESMExports } from 'node:module'
     fs.link = () => process.kill(process.pid, 'SIGKILL')
     syncBuiltinESMExports()
-    const { writePrivateFile } = await import('./src/lib/node/system/files-with-owner-only-permissions.ts')
+    const { writePrivateFile } = await import('./src/lib/system/private-files.ts')
     await writePrivateFile(process.argv[1], 'a secret')`
   spawnSync(process.execPath, ['--import', 'tsx', '--input-type=module', '-e', command, join(keys, 'k.json')], {
     cwd: ROOT,

@@ -20,7 +20,7 @@ import { DiallerHandshake, peerIdentity, signerIdentity } from '../../../src/lib
 import { linkCertificate } from '../../../src/lib/node/links/self-signed-tls-certificate.js'
 import { createTransport } from '../../../src/lib/node/links/transport.js'
 import type { TransportOptions } from '../../../src/lib/node/links/transport-options.js'
-import { Driver } from '../../../src/lib/node/real-time-protocol-driver.js'
+import { Driver } from '../../../src/lib/replica/driver.js'
 import { until } from '../../until.js'
 import { HeldStore } from '../memory-ports.js'
 import { frame, listen, listenTls, startMesh, startNode, stopAll, type TestNode, testCluster, texts } from './mesh.js'

@@ -11,9 +11,9 @@ import { createApiServer } from '../../../src/lib/node/api/http-server.js'
 import { nodeEd25519 } from '../../../src/lib/node/keys/ed25519.js'
 import { LinkAgent, provedKey } from '../../../src/lib/node/links/link-tls.js'
 import { linkCertificate } from '../../../src/lib/node/links/self-signed-tls-certificate.js'
+import { hasOpenssl, OwnAuthority } from '../../replica/sinks/own-authority.js'
 import { skipped } from '../../skip.js'
 import { until } from '../../until.js'
-import { hasOpenssl, OwnAuthority } from '../sinks/own-authority.js'
 
 const SECRET = new Uint8Array(32).fill(1)
 const OTHER_SECRET = new Uint8Array(32).fill(2)

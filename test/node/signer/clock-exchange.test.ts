@@ -2,9 +2,9 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { clockWarnings, medianSkewMs } from '../../../src/lib/cluster/status/clock-skew.js'
-import type { Reply } from '../../../src/lib/node/real-time-protocol-driver.js'
+import { transactionOf } from '../../../src/lib/machines/compliance-test-harness.js'
 import { doubtRejections } from '../../../src/lib/node/signer/doubt-rejections-by-clock.js'
-import { transactionOf } from '../../../src/lib/state-machines/compliance-test-harness.js'
+import type { Reply } from '../../../src/lib/replica/driver.js'
 import { SimulatedClocks, START_MS, YEAR_MS } from './simulated-clocks.js'
 
 const FIVE = { n: 5, quorum: 4, timeBoundMs: 10_000 }

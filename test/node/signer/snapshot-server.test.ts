@@ -9,16 +9,16 @@ import { decodeEntry, encodeEntry } from '../../../src/lib/core/journal/executio
 import type { Message, MessageOf } from '../../../src/lib/core/model/message.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { stateDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
-import { SnapshotParser } from '../../../src/lib/learner/snapshot-parser.js'
-import { SNAPSHOT_REFUSAL } from '../../../src/lib/learner/snapshot-refusal.js'
-import { Executor } from '../../../src/lib/node/execution/executor.js'
+import { Executor } from '../../../src/lib/execution/executor.js'
 import { SnapshotServer } from '../../../src/lib/node/signer/snapshot-server.js'
-import { summarizeBatch } from '../../../src/lib/node/store/build-and-restore-checkpoints.js'
+import { SnapshotParser } from '../../../src/lib/protocols/state-sync/snapshot-parser.js'
+import { SNAPSHOT_REFUSAL } from '../../../src/lib/protocols/state-sync/snapshot-refusal.js'
+import { summarizeBatch } from '../../../src/lib/replica/checkpoints/checkpoint.js'
 import { MixingMachine } from '../../../src/lib/simulator/order-sensitive-state-machine.js'
 import { FAKE, SmallCluster } from '../../core/small-cluster.js'
-import { LaggingRuntime } from '../execution/lagging-runtime.js'
-import { loaded } from '../execution/loaded-machine.js'
-import { ListedOutlines, newFile } from '../store/listed-summaries.js'
+import { LaggingRuntime } from '../../execution/lagging-runtime.js'
+import { loaded } from '../../execution/loaded-machine.js'
+import { ListedOutlines, newFile } from '../../storage/listed-summaries.js'
 
 const MINUTE_MS = 60_000
 const [ALICE, BOB, CAROL] = [5, 6, 7]

@@ -7,7 +7,7 @@ import type { LoadedCrypto } from '../../../src/lib/node/keys/select-crypto-back
 import { runSigners } from '../../../src/lib/node/signer/run-signers-until-shutdown.js'
 import type { IoFactories } from '../../../src/lib/node/signer/running-signer-options.js'
 import { readConfigs } from '../../../src/lib/node/signer/signer-config.js'
-import { openStore } from '../../../src/lib/node/store/leveldb-record-store.js'
+import { openStore } from '../../../src/lib/storage/leveldb-record-store.js'
 
 const { verify } = blst
 let computed = 0

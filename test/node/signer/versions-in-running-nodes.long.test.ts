@@ -16,17 +16,17 @@ import {
   type ReconfigurationStep,
 } from '../../../src/lib/core/model/reconfiguration.js'
 import { type Transaction, transactionId } from '../../../src/lib/core/model/transaction.js'
+import { installMachineFile } from '../../../src/lib/execution/machine-files.js'
 import { newTransaction } from '../../../src/lib/library/transactions.js'
 import type { NodeStatus } from '../../../src/lib/node/api/node-status.js'
 import { Client } from '../../../src/lib/node/client/client.js'
-import { installMachineFile } from '../../../src/lib/node/execution/machine-files.js'
 import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
 import { ManifestCache } from '../../../src/lib/node/process/manifest-cache.js'
 import { loadConfig } from '../../../src/lib/node/signer/signer-config.js'
+import type { Version } from '../../execution/versions/history.js'
+import { sourceOf } from '../../execution/versions/real-disk.js'
 import { until } from '../../until.js'
 import { clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
-import type { Version } from '../execution/versions/history.js'
-import { sourceOf } from '../execution/versions/real-disk.js'
 import { peerStatus, type StartedPeer, startLives, startPeer } from '../signers-fixture.js'
 
 const crypto = loadCrypto()

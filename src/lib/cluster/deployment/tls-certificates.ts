@@ -6,7 +6,7 @@ import { createHash, type X509Certificate } from 'node:crypto'
 import { MusigError } from '../../base/errors.js'
 import { watchCluster } from '../../node/client/read-cluster-addresses.js'
 import { LinkAgent, WrongKeyError } from '../../node/links/link-tls.js'
-import { describeConnectionFailure } from '../../node/system/connection-failure.js'
+import { describeConnectionFailure } from '../../system/connection-failure.js'
 import { activeSigners, type ClusterFolder, type SignerRecord } from '../cluster-folder.js'
 
 const HANDSHAKE_MS = 5_000

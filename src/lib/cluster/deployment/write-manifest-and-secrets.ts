@@ -10,15 +10,11 @@ import { MusigError } from '../../base/errors.js'
 import { type LockedKey, readFilePassphrase } from '../../base/passphrase.js'
 import type { Crypto } from '../../bls/backend.js'
 import { type Manifest, manifestToJson } from '../../core/model/manifest.js'
-import { GENESIS_FILE } from '../../node/execution/genesis-state.js'
-import { installMachineFile, listMachineFiles } from '../../node/execution/machine-files.js'
+import { GENESIS_FILE } from '../../execution/genesis-state.js'
+import { installMachineFile, listMachineFiles } from '../../execution/machine-files.js'
 import type { Keyring, StoredKey } from '../../node/keys/keyring.js'
 import { isSameAddress, socketOf } from '../../node/process/validate-advertised-addresses.js'
-import {
-  copyPrivateFile,
-  makePrivateFolder,
-  writePrivateFile,
-} from '../../node/system/files-with-owner-only-permissions.js'
+import { copyPrivateFile, makePrivateFolder, writePrivateFile } from '../../system/private-files.js'
 import { writeJson } from '../cluster-folder.js'
 
 /** A signer of the cluster, with the link address that its operator announced. */

@@ -7,7 +7,7 @@ import {
   PROVABLE_STRATEGIES,
 } from '../../byzantine/when-attacks-leave-evidence.js'
 import type { Manifest } from '../../core/model/manifest.js'
-import { isMachineFile } from '../../state-machines/state-machine-versions.js'
+import { isMachineFile } from '../../machines/state-machine-versions.js'
 import { activeSigners, type ClusterFolder, type ClusterRecord, clusterFlagSuffix } from '../cluster-folder.js'
 import { attackOf } from './configure-byzantine-signers.js'
 

@@ -5,7 +5,7 @@
 import { shellWord } from '../../base/errors.js'
 import type { NodeRef } from '../../node/client/client.js'
 import { PEER_KEY_ADVICE } from '../../node/keys/peer-key.js'
-import { ADVICE } from '../../node/store/store-errors.js'
+import { ADVICE } from '../../storage/store-errors.js'
 import { type ClusterFolder, type ClusterRecord, clusterFlagSuffix, nodeArgument, nodeName } from '../cluster-folder.js'
 import { peerProcessName } from './launch-peers.js'
 import { errorInLog, processGroups } from './launch-signers.js'

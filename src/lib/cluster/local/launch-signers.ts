@@ -12,7 +12,7 @@ import type { SignerStatusResponse } from '../../node/api/signer-status.js'
 import type { Client, NodeRef } from '../../node/client/client.js'
 import { Unauthorized } from '../../node/client/http-call.js'
 import type { SignerConfig } from '../../node/signer/signer-config.js'
-import { LEGACY_RESTORING, RESTORING } from '../../node/store/report-progress-during-restore.js'
+import { LEGACY_RESTORING, RESTORING } from '../../replica/checkpoints/restore-progress.js'
 import {
   activeSigners,
   type ClusterFolder,

@@ -9,7 +9,7 @@ import { readdir, readFile, readlink, realpath } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
-import { isFromSources, packageFolder } from '../../node/system/package-folder.js'
+import { isFromSources, packageFolder } from '../../system/package-folder.js'
 import type { ClusterFolder } from '../cluster-folder.js'
 
 /** A running process of a cluster. */

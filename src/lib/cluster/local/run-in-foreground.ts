@@ -3,7 +3,7 @@
  * the caller aborts.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { findLockHolder } from '../../node/system/lock-file.js'
+import { findLockHolder } from '../../system/lock-file.js'
 import type { ClusterFolder } from '../cluster-folder.js'
 import { isPeer, processesOf } from './process-control.js'
 import { stopCluster } from './stop-cluster.js'

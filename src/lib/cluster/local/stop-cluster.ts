@@ -4,7 +4,7 @@
  */
 import { readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { systemCode } from '../../node/system/files-with-owner-only-permissions.js'
+import { systemCode } from '../../system/private-files.js'
 import { ClusterFolder, type ClusterRecord, clusterFlagSuffix } from '../cluster-folder.js'
 import { withLock } from '../cluster-lock.js'
 import { isRemoteCluster, requireLocalCluster } from '../remote-cluster.js'

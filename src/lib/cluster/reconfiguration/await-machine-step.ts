@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
 import type { Manifest } from '../../core/model/manifest.js'
-import type { FatalTransaction } from '../../node/execution/halt.js'
+import type { FatalTransaction } from '../../execution/halt.js'
 import { confirmedFatalTransactions } from './check-machine-step.js'
 import { type ClusterAccess, isVoting, surveyCluster } from './probe-signers.js'
 

@@ -25,7 +25,7 @@ import { isMachineStep } from '../../core/model/state-machine-steps.js'
 import { type ApprovalSubject, type Approvals, genesisSubject } from '../../node/keys/manifest-approvals.js'
 import { checkAddresses } from '../../node/process/validate-advertised-addresses.js'
 import type { Capability } from '../../node/supported-api-features.js'
-import { linkUrl } from '../../node/system/address-validation.js'
+import { linkUrl } from '../../system/address-validation.js'
 
 const codec = object({
   why: text(1000),

@@ -4,17 +4,17 @@
  * ones.
  */
 import { invariant } from '../../base/errors.js'
-import { type ApplyResult, CallGroupBuilder } from '../../node/execution/keyed/call-group.js'
-import { GroupProgress } from '../../node/execution/keyed/group-progress.js'
-import type { KeyedCalls } from '../../node/execution/keyed/keyed-calls.js'
-import type { MachineCode } from '../../node/execution/machine-code.js'
-import type { Task } from '../../node/execution/machine-runtime.js'
-import type { StateContent } from '../../node/execution/state-export-format.js'
-import { MachineThread } from '../../node/execution/threads/machine-thread.js'
-import { packTransactions } from '../../node/execution/threads/packed-transactions.js'
-import type { WholeStateCalls } from '../../node/execution/threads/whole-state-calls.js'
-import type { StoredEntry, StoredValue } from '../../state-machines/keyed-state-machine.js'
-import type { Receipt } from '../../state-machines/state-machine.js'
+import { type ApplyResult, CallGroupBuilder } from '../../execution/keyed/call-group.js'
+import { GroupProgress } from '../../execution/keyed/group-progress.js'
+import type { KeyedCalls } from '../../execution/keyed/keyed-calls.js'
+import type { MachineCode } from '../../execution/machine-code.js'
+import type { Task } from '../../execution/machine-runtime.js'
+import type { StateContent } from '../../execution/state-export-format.js'
+import { MachineThread } from '../../execution/threads/machine-thread.js'
+import { packTransactions } from '../../execution/threads/packed-transactions.js'
+import type { WholeStateCalls } from '../../execution/threads/whole-state-calls.js'
+import type { StoredEntry, StoredValue } from '../../machines/keyed-state-machine.js'
+import type { Receipt } from '../../machines/state-machine.js'
 
 /**
  * Returns a receipt for each task. Throws `MACHINE_FAILED` if a task is fatal for this code too.

@@ -6,10 +6,10 @@ import { toHex } from '../../base/bytes.js'
 import { fromJson, id, nullable, object, oneOf, text, uint } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import type { Manifest } from '../../core/model/manifest.js'
+import type { ExportedState, ExportHeader } from '../../execution/state-export-format.js'
 import type { StateDigestResponse } from '../../node/api/state-witness.js'
 import type { Client } from '../../node/client/client.js'
-import type { ExportedState, ExportHeader } from '../../node/execution/state-export-format.js'
-import { resultThreshold } from '../../results/proof.js'
+import { resultThreshold } from '../../protocols/results/proof.js'
 import type { SignerRecord } from '../cluster-folder.js'
 
 /** A signer's response. One of an earlier release has only a `status`, whose age is unknown. */

@@ -1,11 +1,11 @@
 /** Verifies that the content of a state export has the digest that its header states. */
 import type { Id } from '../../base/bytes.js'
 import { invariant, MusigError } from '../../base/errors.js'
-import { restoreExportedSnapshot } from '../../node/execution/genesis-state.js'
-import { openExportFile } from '../../node/execution/state-export-file.js'
-import type { ExportedState, ExportHeader, ExportTrailer } from '../../node/execution/state-export-format.js'
-import { loadMachine, machineFileName } from '../../node/execution/state-machine-loader.js'
-import { isMachineFile, parseMachineName } from '../../state-machines/state-machine-versions.js'
+import { restoreExportedSnapshot } from '../../execution/genesis-state.js'
+import { openExportFile } from '../../execution/state-export-file.js'
+import type { ExportedState, ExportHeader, ExportTrailer } from '../../execution/state-export-format.js'
+import { loadMachine, machineFileName } from '../../execution/state-machine-loader.js'
+import { isMachineFile, parseMachineName } from '../../machines/state-machine-versions.js'
 
 /** What a complete export contains. */
 export interface ExportSummary extends ExportHeader {

@@ -12,7 +12,7 @@ import type { Client } from '../../node/client/client.js'
 import { Unauthorized } from '../../node/client/http-call.js'
 import { RESPONSE_TIMEOUT_MS } from '../../node/client/query-all-nodes.js'
 import { loadCrypto } from '../../node/keys/select-crypto-backend.js'
-import { resultThreshold } from '../../results/proof.js'
+import { resultThreshold } from '../../protocols/results/proof.js'
 import { activeSigners, type ClusterRecord } from '../cluster-folder.js'
 
 /** What the signers have reported about their manifest. */

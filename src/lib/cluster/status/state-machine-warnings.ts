@@ -2,9 +2,10 @@
  * Formats warnings about a cluster's state machine: halts, divergence, failures and slow
  * transactions. The data comes from `state-machine-divergence.ts` and from the nodes' reports.
  */
+
+import { SLOW_APPLY_MS } from '../../execution/state-machine-monitor.js'
 import type { MachineStatus } from '../../node/api/node-status.js'
-import { SLOW_APPLY_MS } from '../../node/execution/state-machine-monitor.js'
-import { DIVERGENCE_FILE, describeDifference } from '../../node/results/divergence-state.js'
+import { DIVERGENCE_FILE, describeDifference } from '../../replica/results/divergence-state.js'
 import { clusterFlagSuffix } from '../cluster-folder.js'
 import { formatSignerRanges } from '../local/saved-network-faults.js'
 import { isRemoteCluster } from '../remote-cluster.js'

@@ -1,5 +1,5 @@
 /** Finds out which state machine a cluster runs now, for commands that build its transactions. */
-import { isMachineFile } from '../../state-machines/state-machine-versions.js'
+import { isMachineFile } from '../../machines/state-machine-versions.js'
 import type { ClusterConnection } from '../open-cluster-client.js'
 import { isRemoteCluster } from '../remote-cluster.js'
 import { pollCluster } from '../status/find-current-manifest.js'

@@ -1,5 +1,5 @@
 /** Suggests the command that submits a first transaction to a new cluster. */
-import { parseMachineName } from '../../state-machines/state-machine-versions.js'
+import { parseMachineName } from '../../machines/state-machine-versions.js'
 import { type ClusterFolder, clusterFlagSuffix } from '../cluster-folder.js'
 
 /** The command for each state machine. `account`: the name of the account to open. */

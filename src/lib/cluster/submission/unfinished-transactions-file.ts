@@ -9,7 +9,7 @@ import { resolve } from 'node:path'
 import { toJson } from '../../base/codec.js'
 import { MusigError, reasonOf } from '../../base/errors.js'
 import { type Transaction, transactionCodec } from '../../core/model/transaction.js'
-import { systemCode, writePrivateFile } from '../../node/system/files-with-owner-only-permissions.js'
+import { systemCode, writePrivateFile } from '../../system/private-files.js'
 
 /** The size limit of the file, because commands cannot read larger input. */
 const MAX_BYTES = 64 * 1024 * 1024

@@ -5,7 +5,7 @@
 import { MusigError } from '../../base/errors.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import { type Transaction, transactionId } from '../../core/model/transaction.js'
-import type { Reply } from '../real-time-protocol-driver.js'
+import type { Reply } from '../../replica/driver.js'
 import { refusalsOf } from './admit-transactions.js'
 import type { NodeState } from './response-builders.js'
 import type { JsonResponse } from './route-handlers.js'

@@ -1,8 +1,8 @@
 /** Adds proofs to the responses about executed transactions (api.md, *Proofs*). */
 import type { Id } from '../../base/bytes.js'
-import type { BatchFact } from '../../results/facts.js'
-import type { FactAddress } from '../../results/result-certificate.js'
-import type { NodeResults } from '../results/node-results.js'
+import type { BatchFact } from '../../protocols/results/facts.js'
+import type { FactAddress } from '../../protocols/results/result-certificate.js'
+import type { NodeResults } from '../../replica/results/node-results.js'
 import type { ProvedBatch, ReceiptProofFields } from './proved-responses.js'
 import type { TransactionResult } from './response-builders.js'
 

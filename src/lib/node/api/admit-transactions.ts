@@ -7,8 +7,8 @@ import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import type { Transaction } from '../../core/model/transaction.js'
-import type { ExecutionQueue } from '../execution/execution-queue.js'
-import { describeHalt } from '../execution/halt.js'
+import type { ExecutionQueue } from '../../execution/execution-queue.js'
+import { describeHalt } from '../../execution/halt.js'
 import type { NodeState } from './response-builders.js'
 
 /** How long a client should wait before it retries at a signer that lags, in milliseconds. */

@@ -7,8 +7,8 @@
  */
 import { createSecureContext, type SecureContext, type TlsOptions } from 'node:tls'
 import { MusigError, reasonOf } from '../../base/errors.js'
-import { readLimitedSync } from '../system/size-limited-read.js'
-import { WatchedFile } from '../system/watched-file.js'
+import { readLimitedSync } from '../../system/size-limited-read.js'
+import { WatchedFile } from '../../system/watched-file.js'
 
 /** Chooses the certificate for the host that a caller names. */
 export type SniCallback = (host: string, done: (error: null, context: SecureContext) => void) => void

@@ -2,7 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { getOrAdd } from '../../base/collections.js'
-import { ByteBudget, type Lease } from '../system/byte-budget.js'
+import { ByteBudget, type Lease } from '../../system/byte-budget.js'
 import { API_LIMITS } from './api-constants.js'
 
 export class BytesInFlight {

@@ -3,14 +3,14 @@
  * execution, and suspicious behaviour of other nodes.
  */
 import type { Id } from '../../base/bytes.js'
-import type { Halt } from '../execution/halt.js'
-import type { MachineReport } from '../execution/state-machine-monitor.js'
+import type { Halt } from '../../execution/halt.js'
+import type { MachineReport } from '../../execution/state-machine-monitor.js'
+import type { DivergenceReport } from '../../replica/results/divergence-state.js'
+import type { NodeResults } from '../../replica/results/node-results.js'
+import type { SinkStatus } from '../../replica/sinks/sink-delivery.js'
 import type { LinkProblem } from '../links/link-failure-reasons.js'
 import type { LimitUsage } from '../process/capacity-limit-warnings.js'
 import type { Suspicion } from '../process/suspected-signers.js'
-import type { DivergenceReport } from '../results/divergence-state.js'
-import type { NodeResults } from '../results/node-results.js'
-import type { SinkStatus } from '../sinks/deliver-transactions-to-sink.js'
 import { OWN_CAPABILITIES } from '../supported-api-features.js'
 import type { NodeState } from './response-builders.js'
 

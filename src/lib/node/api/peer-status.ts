@@ -4,8 +4,8 @@
  * about transactions and batches.
  */
 import { toHex } from '../../base/bytes.js'
-import type { Learner } from '../../learner/learner.js'
-import type { StateSyncProgress } from '../../learner/state-sync.js'
+import type { Learner } from '../../protocols/following/learner.js'
+import type { StateSyncProgress } from '../../protocols/state-sync/state-sync.js'
 import { type Brief, type NodeStatus, type NodeStatusSource, nodeStatusOf } from './node-status.js'
 
 /**

@@ -3,8 +3,8 @@
  * sends; a client must not rely on any of their fields before it has verified the proof.
  */
 import type { Id } from '../../base/bytes.js'
-import type { Proof } from '../../results/proof.js'
-import type { KeyValue } from '../results/values-by-height.js'
+import type { Proof } from '../../protocols/results/proof.js'
+import type { KeyValue } from '../../replica/results/values-by-height.js'
 
 export type { KeyValue }
 

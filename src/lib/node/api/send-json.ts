@@ -2,7 +2,7 @@
 import type { ServerResponse } from 'node:http'
 import { inChunks } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
-import type { Lease } from '../system/byte-budget.js'
+import type { Lease } from '../../system/byte-budget.js'
 import { API_LIMITS, PARTS_TYPE } from './api-constants.js'
 
 /** A longer list is encoded in pieces, because each of its items may be a receipt of 1 MiB. */

@@ -5,8 +5,8 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { MusigError } from '../../base/errors.js'
-import { systemCode } from '../system/files-with-owner-only-permissions.js'
-import { packageFolder } from '../system/package-folder.js'
+import { packageFolder } from '../../system/package-folder.js'
+import { systemCode } from '../../system/private-files.js'
 
 let description: object | undefined
 

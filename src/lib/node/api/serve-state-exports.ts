@@ -6,7 +6,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
-import { encodeExport, type OpenState } from '../execution/state-export-format.js'
+import { encodeExport, type OpenState } from '../../execution/state-export-format.js'
 import { CURSOR_HEADER } from './api-constants.js'
 import { API_LIMITS, PARTS_TYPE } from './request-validation.js'
 

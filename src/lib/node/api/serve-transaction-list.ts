@@ -4,8 +4,8 @@ import { type Id, toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { excerpt, idPrefix } from '../../base/normalize-user-input.js'
 import type { Transaction } from '../../core/model/transaction.js'
-import { keyFilter } from '../execution/key-filter.js'
-import { createSerialQueue, type SerialQueue } from '../system/serial-queue.js'
+import { keyFilter } from '../../execution/key-filter.js'
+import { createSerialQueue, type SerialQueue } from '../../system/serial-queue.js'
 import { API_LIMITS } from './request-validation.js'
 import {
   findId,

@@ -3,10 +3,10 @@
  * node (protocol/execution.md, *Confirming an export*).
  */
 import type { Id } from '../../base/bytes.js'
-import { RecentStates } from '../execution/recent-states.js'
-import { type Cursor, readCursor } from '../execution/subscription-cursor.js'
-import { runInSlices } from '../system/run-in-slices.js'
-import { createSerialQueue } from '../system/serial-queue.js'
+import { RecentStates } from '../../execution/recent-states.js'
+import { type Cursor, readCursor } from '../../execution/subscription-cursor.js'
+import { runInSlices } from '../../system/run-in-slices.js'
+import { createSerialQueue } from '../../system/serial-queue.js'
 import type { AwaitCaughtUp } from './read-consistency.js'
 import { API_LIMITS, HttpError } from './request-validation.js'
 import type { NodeState } from './response-builders.js'

@@ -1,6 +1,6 @@
 /** Downloads a state export from the first node that provides one. */
 import { MusigError } from '../../base/errors.js'
-import type { ExportedState } from '../execution/state-export-format.js'
+import type { ExportedState } from '../../execution/state-export-format.js'
 import type { NodeConnections, NodeRef } from './node-connections.js'
 import { platform } from './platform/node.js'
 

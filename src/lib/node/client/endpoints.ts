@@ -3,7 +3,7 @@
  * machine, and otherwise over TLS to a server that proves the link key in the manifest.
  * A browser checks the server's web certificate instead.
  */
-import { apiUrl } from '../system/address-validation.js'
+import { apiUrl } from '../../system/address-validation.js'
 import { platform } from './platform/node.js'
 import type { Agents } from './platform/platform.js'
 

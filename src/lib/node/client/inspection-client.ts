@@ -2,6 +2,9 @@
  * The methods of a client that inspect a single node: its status, its view of a batch, its state.
  * `client.ts` adds the methods whose results are verified.
  */
+
+import type { HistoryResponse } from '../../execution/state-digest-history.js'
+import type { ExportedState } from '../../execution/state-export-format.js'
 import type { Brief, NodeStatus } from '../api/node-status.js'
 import type { ParticipationResponse } from '../api/participation-statistics.js'
 import type { PeerStatusResponse } from '../api/peer-status.js'
@@ -11,8 +14,6 @@ import type { SignerSetResponse } from '../api/serve-current-signer-set.js'
 import type { DescriptionResponse, GroupResponse, TimelineResponse } from '../api/serve-data-for-batch-diagrams.js'
 import type { Health, SignerStatusResponse } from '../api/signer-status.js'
 import type { StateDigestResponse } from '../api/state-witness.js'
-import type { HistoryResponse } from '../execution/state-digest-history.js'
-import type { ExportedState } from '../execution/state-export-format.js'
 import type { LinkFault } from '../links/link-fault-injection.js'
 import { DEFAULT_TIMEOUT_MS, type ReadOptions } from './client-options.js'
 import { downloadState } from './download-state.js'

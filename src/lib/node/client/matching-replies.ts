@@ -5,7 +5,7 @@
 import { toHex } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import type { Manifest } from '../../core/model/manifest.js'
-import { resultThreshold } from '../../results/proof.js'
+import { resultThreshold } from '../../protocols/results/proof.js'
 import type { Endpoint } from './endpoints.js'
 
 export class MatchingReplies {

@@ -5,9 +5,9 @@ import { toHex } from '../../base/bytes.js'
 import { MusigError, reasonOf } from '../../base/errors.js'
 import { firstLine, readJsonText, readText } from '../../base/text-decoding.js'
 import { type Manifest, readManifest } from '../../core/model/manifest.js'
-import { systemCode } from '../system/files-with-owner-only-permissions.js'
-import { readLimitedSync } from '../system/size-limited-read.js'
-import { WatchedFile } from '../system/watched-file.js'
+import { systemCode } from '../../system/private-files.js'
+import { readLimitedSync } from '../../system/size-limited-read.js'
+import { WatchedFile } from '../../system/watched-file.js'
 import type { KnownCluster } from './platform/platform.js'
 
 /**

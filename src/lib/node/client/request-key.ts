@@ -4,8 +4,8 @@
  */
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
-import type { ValueFact } from '../../results/facts.js'
-import { valueHash } from '../../state-machines/keyed-state-digest.js'
+import { valueHash } from '../../machines/keyed-state-digest.js'
+import type { ValueFact } from '../../protocols/results/facts.js'
 import type { KeyValue } from '../api/proved-responses.js'
 import { FalseResponse, Unproved } from './culprits.js'
 import type { Endpoint } from './endpoints.js'

@@ -10,9 +10,9 @@ import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
 import type { Batch } from '../../core/model/transaction.js'
+import { formatWatermark, parseWatermark } from '../../execution/session-token-format.js'
 import { API_LIMITS } from '../api/api-constants.js'
 import type { PackedResults } from '../api/encode-transaction-results-compactly.js'
-import { formatWatermark, parseWatermark } from '../execution/session-token-format.js'
 import type { Endpoint } from './endpoints.js'
 
 /** The most untracked transactions that are remembered. */

@@ -1,6 +1,7 @@
 /** Selects what a subscriber receives, and keeps its cursor moving while nothing matches. */
+
+import { type KeyFilter, keyFilter } from '../../execution/key-filter.js'
 import { API_LIMITS } from '../api/api-constants.js'
-import { type KeyFilter, keyFilter } from '../execution/key-filter.js'
 import type { ReceivedTransaction } from './subscription-progress.js'
 
 /** The options of `Client.subscribe` that select what is delivered. */

@@ -7,8 +7,8 @@ import { fromJson, id, list, object, rejectValue, uint } from '../../base/codec.
 import { MusigError } from '../../base/errors.js'
 import { parseJson } from '../../base/json-depth.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
+import { type Cursor, readCursor } from '../../execution/subscription-cursor.js'
 import type { EndOfBatch } from '../api/proved-responses.js'
-import { type Cursor, readCursor } from '../execution/subscription-cursor.js'
 import type { Endpoint } from './endpoints.js'
 import { type ClientResult, readResult, type Verification } from './verify-results.js'
 

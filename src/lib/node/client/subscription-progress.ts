@@ -5,14 +5,14 @@
 import type { Id } from '../../base/bytes.js'
 import { parseJson } from '../../base/json-depth.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
-import type { TransactionResult } from '../api/response-builders.js'
 import {
   CURSOR_ID_DIGITS,
   type Cursor,
   cursorText,
   MAX_PARTIAL_BATCHES,
   readCursor,
-} from '../execution/subscription-cursor.js'
+} from '../../execution/subscription-cursor.js'
+import type { TransactionResult } from '../api/response-builders.js'
 import { hasKeys } from './verify-results.js'
 
 /** How many of the latest transaction ids are remembered. */

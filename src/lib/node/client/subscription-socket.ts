@@ -5,7 +5,7 @@
 
 import { parseJson } from '../../base/json-depth.js'
 import { safeReason } from '../../base/sanitize-output.js'
-import type { Cursor } from '../execution/subscription-cursor.js'
+import type { Cursor } from '../../execution/subscription-cursor.js'
 import { capabilitiesOf } from '../supported-api-features.js'
 import type { Endpoint } from './endpoints.js'
 import { platform } from './platform/node.js'

@@ -9,8 +9,8 @@
  */
 import { MusigError } from '../../base/errors.js'
 import type { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
+import { isAhead, parseWatermark } from '../../execution/session-token-format.js'
 import { API_LIMITS, REACHED_HEADER } from '../api/api-constants.js'
-import { isAhead, parseWatermark } from '../execution/session-token-format.js'
 import type { Endpoint } from './endpoints.js'
 import { call } from './http-call.js'
 

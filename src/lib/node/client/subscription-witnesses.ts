@@ -3,8 +3,8 @@
  * *Verified subscriptions*). Other signers send the same stream, for as long as they are needed.
  */
 import type { Id } from '../../base/bytes.js'
-import { parseWatermark } from '../execution/session-token-format.js'
-import type { Cursor } from '../execution/subscription-cursor.js'
+import { parseWatermark } from '../../execution/session-token-format.js'
+import type { Cursor } from '../../execution/subscription-cursor.js'
 import type { Endpoint } from './endpoints.js'
 import { readMajorityValue } from './majority-read.js'
 import { platform } from './platform/node.js'

@@ -6,8 +6,8 @@ import type { Id } from '../../base/bytes.js'
 import { fromJson } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import { transactionId, unsignedTransactionCodec } from '../../core/model/transaction.js'
+import { contentOf, type TransactionContent } from '../../execution/transaction-content.js'
 import type { TransactionResult } from '../api/response-builders.js'
-import { contentOf, type TransactionContent } from '../execution/transaction-content.js'
 
 /**
  * Returns the content in a result, or undefined if it does not belong to the result's id. The

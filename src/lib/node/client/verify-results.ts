@@ -3,7 +3,7 @@
  * proof that comes with them (api.md, *Proofs of receipts*).
  */
 import type { Id } from '../../base/bytes.js'
-import { type Fact, isHashedExactly, type ReceiptFact } from '../../results/facts.js'
+import { type Fact, isHashedExactly, type ReceiptFact } from '../../protocols/results/facts.js'
 import type { ProvedBatch, ReceiptProofFields } from '../api/proved-responses.js'
 import type { TransactionResult } from '../api/response-builders.js'
 import { FalseResponse, Unproved } from './culprits.js'

@@ -21,7 +21,7 @@ import {
   readPrivateFile,
   systemCode,
   writePrivateFile,
-} from '../system/files-with-owner-only-permissions.js'
+} from '../../system/private-files.js'
 import { NotAKeyFileError } from './eip-2335-parser.js'
 import { type KeyFile, type KeyKind, keyFileText, type OpenKey, readKeyFile, unlockKey } from './keystore.js'
 

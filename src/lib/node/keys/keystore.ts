@@ -2,7 +2,7 @@
  * Reads and writes key files. Each holds one 32-byte secret: a signer's BLS key or a client's
  * Ed25519 key. A key file is either an encrypted EIP-2335 keystore (parsed by `eip-2335-parser.ts`)
  * or, for test clusters, an unencrypted file marked `"insecure": true`. `keyring.ts` manages key
- * names, and `files-with-owner-only-permissions.ts` file permissions.
+ * names, and `private-files.ts` file permissions.
  *
  * A signer has two secrets, but one file is enough: linkSecret = SHA-256("musig/v1/link-secret\0" ‖
  * blsSecret). The holder of the BLS key could sign a new link key anyway, and the link key reveals
@@ -15,7 +15,7 @@ import { digestOf } from '../../base/hash.js'
 import { checkNewPassphrase, type Passphrase } from '../../base/passphrase.js'
 import { readJsonText } from '../../base/text-decoding.js'
 import type { Crypto } from '../../bls/backend.js'
-import { checkPrivateFile, readPrivateFile, writePrivateFile } from '../system/files-with-owner-only-permissions.js'
+import { checkPrivateFile, readPrivateFile, writePrivateFile } from '../../system/private-files.js'
 import { type Fields, fieldsOf, hexField, NotAKeyFileError, readKeystore } from './eip-2335-parser.js'
 
 /** A signer's key (BLS, with its link key) or a client's (Ed25519). */

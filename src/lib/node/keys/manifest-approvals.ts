@@ -13,7 +13,7 @@ import { readJsonText } from '../../base/text-decoding.js'
 import type { Bls } from '../../bls/backend.js'
 import { genesisDigest, type Manifest, type SignerEntry } from '../../core/model/manifest.js'
 import { MAX_STEPS } from '../../core/model/reconfiguration.js'
-import { readPrivateFile, systemCode } from '../system/files-with-owner-only-permissions.js'
+import { readPrivateFile, systemCode } from '../../system/private-files.js'
 
 /** The genesis manifest or reconfiguration that signers are asked to approve. */
 export interface ApprovalSubject {

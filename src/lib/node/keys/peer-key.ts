@@ -11,7 +11,7 @@ import { bytes, fromJson, object, oneOf, toJson, uint } from '../../base/codec.j
 import { MusigError } from '../../base/errors.js'
 import { readText } from '../../base/text-decoding.js'
 import type { Ed25519 } from '../../bls/backend.js'
-import { makePrivateFolder, readPrivateBytes, writePrivateFile } from '../system/files-with-owner-only-permissions.js'
+import { makePrivateFolder, readPrivateBytes, writePrivateFile } from '../../system/private-files.js'
 
 /** The last part of every error about a lost or damaged key file. `cluster up` recognizes it. */
 export const PEER_KEY_ADVICE = 'restore the file, or start with an empty folder'

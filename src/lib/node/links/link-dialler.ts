@@ -7,8 +7,8 @@
  */
 import { STATUS_CODES } from 'node:http'
 import { WebSocket } from 'ws'
+import { describeConnectionFailure } from '../../system/connection-failure.js'
 import { capabilitiesOf, LINK_HEADERS } from '../supported-api-features.js'
-import { describeConnectionFailure } from '../system/connection-failure.js'
 import { LINK_PATHS } from './accept-incoming-connections.js'
 import { PACKED_BYTES } from './framing.js'
 import { DiallerHandshake, type HandshakeContext, signerIdentity } from './handshake.js'

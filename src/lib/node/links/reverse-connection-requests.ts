@@ -7,7 +7,7 @@
 import { setMaxListeners } from 'node:events'
 import { request } from 'node:http'
 import { request as secureRequest } from 'node:https'
-import { describeConnectionFailure } from '../system/connection-failure.js'
+import { describeConnectionFailure } from '../../system/connection-failure.js'
 import { LINK_PATHS } from './accept-incoming-connections.js'
 import type { HandshakeContext } from './handshake.js'
 import { describeUpgradeStatus, linkAgent } from './link-dialler.js'

@@ -7,10 +7,10 @@ import { isIP } from 'node:net'
 import { connect } from 'node:tls'
 import { type Id, toHex } from '../../base/bytes.js'
 import { readManifest } from '../../core/model/manifest.js'
+import { hostOf } from '../../system/address-validation.js'
 import { call } from '../client/http-call.js'
 import { provedKey, tlsOptionsFor } from '../links/link-tls.js'
 import { LINK_TIMING } from '../links/transport-options.js'
-import { hostOf } from '../system/address-validation.js'
 
 /**
  * Returns the link key that the signer with this public key claims at `url`. `linkSecretKey` is the

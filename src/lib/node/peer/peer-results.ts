@@ -4,10 +4,10 @@ import type { MusigError } from '../../base/errors.js'
 import type { Bls } from '../../bls/backend.js'
 import type { Journal } from '../../core/journal/journal.js'
 import type { Manifest } from '../../core/model/manifest.js'
-import type { Executor } from '../execution/executor.js'
+import type { Executor } from '../../execution/executor.js'
+import type { Driver } from '../../replica/driver.js'
+import { NodeResults } from '../../replica/results/node-results.js'
 import type { PeerTransport } from '../links/connections-from-peer-to-signers.js'
-import type { Driver } from '../real-time-protocol-driver.js'
-import { NodeResults } from '../results/node-results.js'
 
 interface PeerOptions {
   config: { store: string }

@@ -4,13 +4,13 @@
  */
 import type { Logger } from 'pino'
 import type { MusigError } from '../../base/errors.js'
-import type { Learner } from '../../learner/learner.js'
-import type { Executor } from '../execution/executor.js'
-import type { Checkpoint } from '../store/checkpoint-files.js'
-import type { StoredRecords } from '../store/hash-chain-of-records.js'
-import type { SignerStore } from '../store/leveldb-record-store.js'
-import { restoreProgressLogger } from '../store/report-progress-during-restore.js'
-import { CheckpointManager } from '../store/restart-replay-and-pruning.js'
+import type { Executor } from '../../execution/executor.js'
+import type { Learner } from '../../protocols/following/learner.js'
+import { CheckpointManager } from '../../replica/checkpoints/restart-replay-and-pruning.js'
+import { restoreProgressLogger } from '../../replica/checkpoints/restore-progress.js'
+import type { Checkpoint } from '../../storage/checkpoint-files.js'
+import type { SignerStore } from '../../storage/leveldb-record-store.js'
+import type { StoredRecords } from '../../storage/record-chain.js'
 
 export interface PeerRestoreOptions {
   store: SignerStore

@@ -2,7 +2,7 @@
  * Finds the current signers for a node that is stuck in an earlier epoch, because the signers of
  * that epoch were evicted (protocol/epochs.md, *Finding the current signers*). While the node makes
  * no progress, it asks every address in its addresses file for the chain of reconfigurations, over
- * peer links with a temporary key. `confirm-new-epoch.ts` judges the responses.
+ * peer links with a temporary key. `epoch-confirmation.ts` judges the responses.
  */
 import { randomBytes } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
@@ -13,10 +13,10 @@ import type { Crypto } from '../../bls/backend.js'
 import type { Journal } from '../../core/journal/journal.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { decodeMessage, encodeMessage, type MessageOf, messageCodec } from '../../core/model/message.js'
-import { EpochWitnesses } from '../../learner/confirm-new-epoch.js'
+import { EpochWitnesses } from '../../protocols/following/epoch-confirmation.js'
+import { linkUrl } from '../../system/address-validation.js'
 import { PeerTransport } from '../links/connections-from-peer-to-signers.js'
 import type { AddressBook } from '../process/config-files.js'
-import { linkUrl } from '../system/address-validation.js'
 import { claimedLinkKey } from './fetch-node-public-key.js'
 
 /** What a node has discovered. It outlives the node's restarts within one process. */

@@ -17,13 +17,13 @@ import {
 import { encodeSnapshot, type Snapshot, snapshotAfterStateSync } from '../../core/journal/snapshot.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { decodeReconfiguration } from '../../core/model/reconfiguration.js'
-import type { VerificationMachine } from '../../learner/state-machine-for-verifying-snapshots.js'
-import { StateSync, type StateSyncOptions } from '../../learner/state-sync.js'
+import { Executor } from '../../execution/executor.js'
+import type { LoadedMachine } from '../../execution/loaded-machine.js'
 import { compactMemory } from '../../memory/create-memory-efficient-journal-tables.js'
-import { Executor } from '../execution/executor.js'
-import type { LoadedMachine } from '../execution/loaded-machine.js'
-import { captureMachineState, summarizeBatch } from '../store/build-and-restore-checkpoints.js'
-import type { StateSyncBase } from '../store/leveldb-record-store.js'
+import { StateSync, type StateSyncOptions } from '../../protocols/state-sync/state-sync.js'
+import type { VerificationMachine } from '../../protocols/state-sync/verifying-machine.js'
+import { captureMachineState, summarizeBatch } from '../../replica/checkpoints/checkpoint.js'
+import type { StateSyncBase } from '../../storage/leveldb-record-store.js'
 
 /**
  * Builds the initial content of a store from a confirmed snapshot. `records` is the number of

@@ -2,8 +2,8 @@
 import { writeFileSync } from 'node:fs'
 import type { Server } from 'node:http'
 import { MusigError } from '../../base/errors.js'
+import { systemCode } from '../../system/private-files.js'
 import type { LinkServer } from '../links/transport-options.js'
-import { systemCode } from '../system/files-with-owner-only-permissions.js'
 import {
   defaultListenAddress,
   formatListenAddress,

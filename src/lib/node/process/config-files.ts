@@ -9,8 +9,8 @@ import { MusigError, reasonOf } from '../../base/errors.js'
 import { readJsonText, readText } from '../../base/text-decoding.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
-import { writePrivateFile } from '../system/files-with-owner-only-permissions.js'
-import { readLimited } from '../system/size-limited-read.js'
+import { writePrivateFile } from '../../system/private-files.js'
+import { readLimited } from '../../system/size-limited-read.js'
 import { checkAddresses, checkConnectable } from './validate-advertised-addresses.js'
 
 const url = text(200, 1)

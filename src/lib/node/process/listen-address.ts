@@ -6,7 +6,7 @@ import { lookup } from 'node:dns/promises'
 import { BlockList, isIP, isIPv6 } from 'node:net'
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
-import { hostOf } from '../system/address-validation.js'
+import { hostOf } from '../../system/address-validation.js'
 
 /** A local address. Without a `host` it stands for all interfaces. */
 export interface ListenAddress {

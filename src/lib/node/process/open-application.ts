@@ -7,13 +7,17 @@ import { decodeSnapshot } from '../../core/journal/snapshot.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { decodeReconfiguration } from '../../core/model/reconfiguration.js'
 import { isMachineStep } from '../../core/model/state-machine-steps.js'
-import { parseMachineName } from '../../state-machines/state-machine-versions.js'
-import { machineFileName } from '../execution/machine-code.js'
-import { findMachineFile } from '../execution/machine-files.js'
-import { describeMissingFile, InstalledVersion, type VersionOptions } from '../execution/versions/installed-version.js'
-import { FILE_POLL_MS, VersionedRuntime } from '../execution/versions/versioned-runtime.js'
-import type { Checkpoint } from '../store/checkpoint-files.js'
-import type { SignerStore } from '../store/leveldb-record-store.js'
+import { machineFileName } from '../../execution/machine-code.js'
+import { findMachineFile } from '../../execution/machine-files.js'
+import {
+  describeMissingFile,
+  InstalledVersion,
+  type VersionOptions,
+} from '../../execution/versions/installed-version.js'
+import { FILE_POLL_MS, VersionedRuntime } from '../../execution/versions/versioned-runtime.js'
+import { parseMachineName } from '../../machines/state-machine-versions.js'
+import type { Checkpoint } from '../../storage/checkpoint-files.js'
+import type { SignerStore } from '../../storage/leveldb-record-store.js'
 
 /** A node that waits for a file logs that once in this many polls. */
 const POLLS_PER_REMINDER = 60

@@ -2,7 +2,7 @@
 import { parseArgs } from 'node:util'
 import { MusigError } from '../../base/errors.js'
 import { plainLines } from '../../base/sanitize-output.js'
-import { startLogRotation } from '../system/log-rotation.js'
+import { startLogRotation } from '../../system/log-rotation.js'
 import { type ProcessOptions, parseLogLevel } from './process-lifecycle.js'
 
 /**

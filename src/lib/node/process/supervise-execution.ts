@@ -1,9 +1,9 @@
 /** What a node does around its execution queue: at startup, while it runs, and at a stop. */
 import type { Logger } from 'pino'
-import type { ExecutionQueue } from '../execution/execution-queue.js'
-import type { Executor } from '../execution/executor.js'
-import { describeHalt } from '../execution/halt.js'
-import { restoreProgressLogger } from '../store/report-progress-during-restore.js'
+import type { ExecutionQueue } from '../../execution/execution-queue.js'
+import type { Executor } from '../../execution/executor.js'
+import { describeHalt } from '../../execution/halt.js'
+import { restoreProgressLogger } from '../../replica/checkpoints/restore-progress.js'
 import type { Metrics } from './metrics.js'
 
 /** The maximum number of transaction ids in one log line. */

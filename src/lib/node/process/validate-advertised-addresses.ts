@@ -5,7 +5,7 @@
  */
 import { BlockList, isIP } from 'node:net'
 import { MusigError } from '../../base/errors.js'
-import { isThisMachine } from '../system/address-validation.js'
+import { isThisMachine } from '../../system/address-validation.js'
 
 /** An advertised address. `owner` names its signer in errors. */
 export interface Advertised {

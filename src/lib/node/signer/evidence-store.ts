@@ -19,9 +19,9 @@ import { parseJson } from '../../base/json-depth.js'
 import { excerpt } from '../../base/normalize-user-input.js'
 import { type Evidence, type EvidenceKind, type EvidenceVerdict, evidenceCodec } from '../../core/model/evidence.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
+import { makePrivateFolder, writePrivateFile } from '../../system/private-files.js'
+import { readLimited } from '../../system/size-limited-read.js'
 import type { EvidenceSummary } from '../api/signer-status.js'
-import { makePrivateFolder, writePrivateFile } from '../system/files-with-owner-only-permissions.js'
-import { readLimited } from '../system/size-limited-read.js'
 
 /** The maximum size of a proof's file. JSON needs a little more than two characters per byte. */
 const MAX_FILE_BYTES = 3 * LIMITS.recordBytes

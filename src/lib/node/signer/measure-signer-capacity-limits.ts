@@ -4,12 +4,12 @@ import { MAX_VERSION_1_KEYS, maxVersion1KeyBytes } from '../../core/journal/lega
 import { nextRenewalAt } from '../../core/journal/next-garbage-collection-time.js'
 import { heightBytesOf } from '../../core/model/arrival-view.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
+import type { CheckpointManager } from '../../replica/checkpoints/restart-replay-and-pruning.js'
+import { diskUsageOf } from '../../storage/store-folder.js'
 import type { LinkTransport } from '../links/transport.js'
 import type { LimitMeasure } from '../process/capacity-limit-monitor.js'
 import { type LimitUsage, usageOf } from '../process/capacity-limit-warnings.js'
 import { diskSpaceOf, type MeasuredNode, nodeLimitMeasures } from '../process/measure-node-capacity-limits.js'
-import type { CheckpointManager } from '../store/restart-replay-and-pruning.js'
-import { diskUsageOf } from '../store/store-folder.js'
 import { isLinkedToNodeWithout } from './older-nodes.js'
 
 /** The parts of a running signer whose limits are measured. */

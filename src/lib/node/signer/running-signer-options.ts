@@ -1,14 +1,14 @@
 /** The options of a running signer. */
 import type { Logger } from 'pino'
 import type { MusigError } from '../../base/errors.js'
-import type { openRuntime } from '../execution/open-runtime.js'
+import type { openRuntime } from '../../execution/open-runtime.js'
+import type { openStore } from '../../storage/leveldb-record-store.js'
+import type { Tables } from '../../storage/shared-id-tables.js'
 import type { LoadedCrypto } from '../keys/select-crypto-backend.js'
 import type { SigningThread } from '../keys/signing-thread.js'
 import type { LocalLinks } from '../links/in-process-links.js'
 import type { createTransport } from '../links/transport.js'
 import type { Discovered } from '../peer/signer-discovery.js'
-import type { Tables } from '../store/id-tables-shared-within-process.js'
-import type { openStore } from '../store/leveldb-record-store.js'
 import type { ByzantineSigners } from './make-test-signers-byzantine.js'
 import type { LoadedConfig } from './signer-config.js'
 

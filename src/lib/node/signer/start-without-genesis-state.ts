@@ -4,9 +4,9 @@
  * The next incarnation starts from that snapshot.
  */
 import { decodeRecord, encodeRecord, recordCodec } from '../../core/model/write-ahead-log-records.js'
+import { missingGenesisState } from '../../replica/genesis-loader.js'
+import { openStore } from '../../storage/leveldb-record-store.js'
 import type { Incarnation } from '../process/node-supervisor.js'
-import { openStore } from '../store/leveldb-record-store.js'
-import { missingGenesisState } from '../store/load-genesis-state.js'
 import type { RunningSignerOptions } from './running-signer-options.js'
 import { type ConfirmedSnapshot, SignerStateSync } from './signer-state-sync.js'
 

@@ -1,7 +1,7 @@
 /** Writes the snapshot of a keyed state machine for state sync, from a view of the value store. */
-import { encodeEntries } from '../../state-machines/keyed-state-snapshot.js'
-import type { ValueStore } from '../execution/value-store.js'
-import type { AppendOnlyFile } from '../store/append-only-file.js'
+import { encodeEntries } from '../../machines/keyed-state-snapshot.js'
+import type { AppendOnlyFile } from '../../storage/append-only-file.js'
+import type { ValueStore } from '../../storage/value-store.js'
 
 /** The file is synced in steps of this size, because it buffers whatever a full disk refuses. */
 const SYNC_BYTES = 32 * 1024 * 1024

@@ -2,9 +2,9 @@
 import { Agent as HttpAgent, request, STATUS_CODES } from 'node:http'
 import { request as secureRequest } from 'node:https'
 import { MusigError } from '../../../base/errors.js'
+import { describeConnectionFailure } from '../../../system/connection-failure.js'
 import { CBOR_TYPE } from '../../api/api-constants.js'
 import { LinkAgent } from '../../links/link-tls.js'
-import { describeConnectionFailure } from '../../system/connection-failure.js'
 import { ConnectionFailed, NO_RESPONSE, readResponse, timedOut } from '../http-response.js'
 import type { Agent, Agents, AgentsOptions, CallOptions } from './platform.js'
 

@@ -1,6 +1,6 @@
 /** The WebSocket of a subscription in Node.js. */
 import type { WebSocket } from 'ws'
-import { describeConnectionFailure } from '../../system/connection-failure.js'
+import { describeConnectionFailure } from '../../../system/connection-failure.js'
 import { nodeAgent } from './node-http.js'
 import type { ResponseHeaders, Socket, SocketEvents, SocketTarget } from './platform.js'
 

@@ -1,0 +1,390 @@
+/**
+ * The executor is a node's history of committed batches: it retains the outcome of each
+ * transaction, and notifies subscribers. `execution-queue.ts` feeds it in the order of the journal,
+ * `pending-transactions.ts` tracks unexecuted transactions, and `transaction-outcomes.ts` stores
+ * the outcomes. After a restart, they are rebuilt from the records or restored with the snapshot.
+ */
+import { type Id, toHex } from '../base/bytes.js'
+import { invariant } from '../base/errors.js'
+import { ID_DIGITS } from '../base/normalize-user-input.js'
+import { type ExecutedBatch, hasOutcome } from '../core/events-and-effects.js'
+import type { EntrySummary, HistoryEntry } from '../core/journal/execution-history-entries.js'
+import { ExecutedWatermark } from '../core/model/executed-batches-watermark.js'
+import type { KeyLogs } from '../core/ordering/dependency-key-logs.js'
+import { KeyTable } from '../memory/assign-numbers-to-dependency-keys.js'
+import { PagedNumbers } from '../memory/paged-uint32-array.js'
+import { type SpillFile, SpillInMemory } from '../memory/spill-file.js'
+import { IdTable } from '../memory/transaction-id-table.js'
+import { AppliedHeights } from './applied-heights.js'
+import { type ExecutedBatches, ExecutedLog } from './executed-transaction-log.js'
+import { ExecutionQueue, type QUEUE_LIMITS, watermarkAfter } from './execution-queue.js'
+import type { LoadedMachine } from './loaded-machine.js'
+import type { MachineRuntime } from './machine-runtime.js'
+import { PendingTransactions } from './pending-transactions.js'
+import { RestoredHistory } from './restored-history.js'
+import { StartedBatch } from './started-batch.js'
+import { SynchronousRuntime } from './synchronous-runtime.js'
+import { type Outcome, Outcomes } from './transaction-outcomes.js'
+import { notifyWaiters, type TrackedTransaction } from './waiting-clients.js'
+
+/**
+ * Restores the execution history, one entry at a time and in order. Call `end` last, with the key
+ * logs as they were after the last entry.
+ */
+interface HistoryRestorer {
+  entry(entry: EntrySummary): void
+  end(logs: Pick<KeyLogs, 'captureHeights'>, reached: ExecutedWatermark | undefined): void
+}
+
+/**
+ * The history gets a keyed state's digest after a batch only if at most this many keys have changed
+ * since the last digest. Under load, the background hashing handles each key once for many writes.
+ */
+const MAX_KEYS_HASHED_PER_BATCH = 32
+
+export interface ExecutorOptions {
+  spill?: SpillFile
+  ids?: IdTable | undefined
+  keyTable?: KeyTable | undefined
+  batches?: ExecutedBatches | undefined
+  queueLimits?: typeof QUEUE_LIMITS
+}
+
+export class Executor {
+  readonly runtime: MachineRuntime
+  readonly queue: ExecutionQueue
+  /** The ordered log of executed transactions, from which sinks read. */
+  readonly log: ExecutedLog | undefined
+  #outcomes: Outcomes
+  /**
+   * Outcomes from before the latest garbage-collection epoch. They stay readable until the next.
+   */
+  #previousOutcomes: Outcomes | undefined
+  #spill: SpillFile
+  ids: IdTable
+  /** Transactions that this node knows but has not executed. */
+  readonly waiting = new PendingTransactions(
+    (txId) => this.isExecuted(txId),
+    (txId) => this.queue.isOrdered(txId),
+  )
+  readonly #subscribers = new Set<(txIds: readonly Id[]) => void>()
+  readonly #heights: AppliedHeights
+  /**
+   * Counts from before the latest garbage-collection epoch: the applied batches, the transactions
+   * whose outcomes were deleted, and the transactions that are in both `#previousOutcomes` and
+   * `#outcomes`.
+   */
+  #countsBeforeGc = { batches: 0, forgotten: 0, repeated: 0 }
+  /**
+   * The batches applied since the latest garbage-collection epoch, in order, and the number of
+   * outcomes before each batch.
+   */
+  #batches: Id[] = []
+  #starts = new PagedNumbers()
+  #digest: { at: number; digest: Id } | undefined
+  /**
+   * The executed watermark: the set of applied batches. Undefined if the node started from a
+   * snapshot that does not list which batches of its epoch it contains.
+   */
+  reached: ExecutedWatermark | undefined = new ExecutedWatermark(0)
+  /** The executed watermark that was restored at startup. Its batches may be pruned. */
+  restored: ExecutedWatermark | undefined
+
+  /**
+   * A state machine that is given instead of a runtime runs synchronously. `spill` is the file that
+   * holds old outcomes. `ids` and `keyTable` number transactions and keys, and may be shared with
+   * other components. `batches` is needed only if the node has sinks.
+   */
+  constructor(application: MachineRuntime | LoadedMachine, options: ExecutorOptions = {}) {
+    const { spill = new SpillInMemory(), ids = new IdTable(), keyTable = new KeyTable(), batches } = options
+    this.runtime = 'commit' in application ? application : new SynchronousRuntime(application)
+    this.queue = new ExecutionQueue(this, options.queueLimits)
+    this.#heights = new AppliedHeights(keyTable)
+    this.#spill = spill
+    this.ids = ids
+    this.#outcomes = new Outcomes(this.#batches, spill, ids)
+    this.log = batches && new ExecutedLog(this, batches)
+  }
+
+  /** The state machine with the committed state. */
+  get machine(): LoadedMachine {
+    return this.runtime.machine
+  }
+
+  /**
+   * Starts replacing the whole execution history; pass the history entries to the returned object,
+   * one at a time. `state` is the state machine's snapshot, omitted if the machine already has that
+   * state. `entryAt` rereads an entry by its zero-based number when one of its outcomes is
+   * requested. If the state machine fails, its error is thrown and nothing changes.
+   */
+  beginRestore(state?: Uint8Array, entryAt?: (number: number) => HistoryEntry): HistoryRestorer {
+    if (state) this.machine.restore(state)
+    this.ids.open()
+    const history = new RestoredHistory(this.#spill, this.ids, entryAt)
+    return {
+      entry: (entry) => history.add(entry),
+      end: (logs, reached) => {
+        this.replaceHistory(history)
+        this.#digest = undefined
+        this.ids.close()
+        this.reached = reached
+        this.restored = reached
+        this.#heights.restore(logs.captureHeights())
+        this.machine.watch.history?.skip(history.sumOfIds, this.machineDigest)
+      },
+    }
+  }
+
+  /**
+   * Switches to a rebuilt history, which must end with the last applied batch. Transactions keep
+   * their positions, except for those before the garbage-collection horizon.
+   */
+  replaceHistory({ outcomes, batches, starts, discarded, ids, spill }: RestoredHistory): void {
+    this.#previousOutcomes = undefined
+    this.#outcomes = outcomes
+    this.#batches = batches
+    this.#starts = starts
+    this.ids = ids
+    this.#spill = spill
+    this.#countsBeforeGc = { batches: discarded.batches, forgotten: discarded.transactions, repeated: 0 }
+  }
+
+  /**
+   * Executes and commits a batch at once, without the queue, and returns the outcomes of its
+   * transactions, excluding duplicates. The runtime must be synchronous. `now` is undefined for
+   * batches that are replayed from stored records.
+   */
+  execute(executed: ExecutedBatch, now?: number): Outcome[] {
+    const started = new StartedBatch(executed, this.executedBatches, now === undefined)
+    this.prepare(started)
+    this.runtime.start(started)
+    invariant(started.isComplete, 'a synchronous runtime gives all receipts of a batch at once')
+    this.runtime.commit(started)
+    return this.commit(started, now ?? 0)
+  }
+
+  /** The state digest, or an empty text if a keyed state has too many changes to hash right now. */
+  get #digestForHistory(): Id {
+    return (this.machine.values?.slicedDigest.unhashed ?? 0) > MAX_KEYS_HASHED_PER_BATCH ? '' : this.machineDigest
+  }
+
+  /** Called before a batch starts. */
+  prepare({ isReplay }: StartedBatch): void {
+    const { history } = this.machine.watch
+    // No state digest is recorded during replay. Record one now, so that a state that differs from
+    // other signers' states can be detected.
+    if (!isReplay && history?.isUnseen) history.looked(this.#digestForHistory)
+  }
+
+  /**
+   * Adds a batch that the runtime has committed to the history, and returns the outcomes of its
+   * transactions, excluding duplicates.
+   */
+  commit(started: StartedBatch, now: number): Outcome[] {
+    const { batch, heights, skipped, restartHeight } = started.executed
+    const { history } = this.machine.watch
+    const numbers = this.ids.of(batch.txIds)
+    const outcomes: Outcome[] = []
+    const ended: TrackedTransaction[] = []
+    const start = this.#outcomes.size
+    started.outcomes.forEach((outcome, index) => {
+      if (!outcome) return
+      const txId = batch.txIds[index] ?? ''
+      history?.executed({ batchId: batch.id, index, heights, txId }, outcome.receipt)
+      const digest = history && started.digests[index]
+      if (digest) history.looked(digest)
+      const tracked = this.waiting.markExecuted(txId)
+      if (tracked) {
+        if (!started.isReplay && tracked.submittedAt !== undefined) outcome.latencyMs ??= now - tracked.submittedAt
+        ended.push(tracked)
+      }
+      this.#outcomes.add(numbers[index] ?? 0, outcome, this.#batches.length)
+      outcomes.push(outcome)
+    })
+    this.waiting.onBatchRemoved(batch)
+    this.reached = watermarkAfter(this.reached, batch)
+    this.#batches.push(batch.id)
+    this.#starts.push(start)
+    this.#heights.update(heights)
+    // The key logs restart after some reconfigurations (protocol/retention.md).
+    if (restartHeight !== undefined) this.#heights.restartAt(restartHeight)
+    if (!started.isReplay) history?.looked(this.#digestForHistory)
+    this.log?.notifyGrowth()
+    for (const tracked of ended) notifyWaiters(tracked)
+    if (outcomes.length > 0 && this.#subscribers.size > 0) {
+      const txIds = skipped.size === 0 ? batch.txIds : batch.txIds.filter((_, index) => hasOutcome(skipped.get(index)))
+      for (const listener of this.#subscribers) listener(txIds)
+    }
+    return outcomes
+  }
+
+  /** Called when garbage collection has moved the key logs to a new table of keys. */
+  useKeyTable(keyTable: KeyTable): void {
+    this.#heights.moveTo(keyTable)
+  }
+
+  /** Whether a transaction has its receipt. Its batch may not be committed yet. */
+  isExecuted(txId: Id): boolean {
+    return this.#outcomes.has(txId) || this.#previousOutcomes?.has(txId) === true || this.queue.earlyOutcomes.has(txId)
+  }
+
+  outcome(txId: Id): Outcome | undefined {
+    return this.#outcomes.get(txId) ?? this.#previousOutcomes?.get(txId) ?? this.queue.earlyOutcomes.get(txId)
+  }
+
+  /**
+   * Yields the ids of all known transactions that start with a lower-case hex prefix. A complete id
+   * is looked up directly, because a prefix search may scan millions of ids.
+   */
+  *idsWithPrefix(prefix: string): Iterable<Id> {
+    if (prefix.length === ID_DIGITS) {
+      if (this.isExecuted(prefix) || this.waiting.has(prefix)) yield prefix
+      return
+    }
+    for (const outcomes of [this.#previousOutcomes, this.#outcomes]) if (outcomes) yield* outcomes.idsWithPrefix(prefix)
+    yield* this.waiting.idsWithPrefix(prefix)
+    if (this.queue.lag === 0) return
+    for (const txId of this.ids.beginningWith(prefix)) if (this.queue.isOrdered(txId)) yield txId
+  }
+
+  /**
+   * Returns the latest transactions, newest first, with pending transactions before executed ones.
+   * With `before`, returns only transactions executed before that position.
+   */
+  latest(limit: number, before?: number): Id[] {
+    const uncommitted =
+      before === undefined && limit > 0 ? [...this.queue.earlyOutcomes.keys(), ...this.waiting.all()] : []
+    const newest = uncommitted.slice(-limit).reverse()
+    const end = Math.min(before ?? Number.POSITIVE_INFINITY, this.#firstPositionSinceGc + this.#outcomes.size)
+    const latest: Id[] = []
+    // Unexpired transactions from before a garbage-collection epoch appear twice.
+    const isRepeated = (position: number) =>
+      position >= this.#firstPositionSinceGc && position < this.#firstPositionSinceGc + this.#countsBeforeGc.repeated
+    for (
+      let position = end - 1;
+      position >= this.#countsBeforeGc.forgotten && newest.length + latest.length < limit;
+      position--
+    )
+      if (!isRepeated(position)) latest.push(this.idAt(position))
+    return [...newest, ...latest]
+  }
+
+  /** Returns the zero-based position of a transaction in this node's execution order. */
+  positionOf(txId: Id): number | undefined {
+    const position = this.#outcomes.positionOf(txId)
+    const earlier = position === undefined ? this.#previousOutcomes?.positionOf(txId) : undefined
+    if (position !== undefined) return this.#firstPositionSinceGc + position
+    return earlier === undefined ? undefined : this.#countsBeforeGc.forgotten + earlier
+  }
+
+  /** Like `positionOf`, but a transaction that appears twice has its position in `latest`. */
+  firstPositionOf(txId: Id): number | undefined {
+    const earlier = this.#previousOutcomes?.positionOf(txId)
+    return earlier === undefined ? this.positionOf(txId) : this.#countsBeforeGc.forgotten + earlier
+  }
+
+  /**
+   * How many batches were applied on a key. The key logs are ahead while records are being written.
+   */
+  heightOf(key: string): number {
+    return this.#heights.heightOf(key)
+  }
+
+  get executedBatches(): number {
+    return this.#countsBeforeGc.batches + this.#batches.length
+  }
+
+  /** Returns the batch applied at a zero-based position, unless it is garbage-collected. */
+  batchIdAt(position: number): Id | undefined {
+    return this.#batches[position - this.#countsBeforeGc.batches]
+  }
+
+  /**
+   * Returns the batch applied at a zero-based position, and the transactions first executed in it.
+   * `placeless` lists keyless transactions from another signer's snapshot, which does not record
+   * their batches.
+   */
+  appliedAt(position: number): { batchId: Id; txIds: Id[]; placeless: Id[] } | undefined {
+    const at = position - this.#countsBeforeGc.batches
+    const batchId = this.#batches[at]
+    if (batchId === undefined) return undefined
+    const applied = { batchId, txIds: [] as Id[], placeless: [] as Id[] }
+    for (const txId of this.#outcomes.ids(this.#outcomesBefore(at), this.#outcomesBefore(at + 1)))
+      applied[this.#outcomes.get(txId)?.batchId === batchId ? 'txIds' : 'placeless'].push(txId)
+    return applied
+  }
+
+  /** Returns the id of the transaction executed at a zero-based position. */
+  idAt(position: number): Id {
+    return position >= this.#firstPositionSinceGc
+      ? this.#outcomes.idAt(position - this.#firstPositionSinceGc)
+      : (this.#previousOutcomes?.idAt(position - this.#countsBeforeGc.forgotten) ?? '')
+  }
+
+  /** How many transactions had been executed after the first `batches` batches. */
+  countOf(batches: number): number {
+    const outcomes = this.#outcomesBefore(Math.max(0, batches - this.#countsBeforeGc.batches))
+    return this.#firstPositionSinceGc + outcomes - this.#countsBeforeGc.repeated
+  }
+
+  /** The number of outcomes before the batch with this index in `#batches`. */
+  #outcomesBefore(index: number): number {
+    return index < this.#batches.length ? this.#starts.at(index) : this.#outcomes.size
+  }
+
+  get executedTransactions(): number {
+    return this.#firstPositionSinceGc + this.#outcomes.size - this.#countsBeforeGc.repeated
+  }
+
+  /** The position of the first transaction executed since the latest garbage-collection epoch. */
+  get #firstPositionSinceGc(): number {
+    return this.#countsBeforeGc.forgotten + (this.#previousOutcomes?.size ?? 0)
+  }
+
+  /**
+   * Starts a garbage-collection epoch in a cluster without retention. The current outcomes stay
+   * readable until the next such epoch; after that, only the outcomes of unexpired transactions
+   * remain. The given history holds those unexpired outcomes, and no batch.
+   */
+  garbageCollect({ ids, spill, outcomes, batches }: RestoredHistory): void {
+    const { executedBatches, executedTransactions } = this
+    this.#previousOutcomes = this.#outcomes
+    this.#outcomes = outcomes
+    this.#batches = batches
+    this.#starts = new PagedNumbers()
+    this.ids = ids
+    this.#spill = spill
+    this.#countsBeforeGc = {
+      batches: executedBatches,
+      forgotten: executedTransactions - this.#previousOutcomes.size,
+      repeated: outcomes.size,
+    }
+  }
+
+  /** The digest of the state machine, computed at most once for each state. Empty if unknown. */
+  get machineDigest(): Id {
+    if (this.#digest?.at !== this.executedBatches || this.#digest.digest === '')
+      this.#digest = { at: this.executedBatches, digest: toHex(this.runtime.digest()) }
+    return this.#digest.digest
+  }
+
+  /**
+   * The state digest to report to other nodes, or undefined if the state machine failed to compute
+   * one. The all-zero placeholder must not be reported, because it would match at all signers even
+   * if their states differ.
+   */
+  get reportedDigest(): Id | undefined {
+    const { machine, machineDigest } = this
+    if (machineDigest === '') return undefined
+    return /^0+$/.test(machineDigest) && machine.watch.report().failures.digest ? undefined : machineDigest
+  }
+
+  /**
+   * Calls `listener` with the transaction ids of each batch as it is executed. Returns a function
+   * that unsubscribes.
+   */
+  subscribe(listener: (txIds: readonly Id[]) => void): () => void {
+    this.#subscribers.add(listener)
+    return () => this.#subscribers.delete(listener)
+  }
+}

@@ -1,0 +1,71 @@
+/**
+ * Runs a keyed module or program for tests and for the verification of snapshots. The code runs in
+ * a machine thread, but the values are in memory and each method blocks until the thread answers.
+ */
+import { InMemoryKeyedMachine } from '../../machines/in-memory-keyed-machine.js'
+import type { KeyedApplication, QueryReads } from '../../machines/keyed-application.js'
+import type { StoredEntry } from '../../machines/keyed-state-machine.js'
+import type { LoadOptions } from '../blocking-state-machine.js'
+import type { MachineCode } from '../machine-code.js'
+import { MachineMonitor } from '../state-machine-monitor.js'
+import { MachineThread } from '../threads/machine-thread.js'
+import { type ApplyResult, answerIn, CallGroupBuilder } from './call-group.js'
+import { GroupProgress } from './group-progress.js'
+import type { KeyedCalls } from './keyed-calls.js'
+
+/**
+ * Starts the code. Throws `BAD_INPUT` or `MACHINE_FAILED`. With `throwsErrors`, the methods of the
+ * result throw the errors that a node would log, as those of `inMemory` do.
+ */
+export async function startBlockingKeyedMachine(
+  code: MachineCode,
+  { log, limits, failed = () => {}, throwsErrors = false }: LoadOptions & { throwsErrors?: boolean },
+): Promise<InMemoryKeyedMachine & { watch: MachineMonitor; close(): void }> {
+  const watch = new MachineMonitor(code.digest, undefined, log)
+  const errors: unknown[] = []
+  const thread = new MachineThread<KeyedCalls>(code, 'keyed', {
+    log,
+    limits,
+    onEnded: failed,
+    onFailure: (call, error, txId) => (throwsErrors ? errors.push(error) : watch.failed(call, error, txId)),
+  })
+  try {
+    await thread.ready
+  } catch (error) {
+    thread.close()
+    throw error
+  }
+  const progress = new GroupProgress()
+  const application = remoteApplication((addTo) => {
+    const group = new CallGroupBuilder()
+    addTo(group)
+    progress.reset()
+    const unpublished = thread.callBlocking('run', group.build(), progress.buffer)
+    if (errors.length > 0) throw errors.splice(0)[0]
+    return unpublished === undefined ? progress.takeResults()[0] : JSON.parse(unpublished)
+  })
+  return Object.assign(new InMemoryKeyedMachine(application), { watch, close: () => thread.close() })
+}
+
+/** `run` sends a group with one call to the thread, and returns the call's result. */
+function remoteApplication(run: (addTo: (group: CallGroupBuilder) => void) => unknown): KeyedApplication {
+  const read = <Result>(addTo: (group: CallGroupBuilder) => void) => (run(addTo) as { result: Result }).result
+  return {
+    check: (transaction) => read<string | undefined>((group) => group.addCheck(transaction)),
+    apply(transaction, position, readValue) {
+      const [receipt, writes] = run((group) => group.addApply({ transaction, position }, readValue)) as ApplyResult
+      return { receipt, writes: new Map(writes.map(([key, value]) => [key, value ?? undefined])) }
+    },
+    keysOf: (path) => read<QueryReads>((group) => group.addKeysOf(path)),
+    startQuery(path) {
+      const entries: StoredEntry[] = []
+      return {
+        add(key, value) {
+          entries.push([key, value])
+          return true
+        },
+        finish: () => answerIn(read((group) => group.addQuery(path, entries))),
+      }
+    },
+  }
+}

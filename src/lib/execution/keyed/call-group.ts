@@ -1,0 +1,117 @@
+/**
+ * The calls that a worker receives in one message, and their results. Sending many calls at once
+ * spreads the cost of a message over all of them.
+ */
+import { MusigError } from '../../base/errors.js'
+import type { Transaction } from '../../core/model/transaction.js'
+import type { StoredEntry, StoredValue } from '../../machines/keyed-state-machine.js'
+import { type Position, type Receipt, withTimeMs } from '../../machines/state-machine.js'
+import type { Task } from '../machine-runtime.js'
+import { type PackedTransactions, packTransactions, unpackTransactions } from '../threads/packed-transactions.js'
+
+/** One call of the state machine. */
+export type Call =
+  | { type: 'apply'; transaction: Transaction; position: Position }
+  | { type: 'check'; transaction: Transaction }
+  | { type: 'keysOf'; path: string }
+  | { type: 'query'; path: string; entries: readonly StoredEntry[] }
+
+/** The result of `apply`. A write without a value deletes its key. */
+export type ApplyResult = [receipt: Receipt, writes: [key: string, value: string | null][], microseconds: number]
+
+/** A group as a message. One flat list is several times cheaper to send than a list of objects. */
+export interface CallGroup {
+  /** For each call, its type and then its arguments. */
+  fields: unknown[]
+  /** The transactions of the calls `apply` and `check`, in order. */
+  transactions: PackedTransactions
+}
+
+export class CallGroupBuilder {
+  /** The approximate size of the payloads and values so far, in characters and bytes. */
+  size = 0
+  readonly #fields: unknown[] = []
+  readonly #transactions: Transaction[] = []
+  readonly #sentKeys = new Set<string>()
+
+  /**
+   * Every earlier task that shares a key with this one must have finished or be in the group. A
+   * value is sent only with the first task on its key, because the worker has the later ones.
+   */
+  addApply({ transaction, position }: Task, read: (key: string) => StoredValue): void {
+    this.#fields.push('apply', position.txId, position.batchId, position.index, position.timeMs)
+    for (const key of transaction.deps) {
+      const value = this.#sentKeys.has(key) ? undefined : read(key)
+      this.#sentKeys.add(key)
+      this.#fields.push(position.heights.get(key) ?? 0, value)
+      this.size += value?.length ?? 0
+    }
+    this.#addTransaction(transaction)
+  }
+
+  addCheck(transaction: Transaction): void {
+    this.#fields.push('check')
+    this.#addTransaction(transaction)
+  }
+
+  addKeysOf(path: string): void {
+    this.#fields.push('keysOf', path)
+  }
+
+  addQuery(path: string, entries: readonly StoredEntry[]): void {
+    this.#fields.push('query', path, entries)
+    for (const [key, value] of entries) this.size += key.length + value.length
+  }
+
+  build(): CallGroup {
+    return { fields: this.#fields, transactions: packTransactions(this.#transactions) }
+  }
+
+  #addTransaction(transaction: Transaction): void {
+    this.#transactions.push(transaction)
+    this.size += transaction.payload.length
+  }
+}
+
+/**
+ * Returns the calls of a group, and the values of their keys as they are before the first call.
+ * The transactions share memory, so the state machine must get copies.
+ */
+export function readCallGroup(group: CallGroup): { calls: Call[]; values: Map<string, StoredValue> } {
+  const transactions = unpackTransactions(group.transactions, 'subarray')
+  const [calls, values] = [[] as Call[], new Map<string, StoredValue>()]
+  let [field, transactionIndex] = [0, 0]
+  const next = <Field>() => group.fields[field++] as Field
+  while (field < group.fields.length) {
+    const type = next<Call['type']>()
+    if (type === 'keysOf') calls.push({ type, path: next() })
+    else if (type === 'query') calls.push({ type, path: next(), entries: next() })
+    else {
+      const transaction = transactions[transactionIndex++] as Transaction
+      if (type === 'check') calls.push({ type, transaction })
+      else {
+        const heights = new Map<string, number>()
+        const position: Position = { txId: next(), batchId: next(), index: next(), heights }
+        calls.push({ type, transaction, position: withTimeMs(position, next()) })
+        for (const key of transaction.deps) {
+          heights.set(key, next())
+          const value = next<StoredValue>()
+          if (value !== undefined) values.set(key, value)
+        }
+      }
+    }
+  }
+  return { calls, values }
+}
+
+/** The result of a query call: the answer, which is absent for "not found", or why it failed. */
+export interface QueryResult {
+  answer?: unknown
+  failure?: string
+}
+
+/** Returns the answer of a query call. Throws `MACHINE_FAILED` if the query failed. */
+export function answerIn({ answer, failure }: QueryResult): unknown {
+  if (failure !== undefined) throw new MusigError('MACHINE_FAILED', failure, { isMaybe: false })
+  return answer
+}

@@ -1,0 +1,126 @@
+/** The calls that a machine thread offers for a keyed state machine. They run in that thread. */
+import { MusigError, unreachable } from '../../base/errors.js'
+import type { KeyedResult, StoredEntry, StoredValue } from '../../machines/keyed-state-machine.js'
+import { messageOf } from '../../machines/untrusted-calls.js'
+import type { MachineHost } from '../threads/machine-host.js'
+import { type ApplyResult, type Call, type CallGroup, type QueryResult, readCallGroup } from './call-group.js'
+import { GroupProgress } from './group-progress.js'
+import { type KeyedFunctions, keyedFunctionsOf, type OptionalFunction } from './keyed-functions.js'
+
+/** A migration returns its entries in parts of about this many characters. */
+const MIGRATED_PART_SIZE = 1024 * 1024
+
+export interface KeyedCalls {
+  /** Returns the optional functions that the state machine has. */
+  describe(): OptionalFunction[]
+  /**
+   * Runs calls in order, and publishes each result in the `GroupProgress` with this buffer. If a
+   * result does not fit there, it is returned as JSON, and the remaining calls do not run.
+   */
+  run(group: CallGroup, progress: SharedArrayBuffer): Promise<string | undefined>
+  /** Begins to migrate some entries or a snapshot. `takeMigrated` does the work. */
+  beginMigration(source: readonly StoredEntry[] | Uint8Array): void
+  /** Returns the next entries of the migration, or none at its end. Throws `MACHINE_FAILED`. */
+  takeMigrated(): Promise<StoredEntry[]>
+}
+
+export async function createKeyedCalls(host: MachineHost): Promise<KeyedCalls> {
+  const functions = await keyedFunctionsOf(host)
+  let migration: AsyncIterator<StoredEntry[]> | undefined
+  return {
+    describe: () => functions.provided,
+    run: (group, progress) => runGroup(host, functions, group, new GroupProgress(progress)),
+    beginMigration(source) {
+      migration = migrate(host, functions, source)
+    },
+    takeMigrated: async () => (await migration?.next())?.value ?? [],
+  }
+}
+
+async function runGroup(
+  host: MachineHost,
+  functions: KeyedFunctions,
+  group: CallGroup,
+  progress: GroupProgress,
+): Promise<string | undefined> {
+  const { calls, values } = readCallGroup(group)
+  const read = (key: string) => values.get(key)
+  for (const [index, call] of calls.entries()) {
+    if (!progress.begin(index)) break
+    host.begin(call.type, index)
+    const startedAt = performance.now()
+    const pending = startCall(functions, call, read)
+    // A module's functions are synchronous, and need not pay for a promise.
+    const result = pending instanceof Promise ? await pending : pending
+    // Other results are wrapped in an object, in which undefined remains distinct from null.
+    const json = JSON.stringify(call.type === 'apply' ? applied(result as KeyedResult, values, startedAt) : { result })
+    if (!progress.publish(json)) return json
+  }
+  return undefined
+}
+
+function startCall(functions: KeyedFunctions, call: Call, read: (key: string) => StoredValue): unknown {
+  switch (call.type) {
+    case 'apply':
+      return functions.apply(call.transaction, call.position, read)
+    case 'check':
+      return functions.check(call.transaction)
+    case 'keysOf':
+      return functions.keysOf(call.path)
+    case 'query':
+      return runQuery(functions, call.path, call.entries)
+    default:
+      return unreachable(call)
+  }
+}
+
+/** A failure is a result, because an error would end the group and its thread. */
+async function runQuery(
+  functions: KeyedFunctions,
+  path: string,
+  entries: readonly StoredEntry[],
+): Promise<QueryResult> {
+  try {
+    return { answer: await functions.query(path, entries) }
+  } catch (error) {
+    if (error instanceof MusigError && error.definite) return { failure: error.message }
+    throw error
+  }
+}
+
+/** Also makes the writes of a transaction visible to the later ones in its group. */
+function applied({ receipt, writes }: KeyedResult, values: Map<string, StoredValue>, startedAt: number): ApplyResult {
+  const written: ApplyResult[1] = []
+  for (const [key, value] of writes) {
+    values.set(key, value)
+    written.push([key, value ?? null])
+  }
+  return [receipt, written, Math.round(1000 * (performance.now() - startedAt))]
+}
+
+async function* migrate(
+  host: MachineHost,
+  functions: KeyedFunctions,
+  source: readonly StoredEntry[] | Uint8Array,
+): AsyncGenerator<StoredEntry[]> {
+  let [part, size]: [StoredEntry[], number] = [[], 0]
+  for (const input of source instanceof Uint8Array ? [source] : source) {
+    const isSnapshot = input instanceof Uint8Array
+    const call = isSnapshot ? 'migrateSnapshot' : 'migrate'
+    try {
+      host.begin(call)
+      for (const entry of (await (isSnapshot ? functions.migrateSnapshot(input) : functions.migrate(...input))) ?? []) {
+        part.push(entry)
+        size += entry[0].length + entry[1].length
+        if (size < MIGRATED_PART_SIZE) continue
+        yield part
+        ;[part, size] = [[], 0]
+        host.begin(call)
+      }
+    } catch (error) {
+      const where = isSnapshot ? call : `${call} of the key “${input[0]}”`
+      throw new MusigError('MACHINE_FAILED', `the state machine ${host.file} failed in ${where}: ${messageOf(error)}`)
+    }
+  }
+  if (part.length > 0) yield part
+}

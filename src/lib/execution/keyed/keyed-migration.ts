@@ -1,0 +1,54 @@
+/**
+ * Runs the migration of a keyed state machine in a thread of its own. The entries that it yields
+ * are valid and canonical, but they are not sorted, and a key may appear more than once.
+ */
+import { MusigError } from '../../base/errors.js'
+import type { StoredEntry } from '../../machines/keyed-state-machine.js'
+import type { MachineCode } from '../machine-code.js'
+import { MachineThread, type MachineThreadOptions } from '../threads/machine-thread.js'
+import type { KeyedCalls } from './keyed-calls.js'
+
+type EntryGroups = AsyncIterable<readonly StoredEntry[]>
+
+/**
+ * Passes each entry through `migrate`, or yields it unchanged if the code has no such function.
+ * Throws `MACHINE_FAILED` if the code fails, and `BAD_INPUT` if it does not load.
+ */
+export async function* migrateEntries(
+  code: MachineCode,
+  groups: EntryGroups,
+  options?: MachineThreadOptions,
+): EntryGroups {
+  const thread = new MachineThread<KeyedCalls>(code, 'keyed', options)
+  try {
+    if (!(await thread.call('describe')).includes('migrate')) yield* groups
+    else for await (const entries of groups) yield* migrateIn(thread, entries)
+  } finally {
+    thread.close()
+  }
+}
+
+/** Converts the snapshot of a whole-state machine to entries. Throws like `migrateEntries`. */
+export async function* migrateSnapshot(
+  code: MachineCode,
+  snapshot: Uint8Array,
+  options?: MachineThreadOptions,
+): EntryGroups {
+  const thread = new MachineThread<KeyedCalls>(code, 'keyed', options)
+  try {
+    if (!(await thread.call('describe')).includes('migrateSnapshot'))
+      throw new MusigError(
+        'MACHINE_FAILED',
+        `the state machine ${code.file} cannot take over the state of a whole-state machine; give it the function migrateSnapshot`,
+      )
+    yield* migrateIn(thread, snapshot)
+  } finally {
+    thread.close()
+  }
+}
+
+async function* migrateIn(thread: MachineThread<KeyedCalls>, source: readonly StoredEntry[] | Uint8Array): EntryGroups {
+  await thread.call('beginMigration', source)
+  for (let part = await thread.call('takeMigrated'); part.length > 0; part = await thread.call('takeMigrated'))
+    yield part
+}

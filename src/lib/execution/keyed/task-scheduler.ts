@@ -1,0 +1,211 @@
+/**
+ * Orders the transactions of a user's keyed state machine (decision 0047). Each task waits for the
+ * previous task on each of its keys and for nothing else, so no task is ever rolled back.
+ */
+
+import type { Id } from '../../base/bytes.js'
+import { getOrAdd } from '../../base/collections.js'
+import { MusigError } from '../../base/errors.js'
+import type { StoredValue } from '../../machines/keyed-state-machine.js'
+import type { BatchTasks, Task } from '../machine-runtime.js'
+import type { MachineMonitor } from '../state-machine-monitor.js'
+import { MachineEnded } from '../threads/machine-thread.js'
+import type { ApplyResult, CallGroupBuilder } from './call-group.js'
+import { Job } from './job-queue.js'
+import type { BusyKeys } from './read-consistent-entries.js'
+import type { OpenBatch, UncommittedState } from './uncommitted-state.js'
+import type { WorkerPool } from './worker-pool.js'
+
+/** Above this size of uncommitted writes, in bytes, only the tasks of the oldest batch start. */
+const MAX_UNCOMMITTED_BYTES = 64 * 1024 * 1024
+
+class TaskJob extends Job {
+  readonly isRead = false
+  declare readonly followers: TaskJob[]
+  /** The held transaction that this task is, or that it depends on. */
+  heldBy: Id | undefined
+
+  constructor(
+    private readonly scheduler: TaskScheduler,
+    readonly batch: BatchTasks,
+    readonly open: OpenBatch,
+    readonly index: number,
+    readonly task: Task,
+  ) {
+    super()
+  }
+
+  override isPaused(): boolean {
+    return this.scheduler.isPaused(this)
+  }
+
+  addTo(group: CallGroupBuilder): void {
+    group.addApply(this.task, this.scheduler.state.get)
+  }
+
+  onResult(result: unknown): void {
+    this.scheduler.onResult(this, result as ApplyResult)
+  }
+
+  onFatal(error: Error): void {
+    this.scheduler.onFatal(this, error)
+  }
+}
+
+export class TaskScheduler implements BusyKeys {
+  /** The last unfinished task on each key. */
+  readonly #last = new Map<string, TaskJob>()
+  /** The queries that wait for each task. They are called without an error when it finishes. */
+  readonly #readers = new Map<TaskJob, ((error?: MusigError) => void)[]>()
+  /** The transactions that are to be held when they start. */
+  readonly #toHold = new Set<Id>()
+  /** The tasks that are held for their own sake, without those that depend on them. */
+  readonly #held = new Map<Id, TaskJob>()
+  /** The number of unfinished tasks that are not held and depend on none that is. */
+  #active = 0
+  readonly #idleWaiters: (() => void)[] = []
+  #isClosed = false
+
+  constructor(
+    readonly state: UncommittedState,
+    private readonly pool: WorkerPool,
+    private readonly monitor: MachineMonitor,
+    private readonly maxUncommittedBytes = MAX_UNCOMMITTED_BYTES,
+  ) {}
+
+  start(batch: BatchTasks): void {
+    const open = this.state.open(batch)
+    if (!open) return
+    for (const [index, task] of batch.tasks.entries()) {
+      const job = new TaskJob(this, batch, open, index, task)
+      for (const key of task.transaction.deps) {
+        const previous = this.#last.get(key)
+        this.#last.set(key, job)
+        if (!previous) continue
+        previous.followers.push(job)
+        job.waitsFor++
+        job.heldBy ??= previous.heldBy
+      }
+      if (job.heldBy === undefined) this.#active++
+      if (this.#toHold.has(task.position.txId)) this.#holdJob(job)
+      else this.pool.offer(job)
+    }
+  }
+
+  /** While someone waits for `idle`, the limit is lifted, because the oldest batch may be held. */
+  isPaused({ open }: TaskJob): boolean {
+    return this.state.bytes > this.maxUncommittedBytes && this.#idleWaiters.length === 0 && !this.state.isOldest(open)
+  }
+
+  onResult(job: TaskJob, [receipt, writes, microseconds]: ApplyResult): void {
+    if (this.#isClosed) return
+    const { task, open } = job
+    for (const [key, value] of writes) this.state.write(open, key, value ?? undefined)
+    open.receipts[job.index] = receipt
+    for (const key of task.transaction.deps) if (this.#last.get(key) === job) this.#last.delete(key)
+    this.#wakeReaders(job)
+    this.monitor.applied(task.position.txId, microseconds / 1000)
+    job.batch.onReceipt(task, receipt)
+    this.#deactivate(1)
+  }
+
+  onFatal(job: TaskJob, error: Error): void {
+    if (this.#isClosed) return
+    this.#holdJob(job)
+    job.batch.onFatal(job.task, error instanceof MachineEnded ? error.publicMessage : error.message)
+  }
+
+  busyKeys(): Iterable<string> {
+    return this.#last.keys()
+  }
+
+  valueAfterTasks(key: string): Promise<StoredValue> | undefined {
+    const job = this.#last.get(key)
+    if (!job) return undefined
+    const value = new Promise<StoredValue>((resolve, reject) => {
+      if (job.heldBy !== undefined) return reject(heldError(job.heldBy))
+      // The value is read at once, before the next task on the key can change it.
+      getOrAdd(this.#readers, job, () => []).push((error) => (error ? reject(error) : resolve(this.state.get(key))))
+    })
+    // A query may be complete before it reaches this key.
+    value.catch(() => {})
+    return value
+  }
+
+  hold(txIds: Iterable<Id>): void {
+    for (const txId of txIds) this.#toHold.add(txId)
+  }
+
+  held(): Id[] {
+    return [...this.#held.keys()]
+  }
+
+  idle(): Promise<void> {
+    if (this.#active === 0 || this.#isClosed) return Promise.resolve()
+    this.pool.retryPaused()
+    return new Promise((resolve) => this.#idleWaiters.push(resolve))
+  }
+
+  /** Runs these transactions after all, unless they also depend on one that stays held. */
+  release(txIds: Iterable<Id>): void {
+    this.#active += this.#markFrom([...this.#held.values()], undefined)
+    for (const txId of txIds) {
+      this.#toHold.delete(txId)
+      const job = this.#held.get(txId)
+      if (!job) continue
+      this.#held.delete(txId)
+      job.waitsFor--
+      this.pool.offer(job)
+    }
+    for (const [txId, job] of this.#held) this.#deactivate(this.#markFrom([job], txId))
+  }
+
+  /** Ignores all further results, and ends the queries and the calls of `idle` that are waiting. */
+  close(): void {
+    this.#isClosed = true
+    const error = new MusigError('UNREACHABLE', 'the state machine has stopped; try again')
+    for (const job of this.#readers.keys()) this.#wakeReaders(job, error)
+    for (const resolve of this.#idleWaiters.splice(0)) resolve()
+  }
+
+  #holdJob(job: TaskJob): void {
+    const { txId } = job.task.position
+    job.waitsFor++
+    this.#held.set(txId, job)
+    this.#deactivate(this.#markFrom([job], txId))
+  }
+
+  /**
+   * Marks tasks and all that depend on them as held by a transaction, or as not held. Returns the
+   * number of tasks that have changed between the two.
+   */
+  #markFrom(jobs: TaskJob[], heldBy: Id | undefined): number {
+    let count = 0
+    for (let job = jobs.pop(); job; job = jobs.pop()) {
+      if ((job.heldBy === undefined) === (heldBy === undefined)) continue
+      job.heldBy = heldBy
+      count++
+      if (heldBy !== undefined && this.#readers.has(job)) this.#wakeReaders(job, heldError(heldBy))
+      jobs.push(...job.followers)
+    }
+    return count
+  }
+
+  #wakeReaders(job: TaskJob, error?: MusigError): void {
+    if (this.#readers.size === 0) return
+    for (const reader of this.#readers.get(job) ?? []) reader(error)
+    this.#readers.delete(job)
+  }
+
+  #deactivate(count: number): void {
+    this.#active -= count
+    if (this.#active === 0) for (const resolve of this.#idleWaiters.splice(0)) resolve()
+  }
+}
+
+function heldError(txId: Id): MusigError {
+  return new MusigError(
+    'MACHINE_FAILED',
+    `cannot answer the query: it depends on transaction ${txId}, which is held until the state machine is repaired`,
+  )
+}

@@ -1,0 +1,130 @@
+/**
+ * The interface through which a node runs its application. A runtime executes transactions in the
+ * background, possibly out of order. The node commits batches in the order of its journal, so its
+ * history, checkpoints and digests always describe a prefix of that order.
+ */
+import type { Id } from '../base/bytes.js'
+import type { Transaction } from '../core/model/transaction.js'
+import type { KeyRange, StoredValue } from '../machines/keyed-state-machine.js'
+import type { Position, Receipt } from '../machines/state-machine.js'
+import type { ValueChange } from '../storage/value-store.js'
+import type { LoadedMachine } from './loaded-machine.js'
+
+/** What `MachineRuntime.digest` returns while the digest of the committed state is not known. */
+export const UNKNOWN_DIGEST = new Uint8Array()
+
+/** A transaction to execute. */
+export interface Task {
+  transaction: Transaction
+  position: Position
+}
+
+/** What a batch has done to the values of a keyed state machine. */
+export interface BatchValues {
+  /** The last value that the finished tasks wrote to each key. */
+  readonly writes: ReadonlyMap<string, StoredValue>
+  /** Set at the commit. */
+  changes?: readonly ValueChange[]
+}
+
+/** The part of an ordered batch that concerns the application. */
+export interface BatchTasks {
+  batchId: Id
+  /** The number of batches before this one in the node's order. */
+  number: number
+  /** The transactions, without duplicates, expired transactions and reconfigurations. */
+  tasks: readonly Task[]
+  /** Whether the batch comes from the stored records, after a restart. */
+  isReplay: boolean
+  /** The batch's transaction, if it is a reconfiguration. The node gives its receipt. */
+  reconfiguration?: Task
+  /** The cut-off time in Unix seconds, if the batch starts an epoch under retention. */
+  collectsGarbageBefore?: number
+  /** A keyed runtime sets this before it runs the tasks, but not if it has stored their effect. */
+  values?: BatchValues
+  /**
+   * Called once for each task, possibly before `start` returns. A receipt never changes. A
+   * whole-state machine may add the digest of its state after the task.
+   */
+  onReceipt(task: Task, receipt: Receipt, digest?: Id): void
+  /**
+   * Called if a task made the application exit, time out or break its protocol, or if the migration
+   * of a reconfiguration failed. The node is halted until the receipt or the end of the deferral.
+   */
+  onFatal(task: Task, reason: string): void
+  /** Halts the node because it lacks something that an operator must supply; undefined resumes. */
+  onBlocked(reason: string | undefined): void
+  /** Within `start`, keeps the batch from committing until the returned function is called. */
+  defer(): () => void
+}
+
+export interface MachineRuntime {
+  /**
+   * The synchronous view of the committed state. The node captures it only while no batch is
+   * started, or in the same tick as a call of `commit`.
+   */
+  readonly machine: LoadedMachine
+  /** False if no checkpoint or snapshot may be taken of the committed state. */
+  readonly canCapture?: boolean
+  /** True while nothing can commit until later batches start. The queue then lifts its limits. */
+  readonly needsLaterBatches?: boolean
+  /** The name of the running version, as in a manifest, if the runtime can switch versions. */
+  readonly name?: string
+  /** True if a user's keyed state machine has neither `keysOf` nor `query`. */
+  readonly hasDefaultQueries?: boolean
+  /** The number of upgrades and repairs that are ordered and not yet committed. */
+  readonly pendingSteps?: number
+  /** Returns false for a transaction that was reported as fatal, if a repair has taken it on. */
+  needsRepair?(txId: Id): boolean
+  /**
+   * Called when a reconfiguration is ordered, which may be long before its batch starts. `number`
+   * is the number of batches before it.
+   */
+  onReconfigurationOrdered?(task: Task, number: number): void
+  /**
+   * Starts the next batch. Every batch of the node's order is passed here, even one without tasks.
+   * A task runs after the earlier tasks that share a key with it. A fatal task, and every task that
+   * depends on it, is held until the application is repaired; all other tasks go on.
+   */
+  start(batch: BatchTasks): void
+  /**
+   * Commits the oldest uncommitted batch, whose tasks all have receipts. Afterwards the digest and
+   * the captured state include that batch and no later one.
+   */
+  commit(batch: BatchTasks): void
+  /** Returns for each transaction the reason to reject it from a client, or undefined. */
+  check(transactions: readonly Transaction[]): Promise<(string | undefined)[]>
+  /** Returns what a query path reads, or undefined if it may read any key. */
+  keysOf(path: string): Promise<readonly string[] | KeyRange | undefined>
+  /**
+   * Answers a query from a state that includes every started task that affects the path. Rejects
+   * with `MACHINE_FAILED` if such a task is held. `timeMs` is the time of the read, by which the
+   * built-in document store shows documents as expired.
+   */
+  query(path: string, timeMs?: number): Promise<unknown>
+  /**
+   * The digest of the committed state. It may be called while tasks are running. A whole-state
+   * machine has `UNKNOWN_DIGEST` in the middle of a replay or a repair.
+   */
+  digest(): Uint8Array
+  close(): Promise<void>
+}
+
+/**
+ * A runtime of a user's file, whose code a repair can replace (protocol/upgrades.md). `Code` is a
+ * loaded file with the same interface as the running one.
+ */
+export interface RepairableRuntime<Code> extends MachineRuntime {
+  /** Holds the tasks with these ids that start later, without running them or calling `onFatal`. */
+  hold(txIds: Iterable<Id>): void
+  /** Resolves when every started task has a receipt or is held. */
+  idle(): Promise<void>
+  /** Returns the fatal tasks and the tasks that `hold` has stopped, but not their dependents. */
+  held(): Id[]
+  /**
+   * Replaces the code of an idle runtime and keeps its state. The tasks with these ids are no
+   * longer held, and run on the new code together with their dependents. Other held tasks stay
+   * held. If the code does not load or cannot restore the state, this rejects and changes nothing.
+   */
+  resume(code: Code, txIds: Iterable<Id>): Promise<void>
+}

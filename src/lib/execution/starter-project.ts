@@ -1,0 +1,122 @@
+/**
+ * Creates a project for a custom state machine from a template: validates the name, fills in the
+ * placeholders, and writes either all files or none. Never overwrites an existing file.
+ */
+import { randomBytes } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { chmod, lstat, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { dirname, join, relative, resolve } from 'node:path'
+import { MusigError, reasonOf } from '../base/errors.js'
+import { excerpt } from '../base/normalize-user-input.js'
+import { systemCode } from '../system/private-files.js'
+
+/** Languages that have a template. */
+export const MACHINE_LANGUAGES = ['ts', 'python'] as const
+
+export interface ProjectOptions {
+  /** The name of the project and of its folder. */
+  name: string
+  language: (typeof MACHINE_LANGUAGES)[number]
+  /** The folder in which the project folder is created. */
+  parent: string
+  /** The folder with a template for each language. */
+  templates: string
+  /** The source of the project's musig-paxos dependency: a version or range, a file or a folder. */
+  musig: string
+}
+
+/** The project that was written. */
+export interface MachineProject {
+  folder: string
+  /** The paths of the written files, relative to the project folder and sorted. */
+  files: string[]
+}
+
+/** Names that both npm and a cluster accept. */
+const NAME = /^[a-z0-9][a-z0-9._-]{0,63}$/
+const SPEC = /^[\x21-\x7e]{1,200}$/
+/** Reserved names: npm does not install a dependency into a package of the same name. */
+const RESERVED_NAMES = ['musig-paxos', 'typescript', 'node_modules']
+
+/**
+ * Writes the project. Throws `BAD_INPUT` if the name is invalid or the files cannot be written, and
+ * `ALREADY_EXISTS` if the folder exists.
+ */
+export async function writeMachineProject({
+  name,
+  language,
+  parent,
+  templates,
+  musig,
+}: ProjectOptions): Promise<MachineProject> {
+  if (!NAME.test(name) || name.endsWith('.lock'))
+    throw new MusigError(
+      'BAD_INPUT',
+      `“${excerpt(name, name.search(/[^a-z0-9._-]/))}” is not a valid project name; use up to 64 of a–z, 0–9, “.”, “_” and “-”, starting with a letter or digit`,
+    )
+  if (RESERVED_NAMES.includes(name))
+    throw new MusigError(
+      'BAD_INPUT',
+      `“${name}” is reserved, because the project uses a package or folder of that name; choose another name`,
+    )
+  const folder = join(resolve(parent), name)
+  if (await exists(folder))
+    throw new MusigError('ALREADY_EXISTS', `${folder} exists already; choose another name, or remove it first`)
+  const filled = { name, musig: specOf(musig, folder) }
+  const template = join(templates, language)
+  const draft = join(dirname(folder), `.${name}.${randomBytes(6).toString('hex')}.new`)
+  try {
+    const files = await fill(template, draft, filled)
+    await rename(draft, folder)
+    return { folder, files }
+  } catch (error) {
+    await rm(draft, { recursive: true, force: true })
+    if (systemCode(error) === 'ENOTEMPTY' || systemCode(error) === 'EEXIST')
+      throw new MusigError('ALREADY_EXISTS', `${folder} exists already; choose another name, or remove it first`, {
+        cause: error,
+      })
+    if (systemCode(error) === undefined) throw error
+    throw new MusigError('BAD_INPUT', `cannot write ${folder}: ${reasonOf(error)}`, { cause: error })
+  }
+}
+
+async function fill(template: string, draft: string, filled: Record<string, string>): Promise<string[]> {
+  const entries = await readdir(template, { recursive: true, withFileTypes: true })
+  const paths = entries
+    .filter((entry) => entry.isFile())
+    .map((entry) => relative(template, join(entry.parentPath, entry.name)))
+  const files: string[] = []
+  await mkdir(draft)
+  for (const path of paths) {
+    const text = (await readFile(join(template, path), 'utf8')).replace(
+      /\{\{(\w+)\}\}/g,
+      (whole, word: string) => filled[word] ?? whole,
+    )
+    // The template omits the dot, because npm would apply a `.gitignore` when it packs musig.
+    const target = path === 'gitignore' ? '.gitignore' : path
+    await mkdir(dirname(join(draft, target)), { recursive: true })
+    await writeFile(join(draft, target), text, { flag: 'wx' })
+    // Files in an npm package lose their executable bit, so restore it for scripts.
+    if (text.startsWith('#!')) await chmod(join(draft, target), 0o755)
+    files.push(target)
+  }
+  return files.sort()
+}
+
+/**
+ * Converts a file or folder to a `file:` path relative to the project. Returns an npm version
+ * unchanged.
+ */
+function specOf(musig: string, folder: string): string {
+  if (existsSync(musig)) return `file:${relative(folder, resolve(musig))}`
+  if (!SPEC.test(musig) || /["\\]/.test(musig) || /^[./~]/.test(musig))
+    throw new MusigError('BAD_INPUT', `“${excerpt(musig)}” is neither an existing file or folder nor an npm version`)
+  return musig
+}
+
+function exists(path: string): Promise<boolean> {
+  return lstat(path).then(
+    () => true,
+    () => false,
+  )
+}

@@ -1,0 +1,50 @@
+/** Reads and writes state exports as files. */
+import { createReadStream } from 'node:fs'
+import { stat } from 'node:fs/promises'
+import { invariant, MusigError, reasonOf } from '../base/errors.js'
+import { systemCode, writePrivateFile } from '../system/private-files.js'
+import { type ExportedState, type ExportTrailer, encodeExport, type OpenState } from './state-export-format.js'
+import { type ExportListeners, readExport } from './state-export-reader.js'
+
+/** Opens an export. Throws `NOT_FOUND`, or the errors of `readExport`. */
+export async function openExportFile(
+  file: string,
+  { onProgress, ...listeners }: ExportListeners & { onProgress?: () => void } = {},
+): Promise<OpenState> {
+  const chunks = chunksOf(file, onProgress)
+  const close = async () => void (await chunks.return(undefined))
+  try {
+    return { ...(await readExport(chunks, file, listeners)), close }
+  } catch (error) {
+    await close()
+    throw error
+  }
+}
+
+async function* chunksOf(file: string, onProgress?: () => void): AsyncGenerator<Uint8Array> {
+  try {
+    // An import reads its file more than once, which a pipe does not allow.
+    if (!(await stat(file)).isFile()) throw new Error('it is not a regular file')
+    for await (const chunk of createReadStream(file)) {
+      yield chunk
+      onProgress?.()
+    }
+  } catch (error) {
+    if (systemCode(error) === 'ENOENT') throw new MusigError('NOT_FOUND', `${file} does not exist`)
+    throw new MusigError('BAD_INPUT', `cannot read ${file}: ${reasonOf(error)}`, { cause: error })
+  }
+}
+
+/**
+ * Writes an export with mode 0600. The file appears only once it is complete and durable. Throws
+ * `ALREADY_EXISTS` unless `replace` is set, `BAD_INPUT`, or the error of the state's entries.
+ */
+export async function writeExportFile(file: string, state: ExportedState, replace = false): Promise<ExportTrailer> {
+  let written: ExportTrailer | undefined
+  const text = encodeExport(state, (trailer) => {
+    written = trailer
+  })
+  await writePrivateFile(file, text, { replace })
+  invariant(written, 'a complete export has a trailer')
+  return written
+}

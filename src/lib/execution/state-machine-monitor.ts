@@ -1,0 +1,103 @@
+/**
+ * Monitors a state machine: counts failed calls and slow transactions, and logs them at a limited
+ * rate. For a custom state machine, the monitor also holds the digest history of the latest
+ * transactions.
+ */
+import { type Id, shorten } from '../base/bytes.js'
+import { MachineHistory } from './state-digest-history.js'
+
+/** The methods that every state machine must implement. */
+export const MACHINE_CALLS = ['check', 'apply', 'query', 'digest', 'snapshot', 'restore'] as const
+/** The name of a state machine method. */
+export type MachineCall = (typeof MACHINE_CALLS)[number]
+
+/** A transaction that takes longer than this many milliseconds is reported as slow. */
+export const SLOW_APPLY_MS = 250
+/** How long a state machine is reported as slow after its last slow transaction. */
+const SLOW_FOR_MS = 600_000
+
+/** The state machine section of a signer's status. */
+export interface MachineReport {
+  /** The name of the state machine that runs, without the version of its rules. */
+  name: string
+  /** The number of failures of each method. Methods that never failed are omitted. */
+  failures: Partial<Record<MachineCall, number>>
+  lastFailure: { call: MachineCall; txId: Id | null; error: string } | null
+  /**
+   * The number of transactions that took over 250 ms, and the slowest of them. Null after ten
+   * minutes without a slow transaction.
+   */
+  slow: { count: number; txId: Id; ms: number } | null
+}
+
+/** The logger for state machine failures; compatible with pino. */
+export interface MachineLog {
+  error(fields: object, message: string): void
+  warn(fields: object, message: string): void
+  info(fields: object, message: string): void
+}
+
+/** The first failures of each method are all logged; after that, only a sample is logged. */
+const ALWAYS_LOGGED_FAILURES = 20
+const LOG_EVERY_NTH_FAILURE = 1000
+const MAX_ERROR_CHARACTERS = 300
+
+export class MachineMonitor {
+  name: string
+  /** The digest history of the latest transactions. Only custom state machines have one. */
+  history: MachineHistory | undefined
+  /** Called with the duration of each transaction. */
+  onApplied: ((durationMs: number) => void) | undefined
+  readonly #log: MachineLog | undefined
+  readonly #failures = new Map<MachineCall, number>()
+  #lastFailure: MachineReport['lastFailure'] = null
+  #slow: MachineReport['slow'] = null
+  #slowUntil = 0
+
+  constructor(name: string, history?: MachineHistory, log?: MachineLog) {
+    this.name = name
+    this.history = history
+    this.#log = log
+  }
+
+  /** Called after an upgrade or a repair. The failures of the earlier version are forgotten. */
+  onVersionChanged(name: string): void {
+    this.name = name
+    this.history ??= new MachineHistory(null)
+    this.#failures.clear()
+    this.#lastFailure = this.#slow = null
+  }
+
+  /** Records a call that threw or returned an invalid value. */
+  failed(call: MachineCall, error: unknown, txId: Id | null): void {
+    const count = (this.#failures.get(call) ?? 0) + 1
+    this.#failures.set(call, count)
+    const text = error instanceof Error ? error.message : String(error)
+    this.#lastFailure = { call, txId, error: shorten(text.replace(/\p{Cc}+/gu, ' '), MAX_ERROR_CHARACTERS) }
+    if (count <= ALWAYS_LOGGED_FAILURES || count % LOG_EVERY_NTH_FAILURE === 0)
+      this.#log?.error(
+        { err: error, call, ...(txId !== null && { txId }), failures: count },
+        `the state machine failed in ${call}`,
+      )
+  }
+
+  /** Records how long the state machine took to apply a transaction. */
+  applied(txId: Id, durationMs: number, now = performance.now()): void {
+    this.onApplied?.(durationMs)
+    if (durationMs <= SLOW_APPLY_MS) return
+    const ms = Math.round(durationMs)
+    const { slow } = this.report(now)
+    this.#slow = { ...(slow && slow.ms >= ms ? slow : { txId, ms }), count: (slow?.count ?? 0) + 1 }
+    this.#slowUntil = now + SLOW_FOR_MS
+    this.#log?.warn({ txId, ms }, 'the state machine was slow to apply a transaction')
+  }
+
+  report(now = performance.now()): MachineReport {
+    return {
+      name: this.name,
+      failures: Object.fromEntries(this.#failures),
+      lastFailure: this.#lastFailure,
+      slow: now < this.#slowUntil ? this.#slow : null,
+    }
+  }
+}

@@ -1,0 +1,176 @@
+/**
+ * The running version of a node's application. It loads later versions from the machine files in
+ * the node's store, and hands the state over to them.
+ */
+import { invariant, MusigError, shellWord } from '../../base/errors.js'
+import { isKeyedMachine, parseMachineName } from '../../machines/state-machine-versions.js'
+import { captureSnapshotOf } from '../../machines/table.js'
+import type { DurableValueStore } from '../../storage/value-store.js'
+import { runInSlices } from '../../system/run-in-slices.js'
+import { KeyedRuntime } from '../keyed/keyed-runtime.js'
+import { PooledKeyedRuntime } from '../keyed/pooled-keyed-runtime.js'
+import { type MachineCode, readMachineCode } from '../machine-code.js'
+import { findMachineFile } from '../machine-files.js'
+import type { MachineRuntime, RepairableRuntime } from '../machine-runtime.js'
+import { openRuntime, type RuntimeOptions } from '../open-runtime.js'
+import { WholeStateRuntime } from '../whole-state/whole-state-runtime.js'
+import { migratedEntries, type OldState } from './migrate-entries.js'
+import type { RunningVersion, StepPosition } from './running-version.js'
+
+/** The options of the first runtime, which also apply to the later ones. */
+export interface VersionOptions extends RuntimeOptions {
+  /** Replaces the function that starts the first runtime, in tests. */
+  openRuntime?: typeof openRuntime | undefined
+}
+
+export class InstalledVersion implements RunningVersion {
+  name: string
+  /** The value store, once a keyed version has needed it. */
+  #values: DurableValueStore | undefined
+  /** The migration that is writing to the value store. */
+  #writing = Promise.resolve()
+  readonly #closing = new AbortController()
+
+  /** Starts the version with this name. Throws the same errors as `openRuntime`. */
+  static async open(options: VersionOptions): Promise<InstalledVersion> {
+    return new InstalledVersion(await (options.openRuntime ?? openRuntime)(options), options)
+  }
+
+  private constructor(
+    public runtime: MachineRuntime,
+    private readonly options: VersionOptions,
+  ) {
+    this.name = options.name
+    this.#values = runtime.machine.values
+  }
+
+  get repairable(): RepairableRuntime<MachineCode> | undefined {
+    const { runtime } = this
+    return runtime instanceof PooledKeyedRuntime || runtime instanceof WholeStateRuntime ? runtime : undefined
+  }
+
+  async prepare(name: string): Promise<string | undefined> {
+    const { folder, openValues } = this.options
+    if (isKeyedMachine(name)) this.#values ??= await openValues()
+    return (await findMachineFile(folder, name)) ? undefined : describeMissingFile(folder, name)
+  }
+
+  isStored({ number, batchId }: StepPosition): boolean {
+    return this.#values?.contains(number, batchId) === true
+  }
+
+  discardStored(): void {
+    this.#values?.rewind()
+  }
+
+  async resume(name: string, txIds: readonly string[]): Promise<void> {
+    invariant(this.repairable, 'only a user’s file is resumed')
+    await this.repairable.resume(await this.#read(name, false), txIds)
+    this.#rename(name)
+  }
+
+  async replace(name: string, step: StepPosition, keepsState: boolean): Promise<boolean> {
+    // The state has the format of the running file already.
+    const migrates = !keepsState && parseMachineName(name).machine !== parseMachineName(this.name).machine
+    const code = await this.#read(name, migrates)
+    const { log, failed, isSigner, workers } = this.options
+    const { watch } = this.runtime.machine
+    const values = isKeyedMachine(name) ? this.#values : undefined
+    const next = values
+      ? await PooledKeyedRuntime.start({ code, values, monitor: watch, log, workers })
+      : await WholeStateRuntime.start(code, {
+          log,
+          failed,
+          isSigner,
+          watch,
+          snapshot: await this.#snapshot(),
+          migrates,
+        })
+    const changesValues = next instanceof PooledKeyedRuntime && migrates && (next.migrates || !this.#isKeyed)
+    try {
+      this.#closing.signal.throwIfAborted()
+      if (changesValues && !next.values.replay(step.number, step.batchId)) await this.#migrate(code, next.values, step)
+    } catch (error) {
+      await stop(next)
+      throw error
+    }
+    const previous = this.runtime
+    this.runtime = next
+    this.#rename(name)
+    await stop(previous)
+    return changesValues
+  }
+
+  get #isKeyed(): boolean {
+    return isKeyedMachine(this.name)
+  }
+
+  #rename(name: string): void {
+    this.name = name
+    this.runtime.machine.watch.onVersionChanged(parseMachineName(name).machine)
+  }
+
+  /** Throws `BAD_INPUT` if the file cannot take over the state of the running version. */
+  async #read(name: string, migrates: boolean): Promise<MachineCode> {
+    if (isKeyedMachine(name) !== this.#isKeyed && (this.#isKeyed || !migrates))
+      throw new MusigError('BAD_INPUT', `the state needs a ${this.#isKeyed ? 'keyed' : 'whole-state'} machine`)
+    return readMachineCode(name, (await findMachineFile(this.options.folder, name)) ?? name)
+  }
+
+  async #snapshot(): Promise<Uint8Array> {
+    const { runtime } = this
+    if (runtime instanceof WholeStateRuntime) return runtime.snapshot()
+    const steps = captureSnapshotOf(runtime.machine)
+    return steps ? runInSlices(steps) : runtime.machine.snapshot()
+  }
+
+  async #migrate(code: MachineCode, values: DurableValueStore, step: StepPosition): Promise<void> {
+    const write = (state: OldState) => {
+      const { signal } = this.#closing
+      signal.throwIfAborted()
+      this.#writing = values.replace(untilAborted(migratedEntries(code, state, this.options.log), signal), step)
+      return this.#writing
+    }
+    if (!this.#isKeyed) return write({ type: 'snapshot', snapshot: await this.#snapshot() })
+    const view = values.view()
+    return write({ type: 'entries', entries: view.entries(), bytes: values.snapshotBytes }).finally(() => view.close())
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort()
+    await this.#writing.catch(() => {})
+    await stop(this.runtime)
+  }
+}
+
+/** Says that a node lacks the file of a state machine, and how to supply it. */
+export function describeMissingFile(folder: string, name: string): string {
+  return `this node lacks the state machine file ${parseMachineName(name).machine}; install it with: musig machine install FILE --store ${shellWord(folder)}`
+}
+
+/** Stops a runtime, and leaves the value store open. It belongs to the node's store. */
+function stop(runtime: MachineRuntime): Promise<void> {
+  return runtime instanceof KeyedRuntime ? runtime.stop() : runtime.close()
+}
+
+/** Throws as soon as the signal is aborted, without waiting for the user's code. */
+async function* untilAborted<T>(items: AsyncIterable<T>, signal: AbortSignal): AsyncIterable<T> {
+  const iterator = items[Symbol.asyncIterator]()
+  let onAbort = () => {}
+  const listener = () => onAbort()
+  signal.addEventListener('abort', listener)
+  try {
+    for (;;) {
+      signal.throwIfAborted()
+      const next = await new Promise<IteratorResult<T>>((resolve, reject) => {
+        onAbort = () => reject(signal.reason)
+        iterator.next().then(resolve, reject)
+      })
+      if (next.done) return
+      yield next.value
+    }
+  } finally {
+    signal.removeEventListener('abort', listener)
+    iterator.return?.().catch(() => {})
+  }
+}

@@ -1,0 +1,57 @@
+/** Produces the keyed state that follows an upgrade, within the limit on its size. */
+import { MusigError } from '../../base/errors.js'
+import type { StoredEntry } from '../../machines/keyed-state-machine.js'
+import { migrateEntries, migrateSnapshot } from '../keyed/keyed-migration.js'
+import type { MachineCode } from '../machine-code.js'
+import type { MachineLog } from '../state-machine-monitor.js'
+
+type EntryGroups = AsyncIterable<readonly StoredEntry[]>
+
+/**
+ * The state before an upgrade. A node gives the size of its entries in `bytes`, so that the limit
+ * does not depend on how they are grouped. Without it, the entries that have been read count.
+ */
+export type OldState =
+  | { type: 'snapshot'; snapshot: Uint8Array }
+  | { type: 'entries'; entries: EntryGroups; bytes?: number }
+
+/**
+ * A migration may produce `bytes`, plus `growth` times the size of the old state. This ends a
+ * migration that yields entries for ever, before it fills the disk.
+ */
+const MIGRATION_LIMITS = { bytes: 256 * 1024 * 1024, growth: 16 }
+
+/**
+ * Yields the entries that a keyed state machine makes of an old state. Throws `MACHINE_FAILED`, or
+ * `BAD_INPUT` if the code does not load.
+ */
+export async function* migratedEntries(
+  code: MachineCode,
+  state: OldState,
+  log?: MachineLog,
+  limits = MIGRATION_LIMITS,
+): EntryGroups {
+  const size = state.type === 'snapshot' ? state.snapshot.length : state.bytes
+  let [read, made] = [0, 0]
+  async function* counted(groups: EntryGroups): EntryGroups {
+    for await (const group of groups) {
+      read += bytesOf(group)
+      yield group
+    }
+  }
+  const groups =
+    state.type === 'snapshot'
+      ? migrateSnapshot(code, state.snapshot, { log })
+      : migrateEntries(code, counted(state.entries), { log })
+  for await (const group of groups) {
+    made += bytesOf(group)
+    const allowed = limits.bytes + limits.growth * (size ?? read)
+    if (made > allowed)
+      throw new MusigError('MACHINE_FAILED', `the migration makes more than ${allowed} bytes of new state`)
+    yield group
+  }
+}
+
+function bytesOf(entries: readonly StoredEntry[]): number {
+  return entries.reduce((sum, [key, value]) => sum + Buffer.byteLength(key) + Buffer.byteLength(value), 0)
+}

@@ -1,0 +1,81 @@
+/**
+ * Verifies the chain of reconfigurations that a signer sends with its snapshot. Each must be
+ * approved by a quorum of the preceding signer set, and together they must be exactly the
+ * reconfigurations in the snapshot. A snapshot of a later epoch is then confirmed by the signers of
+ * that epoch.
+ */
+import { type Id, toHex } from '../../base/bytes.js'
+import { rejectValue } from '../../base/codec.js'
+import type { Crypto } from '../../bls/backend.js'
+import type { ExecutedReconfiguration } from '../../core/journal/epochs.js'
+import type { EntrySummary } from '../../core/journal/execution-history-entries.js'
+import { isReconfiguration } from '../../core/model/dependency-keys.js'
+import type { Manifest } from '../../core/model/manifest.js'
+import type { MessageOf } from '../../core/model/message.js'
+import {
+  decodeReconfiguration,
+  manifestAfter,
+  manifestBefore,
+  validateReconfiguration,
+} from '../../core/model/reconfiguration.js'
+import { type Transaction, transactionId } from '../../core/model/transaction.js'
+
+const ERROR_PATH = 'changes'
+const ID_BYTES = 32
+
+export class ReconfigurationChain {
+  /** The manifest that results from the verified reconfigurations. */
+  manifest: Manifest
+  readonly #first: Manifest
+  #transactions: readonly Transaction[] = []
+
+  /** `first` is the manifest that the receiving node already trusts. */
+  constructor(first: Manifest) {
+    this.#first = first
+    this.manifest = first
+  }
+
+  /** Verifies the reconfigurations in order. Throws `BAD_ENCODING` if one is invalid. */
+  verify(crypto: Crypto, { changes: reconfigurations }: Pick<MessageOf<'changes'>, 'changes'>): void {
+    let manifest = this.#first
+    const later: Transaction[] = []
+    for (const transaction of reconfigurations) {
+      if (!isReconfiguration(transaction.deps)) rejectValue(ERROR_PATH, 'no change of the signers')
+      const reconfiguration = decodeReconfiguration(transaction)
+      if (later.length === 0 && reconfiguration.epoch <= manifest.epoch) continue
+      const before = manifestBefore(manifest, reconfiguration)
+      const problem = validateReconfiguration(crypto, before, transaction)
+      if (problem !== undefined) rejectValue(ERROR_PATH, problem)
+      manifest = manifestAfter(before, reconfiguration.step)
+      later.push(transaction)
+    }
+    this.manifest = manifest
+    this.#transactions = later
+  }
+
+  /**
+   * Pairs each reconfiguration with the batch that ordered it. Throws `BAD_ENCODING` if the
+   * snapshot's history contains different reconfigurations.
+   */
+  matchWithHistory(history: readonly EntrySummary[]): ExecutedReconfiguration[] {
+    const { clusterId, epoch } = this.#first
+    const claimed = this.#transactions.map((transaction) => transactionId(clusterId, transaction))
+    const batchOf = new Map(claimed.map((txId) => [txId, '']))
+    const inHistory: Id[] = []
+    for (const one of history) {
+      if ((one.type !== 'batch' && one.type !== 'before') || one.transactions.txIds.length !== ID_BYTES) continue
+      const txId = toHex(one.transactions.txIds)
+      if (batchOf.has(txId)) batchOf.set(txId, one.id)
+      if (one.type === 'batch' && isReconfiguration(one.keys)) inHistory.push(txId)
+    }
+    // Reconfigurations never expire, so garbage collection keeps the earlier ones, although only
+    // the ids of their batches remain.
+    const isRenewed = history.some(({ type }) => type === 'renewal')
+    const isComplete = isRenewed
+      ? inHistory.at(-1) === (claimed.at(-1) ?? inHistory.at(-1))
+      : `${inHistory.slice(epoch)}` === `${claimed}`
+    if (!isComplete || [...batchOf.values()].includes(''))
+      rejectValue(ERROR_PATH, 'they differ from the reconfigurations in the snapshot')
+    return this.#transactions.map((transaction, i) => ({ batchId: batchOf.get(claimed[i] ?? '') ?? '', transaction }))
+  }
+}

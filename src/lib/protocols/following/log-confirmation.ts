@@ -1,0 +1,229 @@
+/**
+ * Log confirmation for peers (protocol/peers.md). A peer delivers a batch to its state machine only
+ * after enough signers report the same log head for each of the batch's keys. This file tracks the
+ * unconfirmed batches, requests log heads from signers, and counts their reports.
+ */
+import { type Id, toHex } from '../../base/bytes.js'
+import type { ExecutedBatch } from '../../core/events-and-effects.js'
+import { isReconfiguration } from '../../core/model/dependency-keys.js'
+import type { MessageOf } from '../../core/model/message.js'
+import { LIMITS } from '../../core/model/protocol-limits.js'
+import type { NodeContext } from '../../core/node-context.js'
+
+export interface ConfirmationEvents {
+  /** Returns the signers from which the peer may request log heads. */
+  signers(): Iterable<number>
+  /** Called when a batch is confirmed. Batches that share a key are confirmed in log order. */
+  confirmed(executed: ExecutedBatch): void
+  /** Called when more signers than can be Byzantine report a log that conflicts with the peer's. */
+  contradicted(signers: readonly number[]): void
+}
+
+/**
+ * Whether a batch must wait for an earlier one, whatever their keys. A reconfiguration conflicts
+ * with every batch, which the heights of keys do not show (PEER-9).
+ */
+function mustWaitFor({ batch }: ExecutedBatch, earlier: ExecutedBatch): boolean {
+  return isReconfiguration(batch.keys) || batch.epoch > earlier.batch.epoch
+}
+
+export class Confirmations {
+  readonly #ctx: NodeContext
+  readonly #needed: number
+  readonly #events: ConfirmationEvents
+  /** Batches that the peer has ordered but not yet delivered, in local log order. */
+  #waiting: ExecutedBatch[] = []
+  /**
+   * Ids of the delivered batches, and for each key the height and head of its last delivered batch.
+   */
+  readonly #delivered = new Set<Id>()
+  readonly #deliveredTips = new Map<string, { height: number; head: string }>()
+  /** Whether a batch was delivered since the last request for log heads. */
+  #hasProgressed = false
+  /** For each key and signer, the height up to which the signer's log matches the local log. */
+  #matchingReports = new Map<string, Map<number, number>>()
+  /**
+   * For each key and signer, the lowest height at which the signer reported a different log head.
+   */
+  #conflictingReports = new Map<string, Map<number, number>>()
+  /** The last key of the previous request for log heads. The next request starts after it. */
+  #lastRequestedKey = ''
+
+  constructor(ctx: NodeContext, needed: number, events: ConfirmationEvents) {
+    this.#ctx = ctx
+    this.#needed = needed
+    this.#events = events
+  }
+
+  /** The number of batches that are ordered but not yet confirmed. */
+  get waiting(): number {
+    return this.#waiting.length
+  }
+
+  isDelivered(batchId: Id): boolean {
+    return this.#ctx.journal.isExecuted(batchId) && !this.#waiting.some(({ batch }) => batch.id === batchId)
+  }
+
+  /** The height up to which the batches of a key are delivered. */
+  heightOf(key: string): number {
+    const [oldest] = this.#waiting
+    const offset = oldest ? this.#offsetOf(oldest) : this.#ctx.journal.logs.acrossRestarts.offset
+    return Math.max(offset, this.#deliveredTips.get(key)?.height ?? 0)
+  }
+
+  /** Returns the height at which the key logs last restarted before a batch, or 0. */
+  #offsetOf({ batch }: ExecutedBatch): number {
+    const { logs } = this.#ctx.journal
+    return logs.segmentAt(logs.positionOf(batch.id) ?? logs.count).offset
+  }
+
+  /** Records that a batch is delivered, now or before a restart. */
+  markDelivered({ batch, heights }: ExecutedBatch): void {
+    for (const [key, height] of heights) this.#deliveredTips.set(key, { height, head: this.#localHead(key, height) })
+    this.#delivered.add(batch.id)
+  }
+
+  /** Records the whole local log as delivered, because the peer's state came from a snapshot. */
+  markAllDelivered(): void {
+    const { logs } = this.#ctx.journal
+    for (const key of logs.keys()) {
+      const height = logs.acrossRestarts.heightOf(key)
+      this.#deliveredTips.set(key, { height, head: this.#localHead(key, height) })
+    }
+  }
+
+  /**
+   * Queues a newly ordered batch for confirmation. If the log was rebuilt, a batch that was
+   * delivered earlier is not delivered again. If the rebuilt log puts another batch before it, all
+   * later batches on its keys wait indefinitely, because a state machine cannot undo what it
+   * executed.
+   */
+  onBatchOrdered(executed: ExecutedBatch): void {
+    if (!this.#delivered.has(executed.batch.id)) this.#waiting.push(executed)
+  }
+
+  /** Delivers the batches that are confirmed, and schedules a request about the others. */
+  deliverConfirmed(): void {
+    let oldestKept: ExecutedBatch | undefined
+    this.#waiting = this.#waiting.filter((executed) => {
+      if ((oldestKept && mustWaitFor(executed, oldestKept)) || !this.#isConfirmed(executed)) {
+        oldestKept ??= executed
+        return true
+      }
+      this.markDelivered(executed)
+      this.#hasProgressed = true
+      this.#events.confirmed(executed)
+      for (const [key, height] of executed.heights) this.#suspectConflicting(key, height)
+      return false
+    })
+    this.#dropDeliveredReports()
+    if (this.#waiting.length > 0 && !this.#ctx.timers.has('confirm'))
+      this.#scheduleRequest(this.#ctx.manifest.timing.catchUpWaitMs)
+  }
+
+  /**
+   * Discards the waiting batches and all reports, because the local log is being rebuilt. Delivered
+   * batches stay delivered.
+   */
+  reset(): void {
+    this.#waiting = []
+    this.#matchingReports = new Map()
+    this.#conflictingReports = new Map()
+    this.#ctx.timers.clear('confirm')
+  }
+
+  /** Handles a signer's report of its key log heads. */
+  onHeads(from: number, { heads }: MessageOf<'heads'>): void {
+    const logs = this.#ctx.journal.logs.acrossRestarts
+    for (const [key, { height, head }] of heads) {
+      // Ignore reports on keys and heights that have no batch waiting for confirmation.
+      if (height < 1 || height > logs.heightOf(key) || logs.isDiscarded(height) || this.#isKeyDelivered(key)) continue
+      if (this.#localHead(key, height) === head) this.#report(key, from, height)
+      else this.#contradict(key, from, height)
+    }
+    this.deliverConfirmed()
+    for (const signers of this.#conflictingReports.values())
+      if (signers.size > this.#ctx.byzantineBound) return this.#events.contradicted([...signers.keys()])
+  }
+
+  /**
+   * Enough signers have confirmed the local log of this key, so the peer suspects the signers that
+   * reported a different log.
+   */
+  #suspectConflicting(key: string, height: number): void {
+    for (const [signer, from] of this.#conflictingReports.get(key) ?? [])
+      if (from <= height)
+        this.#ctx.suspect(
+          signer,
+          `a log of key ${key} that differs from the one that ${this.#needed} signers report`,
+          null,
+          'other-history',
+        )
+  }
+
+  #report(key: string, from: number, height: number): void {
+    const reports = this.#matchingReports.get(key) ?? new Map<number, number>()
+    this.#matchingReports.set(key, reports.set(from, Math.max(height, reports.get(from) ?? 0)))
+  }
+
+  #contradict(key: string, from: number, height: number): void {
+    const reports = this.#conflictingReports.get(key) ?? new Map<number, number>()
+    this.#conflictingReports.set(key, reports.set(from, Math.min(height, reports.get(from) ?? height)))
+  }
+
+  #localHead(key: string, height: number): string {
+    return toHex(this.#ctx.journal.logs.headOf(key, height))
+  }
+
+  /** Whether every batch in the local log of a key has been delivered. */
+  #isKeyDelivered(key: string): boolean {
+    return this.#ctx.journal.logs.acrossRestarts.heightOf(key) <= this.heightOf(key)
+  }
+
+  #isConfirmed(executed: ExecutedBatch): boolean {
+    const offset = this.#offsetOf(executed)
+    for (const [key, height] of executed.heights) {
+      const end = this.#deliveredTips.get(key)
+      if (Math.max(offset, end?.height ?? 0) !== height - 1) return false
+      if (end && end.head !== this.#localHead(key, end.height)) return false
+      let count = 0
+      for (const reported of this.#matchingReports.get(key)?.values() ?? []) if (reported >= height) count++
+      if (count < this.#needed) return false
+    }
+    return true
+  }
+
+  /** Drops the reports for keys whose batches have all been delivered. */
+  #dropDeliveredReports(): void {
+    for (const reports of [this.#matchingReports, this.#conflictingReports])
+      for (const key of reports.keys()) if (this.#isKeyDelivered(key)) reports.delete(key)
+  }
+
+  #scheduleRequest(waitMs: number): void {
+    const { timers, now, manifest } = this.#ctx
+    timers.set('confirm', now + waitMs, () => {
+      if (this.#waiting.length === 0) return
+      this.#requestHeads()
+      const { catchUpWaitMs, hopTimeoutMs } = manifest.timing
+      this.#scheduleRequest(
+        this.#hasProgressed ? catchUpWaitMs : Math.min(2 * waitMs, Math.max(catchUpWaitMs, hopTimeoutMs)),
+      )
+      this.#hasProgressed = false
+    })
+  }
+
+  /**
+   * Requests the log heads for the keys of waiting batches, as many as fit into one message. The
+   * next request continues with the following keys.
+   */
+  #requestHeads(): void {
+    const { logs } = this.#ctx.journal
+    const keys = [...new Set(this.#waiting.flatMap(({ batch }) => batch.keys))].sort()
+    const start = keys.findIndex((key) => key > this.#lastRequestedKey)
+    const rotated = start < 0 ? keys : [...keys.slice(start), ...keys.slice(0, start)]
+    const requested = rotated.slice(0, LIMITS.keysPerBatch)
+    this.#lastRequestedKey = requested.at(-1) ?? ''
+    const heights = new Map(requested.map((key) => [key, logs.acrossRestarts.heightOf(key)]))
+    for (const signer of this.#events.signers()) this.#ctx.send(signer, { type: 'heads-request', heights })
+  }
+}

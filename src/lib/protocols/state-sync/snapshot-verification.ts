@@ -1,0 +1,327 @@
+/**
+ * Verifies a snapshot that a node has downloaded but does not trust yet. The node executes the
+ * batches after the snapshot, in memory only, and compares its state with signed state digests,
+ * until more signers than can be Byzantine have confirmed it.
+ *
+ * Signers under load are rarely at the same point of the order. Each signer therefore reports its
+ * own point, and the node advances to these points in turn: it executes exactly the batches that
+ * the signer had executed, holds back all others, and compares digests.
+ */
+import type { Id } from '../../base/bytes.js'
+import type { ExecutedBatch } from '../../core/events-and-effects.js'
+import type { HistoryDigest } from '../../core/journal/execution-history-entries.js'
+import type { MessageOf } from '../../core/model/message.js'
+import { type StateStatement, stateDigest } from '../../core/model/signed-statement-digests.js'
+import type { NodeContext } from '../../core/node-context.js'
+import type { CapturedHeights } from '../../core/ordering/read-key-logs-across-epochs.js'
+import type { Learner } from '../following/learner.js'
+import type { VerificationMachine } from './verifying-machine.js'
+
+export interface SnapshotVerificationOptions {
+  ctx: NodeContext
+  /** The learner that orders the batches after the snapshot. */
+  learner: Pick<Learner, 'journal' | 'beyondReach'>
+  trialMachine: VerificationMachine
+  /**
+   * The running digest of the snapshot's history entries, and whether they are only the retained
+   * history.
+   */
+  digest: HistoryDigest
+  usesRetainedHistory: boolean
+  /** How many batches the snapshot contains. */
+  executed: number
+  /** The signer that made the snapshot. */
+  provider: number
+  /** How many signers must confirm the snapshot; its provider counts as one. */
+  needed: number
+  /** Returns the signers from which the node may request a state digest. */
+  signers: () => Iterable<number>
+  /** Returns the link key of a signer, or empty bytes if it has left the signer set. */
+  linkKeyOf: (signer: number) => Uint8Array
+  /** Called when enough signers have confirmed the state that the state machine has reached. */
+  confirmed: (signers: readonly number[]) => void
+  /** Called when the snapshot cannot be verified. */
+  failed: (reason: string) => void
+}
+
+/**
+ * A point of the order that a signer reported, and the batches that the node must still execute to
+ * reach it.
+ */
+interface Target {
+  signer: number
+  missing: Set<Id>
+  /**
+   * The signer's signed state digests at that point. Undefined if the signer had executed more
+   * batches than it could list, so that this target is only an intermediate step.
+   */
+  statement: StateStatement | undefined
+}
+
+/**
+ * How many batch ids before its own point the node also requests. Signers may execute independent
+ * batches in different orders, and this bounds the difference that verification can handle.
+ */
+const LOOKBACK_BATCHES = 2048
+/**
+ * In milliseconds: how long the node waits for a response before it asks the same signer again, and
+ * how long it waits for the batches up to a signer's point.
+ */
+const RESPONSE_TIMEOUT_MS = 60_000
+const TARGET_MS = 30_000
+/**
+ * The delay between requests for state digests, in milliseconds. It doubles up to the maximum while
+ * there is no progress.
+ */
+const MIN_RETRY_MS = 500
+const MAX_RETRY_MS = 8_000
+/**
+ * Verification fails after this long without progress, provided that enough signers are reachable.
+ */
+const STALL_MS = 180_000
+
+export class SnapshotVerification {
+  readonly #options: SnapshotVerificationOptions
+  readonly #verdictsBySigner = {
+    confirmed: new Set<number>(),
+    contradicted: new Set<number>(),
+    unsound: new Set<number>(),
+  }
+  readonly #requestedAt = new Map<number, number>()
+  readonly #responses = new Map<number, MessageOf<'state'>>()
+  /**
+   * Batches that the learner has ordered but that are not applied yet, in order, and their keys.
+   */
+  readonly #held = new Map<Id, ExecutedBatch>()
+  #heldKeys = new Set<string>()
+  /** Batches that were applied since the snapshot. */
+  readonly #applied = new Set<Id>()
+  /** The heights in the snapshot, and the heights of the keys that have changed since. */
+  readonly #snapshotHeights: CapturedHeights
+  readonly #heights = new Map<string, number>()
+  /** The encoded history entries of the batches applied since the snapshot. */
+  readonly entries: Uint8Array[] = []
+  #target: Target | undefined
+  #retryMs = MIN_RETRY_MS
+  #isFinished = false
+
+  constructor(options: SnapshotVerificationOptions) {
+    const { logs } = options.learner.journal
+    this.#options = options
+    this.#snapshotHeights = logs.captureHeights()
+    this.#verdictsBySigner.confirmed.add(options.provider)
+  }
+
+  start(): void {
+    this.#watchForStall()
+    this.#decide()
+    this.advance()
+  }
+
+  /** The number of batches that the state machine has executed, including those in the snapshot. */
+  get executed(): number {
+    return this.#options.executed + this.#applied.size
+  }
+
+  /** The signers that have confirmed the state which follows from the snapshot. */
+  get confirmed(): readonly number[] {
+    return [...this.#verdictsBySigner.confirmed].sort((a, b) => a - b)
+  }
+
+  get contradicted(): readonly number[] {
+    return [...this.#verdictsBySigner.contradicted].sort((a, b) => a - b)
+  }
+
+  /** Stops the verification without a result. */
+  stop(): void {
+    this.#isFinished = true
+    for (const name of ['trial', 'target', 'again']) this.#options.ctx.timers.clear(name)
+  }
+
+  /**
+   * Handles a batch that the learner has ordered: applies it if the current target needs it, and
+   * holds it otherwise.
+   */
+  onBatchOrdered(executed: ExecutedBatch): void {
+    if (this.#isFinished) return
+    if (this.#target?.missing.has(executed.batch.id)) this.#tryApply(executed)
+    else this.#hold(executed)
+    this.advance()
+  }
+
+  disconnected(signer: number): void {
+    this.#requestedAt.delete(signer)
+    this.#responses.delete(signer)
+  }
+
+  /** Handles a signer's signed statement of its state digests. */
+  onState(from: number, message: MessageOf<'state'>): void {
+    const { ctx, linkKeyOf } = this.#options
+    if (this.#isFinished || !this.#requestedAt.delete(from)) return
+    const { manifest, crypto } = ctx
+    if (!crypto.ed25519.verify(linkKeyOf(from), stateDigest(manifest, message), message.signature)) {
+      this.#verdictsBySigner.unsound.add(from)
+      return ctx.suspect(from, 'a statement of its state that it did not sign')
+    }
+    this.#responses.set(from, message)
+    this.advance()
+  }
+
+  /** Advances to the next point that a signer reported, or requests new reports. */
+  advance(): void {
+    while (!this.#isFinished && !this.#target) {
+      const next = this.#nextTarget()
+      if (!next) break
+      this.#goTo(next)
+    }
+    const { timers, now } = this.#options.ctx
+    if (this.#isFinished || this.#target || timers.has('again')) return
+    this.#requestStates()
+    timers.set('again', now + this.#retryMs, () => {
+      if (this.#options.learner.beyondReach !== undefined)
+        return this.#fail('all signers have pruned the batches after it')
+      this.#retryMs = Math.min(2 * this.#retryMs, MAX_RETRY_MS)
+      this.advance()
+    })
+  }
+
+  #watchForStall(): void {
+    const { ctx, needed, signers } = this.#options
+    const [executed, verdicts] = [this.executed, this.#verdicts]
+    ctx.timers.set('trial', ctx.now + STALL_MS, () => {
+      const askable = [...signers()].filter((signer) => !this.#verdictsBySigner.confirmed.has(signer)).length
+      const isStalled = this.executed === executed && this.#verdicts === verdicts
+      if (isStalled && this.#verdictsBySigner.confirmed.size + askable >= needed)
+        this.#fail('too few signers confirm it')
+      else this.#watchForStall()
+    })
+  }
+
+  get #verdicts(): number {
+    return this.#verdictsBySigner.confirmed.size + this.#verdictsBySigner.contradicted.size
+  }
+
+  #isApplied(batchId: Id): boolean {
+    return this.#applied.has(batchId) || this.#options.learner.journal.prunedBatchOf(batchId) !== undefined
+  }
+
+  #requestStates(): void {
+    const { ctx, signers, usesRetainedHistory } = this.#options
+    const type = usesRetainedHistory ? 'lasting-state-request' : 'state-request'
+    const { confirmed, contradicted, unsound } = this.#verdictsBySigner
+    for (const signer of signers()) {
+      if (confirmed.has(signer) || contradicted.has(signer) || unsound.has(signer)) continue
+      if (ctx.now - (this.#requestedAt.get(signer) ?? Number.NEGATIVE_INFINITY) < RESPONSE_TIMEOUT_MS) continue
+      this.#requestedAt.set(signer, ctx.now)
+      ctx.send(signer, { type, from: Math.max(0, this.executed - LOOKBACK_BATCHES) })
+    }
+  }
+
+  /**
+   * Returns the nearest reported point that lies ahead. Points behind the node are useless, because
+   * it cannot undo batches. An invented point only costs a timeout, after which another response is
+   * tried.
+   */
+  #nextTarget(): Target | undefined {
+    const responses = [...this.#responses].sort(([, a], [, b]) => a.executed - b.executed)
+    for (const [signer, { from, ids, ...statement }] of responses) {
+      this.#responses.delete(signer)
+      const missing = new Set(ids.filter((batchId) => !this.#isApplied(batchId)))
+      // If the counts add up, the signer has executed every batch that this node has applied.
+      if (this.executed + missing.size === statement.executed) return { signer, missing, statement }
+      if (from + ids.length < statement.executed && missing.size > 0) return { signer, missing, statement: undefined }
+    }
+    return undefined
+  }
+
+  #goTo(target: Target): void {
+    const { timers, now } = this.#options.ctx
+    this.#target = target
+    timers.clear('again')
+    timers.set('target', now + TARGET_MS, () => {
+      this.#target = undefined
+      this.advance()
+    })
+    const held = [...this.#held.values()]
+    this.#held.clear()
+    this.#heldKeys = new Set()
+    for (const executed of held) {
+      if (this.#target?.missing.has(executed.batch.id)) this.#tryApply(executed)
+      else this.#hold(executed)
+    }
+    this.#compareAtTarget()
+  }
+
+  #hold(executed: ExecutedBatch): void {
+    const { id, keys } = executed.batch
+    this.#held.set(id, executed)
+    for (const key of keys) this.#heldKeys.add(key)
+  }
+
+  #tryApply(executed: ExecutedBatch): void {
+    const { batch, heights } = executed
+    if (batch.keys.some((key) => this.#heldKeys.has(key))) {
+      // The signer skipped an earlier batch on one of these keys, which an honest signer never
+      // does.
+      this.#hold(executed)
+      return this.#finishTarget((signer) => this.#verdictsBySigner.contradicted.add(signer))
+    }
+    for (const entry of this.#options.trialMachine.execute(executed, this.#options.usesRetainedHistory)) {
+      this.#options.digest.add(entry)
+      this.entries.push(entry)
+    }
+    this.#applied.add(batch.id)
+    for (const [key, height] of heights) this.#heights.set(key, height)
+    this.#target?.missing.delete(batch.id)
+    this.#compareAtTarget()
+  }
+
+  /** Compares the state digests once the node has reached the target signer's point. */
+  #compareAtTarget(): void {
+    if (!this.#target || this.#target.missing.size > 0) return
+    const { statement } = this.#target
+    this.#retryMs = MIN_RETRY_MS
+    this.#finishTarget((signer) => {
+      if (statement) this.#verdictsBySigner[this.#matchesState(statement) ? 'confirmed' : 'contradicted'].add(signer)
+    })
+  }
+
+  #matchesState({ orderDigest, machineDigest, pastDigest: historyDigest }: StateStatement): boolean {
+    const { learner, trialMachine, digest } = this.#options
+    return (
+      learner.journal.logs.orderDigestAt((key) => this.#heights.get(key) ?? this.#snapshotHeights.heightOf(key)) ===
+        orderDigest &&
+      trialMachine.machineDigest() === machineDigest &&
+      digest.digest() === historyDigest
+    )
+  }
+
+  #finishTarget(verdict: (signer: number) => void): void {
+    if (this.#target) verdict(this.#target.signer)
+    this.#target = undefined
+    this.#options.ctx.timers.clear('target')
+    this.#decide()
+  }
+
+  #decide(): void {
+    const { ctx, needed, confirmed } = this.#options
+    if (this.#isFinished) return
+    if (this.#verdictsBySigner.contradicted.size > ctx.byzantineBound)
+      return this.#fail(`signers ${this.contradicted.join(', ')} report a different state`)
+    if (this.#verdictsBySigner.confirmed.size < needed) return
+    this.stop()
+    for (const signer of this.contradicted)
+      ctx.suspect(
+        signer,
+        `a state that differs from the one that ${this.#verdictsBySigner.confirmed.size} signers report`,
+        null,
+        'other-history',
+      )
+    confirmed(this.confirmed)
+  }
+
+  #fail(reason: string): void {
+    this.stop()
+    this.#options.failed(reason)
+  }
+}

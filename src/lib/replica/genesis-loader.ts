@@ -1,0 +1,108 @@
+/**
+ * Gives a starting node its cluster's genesis state (protocol/execution.md, *Genesis state*). The
+ * state is the beginning of the node's history, so the store keeps a copy until it is pruned.
+ */
+import { existsSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Logger } from 'pino'
+import { invariant, MusigError } from '../base/errors.js'
+import type { Manifest } from '../core/model/manifest.js'
+import { GENESIS_FILE, requireGenesisState, restoreExportedSnapshot } from '../execution/genesis-state.js'
+import type { MachineRuntime } from '../execution/machine-runtime.js'
+import { openExportFile } from '../execution/state-export-file.js'
+import type { ExportHeader, ExportTrailer, OpenState } from '../execution/state-export-format.js'
+import { isKeyedMachine } from '../machines/state-machine-versions.js'
+import type { Checkpoint, CheckpointName } from '../storage/checkpoint-files.js'
+import type { GenesisEntries } from '../storage/checkpoint-values.js'
+import { copyPrivateFile } from '../system/private-files.js'
+import { restoreProgressLogger } from './checkpoints/restore-progress.js'
+
+/** The part of a node's configuration that concerns the genesis state. */
+interface GenesisConfig {
+  manifest: Manifest
+  store: string
+  genesisFile: string
+}
+
+const BASE: CheckpointName = 'base'
+
+/** Whether a node has neither its cluster's genesis state nor a checkpoint that replaces it. */
+export function lacksGenesisState({ manifest, store, genesisFile }: GenesisConfig): boolean {
+  const sources = [genesisFile, join(store, GENESIS_FILE), join(store, BASE)]
+  return manifest.genesisState !== undefined && !sources.some((file) => existsSync(file))
+}
+
+/** The error of a node that needs the genesis state and does not have it. */
+export function missingGenesisState({ manifest, genesisFile }: GenesisConfig): MusigError {
+  return new MusigError(
+    'NOT_FOUND',
+    `the cluster “${manifest.name}” starts from a genesis state, but ${genesisFile} does not exist; give the export with --genesis FILE, or let a node with an empty store start from a snapshot: a peer with --from-snapshot, a signer with --accept-lost-history`,
+  )
+}
+
+/**
+ * Returns the genesis state of a keyed state machine, which the value store reads only if it must.
+ * The entries throw the same errors as `loadGenesisState`.
+ */
+export function genesisEntriesOf(config: GenesisConfig, log: Logger): GenesisEntries | undefined {
+  const { machine, genesisState } = config.manifest
+  if (!genesisState || !isKeyedMachine(machine)) return undefined
+  async function* groups() {
+    const state = await openGenesisState(config, log)
+    try {
+      if (state.type === 'entries') yield* state.entries
+    } finally {
+      await state.close()
+    }
+  }
+  return { digest: genesisState.digest, groups }
+}
+
+/**
+ * Restores the genesis state of a whole-state machine, unless the node starts from `checkpoint`.
+ * Then makes or deletes the store's copy, for any state machine. Throws `NOT_FOUND`, `BAD_INPUT`,
+ * `BAD_ENCODING` or `CHECK_FAILED` if the file is not the genesis state.
+ */
+export async function loadGenesisState(
+  config: GenesisConfig,
+  runtime: MachineRuntime,
+  checkpoint: Checkpoint | undefined,
+  log: Logger,
+): Promise<void> {
+  const { machine, genesisState } = config.manifest
+  if (!genesisState) return
+  const [file, copy] = [sourceOf(config), join(config.store, GENESIS_FILE)]
+  if (checkpoint?.kept === null) return rm(copy, { force: true })
+  if (!checkpoint && !isKeyedMachine(machine)) {
+    const state = await openGenesisState(config, log)
+    await state.close()
+    invariant(state.type === 'snapshot', 'a whole-state machine is exported as a snapshot')
+    restoreExportedSnapshot(runtime.machine, state.snapshot, genesisState.digest, file)
+  }
+  if (file === copy || !existsSync(file)) return
+  await copyPrivateFile(
+    file,
+    copy,
+    restoreProgressLogger(log, (genesisChunksCopied) => ({ genesisChunksCopied })),
+  )
+  log.info({ file, digest: genesisState.digest }, 'the store now holds the genesis state')
+}
+
+/** Returns the path of the store's copy if there is one, and otherwise that of the given file. */
+function sourceOf({ store, genesisFile }: GenesisConfig): string {
+  const copy = join(store, GENESIS_FILE)
+  return existsSync(copy) ? copy : genesisFile
+}
+
+/** Opens the export, and compares its header and its trailer with the manifest. */
+async function openGenesisState(config: GenesisConfig, log: Logger): Promise<OpenState> {
+  const file = sourceOf(config)
+  if (!existsSync(file)) throw missingGenesisState(config)
+  const check = (found: ExportHeader | ExportTrailer) => requireGenesisState(config.manifest, found, file)
+  return openExportFile(file, {
+    onHeader: check,
+    onTrailer: check,
+    onProgress: restoreProgressLogger(log, (genesisChunksRead) => ({ genesisChunksRead })),
+  })
+}

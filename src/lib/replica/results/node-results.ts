@@ -1,0 +1,213 @@
+/**
+ * Runs the result protocol in a signer or peer (protocol/results.md): connects it to the links, the
+ * signing thread and the executor, replaces it in each epoch, and keeps the node's divergence.
+ */
+import { performance } from 'node:perf_hooks'
+import type { Logger } from 'pino'
+import { MusigError } from '../../base/errors.js'
+import type { Bls } from '../../bls/backend.js'
+import type { Event, ExecutedBatch } from '../../core/events-and-effects.js'
+import { isResultMessage, MAX_SUBJECTS, type ResultMessage, type Subject } from '../../core/model/result-messages.js'
+import type { ResultCertificate } from '../../protocols/results/result-certificate.js'
+import type { CertifyFailure, LinkSigning, ResultHost, ShareKeys } from '../../protocols/results/result-host.js'
+import { ResultProtocol } from '../../protocols/results/result-protocol.js'
+import type { Signing } from '../../storage/interfaces.js'
+import type { DriverObserver } from '../driver.js'
+import { DivergenceState } from './divergence-state.js'
+import type { ExecutedState } from './receipt-facts.js'
+import { SubjectLookup } from './subject-lookup.js'
+import type { ValuesByHeight } from './values-by-height.js'
+
+/** What the result protocol needs from a signer or peer. */
+export interface NodeResultsOptions {
+  state: ExecutedState
+  /** The node's store folder. */
+  folder: string
+  bls: Bls
+  link?: LinkSigning
+  /** The signer's index in the current epoch, or −1; its key; and its signing thread, if any. */
+  signer?: { self: () => number; secretKey: Uint8Array; signing: Signing | undefined }
+  /** Whether the node has verified its log, and as a signer, votes. */
+  isLogVerified: () => boolean
+  /** Returns the capabilities of a connected signer of the current epoch, or undefined. */
+  capabilitiesOf: (signer: number) => readonly string[] | undefined
+  /** Sends a message on a link. Links from the number of signers on belong to peers. */
+  send: (to: number, message: ResultMessage) => void
+  log: Logger
+  failed: (error: MusigError) => void
+}
+
+/** How long a proof waits for other transactions of its batch at this node, in milliseconds. */
+const SLOW_BATCH_MS = 250
+/** How long a proof waits for the next epoch after a reconfiguration, in milliseconds. */
+const NEXT_EPOCH_MS = 2_000
+/** A node audits the receipts of about this many transactions a second at most. */
+const AUDIT_RATE = 1_000
+
+const UNPROVED: Record<CertifyFailure, string> = {
+  'not-retained': 'this node or too many signers no longer have these results',
+  'too-few-signers': 'too few signers confirmed these results in time; some may be down or run an earlier release',
+  busy: 'too many proofs are being requested from this node',
+  diverged: 'this node has diverged',
+  closed: 'this node is stopping or changing epochs',
+}
+
+export class NodeResults implements DriverObserver {
+  readonly divergence: DivergenceState
+  /** Whether a lookup waits for a batch, whose execution the driver must then not delay. */
+  isAwaited = false
+  /** How often `certify` has succeeded and failed. */
+  readonly counts = { proved: 0, unproved: 0 }
+  readonly #subjects: SubjectLookup
+  #current: { epoch: number; protocol: ResultProtocol } | undefined
+  readonly #epochWaiters = new Set<() => void>()
+  /** The time until which this node has used up its rate of audits. */
+  #auditedUntil = 0
+  #isStopped = false
+
+  /** Throws `STORE_FAILED`. */
+  constructor(private readonly options: NodeResultsOptions) {
+    const { state, folder, log } = options
+    this.#subjects = new SubjectLookup(state)
+    this.divergence = new DivergenceState(folder, state, log)
+    state.executor.queue.onCommit((executed, _, isReplay) => isReplay || this.#audit(executed))
+    state.executor.queue.onProgress(() => {
+      this.isAwaited = false
+      this.#current?.protocol.onProgress()
+    })
+  }
+
+  get values(): ValuesByHeight {
+    return this.#subjects.values
+  }
+
+  /**
+   * Resolves with a certificate for subjects that this node has started to execute, or with the
+   * reason why it has none.
+   */
+  async certify(subjects: readonly Subject[], preferred: ShareKeys = 'bls'): Promise<ResultCertificate | string> {
+    const outcome = await this.#certify(subjects, preferred)
+    this.counts[typeof outcome === 'string' ? 'unproved' : 'proved']++
+    return outcome
+  }
+
+  async #certify(subjects: readonly Subject[], preferred: ShareKeys): Promise<ResultCertificate | string> {
+    const { state } = this.options
+    if (subjects.length > MAX_SUBJECTS) return `one proof covers at most ${MAX_SUBJECTS} batches`
+    const isExecuted = () => subjects.every((subject) => this.#subjects.subtreeOf(subject) !== 'later')
+    if (!isExecuted() && !(await state.executor.queue.until(isExecuted, SLOW_BATCH_MS)))
+      return 'another transaction of the batch is slow or held'
+    for (let isRetry = false; ; isRetry = true) {
+      if (this.#isStopped || this.divergence.report) return UNPROVED[this.#isStopped ? 'closed' : 'diverged']
+      const protocol = this.#protocol
+      const outcome = await new Promise<ResultCertificate | CertifyFailure>((done) =>
+        protocol.certify(subjects, done, preferred),
+      )
+      if (typeof outcome !== 'string') return outcome
+      if (!isRetry && this.options.signer && state.journal.closingReconfiguration) await this.#nextEpoch()
+      if (isRetry || protocol === this.#current?.protocol) return UNPROVED[outcome]
+    }
+  }
+
+  recordStep(event: Event): void {
+    if (this.#isStopped) return
+    this.#guard(() => {
+      if (event.type === 'start') this.#enterEpoch()
+      if (event.type !== 'message' || !isResultMessage(event.message)) return
+      const isPeer = this.options.signer && event.from >= this.options.state.journal.manifest.n
+      this.#protocol.receive(isPeer ? String(event.from) : event.from, event.message)
+    })
+  }
+
+  /** Ends all requests. Resolves when a divergence that was found is stored. */
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    this.#current?.protocol.close()
+    for (const wake of this.#epochWaiters) wake()
+    await this.divergence.flushed()
+  }
+
+  get #protocol(): ResultProtocol {
+    return this.#enterEpoch()
+  }
+
+  /** Returns the protocol of the journal's epoch, and closes that of an earlier one. */
+  #enterEpoch(): ResultProtocol {
+    const { manifest } = this.options.state.journal
+    const previous = this.#current
+    if (previous?.epoch === manifest.epoch) return previous.protocol
+    const self = this.options.signer?.self() ?? -1
+    const protocol = new ResultProtocol({ host: this.#newHost(), manifest, self: self < 0 ? undefined : self })
+    this.#current = { epoch: manifest.epoch, protocol }
+    previous?.protocol.close()
+    for (const wake of this.#epochWaiters) wake()
+    return protocol
+  }
+
+  #nextEpoch(): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = () => {
+        clearTimeout(timer)
+        this.#epochWaiters.delete(wake)
+        resolve()
+      }
+      const timer = setTimeout(wake, this.#isStopped ? 0 : NEXT_EPOCH_MS)
+      this.#epochWaiters.add(wake)
+    })
+  }
+
+  /**
+   * A signer audits the values of all its own batches. Receipts cost every signer two hashes each,
+   * so their rate is limited. A peer audits any batch, but only within that rate.
+   */
+  #audit({ batch }: ExecutedBatch): void {
+    const { signer } = this.options
+    if (this.#isStopped || this.divergence.report || (signer && batch.initiator !== signer.self())) return
+    const now = performance.now()
+    const isWithinRate = this.#auditedUntil <= now + 1000
+    if (isWithinRate) {
+      this.#auditedUntil = Math.max(now, this.#auditedUntil) + (1000 * batch.txIds.length) / AUDIT_RATE
+      this.#protocol.audit([{ type: 'receipts', batchId: batch.id }])
+    }
+    if (isWithinRate || signer) this.#protocol.audit([{ type: 'values', batchId: batch.id }])
+  }
+
+  #newHost(): ResultHost {
+    const { bls, link, signer, isLogVerified, capabilitiesOf, send } = this.options
+    return {
+      bls,
+      link,
+      subtreeOf: (subject) => {
+        const subtree = this.#subjects.subtreeOf(subject)
+        if (subtree === 'later') this.isAwaited = true
+        return subtree
+      },
+      isLogVerified: () => !this.divergence.report && isLogVerified(),
+      isConnected: (other) => capabilitiesOf(other)?.includes('result-proofs') === true,
+      sign: (digest, done) => {
+        if (signer?.signing) signer.signing.sign(digest, (signature) => this.#guard(() => done(signature)))
+        else if (signer) done(bls.sign(signer.secretKey, digest))
+      },
+      verify: (parts, signature, done) => {
+        if (signer?.signing) signer.signing.verify(parts, signature, (isValid) => this.#guard(() => done(isValid)))
+        else done(bls.verify(parts, signature))
+      },
+      send: (to, message) => send(Number(to), message),
+      now: () => performance.now(),
+      setTimer: (delayMs, ring) => {
+        const timer = setTimeout(() => this.#guard(ring), delayMs)
+        return () => clearTimeout(timer)
+      },
+      onDiverged: (divergence) => this.divergence.record(divergence),
+    }
+  }
+
+  /** A lookup reads from the store, so it may fail. The node then stops as after a failed step. */
+  #guard(work: () => void): void {
+    try {
+      work()
+    } catch (cause) {
+      this.options.failed(cause instanceof MusigError ? cause : new MusigError('INTERNAL', String(cause), { cause }))
+    }
+  }
+}

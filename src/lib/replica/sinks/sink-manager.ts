@@ -1,0 +1,102 @@
+/**
+ * Creates all sinks of a node from its configuration, and starts and stops them together. Also
+ * reports which sinks still need the batches that are about to be pruned.
+ * `sink-delivery.ts` delivers to each sink.
+ */
+import { join } from 'node:path'
+import type { Logger } from 'pino'
+import { invariant, unreachable } from '../../base/errors.js'
+import type { ExecutedLog } from '../../execution/executed-transaction-log.js'
+import type { Executor } from '../../execution/executor.js'
+import { JsonlSink } from './jsonl-sink.js'
+import { PostgresSink } from './postgres-sink.js'
+import { SinkFeeder, type SinkStatus } from './sink-delivery.js'
+import type { SinkSpec } from './sink-flag-parser.js'
+import type { Sink } from './sink-interface.js'
+import { WebhookSink } from './webhook-sink.js'
+
+/** The part of a node's configuration that its sinks need. */
+export interface SinksConfig {
+  sinks: readonly SinkSpec[]
+  manifest: { clusterId: string; name: string }
+  /** The store folder, which holds the positions of sinks that cannot report their own. */
+  store: string
+}
+
+/**
+ * How long the sinks may take to finish when the node stops, in milliseconds. A write that
+ * completes later is detected at the next start.
+ */
+const STOP_MS = 2_000
+
+export class Sinks {
+  readonly #feeds: readonly SinkFeeder[]
+  readonly #log: ExecutedLog | undefined
+
+  /** The executor must keep its log if there are sinks. */
+  constructor(config: SinksConfig, { log }: Pick<Executor, 'log'>, logger: Logger) {
+    this.#log = log
+    this.#feeds = config.sinks.map((spec) => {
+      invariant(log, 'an executor that feeds sinks keeps its log')
+      const { name, type, target } = spec
+      const { clusterId } = config.manifest
+      return new SinkFeeder({
+        sink: createSink(spec, config),
+        log,
+        clusterId,
+        label: { name, type, target },
+        changed: (status) => logStatus(logger, status),
+      })
+    })
+  }
+
+  /** Starts delivering to the sinks. Call this after the stored records have been replayed. */
+  start(): void {
+    for (const feed of this.#feeds) feed.start()
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#feeds.map((feed) => feed.stop(STOP_MS)))
+  }
+
+  /** Stops delivering until the node is restarted. It may be called before `start`. */
+  suspend(reason: string): void {
+    for (const feed of this.#feeds) feed.suspend(reason)
+  }
+
+  get status(): SinkStatus[] {
+    return this.#feeds.map(({ status }) => status)
+  }
+
+  /**
+   * Returns the names of the sinks that still need some of the first `batches` batches, which must
+   * therefore not be pruned. Under retention, a sink with a gap needs none, because only an archive
+   * node can fill it.
+   */
+  waitingFor(batches: number): string[] {
+    const transactions = this.#log?.countOf(batches) ?? 0
+    return this.#feeds
+      .filter(({ deliveredCount, hasGap }) => deliveredCount < transactions && !(hasGap && this.#log?.hasRetention))
+      .map(({ status }) => status.name)
+  }
+}
+
+function createSink(spec: SinkSpec, { manifest: { clusterId, name: cluster }, store }: SinksConfig): Sink {
+  switch (spec.type) {
+    case 'jsonl':
+      return new JsonlSink(spec.path, { clusterId, cluster })
+    case 'postgres':
+      return new PostgresSink({ ...spec, clusterId, cluster })
+    case 'webhook':
+      return new WebhookSink({ ...spec, positionFile: join(store, 'sinks', `${spec.name}.json`), clusterId })
+    default:
+      return unreachable(spec)
+  }
+}
+
+function logStatus(logger: Logger, { name, type, target, state, position, behind, lastError }: SinkStatus): void {
+  const fields = { sink: name, type, target, state, position, behind }
+  if (state === 'ready') logger.info(fields, 'the sink is receiving executed transactions')
+  else if (state === 'stopped') logger.error(fields, `the sink has stopped until this node is restarted: ${lastError}`)
+  else logger.warn(fields, `the sink is not receiving executed transactions: ${lastError}`)
+}

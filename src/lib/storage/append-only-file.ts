@@ -1,0 +1,137 @@
+/**
+ * An append-only file with a write buffer. Appending never waits for the disk and never throws,
+ * because bytes stay in memory until they have been written. A full or broken disk is reported
+ * later, by `sync` or when the store writes its next record.
+ */
+import fs from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { invariant } from '../base/errors.js'
+import { createSerialQueue } from '../system/serial-queue.js'
+import { waitBestEffort } from './disk-timeouts.js'
+import { DISK_ADVICE, withStoreError } from './store-errors.js'
+
+/** A background write starts once this many bytes are buffered. */
+const WRITE_THRESHOLD_BYTES = 64 * 1024
+/**
+ * Once this many bytes are buffered, they are written synchronously. Background writes alone would
+ * not limit the buffer, because restoring a store can block the event loop for seconds.
+ */
+const MAX_BUFFERED_BYTES = 4 * 1024 * 1024
+const SHORT_WRITE = 'only a part of the data was written; the disk is probably full'
+
+export class AppendOnlyFile {
+  length: number
+  #file: number
+  #onDisk: number
+  /** The appended bytes that have not yet been written to the disk. */
+  readonly #buffered: Uint8Array[] = []
+  #isWriting = false
+  /**
+   * The file length when a synchronous write was last attempted. If that write failed because the
+   * disk is full, this value prevents another attempt on every append.
+   */
+  #lastSyncWriteLength = 0
+  readonly #enqueue = createSerialQueue()
+
+  /** The flag `w+` creates an empty file, and `r+` opens an existing one. Throws `STORE_FAILED`. */
+  constructor(
+    private readonly path: string,
+    flags: 'w+' | 'r+',
+  ) {
+    this.#file = withStoreError(`${path} cannot be opened; ${DISK_ADVICE}`, () => fs.openSync(path, flags, 0o600))
+    this.length = this.#onDisk = fs.fstatSync(this.#file).size
+  }
+
+  /**
+   * Creates a temporary file for data that does not fit into memory, and unlinks it at once. The
+   * operating system frees the space when the file is closed or the process exits, even after a
+   * crash. Throws `STORE_FAILED`.
+   */
+  static anonymous(folder: string): AppendOnlyFile {
+    const file = new AppendOnlyFile(join(folder, 'spill'), 'w+')
+    fs.rmSync(join(folder, 'spill'))
+    return file
+  }
+
+  /**
+   * Truncates a file that was just opened. A failure is ignored, because later appends start at
+   * `length` anyway and overwrite the leftover bytes.
+   */
+  truncate(length: number): void {
+    this.length = this.#onDisk = length
+    try {
+      fs.ftruncateSync(this.#file, length)
+    } catch {}
+  }
+
+  /** Appends bytes without copying them, so the caller must not modify them afterwards. */
+  append(bytes: Uint8Array): void {
+    this.#buffered.push(bytes)
+    this.length += bytes.length
+    if (this.length - Math.max(this.#onDisk, this.#lastSyncWriteLength) >= MAX_BUFFERED_BYTES) return this.#writeNow()
+    if (this.length - this.#onDisk < WRITE_THRESHOLD_BYTES || this.#isWriting) return
+    this.#isWriting = true
+    this.#enqueue(() => this.#write()).catch(() => {})
+  }
+
+  async #write(): Promise<void> {
+    this.#isWriting = false
+    const at = this.#onDisk
+    this.#wroteUpTo(at + (await promisify(fs.writev)(this.#file, [...this.#buffered], at)).bytesWritten)
+  }
+
+  #writeNow(): void {
+    this.#lastSyncWriteLength = this.length
+    try {
+      this.#wroteUpTo(this.#onDisk + fs.writevSync(this.#file, this.#buffered, this.#onDisk))
+    } catch {}
+  }
+
+  #wroteUpTo(end: number): void {
+    let taken = 0
+    for (let piece = this.#buffered[0]; piece && this.#onDisk + piece.length <= end; piece = this.#buffered[++taken])
+      this.#onDisk += piece.length
+    this.#buffered.splice(0, taken)
+  }
+
+  /**
+   * Returns a copy of the bytes from `from` (inclusive) to `to` (exclusive). Throws `STORE_FAILED`.
+   */
+  slice(from: number, to: number): Uint8Array {
+    const bytes = new Uint8Array(to - from)
+    const stored = Math.max(0, Math.min(to, this.#onDisk) - from)
+    invariant(to <= this.length, 'a read stays within the appended bytes')
+    withStoreError(`${this.path} cannot be read; ${DISK_ADVICE}`, () => {
+      if (fs.readSync(this.#file, bytes, 0, stored, from) < stored) throw new Error('the file is truncated')
+    })
+    let at = this.#onDisk
+    for (const piece of at < to ? this.#buffered : []) {
+      if (at < to && at + piece.length > from)
+        bytes.set(piece.subarray(Math.max(0, from - at), to - at), Math.max(0, at - from))
+      at += piece.length
+    }
+    return bytes
+  }
+
+  /** Resolves when all bytes appended so far are durable. Throws system errors. */
+  sync(): Promise<void> {
+    const { length } = this
+    return this.#enqueue(async () => {
+      await this.#write()
+      if (this.#onDisk < length) throw Object.assign(new Error(SHORT_WRITE), { syscall: 'writev' })
+      await promisify(fs.fdatasync)(this.#file)
+    })
+  }
+
+  /** Closes the file after the writes in flight. Data that was not synced may be lost. */
+  close(): Promise<void> {
+    const closed = this.#enqueue(async () => {
+      const file = this.#file
+      // Clear the descriptor, because the system reuses its number for the next opened file.
+      this.#file = -1
+      if (file >= 0) await promisify(fs.close)(file)
+    })
+    return waitBestEffort(closed)
+  }
+}

@@ -1,0 +1,111 @@
+/**
+ * Connects checkpoints and the value store. The checkpoint of a keyed state machine holds no
+ * values, but a point in the value store's log. At startup, the value store is moved to that point.
+ */
+import { existsSync } from 'node:fs'
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
+import { fromUtf8, type Id, toHex, utf8 } from '../base/bytes.js'
+import { invariant } from '../base/errors.js'
+import type { StoredEntry } from '../machines/keyed-state-machine.js'
+import { decodeEntries } from '../machines/keyed-state-snapshot.js'
+import type { DatabaseOptions } from './buffered-database.js'
+import type { MachineState } from './checkpoint-files.js'
+import { LevelValueStore } from './leveldb-value-store.js'
+import { valuesPath } from './store-folder.js'
+import type { DurableValueStore, EntryGroups, ValuePoint } from './value-store.js'
+
+/** A snapshot is imported in groups of about this many characters. */
+const GROUP_LENGTH = 256 * 1024
+
+/** The entries with which a cluster starts, and their digest. */
+export interface GenesisEntries {
+  digest: Id
+  groups: () => EntryGroups
+}
+
+/** Captures the state of a keyed state machine after the first `batches` batches. */
+export function captureValuePoint(values: DurableValueStore, batches: number): MachineState {
+  const steps = values.capturePoint(batches)
+  let point: ValuePoint | undefined
+  return {
+    kind: 'value-store',
+    isParted: false,
+    digest: null,
+    get parts() {
+      return point ? [utf8(JSON.stringify(point))] : []
+    },
+    async beforeWrite() {
+      for (; !point; await yieldToEventLoop()) point = steps.next().value
+      await values.flush()
+    },
+    afterWrite: () => point && values.trim(point),
+  }
+}
+
+/** A node's value store, which is created only when a keyed state machine needs it. */
+export class LazyValueStore {
+  /** The genesis state of a keyed state machine. Set it before `restore`. */
+  genesis: GenesisEntries | undefined
+  #opening: Promise<LevelValueStore> | undefined
+  /** Whether `restore` has found that the node starts without keyed state. */
+  #startsEmpty = false
+
+  constructor(
+    private readonly folder: string,
+    private readonly options: DatabaseOptions,
+  ) {}
+
+  /** Whether this node has ever run a keyed state machine. */
+  get exists(): boolean {
+    return existsSync(valuesPath(this.folder))
+  }
+
+  /** Returns the store. Its values may be used once `restore` has finished. */
+  open(): Promise<LevelValueStore> {
+    this.#opening ??= LevelValueStore.open(this.folder, this.options).then(async (values) => {
+      if (this.#startsEmpty) await values.startFrom()
+      return values
+    })
+    return this.#opening
+  }
+
+  /**
+   * Moves the store to the state of the checkpoint from which the node starts, if any. Returns
+   * false if the checkpoint refers to a point that the store does not have. Throws `STORE_FAILED`.
+   */
+  async restore(machine: MachineState | undefined): Promise<boolean> {
+    if (machine?.kind === 'value-store') {
+      const [part = new Uint8Array()] = machine.parts
+      return (await this.open()).resume(JSON.parse(fromUtf8(part) ?? '') as ValuePoint)
+    }
+    const origin = machine ? entriesOfSnapshot(machine) : this.genesis
+    if (origin || this.#opening) await (await this.open()).startFrom(origin?.digest, origin?.groups)
+    else this.#startsEmpty = true
+    return true
+  }
+
+  async close(): Promise<void> {
+    await (await this.#opening?.catch(() => undefined))?.close()
+  }
+}
+
+/** Returns the entries of a checkpoint that was received by state sync, if it has any. */
+function entriesOfSnapshot({ kind, digest, parts }: MachineState): GenesisEntries | undefined {
+  if (kind !== 'entries') return undefined
+  invariant(digest, 'a snapshot from state sync has a digest')
+  return { digest: toHex(digest), groups: () => inGroups(decodeEntries(parts)) }
+}
+
+function* inGroups(entries: Iterable<StoredEntry>): Iterable<StoredEntry[]> {
+  let group: StoredEntry[] = []
+  let length = 0
+  for (const entry of entries) {
+    group.push(entry)
+    length += entry[0].length + entry[1].length
+    if (length < GROUP_LENGTH) continue
+    yield group
+    group = []
+    length = 0
+  }
+  yield group
+}

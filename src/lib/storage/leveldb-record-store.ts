@@ -1,0 +1,496 @@
+/**
+ * A signer's durable record store on LevelDB (docs/adr/0002-leveldb-store.md). It is responsible
+ * for the hash chain that reveals missing, altered or reordered records, the identity that binds a
+ * folder to one signer of one cluster, the lock that excludes a second process, and stopping after
+ * a failed write. Only the core interprets the records.
+ *
+ * The hash chain detects damage and partial rollbacks. It uses no secret, so it does not stop an
+ * attacker who rewrites the whole store.
+ */
+import { writeFileSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { equalBytes } from '../base/bytes.js'
+import { invariant, MusigError } from '../base/errors.js'
+import { digestOf } from '../base/hash.js'
+import type { RecordReader } from '../memory/archived-batch-index.js'
+import { createSerialQueue } from '../system/serial-queue.js'
+import { AppendOnlyFile } from './append-only-file.js'
+import { runInBackground, type YieldPoint } from './background-task-scheduler.js'
+import { deleteRecords, readBase, setAnchor } from './base-checkpoint.js'
+import { type Checkpoint, CheckpointFiles } from './checkpoint-files.js'
+import { LazyValueStore } from './checkpoint-values.js'
+import { CLOSE_MS, DiskTimeoutError, WRITE_MS, waitBestEffort, withDeadline } from './disk-timeouts.js'
+import { type Head, HeadFile } from './head-file.js'
+import type { Store } from './interfaces.js'
+import { deleteLegacyFiles } from './legacy-store-migration.js'
+import { ListFile } from './length-prefixed-list.js'
+import { areLogsIntact, verifyDatabase } from './leveldb-verification.js'
+import {
+  chainKey,
+  chainOf,
+  type Database,
+  extend,
+  genesisOf,
+  readChain,
+  type StoredRecords,
+  type StoreIdentity,
+  storedAt,
+  valueIn,
+  type WriteBatch,
+} from './record-chain.js'
+import { RollbackProtectionFile } from './rollback-protection.js'
+import { ADVICE, DISK_ADVICE, damagedStoreError, isDamage, storeError } from './store-errors.js'
+import {
+  databasePath,
+  headPath,
+  makeFolder,
+  openDatabase,
+  ownerPath,
+  valuesPath,
+  verifyIdentity,
+} from './store-folder.js'
+
+export type { StoreIdentity }
+
+export interface StoreOptions {
+  /**
+   * The path of a file outside the store's folder that tracks how many records the store has.
+   * Without this file, the store cannot detect that its folder was deleted or replaced by an older
+   * copy.
+   */
+  rollbackFile?: string
+  /**
+   * The advice to include in errors about damaged records. By default it says that the signer must
+   * not vote with the damaged store.
+   */
+  advice?: string
+  /**
+   * The timeout for an append, in milliseconds. A slower append counts as failed, so that the
+   * signer stops if its disk hangs.
+   */
+  appendTimeoutMs?: number
+  /** Called for each LevelDB table file that is verified before the store opens. */
+  onProgress?: () => void
+  /**
+   * Called if the open store finds damage, after which it rejects every append, or if its value
+   * store fails.
+   */
+  onDamage?: (error: MusigError) => void
+  /**
+   * The pause between two LevelDB table files when their checksums are verified in the background.
+   */
+  scrubPauseMs?: number
+}
+
+/**
+ * The pause between two LevelDB table files when an open store verifies their checksums in the
+ * background.
+ */
+const SCRUB_PAUSE_MS = 5_000
+
+/**
+ * Opens or creates (mode 0700) the store in `folder`. Call `load` before the first `append`. Throws
+ * `BUSY`, naming the process that has the store open, or `STORE_FAILED` if the store belongs to
+ * another signer or cluster, is damaged, or cannot be opened.
+ */
+export async function openStore(
+  folder: string,
+  identity: StoreIdentity,
+  options: StoreOptions = {},
+): Promise<SignerStore> {
+  const { rollbackFile, advice = ADVICE.signer, appendTimeoutMs = WRITE_MS, scrubPauseMs = SCRUB_PAUSE_MS } = options
+  const { onProgress = () => {}, onDamage = () => {} } = options
+  await makeFolder(folder)
+  let database: Database | undefined
+  try {
+    await verifyDatabase(databasePath(folder), onProgress)
+    const hasIntactLogs = await areLogsIntact(databasePath(folder))
+    database = await openDatabase(folder)
+    const genesis = genesisOf(identity)
+    const files = new CheckpointFiles(folder, genesis)
+    // If LevelDB's write-ahead logs are damaged, do not start from the checkpoint that speeds up
+    // restarts. Without that checkpoint, every record is read and verified, which shows whether any
+    // record was lost.
+    if (!hasIntactLogs) await files.quarantine()
+    writeFileSync(ownerPath(folder), `${process.pid}\n`, { mode: 0o600 })
+    const head = await verifyIdentity(folder, database, identity, advice)
+    deleteLegacyFiles(folder)
+    const base = await readBase(database, files, genesis).catch((error) => {
+      // System errors and timeouts do not mean that the store is damaged.
+      if (error.syscall || error.code === 'STORE_FAILED' || error instanceof DiskTimeoutError) throw error
+      if (error.code === 'LEVEL_IO_ERROR') throw storeError(`the store in ${folder} cannot be read`, error)
+      throw new MusigError('STORE_FAILED', `the base checkpoint of ${folder} is unusable: ${error.message}; ${advice}`)
+    })
+    const found = rollbackFile === undefined ? undefined : new RollbackProtectionFile(rollbackFile, folder)
+    const settings = { advice, appendTimeoutMs, onDamage, scrubPauseMs }
+    return new SignerStore({ folder, database, genesis, head, rollbackFile: found, ...settings }, base)
+  } catch (error) {
+    await database?.close()
+    if (isDamage(error)) throw damagedStoreError(folder, error, advice)
+    throw error instanceof MusigError ? error : storeError(`the store in ${folder} cannot be opened`, error)
+  }
+}
+
+/** Whether a store failed because its disk hangs. I/O threads may then be blocked indefinitely. */
+export function isHanging(error: MusigError): boolean {
+  return error.cause instanceof DiskTimeoutError
+}
+
+interface Opened extends Required<Omit<StoreOptions, 'rollbackFile' | 'onProgress'>> {
+  folder: string
+  database: Database
+  genesis: Uint8Array
+  /** The last record that was known to be durable when the store was opened. */
+  head: Head
+  rollbackFile: RollbackProtectionFile | undefined
+}
+
+/** The content of a new base checkpoint, which replaces pruned records. */
+export type NewBase = Omit<Checkpoint, 'records' | 'kept'>
+
+/**
+ * A snapshot received through state sync, to be stored as this node's checkpoint. `history` holds
+ * the encoded summaries of the executed batches.
+ */
+export type StateSyncBase = Pick<Checkpoint, 'journal' | 'machine'> & { history: Iterable<Uint8Array> }
+
+/** A record store that detects missing and altered records. */
+export class SignerStore implements Store, RecordReader {
+  readonly files: CheckpointFiles
+  /** The state of a keyed state machine. */
+  readonly values: LazyValueStore
+  /** A temporary file for data that does not fit into memory. It exists until it is closed. */
+  readonly spill: ListFile
+  readonly #headFile: HeadFile
+  /**
+   * The checkpoint that replaces the pruned records. The store holds it only until `takeBase` is
+   * called. `#summaryFile` is the file with that checkpoint's batch summaries.
+   */
+  #base: Checkpoint | undefined
+  readonly #summaryFile: AppendOnlyFile | undefined
+  /** The record count and chain hash just before the first record that is not pruned. */
+  #start: Head
+  /**
+   * The end of the record chain, including appends in flight; undefined until the store is loaded.
+   */
+  #tip: Head | undefined
+  durable = 0
+  #failure: MusigError | undefined
+  readonly #closing = new AbortController()
+  /**
+   * Three independent queues, each running one task at a time: for appending records, for writing
+   * checkpoints, and for deleting pruned records.
+   */
+  readonly #queues = { records: createSerialQueue(), bases: createSerialQueue(), deletions: createSerialQueue() }
+
+  constructor(
+    private readonly opened: Opened,
+    base: Checkpoint | undefined,
+  ) {
+    this.files = new CheckpointFiles(opened.folder, opened.genesis, opened.appendTimeoutMs)
+    this.values = new LazyValueStore(opened.folder, { failed: opened.onDamage })
+    this.spill = this.newSpill()
+    this.#headFile = new HeadFile(headPath(opened.folder), false)
+    this.#base = base
+    this.#summaryFile = base?.summaries.file
+    this.#start = base?.records ?? { count: 0, chain: opened.genesis }
+  }
+
+  /**
+   * Returns the checkpoint that replaces the pruned records, if there is one. The store then drops
+   * its own reference, so that the checkpoint's memory can be freed.
+   */
+  takeBase(): Checkpoint | undefined {
+    const base = this.#base
+    this.#base = undefined
+    return base
+  }
+
+  /**
+   * Creates another temporary file for data that does not fit into memory. The caller closes it.
+   */
+  newSpill(): ListFile {
+    return new ListFile(AppendOnlyFile.anonymous(this.opened.folder))
+  }
+
+  async load(): Promise<Uint8Array[]> {
+    return [...(await this.read())]
+  }
+
+  /**
+   * Like `load`, but for records that may not fit into memory. With `after`, returns only the
+   * records after that chain position.
+   */
+  async read(after?: Head): Promise<StoredRecords> {
+    if (this.#stopReason) throw this.#stopReason
+    const { database, rollbackFile, genesis } = this.opened
+    const marked = this.#tip ? undefined : rollbackFile?.read(genesis)
+    const { records, tip } = await this.#queues.records(() => this.#readFrom(after ?? this.#start))
+    // Only the first load initializes the store, because appends may have started since.
+    if (this.#tip) return records
+    this.#tip = tip
+    this.durable = tip.count
+    // Update the head file, which counts the durable records, to include all records found. Some
+    // may have been written just before a crash and never acknowledged; they are kept too.
+    this.#headFile.write(tip)
+    if (marked) rollbackFile?.compare(marked, (await this.pointAt(marked.count))?.chain, this.first, tip)
+    rollbackFile?.mark(tip)
+    // The database has an entry (the anchor) that says that a checkpoint file exists. A crash just
+    // after the file was written may have left that entry missing. Write the entry now, because the
+    // checkpoint has just been verified against the records.
+    if (this.#summaryFile) await this.files.withTimeout(setAnchor(database, genesis))
+    this.#deletePruned()
+    void this.#scrub()
+    return records
+  }
+
+  async #readFrom(start: Head): Promise<{ records: StoredRecords; tip: Head }> {
+    const { database, folder, head } = this.opened
+    let tip = start
+    const passed = (point: Head): void => {
+      tip = point
+      if (tip.count === head.count && !equalBytes(tip.chain, head.chain))
+        this.#throwBrokenChain(tip.count - 1, 'is not the one that was written last')
+    }
+    if (!this.#tip && head.count < this.first)
+      this.#throwBrokenChain(
+        start.count - 1,
+        `is pruned, but the head file counts only ${head.count} records: the head file is an older copy`,
+      )
+    const records = await readChain(database, start, passed, (...broken) => this.#throwBrokenChain(...broken)).catch(
+      (error) => {
+        if (isDamage(error)) throw damagedStoreError(folder, error, this.opened.advice)
+        throw error instanceof MusigError ? error : storeError(`record ${tip.count} of ${folder} cannot be read`, error)
+      },
+    )
+    if (tip.count < head.count)
+      this.#throwBrokenChain(tip.count, `is missing, as are all after it: ${head.count} were written`)
+    return { records, tip }
+  }
+
+  /**
+   * Returns the chain position after `count` records, or undefined if they are missing or pruned.
+   */
+  async pointAt(count: number): Promise<Head | undefined> {
+    if (count === 0) return { count, chain: this.opened.genesis }
+    if (count <= this.first) return count === this.first ? this.#start : undefined
+    const last = await this.opened.database.get(chainKey(count - 1))
+    return last && { count, chain: chainOf(last) }
+  }
+
+  /** How many records there are, including pruned ones and those that are being written. */
+  get written(): number {
+    return this.#tip?.count ?? 0
+  }
+
+  get first(): number {
+    return this.#start.count
+  }
+
+  /**
+   * A message that explains why the store appears to have lost durable records, or undefined if it
+   * has lost none. Read this only after the store has been loaded.
+   */
+  get lost(): string | undefined {
+    return this.opened.rollbackFile?.lost
+  }
+
+  /**
+   * Moves the value store to the base checkpoint, or to the genesis state if there is none. Throws
+   * `STORE_FAILED` if the values of the base are lost.
+   */
+  async restoreValues(base: Checkpoint | undefined): Promise<void> {
+    if (await this.values.restore(base?.machine)) return
+    const { folder, advice } = this.opened
+    throw new MusigError(
+      'STORE_FAILED',
+      `${valuesPath(folder)} is missing or does not match the base checkpoint, and the records from which it could be rebuilt are pruned; ${advice}`,
+    )
+  }
+
+  /** Acknowledges that records were lost, so that the store no longer reports them as missing. */
+  acceptLoss(): void {
+    invariant(this.#tip, 'a loss is accepted once the records were loaded')
+    this.opened.rollbackFile?.accept(this.#tip)
+  }
+
+  append(records: Iterable<Uint8Array>): Promise<void> {
+    if (this.#stopReason) return Promise.reject(this.#stopReason)
+    invariant(this.#tip, 'append to a store before it was loaded')
+    const [first, writeBatch] = [this.#tip.count, this.opened.database.batch()]
+    const tip = extend(writeBatch, this.#tip, records)
+    this.#tip = tip
+    return this.#queues.records(() => this.#write(writeBatch, first, tip))
+  }
+
+  async #write(writeBatch: WriteBatch, first: number, tip: Head): Promise<void> {
+    const { folder, rollbackFile } = this.opened
+    if (this.#failure) throw this.#failure
+    if (tip.count === first) return writeBatch.close()
+    try {
+      await this.files.withTimeout(writeBatch.write({ sync: true }))
+      this.durable = tip.count
+      this.#headFile.write(tip)
+      rollbackFile?.mark(tip)
+    } catch (error) {
+      const range = tip.count - first === 1 ? `record ${first}` : `records ${first} to ${tip.count - 1}`
+      this.#fail(`${range} could not be written to ${folder} and may or may not be there`, error)
+    }
+  }
+
+  /**
+   * Reads a record and verifies its hash, because the disk may have changed since it was written.
+   */
+  recordAt(number: number): Uint8Array {
+    const stored = this.#storedAt(number)
+    // Skip the hash check for a pruned record, because it needs the previous record, which may
+    // already be deleted.
+    if (number < this.first) return valueIn(stored)
+    const before = number === this.first ? this.#start.chain : chainOf(this.#storedAt(number - 1))
+    if (stored.length >= before.length && equalBytes(chainOf(stored), digestOf(before, valueIn(stored))))
+      return valueIn(stored)
+    return this.#throwBrokenChain(number, 'is altered, or does not follow from the previous record')
+  }
+
+  #storedAt(number: number): Uint8Array {
+    const { database, folder, advice } = this.opened
+    try {
+      if (number < this.first || number >= this.durable) return storedAt(database, number)
+      const stored = database.getSync(chainKey(number))
+      if (stored) return stored
+    } catch (error) {
+      if (isDamage(error)) throw this.#stopForDamage(damagedStoreError(folder, error, advice))
+      throw storeError(`record ${number} of ${folder} cannot be read again; ${DISK_ADVICE}`, error)
+    }
+    return this.#throwBrokenChain(number, 'is missing')
+  }
+
+  /**
+   * Replaces the first `records` records with a checkpoint, which also supersedes any earlier
+   * checkpoint. The count includes records that are already pruned. After a crash, the store has
+   * either the old or the new checkpoint. A failure stops the store, as a failed `append` does.
+   */
+  async prune(records: number, base: NewBase): Promise<void> {
+    if (this.#stopReason) throw this.#stopReason
+    invariant(this.#tip && records <= this.#tip.count && records >= this.first, 'only existing records are pruned')
+    const { folder, database, genesis } = this.opened
+    return this.#queues.bases(async () => {
+      try {
+        if (this.#failure) throw this.#failure
+        const start = await this.#queues.records(() => this.pointAt(records))
+        invariant(start, 'the last record to prune exists')
+        // Two files point to the last durable record: the head file and the rollback-protection
+        // file. Sync both before pruning, so that neither points to a deleted record after a power
+        // loss.
+        this.#syncHeads()
+        await this.files.write('base', { ...base, records: start, kept: null })
+        await this.files.withTimeout(setAnchor(database, genesis))
+        this.#start = start
+        // Verify LevelDB's tables before deleting records. Deleting triggers a compaction, which
+        // would copy damaged data and give it a valid checksum, or abort the process.
+        this.#deletePruned((yieldPoint) => this.#verifyTables(yieldPoint))
+      } catch (error) {
+        this.#fail(`the snapshot that replaces ${records} records could not be written to ${folder}`, error)
+      }
+    })
+  }
+
+  /**
+   * Replaces the first `records` records with a snapshot received from another signer. The batch
+   * summaries in `history` replace all existing summaries. Otherwise behaves like `prune`.
+   */
+  async installSnapshot(records: number, { history, ...state }: StateSyncBase): Promise<void> {
+    const summaries = this.files.newSummaryList()
+    for (const entry of history) summaries.put(entry)
+    await this.prune(records, { ...state, summaries, summaryCount: summaries.length }).finally(() =>
+      summaries.file.close(),
+    )
+  }
+
+  /** Deletes pruned records in the background. The next start finishes an interrupted deletion. */
+  #deletePruned(prepare?: (yieldPoint: YieldPoint) => Promise<void>): void {
+    const { first } = this
+    const work = () =>
+      runInBackground(this.#closing.signal, async (yieldPoint) => {
+        await prepare?.(yieldPoint)
+        await deleteRecords(this.opened.database, first, yieldPoint)
+      })
+    if (first > 0) this.#queues.deletions(work).catch(() => {})
+  }
+
+  /**
+   * Verifies the checksums of LevelDB's table files over and over until the store stops, to find
+   * damage before LevelDB reads the damaged data.
+   */
+  async #scrub(): Promise<void> {
+    const pause = () => sleep(this.opened.scrubPauseMs, undefined, { signal: this.#closing.signal, ref: false })
+    while (!this.#stopReason)
+      await pause()
+        .then(() => this.#verifyTables(pause))
+        // Ignore errors. If damage was found, the store has already been stopped. Other errors,
+        // such as too many open files, may be temporary.
+        .catch(() => {})
+  }
+
+  async #verifyTables(beforeTable: () => unknown): Promise<void> {
+    const { folder, advice } = this.opened
+    await verifyDatabase(databasePath(folder), beforeTable).catch((error: unknown) => {
+      throw isDamage(error) ? this.#stopForDamage(damagedStoreError(folder, error, advice)) : error
+    })
+  }
+
+  /** Makes every further append fail, so that the signer cannot vote, and reports the damage. */
+  #stopForDamage(error: MusigError): MusigError {
+    // If the store is not loaded yet, only return the error: the caller throws it, and startup
+    // fails.
+    if (this.#stopReason || !this.#tip) return error
+    this.#failure = error
+    this.opened.onDamage(error)
+    return error
+  }
+
+  #syncHeads(): void {
+    this.#headFile.sync()
+    this.opened.rollbackFile?.sync()
+  }
+
+  async close(): Promise<void> {
+    if (this.#closing.signal.aborted) return
+    const { folder, database, rollbackFile } = this.opened
+    this.#closing.abort()
+    for (const queue of [this.#queues.bases, this.#queues.records]) await queue(() => {})
+    await waitBestEffort(this.#queues.deletions(() => {}))
+    try {
+      this.#syncHeads()
+      await this.values.close()
+    } finally {
+      this.#headFile.close()
+      rollbackFile?.close()
+      // Ignore a failure to delete the owner file, for example in a read-only folder, so that the
+      // remaining files and the database are still closed.
+      await rm(ownerPath(folder), { force: true }).catch(() => {})
+      for (const file of [this.spill.file, this.#summaryFile]) await file?.close()
+      await withDeadline(database.close(), CLOSE_MS, 'closing')
+    }
+  }
+
+  #throwBrokenChain(index: number, problem: string): never {
+    const { folder, advice } = this.opened
+    throw this.#stopForDamage(new MusigError('STORE_FAILED', `record ${index} of ${folder} ${problem}; ${advice}`))
+  }
+
+  /** Stops the store after a failed write, so that nothing more is written. */
+  #fail(what: string, error: unknown): never {
+    // If a background compaction finds damage, LevelDB reports it as the error of the next write.
+    if (isDamage(error)) this.#failure ??= damagedStoreError(this.opened.folder, error, this.opened.advice)
+    this.#failure ??= storeError(`${what}; ${DISK_ADVICE}`, error)
+    throw this.#failure
+  }
+
+  /** The reason why the store no longer reads or writes, or undefined if it is still working. */
+  get #stopReason(): MusigError | undefined {
+    if (this.#failure || !this.#closing.signal.aborted) return this.#failure
+    return new MusigError('STORE_FAILED', `the store in ${this.opened.folder} is closed`)
+  }
+}

@@ -1,0 +1,42 @@
+/** Builds the errors for disk failures and damaged stores. */
+import { MusigError } from '../base/errors.js'
+import { DamagedFile } from './leveldb-verification.js'
+
+export const DISK_ADVICE = 'check the disk, then restart the node'
+
+/**
+ * The recovery advice that ends every error message about a damaged store. `cluster up` looks for
+ * this text to recognize a damaged store.
+ */
+export const ADVICE = {
+  signer:
+    'this signer must not vote from this store: restore the whole folder, or remove it; after a removal the signer is non-voting until you pass --accept-lost-history',
+  peer: 'remove the folder: the peer then rebuilds its store from the signers',
+}
+
+/** Whether an error, or its cause, reports that the files of the database are damaged. */
+export function isDamage(error: unknown): error is Error {
+  if (!(error instanceof Error)) return false
+  // Errors from LevelDB iterators have no error code, so recognize damage by the message text.
+  return error instanceof DamagedFile || error.message.startsWith('Corruption: ') || isDamage(error.cause)
+}
+
+/** Builds the error for a damaged database. `advice` tells the operator how to recover. */
+export function damagedStoreError(folder: string, error: Error, advice: string): MusigError {
+  const { message } = error.cause instanceof Error ? error.cause : error
+  return new MusigError('STORE_FAILED', `the store in ${folder} is damaged: ${message}; ${advice}`)
+}
+
+/** Builds a `STORE_FAILED` error from a description of the failed operation and its cause. */
+export function storeError(what: string, cause: unknown): MusigError {
+  return new MusigError('STORE_FAILED', `${what}: ${cause instanceof Error ? cause.message : String(cause)}`, { cause })
+}
+
+/** Runs `work`, and converts anything that it throws to a `STORE_FAILED` error. */
+export function withStoreError<T>(what: string, work: () => T): T {
+  try {
+    return work()
+  } catch (error) {
+    throw storeError(what, error)
+  }
+}

@@ -1,0 +1,91 @@
+/** The interface of the state of a keyed state machine: committed values by key, and receipts. */
+import type { Id } from '../base/bytes.js'
+import type { Steps } from '../base/interruptible-computation.js'
+import type { KeyRange, StoredEntry, StoredValue } from '../machines/keyed-state-machine.js'
+import type { Receipt } from '../machines/state-machine.js'
+import type { SlicedDigest } from '../machines/table-digest-interface.js'
+
+/** The effect of one batch. */
+export interface BatchEffect {
+  batchId: Id
+  /** The number of batches before this one in the node's order. */
+  number: number
+  /** The receipts of the batch's tasks, in order. */
+  receipts: readonly Receipt[]
+  /** The last value that the batch wrote to each key. */
+  writes: ReadonlyMap<string, StoredValue>
+}
+
+/** A key whose value a batch changed, with the hashes of the value before and after. */
+export type ValueChange = readonly [key: string, before: Id | null, after: Id | null]
+
+/** The values after a fixed number of batches. Later commits do not change them. */
+export interface ValueView {
+  /** Yields the entries of a range, or all entries, in groups and in UTF-8 byte order of keys. */
+  entries(range?: KeyRange): AsyncIterable<readonly StoredEntry[]>
+  close(): Promise<void>
+}
+
+export interface ValueStore {
+  /** Returns the committed value of a key. Throws `STORE_FAILED`, which is never a receipt. */
+  get(key: string): StoredValue
+  /**
+   * Commits the next batch. It is visible at once and written in the background; after a crash,
+   * the store contains a prefix of the committed batches. Returns what the batch changed.
+   */
+  commit(effect: BatchEffect): readonly ValueChange[]
+  /**
+   * After a restart, returns the receipts of the next batch if the store already contains it. The
+   * batch then counts as committed and must not be executed again. The replay ends at the first
+   * batch that differs, or when values are read or written; the store then discards the rest.
+   */
+  replay(number: number, batchId: Id): readonly Receipt[] | undefined
+  /** The digest of the committed values. */
+  digest(): Uint8Array
+  view(): ValueView
+  close(): Promise<void>
+}
+
+/** Entries in groups of a few megabytes at most, in any order. */
+export type EntryGroups = AsyncIterable<readonly StoredEntry[]> | Iterable<readonly StoredEntry[]>
+
+/** The state of a value store between two batches. A checkpoint holds it instead of the values. */
+export interface ValuePoint {
+  /** The number of the next batch. It is null if no batch has followed the store's origin. */
+  next: number | null
+  /** A hash chain over the origin and the ids of all batches since. */
+  chain: Id
+  /** The size of a snapshot of the values. */
+  bytes: number
+  /** The encoded lattice hash of the values, in hex. */
+  sum: string
+}
+
+/** The value store of a node. */
+export interface DurableValueStore extends ValueStore {
+  /** The digest of the committed values, for computing it without a long pause. */
+  readonly slicedDigest: SlicedDigest
+  /** The size of a snapshot of the committed values, in bytes. */
+  readonly snapshotBytes: number
+  /** Whether so much is unwritten that no batch should start until `flush` has resolved. */
+  readonly isFull: boolean
+  /** Resolves when everything that was committed before this call is durable. */
+  flush(): Promise<void>
+  /**
+   * Returns steps that describe the state after the first `batches` batches, whatever is committed
+   * later. These must be all committed batches, except for some that were just replayed.
+   */
+  capturePoint(batches: number): Steps<ValuePoint>
+  /** Deletes the log before a point. Call this once no restart can start from an earlier one. */
+  trim(point: ValuePoint): void
+  /** Whether a batch is among those that are stored and not replayed yet. */
+  contains(number: number, batchId: Id): boolean
+  /** Ends the replay: undoes the stored batches that have not been replayed. */
+  rewind(): void
+  /**
+   * Commits the next batch, which replaces all entries and has no receipts. Nothing changes if the
+   * process crashes first, if `groups` throws, or if a key occurs twice (`BAD_INPUT`). The first
+   * batch of a store may have any number.
+   */
+  replace(groups: EntryGroups, batch: Pick<BatchEffect, 'number' | 'batchId'>): Promise<void>
+}

@@ -1,0 +1,24 @@
+/** Starts this package's worker threads, each of which runs one module. */
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { Worker, type WorkerOptions } from 'node:worker_threads'
+import { isFromSources, packageFolder } from './package-folder.js'
+
+/** The worker modules, with the source folder of each. */
+const THREADS = {
+  'machine-worker': 'execution/threads',
+  'signing-worker': 'node/keys',
+}
+
+/** Starts a worker thread from the build or, when running from sources, through the tsx loader. */
+export function startThread(module: keyof typeof THREADS, options: WorkerOptions): Worker {
+  if (!isFromSources) return new Worker(join(packageFolder, `dist/${module}.js`), options)
+  const [translator, source] = [
+    import.meta.resolve('tsx/esm/api'),
+    pathToFileURL(join(packageFolder, `src/lib/${THREADS[module]}/${module}.ts`)).href,
+  ].map((url) => JSON.stringify(url))
+  return new Worker(`import(${translator}).then(({ tsImport }) => tsImport(${source}, ${source}))`, {
+    ...options,
+    eval: true,
+  })
+}

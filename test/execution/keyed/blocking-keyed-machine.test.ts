@@ -1,0 +1,50 @@
+/** A keyed file behind the synchronous interface, as tests and state sync use it. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { loadMachine, machineFileName } from '../../../src/lib/execution/state-machine-loader.js'
+import { digestOfEntries } from '../../../src/lib/machines/keyed-state-digest.js'
+import type { StateMachine } from '../../../src/lib/machines/state-machine.js'
+import { openMachine, positionOf, transactionOf } from '../../../src/state-machine-compliance-tests.js'
+
+const folder = mkdtempSync(join(tmpdir(), 'musig-blocking-keyed-'))
+const file = join(folder, 'machine.mjs')
+writeFileSync(
+  file,
+  `export const check = ({ payload }) => (payload.length === 0 ? 'empty' : undefined)
+  export function apply({ deps: [key], payload }, state) {
+    const before = state.get(key) ?? 'none'
+    state.set(key, JSON.parse(new TextDecoder().decode(payload)))
+    return { ok: true, result: before }
+  }
+  export const keysOf = (path) => (path === 'keys' ? { prefix: '' } : undefined)
+  export const query = (path, values) => [...values.keys()]`,
+)
+test.after(() => rmSync(folder, { recursive: true }))
+
+function put(machine: StateMachine, key: string, payload: string) {
+  const transaction = transactionOf({ deps: [key], payload })
+  return machine.apply(transaction, positionOf(transaction))
+}
+
+test('openMachine runs a keyed file and throws its errors', async () => {
+  const machine = await openMachine(file)
+  assert.equal(put(machine, 'a', '1'), { ok: true, result: 'none' })
+  assert.equal(put(machine, 'a', 'null'), { ok: true, result: 1 })
+  assert.equal(put(machine, 'b', ''), { ok: false, reason: 'empty' })
+  assert.throws(() => put(machine, 'b', '{'), /JSON/)
+  put(machine, 'b', '2')
+  assert.equal([machine.query('keys'), machine.query('b'), machine.query('a')], [['b'], 2, undefined])
+  assert.equal(machine.digest(), digestOfEntries([['b', '2']]))
+  machine.close()
+})
+
+test('loadMachine gives the receipts of a node instead', async () => {
+  const machine = await loadMachine(`${await machineFileName(file)}/keyed`, file)
+  assert.equal(put(machine, 'b', '{'), { ok: false, reason: 'the state machine failed' })
+  machine.close()
+})
+
+test.run()

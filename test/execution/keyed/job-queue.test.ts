@@ -1,0 +1,64 @@
+/** Tests how waiting calls are divided into the groups that workers receive. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import type { CallGroupBuilder } from '../../../src/lib/execution/keyed/call-group.js'
+import { Job, JobQueue } from '../../../src/lib/execution/keyed/job-queue.js'
+
+class NamedJob extends Job {
+  constructor(
+    readonly name: string,
+    after: readonly Job[] = [],
+    readonly isRead = false,
+    private readonly value = '',
+  ) {
+    super()
+    for (const job of after) job.followers.push(this)
+    this.waitsFor = after.length
+  }
+
+  addTo(group: CallGroupBuilder): void {
+    group.addQuery(this.name, [['key', this.value]])
+  }
+
+  onResult(): void {}
+  onFatal(): void {}
+}
+
+function queueOf(jobs: readonly Job[]): JobQueue {
+  const queue = new JobQueue()
+  for (const job of jobs) queue.offer(job)
+  return queue
+}
+
+const take = (queue: JobQueue) => queue.takeGroup()?.jobs.map((job) => (job as NamedJob).name)
+
+test('a run of jobs that wait for each other is one group', () => {
+  const jobs: Job[] = []
+  while (jobs.length < 1000) jobs.push(new NamedJob(`${jobs.length}`, jobs.slice(-1)))
+  assert.equal(queueOf(jobs).takeGroup()?.jobs, jobs)
+})
+
+test('a job stays behind while it also waits for a job of another group', () => {
+  const [a, b] = [new NamedJob('a'), new NamedJob('b')]
+  const queue = queueOf([a])
+  assert.equal(take(queue), ['a'])
+  for (const job of [b, new NamedJob('ab', [a, b]), new NamedJob('bb', [b, b])]) queue.offer(job)
+  assert.equal(take(queue), ['b', 'bb'])
+  queue.finish(b, null)
+  assert.is(take(queue), undefined)
+  queue.finish(a, null)
+  assert.equal(take(queue), ['ab'])
+})
+
+test('a group ends when its values reach 2 MiB', () => {
+  const queue = queueOf([...'abc'].map((name) => new NamedJob(name, [], false, 'x'.repeat(2 ** 20))))
+  assert.equal([take(queue), take(queue)], [['a', 'b'], ['c']])
+})
+
+test('reads and other jobs take turns', () => {
+  const jobs = [...'abcxyz'].map((name) => Object.assign(new NamedJob(name, [], name >= 'x'), { maxGroupJobs: 1 }))
+  const queue = queueOf(jobs)
+  assert.is(jobs.flatMap(() => take(queue)).join(''), 'xaybzc')
+})
+
+test.run()

@@ -1,0 +1,41 @@
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { toHex } from '../../src/lib/base/bytes.js'
+import { sha256OfText } from '../../src/lib/base/hash.js'
+import {
+  decodeSummary,
+  encodeEntry,
+  entryOf,
+  type HistoryEntry,
+  retainedHistoryEntries,
+} from '../../src/lib/core/journal/execution-history-entries.js'
+import { RestoredHistory } from '../../src/lib/execution/restored-history.js'
+import { MachineHistory } from '../../src/lib/execution/state-digest-history.js'
+import { SpillInMemory } from '../../src/lib/memory/spill-file.js'
+import { IdTable } from '../../src/lib/memory/transaction-id-table.js'
+
+const receipt = { ok: true, result: null } as const
+const transactions = [0, 1, 2].map((index) => ({
+  txId: sha256OfText(`transaction ${index}`),
+  index,
+  isKeyless: index === 1,
+  expiry: null,
+  receipt: JSON.stringify(receipt),
+}))
+const batchId = sha256OfText('batch')
+const entry = entryOf({ id: batchId, initiator: 0, keys: ['a'] } as never, true, transactions)
+
+const forms: [string, HistoryEntry[]][] = [
+  ['a checkpoint', [entry]],
+  ['state sync', retainedHistoryEntries(entry)],
+]
+for (const [source, entries] of forms)
+  test(`a history from ${source} has the same sum of ids as a node that executed it`, () => {
+    const live = new MachineHistory(null)
+    for (const { txId, index } of transactions) live.executed({ txId, batchId, index, heights: new Map() }, receipt)
+    const restored = new RestoredHistory(new SpillInMemory(), new IdTable())
+    for (const one of entries) restored.add(decodeSummary(encodeEntry(one)))
+    assert.is(toHex(restored.sumOfIds), live.answer('', undefined as never, '').now.sum)
+  })
+
+test.run()

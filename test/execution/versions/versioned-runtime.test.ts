@@ -1,0 +1,152 @@
+/** Tests the rules of protocol/upgrades.md, *Execution*, with a model of a keyed runtime. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { SeededRandom } from '../../../src/lib/base/prng.js'
+import { freshSeed } from '../../fresh-seed.js'
+import { batch, type Entry, expectedResults, renew, repair, tx, upgrade, type Version } from './history.js'
+import { ModelDisk } from './model-disk.js'
+import { checkSameResults } from './same-results.js'
+import { TestNode } from './test-node.js'
+
+const v = (number: number, more?: Partial<Version>): Version => ({ number, isKeyed: true, fixes: number, ...more })
+
+async function nodeWith(...entries: Entry[]) {
+  const disk = new ModelDisk(new SeededRandom(1), false)
+  const node = await new TestNode(disk, v(0)).restart()
+  const add = async (...more: Entry[]) => {
+    for (const entry of more) {
+      node.add(entry)
+      await node.settle()
+    }
+  }
+  await add(...entries)
+  const versionsOf = (...txs: { id: string }[]) =>
+    txs.map(({ id }) => (node.receipts.get(id) as { result: number[] } | undefined)?.result[0])
+  const assertComplete = () => node.assertResults(expectedResults(v(0), node.journal))
+  return { disk, node, add, versionsOf, assertComplete }
+}
+
+test('nodes with any order, lag and restarts reach the prescribed results', async () => {
+  for (let i = 0; i < 40; i++)
+    await checkSameResults(freshSeed() + i, {
+      newDisk: (r) => new ModelDisk(r),
+      isKeyed: true,
+      epochs: 6,
+      followers: 3,
+    })
+})
+
+test('a repair that is ordered during a replay does not undo a stored repair', () =>
+  checkSameResults(344000145, { newDisk: (r) => new ModelDisk(r), isKeyed: true, epochs: 8, followers: 3 }))
+
+test('a repair runs the fatal transaction and its dependents on the new file, across a renewal', async () => {
+  const [fatal, dependent, indirect, unrelated, later] = [tx('a', 1), tx('ab'), tx('b'), tx('c'), tx('c')]
+  const { node, add, versionsOf, assertComplete } = await nodeWith(
+    batch(fatal, dependent),
+    renew(),
+    batch(indirect, unrelated),
+  )
+  assert.equal(node.fatal, [fatal.id])
+  assert.equal(versionsOf(fatal, dependent, indirect, unrelated), [undefined, undefined, undefined, 0])
+  await add(repair(v(1), fatal), batch(later))
+  assert.equal(versionsOf(fatal, dependent, indirect, unrelated, later), [1, 1, 1, 0, 1])
+  await assertComplete()
+})
+
+test('a transaction is not named as fatal while a repair has taken it on, and again if that fails', async () => {
+  const fatal = tx('a', 2)
+  const { node, add, versionsOf } = await nodeWith(batch(fatal))
+  node.add(repair(v(1), fatal))
+  assert.equal(node.queue.halt, { fatal: [], blocked: 'a repair is taking effect' })
+  await node.settle()
+  assert.equal(node.fatal, [fatal.id])
+  await add(repair(v(2), fatal))
+  assert.equal(versionsOf(fatal), [2])
+})
+
+test('an upgrade behind a held transaction is void, and everything after it waits for the repair', async () => {
+  const [fatal, after] = [tx('a', 1), tx('b')]
+  const { disk, node, add, versionsOf, assertComplete } = await nodeWith(batch(fatal), upgrade(v(1)), batch(after))
+  assert.equal([node.fatal, versionsOf(after)], [[fatal.id], [undefined]])
+  assert.match(await node.runtime.query('b').then(String, String), 'an upgrade waits for the repair')
+  await add(repair(v(2), fatal))
+  assert.equal([versionsOf(fatal, after), disk.migrations], [[2, 2], 0])
+  await assertComplete()
+})
+
+test('after a failed migration, the file of the repair migrates, unless it is the old file', async () => {
+  for (const fixed of [v(2), v(0)]) {
+    const [broken, after] = [upgrade(v(1, { breaks: 'migrate' })), tx('a')]
+    const { disk, node, add, versionsOf, assertComplete } = await nodeWith(batch(tx('a')), broken, batch(after))
+    assert.equal(node.fatal, [broken.id])
+    await add(repair(fixed, broken))
+    assert.equal([versionsOf(after), disk.migrations], [[fixed.number], fixed.number / 2])
+    await assertComplete()
+  }
+})
+
+test('a repair whose file fails is fatal itself, and the transaction stays named after a restart', async () => {
+  const fatal = tx('a', 1)
+  const broken = repair(v(1, { breaks: 'load' }), fatal)
+  const { node, add, versionsOf } = await nodeWith(batch(fatal), broken)
+  assert.equal(node.fatal, [fatal.id, broken.id])
+  await (await node.restart()).settle()
+  assert.equal(node.fatal, [fatal.id, broken.id])
+  await add(repair(v(2), fatal, broken))
+  assert.equal([versionsOf(fatal), node.queue.lag], [[2], 0])
+})
+
+test('a node that has executed a listed transaction halts, and follows the others after a restart', async () => {
+  const flaky = tx('a', 1)
+  const { disk, node, add, versionsOf, assertComplete } = await nodeWith()
+  disk.isLucky = true
+  const step = repair(v(1), flaky)
+  await add(batch(flaky), upgrade(v(2)), step)
+  assert.equal([versionsOf(flaky), node.fatal], [[0], [step.id]])
+  assert.match(
+    node.queue.halt.fatal[0]?.reason ?? '',
+    `lists the transaction ${flaky.id}, which this node has executed`,
+  )
+  node.receipts.clear()
+  await node.restart()
+  await assertComplete()
+})
+
+test('a repair that lists an executed transaction by mistake is cancelled by the next one', async () => {
+  const [good, after] = [tx('a'), tx('a')]
+  const mistake = repair(v(1), good)
+  const { node, add, versionsOf, assertComplete } = await nodeWith(batch(good), mistake, batch(after))
+  assert.equal(node.fatal, [mistake.id])
+  await add(repair(v(2), mistake))
+  await node.restart()
+  await assertComplete()
+  assert.equal(versionsOf(good, after), [0, 2])
+})
+
+test('no checkpoint is allowed between a listed transaction and its repair', async () => {
+  const fatal = tx('a', 1)
+  const { node, add } = await nodeWith()
+  const allowed: boolean[] = []
+  const watch = () => node.queue.onCommit(() => allowed.push(node.runtime.canCapture))
+  watch()
+  await add(batch(tx('b')), batch(fatal), renew(), repair(v(1), fatal), batch())
+  assert.equal(allowed.splice(0), [true, false, false, true, true])
+  await node.restart()
+  watch()
+  await node.settle()
+  assert.equal(allowed.slice(1), [false, false, true, true])
+})
+
+test('a missing file halts the node until the file appears, and a restart does not migrate again', async () => {
+  const { disk, node, add, assertComplete } = await nodeWith(batch(tx('a')))
+  disk.missing.add(1)
+  await add(upgrade(v(1)), batch(tx('a')))
+  assert.equal([node.queue.halt, node.runtime.pendingSteps], [{ fatal: [], blocked: 'the file is missing' }, 1])
+  disk.missing.clear()
+  await node.queue.until(() => node.queue.lag === 0)
+  await node.restart()
+  await assertComplete()
+  assert.equal([disk.migrations, node.runtime.pendingSteps], [1, 0])
+})
+
+test.run()

@@ -1,0 +1,48 @@
+/** A node believes in a later epoch only with a valid chain and enough signers of that epoch. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { fake } from '../../../src/lib/bls/fake-signatures.js'
+import {
+  approve,
+  makeReconfigurationTransaction,
+  type ReconfigurationStep,
+} from '../../../src/lib/core/model/reconfiguration.js'
+import type { Transaction } from '../../../src/lib/core/model/transaction.js'
+import { EpochWitnesses } from '../../../src/lib/protocols/following/epoch-confirmation.js'
+import { getSigners } from '../../../src/lib/simulator/signer-keys.js'
+import { FAKE } from '../../core/small-cluster.js'
+
+/** A cluster with the synchrony guard, and the chain that evicts its signer 0. */
+function evictionIn(n: number, approvers = n) {
+  const { manifest, keys } = getSigners(FAKE, { n, tolerance: '1/2', deltaMs: 50, fanout: 2, regions: [], timing: {} })
+  const step: ReconfigurationStep = { type: 'evict', publicKey: manifest.signers[0]?.publicKey ?? new Uint8Array() }
+  const approvals = new Map(
+    keys.slice(0, approvers).map(({ bls }, index) => [index, approve(fake, manifest, step, bls)]),
+  )
+  const transaction = makeReconfigurationTransaction(FAKE, manifest, step, approvals, new Uint8Array(16)) as Transaction
+  const linkKey = (index: number): Uint8Array => manifest.signers[index]?.linkKey ?? new Uint8Array(32)
+  return { manifest, chain: { changes: [transaction] }, linkKey }
+}
+
+test('only distinct signers of the later epoch count, and more of them than can be Byzantine', () => {
+  const { manifest, chain, linkKey } = evictionIn(6)
+  const witnesses = new EpochWitnesses(FAKE, manifest)
+  // The evicted signer, a stranger, and two of the five remaining signers, one of them twice.
+  for (const index of [0, 99, 1, 2, 2]) assert.is(witnesses.report(linkKey(index), chain), undefined)
+  assert.is(witnesses.report(linkKey(3), chain)?.epoch, 1)
+})
+
+test('a signer of the later epoch needs at most all the other signers, and a peer needs more', () => {
+  const { manifest, chain, linkKey } = evictionIn(3)
+  assert.is(new EpochWitnesses(FAKE, manifest, linkKey(1)).report(linkKey(2), chain)?.epoch, 1)
+  assert.is(new EpochWitnesses(FAKE, manifest).report(linkKey(2), chain), undefined)
+})
+
+test('a chain without the approval of a quorum is invalid, and an empty chain shows no later epoch', () => {
+  const { manifest, chain, linkKey } = evictionIn(6, 3)
+  const witnesses = new EpochWitnesses(FAKE, manifest)
+  assert.throws(() => witnesses.report(linkKey(1), chain), /3 signers approve/)
+  for (const index of manifest.signers.keys()) assert.is(witnesses.report(linkKey(index), { changes: [] }), undefined)
+})
+
+test.run()
