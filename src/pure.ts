@@ -29,10 +29,7 @@ export type {
   DescribedNode,
   DescribedVotes,
 } from './lib/diagnostics/batch-description.js'
-export { drawTreeSvg } from './lib/inspect/aggregation-tree-svg.js'
-export { drawOrderSvg } from './lib/inspect/batch-order-diagram-svg.js'
-export type { DescribedBatch } from './lib/inspect/build-diagram-data.js'
-export type { OrderDoubt } from './lib/inspect/check-order-of-batches.js'
+export type { DescribedBatch } from './lib/inspect/batch/build-diagram-data.js'
 export type {
   AskedBatch,
   Finding,
@@ -49,17 +46,20 @@ export type {
   SignerFindings,
   TreeData,
   TreeNode,
-} from './lib/inspect/diagram-data.js'
-export type { CertificateVerdict } from './lib/inspect/verify-certificate.js'
-export type { EvidenceVerdict } from './lib/inspect/verify-evidence.js'
+} from './lib/inspect/batch/diagram-data.js'
+export { drawOrderSvg } from './lib/inspect/order/order-svg.js'
+export { drawTreeSvg } from './lib/inspect/tree/tree-svg.js'
+export type { OrderDoubt } from './lib/inspect/verification/order-check.js'
+export type { CertificateVerdict } from './lib/inspect/verification/verify-certificate.js'
+export type { EvidenceVerdict } from './lib/inspect/verification/verify-evidence.js'
 export type {
   OrderedBatch,
   OrderedTransaction,
   OrderVerdict,
   ProvedOrder,
   ReportEvidence,
-} from './lib/inspect/verify-order.js'
-export type { SignatureVerdict } from './lib/inspect/verify-signature.js'
+} from './lib/inspect/verification/verify-order.js'
+export type { SignatureVerdict } from './lib/inspect/verification/verify-signature.js'
 export {
   type Arrivals,
   type BatchTree,

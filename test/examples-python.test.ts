@@ -10,7 +10,7 @@ import { toJson } from '../src/lib/base/codec.js'
 import { certificateCodec } from '../src/lib/core/model/certificate.js'
 import { manifestToJson, nextEpochManifest, readManifest } from '../src/lib/core/model/manifest.js'
 import { acceptDigest, valueDigest } from '../src/lib/core/model/signed-statement-digests.js'
-import { loadCrypto } from '../src/lib/node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../src/lib/crypto/load-crypto.js'
 import { skipped } from './skip.js'
 
 const folder = fileURLToPath(new URL('../examples/python', import.meta.url))

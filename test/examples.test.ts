@@ -4,8 +4,8 @@ import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { glossaryDiagrams } from '../scripts/generators/glossary-diagrams.js'
-import { drawOrderSvg } from '../src/lib/inspect/batch-order-diagram-svg.js'
-import { deriveFromVotes } from '../src/lib/inspect/parse-votes-file.js'
+import { drawOrderSvg } from '../src/lib/inspect/order/order-svg.js'
+import { deriveFromVotes } from '../src/lib/inspect/order/votes-file.js'
 
 const read = (path: string): string => readFileSync(fileURLToPath(new URL(`../${path}`, import.meta.url)), 'utf8')
 

@@ -22,7 +22,7 @@ import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
 import { renderTable } from '../../src/lib/cli/render-table.js'
 import { boundsOf, parseTolerance } from '../../src/lib/core/model/manifest.js'
-import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import {
   type Cell,
   type CellFigures,

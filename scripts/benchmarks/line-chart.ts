@@ -8,7 +8,7 @@ import {
   svgDocument,
   text,
   textWidth,
-} from '../../src/lib/inspect/svg-primitives.js'
+} from '../../src/lib/inspect/drawing/svg-primitives.js'
 
 /** One panel of a chart. It has a line for each series that occurs in its points. */
 export interface Panel {

@@ -11,7 +11,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { openBenchTarget } from '../../src/lib/bench/benchmark.js'
-import { Client } from '../../src/lib/node/client/client.js'
+import { Client } from '../../src/lib/client/client.js'
 import { TemporaryCluster } from '../fault-tests/chaos/temporary-cluster.js'
 import { awaitAgreement } from './soak/await-agreement.js'
 import { CountedLoad } from './soak/counted-load.js'

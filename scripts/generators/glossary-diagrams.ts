@@ -6,9 +6,9 @@
  */
 import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { drawTreeSvg } from '../../src/lib/inspect/aggregation-tree-svg.js'
-import { drawSignatureSvg } from '../../src/lib/inspect/multi-signature-diagram-svg.js'
-import { drawTimelineSvg } from '../../src/lib/inspect/timeline-svg.js'
+import { drawSignatureSvg } from '../../src/lib/inspect/signature/signature-svg.js'
+import { drawTimelineSvg } from '../../src/lib/inspect/timeline/timeline-svg.js'
+import { drawTreeSvg } from '../../src/lib/inspect/tree/tree-svg.js'
 import { sampleSignature, sampleTree } from '../../test/inspect/sample-data.js'
 import { sampleTimeline } from '../../test/inspect/sample-timeline.js'
 

@@ -21,7 +21,7 @@ const SECTIONS: Readonly<Record<string, Section>> = {
   'test/docs/api-walk-through.long.test.ts': 'documentation',
   'test/python/walk-through.long.test.ts': 'documentation',
   'test/cluster/reconfiguration/upgrade.long.test.ts': 'upgrade',
-  'test/node/client/old-signers.long.test.ts': 'upgrade',
+  'test/client/old-signers.long.test.ts': 'upgrade',
 }
 const SEEDS_PER_SWEEP = 2000
 const SEEDS_PER_STEP = 500

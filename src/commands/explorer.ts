@@ -5,11 +5,11 @@ import { clusterFlag, MusigCommand } from '../lib/cli/base-command.js'
 import { fileFlag } from '../lib/cli/path-flags.js'
 import { writeOutput } from '../lib/cli/write-output-file.js'
 import { withCluster } from '../lib/cluster/open-cluster-client.js'
+import { loadCrypto } from '../lib/crypto/load-crypto.js'
 import { ClusterInspector } from '../lib/explorer/cluster-data-source.js'
 import { Explorer } from '../lib/explorer/explorer-server.js'
 import { playPage, recordedPage } from '../lib/explorer/playground-page.js'
 import { recordCluster } from '../lib/explorer/record-transactions-for-replay.js'
-import { loadCrypto } from '../lib/node/keys/select-crypto-backend.js'
 
 export default class ExplorerCommand extends MusigCommand {
   static override summary =

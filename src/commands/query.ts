@@ -6,9 +6,9 @@ import { jsonText } from '../lib/base/sanitize-output.js'
 import { clusterFlag, MusigCommand } from '../lib/cli/base-command.js'
 import { fileFlag } from '../lib/cli/path-flags.js'
 import { fromFlag, verifyFlag, verifySettingsOf } from '../lib/cli/transaction-flags.js'
+import type { Client, NodeRef, ReadResponse } from '../lib/client/client.js'
 import { type ClusterConnection, withCluster } from '../lib/cluster/open-cluster-client.js'
 import { proveQuery } from '../lib/cluster/prove-query.js'
-import type { Client, NodeRef, ReadResponse } from '../lib/node/client/client.js'
 import { proofFileText } from '../lib/protocols/results/proof-file.js'
 
 /** Without `--fresh`, how long a linearizable read is tried before falling back to a plain read. */

@@ -8,9 +8,9 @@ import { keysFlag, passphraseFlag } from '../lib/cli/keyring-flag.js'
 import { readPassphrase } from '../lib/cli/passphrase-prompt.js'
 import { pathOf } from '../lib/cli/path-flags.js'
 import { readInput } from '../lib/cli/read-input.js'
-import { parseMessage } from '../lib/inspect/verify-signature.js'
+import { loadCrypto } from '../lib/crypto/load-crypto.js'
+import { parseMessage } from '../lib/inspect/verification/verify-signature.js'
 import { Keyring } from '../lib/node/keys/keyring.js'
-import { loadCrypto } from '../lib/node/keys/select-crypto-backend.js'
 
 /** The length of all digests that the protocol signs. */
 const DIGEST_BYTES = 32

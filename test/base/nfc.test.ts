@@ -4,9 +4,9 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { fromJson } from '../../src/lib/base/codec.js'
 import { toNfc } from '../../src/lib/base/nfc.js'
+import { keyFilter } from '../../src/lib/contract/key-filter.js'
 import { normalizeKey } from '../../src/lib/core/model/dependency-keys.js'
 import { dependencyKeys } from '../../src/lib/core/model/transaction.js'
-import { keyFilter } from '../../src/lib/execution/key-filter.js'
 import { isStorableKey } from '../../src/lib/machines/stored-values.js'
 
 /** What `normalize` gives on Node 22.9. Its Unicode 15.1 normalizes like 15.0. */

@@ -4,8 +4,8 @@ import * as assert from 'uvu/assert'
 import { BENCH_DEFAULTS, type BenchSettings } from '../../src/lib/bench/benchmark-settings.js'
 import { BenchWorkload } from '../../src/lib/bench/benchmark-workload.js'
 import { type Transaction, transactionId, validateClientSignature } from '../../src/lib/core/model/transaction.js'
+import { nodeEd25519 } from '../../src/lib/crypto/ed25519.js'
 import { machineByName } from '../../src/lib/machines/built-in-machines.js'
-import { nodeEd25519 } from '../../src/lib/node/keys/ed25519.js'
 import { isLongRun, longTest } from '../long-run.js'
 
 const CLUSTER_ID = 'ab'.repeat(32)

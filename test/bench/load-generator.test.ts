@@ -5,8 +5,8 @@ import { MusigError } from '../../src/lib/base/errors.js'
 import { BENCH_DEFAULTS, type BenchSettings } from '../../src/lib/bench/benchmark-settings.js'
 import { BenchWorkload } from '../../src/lib/bench/benchmark-workload.js'
 import { LoadGenerator } from '../../src/lib/bench/load-generator.js'
-import type { TransactionResult } from '../../src/lib/node/api/response-builders.js'
-import type { Client, SubmitOptions } from '../../src/lib/node/client/client.js'
+import type { Client, SubmitOptions } from '../../src/lib/client/client.js'
+import type { TransactionResult } from '../../src/lib/contract/transactions.js'
 
 const NEVER = new AbortController().signal
 const RESULT = { receipt: { ok: true }, path: 'fast', phases: { '1a': 2 } } as unknown as TransactionResult

@@ -7,7 +7,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { MICRO_HEAD, type MicroRow, measureCase, microCells } from '../../scripts/benchmarks/bench/micro.js'
 import { microCases } from '../../scripts/benchmarks/bench/micro-cases.js'
-import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import { bundled } from '../bundled-scripts.js'
 
 const SCRIPT = await bundled(new URL('../../scripts/benchmarks/bench.ts', import.meta.url))

@@ -12,8 +12,8 @@ import { resultOf } from '../../src/lib/bench/benchmark.js'
 import { BENCH_DEFAULTS } from '../../src/lib/bench/benchmark-settings.js'
 import { benchRows } from '../../src/lib/bench/format-benchmark-results.js'
 import { readUsage } from '../../src/lib/bench/resource-usage.js'
+import { createEndpoints } from '../../src/lib/client/endpoints.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
-import { createEndpoints } from '../../src/lib/node/client/endpoints.js'
 
 const NEVER = new AbortController().signal
 const METRICS =

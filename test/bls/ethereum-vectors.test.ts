@@ -14,7 +14,7 @@ import { fromHex, toHex, utf8 } from '../../src/lib/base/bytes.js'
 import { MusigError } from '../../src/lib/base/errors.js'
 import type { Bls, SignedBy } from '../../src/lib/bls/backend.js'
 import { noble } from '../../src/lib/bls/noble-backend.js'
-import { blst } from '../../src/lib/node/keys/blst-backend.js'
+import { blst } from '../../src/lib/crypto/blst-backend.js'
 import { isLongRun } from '../long-run.js'
 import { skipped } from '../skip.js'
 

@@ -27,7 +27,7 @@ import {
   validateMultiSignatureForm,
 } from '../../src/lib/bls/multi-signature.js'
 import { noble } from '../../src/lib/bls/noble-backend.js'
-import { blst } from '../../src/lib/node/keys/blst-backend.js'
+import { blst } from '../../src/lib/crypto/blst-backend.js'
 import { freshSeed } from '../fresh-seed.js'
 import { isLongRun } from '../long-run.js'
 import { flipped, messageOf, secretKeys } from './compliance.js'

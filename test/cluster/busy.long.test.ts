@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { fromHex, fromUtf8 } from '../../src/lib/base/bytes.js'
-import type { Client } from '../../src/lib/node/client/client.js'
+import type { Client } from '../../src/lib/client/client.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 
 const LINES = 20_000

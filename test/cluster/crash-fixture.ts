@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../src/lib/base/bytes.js'
 import { invariant, MusigError } from '../../src/lib/base/errors.js'
+import { Client } from '../../src/lib/client/client.js'
 import { activeSigners, ClusterFolder, nodeRecord } from '../../src/lib/cluster/cluster-folder.js'
 import { writeAddresses } from '../../src/lib/cluster/local/create-cluster.js'
 import { isFree } from '../../src/lib/cluster/local/find-free-ports.js'
@@ -17,18 +18,17 @@ import {
   type LocalReconfiguration,
   withReconfiguration,
 } from '../../src/lib/cluster/reconfiguration/local-reconfiguration.js'
+import type { SignerStatusResponse } from '../../src/lib/contract/status.js'
+import type { TransactionResult } from '../../src/lib/contract/transactions.js'
 import { type Manifest, readManifest, type SignerEntry, signerEntry } from '../../src/lib/core/model/manifest.js'
 import { type ReconfigurationStep, signerIndexOf } from '../../src/lib/core/model/reconfiguration.js'
 import { signTransaction, type Transaction, transactionId } from '../../src/lib/core/model/transaction.js'
 import { decodeRecord, recordCodec } from '../../src/lib/core/model/write-ahead-log-records.js'
+import { nodeEd25519 } from '../../src/lib/crypto/ed25519.js'
+import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import { openPayload, transferPayload } from '../../src/lib/machines/ledger.js'
-import type { TransactionResult } from '../../src/lib/node/api/response-builders.js'
-import type { SignerStatusResponse } from '../../src/lib/node/api/signer-status.js'
-import { Client } from '../../src/lib/node/client/client.js'
-import { nodeEd25519 } from '../../src/lib/node/keys/ed25519.js'
 import { randomSecretKey } from '../../src/lib/node/keys/key-derivation.js'
 import { openSecret } from '../../src/lib/node/keys/keystore.js'
-import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
 import {
   findCombinedEvidence,
   type OwnedRecord,

@@ -10,9 +10,9 @@ import { injectFaults } from '../../scripts/fault-tests/chaos/faults.js'
 import { type Access, findLinearizabilityViolations } from '../../scripts/fault-tests/chaos/registers.js'
 import { TemporaryCluster } from '../../scripts/fault-tests/chaos/temporary-cluster.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
+import { Client } from '../../src/lib/client/client.js'
 import { newTransaction } from '../../src/lib/library/transactions.js'
 import { putPayload } from '../../src/lib/machines/json-document-store.js'
-import { Client } from '../../src/lib/node/client/client.js'
 
 const N = 5
 const KEYS = 4

@@ -8,7 +8,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { PROVABLE_STRATEGIES } from '../../src/lib/byzantine/when-attacks-leave-evidence.js'
-import type { FaultsData } from '../../src/lib/inspect/merge-fault-reports.js'
+import type { FaultsData } from '../../src/lib/inspect/faults/merge-fault-reports.js'
 import { MACHINE_NAMES } from '../../src/lib/machines/built-in-machines.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 import { jsonOf } from '../commands/musig.js'

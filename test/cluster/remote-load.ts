@@ -11,8 +11,8 @@ import { accusations, settled, statesOf } from '../../scripts/fault-tests/chaos/
 import { figuresOf, Transfers } from '../../scripts/fault-tests/chaos/transfers.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import { openBenchTarget } from '../../src/lib/bench/benchmark.js'
+import { Client } from '../../src/lib/client/client.js'
 import { ClusterFolder } from '../../src/lib/cluster/cluster-folder.js'
-import { Client } from '../../src/lib/node/client/client.js'
 
 const CLIENTS = 6
 const PAUSE_MS = 50

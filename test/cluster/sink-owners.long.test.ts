@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.js'
-import type { SinkStatus } from '../../src/lib/replica/sinks/sink-delivery.js'
+import type { SinkStatus } from '../../src/lib/contract/status.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 
 import { assertWhole, recordsOf } from '../replica/sinks/whole.js'

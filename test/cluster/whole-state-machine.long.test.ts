@@ -6,7 +6,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.js'
-import type { SignerStatusResponse } from '../../src/lib/node/api/signer-status.js'
+import type { SignerStatusResponse } from '../../src/lib/contract/status.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 import { until } from '../until.js'
 

@@ -7,7 +7,7 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { FaultsData } from '../../src/lib/inspect/merge-fault-reports.js'
+import type { FaultsData } from '../../src/lib/inspect/faults/merge-fault-reports.js'
 import { until } from '../until.js'
 import { LiveCluster } from './live-cluster.js'
 

@@ -8,8 +8,8 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../src/lib/base/bytes.js'
-import { batchSignatures, withBadVoters } from '../../src/lib/inspect/verify-batch-signatures.js'
-import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
+import { batchSignatures, withBadVoters } from '../../src/lib/inspect/verification/verify-batch-signatures.js'
 import { LiveCluster, type TxDocument } from './live-cluster.js'
 
 const cluster = new LiveCluster()

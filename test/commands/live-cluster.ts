@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path'
 import * as assert from 'uvu/assert'
-import { Client } from '../../src/lib/node/client/client.js'
+import { Client } from '../../src/lib/client/client.js'
 import { Bench, endedWell, jsonOf, type Outcome } from './musig.js'
 
 /** The output of `tx submit --json` and similar commands. */

@@ -5,8 +5,8 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import { Explorer } from '../../src/lib/explorer/explorer-server.js'
-import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
 import { LiveCluster } from './live-cluster.js'
 
 const cluster = new LiveCluster()

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { Client } from '../../src/lib/node/client/client.js'
+import { Client } from '../../src/lib/client/client.js'
 import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../node/cluster-fixture.js'
 import { Bench } from './musig.js'
 

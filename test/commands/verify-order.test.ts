@@ -2,7 +2,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { type Manifest, manifestToJson } from '../../src/lib/core/model/manifest.js'
-import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import { Liars } from '../core/model/evidence-samples.js'
 import { SignedOrder } from '../inspect/order-file-fixture.js'
 import { Bench, jsonOf } from './musig.js'

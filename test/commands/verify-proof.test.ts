@@ -2,7 +2,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { manifestToJson } from '../../src/lib/core/model/manifest.js'
-import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import { proofFileText } from '../../src/lib/protocols/results/proof-file.js'
 import { EpochsFixture } from '../core/model/epochs-fixture.js'
 import { receiptFile, valuesFile } from '../protocols/results/proof-file-fixture.js'

@@ -15,9 +15,9 @@ import {
   transactionId,
   unsignedTransactionCodec,
 } from '../../src/lib/core/model/transaction.js'
+import { nodeEd25519 } from '../../src/lib/crypto/ed25519.js'
 import { readJsonTransaction, readJsonTransactions } from '../../src/lib/node/api/read-json-transactions.js'
 import { readBody } from '../../src/lib/node/api/request-validation.js'
-import { nodeEd25519 } from '../../src/lib/node/keys/ed25519.js'
 import { skipped } from '../skip.js'
 import { blocksOf, pageText, runShell, succeeds } from './shell-examples.js'
 

@@ -2,7 +2,7 @@
 // time limit: 300 s
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { ArrivalTimes } from '../../src/lib/inspect/arrival-times.js'
+import type { ArrivalTimes } from '../../src/lib/inspect/arrivals/arrival-times.js'
 import { overlaps, readSvg } from '../inspect/read-svg.js'
 import { chromiumPath } from '../library/chromium.js'
 import { complaints } from '../library/complaints.js'

@@ -1,8 +1,8 @@
 /** The explorer of a small cluster, opened in a browser as its command opens it. */
 import type { BrowserContext, Locator, Page } from 'playwright-core'
 import * as assert from 'uvu/assert'
+import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import { Explorer } from '../../src/lib/explorer/explorer-server.js'
-import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 import { withChromium } from '../library/chromium.js'
 

@@ -1,8 +1,9 @@
 /** What the explorer learns from polling a cluster, made up for tests that need no processes. */
+
+import type { TransactionResult } from '../../src/lib/contract/transactions.js'
 import { boundsOf } from '../../src/lib/core/model/manifest.js'
 import type { Overview } from '../../src/lib/explorer/cluster-data-source.js'
-import type { SignerData } from '../../src/lib/inspect/format-signer-report.js'
-import type { TransactionResult } from '../../src/lib/node/api/response-builders.js'
+import type { SignerData } from '../../src/lib/inspect/faults/format-signer-report.js'
 
 export const ID = 'ab'.repeat(32)
 

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { WebSocket } from 'ws'
 import { decodeCbor, encodeCbor, type Plain } from '../../src/lib/base/cbor.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
-import { nodeEd25519 } from '../../src/lib/node/keys/ed25519.js'
+import { nodeEd25519 } from '../../src/lib/crypto/ed25519.js'
 import { DiallerHandshake, signerIdentity } from '../../src/lib/node/links/handshake.js'
 import { TOKEN } from '../node/cluster-fixture.js'
 

@@ -6,9 +6,9 @@ import { signReport } from '../../src/lib/core/model/arrival-report.js'
 import { encodeReports, fairOrderOf, fairThresholdsOf, millisecondsOf } from '../../src/lib/core/model/fair-order.js'
 import { type Manifest, signerEntry } from '../../src/lib/core/model/manifest.js'
 import { type Batch, makeBatch, type Transaction, transactionId } from '../../src/lib/core/model/transaction.js'
-import type { ArrivalTimes } from '../../src/lib/inspect/arrival-times.js'
-import { type ArrivalSource, ArrivalTimesFetcher } from '../../src/lib/inspect/fetch-arrival-times.js'
-import { nodeEd25519 as ed25519 } from '../../src/lib/node/keys/ed25519.js'
+import { nodeEd25519 as ed25519 } from '../../src/lib/crypto/ed25519.js'
+import type { ArrivalTimes } from '../../src/lib/inspect/arrivals/arrival-times.js'
+import { type ArrivalSource, ArrivalTimesFetcher } from '../../src/lib/inspect/arrivals/fetch-arrival-times.js'
 import { testManifest } from '../manifest.js'
 
 /** The time from which the times of a `Report` count. */

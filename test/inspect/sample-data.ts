@@ -6,7 +6,7 @@
  */
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import { rankedOrder } from '../../src/lib/core/ordering/ranked-pairs.js'
-import { rankOf, viewsOf } from '../../src/lib/inspect/build-diagram-data.js'
+import { rankOf, viewsOf } from '../../src/lib/inspect/batch/build-diagram-data.js'
 import type {
   NodeState,
   OrderBatch,
@@ -15,7 +15,7 @@ import type {
   SignatureData,
   TreeData,
   TreeNode,
-} from '../../src/lib/inspect/diagram-data.js'
+} from '../../src/lib/inspect/batch/diagram-data.js'
 
 const REGIONS = ['eu-west', 'us-east', 'ap-south']
 

@@ -6,8 +6,8 @@
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import { type Tree, treeOf } from '../../src/lib/core/model/aggregation-tree.js'
 import type { TimelineEvent, TimelineEventKind } from '../../src/lib/diagnostics/batch-timeline.js'
-import { buildTimeline, type TimelineReport } from '../../src/lib/inspect/build-timeline.js'
-import type { TimelineData } from '../../src/lib/inspect/diagram-data.js'
+import type { TimelineData } from '../../src/lib/inspect/batch/diagram-data.js'
+import { buildTimeline, type TimelineReport } from '../../src/lib/inspect/timeline/build-timeline.js'
 
 const REGIONS = ['eu-west', 'us-east', 'ap-south']
 

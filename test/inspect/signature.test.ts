@@ -4,10 +4,10 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { SignatureData } from '../../src/lib/inspect/diagram-data.js'
-import { drawSignatureText } from '../../src/lib/inspect/format-multi-signature.js'
-import { drawSignatureSvg } from '../../src/lib/inspect/multi-signature-diagram-svg.js'
-import { signerRanges } from '../../src/lib/inspect/signer-numbers.js'
+import type { SignatureData } from '../../src/lib/inspect/batch/diagram-data.js'
+import { signerRanges } from '../../src/lib/inspect/drawing/signer-numbers.js'
+import { drawSignatureSvg } from '../../src/lib/inspect/signature/signature-svg.js'
+import { drawSignatureText } from '../../src/lib/inspect/signature/signature-text.js'
 import { overlaps, readSvg } from './read-svg.js'
 import { sampleSignature } from './sample-data.js'
 

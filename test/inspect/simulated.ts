@@ -13,9 +13,9 @@ import {
   orderDataOf,
   signatureDataOf,
   treeDataOf,
-} from '../../src/lib/inspect/build-diagram-data.js'
-import { buildTimeline, type TimelineReport } from '../../src/lib/inspect/build-timeline.js'
-import type { OrderData, SignatureData, TimelineData, TreeData } from '../../src/lib/inspect/diagram-data.js'
+} from '../../src/lib/inspect/batch/build-diagram-data.js'
+import type { OrderData, SignatureData, TimelineData, TreeData } from '../../src/lib/inspect/batch/diagram-data.js'
+import { buildTimeline, type TimelineReport } from '../../src/lib/inspect/timeline/build-timeline.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { simulate } from '../../src/lib/simulator/simulate.js'
 

@@ -4,9 +4,9 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { drawTreeSvg } from '../../src/lib/inspect/aggregation-tree-svg.js'
-import type { TreeData } from '../../src/lib/inspect/diagram-data.js'
-import { drawTreeText } from '../../src/lib/inspect/format-aggregation-tree.js'
+import type { TreeData } from '../../src/lib/inspect/batch/diagram-data.js'
+import { drawTreeSvg } from '../../src/lib/inspect/tree/tree-svg.js'
+import { drawTreeText } from '../../src/lib/inspect/tree/tree-text.js'
 import { readSvg } from './read-svg.js'
 import { sampleTree } from './sample-data.js'
 

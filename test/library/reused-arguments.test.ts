@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { fromHex } from '../../src/lib/base/bytes.js'
-import { opensslEd25519 } from '../../src/lib/node/keys/openssl-ed25519.js'
-import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
+import { opensslEd25519 } from '../../src/lib/crypto/openssl-ed25519.js'
 import * as musig from '../../src/pure.js'
 
 const example = (name: string) => JSON.parse(readFileSync(`examples/certificates/${name}.json`, 'utf8'))

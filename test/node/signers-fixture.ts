@@ -1,10 +1,10 @@
 /** Signers and peers of a cluster inside the test's own process. */
 import { join } from 'node:path'
 import { pino } from 'pino'
+import type { PeerStatusResponse } from '../../src/lib/contract/status.js'
+import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import { KeyTable } from '../../src/lib/memory/assign-numbers-to-dependency-keys.js'
 import { IdTable } from '../../src/lib/memory/transaction-id-table.js'
-import type { PeerStatusResponse } from '../../src/lib/node/api/peer-status.js'
-import { loadCrypto } from '../../src/lib/node/keys/select-crypto-backend.js'
 import { loadPeer, type PeerConfig } from '../../src/lib/node/peer/peer-config.js'
 import { RunningPeer } from '../../src/lib/node/peer/running-peer.js'
 import { ManifestCache } from '../../src/lib/node/process/manifest-cache.js'

@@ -5,9 +5,9 @@
  */
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
+import { Client } from '../../src/lib/client/client.js'
+import type { SignerStatusResponse } from '../../src/lib/contract/status.js'
 import { type Transaction, transactionId } from '../../src/lib/core/model/transaction.js'
-import type { SignerStatusResponse } from '../../src/lib/node/api/signer-status.js'
-import { Client } from '../../src/lib/node/client/client.js'
 import type { RunningSigner } from '../../src/lib/node/signer/running-signer.js'
 import { openStore } from '../../src/lib/storage/leveldb-record-store.js'
 import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../node/cluster-fixture.js'

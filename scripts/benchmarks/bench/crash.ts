@@ -9,9 +9,9 @@ import { BENCH_DEFAULTS } from '../../../src/lib/bench/benchmark-settings.js'
 import { BenchWorkload } from '../../../src/lib/bench/benchmark-workload.js'
 import { withTemporaryCluster } from '../../../src/lib/bench/temporary-cluster.js'
 import { runSteps } from '../../../src/lib/cli/progress-display.js'
+import { Client } from '../../../src/lib/client/client.js'
 import { killNodes } from '../../../src/lib/cluster/local/kill-pause-restart.js'
 import { transactionId } from '../../../src/lib/core/model/transaction.js'
-import { Client } from '../../../src/lib/node/client/client.js'
 
 export interface CrashSettings {
   n: number

@@ -15,10 +15,10 @@ import { BenchWorkload } from '../../../src/lib/bench/benchmark-workload.js'
 import { LoadGenerator } from '../../../src/lib/bench/load-generator.js'
 import { withTemporaryCluster } from '../../../src/lib/bench/temporary-cluster.js'
 import { runSteps } from '../../../src/lib/cli/progress-display.js'
+import { Client } from '../../../src/lib/client/client.js'
 import { ClusterFolder } from '../../../src/lib/cluster/cluster-folder.js'
 import { killNodes } from '../../../src/lib/cluster/local/kill-pause-restart.js'
-import { box, type Ink, svgDocument, text, textWidth } from '../../../src/lib/inspect/svg-primitives.js'
-import { Client } from '../../../src/lib/node/client/client.js'
+import { box, type Ink, svgDocument, text, textWidth } from '../../../src/lib/inspect/drawing/svg-primitives.js'
 
 export interface FlameSettings {
   n: number

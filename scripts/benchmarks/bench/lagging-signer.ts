@@ -8,7 +8,7 @@ import { MusigError } from '../../../src/lib/base/errors.js'
 import { CONNECTIONS, openBenchTarget } from '../../../src/lib/bench/benchmark.js'
 import { BENCH_DEFAULTS } from '../../../src/lib/bench/benchmark-settings.js'
 import { BenchWorkload } from '../../../src/lib/bench/benchmark-workload.js'
-import { Client } from '../../../src/lib/node/client/client.js'
+import { Client } from '../../../src/lib/client/client.js'
 import { quantile } from '../../../src/lib/simulator/quantile.js'
 import { TemporaryCluster } from '../../fault-tests/chaos/temporary-cluster.js'
 

@@ -9,7 +9,7 @@ import { CONNECTIONS, openBenchTarget } from '../../../src/lib/bench/benchmark.j
 import { BENCH_DEFAULTS } from '../../../src/lib/bench/benchmark-settings.js'
 import { BenchWorkload } from '../../../src/lib/bench/benchmark-workload.js'
 import { LoadGenerator } from '../../../src/lib/bench/load-generator.js'
-import { Client } from '../../../src/lib/node/client/client.js'
+import { Client } from '../../../src/lib/client/client.js'
 import { TemporaryCluster } from '../../fault-tests/chaos/temporary-cluster.js'
 
 export interface OverloadSettings {

@@ -10,9 +10,9 @@ import { voteDigest } from '../../../src/lib/core/model/signed-statement-digests
 import { type Batch, makeBatch, signTransaction, type Transaction } from '../../../src/lib/core/model/transaction.js'
 import { voteSetOf } from '../../../src/lib/core/model/vote-set.js'
 import { type DurableRecord, encodeRecord, recordCodec } from '../../../src/lib/core/model/write-ahead-log-records.js'
+import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { putPayload } from '../../../src/lib/machines/json-document-store.js'
 import { type OpenKey, openKeyFile } from '../../../src/lib/node/keys/keystore.js'
-import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
 import { openStore, type SignerStore } from '../../../src/lib/storage/leveldb-record-store.js'
 
 export interface HistoryOptions {

@@ -5,7 +5,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
-import { Client } from '../../../src/lib/node/client/client.js'
+import { Client } from '../../../src/lib/client/client.js'
 import type { TemporaryCluster } from '../../fault-tests/chaos/temporary-cluster.js'
 import { put } from './history.js'
 

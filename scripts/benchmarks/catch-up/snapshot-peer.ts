@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { ClusterFolder } from '../../../src/lib/cluster/cluster-folder.js'
-import type { PeerStatusResponse } from '../../../src/lib/node/api/peer-status.js'
+import type { PeerStatusResponse } from '../../../src/lib/contract/status.js'
 
 const BIN = fileURLToPath(new URL('../../../bin/run.js', import.meta.url))
 

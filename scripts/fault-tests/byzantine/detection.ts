@@ -3,12 +3,12 @@
  * are proved faulty or only suspected, for what reason, and after how long.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Client } from '../../../src/lib/client/client.js'
 import type { ClusterLocation } from '../../../src/lib/cluster/open-cluster-client.js'
 import { FaultReportCollector, type NodeFaultReport } from '../../../src/lib/cluster/status/fault-reports.js'
 import { verifiedEpochs } from '../../../src/lib/cluster/status/load-and-verify-manifests.js'
-import { FaultCollector } from '../../../src/lib/inspect/fault-collector.js'
-import type { Client } from '../../../src/lib/node/client/client.js'
-import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
+import { FaultCollector } from '../../../src/lib/inspect/faults/fault-collector.js'
 
 /** The numbers of signers and peers, and the indexes of the Byzantine signers. */
 interface ClusterRoles {

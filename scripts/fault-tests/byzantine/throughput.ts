@@ -5,7 +5,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
-import { Client } from '../../../src/lib/node/client/client.js'
+import { Client } from '../../../src/lib/client/client.js'
 import { TemporaryCluster } from '../chaos/temporary-cluster.js'
 import { figuresOf, Transfers } from '../chaos/transfers.js'
 import { SIZES, type Size } from './attack-run.js'

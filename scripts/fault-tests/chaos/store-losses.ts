@@ -3,7 +3,7 @@
  * processes. The next round begins once all signers have caught up and sign again.
  */
 import type { SeededRandom } from '../../../src/lib/base/prng.js'
-import type { Client } from '../../../src/lib/node/client/client.js'
+import type { Client } from '../../../src/lib/client/client.js'
 import { pickSigners } from './faults.js'
 import type { TemporaryCluster } from './temporary-cluster.js'
 

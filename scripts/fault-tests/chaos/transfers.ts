@@ -5,11 +5,11 @@
 import { randomBytes } from 'node:crypto'
 import { MusigError } from '../../../src/lib/base/errors.js'
 import type { SeededRandom } from '../../../src/lib/base/prng.js'
+import type { Client } from '../../../src/lib/client/client.js'
+import type { TransactionResult } from '../../../src/lib/contract/transactions.js'
 import { signTransaction, type Transaction, transactionId } from '../../../src/lib/core/model/transaction.js'
+import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
 import { openPayload, transferPayload } from '../../../src/lib/machines/ledger.js'
-import type { TransactionResult } from '../../../src/lib/node/api/response-builders.js'
-import type { Client } from '../../../src/lib/node/client/client.js'
-import { nodeEd25519 } from '../../../src/lib/node/keys/ed25519.js'
 import type { Call, LogPosition, Operation } from './checker.js'
 
 export interface TransferOptions {

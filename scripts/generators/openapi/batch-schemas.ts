@@ -1,14 +1,16 @@
 /** The schemas of the responses about batches. */
-import type { DescribedNode, DescribedVotes } from '../../../src/lib/diagnostics/batch-description.js'
-import type { TimelineEvent } from '../../../src/lib/diagnostics/batch-timeline.js'
-import type { BatchResponse, CertificateResponse } from '../../../src/lib/node/api/response-builders.js'
+
 import type {
+  BatchResponse,
+  CertificateResponse,
   DescriptionResponse,
+  ExecutedBatchesResponse,
   GroupBatch,
   GroupResponse,
   TimelineResponse,
-} from '../../../src/lib/node/api/serve-data-for-batch-diagrams.js'
-import type { ExecutedBatchesResponse } from '../../../src/lib/node/api/serve-executed-batches.js'
+} from '../../../src/lib/contract/batches.js'
+import type { DescribedNode, DescribedVotes } from '../../../src/lib/diagnostics/batch-description.js'
+import type { TimelineEvent } from '../../../src/lib/diagnostics/batch-timeline.js'
 import { arrivalView, blsSignature, certificate, decidedValue, order } from './protocol-schemas.js'
 import {
   anyOf,

@@ -1,5 +1,5 @@
 /** Builds the OpenAPI document from the route table and the descriptions of its routes. */
-import { API_LIMITS } from '../../../src/lib/node/api/api-constants.js'
+import { API_LIMITS } from '../../../src/lib/contract/api-constants.js'
 import { ROUTES, type Route } from '../../../src/lib/node/api/routes.js'
 import { packageVersion } from '../../../src/lib/system/package-folder.js'
 import { CLIENT_OPERATIONS } from './client-operations.js'

@@ -1,5 +1,5 @@
 /** The schema of an error response (reference/errors.md). */
-import { HTTP_STATUS } from '../../../src/lib/node/api/api-constants.js'
+import { HTTP_STATUS } from '../../../src/lib/contract/api-constants.js'
 import { boolean, count, id, oneOf, optional, text, untypedComponent } from './schema.js'
 
 const error = untypedComponent('ApiError', 'What failed.', {

@@ -1,10 +1,5 @@
 /** The schemas of what the parameter `prove` adds to a response (api.md, *Proofs*). */
-import type {
-  EndOfBatch,
-  ProofFields,
-  ProvedBatch,
-  ReceiptProofFields,
-} from '../../../src/lib/node/api/proved-responses.js'
+import type { EndOfBatch, ProofFields, ProvedBatch, ReceiptProofFields } from '../../../src/lib/contract/proofs.js'
 import type { Proof } from '../../../src/lib/protocols/results/proof.js'
 import { bitmap } from './protocol-schemas.js'
 import {

@@ -1,7 +1,8 @@
 /** The schemas of the signed structures of the protocol: certificates, manifests and evidence. */
+
+import type { ReconfigurationsResponse } from '../../../src/lib/contract/signer-set.js'
 import type { EvidenceKind } from '../../../src/lib/core/model/evidence.js'
 import type { ReconfigurationStep } from '../../../src/lib/core/model/reconfiguration.js'
-import type { ReconfigurationsResponse } from '../../../src/lib/node/api/serve-chain-of-reconfigurations.js'
 import {
   anyOf,
   boolean,

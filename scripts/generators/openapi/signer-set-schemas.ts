@@ -1,7 +1,6 @@
 /** The schemas of what one node reports about the other signers, and of faults in its links. */
-import type { ParticipationResponse, Percentiles } from '../../../src/lib/node/api/participation-statistics.js'
-import type { SignerSetResponse } from '../../../src/lib/node/api/serve-current-signer-set.js'
-import { type LinkFault, LOSS_DENOMINATOR, MAX_DELAY_MS } from '../../../src/lib/node/links/link-fault-injection.js'
+import type { ParticipationResponse, Percentiles, SignerSetResponse } from '../../../src/lib/contract/signer-set.js'
+import { type LinkFault, LOSS_DENOMINATOR, MAX_DELAY_MS } from '../../../src/lib/contract/signer-set.js'
 import {
   boolean,
   component,

@@ -1,9 +1,8 @@
 /** The schemas of what is read from the state machine: queries, values, exports and digests. */
 
-import type { HistoryResponse } from '../../../src/lib/execution/state-digest-history.js'
-import { EXPORT_FORMAT, type ExportHeader, type ExportTrailer } from '../../../src/lib/execution/state-export-format.js'
-import type { KeyValue, ValuesResponse } from '../../../src/lib/node/api/proved-responses.js'
-import type { StateDigestResponse } from '../../../src/lib/node/api/state-witness.js'
+import type { KeyValue, ValuesResponse } from '../../../src/lib/contract/proofs.js'
+import type { HistoryResponse, StateDigestResponse } from '../../../src/lib/contract/state.js'
+import { EXPORT_FORMAT, type ExportHeader, type ExportTrailer } from '../../../src/lib/contract/state-export.js'
 import { proofFields } from './proof-schemas.js'
 import {
   anyOf,

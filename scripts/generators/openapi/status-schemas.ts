@@ -1,23 +1,25 @@
 /** The schemas of the status of a signer and of a peer. */
 
-import type { FatalTransaction } from '../../../src/lib/execution/halt.js'
-import { MACHINE_CALLS } from '../../../src/lib/execution/state-machine-monitor.js'
-import type { Brief, MachineStatus, NodeStatus } from '../../../src/lib/node/api/node-status.js'
-import { AWAITED, type Wait } from '../../../src/lib/node/api/oldest-wait.js'
-import type { PeerHealth, PeerStatusResponse } from '../../../src/lib/node/api/peer-status.js'
-import {
-  type EvidenceSummary,
-  HEALTH_LOG_MESSAGES,
-  type Health,
-  type SignerStatusResponse,
-} from '../../../src/lib/node/api/signer-status.js'
-import type { LinkProblem } from '../../../src/lib/node/links/link-failure-reasons.js'
-import type { LimitUsage } from '../../../src/lib/node/process/capacity-limit-warnings.js'
-import type { ClockStatus } from '../../../src/lib/node/process/cluster-time.js'
-import type { Suspicion } from '../../../src/lib/node/process/suspected-signers.js'
+import type { DivergenceReport, FatalTransaction, MachineStatus } from '../../../src/lib/contract/machine-status.js'
+import { MACHINE_CALLS } from '../../../src/lib/contract/machine-status.js'
+import type {
+  Brief,
+  ClockStatus,
+  EvidenceSummary,
+  Health,
+  LimitUsage,
+  LinkProblem,
+  NodeStatus,
+  PeerHealth,
+  PeerStatusResponse,
+  SignerStatusResponse,
+  SinkStatus,
+  Suspicion,
+  Wait,
+} from '../../../src/lib/contract/status.js'
+import { AWAITED } from '../../../src/lib/node/api/oldest-wait.js'
+import { HEALTH_LOG_MESSAGES } from '../../../src/lib/node/api/signer-status.js'
 import type { StateSyncProgress } from '../../../src/lib/protocols/state-sync/state-sync.js'
-import type { DivergenceReport } from '../../../src/lib/replica/results/divergence-state.js'
-import type { SinkStatus } from '../../../src/lib/replica/sinks/sink-delivery.js'
 import { evidenceKind } from './protocol-schemas.js'
 import {
   anyOf,

@@ -1,12 +1,12 @@
 /** The schemas of submitted transactions and their results. */
+
+import { API_LIMITS } from '../../../src/lib/contract/api-constants.js'
+import type { PackedResults } from '../../../src/lib/contract/packed-results.js'
+import type { TransactionPage, TransactionResult } from '../../../src/lib/contract/transactions.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import type { BatchStatus } from '../../../src/lib/diagnostics/batch-description.js'
 import type { Phases } from '../../../src/lib/diagnostics/phase-durations.js'
 import type { Receipt } from '../../../src/lib/machines/state-machine.js'
-import { API_LIMITS } from '../../../src/lib/node/api/api-constants.js'
-import type { PackedResults } from '../../../src/lib/node/api/encode-transaction-results-compactly.js'
-import type { TransactionResult } from '../../../src/lib/node/api/response-builders.js'
-import type { TransactionPage } from '../../../src/lib/node/api/serve-transaction-list.js'
 import { errorResponse } from './error-schemas.js'
 import { cursorFields, receiptProofFields } from './proof-schemas.js'
 import {

@@ -3,7 +3,7 @@ import { Args } from '@oclif/core'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { registerRemoteCluster } from '../../lib/cluster/deployment/register-remote-cluster.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 
 export default class ClusterConnect extends MusigCommand {
   static override summary = 'Register a remote cluster, whose signers run on other machines.'

@@ -6,7 +6,7 @@ import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { nodeArg } from '../../lib/cli/parse-node-names.js'
 import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
 import { type LogLine, LogReader } from '../../lib/cluster/local/log-reader.js'
-import { type Line, printLines } from '../../lib/inspect/terminal-formatting.js'
+import { type Line, printLines } from '../../lib/inspect/drawing/terminal-formatting.js'
 
 const WARN_LEVEL = 40
 

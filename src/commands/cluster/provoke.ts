@@ -13,7 +13,7 @@ import {
 import { PROVABLE_STRATEGIES } from '../../lib/byzantine/when-attacks-leave-evidence.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { clusterFlagSuffix } from '../../lib/cluster/cluster-folder.js'
-import { count } from '../../lib/inspect/terminal-formatting.js'
+import { count } from '../../lib/inspect/drawing/terminal-formatting.js'
 import { plainDraft } from '../../lib/machines/transaction-file-parser.js'
 
 export default class ClusterProvoke extends MusigCommand {

@@ -14,10 +14,10 @@ import { clusterFlagSuffix } from '../../lib/cluster/cluster-folder.js'
 import { type ClusterConnection, withCluster } from '../../lib/cluster/open-cluster-client.js'
 import { FaultReportCollector, type NodeFaultReport } from '../../lib/cluster/status/fault-reports.js'
 import { verifiedEpochs } from '../../lib/cluster/status/load-and-verify-manifests.js'
-import { FaultCollector } from '../../lib/inspect/fault-collector.js'
-import { faultsText } from '../../lib/inspect/format-fault-report.js'
-import type { FaultsData } from '../../lib/inspect/merge-fault-reports.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
+import { FaultCollector } from '../../lib/inspect/faults/fault-collector.js'
+import { faultsText } from '../../lib/inspect/faults/format-fault-report.js'
+import type { FaultsData } from '../../lib/inspect/faults/merge-fault-reports.js'
 
 type FaultSource = FaultCollector<NodeFaultReport>
 

@@ -9,12 +9,12 @@ import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { fromFlag } from '../../lib/cli/transaction-flags.js'
 import { writeOutput } from '../../lib/cli/write-output-file.js'
+import type { NodeRef } from '../../lib/client/client.js'
 import { withCluster } from '../../lib/cluster/open-cluster-client.js'
+import type { TransactionResult } from '../../lib/contract/transactions.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { ClusterInspector } from '../../lib/explorer/cluster-data-source.js'
 import { reportHtml } from '../../lib/explorer/report-page.js'
-import type { TransactionResult } from '../../lib/node/api/response-builders.js'
-import type { NodeRef } from '../../lib/node/client/client.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 
 /** The maximum number of transactions in one report. */
 const MAX_TRANSACTIONS = 50

@@ -6,12 +6,12 @@ import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { fromFlag } from '../../lib/cli/transaction-flags.js'
 import { writeOutput } from '../../lib/cli/write-output-file.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { withBatch } from '../../lib/explorer/open-batch.js'
-import { fetchSignatures } from '../../lib/inspect/fetch-batch-diagrams.js'
-import { drawSignatureText } from '../../lib/inspect/format-multi-signature.js'
-import { drawSignatureSvg } from '../../lib/inspect/multi-signature-diagram-svg.js'
-import type { BatchSignature } from '../../lib/inspect/verify-batch-signatures.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
+import { fetchSignatures } from '../../lib/inspect/batch/fetch-diagrams.js'
+import { drawSignatureSvg } from '../../lib/inspect/signature/signature-svg.js'
+import { drawSignatureText } from '../../lib/inspect/signature/signature-text.js'
+import type { BatchSignature } from '../../lib/inspect/verification/verify-batch-signatures.js'
 
 export default class InspectSig extends MusigCommand {
   static override summary =

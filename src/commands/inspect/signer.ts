@@ -7,9 +7,9 @@ import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { signerArg } from '../../lib/cli/parse-node-names.js'
 import { clusterFlagSuffix } from '../../lib/cluster/cluster-folder.js'
 import { withCluster } from '../../lib/cluster/open-cluster-client.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { ClusterInspector } from '../../lib/explorer/cluster-data-source.js'
-import { type SignerData, signerText } from '../../lib/inspect/format-signer-report.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
+import { type SignerData, signerText } from '../../lib/inspect/faults/format-signer-report.js'
 
 export default class InspectSigner extends MusigCommand {
   static override summary =

@@ -14,12 +14,12 @@ import { readNumbers } from '../../lib/cluster/open-cluster-client.js'
 import { treeOf } from '../../lib/core/model/aggregation-tree.js'
 import { type Manifest, readManifest } from '../../lib/core/model/manifest.js'
 import { withBatch } from '../../lib/explorer/open-batch.js'
-import { drawTreeDot } from '../../lib/inspect/aggregation-tree-graphviz.js'
-import { drawTreeSvg } from '../../lib/inspect/aggregation-tree-svg.js'
-import { roleOf, treeDataOf } from '../../lib/inspect/build-diagram-data.js'
-import type { TreeData } from '../../lib/inspect/diagram-data.js'
-import { fetchTimeline } from '../../lib/inspect/fetch-batch-diagrams.js'
-import { drawTreeText } from '../../lib/inspect/format-aggregation-tree.js'
+import { roleOf, treeDataOf } from '../../lib/inspect/batch/build-diagram-data.js'
+import type { TreeData } from '../../lib/inspect/batch/diagram-data.js'
+import { fetchTimeline } from '../../lib/inspect/batch/fetch-diagrams.js'
+import { drawTreeDot } from '../../lib/inspect/tree/tree-graphviz.js'
+import { drawTreeSvg } from '../../lib/inspect/tree/tree-svg.js'
+import { drawTreeText } from '../../lib/inspect/tree/tree-text.js'
 
 export default class InspectTree extends MusigCommand {
   static override summary =

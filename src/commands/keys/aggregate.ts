@@ -5,8 +5,8 @@ import { MusigError } from '../../lib/base/errors.js'
 import { aggregatePublicKeys } from '../../lib/bls/aggregate-keys.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { proofDigest } from '../../lib/core/model/manifest.js'
-import { parsePublicKey, parseSignature } from '../../lib/inspect/verify-signature.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
+import { parsePublicKey, parseSignature } from '../../lib/inspect/verification/verify-signature.js'
 
 export default class KeysAggregate extends MusigCommand {
   static override summary =

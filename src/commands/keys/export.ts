@@ -10,9 +10,9 @@ import { MusigCommand } from '../../lib/cli/base-command.js'
 import { keysFlag, passphraseFlag } from '../../lib/cli/keyring-flag.js'
 import { readNewPassphrase, readPassphrase } from '../../lib/cli/passphrase-prompt.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { Keyring, publicKeyFile, publicKeyJson, type StoredKey } from '../../lib/node/keys/keyring.js'
 import { encryptKey, insecureKey, type KeyFile, keyFileText } from '../../lib/node/keys/keystore.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 import { writePrivateFile } from '../../lib/system/private-files.js'
 
 export default class KeysExport extends MusigCommand {

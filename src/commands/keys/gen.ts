@@ -16,6 +16,7 @@ import { readTextInput } from '../../lib/cli/read-input.js'
 import { ClusterFolder, clusterFlagSuffix } from '../../lib/cluster/cluster-folder.js'
 import { exampleSubmitCommand } from '../../lib/cluster/submission/suggest-command-for-first-transaction.js'
 import { LIMITS } from '../../lib/core/model/protocol-limits.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { encryptKeys, type KeyToEncrypt } from '../../lib/node/keys/encrypt-keys.js'
 import {
   derivePath,
@@ -26,7 +27,6 @@ import {
 } from '../../lib/node/keys/key-derivation.js'
 import { Keyring, type PublicKeyFile, publicKeyFields, publicKeyFile } from '../../lib/node/keys/keyring.js'
 import { insecureKey, type KeyFile, type KeyKind, openSecret } from '../../lib/node/keys/keystore.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 import { readPrivateFile, writePrivateFile } from '../../lib/system/private-files.js'
 
 export default class KeysGen extends MusigCommand {

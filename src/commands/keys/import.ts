@@ -6,9 +6,9 @@ import { keysFlag, passphraseFlag, regionFlag } from '../../lib/cli/keyring-flag
 import { readPassphrase } from '../../lib/cli/passphrase-prompt.js'
 import { fileArg } from '../../lib/cli/path-flags.js'
 import { nameOf, readTextInput } from '../../lib/cli/read-input.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { Keyring, publicKeyFile, publicKeyJson } from '../../lib/node/keys/keyring.js'
 import { parseKeyFile, unlockKey } from '../../lib/node/keys/keystore.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 import { checkPrivateFile, readPrivateFile } from '../../lib/system/private-files.js'
 
 export default class KeysImport extends MusigCommand {

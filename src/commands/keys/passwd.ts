@@ -7,6 +7,7 @@ import { MusigCommand } from '../../lib/cli/base-command.js'
 import { keysFlag, passphraseFlag } from '../../lib/cli/keyring-flag.js'
 import { readNewPassphrase, readPassphrase } from '../../lib/cli/passphrase-prompt.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { Keyring } from '../../lib/node/keys/keyring.js'
 import {
   encryptKey,
@@ -16,7 +17,6 @@ import {
   unlockKey,
   writeKeyFile,
 } from '../../lib/node/keys/keystore.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 
 export default class KeysPasswd extends MusigCommand {
   static override summary = 'Change the passphrase of a key.'

@@ -5,6 +5,7 @@ import { MusigError } from '../../lib/base/errors.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { keysFlag, passphraseFlag } from '../../lib/cli/keyring-flag.js'
 import { readPassphrase } from '../../lib/cli/passphrase-prompt.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import {
   checkPublicKey,
   Keyring,
@@ -13,7 +14,6 @@ import {
   publicKeyJson,
   type StoredKey,
 } from '../../lib/node/keys/keyring.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 
 export default class KeysProve extends MusigCommand {
   static override summary = 'Print a signer’s proof of possession and its signed link key.'

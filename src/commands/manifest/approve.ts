@@ -15,10 +15,10 @@ import { manifestAtEnd, readApprovalSubject } from '../../lib/cluster/reconfigur
 import { checkWithOwnSigner } from '../../lib/cluster/reconfiguration/reconfiguration-client.js'
 import { checkJoinerAddresses } from '../../lib/cluster/reconfiguration/validate-address-of-new-signer.js'
 import { isMachineStep } from '../../lib/core/model/state-machine-steps.js'
-import { reconfigurationLines } from '../../lib/inspect/format-reconfiguration.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
+import { reconfigurationLines } from '../../lib/inspect/manifest/format-reconfiguration.js'
 import { Keyring } from '../../lib/node/keys/keyring.js'
 import { approvalJson, signApproval } from '../../lib/node/keys/manifest-approvals.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 import { addAddresses, readAddressBook } from '../../lib/node/process/config-files.js'
 import { writeDocument } from '../../lib/system/private-files.js'
 

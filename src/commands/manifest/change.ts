@@ -11,9 +11,9 @@ import { approvalSubjectOf, readProposal } from '../../lib/cluster/reconfigurati
 import { applyProposal, withOperatorAccess } from '../../lib/cluster/reconfiguration/reconfiguration-client.js'
 import { manifestToJson } from '../../lib/core/model/manifest.js'
 import { isMachineStep } from '../../lib/core/model/state-machine-steps.js'
-import { nextStepsText } from '../../lib/inspect/format-reconfiguration.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
+import { nextStepsText } from '../../lib/inspect/manifest/format-reconfiguration.js'
 import { readApprovals } from '../../lib/node/keys/manifest-approvals.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 import { writeDocument } from '../../lib/system/private-files.js'
 
 export default class ManifestChange extends MusigCommand {

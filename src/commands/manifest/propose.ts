@@ -30,8 +30,8 @@ import {
   withOperatorAccess,
 } from '../../lib/cluster/reconfiguration/reconfiguration-client.js'
 import type { Manifest } from '../../lib/core/model/manifest.js'
-import { reconfigurationLines } from '../../lib/inspect/format-reconfiguration.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
+import { reconfigurationLines } from '../../lib/inspect/manifest/format-reconfiguration.js'
 import { writeDocument } from '../../lib/system/private-files.js'
 
 export default class ManifestPropose extends MusigCommand {

@@ -12,10 +12,10 @@ import {
   stagesOf,
 } from '../../lib/cluster/reconfiguration/proposal-file.js'
 import { loadManifest, type Manifest, manifestToJson } from '../../lib/core/model/manifest.js'
-import { manifestLines, signerRows, spellingWarning } from '../../lib/inspect/format-manifest.js'
-import { approvalText, reconfigurationLines } from '../../lib/inspect/format-reconfiguration.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
+import { manifestLines, signerRows, spellingWarning } from '../../lib/inspect/manifest/format-manifest.js'
+import { approvalText, reconfigurationLines } from '../../lib/inspect/manifest/format-reconfiguration.js'
 import { type Approvals, genesisSubject, readApprovals } from '../../lib/node/keys/manifest-approvals.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 
 export default class ManifestShow extends MusigCommand {
   static override summary = 'Describe a manifest or a reconfiguration proposal.'

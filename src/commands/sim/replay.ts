@@ -9,8 +9,8 @@ import { MusigCommand } from '../../lib/cli/base-command.js'
 import { settingFlags } from '../../lib/cli/flags-from-settings.js'
 import { fileArg } from '../../lib/cli/path-flags.js'
 import { nameOf, readTextInput } from '../../lib/cli/read-input.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { Explorer } from '../../lib/explorer/explorer-server.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 import { checkPlayable, formatFragment } from '../../lib/playground/shareable-simulation-url.js'
 import {
   formatTraceLine,

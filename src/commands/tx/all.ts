@@ -5,7 +5,7 @@ import { MusigCommand } from '../../lib/cli/base-command.js'
 import { readInput } from '../../lib/cli/read-input.js'
 import { sendFlags, submitSettingsOf } from '../../lib/cli/transaction-flags.js'
 import { isAccepted, submitOne } from '../../lib/cluster/submission/submit-one.js'
-import { transactionText } from '../../lib/inspect/format-transaction.js'
+import { transactionText } from '../../lib/inspect/report/format-transaction.js'
 import { documentsDraft } from '../../lib/machines/json-document-store.js'
 import { readTypedJson } from '../../lib/machines/transaction-file-parser.js'
 

@@ -3,7 +3,7 @@ import { Args, Flags } from '@oclif/core'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { sendFlags, submitSettingsOf } from '../../lib/cli/transaction-flags.js'
 import { isAccepted, submitOne } from '../../lib/cluster/submission/submit-one.js'
-import { transactionText } from '../../lib/inspect/format-transaction.js'
+import { transactionText } from '../../lib/inspect/report/format-transaction.js'
 import { deletePayload } from '../../lib/machines/json-document-store.js'
 import { typedName } from '../../lib/machines/parse-operation-payloads.js'
 

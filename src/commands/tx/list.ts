@@ -7,8 +7,8 @@ import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import type { Cell } from '../../lib/cli/render-table.js'
 import { fromFlag } from '../../lib/cli/transaction-flags.js'
 import { withCluster } from '../../lib/cluster/open-cluster-client.js'
-import { NARROW, TRANSACTION_COLUMNS, transactionRow } from '../../lib/inspect/format-transaction.js'
-import type { TransactionResult } from '../../lib/node/api/response-builders.js'
+import type { TransactionResult } from '../../lib/contract/transactions.js'
+import { NARROW, TRANSACTION_COLUMNS, transactionRow } from '../../lib/inspect/report/format-transaction.js'
 
 /** How many digits of an id are shown. */
 const SHORT_ID_DIGITS = 8

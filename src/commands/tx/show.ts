@@ -7,7 +7,7 @@ import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { fileFlag } from '../../lib/cli/path-flags.js'
 import { fromFlag, verifyFlag, verifySettingsOf } from '../../lib/cli/transaction-flags.js'
 import { withCluster } from '../../lib/cluster/open-cluster-client.js'
-import { transactionText } from '../../lib/inspect/format-transaction.js'
+import { transactionText } from '../../lib/inspect/report/format-transaction.js'
 import { proofFileText } from '../../lib/protocols/results/proof-file.js'
 
 export default class TxShow extends MusigCommand {

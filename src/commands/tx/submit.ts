@@ -12,7 +12,12 @@ import { type SubmitOutcome, submitMany } from '../../lib/cluster/submission/sub
 import { isAccepted, type SubmitSettings, submitOne } from '../../lib/cluster/submission/submit-one.js'
 import { exampleSubmitCommand } from '../../lib/cluster/submission/suggest-command-for-first-transaction.js'
 import { RetryFile } from '../../lib/cluster/submission/unfinished-transactions-file.js'
-import { NARROW, TRANSACTION_COLUMNS, transactionRow, transactionText } from '../../lib/inspect/format-transaction.js'
+import {
+  NARROW,
+  TRANSACTION_COLUMNS,
+  transactionRow,
+  transactionText,
+} from '../../lib/inspect/report/format-transaction.js'
 import { hasEmptyTransactions, isEmptyTransaction } from '../../lib/machines/no-op-transaction.js'
 import { parseMachineName } from '../../lib/machines/state-machine-versions.js'
 import { plainDraft, readTransactionLines, trimmedLines } from '../../lib/machines/transaction-file-parser.js'

@@ -3,7 +3,7 @@ import { Flags } from '@oclif/core'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { fromFlag, verifyFlag, verifySettingsOf } from '../../lib/cli/transaction-flags.js'
 import { withCluster } from '../../lib/cluster/open-cluster-client.js'
-import { transactionLine } from '../../lib/inspect/format-transaction.js'
+import { transactionLine } from '../../lib/inspect/report/format-transaction.js'
 
 export default class TxWatch extends MusigCommand {
   static override summary = 'Watch transactions as they are executed.'

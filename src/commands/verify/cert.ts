@@ -6,10 +6,10 @@ import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
 import { readNumbers } from '../../lib/cluster/open-cluster-client.js'
 import { verifiedManifest } from '../../lib/cluster/status/load-and-verify-manifests.js'
-import { certificateText } from '../../lib/inspect/format-certificate.js'
-import { listSigners } from '../../lib/inspect/signer-numbers.js'
-import { readCertificateFile, verifyCertificate } from '../../lib/inspect/verify-certificate.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
+import { listSigners } from '../../lib/inspect/drawing/signer-numbers.js'
+import { certificateText } from '../../lib/inspect/verification/format-certificate.js'
+import { readCertificateFile, verifyCertificate } from '../../lib/inspect/verification/verify-certificate.js'
 
 export default class VerifyCert extends MusigCommand {
   static override summary =

@@ -8,8 +8,8 @@ import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
 import { readNumbers } from '../../lib/cluster/open-cluster-client.js'
 import { verifiedManifests } from '../../lib/cluster/status/load-and-verify-manifests.js'
-import { evidenceText, judgeEvidence, manifestsForEvidence } from '../../lib/inspect/verify-evidence.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
+import { evidenceText, judgeEvidence, manifestsForEvidence } from '../../lib/inspect/verification/verify-evidence.js'
 
 export default class VerifyEvidence extends MusigCommand {
   static override summary =

@@ -3,10 +3,10 @@ import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileArg } from '../../lib/cli/path-flags.js'
 import { readJsonInput } from '../../lib/cli/read-input.js'
 import { loadManifest, type Manifest, readManifest } from '../../lib/core/model/manifest.js'
-import { spellingWarning } from '../../lib/inspect/format-manifest.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
+import { spellingWarning } from '../../lib/inspect/manifest/format-manifest.js'
 import { machineByName } from '../../lib/machines/built-in-machines.js'
 import { isMachineFile, parseMachineName } from '../../lib/machines/state-machine-versions.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 
 export default class VerifyManifest extends MusigCommand {
   static override summary =

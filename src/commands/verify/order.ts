@@ -5,9 +5,9 @@ import { fileArg, fileFlag } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
 import { verifiedManifest } from '../../lib/cluster/status/load-and-verify-manifests.js'
 import { readOrderFile } from '../../lib/core/model/order-file.js'
-import { orderVerdictText, withSignerNumbers } from '../../lib/inspect/format-order-verdict.js'
-import { verifyOrderFile } from '../../lib/inspect/verify-order.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
+import { orderVerdictText, withSignerNumbers } from '../../lib/inspect/verification/format-order-verdict.js'
+import { verifyOrderFile } from '../../lib/inspect/verification/verify-order.js'
 
 export default class VerifyOrder extends MusigCommand {
   static override summary =

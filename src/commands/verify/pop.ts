@@ -6,9 +6,9 @@ import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileArg } from '../../lib/cli/path-flags.js'
 import { nameOf, readJsonInput } from '../../lib/cli/read-input.js'
 import { proofDigest } from '../../lib/core/model/manifest.js'
-import { parsePublicKey, parseSignature } from '../../lib/inspect/verify-signature.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
+import { parsePublicKey, parseSignature } from '../../lib/inspect/verification/verify-signature.js'
 import { checkPublicKey, readPublicKey } from '../../lib/node/keys/keyring.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
 
 export default class VerifyPop extends MusigCommand {
   static override summary =

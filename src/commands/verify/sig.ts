@@ -17,14 +17,15 @@ import { verifiedManifest } from '../../lib/cluster/status/load-and-verify-manif
 import { latestTransaction } from '../../lib/cluster/submission/find-last-executed-transaction.js'
 import { exampleSubmitCommand } from '../../lib/cluster/submission/suggest-command-for-first-transaction.js'
 import { loadManifest } from '../../lib/core/model/manifest.js'
-import { certificateText } from '../../lib/inspect/format-certificate.js'
-import { listSigners } from '../../lib/inspect/signer-numbers.js'
+import { loadCrypto } from '../../lib/crypto/load-crypto.js'
+import { listSigners } from '../../lib/inspect/drawing/signer-numbers.js'
+import { certificateText } from '../../lib/inspect/verification/format-certificate.js'
 import {
   type CertificateFile,
   isCertificateFile,
   readCertificateFile,
   verifyCertificate,
-} from '../../lib/inspect/verify-certificate.js'
+} from '../../lib/inspect/verification/verify-certificate.js'
 import {
   makeClaim,
   readClaim,
@@ -32,8 +33,7 @@ import {
   type SignatureClaim,
   type SignatureVerdict,
   verifyClaim,
-} from '../../lib/inspect/verify-signature.js'
-import { loadCrypto } from '../../lib/node/keys/select-crypto-backend.js'
+} from '../../lib/inspect/verification/verify-signature.js'
 
 /** The maximum number of signers that are listed individually. */
 const MAX_LISTED_SIGNERS = 64

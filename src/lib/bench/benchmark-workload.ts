@@ -7,11 +7,11 @@ import { toHex } from '../base/bytes.js'
 import { SeededRandom } from '../base/prng.js'
 import type { Manifest } from '../core/model/manifest.js'
 import { signTransaction, type Transaction } from '../core/model/transaction.js'
+import { nodeEd25519 } from '../crypto/ed25519.js'
 import { putPayload } from '../machines/json-document-store.js'
 import { openPayload, transferPayload } from '../machines/ledger.js'
 import type { Draft } from '../machines/parse-operation-payloads.js'
 import { parseMachineName } from '../machines/state-machine-versions.js'
-import { nodeEd25519 } from '../node/keys/ed25519.js'
 import type { BenchSettings } from './benchmark-settings.js'
 
 /**

@@ -10,9 +10,9 @@ import type { ClusterRecord } from '../cluster/cluster-folder.js'
 import { sendFaults } from '../cluster/local/inject-network-faults.js'
 import { faultsInEpoch, readFaults } from '../cluster/local/saved-network-faults.js'
 import type { ClusterConnection } from '../cluster/open-cluster-client.js'
+import { LOSS_DENOMINATOR } from '../contract/signer-set.js'
 import { coordinatorOf } from '../core/model/signer-priority.js'
 import { type Transaction, transactionId } from '../core/model/transaction.js'
-import { LOSS_DENOMINATOR } from '../node/links/link-fault-injection.js'
 
 /** The most honest signers that get a transaction in one round. */
 const MAX_HONEST_ROOTS = 6

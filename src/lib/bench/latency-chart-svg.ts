@@ -1,7 +1,7 @@
 /** Draws the latency percentiles of a benchmark as an SVG chart. */
 
-import { axisLines, roundUpToNiceNumber } from '../inspect/axis-svg.js'
-import { mark, polyline, svgDocument, text } from '../inspect/svg-primitives.js'
+import { axisLines, roundUpToNiceNumber } from '../inspect/drawing/axis-svg.js'
+import { mark, polyline, svgDocument, text } from '../inspect/drawing/svg-primitives.js'
 import type { BenchResult } from './benchmark.js'
 
 const [LEFT, TOP, WIDTH, HEIGHT] = [70, 84, 620, 260]

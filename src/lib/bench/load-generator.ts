@@ -6,8 +6,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { build, type Histogram } from 'hdr-histogram-js'
 import { MusigError } from '../base/errors.js'
-import type { TransactionResult } from '../node/api/response-builders.js'
-import type { Client } from '../node/client/client.js'
+import type { Client } from '../client/client.js'
+import type { TransactionResult } from '../contract/transactions.js'
 import type { BenchSettings } from './benchmark-settings.js'
 import type { BenchWorkload } from './benchmark-workload.js'
 

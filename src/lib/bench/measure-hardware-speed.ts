@@ -10,7 +10,7 @@ import type { AddressInfo } from 'node:net'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { WebSocket, WebSocketServer } from 'ws'
-import { loadCrypto } from '../node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../crypto/load-crypto.js'
 
 /** The median duration of each basic operation on one core, in milliseconds. */
 export interface HardwareBaselines {

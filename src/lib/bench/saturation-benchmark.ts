@@ -4,8 +4,8 @@
  * unsaturated cluster.
  */
 
+import { Client } from '../client/client.js'
 import { parseMachineName } from '../machines/state-machine-versions.js'
-import { Client } from '../node/client/client.js'
 import { type BenchTarget, CONNECTIONS } from './benchmark.js'
 import { BENCH_LIMITS, type BenchSettings } from './benchmark-settings.js'
 import { BenchWorkload } from './benchmark-workload.js'

@@ -3,8 +3,8 @@
  * step. The saturation point (the knee) and the open-loop step are highlighted.
  */
 
-import { axisLines, roundUpToNiceNumber } from '../inspect/axis-svg.js'
-import { mark, polyline, svgDocument, text } from '../inspect/svg-primitives.js'
+import { axisLines, roundUpToNiceNumber } from '../inspect/drawing/axis-svg.js'
+import { mark, polyline, svgDocument, text } from '../inspect/drawing/svg-primitives.js'
 import type { RampResult, RampStep } from './saturation-benchmark.js'
 
 const [LEFT, TOP, WIDTH, HEIGHT] = [80, 96, 620, 300]

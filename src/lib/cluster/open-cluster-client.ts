@@ -3,9 +3,9 @@
  * its signers, which is closed when the work is done.
  */
 import { toHex } from '../base/bytes.js'
+import { Client, type ClientOptions } from '../client/client.js'
+import type { Numbering } from '../client/query-all-nodes.js'
 import type { Manifest } from '../core/model/manifest.js'
-import { Client, type ClientOptions } from '../node/client/client.js'
-import type { Numbering } from '../node/client/query-all-nodes.js'
 import { ClusterFolder, type ClusterRecord } from './cluster-folder.js'
 
 /** A cluster's name and the state folder that holds it. */

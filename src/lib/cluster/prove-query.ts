@@ -1,11 +1,11 @@
 /** Reads a path of the state machine together with a proof file of the keys that it reads. */
 import { MusigError } from '../base/errors.js'
 import { excerpt } from '../base/normalize-user-input.js'
+import type { NodeRef } from '../client/client.js'
 import { keyedBuiltIn } from '../machines/built-in-machines.js'
 import { defaultKeysOf } from '../machines/default-keyed-queries.js'
 import { isKeyRange, readEntries } from '../machines/keyed-application.js'
 import type { StoredEntry } from '../machines/keyed-state-machine.js'
-import type { NodeRef } from '../node/client/client.js'
 import type { ProofFile } from '../protocols/results/proof-file.js'
 import type { ClusterConnection } from './open-cluster-client.js'
 

@@ -1,19 +1,5 @@
 /** Describes why a node has stopped executing, and what its operators can do about it. */
-import type { Id } from '../base/bytes.js'
-
-/** A transaction on which the state machine exited, timed out or broke its protocol. */
-export interface FatalTransaction {
-  txId: Id
-  reason: string
-}
-
-/** Why a node has stopped executing. A node that executes normally has neither reason. */
-export interface Halt {
-  /** The first 256 fatal transactions that are not yet repaired, in the node's order. */
-  fatal: FatalTransaction[]
-  /** What else execution waits for, such as the file of an upgrade. */
-  blocked: string | null
-}
+import type { Halt } from '../contract/machine-status.js'
 
 /** Returns one clause that names the first fatal transaction and the way out. */
 export function describeHalt({ fatal, blocked }: Halt): string {

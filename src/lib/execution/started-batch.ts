@@ -4,11 +4,11 @@
  */
 import { type Id, shorten } from '../base/bytes.js'
 import { invariant } from '../base/errors.js'
+import type { FatalTransaction } from '../contract/machine-status.js'
 import type { ExecutedBatch } from '../core/events-and-effects.js'
 import { isReconfiguration } from '../core/model/dependency-keys.js'
 import { decodeReconfiguration } from '../core/model/reconfiguration.js'
 import { type Receipt, withTimeMs } from '../machines/state-machine.js'
-import type { FatalTransaction } from './halt.js'
 import type { BatchTasks, BatchValues, Task } from './machine-runtime.js'
 import type { Outcome } from './transaction-outcomes.js'
 

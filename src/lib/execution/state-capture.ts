@@ -2,12 +2,12 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { toHex } from '../base/bytes.js'
 import { invariant, MusigError } from '../base/errors.js'
+import type { ExportHeader, OpenState } from '../contract/state-export.js'
 import type { Manifest } from '../core/model/manifest.js'
 import type { StateMachine } from '../machines/state-machine.js'
 import { captureSnapshotOf, slicedDigestOf } from '../machines/table.js'
 import { runInSlices } from '../system/run-in-slices.js'
 import type { Executor } from './executor.js'
-import type { ExportHeader, OpenState } from './state-export-format.js'
 
 /** How long a capture waits for the running batch to commit, in milliseconds. */
 const COMMIT_WAIT_MS = 60_000

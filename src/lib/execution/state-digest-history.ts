@@ -8,39 +8,13 @@
  * where these sums are equal, and receipts where the logs of the transaction's keys are equal up to
  * that transaction.
  */
+
 import { type Id, putHex, toHex, utf8 } from '../base/bytes.js'
 import { canonicalJson, type Json } from '../base/canonical-json.js'
 import { sha256, sha256OfText } from '../base/hash.js'
+import type { HistoryEntry, HistoryResponse } from '../contract/state.js'
 import type { KeyLogs } from '../core/ordering/dependency-key-logs.js'
 import type { Receipt } from '../machines/state-machine.js'
-
-/** One transaction in the response to GET /api/machine. */
-export interface HistoryEntry {
-  txId: Id
-  batchId: Id
-  index: number
-  /** A digest of the logs of the transaction's keys up to its batch; empty if it has no keys. */
-  order: string
-  /** A digest of the transaction's receipt. */
-  receipt: string
-  /** The digest of the state after the transaction, or null if none was computed. */
-  digest: Id | null
-}
-
-/** The response to GET /api/machine. */
-export interface HistoryResponse {
-  name: string
-  /** Whether `transactions` lists every transaction that was ever executed. */
-  isWhole: boolean
-  /**
-   * The state before the first listed transaction: the XOR of the ids of all transactions executed
-   * until then, and the state digest if it is known.
-   */
-  before: { sum: Id; digest: Id | null }
-  transactions: HistoryEntry[]
-  /** The XOR of the ids of all executed transactions, and the digest of the current state. */
-  now: { sum: Id; digest: Id }
-}
 
 /** The minimum number of recent transactions that the history retains. */
 const RETAINED_TRANSACTIONS = 256

@@ -2,9 +2,9 @@
 import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { invariant, MusigError, reasonOf } from '../base/errors.js'
+import { type ExportedState, type ExportTrailer, encodeExport, type OpenState } from '../contract/state-export.js'
+import { type ExportListeners, readExport } from '../contract/state-export-reader.js'
 import { systemCode, writePrivateFile } from '../system/private-files.js'
-import { type ExportedState, type ExportTrailer, encodeExport, type OpenState } from './state-export-format.js'
-import { type ExportListeners, readExport } from './state-export-reader.js'
 
 /** Opens an export. Throws `NOT_FOUND`, or the errors of `readExport`. */
 export async function openExportFile(

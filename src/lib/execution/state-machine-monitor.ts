@@ -3,32 +3,15 @@
  * rate. For a custom state machine, the monitor also holds the digest history of the latest
  * transactions.
  */
-import { type Id, shorten } from '../base/bytes.js'
-import { MachineHistory } from './state-digest-history.js'
 
-/** The methods that every state machine must implement. */
-export const MACHINE_CALLS = ['check', 'apply', 'query', 'digest', 'snapshot', 'restore'] as const
-/** The name of a state machine method. */
-export type MachineCall = (typeof MACHINE_CALLS)[number]
+import { type Id, shorten } from '../base/bytes.js'
+import type { MachineCall, MachineReport } from '../contract/machine-status.js'
+import { MachineHistory } from './state-digest-history.js'
 
 /** A transaction that takes longer than this many milliseconds is reported as slow. */
 export const SLOW_APPLY_MS = 250
 /** How long a state machine is reported as slow after its last slow transaction. */
 const SLOW_FOR_MS = 600_000
-
-/** The state machine section of a signer's status. */
-export interface MachineReport {
-  /** The name of the state machine that runs, without the version of its rules. */
-  name: string
-  /** The number of failures of each method. Methods that never failed are omitted. */
-  failures: Partial<Record<MachineCall, number>>
-  lastFailure: { call: MachineCall; txId: Id | null; error: string } | null
-  /**
-   * The number of transactions that took over 250 ms, and the slowest of them. Null after ten
-   * minutes without a slow transaction.
-   */
-  slow: { count: number; txId: Id; ms: number } | null
-}
 
 /** The logger for state machine failures; compatible with pino. */
 export interface MachineLog {

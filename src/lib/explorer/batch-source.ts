@@ -3,13 +3,13 @@
  * provably faulty signers are asked only if no other signer has the batch.
  */
 import { MusigError } from '../base/errors.js'
+import type { NodeRef } from '../client/client.js'
+import { RESPONSE_TIMEOUT_MS, signerQueries } from '../client/query-all-nodes.js'
 import type { ClusterConnection } from '../cluster/open-cluster-client.js'
-import type { BatchInEpoch } from '../inspect/fetch-batch-diagrams.js'
-import type { ReportSource } from '../inspect/fetch-data-for-cluster-report.js'
-import type { FaultsData } from '../inspect/merge-fault-reports.js'
-import { numbersIn } from '../inspect/signer-numbers.js'
-import type { NodeRef } from '../node/client/client.js'
-import { RESPONSE_TIMEOUT_MS, signerQueries } from '../node/client/query-all-nodes.js'
+import type { BatchInEpoch } from '../inspect/batch/fetch-diagrams.js'
+import { numbersIn } from '../inspect/drawing/signer-numbers.js'
+import type { FaultsData } from '../inspect/faults/merge-fault-reports.js'
+import type { ReportSource } from '../inspect/report/fetch-report.js'
 
 /** A source of batches. `describe` asks any signer, and `rootView` prefers the root signer. */
 export interface ViewSource extends ReportSource {

@@ -1,9 +1,9 @@
 /** Shows the proven and suspected faults, on the explorer's pages and in reports. */
 import { timeText } from '../base/time.js'
 import { Badge, Card, Table } from '../design/components.js'
-import type { FaultsData } from '../inspect/merge-fault-reports.js'
-import { signerRanges } from '../inspect/signer-numbers.js'
-import { count, shortId } from '../inspect/terminal-formatting.js'
+import { signerRanges } from '../inspect/drawing/signer-numbers.js'
+import { count, shortId } from '../inspect/drawing/terminal-formatting.js'
+import type { FaultsData } from '../inspect/faults/merge-fault-reports.js'
 import { encoded, Fold, PageLink } from './values.js'
 
 /** The most nodes that are listed by name, and the most suspicions that are shown unfolded. */

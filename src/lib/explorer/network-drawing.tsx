@@ -5,8 +5,8 @@
 import type { NetworkState } from '../cluster/local/inject-network-faults.js'
 import type { ClusterHealth } from '../cluster/status/cluster-health.js'
 import { Badge, Card } from '../design/components.js'
-import { signerRanges } from '../inspect/signer-numbers.js'
-import { round } from '../inspect/xml-elements.js'
+import { signerRanges } from '../inspect/drawing/signer-numbers.js'
+import { round } from '../inspect/drawing/xml-elements.js'
 
 /** Half of the drawing's width, and the radius of the circle. */
 const HALF = 170

@@ -2,7 +2,7 @@
  * Records the latest transactions of a cluster from its nodes' reports, for replay on the Play
  * page.
  */
-import type { ReportData } from '../inspect/cluster-report-types.js'
+import type { ReportData } from '../inspect/report/report-data.js'
 import type { RecordedBatch, Recording } from '../playground/recording-player.js'
 import type { ClusterInspector } from './cluster-data-source.js'
 

@@ -5,9 +5,9 @@
 import { timeText } from '../base/time.js'
 import { Card, Header, Table } from '../design/components.js'
 import { renderDocument } from '../design/render-document.js'
-import type { ReportData, ReportPeer, ReportSigner, ReportStatus } from '../inspect/cluster-report-types.js'
-import { boundsText } from '../inspect/format-fault-bounds.js'
-import { count, shortId } from '../inspect/terminal-formatting.js'
+import { count, shortId } from '../inspect/drawing/terminal-formatting.js'
+import { boundsText } from '../inspect/manifest/format-fault-bounds.js'
+import type { ReportData, ReportPeer, ReportSigner, ReportStatus } from '../inspect/report/report-data.js'
 import { FaultsCard } from './faults-card.js'
 import { PAGE_STYLE } from './page-style.js'
 import {

@@ -1,8 +1,8 @@
 /** Draws charts of throughput, latency and the fast-path fraction over the last few minutes. */
 import { timeText } from '../base/time.js'
 import { Card } from '../design/components.js'
-import { roundUpToNiceNumber } from '../inspect/axis-svg.js'
-import { round } from '../inspect/xml-elements.js'
+import { roundUpToNiceNumber } from '../inspect/drawing/axis-svg.js'
+import { round } from '../inspect/drawing/xml-elements.js'
 import type { LoadSample } from './throughput-history.js'
 
 type Curve = Exclude<keyof LoadSample, 'at'>

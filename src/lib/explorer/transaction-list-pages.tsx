@@ -1,7 +1,8 @@
 /** Renders lists of transactions: the latest ones, the results of a search, and a key's history. */
+
+import type { TransactionPage } from '../contract/transactions.js'
 import { Card, Preformatted, Table } from '../design/components.js'
-import type { TransactionData } from '../inspect/format-transaction.js'
-import type { TransactionPage } from '../node/api/serve-transaction-list.js'
+import type { TransactionData } from '../inspect/report/format-transaction.js'
 import { explorerPage } from './page-layout.js'
 import { Operation, Sender, Status, timeOf } from './transaction-cards.js'
 import { ageText, dateText, encoded, Fields, Id } from './values.js'

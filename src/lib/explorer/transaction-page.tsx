@@ -1,7 +1,7 @@
 /** Renders the page of a transaction, or of a batch that has several. */
 import { jsonText } from '../base/sanitize-output.js'
 import { Card } from '../design/components.js'
-import type { ReportData } from '../inspect/cluster-report-types.js'
+import type { ReportData } from '../inspect/report/report-data.js'
 import { explorerPage } from './page-layout.js'
 import { BatchDetails, OrderFigure, PositionCard, ResultCard, TransactionDetails } from './transaction-cards.js'
 import { TransactionList } from './transaction-list-pages.js'

@@ -13,9 +13,9 @@ import { isFast, predecessorsOf, scoreOf, type Tally } from '../core/model/order
 import { LIMITS } from '../core/model/protocol-limits.js'
 import { type BatchPriority, coordinatorsOf } from '../core/model/signer-priority.js'
 import type { BatchDescription } from '../diagnostics/batch-description.js'
-import { type DescribedBatch, orderDataOf, treeDataOf } from '../inspect/build-diagram-data.js'
-import type { OrderData, Path, TreeData } from '../inspect/diagram-data.js'
-import { batchVotesCodec, deriveFromVotes } from '../inspect/parse-votes-file.js'
+import { type DescribedBatch, orderDataOf, treeDataOf } from '../inspect/batch/build-diagram-data.js'
+import type { OrderData, Path, TreeData } from '../inspect/batch/diagram-data.js'
+import { batchVotesCodec, deriveFromVotes } from '../inspect/order/votes-file.js'
 
 /**
  * One signer’s vote on a batch. `before` lists the conflicting batches that the signer received

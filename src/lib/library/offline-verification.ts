@@ -20,10 +20,10 @@ import {
   type CertificateVerdict,
   readCertificateFile,
   verifyCertificate as verifyCertificateFile,
-} from '../inspect/verify-certificate.js'
-import { type EvidenceVerdict, judgeEvidence } from '../inspect/verify-evidence.js'
-import { type OrderVerdict, verifyOrderFile } from '../inspect/verify-order.js'
-import { readClaim, type SignatureVerdict, verifyClaim } from '../inspect/verify-signature.js'
+} from '../inspect/verification/verify-certificate.js'
+import { type EvidenceVerdict, judgeEvidence } from '../inspect/verification/verify-evidence.js'
+import { type OrderVerdict, verifyOrderFile } from '../inspect/verification/verify-order.js'
+import { readClaim, type SignatureVerdict, verifyClaim } from '../inspect/verification/verify-signature.js'
 import { readProofFile } from '../protocols/results/proof-file.js'
 import { type ProofVerdict, verifyProofFile } from '../protocols/results/verify-proof-file.js'
 

@@ -4,7 +4,7 @@
  */
 
 import type { Message } from '../core/model/message.js'
-import type { Shape } from '../inspect/svg-primitives.js'
+import type { Shape } from '../inspect/drawing/svg-primitives.js'
 
 /** One kind of message, with its name in the legend. */
 export interface MessageStyle {

@@ -4,8 +4,8 @@
  */
 import { MusigError } from '../base/errors.js'
 import type { Message } from '../core/model/message.js'
-import { drawOrderSvg } from '../inspect/batch-order-diagram-svg.js'
-import type { OrderData, TimelineData, TimelineStep } from '../inspect/diagram-data.js'
+import type { OrderData, TimelineData, TimelineStep } from '../inspect/batch/diagram-data.js'
+import { drawOrderSvg } from '../inspect/order/order-svg.js'
 import { EVENT_TEXTS } from './event-descriptions.js'
 import { styleIndexOf } from './message-styles.js'
 import { DEFAULT_PLAY_SCENARIO } from './shareable-simulation-url.js'

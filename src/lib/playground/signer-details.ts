@@ -1,6 +1,6 @@
 /** Describes one signer for the play page: what it received and signed, and who accuses it. */
 import { conflictsWith } from '../core/model/dependency-keys.js'
-import { signerRanges } from '../inspect/signer-numbers.js'
+import { signerRanges } from '../inspect/drawing/signer-numbers.js'
 import { keyLogsOf, longestLogs, predecessorsInView } from '../simulator/queries-on-simulation-history.js'
 import type { Session } from './interactive-session.js'
 

@@ -4,16 +4,16 @@ import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
 import { fake, fakeEd25519 } from '../../../src/lib/bls/fake-signatures.js'
+import type { Client } from '../../../src/lib/client/client.js'
 import {
   chooseVersion,
   outdatedNodesWarning,
 } from '../../../src/lib/cluster/reconfiguration/choose-compatible-version.js'
 import { surveyCluster } from '../../../src/lib/cluster/reconfiguration/probe-signers.js'
 import { leavingKeysOf } from '../../../src/lib/cluster/reconfiguration/proposal-file.js'
+import { OWN_CAPABILITIES } from '../../../src/lib/contract/capabilities.js'
 import { type SignerEntry, signerEntry } from '../../../src/lib/core/model/manifest.js'
 import type { ReconfigurationStep, ReconfigurationVersion } from '../../../src/lib/core/model/reconfiguration.js'
-import type { Client } from '../../../src/lib/node/client/client.js'
-import { OWN_CAPABILITIES } from '../../../src/lib/node/supported-api-features.js'
 import { testManifest } from '../../manifest.js'
 
 function entry(name: string): SignerEntry {

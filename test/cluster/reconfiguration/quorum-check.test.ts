@@ -3,6 +3,8 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
+import type { Client } from '../../../src/lib/client/client.js'
+import { Unauthorized } from '../../../src/lib/client/http-call.js'
 import {
   type Obstacle,
   obstaclesOf,
@@ -18,9 +20,7 @@ import {
 import { checkAgainstSigners } from '../../../src/lib/cluster/reconfiguration/validate-address-of-new-signer.js'
 import { makeManifest, type SignerEntry, signerEntry } from '../../../src/lib/core/model/manifest.js'
 import type { ReconfigurationStep } from '../../../src/lib/core/model/reconfiguration.js'
-import type { Client } from '../../../src/lib/node/client/client.js'
-import { Unauthorized } from '../../../src/lib/node/client/http-call.js'
-import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { testManifest } from '../../manifest.js'
 
 const crypto = loadCrypto()

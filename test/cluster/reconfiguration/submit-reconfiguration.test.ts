@@ -7,8 +7,10 @@ import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
 import { fake, fakeEd25519 } from '../../../src/lib/bls/fake-signatures.js'
+import type { Client } from '../../../src/lib/client/client.js'
 import { approvalSubjectOf, type ProposedSteps } from '../../../src/lib/cluster/reconfiguration/proposal-file.js'
 import { submitReconfiguration } from '../../../src/lib/cluster/reconfiguration/submit-reconfiguration.js'
+import { OWN_CAPABILITIES } from '../../../src/lib/contract/capabilities.js'
 import { type Manifest, makeManifest } from '../../../src/lib/core/model/manifest.js'
 import {
   decodeReconfiguration,
@@ -18,8 +20,6 @@ import {
   validateReconfiguration,
 } from '../../../src/lib/core/model/reconfiguration.js'
 import type { Transaction } from '../../../src/lib/core/model/transaction.js'
-import type { Client } from '../../../src/lib/node/client/client.js'
-import { OWN_CAPABILITIES } from '../../../src/lib/node/supported-api-features.js'
 import { getSigners } from '../../../src/lib/simulator/signer-keys.js'
 
 const crypto = { bls: fake, ed25519: fakeEd25519 }

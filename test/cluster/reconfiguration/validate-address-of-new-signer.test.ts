@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { checkJoinerAddresses } from '../../../src/lib/cluster/reconfiguration/validate-address-of-new-signer.js'
 import { type SignerEntry, signerEntry } from '../../../src/lib/core/model/manifest.js'
-import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { testManifest } from '../../manifest.js'
 
 const crypto = loadCrypto()

@@ -2,7 +2,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { softwareOf, versionLines } from '../../../src/lib/cluster/status/node-versions.js'
-import { OWN_CAPABILITIES } from '../../../src/lib/node/supported-api-features.js'
+import { OWN_CAPABILITIES } from '../../../src/lib/contract/capabilities.js'
 
 const CURRENT = softwareOf({ version: '0.2.0', capabilities: OWN_CAPABILITIES })
 const OLDER = softwareOf({ version: '0.1.0', capabilities: OWN_CAPABILITIES.filter((name) => name !== 'query-fresh') })

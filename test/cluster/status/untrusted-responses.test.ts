@@ -9,6 +9,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { fromCbor } from '../../../src/lib/base/codec.js'
+import { Client } from '../../../src/lib/client/client.js'
 import { ClusterFolder } from '../../../src/lib/cluster/cluster-folder.js'
 import { createCluster } from '../../../src/lib/cluster/local/create-cluster.js'
 import { endpointsOf, obstaclesOf, surveySigners } from '../../../src/lib/cluster/reconfiguration/probe-signers.js'
@@ -23,10 +24,9 @@ import { type Manifest, manifestToJson, nextEpochManifest } from '../../../src/l
 import { makeReconfigurationTransaction, manifestAfter } from '../../../src/lib/core/model/reconfiguration.js'
 import { chainBetween } from '../../../src/lib/core/model/reconfiguration-chain.js'
 import { transactionId, transactionsCodec } from '../../../src/lib/core/model/transaction.js'
-import { Client } from '../../../src/lib/node/client/client.js'
+import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { openKeyFile } from '../../../src/lib/node/keys/keystore.js'
 import { signApproval } from '../../../src/lib/node/keys/manifest-approvals.js'
-import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
 
 const crypto = loadCrypto()
 const home = mkdtempSync(join(tmpdir(), 'musig-untrusted-'))

@@ -18,7 +18,7 @@ import {
 import type { PromiseStatement } from '../../../src/lib/core/model/signed-statement-digests.js'
 import { voteDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import type { Value } from '../../../src/lib/core/model/vote-tally.js'
-import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { isLongRun } from '../../long-run.js'
 import { FAKE } from '../small-cluster.js'
 import { ID, Liars, view } from './evidence-samples.js'

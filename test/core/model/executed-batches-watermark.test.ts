@@ -4,8 +4,8 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
+import { formatWatermark, parseWatermark } from '../../../src/lib/contract/session-token.js'
 import { ExecutedWatermark } from '../../../src/lib/core/model/executed-batches-watermark.js'
-import { formatWatermark, parseWatermark } from '../../../src/lib/execution/session-token-format.js'
 import { freshSeed } from '../../fresh-seed.js'
 
 const seed = freshSeed(1_000_000)

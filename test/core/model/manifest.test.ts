@@ -20,8 +20,8 @@ import {
   type SignerEntry,
   signerEntry,
 } from '../../../src/lib/core/model/manifest.js'
-import { blst } from '../../../src/lib/node/keys/blst-backend.js'
-import { nodeEd25519 } from '../../../src/lib/node/keys/ed25519.js'
+import { blst } from '../../../src/lib/crypto/blst-backend.js'
+import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
 import { isCode, saysWhy } from '../refusal.js'
 
 const HALF = { a: 1, b: 2 }

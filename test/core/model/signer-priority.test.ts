@@ -11,7 +11,7 @@ import { manifestAfter, renewedManifest } from '../../../src/lib/core/model/reco
 import { compareInTie, coordinatorsOf, priorityOf } from '../../../src/lib/core/model/signer-priority.js'
 import { makeBatch, type Transaction } from '../../../src/lib/core/model/transaction.js'
 import { describeBatch } from '../../../src/lib/diagnostics/batch-description.js'
-import { orderSentences } from '../../../src/lib/inspect/order-explanations.js'
+import { orderSentences } from '../../../src/lib/inspect/order/order-explanations.js'
 import { buildTree, deriveOrder, orderOfGroup } from '../../../src/lib/library/derive-order-from-votes.js'
 import type { Scenario } from '../../../src/lib/simulator/scenario.js'
 import { FAKE, HOP_MS, SmallCluster } from '../small-cluster.js'

@@ -21,7 +21,7 @@ import {
   transactionsCodec,
   validateClientSignature,
 } from '../../../src/lib/core/model/transaction.js'
-import { nodeEd25519 } from '../../../src/lib/node/keys/ed25519.js'
+import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { isCode, saysWhy } from '../refusal.js'
 

@@ -6,8 +6,8 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { OrderData } from '../../../src/lib/inspect/diagram-data.js'
-import { deriveFromVotes } from '../../../src/lib/inspect/parse-votes-file.js'
+import type { OrderData } from '../../../src/lib/inspect/batch/diagram-data.js'
+import { deriveFromVotes } from '../../../src/lib/inspect/order/votes-file.js'
 import { isLongRun, longTest } from '../../long-run.js'
 import { type Derived, deriveByText } from '../../oracle/derive.js'
 import { randomVotes, shuffled } from '../../oracle/votes.js'

@@ -1,9 +1,9 @@
 /** The largest valid list of keys fits a request, and a larger request is told the limit. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { API_LIMITS } from '../../../src/lib/contract/api-constants.js'
+import { MAX_FILTER_TERMS } from '../../../src/lib/contract/key-filter.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
-import { MAX_FILTER_TERMS } from '../../../src/lib/execution/key-filter.js'
-import { API_LIMITS } from '../../../src/lib/node/api/api-constants.js'
 import { createApiServer } from '../../../src/lib/node/api/http-server.js'
 import { listen } from '../../../src/lib/node/process/bind-server.js'
 import { freePorts } from '../cluster-fixture.js'

@@ -10,7 +10,7 @@ import { toHex, utf8 } from '../../../src/lib/base/bytes.js'
 import { canonicalJson } from '../../../src/lib/base/canonical-json.js'
 import { toJson } from '../../../src/lib/base/codec.js'
 import { signTransaction, transactionCodec, transactionId } from '../../../src/lib/core/model/transaction.js'
-import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { assertProvedResult, assertProvedValues, startCluster } from '../../replica/results/proof-fixture.js'
 import { putDocument, TOKEN } from '../cluster-fixture.js'
 

@@ -16,8 +16,8 @@ import {
   transactionId,
   transactionsCodec,
 } from '../../../src/lib/core/model/transaction.js'
+import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { API_LIMITS } from '../../../src/lib/node/api/request-validation.js'
-import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
 import type { RunningSigner } from '../../../src/lib/node/signer/running-signer.js'
 import { until } from '../../until.js'
 import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'

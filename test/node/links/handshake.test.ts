@@ -8,7 +8,7 @@ import { toHex } from '../../../src/lib/base/bytes.js'
 import { decodeCbor, encodeCbor, type Plain } from '../../../src/lib/base/cbor.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { manifestAfter } from '../../../src/lib/core/model/reconfiguration.js'
-import { nodeEd25519 } from '../../../src/lib/node/keys/ed25519.js'
+import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
 import {
   AcceptorHandshake,
   DiallerHandshake,

@@ -2,7 +2,7 @@
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
-import { nodeEd25519 } from '../../../src/lib/node/keys/ed25519.js'
+import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
 import { LocalLinks, type LocalSigner } from '../../../src/lib/node/links/in-process-links.js'
 import { createTransport } from '../../../src/lib/node/links/transport.js'
 import { until } from '../../until.js'

@@ -3,12 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
-import {
-  checkFaults,
-  type LinkFault,
-  LinkFaults,
-  requireTestCluster,
-} from '../../../src/lib/node/links/link-fault-injection.js'
+import type { LinkFault } from '../../../src/lib/contract/signer-set.js'
+import { checkFaults, LinkFaults, requireTestCluster } from '../../../src/lib/node/links/link-fault-injection.js'
 import { until } from '../../until.js'
 import { frame, testCluster } from './mesh.js'
 

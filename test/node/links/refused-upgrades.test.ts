@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { connect as connectTls } from 'node:tls'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { linkCertificate } from '../../../src/lib/node/links/self-signed-tls-certificate.js'
+import { linkCertificate } from '../../../src/lib/crypto/link-certificate.js'
 import { type ClusterFiles, clusterFiles } from '../cluster-fixture.js'
 import { startSigner } from '../signers-fixture.js'
 

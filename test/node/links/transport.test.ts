@@ -6,7 +6,7 @@ import { createServer as createTcpServer, type Socket, type Server as TcpServer,
 import { setTimeout as sleep } from 'node:timers/promises'
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
-import { nodeEd25519 } from '../../../src/lib/node/keys/ed25519.js'
+import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
 import { createTransport } from '../../../src/lib/node/links/transport.js'
 import { until } from '../../until.js'
 import { listen, startMesh, startNode, stopAll, testCluster } from './mesh.js'

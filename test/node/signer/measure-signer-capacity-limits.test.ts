@@ -1,7 +1,7 @@
 /** What a running signer reports about its limits, in its status and its metrics. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { Client } from '../../../src/lib/node/client/client.js'
+import { Client } from '../../../src/lib/client/client.js'
 import { warningsOf } from '../../../src/lib/node/process/capacity-limit-warnings.js'
 import { until } from '../../until.js'
 import { clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'

@@ -1,8 +1,8 @@
 /** A signer does not accept a key at which a linked node of an earlier release would stop. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { OWN_CAPABILITIES } from '../../../src/lib/contract/capabilities.js'
 import { validateKeysForOlderNodes } from '../../../src/lib/node/signer/older-nodes.js'
-import { OWN_CAPABILITIES } from '../../../src/lib/node/supported-api-features.js'
 import { skipped } from '../../skip.js'
 
 const KEY = 'x\u0897\u0323'

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { type Evidence, verifyEvidence } from '../../../src/lib/core/model/evidence.js'
-import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { EvidenceStore } from '../../../src/lib/node/signer/evidence-store.js'
 import { Liars } from '../../core/model/evidence-samples.js'
 

@@ -9,6 +9,8 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex, utf8 } from '../../../src/lib/base/bytes.js'
 import { sha256 } from '../../../src/lib/base/hash.js'
+import { Client } from '../../../src/lib/client/client.js'
+import type { NodeStatus } from '../../../src/lib/contract/status.js'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
 import {
   approve,
@@ -16,11 +18,9 @@ import {
   type ReconfigurationStep,
 } from '../../../src/lib/core/model/reconfiguration.js'
 import { type Transaction, transactionId } from '../../../src/lib/core/model/transaction.js'
+import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { installMachineFile } from '../../../src/lib/execution/machine-files.js'
 import { newTransaction } from '../../../src/lib/library/transactions.js'
-import type { NodeStatus } from '../../../src/lib/node/api/node-status.js'
-import { Client } from '../../../src/lib/node/client/client.js'
-import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
 import { ManifestCache } from '../../../src/lib/node/process/manifest-cache.js'
 import { loadConfig } from '../../../src/lib/node/signer/signer-config.js'
 import type { Version } from '../../execution/versions/history.js'

@@ -11,7 +11,7 @@ import { jointSignature } from '../../../src/lib/bls/multi-signature.js'
 import { type Manifest, readManifest } from '../../../src/lib/core/model/manifest.js'
 import { manifestAfter } from '../../../src/lib/core/model/reconfiguration.js'
 import { MAX_SUBJECTS, type Subject } from '../../../src/lib/core/model/result-messages.js'
-import { blst } from '../../../src/lib/node/keys/blst-backend.js'
+import { blst } from '../../../src/lib/crypto/blst-backend.js'
 import { type Fact, leafHash, leafHashes } from '../../../src/lib/protocols/results/facts.js'
 import {
   PROOF_LIMITS,

@@ -7,18 +7,18 @@ import { WebSocket } from 'ws'
 import { toHex, utf8 } from '../../../src/lib/base/bytes.js'
 import { toJson } from '../../../src/lib/base/codec.js'
 import { sha256 } from '../../../src/lib/base/hash.js'
-import type { Manifest, ManifestContent } from '../../../src/lib/core/model/manifest.js'
-import { type Transaction, transactionCodec } from '../../../src/lib/core/model/transaction.js'
-import { valueHash } from '../../../src/lib/machines/keyed-state-digest.js'
 import type {
   EndOfBatch,
   ProofFields,
   ProvedBatch,
   ReceiptProofFields,
   ValuesResponse,
-} from '../../../src/lib/node/api/proved-responses.js'
-import type { TransactionResult } from '../../../src/lib/node/api/response-builders.js'
-import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
+} from '../../../src/lib/contract/proofs.js'
+import type { TransactionResult } from '../../../src/lib/contract/transactions.js'
+import type { Manifest, ManifestContent } from '../../../src/lib/core/model/manifest.js'
+import { type Transaction, transactionCodec } from '../../../src/lib/core/model/transaction.js'
+import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
+import { valueHash } from '../../../src/lib/machines/keyed-state-digest.js'
 import type { PeerConfig } from '../../../src/lib/node/peer/peer-config.js'
 import type { RunningSignerOptions } from '../../../src/lib/node/signer/running-signer-options.js'
 import type { SignerConfig } from '../../../src/lib/node/signer/signer-config.js'

@@ -2,10 +2,10 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../../src/lib/base/bytes.js'
+import { type StreamedResults, unpackResults } from '../../../src/lib/contract/packed-results.js'
+import type { ReceiptProofFields, ValuesResponse } from '../../../src/lib/contract/proofs.js'
+import type { TransactionResult } from '../../../src/lib/contract/transactions.js'
 import { newTransaction } from '../../../src/lib/library/transactions.js'
-import { type StreamedResults, unpackResults } from '../../../src/lib/node/api/encode-transaction-results-compactly.js'
-import type { ReceiptProofFields, ValuesResponse } from '../../../src/lib/node/api/proved-responses.js'
-import type { TransactionResult } from '../../../src/lib/node/api/response-builders.js'
 import { putDocument } from '../../node/cluster-fixture.js'
 import { until } from '../../until.js'
 import {

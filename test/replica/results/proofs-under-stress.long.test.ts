@@ -5,6 +5,8 @@ import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../../src/lib/base/bytes.js'
+import type { ValuesResponse } from '../../../src/lib/contract/proofs.js'
+import type { SignerStatusResponse } from '../../../src/lib/contract/status.js'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
 import {
   approve,
@@ -13,12 +15,10 @@ import {
   type ReconfigurationStep,
 } from '../../../src/lib/core/model/reconfiguration.js'
 import { type Transaction, transactionId } from '../../../src/lib/core/model/transaction.js'
+import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { readMachineCode } from '../../../src/lib/execution/machine-code.js'
 import { installMachineFile } from '../../../src/lib/execution/machine-files.js'
 import { newTransaction } from '../../../src/lib/library/transactions.js'
-import type { ValuesResponse } from '../../../src/lib/node/api/proved-responses.js'
-import type { SignerStatusResponse } from '../../../src/lib/node/api/signer-status.js'
-import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
 import { ManifestCache } from '../../../src/lib/node/process/manifest-cache.js'
 import { loadConfig } from '../../../src/lib/node/signer/signer-config.js'
 import { startPooled } from '../../execution/keyed/runtime-bench.js'

@@ -8,11 +8,11 @@ import type { SeededRandom } from '../../../src/lib/base/prng.js'
 import type { Certificate } from '../../../src/lib/core/model/certificate.js'
 import { type Batch, makeBatch, type Transaction, transactionId } from '../../../src/lib/core/model/transaction.js'
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
+import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import type { ExecutedBatches, ExecutedLog } from '../../../src/lib/execution/executed-transaction-log.js'
 import { Executor } from '../../../src/lib/execution/executor.js'
 import type { LoadedMachine } from '../../../src/lib/execution/loaded-machine.js'
 import { MachineMonitor } from '../../../src/lib/execution/state-machine-monitor.js'
-import { loadCrypto } from '../../../src/lib/node/keys/select-crypto-backend.js'
 import { takeBack } from '../../node/signer/rollback-fixture.js'
 
 const crypto = loadCrypto()

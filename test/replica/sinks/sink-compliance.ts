@@ -4,8 +4,9 @@
 import type { Test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
+import type { SinkStatus } from '../../../src/lib/contract/status.js'
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
-import { SinkFeeder, type SinkStatus } from '../../../src/lib/replica/sinks/sink-delivery.js'
+import { SinkFeeder } from '../../../src/lib/replica/sinks/sink-delivery.js'
 import type {
   HeldRecord,
   KeyNames,

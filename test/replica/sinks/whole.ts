@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs'
 import * as assert from 'uvu/assert'
-import type { Client } from '../../../src/lib/node/client/client.js'
+import type { Client } from '../../../src/lib/client/client.js'
 import type { SinkRecord } from '../../../src/lib/replica/sinks/sink-interface.js'
 
 /** The fields of a record that are checked. */

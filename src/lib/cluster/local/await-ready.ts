@@ -3,9 +3,8 @@
  * without waiting for batches that were in flight when the signers stopped.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Brief } from '../../node/api/node-status.js'
-import type { SignerStatusResponse } from '../../node/api/signer-status.js'
-import { Client } from '../../node/client/client.js'
+import { Client } from '../../client/client.js'
+import type { Brief, SignerStatusResponse } from '../../contract/status.js'
 import { activeSigners, type ClusterFolder, type ClusterRecord, type SignerRecord } from '../cluster-folder.js'
 import { processGroups, restoreProgress, STALL_MS, startFailure, statusOf } from './launch-signers.js'
 import { type StartedProcess, unpausedProcesses } from './process-control.js'

@@ -3,7 +3,7 @@
  * by the errors in their logs, and tells the operator how to recover each of them.
  */
 import { shellWord } from '../../base/errors.js'
-import type { NodeRef } from '../../node/client/client.js'
+import type { NodeRef } from '../../client/client.js'
 import { PEER_KEY_ADVICE } from '../../node/keys/peer-key.js'
 import { ADVICE } from '../../storage/store-errors.js'
 import { type ClusterFolder, type ClusterRecord, clusterFlagSuffix, nodeArgument, nodeName } from '../cluster-folder.js'

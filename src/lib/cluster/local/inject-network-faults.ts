@@ -5,11 +5,12 @@
  * `saved-network-faults.ts` defines the faults.
  */
 import { MusigError } from '../../base/errors.js'
+import { Client } from '../../client/client.js'
+import { readToken } from '../../client/cluster-file.js'
+import { LOSS_DENOMINATOR } from '../../contract/signer-set.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
-import { Client } from '../../node/client/client.js'
-import { readToken } from '../../node/client/read-cluster-addresses.js'
-import { LOSS_DENOMINATOR, requireTestCluster } from '../../node/links/link-fault-injection.js'
+import { requireTestCluster } from '../../node/links/link-fault-injection.js'
 import { type ClusterFolder, type ClusterRecord, clusterFlagSuffix, type SignerRecord } from '../cluster-folder.js'
 import { withLockedCluster } from '../cluster-lock.js'
 import { processGroups } from './launch-signers.js'

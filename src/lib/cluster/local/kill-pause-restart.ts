@@ -4,7 +4,7 @@
  * one process.
  */
 import { MusigError } from '../../base/errors.js'
-import type { NodeRef } from '../../node/client/client.js'
+import type { NodeRef } from '../../client/client.js'
 import {
   type ClusterFolder,
   type ClusterRecord,

@@ -5,10 +5,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
+import { Client } from '../../client/client.js'
+import type { Brief, PeerStatusResponse } from '../../contract/status.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
-import type { Brief } from '../../node/api/node-status.js'
-import type { PeerStatusResponse } from '../../node/api/peer-status.js'
-import { Client } from '../../node/client/client.js'
 import type { PeerConfig } from '../../node/peer/peer-config.js'
 import { type ClusterFolder, type ClusterRecord, nodeArgument, type PeerRecord } from '../cluster-folder.js'
 import { readPeerStatus } from '../status/validate-status-responses.js'

@@ -7,10 +7,9 @@
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs'
 import { toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
-import type { Brief } from '../../node/api/node-status.js'
-import type { SignerStatusResponse } from '../../node/api/signer-status.js'
-import type { Client, NodeRef } from '../../node/client/client.js'
-import { Unauthorized } from '../../node/client/http-call.js'
+import type { Client, NodeRef } from '../../client/client.js'
+import { Unauthorized } from '../../client/http-call.js'
+import type { Brief, SignerStatusResponse } from '../../contract/status.js'
 import type { SignerConfig } from '../../node/signer/signer-config.js'
 import { LEGACY_RESTORING, RESTORING } from '../../replica/checkpoints/restore-progress.js'
 import {

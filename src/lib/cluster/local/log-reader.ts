@@ -4,7 +4,7 @@
  */
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs'
 import type { Id } from '../../base/bytes.js'
-import type { NodeRef } from '../../node/client/client.js'
+import type { NodeRef } from '../../client/client.js'
 import { type ClusterFolder, nodeArgument, nodeRecord } from '../cluster-folder.js'
 import { requireLocalCluster } from '../remote-cluster.js'
 

@@ -8,10 +8,10 @@ import { rm } from 'node:fs/promises'
 import { type Decoded, fromJson, list, object, toJson, uint } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import { excerpt } from '../../base/normalize-user-input.js'
+import { type LinkFault, LOSS_DENOMINATOR, MAX_DELAY_MS } from '../../contract/signer-set.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
-import { type LinkFault, LOSS_DENOMINATOR, MAX_DELAY_MS } from '../../node/links/link-fault-injection.js'
 import { type ClusterFolder, type ClusterRecord, readJson, type SignerRecord, writeJson } from '../cluster-folder.js'
 
 const signer = uint(LIMITS.signers)

@@ -5,8 +5,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
+import type { FatalTransaction } from '../../contract/machine-status.js'
 import type { Manifest } from '../../core/model/manifest.js'
-import type { FatalTransaction } from '../../execution/halt.js'
 import { confirmedFatalTransactions } from './check-machine-step.js'
 import { type ClusterAccess, isVoting, surveyCluster } from './probe-signers.js'
 

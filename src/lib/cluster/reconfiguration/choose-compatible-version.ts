@@ -5,13 +5,13 @@
 import { toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { listOf } from '../../base/normalize-user-input.js'
+import { CAPABILITIES } from '../../contract/capabilities.js'
 import {
   type ReconfigurationStep,
   type ReconfigurationVersion,
   validateStepVersion,
 } from '../../core/model/reconfiguration.js'
 import { isMachineStep } from '../../core/model/state-machine-steps.js'
-import { CAPABILITIES } from '../../node/supported-api-features.js'
 import type { Survey } from './probe-signers.js'
 import { capabilityFor, leavingKeysOf, type ProposedSteps } from './proposal-file.js'
 import { isTransient } from './quorum-check.js'

@@ -7,6 +7,7 @@ import { equalBytes, toHex } from '../../base/bytes.js'
 import { bytes, type Decoded, fromJson, list, object, rejectValue, text, toJson } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
 import type { Crypto } from '../../bls/backend.js'
+import type { Capability } from '../../contract/capabilities.js'
 import { loadManifest, type Manifest, manifestToJson } from '../../core/model/manifest.js'
 import {
   addedSignerOf,
@@ -24,7 +25,6 @@ import {
 import { isMachineStep } from '../../core/model/state-machine-steps.js'
 import { type ApprovalSubject, type Approvals, genesisSubject } from '../../node/keys/manifest-approvals.js'
 import { checkAddresses } from '../../node/process/validate-advertised-addresses.js'
-import type { Capability } from '../../node/supported-api-features.js'
 import { linkUrl } from '../../system/address-validation.js'
 
 const codec = object({

@@ -4,12 +4,12 @@
  * ones.
  */
 import { invariant } from '../../base/errors.js'
+import type { StateContent } from '../../contract/state-export.js'
 import { type ApplyResult, CallGroupBuilder } from '../../execution/keyed/call-group.js'
 import { GroupProgress } from '../../execution/keyed/group-progress.js'
 import type { KeyedCalls } from '../../execution/keyed/keyed-calls.js'
 import type { MachineCode } from '../../execution/machine-code.js'
 import type { Task } from '../../execution/machine-runtime.js'
-import type { StateContent } from '../../execution/state-export-format.js'
 import { MachineThread } from '../../execution/threads/machine-thread.js'
 import { packTransactions } from '../../execution/threads/packed-transactions.js'
 import type { WholeStateCalls } from '../../execution/threads/whole-state-calls.js'

@@ -1,6 +1,7 @@
 /** The settings of a cluster that an export records, and how those of a new cluster differ. */
+
+import type { ExportHeader } from '../../contract/state-export.js'
 import type { Manifest } from '../../core/model/manifest.js'
-import type { ExportHeader } from '../../execution/state-export-format.js'
 
 /** Lists the settings under their names in a manifest. `none` stands for an absent field. */
 export function settingsOf(manifest: Manifest): NonNullable<ExportHeader['settings']> {

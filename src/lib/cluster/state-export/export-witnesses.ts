@@ -5,10 +5,10 @@
 import { toHex } from '../../base/bytes.js'
 import { fromJson, id, nullable, object, oneOf, text, uint } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
+import type { Client } from '../../client/client.js'
+import type { StateDigestResponse } from '../../contract/state.js'
+import type { ExportedState, ExportHeader } from '../../contract/state-export.js'
 import type { Manifest } from '../../core/model/manifest.js'
-import type { ExportedState, ExportHeader } from '../../execution/state-export-format.js'
-import type { StateDigestResponse } from '../../node/api/state-witness.js'
-import type { Client } from '../../node/client/client.js'
 import { resultThreshold } from '../../protocols/results/proof.js'
 import type { SignerRecord } from '../cluster-folder.js'
 

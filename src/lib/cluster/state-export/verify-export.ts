@@ -1,9 +1,9 @@
 /** Verifies that the content of a state export has the digest that its header states. */
 import type { Id } from '../../base/bytes.js'
 import { invariant, MusigError } from '../../base/errors.js'
+import type { ExportedState, ExportHeader, ExportTrailer } from '../../contract/state-export.js'
 import { restoreExportedSnapshot } from '../../execution/genesis-state.js'
 import { openExportFile } from '../../execution/state-export-file.js'
-import type { ExportedState, ExportHeader, ExportTrailer } from '../../execution/state-export-format.js'
 import { loadMachine, machineFileName } from '../../execution/state-machine-loader.js'
 import { isMachineFile, parseMachineName } from '../../machines/state-machine-versions.js'
 

@@ -1,7 +1,8 @@
 /** Reads the limits that nodes report, and turns them into the warnings of `cluster status`. */
 import { getOrAdd } from '../../base/collections.js'
 import { plain } from '../../base/sanitize-output.js'
-import { type LimitUsage, type LimitWarning, warningsOf } from '../../node/process/capacity-limit-warnings.js'
+import type { LimitUsage } from '../../contract/status.js'
+import { type LimitWarning, warningsOf } from '../../node/process/capacity-limit-warnings.js'
 import { formatSignerRanges } from '../local/saved-network-faults.js'
 
 /** A warning about a limit, and the node that reported the usage. */

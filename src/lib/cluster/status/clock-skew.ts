@@ -1,6 +1,6 @@
 /** Finds the signers whose clocks are wrong, from what all signers have measured. */
 import { SKEW_WARNING_MS, skewText } from '../../base/time.js'
-import type { ClockStatus } from '../../node/process/cluster-time.js'
+import type { ClockStatus } from '../../contract/status.js'
 
 /** A signer's clock, as `cluster status --json` prints it. */
 export interface SignerClock {

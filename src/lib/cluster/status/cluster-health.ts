@@ -3,7 +3,7 @@
  * commits is not called healthy while a signer is down, cut off or provably faulty.
  */
 
-import { signerRanges } from '../../inspect/signer-numbers.js'
+import { signerRanges } from '../../inspect/drawing/signer-numbers.js'
 import { clusterFlagSuffix } from '../cluster-folder.js'
 import { isRemoteCluster } from '../remote-cluster.js'
 import { limitLines } from './capacity-limit-reports.js'

@@ -2,8 +2,8 @@
  * Fetches the digests of a cluster's nodes. This is a second request after the one for their state,
  * so that a node whose digests are slow is never taken to be unresponsive.
  */
-import type { Client } from '../../node/client/client.js'
-import type { Capability } from '../../node/supported-api-features.js'
+import type { Client } from '../../client/client.js'
+import type { Capability } from '../../contract/capabilities.js'
 import { formatSignerRanges } from '../local/saved-network-faults.js'
 import type { Software } from './node-versions.js'
 import { readDigests } from './validate-status-responses.js'

@@ -5,20 +5,24 @@
 
 import { toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
+import { Client } from '../../client/client.js'
+import { Unauthorized } from '../../client/http-call.js'
+import type { MachineStatus } from '../../contract/machine-status.js'
+import type {
+  Brief,
+  ClockStatus,
+  Health,
+  LimitUsage,
+  PeerHealth,
+  SignerStatusResponse,
+  SinkStatus,
+  Suspicion,
+  Wait,
+} from '../../contract/status.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
 import type { StateRecoveryProgress } from '../../core/state-loss/state-recovery.js'
 import { isMachineFile } from '../../machines/state-machine-versions.js'
-import type { Brief, MachineStatus } from '../../node/api/node-status.js'
-import type { Wait } from '../../node/api/oldest-wait.js'
-import type { PeerHealth } from '../../node/api/peer-status.js'
-import type { Health, SignerStatusResponse } from '../../node/api/signer-status.js'
-import { Client } from '../../node/client/client.js'
-import { Unauthorized } from '../../node/client/http-call.js'
-import type { LimitUsage } from '../../node/process/capacity-limit-warnings.js'
-import type { ClockStatus } from '../../node/process/cluster-time.js'
-import type { Suspicion } from '../../node/process/suspected-signers.js'
-import type { SinkStatus } from '../../replica/sinks/sink-delivery.js'
 import type { ClusterFolder, ClusterRecord, PeerRecord, SignerRecord } from '../cluster-folder.js'
 import { attackOf, processName } from '../local/configure-byzantine-signers.js'
 import { type NetworkState, networkOf } from '../local/inject-network-faults.js'

@@ -4,7 +4,7 @@
  */
 import { MusigError } from '../../base/errors.js'
 import { safeReason } from '../../base/sanitize-output.js'
-import type { LinkProblem } from '../../node/links/link-failure-reasons.js'
+import type { LinkProblem } from '../../contract/status.js'
 import { formatSignerRanges } from '../local/saved-network-faults.js'
 
 /** The connection failures to and from one node. */

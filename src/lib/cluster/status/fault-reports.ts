@@ -5,13 +5,11 @@
 
 import { basename } from 'node:path'
 import { MusigError } from '../../base/errors.js'
-import type { Brief } from '../../node/api/node-status.js'
-import type { ParticipationResponse } from '../../node/api/participation-statistics.js'
-import type { PeerStatusResponse } from '../../node/api/peer-status.js'
-import type { EvidenceSummary, SignerStatusResponse } from '../../node/api/signer-status.js'
-import type { Client, NodeRef } from '../../node/client/client.js'
-import { Unauthorized } from '../../node/client/http-call.js'
-import { queryAll, RESPONSE_TIMEOUT_MS } from '../../node/client/query-all-nodes.js'
+import type { Client, NodeRef } from '../../client/client.js'
+import { Unauthorized } from '../../client/http-call.js'
+import { queryAll, RESPONSE_TIMEOUT_MS } from '../../client/query-all-nodes.js'
+import type { ParticipationResponse } from '../../contract/signer-set.js'
+import type { Brief, EvidenceSummary, PeerStatusResponse, SignerStatusResponse } from '../../contract/status.js'
 import { nodeName } from '../cluster-folder.js'
 import { readPeerStatus, readSignerStatus } from './validate-status-responses.js'
 

@@ -5,13 +5,13 @@
  */
 import { type Id, toHex } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
+import type { Client } from '../../client/client.js'
+import { Unauthorized } from '../../client/http-call.js'
+import { RESPONSE_TIMEOUT_MS } from '../../client/query-all-nodes.js'
 import { type Manifest, manifestToJson } from '../../core/model/manifest.js'
 import { manifestOfEpoch } from '../../core/model/reconfiguration.js'
 import { followChain } from '../../core/model/reconfiguration-chain.js'
-import type { Client } from '../../node/client/client.js'
-import { Unauthorized } from '../../node/client/http-call.js'
-import { RESPONSE_TIMEOUT_MS } from '../../node/client/query-all-nodes.js'
-import { loadCrypto } from '../../node/keys/select-crypto-backend.js'
+import { loadCrypto } from '../../crypto/load-crypto.js'
 import { resultThreshold } from '../../protocols/results/proof.js'
 import { activeSigners, type ClusterRecord } from '../cluster-folder.js'
 

@@ -1,7 +1,7 @@
 /** The software versions and capabilities of a cluster's nodes, as `cluster status` shows them. */
 import { excerpt } from '../../base/normalize-user-input.js'
-import type { NodeStatus } from '../../node/api/node-status.js'
-import { CAPABILITIES_HEADER, capabilitiesOf, OWN_CAPABILITIES } from '../../node/supported-api-features.js'
+import { CAPABILITIES_HEADER, capabilitiesOf, OWN_CAPABILITIES } from '../../contract/capabilities.js'
+import type { NodeStatus } from '../../contract/status.js'
 import { formatSignerRanges } from '../local/saved-network-faults.js'
 
 /** The version and capabilities that a node reports. Both are null if the node does not respond. */

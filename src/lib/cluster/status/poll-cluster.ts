@@ -1,7 +1,8 @@
 /** Polls a cluster once for everything that decides its health. */
-import { FaultCollector } from '../../inspect/fault-collector.js'
-import { Client } from '../../node/client/client.js'
-import { loadCrypto } from '../../node/keys/select-crypto-backend.js'
+
+import { Client } from '../../client/client.js'
+import { loadCrypto } from '../../crypto/load-crypto.js'
+import { FaultCollector } from '../../inspect/faults/fault-collector.js'
 import { ClusterFolder } from '../cluster-folder.js'
 import type { ClusterLocation } from '../open-cluster-client.js'
 import type { Poll } from './cluster-health.js'

@@ -1,9 +1,10 @@
 /** Decides from the signers' reports whether a cluster is stalled, and says what waits for whom. */
+
+import type { LimitUsage, Wait } from '../../contract/status.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { defaultExpiry } from '../../core/model/retention.js'
-import { signerRanges } from '../../inspect/signer-numbers.js'
-import { AWAITED, isOverdue, stallThresholdOf, type Wait } from '../../node/api/oldest-wait.js'
-import type { LimitUsage } from '../../node/process/capacity-limit-warnings.js'
+import { signerRanges } from '../../inspect/drawing/signer-numbers.js'
+import { AWAITED, isOverdue, stallThresholdOf } from '../../node/api/oldest-wait.js'
 import { clusterFlagSuffix } from '../cluster-folder.js'
 
 /** Work that has waited too long. */

@@ -8,7 +8,7 @@
  * machine.
  */
 import { fromHex, type Id, toHex } from '../../base/bytes.js'
-import type { HistoryEntry, HistoryResponse } from '../../execution/state-digest-history.js'
+import type { HistoryEntry, HistoryResponse } from '../../contract/state.js'
 
 /** A signer or peer, by its index. */
 export type ComparedNode = { signer: number } | { peer: number }

@@ -3,8 +3,8 @@
  * transactions. The data comes from `state-machine-divergence.ts` and from the nodes' reports.
  */
 
+import type { MachineStatus } from '../../contract/machine-status.js'
 import { SLOW_APPLY_MS } from '../../execution/state-machine-monitor.js'
-import type { MachineStatus } from '../../node/api/node-status.js'
 import { DIVERGENCE_FILE, describeDifference } from '../../replica/results/divergence-state.js'
 import { clusterFlagSuffix } from '../cluster-folder.js'
 import { formatSignerRanges } from '../local/saved-network-faults.js'

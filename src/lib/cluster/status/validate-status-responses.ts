@@ -4,11 +4,9 @@
  * Unknown fields are allowed for later releases, and optional ones may be missing in earlier ones.
  */
 import { MusigError } from '../../base/errors.js'
-import type { HistoryResponse } from '../../execution/state-digest-history.js'
-import type { Brief, NodeStatus } from '../../node/api/node-status.js'
-import type { PeerStatusResponse } from '../../node/api/peer-status.js'
-import type { Health, SignerStatusResponse } from '../../node/api/signer-status.js'
-import type { Client, ReadOptions } from '../../node/client/client.js'
+import type { Client, ReadOptions } from '../../client/client.js'
+import type { HistoryResponse } from '../../contract/state.js'
+import type { Brief, Health, NodeStatus, PeerStatusResponse, SignerStatusResponse } from '../../contract/status.js'
 
 type Check = (value: unknown) => boolean
 type Fields = Readonly<Record<string, Check>>

@@ -1,6 +1,6 @@
 /** Finds the transaction that a cluster executed last. */
 import type { Id } from '../../base/bytes.js'
-import { queryAll } from '../../node/client/query-all-nodes.js'
+import { queryAll } from '../../client/query-all-nodes.js'
 import { activeSigners } from '../cluster-folder.js'
 import type { ClusterConnection } from '../open-cluster-client.js'
 

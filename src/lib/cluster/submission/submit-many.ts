@@ -6,8 +6,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
+import type { ClientResult } from '../../client/verify-results.js'
 import { type Transaction, transactionId } from '../../core/model/transaction.js'
-import type { ClientResult } from '../../node/client/verify-results.js'
 import { type ClusterConnection, withCluster } from '../open-cluster-client.js'
 import { findCurrentMachine } from './find-current-machine.js'
 import {

@@ -6,12 +6,12 @@
 import { randomBytes } from 'node:crypto'
 import { MusigError } from '../../base/errors.js'
 import type { LockedKey, Passphrase } from '../../base/passphrase.js'
+import type { SubmitOptions } from '../../client/client.js'
+import type { ClientResult } from '../../client/verify-results.js'
 import { defaultExpiry } from '../../core/model/retention.js'
 import { signTransaction, type Transaction, transactionId } from '../../core/model/transaction.js'
+import { nodeEd25519 } from '../../crypto/ed25519.js'
 import { isMachineFile, parseMachineName } from '../../machines/state-machine-versions.js'
-import type { SubmitOptions } from '../../node/client/client.js'
-import type { ClientResult } from '../../node/client/verify-results.js'
-import { nodeEd25519 } from '../../node/keys/ed25519.js'
 import { type ClusterFolder, clusterFlagSuffix } from '../cluster-folder.js'
 import {
   type ClusterConnection,

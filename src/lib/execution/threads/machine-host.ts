@@ -1,6 +1,6 @@
 /** What the calls of a machine thread use to run the user's code and to report on it. */
 import type { Id } from '../../base/bytes.js'
-import type { MachineCall } from '../state-machine-monitor.js'
+import type { MachineCall } from '../../contract/machine-status.js'
 import type { Program } from './program.js'
 import type { MachineLimits, StepCall } from './thread-protocol.js'
 

@@ -6,9 +6,10 @@
 import { MessageChannel, type MessagePort, receiveMessageOnPort, type Worker } from 'node:worker_threads'
 import { type Id, shorten } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
+import type { MachineCall } from '../../contract/machine-status.js'
 import { startThread } from '../../system/worker-threads.js'
 import type { MachineCode } from '../machine-code.js'
-import type { MachineCall, MachineLog } from '../state-machine-monitor.js'
+import type { MachineLog } from '../state-machine-monitor.js'
 import {
   MACHINE_LIMITS,
   type MachineLimits,

@@ -5,9 +5,9 @@
 import type { MessagePort } from 'node:worker_threads'
 import type { Id } from '../../base/bytes.js'
 import type { ErrorCode } from '../../base/errors.js'
+import { MACHINE_CALLS, type MachineCall } from '../../contract/machine-status.js'
 import { MAX_RECEIPT_BYTES } from '../../machines/receipt-validation.js'
 import type { MachineCode } from '../machine-code.js'
-import { MACHINE_CALLS, type MachineCall } from '../state-machine-monitor.js'
 
 /** Time and size limits for a custom state machine. */
 export const MACHINE_LIMITS = {

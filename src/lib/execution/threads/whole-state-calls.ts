@@ -5,11 +5,11 @@
  */
 import { type Id, shorten, toHex } from '../../base/bytes.js'
 import { invariant, MusigError } from '../../base/errors.js'
+import type { MachineCall } from '../../contract/machine-status.js'
 import type { Transaction } from '../../core/model/transaction.js'
 import { queryFailure } from '../../machines/query-answers.js'
 import { type Position, type Receipt, withTimeMs } from '../../machines/state-machine.js'
 import { copyTransaction, messageOf } from '../../machines/untrusted-calls.js'
-import type { MachineCall } from '../state-machine-monitor.js'
 import type { MachineHost } from './machine-host.js'
 import { type PackedTransactions, unpackTransactions } from './packed-transactions.js'
 import { wholeStateMethodsOf } from './whole-state-methods.js'

@@ -1,10 +1,10 @@
 /** Adds proofs to the responses about executed transactions (api.md, *Proofs*). */
 import type { Id } from '../../base/bytes.js'
+import type { ProvedBatch, ReceiptProofFields } from '../../contract/proofs.js'
+import type { TransactionResult } from '../../contract/transactions.js'
 import type { BatchFact } from '../../protocols/results/facts.js'
 import type { FactAddress } from '../../protocols/results/result-certificate.js'
 import type { NodeResults } from '../../replica/results/node-results.js'
-import type { ProvedBatch, ReceiptProofFields } from './proved-responses.js'
-import type { TransactionResult } from './response-builders.js'
 
 /** The part of a node that obtains result certificates. */
 export type Certifier = Pick<NodeResults, 'certify'>

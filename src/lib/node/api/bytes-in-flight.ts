@@ -2,8 +2,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { getOrAdd } from '../../base/collections.js'
+import { API_LIMITS } from '../../contract/api-constants.js'
 import { ByteBudget, type Lease } from '../../system/byte-budget.js'
-import { API_LIMITS } from './api-constants.js'
 
 export class BytesInFlight {
   /** The budgets are separate, so that a client that may only read cannot block submissions. */

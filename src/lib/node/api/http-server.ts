@@ -5,7 +5,7 @@
 import { createServer, IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http'
 import { createServer as createSecureServer } from 'node:https'
 import type { Duplex } from 'node:stream'
-import { tlsOptionsFor } from '../links/link-tls.js'
+import { tlsOptionsFor } from '../../crypto/link-agent.js'
 import { preferWebCertificate, type SniCallback } from './browser-tls-certificate.js'
 import { API_LIMITS, errorResponse, HttpError } from './request-validation.js'
 

@@ -2,7 +2,9 @@
  * Finds the work that has waited longest at a signer, and defines when such waits mean that
  * the cluster is stalled (operating/monitoring.md, *The cluster is stalled*).
  */
+
 import type { Id } from '../../base/bytes.js'
+import type { Wait } from '../../contract/status.js'
 import type { QueuedTransaction } from '../../core/batching/transaction-selection.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import type { Manifest } from '../../core/model/manifest.js'
@@ -16,13 +18,6 @@ export const AWAITED: Record<Wait['awaits'], string> = {
   predecessor: 'an earlier batch that is not decided or has not arrived',
   epoch: 'a quorum to end the epoch',
   execution: 'the state machine',
-}
-
-/** A transaction that a signer has accepted and not finished. A batch is named by its first one. */
-export interface Wait {
-  txId: Id
-  awaits: 'batch' | 'decision' | 'predecessor' | 'epoch' | 'execution'
-  waitedMs: number
 }
 
 /** A batch normally needs at most one recovery, so this many timeouts mean that recovery fails. */

@@ -3,7 +3,9 @@
  * which signers appear in the latest certificates. They are computed on request from the journal
  * and the timelines of recent batches.
  */
+
 import { countBits, setBitsOf, unionOf } from '../../base/bitmap.js'
+import type { ParticipationResponse, Percentiles } from '../../contract/signer-set.js'
 import type { Certificate } from '../../core/model/certificate.js'
 import type { BatchTimeline, TimelineEvent, TimelineEventKind } from '../../diagnostics/batch-timeline.js'
 import { rounded } from '../../diagnostics/phase-durations.js'
@@ -14,37 +16,6 @@ import type { NodeState } from './response-builders.js'
  * have to be read from disk, which blocks the node.
  */
 const MAX_COUNTED_DECISIONS = 32
-
-/** The 50th, 95th and 99th percentile of a latency, in milliseconds. */
-export interface Percentiles {
-  p50: number
-  p95: number
-  p99: number
-}
-
-/** Statistics on how the signers participate in decisions, as one node sees them. */
-export interface ParticipationResponse {
-  /** This node's votes on recent batches. `missed` counts batches executed without its vote. */
-  votes: { given: number; missed: number }
-  /**
-   * The time from the arrival of a batch at this node until its own vote, the decision and the
-   * execution. Null if the node has no recent timings.
-   */
-  latencyMs: { vote: Percentiles | null; commit: Percentiles | null; execute: Percentiles | null }
-  /** How many of the latest decisions of this epoch were counted. */
-  decisions: number
-  /**
-   * How many of these decisions were contested: no quorum of signers voted the same arrival view.
-   * Nodes of earlier releases do not report it.
-   */
-  contested?: number
-  /**
-   * For each signer, the number of counted certificates that include it, and the number of
-   * consecutive latest certificates that do not. A certificate needs only a quorum, so a correct
-   * signer may be missing from some.
-   */
-  signers: { signer: number; counted: number; missingInARow: number }[]
-}
 
 /** Builds the response to GET /api/conduct. */
 export function participationResponse({ manifest, journal, timeline }: NodeState): ParticipationResponse {

@@ -3,55 +3,12 @@
  * is. Also defines when a peer counts as caught up. `response-builders.ts` builds the responses
  * about transactions and batches.
  */
+
 import { toHex } from '../../base/bytes.js'
+import type { Brief, PeerHealth, PeerStatusResponse } from '../../contract/status.js'
 import type { Learner } from '../../protocols/following/learner.js'
 import type { StateSyncProgress } from '../../protocols/state-sync/state-sync.js'
-import { type Brief, type NodeStatus, type NodeStatusSource, nodeStatusOf } from './node-status.js'
-
-/**
- * Whether a peer keeps up with the signers.
- *
- * - `level`: the peer is caught up, or was within the last ten seconds.
- * - `behind`: the peer has not executed everything that the signers report.
- * - `no signer`: the peer has no link to any signer.
- * - `left behind`: the peer lacks batches that all connected signers have pruned.
- * - `begins`: the peer is in state sync: it fetches a snapshot, or has signers confirm it.
- * - `halted`: the peer has stopped executing; `machine` in its status has the reason.
- * - `diverged`: the peer serves no results, because its own differ from certified ones.
- */
-export type PeerHealth = 'level' | 'behind' | 'no signer' | 'left behind' | 'begins' | 'halted' | 'diverged'
-
-/** A peer's status. */
-export interface PeerStatusResponse extends NodeStatus {
-  role: 'peer'
-  /** The peer's public link key, in hex. */
-  key: string
-  health: PeerHealth
-  /**
-   * How many signers must report the same log before the peer executes a batch. With 0, the batch's
-   * certificate is enough.
-   */
-  confirm: number
-  follows: number[]
-  /** The signers that sent invalid data and are temporarily ignored. */
-  distrusted: number[]
-  /**
-   * The number of executed batches that each signer reports. Null if the signer has not reported
-   * since it connected, or is ignored.
-   */
-  signers: { index: number; executed: number | null }[]
-  /** The number of batches that wait for earlier batches or for confirmation. */
-  waiting: number
-  /**
-   * By how many batches the peer trails a count that at least one honest signer has reached. Null
-   * if too few signers have reported their counts.
-   */
-  behind: number | null
-  /** Milliseconds since the peer was last caught up: 0 if it is now, and null if it never was. */
-  behindMs: number | null
-  /** The progress of state sync; null if no state sync is running. */
-  beginning: StateSyncProgress | null
-}
+import { type NodeStatusSource, nodeStatusOf } from './node-status.js'
 
 /** The state of a running peer from which its status is built. */
 export interface PeerStatusSource extends NodeStatusSource {

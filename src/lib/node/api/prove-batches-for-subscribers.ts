@@ -1,11 +1,11 @@
 /** Builds the message that ends each batch of a subscription with proofs (api.md, *Proofs*). */
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
+import type { KeyFilter } from '../../contract/key-filter.js'
+import type { EndOfBatch } from '../../contract/proofs.js'
 import type { KnownBatch } from '../../core/journal/batch-state.js'
-import type { KeyFilter } from '../../execution/key-filter.js'
 import type { FactAddress } from '../../protocols/results/result-certificate.js'
 import type { Certifier } from './add-proofs.js'
-import type { EndOfBatch } from './proved-responses.js'
 import type { NodeState } from './response-builders.js'
 
 export class BatchProofs {

@@ -2,8 +2,8 @@
 import type { ServerResponse } from 'node:http'
 import { inChunks } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
+import { API_LIMITS, PARTS_TYPE } from '../../contract/api-constants.js'
 import type { Lease } from '../../system/byte-budget.js'
-import { API_LIMITS, PARTS_TYPE } from './api-constants.js'
 
 /** A longer list is encoded in pieces, because each of its items may be a receipt of 1 MiB. */
 const ITEMS_PER_PIECE = 16

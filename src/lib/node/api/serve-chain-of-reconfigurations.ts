@@ -1,18 +1,11 @@
 /** Serves `GET /api/reconfigurations` (protocol/epochs.md, *The chain for clients*). */
+
 import { MusigError } from '../../base/errors.js'
+import type { ReconfigurationsResponse } from '../../contract/signer-set.js'
 import type { Epochs } from '../../core/journal/epochs.js'
 import type { Journal } from '../../core/journal/journal.js'
 import { chainBetween } from '../../core/model/reconfiguration-chain.js'
 import { wholeNumber } from './url-parameters.js'
-
-/** The response to `GET /api/reconfigurations`. */
-export interface ReconfigurationsResponse {
-  /** The epoch to which the chain leads. */
-  epoch: number
-  reconfigurations: unknown[]
-  /** The height at which the key logs of `epoch` begin. Present only for the current epoch. */
-  heightOffset?: number
-}
 
 /** Returns the chain between the epochs that the parameters `after` and `until` name. */
 export function listReconfigurations(epochs: Epochs, url: URL): ReconfigurationsResponse {

@@ -2,38 +2,13 @@
  * Builds the API responses from which diagrams are drawn: the description of a batch, the group of
  * batches in one diagram, and the timeline of a batch. `diagnostics/` computes the descriptions.
  */
+
 import type { Id } from '../../base/bytes.js'
+import type { DescriptionResponse, GroupResponse, TimelineResponse } from '../../contract/batches.js'
 import type { KnownBatch } from '../../core/journal/batch-state.js'
-import {
-  type BatchDescription,
-  type BatchStatus,
-  describeBatch,
-  neighboursOf,
-  statusOf,
-} from '../../diagnostics/batch-description.js'
-import { phase3MsOf, type TimelineEvent } from '../../diagnostics/batch-timeline.js'
+import { describeBatch, neighboursOf, statusOf } from '../../diagnostics/batch-description.js'
+import { phase3MsOf } from '../../diagnostics/batch-timeline.js'
 import { knownBatch, manifestOf, type NodeState } from './response-builders.js'
-
-/** The votes, accepts and aggregation tree of a batch, as one node saw them. */
-export interface DescriptionResponse extends BatchDescription {
-  /** The epoch of the batch. Signers are numbered as in its manifest. */
-  epoch: number
-}
-
-/**
- * A batch in a diagram. `phase3Ms` is how long phase 3 of the deciding ballot took at this node; it
- * is null if there was no phase 3 or the node no longer has the timing.
- */
-export interface GroupBatch extends DescriptionResponse {
-  phase3Ms: number | null
-  /** The id of the batch's first transaction, and the number of its transactions. */
-  transactions: { first: Id | null; count: number }
-}
-
-/** The batches of one diagram, oldest first. All belong to the same epoch. */
-export interface GroupResponse {
-  batches: GroupBatch[]
-}
 
 /** Builds the description of one batch. Throws `NOT_FOUND` if the batch is unknown or pruned. */
 export function descriptionResponse(state: NodeState, batchId: Id): DescriptionResponse {
@@ -64,20 +39,6 @@ function describe(state: NodeState, known: KnownBatch, group?: readonly Id[]): D
   const { journal, rounds } = state
   const { id, epoch } = known.batch
   return { epoch, ...describeBatch(manifestOf(state, known), journal, known, rounds.get(id), group) }
-}
-
-/** The timeline of a batch, as one node saw it. */
-export interface TimelineResponse {
-  batchId: Id
-  /** The epoch of the batch. Signers are numbered as in its manifest. */
-  epoch: number
-  initiator: number
-  status: BatchStatus
-  /**
-   * The timeline events, with times in milliseconds since 1970 by the node's clock. Null if the
-   * node no longer has them, after a restart or after many newer batches.
-   */
-  moments: TimelineEvent[] | null
 }
 
 /**

@@ -1,18 +1,11 @@
 /** Serves `GET /api/batches`, which lists a range of this node's execution order. */
-import type { Id } from '../../base/bytes.js'
+
 import { MusigError } from '../../base/errors.js'
+import type { ExecutedBatchesResponse } from '../../contract/batches.js'
 import { DEFAULT_RANGE_BATCHES, ORDER_FILE_LIMITS } from '../../core/model/order-file.js'
 import { knownBatch, type NodeState } from './response-builders.js'
 import { findBatchId } from './route-handlers.js'
 import { wholeNumber } from './url-parameters.js'
-
-/** The response to `GET /api/batches`. */
-export interface ExecutedBatchesResponse {
-  /** The executed batches of the range, oldest first. */
-  batchIds: Id[]
-  /** Whether the range would begin earlier if this node had not pruned those batches. */
-  isCutByPruning: boolean
-}
 
 /** Lists the batches from `first` to `last`. Without one of them, `limit` gives the length. */
 export function listExecutedBatches(state: NodeState, url: URL): ExecutedBatchesResponse {

@@ -6,8 +6,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
-import { encodeExport, type OpenState } from '../../execution/state-export-format.js'
-import { CURSOR_HEADER } from './api-constants.js'
+import { CURSOR_HEADER } from '../../contract/api-constants.js'
+import { encodeExport, type OpenState } from '../../contract/state-export.js'
 import { API_LIMITS, PARTS_TYPE } from './request-validation.js'
 
 /** A response that writes itself. */

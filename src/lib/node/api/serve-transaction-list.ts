@@ -1,10 +1,12 @@
 /** Serves `GET /api/transactions`: pages of the latest transactions, and searches among them. */
+
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { type Id, toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { excerpt, idPrefix } from '../../base/normalize-user-input.js'
+import { keyFilter } from '../../contract/key-filter.js'
+import type { TransactionPage, TransactionResult } from '../../contract/transactions.js'
 import type { Transaction } from '../../core/model/transaction.js'
-import { keyFilter } from '../../execution/key-filter.js'
 import { createSerialQueue, type SerialQueue } from '../../system/serial-queue.js'
 import { API_LIMITS } from './request-validation.js'
 import {
@@ -12,7 +14,6 @@ import {
   findTransaction,
   latestOnKey,
   type NodeState,
-  type TransactionResult,
   transactionResponse,
   withContent,
 } from './response-builders.js'
@@ -25,13 +26,6 @@ const SLICE_MS = 5
 
 /** Each node's queue of searches. One runs at a time, so that many cannot delay votes. */
 const searchQueues = new WeakMap<NodeState['executor'], SerialQueue>()
-
-/** A page of the list of transactions, newest first. */
-export interface TransactionPage {
-  transactions: TransactionResult[]
-  /** The value of `before` for the next page, or null if this page is the last. */
-  next: Id | null
-}
 
 /**
  * Lists the transactions that `limit`, `before`, `key`, `prefix` and `client` select. A search ends

@@ -2,9 +2,10 @@
  * Serves GET /api/state-digest, with which a node confirms or contradicts the export of another
  * node (protocol/execution.md, *Confirming an export*).
  */
-import type { Id } from '../../base/bytes.js'
+
+import { type Cursor, readCursor } from '../../contract/cursor.js'
+import type { StateDigestResponse } from '../../contract/state.js'
 import { RecentStates } from '../../execution/recent-states.js'
-import { type Cursor, readCursor } from '../../execution/subscription-cursor.js'
 import { runInSlices } from '../../system/run-in-slices.js'
 import { createSerialQueue } from '../../system/serial-queue.js'
 import type { AwaitCaughtUp } from './read-consistency.js'
@@ -12,17 +13,6 @@ import { API_LIMITS, HttpError } from './request-validation.js'
 import type { NodeState } from './response-builders.js'
 import type { StatusDigests } from './status-digests.js'
 import { findResumePoint } from './subscription-resume-point.js'
-
-/** The response to GET /api/state-digest. */
-export interface StateDigestResponse {
-  /** `cursor` for the requested state. The node's own state is `current` or `stale`. */
-  at: 'cursor' | 'current' | 'stale'
-  machine: string
-  /** Null if the state machine has no digest at the moment. */
-  digest: Id | null
-  /** The state includes this many of the first batches in the node's order. */
-  batches: number
-}
 
 export class StateWitness {
   readonly #recent: RecentStates

@@ -6,12 +6,12 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { type Id, toHex } from '../../base/bytes.js'
 import type { DeferredHashing, Steps } from '../../base/interruptible-computation.js'
+import type { NodeStatus } from '../../contract/status.js'
 import type { KeyLogs } from '../../core/ordering/dependency-key-logs.js'
 import { EpochOrderDigest } from '../../core/ordering/epoch-order-digest.js'
 import { hasIncrementalDigests, parseMachineName } from '../../machines/state-machine-versions.js'
 import { slicedDigestOf } from '../../machines/table.js'
 import { hashInBackground } from './background-hashing.js'
-import type { NodeStatus } from './node-status.js'
 import { HttpError } from './request-validation.js'
 import type { NodeState } from './response-builders.js'
 

@@ -6,19 +6,13 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import type { Id } from '../../base/bytes.js'
 import { dropOldest } from '../../base/collections.js'
+import { CURSOR_ID_DIGITS, cursorText, historyBits, historyText, MAX_PARTIAL_BATCHES } from '../../contract/cursor.js'
+import type { KeyFilter } from '../../contract/key-filter.js'
+import type { EndOfBatch } from '../../contract/proofs.js'
+import { formatWatermark } from '../../contract/session-token.js'
 import type { Batch } from '../../core/model/transaction.js'
-import type { KeyFilter } from '../../execution/key-filter.js'
-import { formatWatermark } from '../../execution/session-token-format.js'
-import {
-  CURSOR_ID_DIGITS,
-  cursorText,
-  historyBits,
-  historyText,
-  MAX_PARTIAL_BATCHES,
-} from '../../execution/subscription-cursor.js'
 import { awaitTurn } from '../../system/shared-turns.js'
 import type { BatchProofs } from './prove-batches-for-subscribers.js'
-import type { EndOfBatch } from './proved-responses.js'
 import { API_LIMITS } from './request-validation.js'
 import { type NodeState, type SharedBatchFields, transactionResponse, withContent } from './response-builders.js'
 import type { EndReason, SubscriberChannel, SubscriberMessage } from './subscriber-channel.js'

@@ -3,10 +3,10 @@
  * belongs to this node's history, and lists the executed batches that the subscriber lacks.
  */
 import type { Id } from '../../base/bytes.js'
+import { type Cursor, cursorText, historyBits, historyText } from '../../contract/cursor.js'
+import { formatWatermark, isAhead, parseWatermark } from '../../contract/session-token.js'
 import { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
 import { decodeReconfiguration } from '../../core/model/reconfiguration.js'
-import { formatWatermark, isAhead, parseWatermark } from '../../execution/session-token-format.js'
-import { type Cursor, cursorText, historyBits, historyText } from '../../execution/subscription-cursor.js'
 import type { AwaitCaughtUp } from './read-consistency.js'
 import { API_LIMITS, HttpError } from './request-validation.js'
 import type { NodeState } from './response-builders.js'

@@ -1,8 +1,8 @@
 /** Writes the parts of a streamed response to a submission, with proofs if they were requested. */
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
+import { packResults, type StreamedResults } from '../../contract/packed-results.js'
 import { type Certifier, isExecuted, proveResults } from './add-proofs.js'
-import { packResults, type StreamedResults } from './encode-transaction-results-compactly.js'
 
 /** A result or an error, and the index of its transaction in the request. */
 type PlacedDocument = readonly [place: number, document: object]

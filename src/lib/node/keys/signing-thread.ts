@@ -8,9 +8,9 @@ import { MusigError } from '../../base/errors.js'
 import type { CryptoCounts } from '../../bls/signature-operation-counters.js'
 import type { VerificationCache } from '../../bls/verification-cache.js'
 import type { ClientSignature } from '../../core/model/transaction.js'
+import { cacheTrustedSignature } from '../../crypto/blst-backend.js'
 import type { Signing } from '../../storage/interfaces.js'
 import { startThread } from '../../system/worker-threads.js'
-import { cacheTrustedSignature } from './blst-backend.js'
 import type { SigningRequest, SigningResponse } from './signing-worker.js'
 
 export interface SigningThreadOptions {

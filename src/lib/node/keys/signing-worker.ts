@@ -3,8 +3,8 @@
  * is then referred to by its zero-based number.
  */
 import { parentPort } from 'node:worker_threads'
-import { blst, uncompressed } from './blst-backend.js'
-import { nodeEd25519 } from './ed25519.js'
+import { blst, uncompressed } from '../../crypto/blst-backend.js'
+import { nodeEd25519 } from '../../crypto/ed25519.js'
 
 export type SigningRequest =
   | { type: 'key'; key: Uint8Array }

@@ -8,8 +8,8 @@
 import { performance } from 'node:perf_hooks'
 import type { Id } from '../../base/bytes.js'
 import { invariant, MusigError } from '../../base/errors.js'
+import { OWN_CAPABILITIES } from '../../contract/capabilities.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
-import { OWN_CAPABILITIES } from '../supported-api-features.js'
 import { packedLength } from './framing.js'
 import type { LinkOptions, SignerLink } from './websocket-link.js'
 

@@ -2,16 +2,10 @@
  * Remembers why a node has no link to a signer, for the node's status and log. A signer may be down
  * for hours and may choose the text of its rejections, so the number of log lines is limited.
  */
-import { safeReason } from '../../base/sanitize-output.js'
-import type { TransportLog } from './transport-options.js'
 
-/** The reason why a node has no link to a signer. */
-export interface LinkProblem {
-  /** The index of the signer. */
-  signer: number
-  /** The latest reason, as human-readable text that may change between versions. */
-  reason: string
-}
+import { safeReason } from '../../base/sanitize-output.js'
+import type { LinkProblem } from '../../contract/status.js'
+import type { TransportLog } from './transport-options.js'
 
 /** Link failures are normal while signers start, so they cause a warning only after this time. */
 const GRACE_MS = 3_000

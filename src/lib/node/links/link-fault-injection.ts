@@ -3,15 +3,12 @@
  * them. This file applies the faults to outgoing frames; delayed frames keep their order.
  * `transport.ts` drops incoming frames on a link that is cut.
  */
-import { bool, type Decoded, list, object, uint } from '../../base/codec.js'
+
+import { bool, list, object, uint } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
+import { type LinkFault, LOSS_DENOMINATOR, MAX_DELAY_MS } from '../../contract/signer-set.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
-
-/** The maximum injected delay, in milliseconds. */
-export const MAX_DELAY_MS = 60_000
-/** The denominator of loss rates: they are given in thousandths. */
-export const LOSS_DENOMINATOR = 1000
 
 const faultCodec = object({
   /** The index of the signer at the other end of the link. */
@@ -23,9 +20,6 @@ const faultCodec = object({
   /** How many out of 1000 outgoing frames are lost. */
   lossPerMille: uint(LOSS_DENOMINATOR),
 })
-
-/** The injected faults of the link to one signer. Delay and loss affect only outgoing frames. */
-export type LinkFault = Decoded<typeof faultCodec>
 
 /** The codec for a signer's injected link faults, in the API and in a cluster's files. */
 export const linkFaultsCodec = list(faultCodec, LIMITS.signers)

@@ -6,10 +6,10 @@
 import { isIP } from 'node:net'
 import { connect } from 'node:tls'
 import { type Id, toHex } from '../../base/bytes.js'
+import { call } from '../../client/http-call.js'
 import { readManifest } from '../../core/model/manifest.js'
+import { provedKey, tlsOptionsFor } from '../../crypto/link-agent.js'
 import { hostOf } from '../../system/address-validation.js'
-import { call } from '../client/http-call.js'
-import { provedKey, tlsOptionsFor } from '../links/link-tls.js'
 import { LINK_TIMING } from '../links/transport-options.js'
 
 /**

@@ -9,9 +9,11 @@ import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
+import type { PeerHealth } from '../../contract/status.js'
 import type { Effect, Event } from '../../core/events-and-effects.js'
 import { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
 import type { Manifest } from '../../core/model/manifest.js'
+import type { LoadedCrypto } from '../../crypto/load-crypto.js'
 import { executedBatchesIn } from '../../execution/executed-transaction-log.js'
 import { Executor } from '../../execution/executor.js'
 import type { LoadedMachine } from '../../execution/loaded-machine.js'
@@ -38,7 +40,6 @@ import { createApiServer } from '../api/http-server.js'
 import {
   behindMsOf,
   behindOf,
-  type PeerHealth,
   type PeerStatusSource,
   peerHealthOf,
   peerServesReads,
@@ -46,7 +47,6 @@ import {
 } from '../api/peer-status.js'
 import { Api } from '../api/request-dispatcher.js'
 import { checkOrigin, HttpError, READ_METHODS } from '../api/request-validation.js'
-import type { LoadedCrypto } from '../keys/select-crypto-backend.js'
 import { PeerTransport } from '../links/connections-from-peer-to-signers.js'
 import { listen, writePidFile } from '../process/bind-server.js'
 import { LimitMonitor } from '../process/capacity-limit-monitor.js'

@@ -1,6 +1,7 @@
 /** Measures how much of each limit a node has used, and logs the resulting warnings. */
 import type { Logger } from 'pino'
-import { type LimitUsage, warningsOf } from './capacity-limit-warnings.js'
+import type { LimitUsage } from '../../contract/status.js'
+import { warningsOf } from './capacity-limit-warnings.js'
 
 /** Measures some limits. Its cost must not grow with the number of keys. */
 export type LimitMeasure = () => LimitUsage[]

@@ -3,17 +3,9 @@
  * how much of each limit it has used. The table here turns those reports into the warnings of the
  * node's log and of `cluster status`, and into metrics and alert rules.
  */
-import { timeText } from '../../base/time.js'
 
-/** How much of one limit a node has used. */
-export interface LimitUsage {
-  /** The name of the limit. A later release may report further names. */
-  name: string
-  /** The sink or signer that the entry is about; null if it is about the node itself. */
-  subject: string | null
-  used: number
-  max: number
-}
+import { timeText } from '../../base/time.js'
+import type { LimitUsage } from '../../contract/status.js'
 
 /** A limit that a node is about to reach, and what the operator can do. */
 export interface LimitWarning extends LimitUsage {

@@ -3,6 +3,7 @@
  * is kept as an offset from this node's monotonic clock, so a jump of the own wall clock moves
  * neither the other clocks nor the estimate. This file has no I/O; `clock-exchange.ts` has.
  */
+import type { ClockStatus } from '../../contract/status.js'
 
 /** A sudden change of the own wall clock by more than this is a jump, in milliseconds. */
 const JUMP_MS = 250
@@ -23,19 +24,6 @@ export interface ClockRules {
   quorum: number
   /** How far the two middle clocks may be apart while the median counts, in milliseconds. */
   toleranceMs: number
-}
-
-/** The section `clock` of a signer's status. */
-export interface ClockStatus {
-  /** The signer's estimate of cluster time, in Unix milliseconds. */
-  timeMs: number
-  /** Whether the clocks of a quorum have confirmed the estimate. */
-  confirmed: boolean
-  /**
-   * By signer index, how many milliseconds that signer's clock is at least ahead of cluster time
-   * (negative: behind). Null if the clock has not been measured.
-   */
-  skewMs: (number | null)[]
 }
 
 /** The range in which another clock's offset lies, and the monotonic time of the measurement. */

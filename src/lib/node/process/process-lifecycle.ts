@@ -6,10 +6,10 @@
 import { type Logger, pino } from 'pino'
 import { MusigError } from '../../base/errors.js'
 import { plainJson } from '../../base/sanitize-output.js'
+import { type LoadedCrypto, loadCrypto } from '../../crypto/load-crypto.js'
 import { isHanging } from '../../storage/leveldb-record-store.js'
 import { forceExit } from '../../system/force-exit.js'
 import { packageVersion } from '../../system/package-folder.js'
-import { type LoadedCrypto, loadCrypto } from '../keys/select-crypto-backend.js'
 import type { NodeSupervisor } from './node-supervisor.js'
 
 export const LOG_LEVELS = ['fatal', 'error', 'warn', 'info', 'debug', 'trace'] as const

@@ -2,21 +2,9 @@
  * A bounded list of suspicions: misbehaviour of other signers that this node has observed but
  * cannot prove. Each reason is listed once per signer, with a count and timestamps.
  */
-import type { Id } from '../../base/bytes.js'
-import type { SuspicionKind } from '../../core/events-and-effects.js'
 
-/** A suspicion about one signer, as a node's status reports it. */
-export interface Suspicion {
-  signer: number
-  kind: SuspicionKind
-  reason: string
-  count: number
-  /** The times of the first and the latest observation, in ISO 8601. */
-  since: string
-  last: string
-  /** The ids of the latest batches for which the behaviour was observed. */
-  batchIds: Id[]
-}
+import type { Id } from '../../base/bytes.js'
+import type { Suspicion } from '../../contract/status.js'
 
 /** One observation of suspicious behaviour. */
 export type SuspectObservation = Pick<Suspicion, 'signer' | 'kind' | 'reason'> & { batchId: Id | null }

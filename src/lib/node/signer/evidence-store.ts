@@ -17,11 +17,11 @@ import { MusigError } from '../../base/errors.js'
 import { digestOf } from '../../base/hash.js'
 import { parseJson } from '../../base/json-depth.js'
 import { excerpt } from '../../base/normalize-user-input.js'
+import type { EvidenceSummary } from '../../contract/status.js'
 import { type Evidence, type EvidenceKind, type EvidenceVerdict, evidenceCodec } from '../../core/model/evidence.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { makePrivateFolder, writePrivateFile } from '../../system/private-files.js'
 import { readLimited } from '../../system/size-limited-read.js'
-import type { EvidenceSummary } from '../api/signer-status.js'
 
 /** The maximum size of a proof's file. JSON needs a little more than two characters per byte. */
 const MAX_FILE_BYTES = 3 * LIMITS.recordBytes

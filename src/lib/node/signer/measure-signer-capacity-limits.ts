@@ -1,4 +1,6 @@
 /** Measures the limits of a signer. */
+
+import type { LimitUsage } from '../../contract/status.js'
 import type { Journal } from '../../core/journal/journal.js'
 import { MAX_VERSION_1_KEYS, maxVersion1KeyBytes } from '../../core/journal/legacy-reconfiguration-limits.js'
 import { nextRenewalAt } from '../../core/journal/next-garbage-collection-time.js'
@@ -8,7 +10,7 @@ import type { CheckpointManager } from '../../replica/checkpoints/restart-replay
 import { diskUsageOf } from '../../storage/store-folder.js'
 import type { LinkTransport } from '../links/transport.js'
 import type { LimitMeasure } from '../process/capacity-limit-monitor.js'
-import { type LimitUsage, usageOf } from '../process/capacity-limit-warnings.js'
+import { usageOf } from '../process/capacity-limit-warnings.js'
 import { diskSpaceOf, type MeasuredNode, nodeLimitMeasures } from '../process/measure-node-capacity-limits.js'
 import { isLinkedToNodeWithout } from './older-nodes.js'
 

@@ -1,7 +1,8 @@
 /** What a signer must observe while it is linked to nodes of an earlier release. */
+
+import type { Capability } from '../../contract/capabilities.js'
 import type { Transaction } from '../../core/model/transaction.js'
 import type { LinkTransport } from '../links/transport.js'
-import type { Capability } from '../supported-api-features.js'
 
 type Links = Pick<LinkTransport, 'connected' | 'capabilitiesOf' | 'listPeers'>
 

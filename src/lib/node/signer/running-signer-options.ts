@@ -1,10 +1,10 @@
 /** The options of a running signer. */
 import type { Logger } from 'pino'
 import type { MusigError } from '../../base/errors.js'
+import type { LoadedCrypto } from '../../crypto/load-crypto.js'
 import type { openRuntime } from '../../execution/open-runtime.js'
 import type { openStore } from '../../storage/leveldb-record-store.js'
 import type { Tables } from '../../storage/shared-id-tables.js'
-import type { LoadedCrypto } from '../keys/select-crypto-backend.js'
 import type { SigningThread } from '../keys/signing-thread.js'
 import type { LocalLinks } from '../links/in-process-links.js'
 import type { createTransport } from '../links/transport.js'

@@ -1,6 +1,6 @@
 /** The grid of logs: a row for each signer, and a column for each position. */
 import { Card } from '../../design/components.js'
-import { signerRanges } from '../../inspect/signer-numbers.js'
+import { signerRanges } from '../../inspect/drawing/signer-numbers.js'
 import type { LogRow } from '../log-grid.js'
 import { Chip } from './status-panels.js'
 

@@ -1,7 +1,7 @@
 /** Draws the messages in flight on a canvas, each with its kind and its transaction. */
 import { getOrAdd } from '../../base/collections.js'
 import { PALETTE } from '../../design/colours.js'
-import { OUTLINES } from '../../inspect/svg-primitives.js'
+import { OUTLINES } from '../../inspect/drawing/svg-primitives.js'
 import { MESSAGE_STYLES, toneOf } from '../message-styles.js'
 import type { Frame } from '../view-model.js'
 import type { Layout } from './signer-layout.js'

@@ -1,7 +1,7 @@
 /** The panel around the main view of the play page, with the choice of layout and the legend. */
 import { useEffect, useState } from 'preact/hooks'
 import { Badge, Card } from '../../design/components.js'
-import { OUTLINES } from '../../inspect/svg-primitives.js'
+import { OUTLINES } from '../../inspect/drawing/svg-primitives.js'
 import { FAST_PATH_STYLES, MESSAGE_STYLES } from '../message-styles.js'
 import type { ViewModel } from '../view-model.js'
 import { faultOf, Stage } from './cluster-view.js'

@@ -2,33 +2,19 @@
  * Keeps whether a node has diverged (protocol/results.md, *Divergence*). A restart restores the
  * same wrong state, so a file in the store keeps the node diverged until its operator removes it.
  */
+
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
-import type { Id } from '../../base/bytes.js'
 import { fromJson, id, nullable, object, text } from '../../base/codec.js'
 import { MusigError, reasonOf, shellWord } from '../../base/errors.js'
+import type { DivergenceReport } from '../../contract/machine-status.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { Divergence } from '../../protocols/results/result-host.js'
 import { writePrivateFile } from '../../system/private-files.js'
 import { createSerialQueue } from '../../system/serial-queue.js'
 import { readLimitedSync } from '../../system/size-limited-read.js'
 import type { ExecutedState } from './receipt-facts.js'
-
-/** The first difference that a node found between its own results and certified ones. */
-export interface DivergenceReport {
-  /** The batch whose results differ; null if the difference was found by reading a key. */
-  batchId: Id | null
-  /**
-   * The first transaction of that batch whose receipt differs, or its last transaction on `key`.
-   * Null until a signer has sent the certified leaves.
-   */
-  txId: Id | null
-  /** The key whose value differs; null if a receipt differs. */
-  key: string | null
-  /** When the node found the difference, in ISO 8601. */
-  since: string
-}
 
 const MAX_FILE_BYTES = 4096
 const reportCodec = object({

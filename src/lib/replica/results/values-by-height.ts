@@ -3,7 +3,9 @@
  * *Facts*). Signers are rarely at the same height of a busy key, so this also looks ahead into the
  * batches that have not committed, and back through the changes of recent batches.
  */
+
 import type { Id } from '../../base/bytes.js'
+import type { KeyValue } from '../../contract/proofs.js'
 import type { StartedBatch } from '../../execution/started-batch.js'
 import { valueHash } from '../../machines/keyed-state-digest.js'
 import type { StoredValue } from '../../machines/keyed-state-machine.js'
@@ -15,15 +17,6 @@ import type { ExecutedState, Unavailable } from './receipt-facts.js'
 export const RECENT_CHANGES = { batches: 4096, keys: 65_536 }
 /** How many batches that left a key unchanged are searched for its earlier value. */
 const MAX_UNCHANGED_HEIGHTS = 64
-
-/** The stored value of a key after the batch at a height of its log. */
-export interface KeyValue {
-  key: string
-  epoch: number
-  height: number
-  /** The stored canonical JSON text, or null if the key has no value. */
-  text: string | null
-}
 
 export class ValuesByHeight {
   /** The latest committed batches, oldest first. */

@@ -3,39 +3,14 @@
  * runs. Responsible for the sink's progress, the backoff between attempts, and the sink's status.
  * Nothing is queued: a slow or unavailable sink simply stays at its position in the log.
  */
+
 import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
+import type { SinkState, SinkStatus } from '../../contract/status.js'
 import type { ExecutedLog } from '../../execution/executed-transaction-log.js'
 import { advanceProgress, countOf, findProgress, isNextHeld, type SinkProgress } from './delivered-transactions.js'
 import { LogDigest } from './prefix-digest.js'
 import { RetryLaterError, type Sink, SinkGapError, type SinkRecord, sinkRecord } from './sink-interface.js'
-
-/**
- * The state of a sink:
- * - `connecting`: the sink is being opened.
- * - `ready`: the sink is receiving executed transactions.
- * - `waiting`: another process writes to the sink, or the sink is ahead of this node.
- * - `failing`: delivery failed and is being retried.
- * - `stopped`: the operator must repair the sink and restart the node.
- */
-export type SinkState = 'connecting' | 'ready' | 'waiting' | 'failing' | 'stopped'
-
-/** A sink's entry in the node status. It contains no credentials. */
-export interface SinkStatus {
-  name: string
-  type: string
-  /** The sink's destination: a file, a database or a web origin. */
-  target: string
-  state: SinkState
-  /** The number of transactions in the sink; null until the sink has been opened. */
-  position: number | null
-  /** The number of executed transactions that the sink lacks; null if `position` is null. */
-  behind: number | null
-  /** The most recent error; null once the sink is ready. */
-  lastError: string | null
-  /** When the sink entered this state, in ISO 8601. */
-  since: string
-}
 
 export interface FeedOptions {
   sink: Sink

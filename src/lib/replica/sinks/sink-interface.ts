@@ -5,8 +5,8 @@
  */
 import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
+import { payloadFields } from '../../contract/transaction-content.js'
 import type { ExecutedTransaction } from '../../execution/executed-transaction-log.js'
-import { payloadFields } from '../../execution/transaction-content.js'
 import type { Receipt } from '../../machines/state-machine.js'
 
 /**

@@ -1,0 +1,78 @@
+/** The options of a client, and what follows from them: the nodes, and the manifest to trust. */
+import { toHex } from '../base/bytes.js'
+import { MusigError } from '../base/errors.js'
+import type { Manifest } from '../core/model/manifest.js'
+import type { Culprit } from './culprits.js'
+import type { NodeConnectionsOptions, NodeRef } from './node-connections.js'
+import { platform } from './platform/node.js'
+
+/**
+ * How a client finds and authenticates to the nodes of a cluster. Give either `addresses` or
+ * `clusterFile`.
+ *
+ * - `addresses`, `peers`: the API addresses of the signers and of the peers, by index.
+ * - `clusterFile`: the path of a cluster's `cluster.json`. The client reloads the file when it
+ *   changes, and so follows reconfigurations.
+ * - `token`: the API token, which is needed for writes and for all requests to remote signers. With
+ *   `clusterFile`, it defaults to the content of the file `token` in the cluster's folder.
+ * - `connections`: the maximum number of concurrent requests to one node, 64 by default. Further
+ *   requests wait.
+ * - `manifest`: a manifest that you trust, so never one that a single node has sent. `addresses`
+ *   must be in the order of its signers. Remote signers (`https://host:port`) must prove that they
+ *   hold its link keys. With `clusterFile`, it defaults to the latest manifest in the folder.
+ * - `verify`: whether the client verifies results instead of believing the node that responds. True
+ *   by default if there is a trusted manifest.
+ * - `onCulprit`: called when a node has sent a false response, at most once in ten minutes for each
+ *   node. By default the client emits a process warning.
+ */
+export type ClientOptions = (
+  | { addresses: readonly string[]; peers?: readonly string[] | undefined }
+  | { clusterFile: string }
+) & {
+  token?: string | undefined
+  connections?: number | undefined
+  manifest?: Manifest | undefined
+  verify?: boolean | undefined
+  onCulprit?: ((culprit: Culprit) => void) | undefined
+}
+
+/**
+ * Options of all reads. `from` names the only node to query; by default the client tries the
+ * signers in turn. `timeoutMs` is the time limit, 10,000 ms by default.
+ */
+export interface ReadOptions {
+  from?: NodeRef | undefined
+  timeoutMs?: number | undefined
+}
+
+export const DEFAULT_TIMEOUT_MS = 10_000
+
+/** The nodes of a client, and what it verifies their responses against. */
+interface ResolvedOptions {
+  nodes: NodeConnectionsOptions
+  /** Returns the latest manifest that the user trusts. Undefined if the client does not verify. */
+  trusted: (() => Manifest) | undefined
+  /** Like `trusted`, but also for a client that does not verify. */
+  given: (() => Manifest) | undefined
+}
+
+/** Reads the cluster file, if there is one. Throws the errors of the `Client` constructor. */
+export function resolveOptions(options: ClientOptions): ResolvedOptions {
+  const { token, connections, manifest, verify, onCulprit } = options
+  const file = 'clusterFile' in options ? platform.watchCluster(options.clusterFile) : undefined
+  const nodes = file
+    ? { ...file.content, connections, onCulprit, ...(token !== undefined && { token }), latest: () => file.content }
+    : {
+        addresses: [],
+        ...options,
+        linkKeys: manifest?.signers.map(({ linkKey }) => linkKey),
+        publicKeys: manifest?.signers.map(({ publicKey }) => toHex(publicKey)),
+      }
+  if (!nodes.addresses?.length)
+    throw new MusigError('BAD_INPUT', 'a client needs the address of at least one signer, or a clusterFile')
+  const first = manifest ?? file?.content.manifest
+  if (!first && verify)
+    throw new MusigError('BAD_INPUT', 'a client cannot verify without a trusted manifest; give the option “manifest”')
+  const given = first && (() => manifest ?? file?.content.manifest ?? first)
+  return { nodes, given, trusted: verify === false ? undefined : given }
+}

@@ -1,0 +1,413 @@
+/**
+ * The client library: submits transactions, waits for their execution, reads from signers or peers,
+ * and subscribes. `node-connections.ts` manages the connections, and `transaction-sender.ts` sends
+ * transactions.
+ */
+import type { Id } from '../base/bytes.js'
+import { MusigError } from '../base/errors.js'
+import type { TransactionPage, TransactionResult } from '../contract/transactions.js'
+import { type Manifest, readManifest } from '../core/model/manifest.js'
+import { LIMITS } from '../core/model/protocol-limits.js'
+import type { Transaction } from '../core/model/transaction.js'
+import type { ProofFile } from '../protocols/results/proof-file.js'
+import { type ClientOptions, DEFAULT_TIMEOUT_MS, type ReadOptions, resolveOptions } from './client-options.js'
+import { collectPages } from './collect-pages.js'
+import { CopySender } from './copy-sender.js'
+import { FailureDetector } from './failure-detector.js'
+import { ProofFileFetcher } from './fetch-proof-file.js'
+import { InspectionClient } from './inspection-client.js'
+import { NodeConnections, type NodeRef } from './node-connections.js'
+import type { SubmittedTransaction } from './pending-transaction.js'
+import { ReadFailover, type StateRead } from './read-failover.js'
+import { ResultVerifier } from './result-verifier.js'
+import { clientClosedError } from './retry-policy.js'
+import { SignerSelector } from './signer-selection.js'
+import { linearizableRead, plainRead, type ReadResponse } from './state-queries.js'
+import { type ReceivedTransaction, type SubscribeOptions, Subscription } from './subscription.js'
+import { type SubscribeFilter, SubscriptionFilter } from './subscription-filter.js'
+import { TransactionSender, type TransactionSenderOptions } from './transaction-sender.js'
+import { VerifiedReads } from './verified-reads.js'
+import { lookUpVerified } from './verify-lookups.js'
+import type { ClientResult } from './verify-results.js'
+import { VerifyingSender } from './verifying-sender.js'
+
+export type { ClientOptions, NodeRef, ReadOptions, ReadResponse }
+
+/** Options of `Client.query` and `Client.read`. */
+export interface QueryOptions extends ReadOptions {
+  /**
+   * Makes the read linearizable: the value also reflects everything that was committed before the
+   * call. More than half of the current signers must confirm it, unless `from` names a node.
+   */
+  fresh?: boolean | undefined
+  /**
+   * Makes a client that verifies ask more than half of the signers even if one could prove the
+   * value. A Byzantine signer can then neither return an old value nor understate `ageMs`.
+   */
+  verifyAge?: boolean | undefined
+}
+
+/** Options of `Client.list` and `Client.listPage`. A listed transaction meets all of them. */
+export interface ListOptions extends ReadOptions {
+  /** The most transactions to list: 20 by default, and at most 1,000. */
+  limit?: number | undefined
+  /** Lists the transactions that the node executed before the one with this id. */
+  before?: string | undefined
+  /** Lists only executed transactions with this dependency key. */
+  key?: string | undefined
+  /** Lists only transactions with a dependency key that starts with this text. */
+  prefix?: string | undefined
+  /**
+   * Lists only transactions of the sender whose public key starts with these 6 to 64 hex digits.
+   */
+  client?: string | undefined
+}
+
+/** Options of `Client.submit` and `Client.submitAll`. */
+export interface SubmitOptions {
+  /**
+   * The index of the signer to submit to, or `any` to spread transactions evenly over all signers.
+   * The client uses another signer if this one is unreachable or cannot commit. By default all
+   * clients use the same signer and switch to another one every ten seconds, so that conflicting
+   * transactions meet in one batch, which is many times faster.
+   *
+   * In a cluster with fair order, the client sends each transaction to all signers, unless you give
+   * an index. That signer then relays the transaction, and could front-run it.
+   */
+  to?: number | 'any' | undefined
+  /** How long to wait for execution, in milliseconds; 10,000 by default. */
+  timeoutMs?: number | undefined
+  /**
+   * `executed` (the default) waits for execution. `none` returns as soon as a signer has queued the
+   * transaction. The signer stores the transaction only when it forms a batch, moments later; until
+   * then the transaction is lost if the signer's process ends.
+   */
+  wait?: 'executed' | 'none' | undefined
+  /**
+   * Set this if the transaction was submitted before and its outcome is unknown. An error from a
+   * single signer is then not treated as proof that the transaction will never be executed.
+   */
+  again?: boolean | undefined
+}
+
+/**
+ * Read options for looking up a transaction: any signer may know it, and its result is final once
+ * it is executed.
+ */
+const TRANSACTION_READ = {
+  tryOthersIfNotFound: true,
+  isRecent: (result: object) => (result as TransactionResult).status === 'executed',
+}
+
+/**
+ * A client of a cluster. It submits transactions, waits for their execution, reads state and
+ * subscribes to executed transactions. If a signer is unreachable, the client submits the same
+ * transaction to another signer; the transaction is still executed only once. Call `close` when you
+ * are done.
+ *
+ * @example
+ * const client = new Client({ clusterFile: 'clusters/default/cluster.json' })
+ * const manifest = await client.manifest()
+ * const transfer = transferPayload('alice', 'bob', 10)
+ * const { receipt } = await client.submit(newTransaction(manifest, { ...transfer, secretKey }))
+ */
+export class Client extends InspectionClient {
+  readonly #nodes: NodeConnections
+  /** The functions that end the running subscriptions. */
+  readonly #subscriptions = new Set<() => void>()
+  readonly #selector: SignerSelector
+  readonly #sender: TransactionSender
+  readonly #failover: ReadFailover
+  readonly #reads: VerifiedReads | undefined
+  /** Undefined if the client does not verify. */
+  readonly #verifier: ResultVerifier | undefined
+  #manifest: Promise<Manifest> | undefined
+
+  /**
+   * Throws `BAD_INPUT` if an address is malformed or `verify` is set without a trusted manifest,
+   * and `NOT_FOUND` or `BAD_INPUT` if the cluster file cannot be read.
+   */
+  constructor(options: ClientOptions) {
+    const { nodes: found, trusted, given } = resolveOptions(options)
+    const nodes = new NodeConnections(found)
+    super(nodes)
+    this.#verifier = trusted && new ResultVerifier(nodes, trusted)
+    const signers = () => nodes.signers
+    const canCommit = (signer: number, timeoutMs: number) => nodes.canCommit(signer, timeoutMs)
+    this.#nodes = nodes
+    this.#failover = new ReadFailover(nodes)
+    this.#selector = new SignerSelector(signers, canCommit, (signer) => nodes.isAvoided(signer))
+    const sending: TransactionSenderOptions = {
+      signers,
+      selector: this.#selector,
+      failureDetector: new FailureDetector(canCommit),
+      checkSigner: (signer) => nodes.endpointOf(signer),
+      post: (signer, request) => nodes.post(signer, request),
+      copies: new CopySender({
+        signers,
+        rules: () => this.#verifier?.manifest ?? given?.() ?? nodes.reportedRules,
+        post: (signer, request) => nodes.postCopies(signer, request),
+      }),
+      // Read next from a signer that the client selected itself, because that signer has executed
+      // the write. A signer that the caller named is not reported here, because it may be cut off.
+      onExecuted: (signer) => nodes.prefer(signer),
+      describeSigners: () => nodes.description,
+    }
+    const verifier = this.#verifier
+    this.#reads = verifier && new VerifiedReads(nodes, this.#failover, verifier)
+    this.#sender = verifier ? new VerifyingSender({ nodes, verifier }, sending) : new TransactionSender(sending)
+  }
+
+  /**
+   * Submits a transaction and waits for its execution. A transaction that is ordered but fails (the
+   * state machine declines it) is a normal result; check its `receipt`.
+   *
+   * Throws `REJECTED` if the transaction is invalid and will never be ordered, and `UNREACHABLE` if
+   * no signer received it. After `NO_QUORUM` or `TIMED_OUT` the transaction may still be executed,
+   * unless the error is `definite`; check with `show` or `wait`.
+   *
+   * A client that verifies returns an executed result only if it is `verified`, and reports an
+   * error as `definite` only if it can check the error or enough signers agree. It turns to other
+   * signers, also with `to`, if a signer stalls or cannot prove what it says.
+   */
+  submit(
+    transaction: Transaction,
+    { to, timeoutMs = DEFAULT_TIMEOUT_MS, wait = 'executed', again = false }: SubmitOptions = {},
+  ): Promise<SubmittedTransaction> {
+    return this.#sender.submit(transaction, { to, timeoutMs, wait, again })
+  }
+
+  /** Whether this client verifies results. */
+  get verifies(): boolean {
+    return this.#verifier !== undefined
+  }
+
+  /** The index of the signer to which transactions are currently submitted by default. */
+  get presentSigner(): number {
+    return this.#selector.next({ to: undefined, tried: new Set() }) ?? 0
+  }
+
+  /**
+   * Submits up to 1,024 transactions together and waits for the execution of all of them. Returns
+   * for each transaction, in order, its result or the error that `submit` would have thrown. If no
+   * signer responded at all, throws that error instead.
+   *
+   * Results are matched by transaction id, which does not cover the signature. A copy with an
+   * invalid signature therefore gets the result of a valid copy that was admitted earlier.
+   */
+  async submitAll(
+    transactions: readonly Transaction[],
+    { to, timeoutMs = DEFAULT_TIMEOUT_MS, wait = 'executed', again = false }: SubmitOptions = {},
+  ): Promise<(SubmittedTransaction | MusigError)[]> {
+    if (transactions.length > LIMITS.transactionsPerBatch)
+      throw new MusigError(
+        'BAD_ENCODING',
+        `cannot submit ${transactions.length} transactions in one call; the limit is ${LIMITS.transactionsPerBatch}`,
+      )
+    const outcomes = await this.#sender.submitAll(transactions, { to, timeoutMs, wait, again })
+    const bug = outcomes.find((outcome) => outcome instanceof Error && !(outcome instanceof MusigError))
+    if (bug) throw bug
+    return outcomes as (SubmittedTransaction | MusigError)[]
+  }
+
+  /**
+   * Waits for the execution of a transaction that was already submitted. Throws `NOT_FOUND` if no
+   * signer knows the transaction, and `NO_QUORUM` or `TIMED_OUT` if it is not executed in time.
+   * A client that verifies returns an executed result only if it is `verified`. It asks other
+   * signers than `from` only to confirm a result that has no proof.
+   */
+  wait(id: Id, options: ReadOptions = {}): Promise<ClientResult> {
+    return this.#lookUp(id, true, options)
+  }
+
+  /**
+   * Returns the current status and result of a transaction, given its id or a prefix of the id.
+   * Does not wait for execution. Throws `NOT_FOUND` if no signer knows the transaction. A client
+   * that verifies treats an executed result like `wait`, but returns it with `verified: false` if
+   * too few signers respond and none of them disagrees.
+   */
+  show(id: string, options: ReadOptions = {}): Promise<ClientResult> {
+    return this.#lookUp(id, false, options)
+  }
+
+  /**
+   * Returns a proof file for the position and receipt of an executed transaction, which
+   * `verifyProof` checks offline. The client has checked it against `genesis`, the cluster's
+   * manifest of epoch 0. Throws `NOT_FOUND` if no signer knows the transaction, and `CHECK_FAILED`
+   * if none can prove it, for example because its batch was pruned.
+   */
+  proveTransaction(genesis: Manifest, id: string, options: ReadOptions = {}): Promise<ProofFile> {
+    return new ProofFileFetcher(this.#nodes, this.#verifier, genesis, options).ofTransaction(id)
+  }
+
+  /**
+   * Like `proveTransaction`, for the values of 1 to 64 keys of a keyed state machine. Without
+   * `from`, the values include everything that was committed before the call, although the file
+   * itself shows only that each key had its value at some height.
+   */
+  proveValues(genesis: Manifest, keys: readonly string[], options: ReadOptions = {}): Promise<ProofFile> {
+    return new ProofFileFetcher(this.#nodes, this.#verifier, genesis, options).ofValues(keys)
+  }
+
+  /**
+   * Lists the latest transactions, newest first. The list is the report of one node, and is never
+   * verified. A search by `prefix` or `client` goes on until it has `limit` transactions or the
+   * history ends, and throws `TIMED_OUT` if that takes too long; `listPage` searches in steps.
+   *
+   * Throws `BAD_INPUT` if an option is invalid, `NOT_FOUND` if `before` is unknown, and
+   * `UNSUPPORTED` if all signers are too old to support `key`, `prefix` or `client`.
+   */
+  async list(options: ListOptions = {}): Promise<ClientResult[]> {
+    const { limit = 20, timeoutMs = DEFAULT_TIMEOUT_MS, before } = options
+    const found = await collectPages({ limit, timeoutMs, before }, (page) => this.listPage({ ...options, ...page }))
+    return found.map((result) => ({ ...result, verified: false }))
+  }
+
+  /**
+   * Lists like `list`, and also returns `next`: the value of `before` for the next page, or null
+   * after the last page. A page of a search may be empty although it is not the last.
+   */
+  async listPage({ limit = 20, before, key, prefix, client, ...options }: ListOptions = {}): Promise<TransactionPage> {
+    const given = Object.entries({ limit, before, key, prefix, client }).filter(([, value]) => value !== undefined)
+    const path = `/api/transactions?${given.map(([name, value = '']) => `${name}=${encodeURIComponent(value)}`).join('&')}`
+    const needs = (prefix ?? client) !== undefined ? 'list-search' : key === undefined ? undefined : 'list-by-key'
+    const { transactions, next } = (await this.#readState({ path, needs }, options)) as TransactionPage
+    if (!Array.isArray(transactions))
+      throw new MusigError('BAD_ENCODING', 'the response is not a list of transactions; name another node with from')
+    // Older nodes do not say whether more transactions follow.
+    const guess = transactions[limit - 1]?.txId ?? null
+    return { transactions, next: next === undefined ? guess : next }
+  }
+
+  /**
+   * Reads the value at a path of the state machine. The value reflects every transaction that this
+   * client has already seen, whichever node responds.
+   *
+   * A client that verifies returns only a value that one signer has proved, or that more than half
+   * of the signers have returned. With `from`, only that node is asked for the value, which is
+   * verified only if the node can prove it; `read` says whether it was.
+   *
+   * Throws `NOT_FOUND` if the path has no value, `TIMED_OUT` or `UNREACHABLE` if too few signers
+   * confirm a value in time, `CHECK_FAILED` if the node named by `from` sends a false response, and
+   * `UNSUPPORTED` if too many nodes are too old to give these guarantees.
+   */
+  async query(path: string, options: QueryOptions = {}): Promise<unknown> {
+    return (await this.read(path, options)).value
+  }
+
+  /** Reads like `query`, and also returns whether the value is verified and how old it may be. */
+  async read(
+    path: string,
+    { from, timeoutMs = DEFAULT_TIMEOUT_MS, fresh = false, verifyAge = false }: QueryOptions = {},
+  ): Promise<ReadResponse> {
+    const query = { path, from, timeoutMs }
+    if (this.#reads) return this.#reads.read({ ...query, fresh, verifyAge })
+    return fresh ? linearizableRead(this.#nodes, query) : plainRead(this.#nodes, this.#failover, query)
+  }
+
+  /**
+   * Returns the cluster's manifest. A client that verifies returns only a manifest that follows
+   * from the trusted one. Otherwise, and always with `from`, the manifest is the report of one
+   * node, which must not be trusted.
+   *
+   * Without `from`, the manifest is fetched once and cached. A cached manifest is enough to create
+   * transactions, because the `clusterId` never changes, but its signer set may be out of date.
+   */
+  manifest({ from, timeoutMs = DEFAULT_TIMEOUT_MS }: ReadOptions = {}): Promise<Manifest> {
+    const verifier = from === undefined ? this.#verifier : undefined
+    const fetch = async () =>
+      (await this.#nodes.request({
+        method: 'GET',
+        path: '/api/manifest',
+        timeoutMs,
+        order: this.#nodes.order(from),
+        accept: (json, endpoint) => verifier?.checkManifest(endpoint, json, timeoutMs) ?? readManifest(json),
+      })) as Manifest
+    if (from !== undefined) return fetch()
+    this.#manifest ??= fetch()
+    this.#manifest.catch(() => {
+      this.#manifest = undefined
+    })
+    return this.#manifest
+  }
+
+  /**
+   * Subscribes to executed transactions, and calls `onTransaction` for each one. Resolves, once a
+   * node has accepted the subscription, with a function that ends it.
+   *
+   * If the node disconnects, is cut off or withholds transactions, the subscription resumes at
+   * another signer without skipping or repeating a transaction. With `clusterFile`, it follows
+   * reconfigurations. With `from`, it only reconnects to that node, and calls `warning` if the node
+   * is cut off. To resume after a restart of your program, save the `cursor` of the last
+   * transaction and pass it as `after`. If the nodes can no longer serve the cursor, the
+   * subscription restarts with new transactions and calls `missed`.
+   *
+   * A client that verifies delivers only what a proof or other signers have confirmed, and leaves a
+   * node that forges, omits or reorders transactions. That needs more than half of the signers.
+   * It goes on without them with `from`, or if they have pruned what an archive node sends. It then
+   * calls `warning`, and `verified` is false wherever an earlier transaction may be missing.
+   *
+   * `after: 'start'` begins with the cluster's first transaction. The client applies `keys` and
+   * `prefixes` itself to the whole stream, so that a node cannot hide an omission behind a filter.
+   *
+   * Throws `BAD_INPUT` if `after` is not a cursor, or the filter is invalid. Throws `UNREACHABLE`
+   * if no node accepts the subscription, which includes a cursor that cannot be served when there
+   * is no `missed` callback.
+   */
+  async subscribe(
+    onTransaction: (result: ReceivedTransaction) => void,
+    { from, requirePayloads = false, ...options }: Pick<ReadOptions, 'from'> & SubscribeOptions & SubscribeFilter = {},
+  ): Promise<() => void> {
+    if (this.#nodes.isClosed) throw clientClosedError(false)
+    const [nodes, verifier] = [this.#nodes, this.#verifier]
+    const verification = verifier && { nodes, verifier, isPinned: from !== undefined, requirePayloads }
+    const filter = new SubscriptionFilter(onTransaction, options)
+    const deliver = (result: ReceivedTransaction) => filter.receive(result)
+    const subscription = new Subscription(() => nodes.order(from), deliver, options, {}, verification)
+    const end = () => {
+      this.#subscriptions.delete(end)
+      subscription.close()
+      filter.close()
+    }
+    this.#subscriptions.add(end)
+    try {
+      await subscription.opened
+    } catch (error) {
+      this.#subscriptions.delete(end)
+      throw error
+    }
+    return end
+  }
+
+  /**
+   * Ends all subscriptions, connections and waits. Transactions that were already submitted may
+   * still be executed. The client cannot be used afterwards.
+   */
+  close(): void {
+    this.#nodes.close()
+    this.#sender.close()
+    this.#selector.close()
+    this.#verifier?.signers.close()
+    for (const end of this.#subscriptions) end()
+  }
+
+  async #lookUp(
+    id: string,
+    waits: boolean,
+    { from, timeoutMs = DEFAULT_TIMEOUT_MS }: ReadOptions,
+  ): Promise<ClientResult> {
+    const verifier = this.#verifier
+    if (verifier) return lookUpVerified({ nodes: this.#nodes, verifier }, { id, waits, from, timeoutMs })
+    const path = `/api/transactions/${encodeURIComponent(id)}${waits ? `?timeoutMs=${Math.round(timeoutMs)}` : ''}`
+    const result = (await this.#readState({ path, ...TRANSACTION_READ }, { from, timeoutMs })) as TransactionResult
+    return { ...result, verified: false }
+  }
+
+  /** Reads state that would be stale on a signer that is cut off, failing over if necessary. */
+  #readState(
+    read: Omit<StateRead, 'order' | 'timeoutMs'>,
+    { from, timeoutMs = DEFAULT_TIMEOUT_MS }: ReadOptions,
+  ): Promise<unknown> {
+    return this.#failover.read({ ...read, timeoutMs, order: this.#nodes.order(from) })
+  }
+}

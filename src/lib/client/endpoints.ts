@@ -1,0 +1,53 @@
+/**
+ * The endpoints of signers and peers, and how a client connects to them: by plain HTTP on this
+ * machine, and otherwise over TLS to a server that proves the link key in the manifest.
+ * A browser checks the server's web certificate instead.
+ */
+import { apiUrl } from '../system/address-validation.js'
+import { platform } from './platform/node.js'
+import type { Agents } from './platform/platform.js'
+
+/** Identifies a node: a signer by its index, or a peer as `{ peer: index }`. */
+export type NodeRef = number | { peer: number }
+
+/** The address of a node's API, with the agents that connect to it. */
+export interface Endpoint extends Agents {
+  node: NodeRef
+  name: string
+  /** A signer's BLS public key in hex, if the client's options or files name it. */
+  publicKey: string | undefined
+  url: URL
+  /** The token to send with reads. A local node needs one only from a web page. */
+  readToken: string | undefined
+}
+
+/**
+ * The options for connecting to nodes. `linkKeys` holds, by index, the keys that signers at
+ * `https://` addresses must prove.
+ */
+interface ConnectionOptions {
+  linkKeys?: readonly (Uint8Array | undefined)[] | undefined
+  publicKeys?: readonly (string | undefined)[] | undefined
+  token?: string | undefined
+  /** The maximum number of concurrent requests to one node. */
+  connections: number
+}
+
+/**
+ * Creates an endpoint for each address. Throws `BAD_INPUT` if an address is malformed, or if a
+ * remote node has no link key.
+ */
+export function createEndpoints(
+  addresses: readonly string[],
+  kind: 'signer' | 'peer',
+  { linkKeys, publicKeys, token, connections }: ConnectionOptions,
+): Endpoint[] {
+  return addresses.map((address, i) => {
+    const name = `${kind} ${i}`
+    const url = apiUrl(address, `the address of ${name}`)
+    const identity = { node: kind === 'signer' ? i : { peer: i }, name, publicKey: publicKeys?.[i], url }
+    const agents = platform.createAgents({ url, name, linkKey: linkKeys?.[i], connections })
+    const needsToken = url.protocol === 'https:' || platform.readsNeedToken
+    return { ...identity, ...agents, readToken: needsToken ? token : undefined }
+  })
+}

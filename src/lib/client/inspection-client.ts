@@ -1,0 +1,224 @@
+/**
+ * The methods of a client that inspect a single node: its status, its view of a batch, its state.
+ * `client.ts` adds the methods whose results are verified.
+ */
+
+import type {
+  BatchResponse,
+  CertificateResponse,
+  DescriptionResponse,
+  GroupResponse,
+  TimelineResponse,
+} from '../contract/batches.js'
+import type {
+  LinkFault,
+  ParticipationResponse,
+  ReconfigurationsResponse,
+  SignerSetResponse,
+} from '../contract/signer-set.js'
+import type { HistoryResponse, StateDigestResponse } from '../contract/state.js'
+import type { ExportedState } from '../contract/state-export.js'
+import type { Brief, Health, NodeStatus, PeerStatusResponse, SignerStatusResponse } from '../contract/status.js'
+import { DEFAULT_TIMEOUT_MS, type ReadOptions } from './client-options.js'
+import { downloadState } from './download-state.js'
+import { type BatchRange, type ExportedOrder, fetchOrderFile } from './fetch-order-file.js'
+import type { NodeConnections } from './node-connections.js'
+
+/**
+ * The methods of `Client` that inspect a node. Each returns the report of one node, which the
+ * client does not verify.
+ */
+export class InspectionClient {
+  readonly #nodes: NodeConnections
+
+  protected constructor(nodes: NodeConnections) {
+    this.#nodes = nodes
+  }
+
+  /**
+   * Returns everything that a node knows about a batch, given the id of the batch or of one of its
+   * transactions. Throws `NOT_FOUND` if the batch is unknown or pruned.
+   */
+  async batch(id: string, options: ReadOptions = {}): Promise<BatchResponse> {
+    return (await this.#read(`/api/batches/${encodeURIComponent(id)}`, options, true)) as BatchResponse
+  }
+
+  /**
+   * Returns the certificate of a batch, given the id of the batch or of one of its transactions.
+   * Throws `NOT_FOUND` if the batch is unknown, pruned or not committed yet.
+   */
+  async certificate(id: string, options: ReadOptions = {}): Promise<CertificateResponse> {
+    return (await this.#read(`/api/certificates/${encodeURIComponent(id)}`, options, true)) as CertificateResponse
+  }
+
+  /**
+   * Returns the votes, accepts and aggregation tree of a batch as one node saw them, given the id
+   * of the batch or of one of its transactions. Throws `NOT_FOUND` if the batch is unknown or
+   * pruned.
+   */
+  async description(id: string, options: ReadOptions = {}): Promise<DescriptionResponse> {
+    return (await this.#read(`/api/descriptions/${encodeURIComponent(id)}`, options, true)) as DescriptionResponse
+  }
+
+  /**
+   * Returns the descriptions of a batch and of its neighbours in the order, oldest first, as a
+   * diagram shows them. Throws `NOT_FOUND` if the batch is unknown or pruned.
+   */
+  async group(id: string, options: ReadOptions = {}): Promise<GroupResponse> {
+    return (await this.#read(`/api/groups/${encodeURIComponent(id)}`, options, true)) as GroupResponse
+  }
+
+  /**
+   * Returns the timeline events of a batch, as one node saw them. Throws `NOT_FOUND` if the batch
+   * is unknown or pruned.
+   */
+  async timeline(id: string, options: ReadOptions = {}): Promise<TimelineResponse> {
+    return (await this.#read(`/api/timelines/${encodeURIComponent(id)}`, options, true)) as TimelineResponse
+  }
+
+  /** Returns statistics on how the signers participate in decisions, as one node sees them. */
+  async conduct(options: ReadOptions = {}): Promise<ParticipationResponse> {
+    return (await this.#read('/api/conduct', options)) as ParticipationResponse
+  }
+
+  /**
+   * Returns evidence that a signer has stored, given its file name from the signer's status. Check
+   * the evidence with `verifyEvidence`. Throws `NOT_FOUND` if there is no such file.
+   */
+  async evidence(file: string, options: ReadOptions = {}): Promise<object> {
+    return (await this.#read(`/api/evidence/${encodeURIComponent(file)}`, options)) as object
+  }
+
+  /**
+   * Streams the whole state of one node, as of one point of its execution. This needs no quorum,
+   * and nothing shows that the node is honest or up to date; `musig state export` checks that. A
+   * remote signer requires a token with the role `operate`. `timeoutMs`, two minutes by default,
+   * limits the wait for the first byte.
+   *
+   * The entries of a keyed state machine arrive as you iterate over them, and the iteration throws
+   * at its end if their checksum or digest is wrong. Throws `UNSUPPORTED` if the nodes are too old.
+   */
+  exportState(options: ReadOptions & { signal?: AbortSignal | undefined } = {}): Promise<ExportedState> {
+    return downloadState(this.#nodes, options)
+  }
+
+  /**
+   * Returns the digest of a node's state at the `cursor` of an export, or else of its present
+   * state. A node knows the states since a call in the last minute. Throws `NOT_FOUND` if it is too
+   * old for this.
+   */
+  async stateDigest(options: ReadOptions & { cursor?: string | undefined } = {}): Promise<StateDigestResponse> {
+    const query = options.cursor === undefined ? '' : `?cursor=${encodeURIComponent(options.cursor)}`
+    return (await this.#read(`/api/state-digest${query}`, options)) as StateDigestResponse
+  }
+
+  /**
+   * Returns the chain of approved reconfigurations between two epochs. Throws `NOT_FOUND` if the
+   * node has not passed through both.
+   */
+  async reconfigurations(after: number, until: number, options: ReadOptions = {}): Promise<ReconfigurationsResponse> {
+    return (await this.#read(
+      `/api/reconfigurations?after=${after}&until=${until}`,
+      options,
+    )) as ReconfigurationsResponse
+  }
+
+  /**
+   * Returns a range of executed batches of a cluster with fair order, as a file for `verifyOrder`.
+   * Throws `NOT_FOUND` if an end of the range is unknown or pruned, or if the range is empty, and
+   * `BAD_INPUT` if it has more than 1,000 batches or 64 MiB.
+   */
+  exportOrder(range: BatchRange = {}, options: ReadOptions = {}): Promise<ExportedOrder> {
+    return fetchOrderFile(this.#nodes, range, options)
+  }
+
+  /** Returns the status of a signer. */
+  async status(options: ReadOptions = {}): Promise<SignerStatusResponse> {
+    return (await this.#status('/api/status', options)) as SignerStatusResponse
+  }
+
+  /** Returns the status of the peer with this index. */
+  async peerStatus(peer: number, { timeoutMs }: Pick<ReadOptions, 'timeoutMs'> = {}): Promise<PeerStatusResponse> {
+    return (await this.#status('/api/status', { from: { peer }, timeoutMs })) as PeerStatusResponse
+  }
+
+  /**
+   * Returns the status of a signer, or of the peer named by `from`, without the digests, which are
+   * expensive to compute when there are many keys.
+   */
+  async briefStatus<P extends NodeStatus = SignerStatusResponse>(options: ReadOptions = {}): Promise<Brief<P>> {
+    return (await this.#status('/api/status?brief', options)) as Brief<P>
+  }
+
+  /**
+   * Returns the status of a signer, or of the peer named by `from`, without the `orderDigest`,
+   * which can be expensive when there are many keys. A node of an earlier release returns its full
+   * status instead, which has no `epochOrderDigest`.
+   */
+  async incrementalStatus<P extends NodeStatus = SignerStatusResponse>(options: ReadOptions = {}): Promise<Brief<P>> {
+    return (await this.#status('/api/status?incremental', options)) as Brief<P>
+  }
+
+  /**
+   * Returns the signer set as one signer currently sees it: the signers' addresses, and which of
+   * them respond and vote. Throws `NOT_FOUND` if the node is a peer or runs an older version.
+   */
+  async signerSet(options: ReadOptions = {}): Promise<SignerSetResponse> {
+    return (await this.#read('/api/signer-set', options)) as SignerSetResponse
+  }
+
+  /** Returns whether a signer can commit, and if not, why. Needs no token. */
+  async health(options: ReadOptions = {}): Promise<{ status: Health }> {
+    return (await this.#read('/healthz', options)) as { status: Health }
+  }
+
+  /**
+   * Returns the recent results of a node's user-defined state machine. Throws `NOT_FOUND` if the
+   * state machine is built in.
+   */
+  async machineHistory(options: ReadOptions = {}): Promise<HistoryResponse> {
+    return (await this.#read('/api/machine', options)) as HistoryResponse
+  }
+
+  /**
+   * Replaces the faults that are injected into a signer's links. Throws `BAD_INPUT` unless the
+   * cluster is a test cluster, and `UNREACHABLE` if the signer cannot be reached.
+   */
+  async setFaults(signer: number, faults: readonly LinkFault[], timeoutMs = DEFAULT_TIMEOUT_MS): Promise<void> {
+    await this.#nodes.request({
+      method: 'POST',
+      path: '/api/faults',
+      body: { faults },
+      timeoutMs,
+      order: [this.#nodes.endpointOf(signer)],
+    })
+  }
+
+  #read(
+    path: string,
+    { from, timeoutMs = DEFAULT_TIMEOUT_MS }: ReadOptions,
+    tryOthersIfNotFound = false,
+  ): Promise<unknown> {
+    const order = this.#nodes.order(from)
+    return this.#nodes.request({ method: 'GET', path, timeoutMs, order, tryOthersIfNotFound })
+  }
+
+  /**
+   * Reads a status. The capabilities are taken from the response headers, because older nodes do
+   * not list them in the status.
+   */
+  async #status(path: string, { from, timeoutMs = DEFAULT_TIMEOUT_MS }: ReadOptions): Promise<unknown> {
+    let capabilities: readonly string[] = []
+    const reported = (names: readonly string[]) => {
+      capabilities = names
+    }
+    const status = await this.#nodes.request({
+      method: 'GET',
+      path,
+      timeoutMs,
+      order: this.#nodes.order(from),
+      reported,
+    })
+    return { ...(status as object), capabilities }
+  }
+}

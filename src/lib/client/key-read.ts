@@ -1,0 +1,70 @@
+/**
+ * Reads a path of one key from several signers (protocol/reads.md, *Verified reads*). Equal replies
+ * settle the read. Replies about a key that is being written rarely match, so the signers are then
+ * asked for proofs, and a proved value counts as the reply of every signer that had no later one.
+ */
+import { excerpt } from '../base/normalize-user-input.js'
+import type { KeyValue } from '../contract/proofs.js'
+import type { Endpoint } from './endpoints.js'
+import { answerOf } from './key-of-path.js'
+import { readMajorityValue } from './majority-read.js'
+import type { NodeConnections } from './node-connections.js'
+import { type KeyReply, requestKey } from './request-key.js'
+import type { ResultVerifier } from './result-verifier.js'
+import { isBefore } from './seen-heights.js'
+
+/** What enough signers agree on. */
+export interface AgreedKey {
+  stored: KeyValue
+  queries: string
+  /** The answer to the path at the times of these signers. Absent if the path has no value. */
+  value?: unknown
+  /** The age that each of these signers reported. */
+  ages: ReadonlyMap<Endpoint, number | null>
+  /** The number of executed batches that the first of these signers reported. */
+  executed: number | undefined
+}
+
+/** A read of the path that reads `key`. `needed` of the `signers` must agree. */
+export interface SignersRead {
+  path: string
+  key: string
+  fresh: boolean
+  signers: readonly Endpoint[]
+  needed: number
+  timeoutMs: number
+}
+
+/** Throws the errors of `readMajorityValue`. */
+export async function readKeyFromSigners(
+  nodes: NodeConnections,
+  verifier: ResultVerifier,
+  { path, key, fresh, signers, needed, timeoutMs }: SignersRead,
+): Promise<AgreedKey> {
+  /** The first reply of each signer already includes everything that the read must include. */
+  const firstReplies = new Map<Endpoint, KeyReply>()
+  const proved: KeyValue[] = []
+  const readFrom = async (endpoint: Endpoint, leftMs: number): Promise<Omit<AgreedKey, 'ages' | 'executed'>> => {
+    const first = firstReplies.get(endpoint)
+    const prove = first !== undefined && firstReplies.size >= needed
+    const reply = await requestKey(nodes, verifier, endpoint, { key, fresh, prove, timeoutMs: leftMs })
+    if (!first) firstReplies.set(endpoint, reply)
+    if (reply.isProved) proved.push(reply.stored)
+    // The signer's meaning of the path holds only in its own epoch.
+    const isUsable = (one: KeyValue) => one.epoch === reply.stored.epoch && !isBefore(one, (first ?? reply).stored)
+    const stored = proved.find(isUsable) ?? reply.stored
+    const { queries, timeMs } = reply
+    return { stored, queries, value: answerOf(queries, path, stored.text, timeMs) }
+  }
+  let ages: AgreedKey['ages'] = new Map()
+  const onAgreed = (agreeing: readonly Endpoint[]) => {
+    ages = new Map(agreeing.map((endpoint) => [endpoint, firstReplies.get(endpoint)?.ageMs ?? null]))
+  }
+  const agreed = await readMajorityValue(signers, readFrom, timeoutMs, { needed, onAgreed })
+  const { epoch, height, text } = agreed.stored
+  for (const [endpoint, { stored }] of firstReplies)
+    if (stored.epoch === epoch && stored.height === height && stored.text !== text)
+      nodes.culprits.report(endpoint, `${needed} signers have another value of “${excerpt(key)}” at height ${height}`)
+  const [agreeing] = ages.keys()
+  return { ...agreed, ages, executed: agreeing && firstReplies.get(agreeing)?.executed }
+}

@@ -1,0 +1,22 @@
+/** The platform of a client in a web page or a web worker. */
+import { MusigError } from '../../base/errors.js'
+import { noble, nobleEd25519 } from '../../bls/noble-backend.js'
+import { createAgents, send } from './browser-http.js'
+import { openSocket } from './browser-websocket.js'
+import type { Platform } from './platform.js'
+
+export const platform: Platform = {
+  createAgents,
+  send,
+  openSocket,
+  readsNeedToken: true,
+  watchCluster(file) {
+    throw new MusigError('BAD_INPUT', `a web page cannot read ${file}; give the options “addresses” and “manifest”`)
+  },
+  readExport: undefined,
+  loadCrypto: async () => ({ bls: noble, ed25519: nobleEd25519 }),
+  defer: (task) => void setTimeout(task),
+  setBackgroundTimeout: (task, delayMs) => setTimeout(task, delayMs),
+  allowManyListeners() {},
+  warn: (message) => console.warn(`MusigWarning: ${message}`),
+}

@@ -1,0 +1,41 @@
+/** The WebSocket of a subscription in Node.js. */
+import type { WebSocket } from 'ws'
+import { describeConnectionFailure } from '../../system/connection-failure.js'
+import { nodeAgent } from './node-http.js'
+import type { ResponseHeaders, Socket, SocketEvents, SocketTarget } from './platform.js'
+
+/** Implements `Platform.openSocket`. */
+export function openSocket({ url, agent, token, maxMessageBytes }: SocketTarget, events: SocketEvents): Socket {
+  let socket: WebSocket | undefined
+  let isTerminated = false
+  const connect = async () => {
+    // Loaded only when needed, so that other commands start faster.
+    const { WebSocket } = await import('ws')
+    if (isTerminated) return
+    socket = new WebSocket(url.href.replace(/^http/, 'ws'), {
+      ...(agent && { agent: nodeAgent(agent) }),
+      ...(token !== undefined && { headers: { authorization: `Bearer ${token}` } }),
+      maxPayload: maxMessageBytes,
+      perMessageDeflate: false,
+    })
+    let headers: ResponseHeaders = {}
+    socket.on('upgrade', (response) => {
+      headers = response.headers
+    })
+    socket.on('open', () => events.opened(headers))
+    socket.on('message', (data) => events.received(String(data)))
+    socket.on('pong', () => events.ponged())
+    socket.on('unexpected-response', (_, response) => events.rejected(response.statusCode ?? 0, response))
+    socket.on('error', (error) => events.closed(describeConnectionFailure(error, url)))
+    socket.on('close', (_, reason) => events.closed(String(reason)))
+  }
+  connect().catch((error: unknown) => events.closed(String(error)))
+  return {
+    ping: () => socket?.ping(),
+    setPaused: (isPaused) => (isPaused ? socket?.pause() : socket?.resume()),
+    terminate() {
+      isTerminated = true
+      socket?.terminate()
+    },
+  }
+}

@@ -1,0 +1,132 @@
+/**
+ * Verifies what nodes tell a client against the manifest that its user trusts. Follows the
+ * reconfigurations from that manifest, and never returns to an earlier signer set.
+ */
+import { MusigError } from '../base/errors.js'
+import type { Crypto } from '../bls/backend.js'
+import { withVerificationCache } from '../bls/verification-cache.js'
+import { type Manifest, readManifest } from '../core/model/manifest.js'
+import { followChain } from '../core/model/reconfiguration-chain.js'
+import type { Fact } from '../protocols/results/facts.js'
+import { isLinkProof, readLinkProof, validateLinkProof } from '../protocols/results/link-proof.js'
+import { readProof, validateProof } from '../protocols/results/proof.js'
+import { Unproved } from './culprits.js'
+import type { Endpoint } from './endpoints.js'
+import { MatchingReplies } from './matching-replies.js'
+import type { NodeConnections } from './node-connections.js'
+import { platform } from './platform/node.js'
+import { SeenHeights } from './seen-heights.js'
+import { SignerFinder } from './signer-finder.js'
+
+/** The longest wait for a chain of reconfigurations, in milliseconds. */
+const CHAIN_TIMEOUT_MS = 2_000
+
+export class ResultVerifier {
+  readonly heights = new SeenHeights()
+  readonly signers: SignerFinder
+  #followed: Manifest
+  #crypto: Promise<Crypto> | undefined
+  /** The request for a chain that is in flight to each node, which a burst of proofs shares. */
+  readonly #chains = new Map<Endpoint, { path: string; manifest: Promise<Manifest> }>()
+
+  /**
+   * `trusted` returns the latest manifest that the user trusts. Its proofs of possession are not
+   * checked again, because every honest signer checks them before it starts.
+   */
+  constructor(
+    private readonly nodes: NodeConnections,
+    private readonly trusted: () => Manifest,
+  ) {
+    this.#followed = trusted()
+    this.signers = new SignerFinder(nodes, this)
+  }
+
+  /** The latest manifest that the client knows. Under retention, its epoch may be out of date. */
+  get manifest(): Manifest {
+    const trusted = this.trusted()
+    // A cluster folder may be replaced by that of a new cluster while the client runs.
+    if (trusted.clusterId !== this.#followed.clusterId || trusted.epoch > this.#followed.epoch) this.#followed = trusted
+    return this.#followed
+  }
+
+  /** Loads the signature backend, which clients that never verify do not need. */
+  crypto(): Promise<Crypto> {
+    this.#crypto ??= platform.loadCrypto().then((crypto) => withVerificationCache(crypto))
+    return this.#crypto
+  }
+
+  /** Starts a count of matching replies. */
+  replies(): MatchingReplies {
+    return new MatchingReplies(() => this.manifest)
+  }
+
+  /**
+   * Verifies that a node's proof covers exactly these facts, whose fields may have any JSON value.
+   * Throws `FalseResponse` if no honest node sends this proof, and `Unproved` if its signers are
+   * not known to be the current ones.
+   */
+  async verify(sender: Endpoint, facts: readonly Fact[], json: unknown, timeoutMs: number): Promise<void> {
+    const ed25519 = isLinkProof(json) ? platform.nativeEd25519 : undefined
+    const proof = this.#parse(sender, () => (ed25519 ? readLinkProof(json) : readProof(json)))
+    const validate = ed25519
+      ? validateLinkProof.bind(undefined, ed25519)
+      : validateProof.bind(undefined, (await this.crypto()).bls)
+    const known = this.manifest
+    let problem = validate(known, proof, facts)
+    if (problem === undefined) return
+    if (proof.epoch < known.epoch)
+      throw new Unproved(
+        `${sender.name} sent a proof of epoch ${proof.epoch}, but the cluster is in epoch ${known.epoch}`,
+      )
+    if (proof.epoch > known.epoch) {
+      const later = await this.#follow(sender, known, proof.epoch, timeoutMs)
+      problem = validate(later, proof, facts)
+      // An approved step may never have been ordered, so only a valid proof confirms a chain.
+      if (problem === undefined && later.epoch > this.manifest.epoch) this.#followed = later
+    }
+    if (problem !== undefined) throw this.nodes.culprits.report(sender, `its proof is invalid, because ${problem}`)
+  }
+
+  /**
+   * Returns the manifest that a node reports if it follows from the trusted one, and otherwise the
+   * trusted one. Throws `FalseResponse` if the two contradict each other.
+   */
+  async checkManifest(sender: Endpoint, json: unknown, timeoutMs: number): Promise<Manifest> {
+    const { clusterId, epoch, manifestId } = this.#parse(sender, () => readManifest(json))
+    const known = this.manifest
+    if (clusterId !== known.clusterId) throw this.nodes.culprits.report(sender, 'its manifest is of another cluster')
+    if (epoch <= known.epoch) return known
+    const later = await this.#follow(sender, known, epoch, timeoutMs).catch((error: unknown) => {
+      if (!(error instanceof Unproved)) throw error
+    })
+    return later?.manifestId === manifestId ? later : known
+  }
+
+  #parse<T>(sender: Endpoint, parse: () => T): T {
+    try {
+      return parse()
+    } catch (error) {
+      throw error instanceof MusigError ? this.nodes.culprits.report(sender, error.message) : error
+    }
+  }
+
+  /** Derives the manifest of a later epoch from a node's chain. Throws `Unproved` if that fails. */
+  #follow(sender: Endpoint, known: Manifest, epoch: number, limitMs: number): Promise<Manifest> {
+    const path = `/api/reconfigurations?after=${known.epoch}&until=${epoch}`
+    const latest = this.#chains.get(sender)
+    if (latest?.path === path) return latest.manifest
+    const manifest = this.nodes
+      .request({ method: 'GET', path, timeoutMs: Math.min(limitMs, CHAIN_TIMEOUT_MS), order: [sender] })
+      .then(async (response) => {
+        const { reconfigurations } = response as { reconfigurations?: unknown }
+        return followChain(await this.crypto(), known, reconfigurations, epoch)
+      })
+      .catch((error: unknown) => {
+        if (!(error instanceof MusigError)) throw error
+        throw new Unproved(`${sender.name} cannot show how epoch ${known.epoch} led to ${epoch}: ${error.message}`)
+      })
+      .finally(() => this.#chains.delete(sender))
+    this.#chains.set(sender, { path, manifest })
+    return manifest
+  }
+}

@@ -1,0 +1,359 @@
+/**
+ * A client's subscription: connects to one node after another, and resumes from its cursor each
+ * time. It tries the nodes in rounds, and judges their rejections only at the end of a round, so no
+ * single node can make it give up its cursor. `verified-stream.ts` verifies what a node sends.
+ */
+import { MusigError } from '../base/errors.js'
+import { Unsupported } from '../contract/capabilities.js'
+import { LIMITS } from '../core/model/protocol-limits.js'
+import { OPT_OUT_ADVICE } from './culprits.js'
+import type { Endpoint } from './endpoints.js'
+import { platform } from './platform/node.js'
+import { type ReceivedTransaction, SubscriptionProgress } from './subscription-progress.js'
+import { type Disconnection, SubscriptionSocket } from './subscription-socket.js'
+import { StallDetector } from './subscription-stall-detector.js'
+import { type StreamVerification, VerifiedStream } from './verified-stream.js'
+
+export type { ReceivedTransaction }
+
+/** The delays and intervals of a subscription, in milliseconds. */
+const TIMING = {
+  /** The pause before reconnecting. It doubles with each round in which no node accepts. */
+  firstPauseMs: 100,
+  lastPauseMs: 2_000,
+  /** The time between two checks for a stalled node. */
+  stallCheckMs: 1_500,
+  /** How long the other nodes are retried when only some say that they have pruned the cursor. */
+  prunedPatienceMs: 5_000,
+  /** How long no node must accept the subscription before a process warning reports it. */
+  outagePatienceMs: 5_000,
+  /** How long other signers may take to confirm what a node has sent. */
+  witnessPatienceMs: 4_000,
+}
+/** How long the first batch of a verified connection may take to arrive, in milliseconds. */
+const FIRST_BATCH_MS = 30_000
+/** The maximum number of different reasons that one error lists. */
+const MAX_REASONS = 3
+
+/** Where a subscription starts, and how it reports problems. */
+export interface SubscribeOptions {
+  /**
+   * Resumes after the transaction that carried this `cursor` or `reached` value. The value may have
+   * been saved by another process.
+   */
+  after?: string | undefined
+  /**
+   * Called if transactions were missed: the nodes have pruned them, or the cursor belongs to
+   * another history because the cluster was restored from a backup or re-created. The subscription
+   * has then restarted at the present, so read the current state again. Without this callback,
+   * `subscribe` rejects such a cursor, and a running subscription reports to `warning`.
+   */
+  missed?: ((reason: MusigError) => void) | undefined
+  /**
+   * Called with problems after which the subscription keeps trying: no node accepts it
+   * (`UNREACHABLE`), every node rejects its token (`BAD_INPUT`), the node is too old to check the
+   * cursor (`UNSUPPORTED`), the node that `from` names is cut off (`NO_QUORUM` or `UNREACHABLE`),
+   * or a node has sent something that cannot be verified or may be incomplete (`CHECK_FAILED`). By
+   * default they become process warnings, the first one only after 5 seconds.
+   */
+  warning?: ((problem: MusigError) => void) | undefined
+}
+
+/** Delivers each executed transaction once, or reports why it cannot. */
+export class Subscription {
+  /**
+   * Resolves when the subscription first connects. Rejects with `UNREACHABLE` if no node accepts
+   * the subscription, or if it is closed first.
+   */
+  readonly opened: Promise<void>
+  #settle = { resolve() {}, reject(_: MusigError) {} }
+  readonly #timing: typeof TIMING
+  #progress: SubscriptionProgress
+  readonly #stalls: StallDetector
+  #socket: SubscriptionSocket | undefined
+  #timer: NodeJS.Timeout | undefined
+  /** The nodes that may serve the subscription, in the order of the next attempts. */
+  #endpoints: readonly Endpoint[] = []
+  #pauseMs: number
+  /** The node that accepted the subscription last. */
+  #lastNode: Endpoint | undefined
+  #isClosed = false
+  /** How the connection to each node ended in this round. A new transaction starts a new round. */
+  readonly #round = new Map<Endpoint, Disconnection>()
+  /** Whether to use a node that cannot check the cursor, because no other node accepted. */
+  #allowUnverified = false
+  /** When a round first found the cursor pruned at several nodes. */
+  #prunedSince: number | undefined
+  /** When a round first found that no node accepts the subscription. */
+  #unservedSince: number | undefined
+  /** A gap to report once the subscription has restarted, so that the caller can close it. */
+  #gap: MusigError | undefined
+  #lastWarning: string | undefined
+  /**
+   * Set when a node's stream was not verified. Only a delivered transaction then ends an outage.
+   */
+  #isDoubtful = false
+
+  /**
+   * `candidates` lists the nodes that may serve the subscription. It is a function if they can
+   * change with a reconfiguration. Without `verification`, the subscription believes them. Throws
+   * `BAD_INPUT` if `after` is not a cursor.
+   */
+  constructor(
+    private readonly candidates: readonly Endpoint[] | (() => readonly Endpoint[]),
+    private readonly onTransaction: (result: ReceivedTransaction) => void,
+    private readonly options: SubscribeOptions = {},
+    timing: Partial<typeof TIMING> = {},
+    private readonly verification?: StreamVerification,
+  ) {
+    this.#timing = { ...TIMING, ...timing }
+    this.#progress = new SubscriptionProgress(options.after)
+    this.#pauseMs = this.#timing.firstPauseMs
+    this.#stalls = new StallDetector({
+      endpoints: () => this.#refreshEndpoints(),
+      checkMs: this.#timing.stallCheckMs,
+      isWatchful: verification !== undefined,
+      reached: () => this.#progress.cursor?.reached,
+      cutOff: (problem) => this.#notify(options.warning ?? emitWarning, problem),
+    })
+    this.opened = new Promise((resolve, reject) => {
+      this.#settle = { resolve, reject }
+    })
+    this.#connect()
+  }
+
+  /** Ends the subscription. No callback is called afterwards. */
+  close(): void {
+    this.#isClosed = true
+    clearTimeout(this.#timer)
+    this.#socket?.close('the subscription was closed')
+    this.#settle.reject(new MusigError('UNREACHABLE', 'the subscription was closed before a node accepted it'))
+  }
+
+  /** Drops evicted nodes and appends admitted ones. The other nodes keep their turn. */
+  #refreshEndpoints(): readonly Endpoint[] {
+    const current = new Set(typeof this.candidates === 'function' ? this.candidates() : this.candidates)
+    // A cluster always has a signer, so an empty list is a mistake, and the last one stays.
+    if (current.size === 0) return this.#endpoints
+    this.#endpoints = [...new Set([...this.#endpoints.filter((known) => current.has(known)), ...current])]
+    for (const tried of this.#round.keys()) if (!current.has(tried)) this.#round.delete(tried)
+    return this.#endpoints
+  }
+
+  #connect(): void {
+    const [endpoint, ...others] = this.#refreshEndpoints()
+    if (!endpoint) return this.close()
+    this.#endpoints = [...others, endpoint]
+    let unwatch = () => {}
+    let [messages, isUnverified] = [0, false]
+    const connectedAt = performance.now()
+    const stream = this.#verifiedStream(endpoint, () => this.#opened(endpoint, isUnverified))
+    const socket = new SubscriptionSocket(endpoint, {
+      cursor: this.#progress.cursor,
+      allowUnverified: this.#allowUnverified,
+      prove: stream !== undefined,
+      opened: (cannotCheckHistory) => {
+        isUnverified = cannotCheckHistory
+        unwatch = this.#stalls.watch(endpoint, (reason) => socket.close(reason))
+        if (!stream) this.#opened(endpoint, isUnverified)
+      },
+      received: (message) => {
+        // The repeated part of a batch may take long on a slow link, and is not a stall.
+        const isLate = stream && performance.now() - connectedAt > FIRST_BATCH_MS
+        if (++messages <= LIMITS.transactionsPerBatch && !isLate) this.#stalls.progressed()
+        if (stream) stream.receive(message)
+        else this.#receive(message)
+      },
+      closed: (disconnection) => {
+        unwatch()
+        stream?.close()
+        // A connection that has not started yet cannot have cost the subscriber anything.
+        const isEarly = stream?.hasStarted === false && disconnection.type === 'ended'
+        if (!this.#isClosed)
+          this.#disconnected(endpoint, isEarly ? { ...disconnection, type: 'rejected' } : disconnection)
+      },
+    })
+    this.#socket = socket
+  }
+
+  /** Returns the verifier of the next connection, unless the subscription believes its nodes. */
+  #verifiedStream(server: Endpoint, started: () => void): VerifiedStream | undefined {
+    return (
+      this.verification &&
+      new VerifiedStream({
+        ...this.verification,
+        server,
+        progress: this.#progress,
+        patienceMs: this.#timing.witnessPatienceMs,
+        started,
+        advanced: () => this.#stalls.progressed(),
+        deliver: (result) => this.#deliver(result),
+        setPaused: (isPaused) => this.#socket?.setPaused(isPaused),
+        unwitnessed: (reason) =>
+          this.#warn(
+            new MusigError('CHECK_FAILED', `cannot verify that ${server.name} omits no transaction: ${reason}`),
+          ),
+        missed: (reason) => {
+          this.#restart(reason)
+          this.#socket?.close(reason, 'unconfirmed')
+        },
+        failed: (reason) => this.#socket?.close(reason, 'unconfirmed'),
+      })
+    )
+  }
+
+  #opened(endpoint: Endpoint, isUnverified: boolean): void {
+    const gap = this.#gap
+    this.#gap = undefined
+    this.#lastNode = endpoint
+    this.#allowUnverified = false
+    if (!this.#isDoubtful) this.#endOutage()
+    this.#settle.resolve()
+    if (gap) this.#notify(this.options.missed ?? this.options.warning ?? emitWarning, gap)
+    if (isUnverified)
+      this.#warn(new Unsupported('subscribe-history', [endpoint.name], 'a restore from backup would go unnoticed'))
+  }
+
+  #endOutage(): void {
+    this.#pauseMs = this.#timing.firstPauseMs
+    this.#lastWarning = undefined
+    this.#unservedSince = undefined
+    this.#isDoubtful = false
+  }
+
+  #receive(message: string): void {
+    let result: ReceivedTransaction | undefined
+    try {
+      result = this.#progress.receive(message)
+    } catch {
+      this.#socket?.close('the node sent a malformed message')
+    }
+    if (!result) return
+    this.#stalls.progressed()
+    this.#deliver(result)
+  }
+
+  #deliver(result: ReceivedTransaction): void {
+    if (this.#isDoubtful) this.#endOutage()
+    if (this.#round.size > 0) this.#round.clear()
+    this.#prunedSince = undefined
+    this.#notify(this.onTransaction, result)
+  }
+
+  #disconnected(endpoint: Endpoint, disconnection: Disconnection): void {
+    if (disconnection.type === 'ended' && !this.#progress.cursor)
+      this.#restart(`${endpoint.name} ended the subscription before it issued a cursor`)
+    if (disconnection.type === 'unconfirmed') {
+      this.#isDoubtful = true
+      // A culprit has been reported already, and the failure of the only node is an outage.
+      const isNews = this.#endpoints.length > 1 && !this.verification?.nodes.culprits.has(endpoint)
+      if (this.#lastNode && this.options.warning && isNews)
+        this.#warn(new MusigError('CHECK_FAILED', `the subscription leaves ${endpoint.name}: ${disconnection.reason}`))
+    }
+    this.#round.set(endpoint, disconnection)
+    this.#refreshEndpoints()
+    let pauseMs = disconnection.type === 'ended' ? this.#timing.firstPauseMs : 0
+    if (this.#round.size === this.#endpoints.length) {
+      this.#evaluateRound()
+      this.#round.clear()
+      pauseMs = this.#pauseMs
+      this.#pauseMs = Math.min(this.#timing.lastPauseMs, 2 * pauseMs)
+    }
+    if (!this.#isClosed) this.#timer = setTimeout(() => this.#connect(), pauseMs)
+  }
+
+  /** Decides what to do after every node was tried and none delivered a transaction. */
+  #evaluateRound(): void {
+    const count = (...types: Disconnection['type'][]) =>
+      [...this.#round.values()].filter(({ type }) => types.includes(type)).length
+    const reasons = describe(this.#round)
+    const canRestart = this.#progress.cursor !== undefined && (this.#lastNode ?? this.options.missed) !== undefined
+    // Several nodes must agree if there are several, because some may be Byzantine.
+    const enough = Math.min(this.verification?.verifier.replies().needed ?? 2, this.#endpoints.length)
+    const isDiverged = count('diverged') >= enough
+    if (!isDiverged && count('unverified') > 0) {
+      this.#allowUnverified = true
+      return
+    }
+    const gone = count('pruned', 'diverged')
+    if (canRestart && gone >= enough) {
+      // A node that does not respond now may be an archive node, and may return soon.
+      this.#prunedSince ??= performance.now()
+      const hasWaitedEnough = performance.now() - this.#prunedSince >= this.#timing.prunedPatienceMs
+      if (!isDiverged && gone < this.#endpoints.length && !hasWaitedEnough) return
+      this.#restart(reasons)
+      this.#avoidLastNode()
+      return
+    }
+    this.#prunedSince = undefined
+    if (count('ended') > 0) return
+    const isDown = count('unavailable') === this.#endpoints.length
+    const advice = isDown ? '; is the cluster up?' : count('unconfirmed') > 0 ? `; ${OPT_OUT_ADVICE}` : ''
+    const problem =
+      count('unconfirmed') > 0 ? 'no node serves a verified subscription' : 'no node accepts the subscription'
+    const message = `${problem}: ${reasons}${advice}`
+    if (this.#lastNode) {
+      const code = count('denied') === this.#endpoints.length ? 'BAD_INPUT' : 'UNREACHABLE'
+      // A program that did not ask for warnings is not told about a short restart.
+      this.#unservedSince ??= performance.now()
+      const isLasting = performance.now() - this.#unservedSince >= this.#timing.outagePatienceMs
+      if (this.options.warning || isLasting || count('denied') > 0) this.#warn(new MusigError(code, message))
+      return
+    }
+    this.#isClosed = true
+    this.#settle.reject(new MusigError('UNREACHABLE', message))
+  }
+
+  /** Gives up the cursor, so that the next connection starts at the present. */
+  #restart(reason: string): void {
+    this.#progress = new SubscriptionProgress()
+    this.#prunedSince = undefined
+    this.#gap ??= new MusigError(
+      'NOT_FOUND',
+      `the subscription restarted at the present, and may have missed transactions: ${reason}`,
+    )
+  }
+
+  /** Continues at a node that rejected the cursor, because the last node may have forged it. */
+  #avoidLastNode(): void {
+    const rejectors = [...this.#round].filter(([, { type }]) => type === 'pruned' || type === 'diverged')
+    const [next] = rejectors.find(([endpoint]) => endpoint !== this.#lastNode) ?? []
+    if (next) this.#endpoints = [next, ...this.#endpoints.filter((other) => other !== next)]
+  }
+
+  #warn(problem: MusigError): void {
+    if (problem.message === this.#lastWarning) return
+    this.#lastWarning = problem.message
+    this.#notify(this.options.warning ?? emitWarning, problem)
+  }
+
+  #notify<T>(callback: (value: T) => void, value: T): void {
+    if (this.#isClosed) return
+    try {
+      callback(value)
+    } catch (error) {
+      // Rethrown later, because an error of the caller must not end the subscription.
+      queueMicrotask(() => {
+        throw error
+      })
+    }
+  }
+}
+
+function emitWarning({ message, code }: MusigError): void {
+  platform.warn(message, code)
+}
+
+/** Lists the first reasons of a round, each with the nodes that gave it. */
+function describe(round: ReadonlyMap<Endpoint, Disconnection>): string {
+  const byReason = new Map<string, Endpoint[]>()
+  // Rejections come first, because they say more than connections that failed.
+  const rank = ({ type }: Disconnection) => (type === 'unconfirmed' ? 0 : type === 'unavailable' ? 2 : 1)
+  for (const [endpoint, { reason }] of [...round].sort(([, a], [, b]) => rank(a) - rank(b)))
+    byReason.set(reason, [...(byReason.get(reason) ?? []), endpoint])
+  const listed = [...byReason].slice(0, MAX_REASONS).map(([reason, [first, ...more]]) => {
+    const others = more.length === 0 ? '' : ` and ${more.length} more`
+    return `${first?.name ?? first?.url.host}${others}: ${reason}`
+  })
+  return listed.join('; ')
+}

@@ -1,0 +1,329 @@
+/**
+ * Verifies what one connection of a subscription receives, batch by batch, before the subscriber
+ * sees it (protocol/reads.md, *Verified subscriptions*). A proof shows that a batch is true and
+ * complete, and its heights usually show that it is the next one. Witnesses confirm the rest.
+ */
+import type { Id } from '../base/bytes.js'
+import { MusigError } from '../base/errors.js'
+import { type Cursor, historyBits, historyText } from '../contract/cursor.js'
+import type { ProvedBatch } from '../contract/proofs.js'
+import { formatWatermark, parseWatermark } from '../contract/session-token.js'
+import { EPOCH_KEY } from '../core/model/dependency-keys.js'
+import { LIMITS } from '../core/model/protocol-limits.js'
+import { type Fact, isHashedExactly } from '../protocols/results/facts.js'
+import { confirmPrunedResult } from './confirm-pruned-result.js'
+import { FalseResponse, Unproved } from './culprits.js'
+import type { Endpoint } from './endpoints.js'
+import { HeightOffset } from './height-offset.js'
+import { keysOf, readStreamMessage, type StreamedResult, type StreamMessage } from './subscription-messages.js'
+import type { ReceivedTransaction, SubscriptionProgress } from './subscription-progress.js'
+import { type Verdict, Witnesses } from './subscription-witnesses.js'
+import { batchFactOf, receiptFactOf, type Verification } from './verify-results.js'
+
+/** The connection pauses while this many characters of whole batches wait for verification. */
+const MAX_WAITING_CHARACTERS = 16 * 1024 * 1024
+/** The most characters in the messages of one batch. */
+const MAX_BATCH_CHARACTERS = 256 * 1024 * 1024
+/** How many of a connection's latest batches are remembered, to recognize a replay. */
+const MAX_RECENT_BATCHES = 1024
+/** How long witnesses are left alone after too few of them served the cursor, in milliseconds. */
+const RETRY_WITNESSES_MS = 2_000
+/** How long a node has for its handshake and its first message, in milliseconds. */
+const START_MS = 6_000
+/** The most delivered batches that may wait for a cursor on which the witnesses agree. */
+const MAX_UNSETTLED_BATCHES = 4096
+
+/** What a subscription verifies with. `isPinned` is set if the caller has named the only node. */
+export interface StreamVerification extends Verification {
+  isPinned: boolean
+  /** Whether a node must say what each transaction was. */
+  requirePayloads?: boolean
+}
+
+/** The connection that is verified, and the callbacks through which its stream reports. */
+export interface StreamOptions extends StreamVerification {
+  server: Endpoint
+  progress: SubscriptionProgress
+  /** How long the witnesses may take to confirm something, in milliseconds. */
+  patienceMs: number
+  /** Called once the subscription has a cursor that it can rely on. */
+  started: () => void
+  advanced: () => void
+  deliver: (result: ReceivedTransaction) => void
+  setPaused: (isPaused: boolean) => void
+  /** Called before the first of a series of transactions that no witnesses confirm. */
+  unwitnessed: (reason: string) => void
+  /** Called instead of `failed` if the subscriber turns out to have missed a transaction. */
+  missed: (reason: string) => void
+  /** Called if the connection must end. Nothing is delivered afterwards. */
+  failed: (reason: string) => void
+}
+
+/** The messages of one batch. */
+interface StreamedBatch extends Omit<StreamMessage, 'result'> {
+  results: StreamedResult[]
+  characters: number
+}
+
+export class VerifiedStream {
+  readonly #witnesses: Witnesses
+  readonly #offset: HeightOffset
+  #isUnwitnessed = false
+  readonly #waiting: StreamedBatch[] = []
+  #incomplete: Pick<StreamedBatch, 'results' | 'characters'> = { results: [], characters: 0 }
+  #waitingCharacters = 0
+  #hasStarted = false
+  readonly #startTimer: NodeJS.Timeout
+  #isClosed = false
+  readonly #recentBatches = new Set<Id>()
+  /** The delivered batches that the cursor's watermark does not cover yet. */
+  readonly #unsettled = new Set<Id>()
+  /** Why the witnesses could not serve the cursor, and until when that is assumed to last. */
+  #outage: { verdict: Verdict<never>; until: number } | undefined
+
+  constructor(private readonly options: StreamOptions) {
+    this.#witnesses = new Witnesses(options)
+    this.#offset = new HeightOffset(options)
+    this.#startTimer = setTimeout(() => {
+      if (this.#waiting.length === 0) options.failed(`it sent no cursor within ${START_MS} ms`)
+    }, START_MS)
+  }
+
+  /** Whether the node has sent a first cursor that the subscription can rely on. */
+  get hasStarted(): boolean {
+    return this.#hasStarted
+  }
+
+  receive(text: string): void {
+    try {
+      const { result, end, claim } = this.#parse(text)
+      const batch = this.#incomplete
+      if (result && result.payload === undefined && this.options.requirePayloads)
+        throw new Unproved('it sends no payloads, so it is too old or withholds them')
+      if (result) batch.results.push(result)
+      batch.characters += text.length
+      if (batch.results.length > LIMITS.transactionsPerBatch) throw this.#report('a batch has too many transactions')
+      if (batch.characters > MAX_BATCH_CHARACTERS)
+        throw new Unproved(`cannot verify a batch of more than ${MAX_BATCH_CHARACTERS} characters`)
+      if (!end && !claim) return
+      this.#incomplete = { results: [], characters: 0 }
+      this.#waitingCharacters += batch.characters
+      this.options.setPaused(this.#waitingCharacters > MAX_WAITING_CHARACTERS)
+      if (this.#waiting.push({ ...batch, ...(end && { end }), claim }) === 1) void this.#drain()
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true
+    clearTimeout(this.#startTimer)
+    this.#witnesses.close()
+  }
+
+  #parse(text: string): StreamMessage {
+    try {
+      return readStreamMessage(this.options, this.options.server, text)
+    } catch (error) {
+      throw error instanceof MusigError && !(error instanceof FalseResponse)
+        ? this.#report(`a message is malformed: ${error.message}`)
+        : error
+    }
+  }
+
+  async #drain(): Promise<void> {
+    try {
+      for (let [batch] = this.#waiting; batch && !this.#isClosed; [batch] = this.#waiting) {
+        await (this.#hasStarted ? this.#process(batch) : this.#start(batch))
+        this.#waiting.shift()
+        this.#waitingCharacters -= batch.characters
+        this.options.setPaused(this.#waitingCharacters > MAX_WAITING_CHARACTERS)
+      }
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  /** Handles the first message. A subscription that has a cursor ignores the one in the message. */
+  async #start({ results, end, claim }: StreamedBatch): Promise<void> {
+    const { progress, started } = this.options
+    if (!claim || end || results.length > 0) throw this.#report('the subscription does not start with a cursor')
+    await this.options.verifier.signers.find()
+    if (this.#isClosed) return
+    if (!progress.cursor) {
+      const verdict = await this.#ask(() => this.#witnesses.confirmStart(claim))
+      if (verdict.type !== 'confirmed' && !this.#mayTrust(verdict)) throw this.#errorFor(verdict, 'its cursor')
+      const cursor = verdict.type === 'confirmed' ? verdict.value : claim
+      if (verdict.type === 'confirmed' && !cursor.history && !(await this.#witnesses.haveExecuted(cursor)))
+        throw new Unproved('cannot verify its cursor: too few signers have executed the batches that it covers')
+      if (this.#isClosed) return
+      progress.advance(cursor, [])
+    }
+    this.#hasStarted = true
+    clearTimeout(this.#startTimer)
+    started()
+  }
+
+  async #process(batch: StreamedBatch): Promise<void> {
+    const { progress } = this.options
+    const { results, claim } = batch
+    const batchId = batch.end?.batch.batchId ?? results[0]?.batchId
+    if (batchId === undefined) throw this.#report('it sent a cursor without a batch')
+    this.#checkForm(batch, batchId)
+    if (this.#unsettled.size >= MAX_UNSETTLED_BATCHES)
+      throw new Unproved(`other signers have confirmed none of its last ${MAX_UNSETTLED_BATCHES} cursors`)
+    const proved = await this.#verifyProof(batch)
+    const built = proved && this.#cursorWith(batch, proved)
+    const offset = proved ? await this.#offset.of(proved.epoch) : 0
+    const isSelfEvident = built !== undefined && this.#isSelfEvident(batch, offset)
+    const fresh = results.filter((result) => !progress.isRepeat(result))
+    let isTrusted = false
+    for (const result of fresh) {
+      const checked = isSelfEvident ? { ...result, verified: true } : await this.#confirm(result, proved !== undefined)
+      if (this.#isClosed) return
+      if (progress.isOvertaken(result))
+        return this.options.missed(`transaction ${result.txId} arrived after a later one on its keys`)
+      isTrusted ||= !isSelfEvident && this.#outage !== undefined
+      this.#witnesses.release(result.txId)
+      const isLast = result === fresh.at(-1)
+      const isPlaced = proved !== undefined || keysOf(result).length > 0
+      progress.record(checked, isPlaced)
+      this.#recordSeen(checked, proved)
+      if (isLast) this.#settle(batchId, built, claim && (isTrusted ? claim : this.#witnesses.agreedCursor(claim)))
+      this.options.deliver(progress.withCursor(checked, isLast))
+    }
+    if (fresh.length > 0) return
+    // Only the last batch is worth waiting for, because a later cursor covers the earlier ones.
+    const isWorthWaiting = claim && !built && this.#waiting.length === 1
+    const verdict = isWorthWaiting ? await this.#ask(() => this.#witnesses.confirmCursor(claim)) : undefined
+    if (!this.#isClosed) this.#settle(batchId, built, verdict?.type === 'confirmed' ? verdict.value : undefined)
+  }
+
+  /** Throws unless the results belong to one batch that is sent for the first time, in order. */
+  #checkForm({ results }: StreamedBatch, batchId: Id): void {
+    if (results.some((result, i) => result.batchId !== batchId || result.index <= (results[i - 1]?.index ?? -1)))
+      throw this.#report(`the transactions of batch ${batchId} are out of order, or mixed with others`)
+    if (this.#recentBatches.has(batchId)) throw this.#report(`it sent batch ${batchId} twice`)
+    const [oldest = ''] = this.#recentBatches.add(batchId)
+    if (this.#recentBatches.size > MAX_RECENT_BATCHES) this.#recentBatches.delete(oldest)
+  }
+
+  /** Returns the batch if a proof shows that these are all its transactions and their results. */
+  async #verifyProof({ results, end }: StreamedBatch): Promise<ProvedBatch | undefined> {
+    if (!end || end.proof === null) return undefined
+    const { batch, repeated, proof } = end
+    const { batchId, receipts } = batch
+    const indexes = new Set([...results, ...repeated].map(({ index }) => index))
+    if (indexes.size !== receipts)
+      throw this.#report(`it sent ${indexes.size} of the ${receipts} transactions of batch ${batchId}`)
+    const facts: Fact[] = [
+      batchFactOf(batch),
+      ...results.map(receiptFactOf),
+      ...repeated.map(
+        ({ index, txId }): Fact => ({ type: 'receipt', batchId, index, txId, position: {}, receipt: null }),
+      ),
+    ]
+    try {
+      await this.options.verifier.verify(this.options.server, facts, proof, this.options.patienceMs)
+      return batch
+    } catch (error) {
+      if (error instanceof FalseResponse || !(error instanceof Unproved)) throw error
+      return undefined
+    }
+  }
+
+  /**
+   * Returns the cursor after a proved batch, or undefined if only witnesses can confirm it: the end
+   * of an epoch covers all its batches, a Byzantine root signer may use a sequence number twice,
+   * and only the node knows whether it has sent a `repeated` transaction to an earlier subscriber.
+   */
+  #cursorWith({ results, end }: StreamedBatch, batch: ProvedBatch): Cursor | undefined {
+    const { progress } = this.options
+    if (!progress.cursor || results.some(({ position }) => Object.hasOwn(position, EPOCH_KEY))) return undefined
+    const { history, partial } = progress.cursor
+    const reached = parseWatermark(progress.cursor.reached)
+    if (batch.epoch !== reached.epoch || reached.has(batch)) return undefined
+    if (!end?.repeated.every(({ txId }) => progress.wasDelivered(txId))) return undefined
+    return {
+      reached: formatWatermark(reached.with(batch)),
+      history: history && historyText(historyBits(history) ^ historyBits(batch.batchId)),
+      partial,
+    }
+  }
+
+  /** Whether a proved batch needs no witness: it directly follows what each of its keys had. */
+  #isSelfEvident({ results, claim }: StreamedBatch, offset: number): boolean {
+    const { progress } = this.options
+    if (this.#unsettled.size > 0 || (claim?.history !== undefined && !progress.cursor?.history)) return false
+    return results.every((result) => keysOf(result).length > 0 && progress.isNextOnKeys(result, offset))
+  }
+
+  async #confirm(result: StreamedResult, isProved: boolean): Promise<ReceivedTransaction> {
+    // Replies are compared as JSON text, which must show everything that the subscriber sees.
+    if (!isHashedExactly({ ...receiptFactOf(result), receipt: result.receipt }))
+      throw this.#report('a receipt is not plain JSON')
+    const verdict = await this.#ask(() => this.#witnesses.confirmResult(result))
+    if (verdict.type === 'confirmed') {
+      this.#isUnwitnessed = false
+      return { ...result, receipt: verdict.value ?? result.receipt, verified: verdict.value !== undefined }
+    }
+    const mayTrust = this.#mayTrust(verdict)
+    if (mayTrust || verdict.type === 'pruned') {
+      const hasProof = isProved && keysOf(result).length > 0
+      const resultVerified =
+        hasProof || (verdict.type === 'pruned' && (await confirmPrunedResult(this.options, result)))
+      if (resultVerified || mayTrust) {
+        if (!this.#isUnwitnessed) this.options.unwitnessed(verdict.reason)
+        this.#isUnwitnessed = true
+        return { ...result, verified: false, resultVerified }
+      }
+    }
+    throw this.#errorFor(verdict, `transaction ${result.txId.slice(0, 8)}`)
+  }
+
+  /** Asks the witnesses, unless too few of them served the cursor a moment ago. */
+  async #ask<Value>(ask: () => Promise<Verdict<Value>>): Promise<Verdict<Value>> {
+    if (this.#outage && performance.now() < this.#outage.until) return this.#outage.verdict
+    const verdict = await ask()
+    const isOutage = verdict.type === 'pruned' || verdict.type === 'unavailable'
+    this.#outage = isOutage ? { verdict, until: performance.now() + RETRY_WITNESSES_MS } : undefined
+    return verdict
+  }
+
+  /** Whether the caller has named the node, and no witnesses are available to check it. */
+  #mayTrust({ type }: Verdict<unknown>): boolean {
+    return this.options.isPinned && (type === 'pruned' || type === 'unavailable')
+  }
+
+  /** Moves the cursor past a batch: to an agreed cursor, or else to the one from its proof. */
+  #settle(batchId: Id, built: Cursor | undefined, agreed: Cursor | undefined): void {
+    const { progress, advanced } = this.options
+    const isBuiltEnough = built?.history !== undefined && this.#unsettled.size === 0
+    if (agreed && !isBuiltEnough) {
+      progress.advance(agreed, [...this.#unsettled, batchId])
+      this.#unsettled.clear()
+    } else if (built) progress.advance(built, [batchId])
+    else this.#unsettled.add(batchId)
+    if (this.#unsettled.size === 0) advanced()
+  }
+
+  /** Makes later reads of this client include a transaction. */
+  #recordSeen({ position, verified, resultVerified }: ReceivedTransaction, proved: ProvedBatch | undefined): void {
+    if (proved) this.options.nodes.session.recordProved(proved)
+    if (verified || resultVerified) this.options.verifier.heights.recordPosition(position, proved?.epoch)
+  }
+
+  #errorFor({ type, reason }: Exclude<Verdict<unknown>, { type: 'confirmed' }>, what: string): MusigError {
+    if (type === 'refuted') return this.#report(reason)
+    return new Unproved(`cannot verify ${what}: ${reason}`)
+  }
+
+  #report(reason: string): FalseResponse {
+    return this.options.nodes.culprits.report(this.options.server, reason)
+  }
+
+  /** Ends the connection. Input that overflows the stack, for example, throws no `MusigError`. */
+  #fail(error: unknown): void {
+    if (!this.#isClosed) this.options.failed(error instanceof Error ? error.message : String(error))
+  }
+}

@@ -1,0 +1,61 @@
+/** The section `machine` of a node's status. */
+import type { Id } from '../base/bytes.js'
+
+/** The methods that every state machine must implement. */
+export const MACHINE_CALLS = ['check', 'apply', 'query', 'digest', 'snapshot', 'restore'] as const
+
+/** The name of a state machine method. */
+export type MachineCall = (typeof MACHINE_CALLS)[number]
+
+/** The state machine section of a signer's status. */
+export interface MachineReport {
+  /** The name of the state machine that runs, without the version of its rules. */
+  name: string
+  /** The number of failures of each method. Methods that never failed are omitted. */
+  failures: Partial<Record<MachineCall, number>>
+  lastFailure: { call: MachineCall; txId: Id | null; error: string } | null
+  /**
+   * The number of transactions that took over 250 ms, and the slowest of them. Null after ten
+   * minutes without a slow transaction.
+   */
+  slow: { count: number; txId: Id; ms: number } | null
+}
+
+/** A transaction on which the state machine exited, timed out or broke its protocol. */
+export interface FatalTransaction {
+  txId: Id
+  reason: string
+}
+
+/** Why a node has stopped executing. A node that executes normally has neither reason. */
+export interface Halt {
+  /** The first 256 fatal transactions that are not yet repaired, in the node's order. */
+  fatal: FatalTransaction[]
+  /** What else execution waits for, such as the file of an upgrade. */
+  blocked: string | null
+}
+
+/** The first difference that a node found between its own results and certified ones. */
+export interface DivergenceReport {
+  /** The batch whose results differ; null if the difference was found by reading a key. */
+  batchId: Id | null
+  /**
+   * The first transaction of that batch whose receipt differs, or its last transaction on `key`.
+   * Null until a signer has sent the certified leaves.
+   */
+  txId: Id | null
+  /** The key whose value differs; null if a receipt differs. */
+  key: string | null
+  /** When the node found the difference, in ISO 8601. */
+  since: string
+}
+
+/** The state machine section of a status. Nodes of earlier releases omit the optional fields. */
+export interface MachineStatus extends MachineReport, Partial<Halt> {
+  /** The number of ordered batches whose execution has not finished. */
+  lag?: number
+  /** The number of upgrades and repairs among those batches. */
+  pendingSteps?: number
+  /** How the node's results differ from certified ones; null if no difference is known. */
+  divergence?: DivergenceReport | null
+}

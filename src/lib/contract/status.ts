@@ -1,0 +1,269 @@
+/** The status of a signer and of a peer. */
+import type { Id } from '../base/bytes.js'
+import type { SuspicionKind } from '../core/events-and-effects.js'
+import type { EvidenceKind } from '../core/model/evidence.js'
+import type { StateRecoveryProgress } from '../core/state-loss/state-recovery.js'
+import type { StateSyncProgress } from '../protocols/state-sync/state-sync.js'
+import type { MachineStatus } from './machine-status.js'
+import type { LinkFault } from './signer-set.js'
+
+/** The reason why a node has no link to a signer. */
+export interface LinkProblem {
+  /** The index of the signer. */
+  signer: number
+  /** The latest reason, as human-readable text that may change between versions. */
+  reason: string
+}
+
+/** How much of one limit a node has used. */
+export interface LimitUsage {
+  /** The name of the limit. A later release may report further names. */
+  name: string
+  /** The sink or signer that the entry is about; null if it is about the node itself. */
+  subject: string | null
+  used: number
+  max: number
+}
+
+/** A suspicion about one signer, as a node's status reports it. */
+export interface Suspicion {
+  signer: number
+  kind: SuspicionKind
+  reason: string
+  count: number
+  /** The times of the first and the latest observation, in ISO 8601. */
+  since: string
+  last: string
+  /** The ids of the latest batches for which the behaviour was observed. */
+  batchIds: Id[]
+}
+
+/**
+ * The state of a sink:
+ * - `connecting`: the sink is being opened.
+ * - `ready`: the sink is receiving executed transactions.
+ * - `waiting`: another process writes to the sink, or the sink is ahead of this node.
+ * - `failing`: delivery failed and is being retried.
+ * - `stopped`: the operator must repair the sink and restart the node.
+ */
+export type SinkState = 'connecting' | 'ready' | 'waiting' | 'failing' | 'stopped'
+
+/** A sink's entry in the node status. It contains no credentials. */
+export interface SinkStatus {
+  name: string
+  type: string
+  /** The sink's destination: a file, a database or a web origin. */
+  target: string
+  state: SinkState
+  /** The number of transactions in the sink; null until the sink has been opened. */
+  position: number | null
+  /** The number of executed transactions that the sink lacks; null if `position` is null. */
+  behind: number | null
+  /** The most recent error; null once the sink is ready. */
+  lastError: string | null
+  /** When the sink entered this state, in ISO 8601. */
+  since: string
+}
+
+/** The status fields that signers and peers have in common. */
+export interface NodeStatus {
+  clusterId: Id
+  cluster: string
+  version: string
+  /** The names of the optional API features that the node supports. */
+  capabilities: readonly string[]
+  pid: number
+  uptimeMs: number
+  n: number
+  quorum: number
+  /** Present only in a cluster with fair order. */
+  order?: 'fair'
+  /** The indexes of the signers to which the node has a link. */
+  connected: number[]
+  /** Why links to signers are missing. Nodes of earlier releases do not report it. */
+  linkProblems?: LinkProblem[]
+  /**
+   * A batch that this node lacks and all connected signers have pruned. While there is such a
+   * batch, the node executes nothing more.
+   */
+  beyondReach: Id | null
+  /** The number of executed batches. */
+  executed: number
+  transactions: number
+  /** The size of the node's store on disk. */
+  storeBytes: number
+  /** How much of each limit the node has used. Nodes of earlier releases do not report it. */
+  limits?: LimitUsage[]
+  /**
+   * A digest of the order of the batches on each key. With `ledger/3`, `documents/4`, `append/3`
+   * and later versions it equals `epochOrderDigest`. In other clusters its cost grows with the
+   * number of keys.
+   */
+  orderDigest: Id
+  /**
+   * A digest of the order of the current epoch's batches, which the node maintains incrementally.
+   * Nodes of earlier releases do not report it.
+   */
+  epochOrderDigest?: Id
+  /**
+   * A digest of the set of executed batches, independent of their order. Null while the state
+   * machine has not applied all of them.
+   */
+  executedDigest: Id | null
+  machineDigest: Id
+  /** A report on the node's state machine. */
+  machine: MachineStatus
+  /** The digests of the state machine files in the node's store. Earlier releases omit them. */
+  machineFiles?: string[]
+  bls: string
+  /** Suspicious behaviour of signers that the node observed but cannot prove. */
+  suspicion: Suspicion[]
+  /** The status of each of the node's sinks. */
+  sinks: SinkStatus[]
+}
+
+/** A status in which the digests are optional, because a request can omit them. */
+export type Brief<P extends NodeStatus> = Omit<P, 'orderDigest' | 'executedDigest' | 'machineDigest'> &
+  Partial<Pick<NodeStatus, 'orderDigest' | 'executedDigest' | 'machineDigest'>>
+
+/** The section `clock` of a signer's status. */
+export interface ClockStatus {
+  /** The signer's estimate of cluster time, in Unix milliseconds. */
+  timeMs: number
+  /** Whether the clocks of a quorum have confirmed the estimate. */
+  confirmed: boolean
+  /**
+   * By signer index, how many milliseconds that signer's clock is at least ahead of cluster time
+   * (negative: behind). Null if the clock has not been measured.
+   */
+  skewMs: (number | null)[]
+}
+
+/** A transaction that a signer has accepted and not finished. A batch is named by its first one. */
+export interface Wait {
+  txId: Id
+  awaits: 'batch' | 'decision' | 'predecessor' | 'epoch' | 'execution'
+  waitedMs: number
+}
+
+/**
+ * Whether a signer can commit now, and if not, why.
+ *
+ * - `ready`: the signer can commit.
+ * - `halted`: the signer votes, but has stopped executing and accepts only reconfigurations.
+ * - `diverged`: the signer votes, but serves no results, because its own differ from certified
+ * ones.
+ * - `no quorum`: the signer reaches too few voting signers.
+ * - `compares`: the signer has restarted, and signs nothing until it has verified its log.
+ * - `follows`: the signer has lost records. It follows the other signers and signs nothing.
+ * - `returns`: the signer is recovering from state loss. It signs again once the other signers have
+ *   sent it its earlier statements and it has caught up.
+ * - `left behind`: the signer lacks batches that all connected signers have pruned.
+ * - `begins`: the signer lacks pruned batches, and runs state sync.
+ * - `evicted`: the signer was removed from the signer set.
+ * - `joining`: the signer was admitted, and follows until it reaches the epoch in which it joins.
+ */
+export type Health =
+  | 'ready'
+  | 'halted'
+  | 'diverged'
+  | 'no quorum'
+  | 'compares'
+  | 'follows'
+  | 'returns'
+  | 'left behind'
+  | 'begins'
+  | 'evicted'
+  | 'joining'
+
+/** A summary of stored evidence against provably faulty signers, without the signatures. */
+export interface EvidenceSummary {
+  kind: EvidenceKind
+  signers: number[]
+  batchIds: Id[]
+  /** The path of the evidence file, relative to the store's folder. */
+  file: string
+  /** When the evidence was found, in ISO 8601. */
+  since: string
+}
+
+/** A signer's status. */
+export interface SignerStatusResponse extends NodeStatus {
+  index: number
+  name: string
+  publicKey: string
+  /** The current epoch. `evictedIn` is the epoch in which this signer was evicted, if it was. */
+  epoch: number
+  evictedIn: number | null
+  /** The number of peers that are connected to this signer. */
+  peers: number
+  /** Whether this signer can commit now, and if not, why. */
+  health: Health
+  /** The connected signers that do not vote, and so do not count towards this signer's quorum. */
+  nonVoting: number[]
+  /**
+   * Why this signer believes that it has lost records; null if it has not. After a loss it follows
+   * the other signers and signs nothing.
+   */
+  lost: string | null
+  /** The progress of recovery from state loss, once the operator has accepted the loss. */
+  returning: StateRecoveryProgress | null
+  /** The progress of state sync; null if no state sync is running. */
+  beginning: StateSyncProgress | null
+  undecided: number
+  /** The work that has waited longest; null if nothing waits. Earlier releases omit it. */
+  oldestWait?: Wait | null
+  /** The number of executed batches of which only the summary and the receipts are kept. */
+  pruned: number
+  /** The evidence against provably faulty signers that this signer has stored. */
+  evidence: EvidenceSummary[]
+  /** The faults that were injected into this signer's links for testing. */
+  faults: LinkFault[]
+  /** Cluster time, and how far each signer's clock is from it. Earlier releases omit it. */
+  clock?: ClockStatus
+}
+
+/**
+ * Whether a peer keeps up with the signers.
+ *
+ * - `level`: the peer is caught up, or was within the last ten seconds.
+ * - `behind`: the peer has not executed everything that the signers report.
+ * - `no signer`: the peer has no link to any signer.
+ * - `left behind`: the peer lacks batches that all connected signers have pruned.
+ * - `begins`: the peer is in state sync: it fetches a snapshot, or has signers confirm it.
+ * - `halted`: the peer has stopped executing; `machine` in its status has the reason.
+ * - `diverged`: the peer serves no results, because its own differ from certified ones.
+ */
+export type PeerHealth = 'level' | 'behind' | 'no signer' | 'left behind' | 'begins' | 'halted' | 'diverged'
+
+/** A peer's status. */
+export interface PeerStatusResponse extends NodeStatus {
+  role: 'peer'
+  /** The peer's public link key, in hex. */
+  key: string
+  health: PeerHealth
+  /**
+   * How many signers must report the same log before the peer executes a batch. With 0, the batch's
+   * certificate is enough.
+   */
+  confirm: number
+  follows: number[]
+  /** The signers that sent invalid data and are temporarily ignored. */
+  distrusted: number[]
+  /**
+   * The number of executed batches that each signer reports. Null if the signer has not reported
+   * since it connected, or is ignored.
+   */
+  signers: { index: number; executed: number | null }[]
+  /** The number of batches that wait for earlier batches or for confirmation. */
+  waiting: number
+  /**
+   * By how many batches the peer trails a count that at least one honest signer has reached. Null
+   * if too few signers have reported their counts.
+   */
+  behind: number | null
+  /** Milliseconds since the peer was last caught up: 0 if it is now, and null if it never was. */
+  behindMs: number | null
+  /** The progress of state sync; null if no state sync is running. */
+  beginning: StateSyncProgress | null
+}

@@ -1,0 +1,66 @@
+/**
+ * Ed25519 for Node. It uses libsodium, which is twice as fast as OpenSSL, and falls back to OpenSSL
+ * on platforms for which libsodium is not prebuilt. Both give the same verdict on every signature.
+ */
+import { createRequire } from 'node:module'
+import type { Ed25519 } from '../bls/backend.js'
+import { checkedSeed, isLinkKeyWellFormed, isLinkSignatureWellFormed } from '../bls/input-validation.js'
+import { cachePerKey } from '../bls/key-cache.js'
+import { opensslEd25519 } from './openssl-ed25519.js'
+
+/** The functions of the package `sodium-native` that are used here. */
+interface Sodium {
+  crypto_sign_seed_keypair(publicKey: Uint8Array, secretKey: Uint8Array, seed: Uint8Array): void
+  crypto_sign_detached(signature: Uint8Array, message: Uint8Array, secretKey: Uint8Array): void
+  crypto_sign_verify_detached(signature: Uint8Array, message: Uint8Array, publicKey: Uint8Array): boolean
+}
+
+interface KeyPair {
+  publicKey: Uint8Array
+  secretKey: Uint8Array
+}
+
+/** Returns Ed25519 on libsodium, or undefined if its native module cannot be loaded. */
+export function loadLibsodiumEd25519(): Ed25519 | undefined {
+  let sodium: Sodium
+  try {
+    sodium = createRequire(import.meta.url)('sodium-native') as Sodium
+  } catch {
+    return undefined
+  }
+  // Deriving a key pair takes as long as signing, and a client needs it for every transaction.
+  const keyPairOf = cachePerKey((seed): KeyPair => {
+    const pair = { publicKey: new Uint8Array(32), secretKey: new Uint8Array(64) }
+    sodium.crypto_sign_seed_keypair(pair.publicKey, pair.secretKey, checkedSeed(seed))
+    return pair
+  })
+  return {
+    publicKey: (seed) => keyPairOf(seed).publicKey.slice(),
+    sign(seed, message) {
+      const signature = new Uint8Array(64)
+      sodium.crypto_sign_detached(signature, message, keyPairOf(seed).secretKey)
+      return signature
+    },
+    // This version of libsodium verifies without the cofactor, as the protocol requires. Another
+    // version may differ, so package.json pins it and test/bls/ed25519.test.ts checks it.
+    verify: (publicKey, message, signature) =>
+      isLinkSignatureWellFormed(signature) &&
+      isLinkKeyWellFormed(publicKey) &&
+      sodium.crypto_sign_verify_detached(signature, message, publicKey),
+  }
+}
+
+let loaded: Ed25519 | undefined
+
+/** Loads the implementation on first use, because most commands need none. */
+function implementation(): Ed25519 {
+  loaded ??= loadLibsodiumEd25519() ?? opensslEd25519
+  return loaded
+}
+
+/** Native Ed25519. It accepts and rejects exactly the same inputs as `nobleEd25519`. */
+export const nodeEd25519: Ed25519 = {
+  publicKey: (seed) => implementation().publicKey(seed),
+  sign: (seed, message) => implementation().sign(seed, message),
+  verify: (publicKey, message, signature) => implementation().verify(publicKey, message, signature),
+}

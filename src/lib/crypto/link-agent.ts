@@ -1,0 +1,154 @@
+/** TLS connections that are authenticated by link keys, for links and for clients of the API. */
+import { constants, type X509Certificate } from 'node:crypto'
+import type { ClientRequestArgs } from 'node:http'
+import { Agent, type AgentOptions } from 'node:https'
+import { isIP } from 'node:net'
+import type { Duplex } from 'node:stream'
+import { connect, type SecureContextOptions, type TLSSocket } from 'node:tls'
+import { equalBytes } from '../base/bytes.js'
+import { hostOf } from '../system/address-validation.js'
+import { linkCertificate } from './link-certificate.js'
+import { rawPublicKey } from './openssl-ed25519.js'
+
+/** A connection, and the certificate whose key the server has proved on it. */
+interface ProvedConnection {
+  socket: TLSSocket
+  /** Kept here, because a client socket of Node 20 returns its peer's certificate only once. */
+  certificate: X509Certificate
+}
+
+/** The error for a server that authenticated with a key other than the one in the manifest. */
+export class WrongKeyError extends Error {
+  constructor() {
+    super(
+      'TLS refused: the key does not belong to the signer that was dialled; the address leads to another signer, another cluster, or a proxy that ends TLS',
+    )
+  }
+}
+
+/**
+ * An HTTP agent for TLS connections to one signer. It returns only sockets on which that signer has
+ * proved its link key.
+ */
+export class LinkAgent extends Agent {
+  readonly #url: URL
+  readonly #secure: SecureContextOptions
+  readonly #isApiClient: boolean
+  readonly #linkKey: Uint8Array
+  readonly #limitMs: number
+  readonly #isBackground: boolean
+
+  /**
+   * `linkSecretKey` is the caller's own key; it is undefined for API clients, which present none.
+   * With `isBackground`, a handshake does not keep the process alive.
+   */
+  constructor(
+    url: URL,
+    linkSecretKey: Uint8Array | undefined,
+    linkKey: Uint8Array,
+    limitMs: number,
+    { isBackground = false, ...options }: AgentOptions & { isBackground?: boolean } = {},
+  ) {
+    super(options)
+    this.#url = url
+    // Offering only Ed25519 makes an API that also has a web certificate present its link key.
+    this.#secure = { ...(linkSecretKey ? tlsOptionsFor(linkSecretKey) : COMMON_TLS_OPTIONS), sigalgs: 'ed25519' }
+    this.#isApiClient = linkSecretKey === undefined
+    this.#linkKey = linkKey
+    this.#limitMs = limitMs
+    this.#isBackground = isBackground
+  }
+
+  override createConnection(
+    _options: ClientRequestArgs,
+    done: (error: Error | null, socket: Duplex) => void = () => {},
+  ): undefined {
+    // The agent reads no socket after an error, although its types require one.
+    this.connect().then(({ socket }) => done(null, socket), done as (error: Error) => void)
+  }
+
+  /** Opens a connection on which the signer has proved its key. */
+  async connect(): Promise<ProvedConnection> {
+    const host = hostOf(this.#url)
+    // Proxies route by the server name. RFC 6066 forbids an IP address and a trailing dot in it.
+    const servername = isIP(host) === 0 ? host.replace(/\.$/, '') : undefined
+    try {
+      return await this.#handshake(host, servername)
+    } catch (error) {
+      if (!(error instanceof WrongKeyError) || !this.#isApiClient || servername === undefined) throw error
+      // A web certificate with an Ed25519 key hides the link key from callers that send a name.
+      return this.#handshake(host, undefined).catch(() => Promise.reject(error))
+    }
+  }
+
+  #handshake(host: string, servername: string | undefined): Promise<ProvedConnection> {
+    const port = Number(this.#url.port || 443)
+    return new Promise((resolve, reject) => {
+      const socket = connect({ ...this.#secure, host, port, ...(servername !== undefined && { servername }) })
+      const settled = () => {
+        clearTimeout(timer)
+        socket.off('error', failed)
+        socket.off('close', closed)
+      }
+      const failed = (error: Error) => {
+        settled()
+        socket.on('error', () => {})
+        socket.destroy()
+        reject(error)
+      }
+      const closed = () => failed(new Error('closed during the TLS handshake'))
+      const timedOut = () =>
+        failed(
+          new Error(`timeout: no ${socket.connecting ? 'connection' : 'TLS handshake'} within ${this.#limitMs} ms`),
+        )
+      const timer = setTimeout(timedOut, this.#limitMs)
+      if (this.#isBackground) for (const handle of [socket, timer]) handle.unref()
+      socket.on('error', failed)
+      socket.on('close', closed)
+      socket.once('secureConnect', () => {
+        const proved = provedCertificate(socket)
+        if (!proved || !equalBytes(proved.key, this.#linkKey)) return failed(new WrongKeyError())
+        settled()
+        resolve({ socket, certificate: proved.certificate })
+      })
+    })
+  }
+}
+
+/**
+ * Returns the Ed25519 key in the other side's certificate. The TLS handshake has proved that the
+ * other side holds its private key.
+ */
+export function provedKey(socket: TLSSocket): Uint8Array | undefined {
+  return provedCertificate(socket)?.key
+}
+
+function provedCertificate(socket: TLSSocket): { certificate: X509Certificate; key: Uint8Array } | undefined {
+  try {
+    const certificate = socket.getPeerX509Certificate()
+    const key = certificate && rawPublicKey(certificate.publicKey)
+    return key && { certificate, key }
+  } catch {
+    // The certificate has an unsupported key type.
+    return undefined
+  }
+}
+
+/**
+ * The options of all TLS connections in this file. Certificates are checked by their key, not
+ * against authorities. Session tickets are disabled, so that each connection proves the key again.
+ */
+const COMMON_TLS_OPTIONS = {
+  minVersion: 'TLSv1.3',
+  maxVersion: 'TLSv1.3',
+  rejectUnauthorized: false,
+  secureOptions: constants.SSL_OP_NO_TICKET,
+} as const
+
+/**
+ * Returns the TLS options for authenticating with a link key. `hosts` are the names to put into its
+ * certificate.
+ */
+export function tlsOptionsFor(linkSecretKey: Uint8Array, hosts: readonly string[] = []) {
+  return { ...linkCertificate(linkSecretKey, hosts), ...COMMON_TLS_OPTIONS }
+}

@@ -1,0 +1,285 @@
+/**
+ * Converts signers' descriptions of batches into diagram data: the tree of a batch, its signatures,
+ * and its group of conflicting batches with pairs, components and order. The order is derived again
+ * from the votes and decided values, and must equal the executed order.
+ */
+
+import type { Id } from '../../base/bytes.js'
+import { conflictsWith } from '../../core/model/dependency-keys.js'
+import type { Bounds, Manifest } from '../../core/model/manifest.js'
+import { isDecisivePair, scoreOf, type Tally } from '../../core/model/ordering-score.js'
+import { orderOf } from '../../core/ordering/dependency-graph.js'
+import { type DecidedBatch, type RankedPair, supportOf } from '../../core/ordering/ranked-pairs.js'
+import type { BatchDescription } from '../../diagnostics/batch-description.js'
+import { shortId } from '../drawing/terminal-formatting.js'
+import { orderedGroups } from '../verification/partial-order.js'
+import type {
+  NodeTimes,
+  OrderBatch,
+  OrderData,
+  OrderPair,
+  OrderRank,
+  OrderView,
+  Role,
+  SignatureData,
+  TimelineData,
+  TimelineSigner,
+  TreeData,
+} from './diagram-data.js'
+
+/** The maximum number of batches that the summary of a vote lists. */
+const MAX_LISTED_BATCHES = 2
+
+/**
+ * A batch as a signer describes it. `phase3Ms` is the duration of phase 3 at that signer, or null
+ * if phase 3 did not run or its duration is no longer known. `transactions` summarizes the batch's
+ * contents.
+ */
+export type DescribedBatch = BatchDescription &
+  Partial<Pick<OrderBatch, 'transactions'>> & { readonly phase3Ms?: number | null }
+
+/**
+ * Builds the tree of a batch, with names and regions from the manifest. The state of each vote
+ * comes from the signer that described the batch. `timeline` adds each signer's own report of its
+ * times, and of who contacted it if its parent was bypassed.
+ */
+export function treeDataOf(
+  { batchId, ballot, tree }: BatchDescription,
+  { signers }: Pick<Manifest, 'signers'>,
+  timeline?: TimelineData,
+): TreeData {
+  const reported = new Map(timeline?.signers.map((signer) => [signer.signer, signer]))
+  const nodes = tree.nodes.map((node) => ({
+    ...node,
+    role: roleOf(node),
+    name: signers[node.signer]?.name,
+    region: signers[node.signer]?.region || undefined,
+    adoptedBy: node.adoptedBy ?? adopterOf(reported.get(node.signer)),
+    ...timesOf(reported.get(node.signer)),
+  }))
+  return { batchId, ballot, root: tree.root, depth: tree.depth, nodes }
+}
+
+/** Returns whether a signer is the root, an inner node or a leaf of the tree. */
+export function roleOf({ parent, children }: { parent: number | null; children: readonly number[] }): Role {
+  if (parent === null) return 'root'
+  return children.length === 0 ? 'leaf' : 'inner'
+}
+
+/** Returns the signer that sent the proposal to this signer, unless that was its parent. */
+function adopterOf(reported: TimelineSigner | undefined): number | undefined {
+  return reported?.moments.find(
+    ({ what, signer }) => what === 'proposed' && signer !== undefined && signer !== reported.parent,
+  )?.signer
+}
+
+function timesOf(reported: TimelineSigner | undefined): { times?: NodeTimes; timeMs?: number | undefined } {
+  if (!reported || reported.moments.length === 0) return {}
+  const first = (...kinds: TimelineSigner['moments'][number]['what'][]) =>
+    reported.moments.find(({ what }) => kinds.includes(what))?.atMs
+  const times = {
+    proposed: first('proposed'),
+    voted: first('voted'),
+    sent: first('vote sent'),
+    committed: first('locked', 'certified'),
+    executed: first('executed'),
+  }
+  return { times, timeMs: times.voted }
+}
+
+/**
+ * Returns the entries of a batch's vote or accept signature, or undefined if the queried signer
+ * does not have that signature. The verifier adds `valid` and the duration.
+ */
+export function signatureDataOf(
+  batch: BatchDescription,
+  phase: 'vote' | 'accept',
+  { n, quorum }: Bounds,
+): Omit<SignatureData, 'valid'> | undefined {
+  const entries =
+    phase === 'vote'
+      ? batch.votes?.entries.map(({ message, signers, before }) => ({
+          message,
+          signers,
+          summary: beforeText(before),
+        }))
+      : batch.accepts && [{ message: '', signers: batch.accepts.signers, summary: `accepts in ballot ${batch.ballot}` }]
+  if (!entries) return undefined
+  const present = new Set(entries.flatMap(({ signers }) => signers))
+  const missing = Array.from({ length: n }, (_, signer) => signer).filter((signer) => !present.has(signer))
+  return { batchId: batch.batchId, phase, n, quorum, entries, missing, pairings: entries.length + 1 }
+}
+
+/**
+ * Summarizes the batches that a vote lists as earlier, apart from the history that all votes share:
+ * “after 3f2a91cd, 4e3c9f6a, +3”.
+ */
+function beforeText(before: readonly Id[]): string {
+  const more = before.length - MAX_LISTED_BATCHES
+  return before.length === 0
+    ? 'common past only'
+    : `after ${before
+        .slice(0, MAX_LISTED_BATCHES)
+        .map((id) => shortId(id))
+        .join(', ')}${more > 0 ? `, +${more}` : ''}`
+}
+
+/**
+ * Derives the order of a group of batches. Votes and predecessors are restricted to batches in the
+ * group.
+ */
+export function orderDataOf(batches: readonly DescribedBatch[], bounds: Bounds): OrderData {
+  const known = new Set(batches.map(({ batchId }) => batchId))
+  const tallies = new Map(batches.map((batch) => [batch.batchId, tallyOf(batch, known)]))
+  const decided = new Map<Id, DecidedBatch>()
+  for (const batch of batches) {
+    if (batch.status === 'pending') continue
+    const tally = tallies.get(batch.batchId)
+    const agreed = batch.path === 'slow' && tally && batch.votes ? { m: tally.votes, inc: tally.inc } : null
+    decided.set(batch.batchId, {
+      id: batch.batchId,
+      keys: batch.keys,
+      predecessors: batch.predecessors.filter((id) => known.has(id)),
+      tallies: agreed,
+      priority: batch.priority,
+    })
+  }
+  const ordered = orderOf(decided)
+  const components = ordered.map(({ order }) => order)
+  const { n, quorum, inclusion } = bounds
+  // The score and the vote count cover the whole history, not only the batches in the group.
+  const shown = batches.map((batch) => toOrderBatch(batch, tallyOf(batch), bounds, known))
+  const arrivalGroups = arrivalGroupsOf(batches, known, n)
+  return {
+    n,
+    quorum,
+    inclusion,
+    batches: shown,
+    pairs: pairsOf(
+      batches.map(({ batchId, keys }) => ({ id: batchId, keys })),
+      tallies,
+      bounds,
+    ),
+    components,
+    order: components.flat(),
+    ranked: ordered.flatMap(({ pairs }) => pairs.map((pair) => rankOf(pair))),
+    arrivals: arrivalGroups.map((groups) => groups.flat()),
+    arrivalGroups,
+  }
+}
+
+/** Converts a ranked pair for JSON. An infinite strength becomes null. */
+export function rankOf(
+  { winner, loser, strength, locked }: RankedPair,
+  nameOf: (id: Id) => string = String,
+): OrderRank {
+  return { winner: nameOf(winner), loser: nameOf(loser), strength: Number.isFinite(strength) ? strength : null, locked }
+}
+
+/** Groups identical votes, most frequent first. */
+export function viewsOf(votes: readonly OrderView[]): OrderView[] {
+  const views = new Map<string, { before: readonly string[]; signers: number[] }>()
+  for (const { before, signers } of votes) {
+    const sorted = [...new Set(before)].sort()
+    const name = JSON.stringify(sorted)
+    const known = views.get(name)
+    if (known) known.signers.push(...signers)
+    else views.set(name, { before: sorted, signers: [...signers] })
+  }
+  const all = [...views.values()].map(({ before, signers }) => ({ before, signers: signers.sort((a, b) => a - b) }))
+  return all.sort((a, b) => b.signers.length - a.signers.length || (a.signers[0] ?? 0) - (b.signers[0] ?? 0))
+}
+
+/** Counts the votes on a batch. If `known` is given, only mentions of those batches are counted. */
+function tallyOf({ votes }: BatchDescription, known?: ReadonlySet<Id>): Tally {
+  const inc = new Map<Id, number>()
+  let count = 0
+  for (const { signers, before } of votes?.entries ?? []) {
+    count += signers.length
+    for (const id of before) if (known?.has(id) ?? true) inc.set(id, (inc.get(id) ?? 0) + signers.length)
+  }
+  return { votes: count, base: new Map(), inc }
+}
+
+function toOrderBatch(batch: DescribedBatch, tally: Tally, { n, quorum }: Bounds, known: ReadonlySet<Id>): OrderBatch {
+  const score = scoreOf(tally)
+  return {
+    id: batch.batchId,
+    keys: batch.keys,
+    votes: tally.votes,
+    score: score / n,
+    decisive: score >= quorum,
+    path: batch.path ?? 'undecided',
+    predecessors: batch.predecessors.filter((id) => known.has(id)),
+    ...(batch.priority && { priority: batch.priority }),
+    views: viewsOf(
+      (batch.votes?.entries ?? []).map(({ before, signers }) => ({
+        before: before.filter((id) => known.has(id)),
+        signers,
+      })),
+    ),
+    ballot: batch.path === null ? undefined : batch.ballot,
+    phase3Ms: batch.phase3Ms ?? undefined,
+    transactions: batch.transactions,
+  }
+}
+
+/** Returns every pair of batches that share a key, with the vote counts of both batches. */
+export function pairsOf(
+  batches: readonly Pick<DecidedBatch, 'id' | 'keys'>[],
+  tallies: ReadonlyMap<Id, Tally>,
+  { quorum }: Bounds,
+  nameOf: (id: Id) => string = String,
+): OrderPair[] {
+  const counted = batches.map(({ id, keys }) => {
+    const { votes = 0, inc = new Map<Id, number>() } = tallies.get(id) ?? {}
+    return { id, keys, tallies: { m: votes, inc } }
+  })
+  const sorted = counted.sort((a, b) => (a.id < b.id ? -1 : 1))
+  return sorted.flatMap((a, i) => {
+    const conflicts = conflictsWith(a.keys)
+    return sorted
+      .slice(i + 1)
+      .filter((b) => conflicts(b.keys))
+      .map((b) => {
+        const before: [number, number] = [a.tallies.inc.get(b.id) ?? 0, b.tallies.inc.get(a.id) ?? 0]
+        const decisive =
+          isDecisivePair(before[0], a.tallies.m, quorum) && isDecisivePair(before[1], b.tallies.m, quorum)
+        return { a: nameOf(a.id), b: nameOf(b.id), before, support: supportOf(a, b), decisive }
+      })
+  })
+}
+
+/**
+ * Derives each signer's arrival order from its votes: a batch arrived after every batch that the
+ * signer's vote on it lists as earlier. An omission establishes nothing, because the describing
+ * node may lack the log that the vote refers to.
+ */
+function arrivalGroupsOf(batches: readonly BatchDescription[], known: ReadonlySet<Id>, n: number): Id[][][] {
+  const votes = Array.from({ length: n }, () => new Map<Id, readonly Id[]>())
+  for (const { batchId, votes: set } of batches) {
+    for (const { signers, before } of set?.entries ?? []) {
+      const named = before.filter((id) => known.has(id))
+      for (const signer of signers) votes[signer]?.set(batchId, named)
+    }
+  }
+  return votes.map((own) => orderedGroups(sortByArrival(own), (a, b) => own.get(b)?.includes(a) === true))
+}
+
+/**
+ * Sorts one signer's batches topologically by its votes. Sorting by the number of earlier batches
+ * would not suffice, because a vote lists only conflicting batches.
+ */
+function sortByArrival(votes: ReadonlyMap<Id, readonly Id[]>): Id[] {
+  const left = new Map(votes)
+  const arrived: Id[] = []
+  while (left.size > 0) {
+    // The votes of a Byzantine signer may form a cycle. In that case, take the first remaining
+    // batch.
+    const [next] = [...left].find(([, before]) => !before.some((id) => left.has(id))) ?? [...left][0] ?? []
+    if (next === undefined) break
+    arrived.push(next)
+    left.delete(next)
+  }
+  return arrived
+}

@@ -1,0 +1,268 @@
+/**
+ * Merges the fault reports of all nodes. Evidence can be verified by anyone and has been verified
+ * here, whereas a suspicion is only a node's claim. The two are kept separate, because a Byzantine
+ * node can accuse any signer and can present invalid evidence.
+ */
+
+import type { Id } from '../../base/bytes.js'
+import { SKEW_WARNING_MS } from '../../base/time.js'
+import type { SuspicionKind } from '../../core/events-and-effects.js'
+import type { EvidenceKind } from '../../core/model/evidence.js'
+import { signersText } from '../drawing/signer-numbers.js'
+import type { EvidenceVerdict } from '../verification/verify-evidence.js'
+
+/** A suspicion that a node reports. Nodes that run musig 0.1.0 omit `kind`. */
+interface ReportedSuspicion {
+  signer: number
+  kind?: SuspicionKind
+  reason: string
+  count: number
+  since: string
+  last: string
+  batchIds: readonly Id[]
+}
+
+/**
+ * The suspicions and participation statistics of one node. `by` is the node's name, such as `signer
+ * 3`.
+ */
+export interface NodeSuspicions {
+  readonly by: string
+  readonly suspicion: readonly ReportedSuspicion[]
+  /** How far the signers' clocks are ahead of cluster time now, as the node has measured it. */
+  readonly clocks?: readonly { signer: number; skewMs: number }[]
+  /**
+   * `decisions` is the number of decisions that the node examined. `missing` lists the signers
+   * absent from the latest decisions, with the number of consecutive absences.
+   */
+  readonly decisions: number
+  readonly missing: readonly { signer: number; missingInARow: number }[]
+}
+
+/** A node's evidence and the result of verifying it. `file` is the file name at that node. */
+export interface CheckedEvidence {
+  readonly by: string
+  readonly file: string
+  readonly since: string
+  readonly verdict: EvidenceVerdict & Pick<ProvedFault, 'statements'>
+}
+
+/**
+ * A proven fault, with the nodes that hold the proof, the time when it was first seen, and its file
+ * name for export.
+ */
+export interface ProvedFault {
+  readonly kind: EvidenceKind
+  readonly signers: readonly number[]
+  readonly batchIds: readonly Id[]
+  readonly reason: string
+  readonly since: string
+  /** For each of `signers`, what it has signed, in words. */
+  readonly statements?: readonly (readonly string[])[] | undefined
+  readonly heldBy: readonly string[]
+  readonly file: string
+}
+
+/**
+ * A reported fault without proof. `isShared` is true if this command observed it, or if so many
+ * nodes report it that at least one of them is honest.
+ */
+export interface SuspectedFault {
+  readonly signer: number
+  readonly reason: string
+  readonly count: number
+  readonly since: string | null
+  readonly last: string | null
+  readonly observers: readonly string[]
+  readonly batchIds: readonly Id[]
+  readonly isShared: boolean
+  readonly advice: string
+}
+
+/** All proven and suspected faults of a cluster. */
+export interface FaultsData {
+  readonly evidence: readonly ProvedFault[]
+  readonly suspicion: readonly SuspectedFault[]
+  /** The nodes that were queried (`asked`), and those that did not respond (`silent`). */
+  readonly asked: readonly string[]
+  readonly silent: readonly string[]
+  /** The signers that have left the signer set. Missing if there are none. */
+  readonly evicted?: readonly number[]
+  /** Advice on handling the proven faults. Empty if there are none. */
+  readonly advice: string
+  /** How many recent batches were contested. Missing if no node reports this. */
+  readonly contention?: Contention
+}
+
+/** How many of the latest decided batches were contested, and what to do if none was. */
+export interface Contention {
+  readonly batches: number
+  readonly contested: number
+  readonly advice: string
+}
+
+/**
+ * Returns the advice for proven faults. `at` holds the flags that select the cluster in the
+ * suggested commands.
+ */
+function provedAdvice(evidence: readonly ProvedFault[], evicted: readonly number[], at: string): string {
+  const keep = `Keep the proofs (musig inspect faults --export DIR${at}): anyone can verify them with musig verify evidence FILE and the genesis manifest.`
+  const voting = [...new Set(evidence.flatMap(({ signers }) => signers))].filter((signer) => !evicted.includes(signer))
+  if (voting.length === 0) return `Every provably faulty signer has been evicted. ${keep}`
+  const commands = voting.map((signer) => `musig cluster evict ${signer}${at}`).join('; ')
+  return `Evict ${signersText(voting)} (in a local cluster: ${commands}). If a signer’s operator did not cause the fault, its key is compromised. ${keep}`
+}
+
+/** A signer is reported as absent once it is missing from this many consecutive decisions. */
+const MISSING_IN_A_ROW = 32
+
+/** The kinds of suspected faults, including those that this command observes itself. */
+type FaultKind = SuspicionKind | 'silent' | 'absent' | 'slander' | 'clock'
+
+const ADVICE: Readonly<Record<FaultKind, (at: string, signer: number) => string>> = {
+  late: (at) =>
+    `the signer is slow, overloaded or poorly connected: check musig cluster status${at}, its log and its links`,
+  silent: (at, signer) =>
+    `the signer is down, stopped or partitioned: run musig cluster status${at}, then musig cluster restart ${signer}${at}`,
+  absent: (at) => `the signer is not participating: check its state (musig cluster status${at}) and its log`,
+  'two-processes': () => 'stop one of the two processes, and find out who else has the key',
+  clock: (at) => `synchronize the clock of its host with NTP; musig cluster status${at} shows how far off it is`,
+  outlier: (at) =>
+    `clients reach the signer much earlier or later than the others, its clock is wrong, or it reports false times: check musig cluster status${at}, and compare its times with musig inspect order BATCH${at}`,
+  slander: () => 'the signer makes false accusations, or its store is damaged: check its evidence folder',
+  flood: () =>
+    'the signer proposes more batches than its window allows: it is flooding the cluster, or one of its clients is faulty',
+  'other-history': () =>
+    'the signer reports a different history to peers than the other signers do: do not let peers rely on it alone',
+  invalid: () =>
+    'the signer may be broken or Byzantine: compare its version and manifest with the other signers’, read its log, and watch whether the fault continues',
+}
+
+/**
+ * Merges verified evidence and reported suspicions.
+ * - `maxByzantine`: the maximum number of Byzantine signers.
+ * - `silent`: the nodes that did not respond.
+ * - `evicted`: the signers that have left, and are therefore not listed as suspects.
+ * - `since`: faults before this time are omitted.
+ * - `at`: the flags that select the cluster in suggested commands.
+ */
+export function mergeFaultReports(
+  checked: readonly CheckedEvidence[],
+  reports: readonly NodeSuspicions[],
+  {
+    maxByzantine,
+    silent: unresponsive,
+    evicted = [],
+    since = 0,
+    at = '',
+  }: { maxByzantine: number; silent: readonly string[]; evicted?: readonly number[]; since?: number; at?: string },
+): FaultsData {
+  const evidence = mergeProofs(checked).filter((fault) => Date.parse(fault.since) >= since)
+  const invalidEvidence = checked.filter(({ verdict }) => !verdict.valid)
+  const observed = [
+    ...reports.flatMap(({ by, suspicion }) => suspicion.map((one) => ({ ...one, by }))),
+    ...invalidEvidence.flatMap(({ by, since }) =>
+      localObservation(by, 'slander', 'claims evidence that does not hold', since),
+    ),
+    ...unresponsive.flatMap((by) => localObservation(by, 'silent', 'does not answer', null)),
+    ...reports.flatMap(absenceObservations),
+    ...reports.flatMap(clockObservations),
+  ].filter(({ last }) => last === null || Date.parse(last) >= since)
+  return {
+    evidence,
+    suspicion: mergeSuspicions(observed, maxByzantine, at).filter(({ signer }) => !evicted.includes(signer)),
+    ...(evicted.length > 0 && { evicted }),
+    asked: [...reports.map(({ by }) => by), ...unresponsive],
+    silent: unresponsive,
+    advice: evidence.length === 0 ? '' : provedAdvice(evidence, evicted, at),
+  }
+}
+
+/** One suspected fault, as observed by one node. */
+interface Observation {
+  by: string
+  signer: number
+  kind?: FaultKind
+  reason: string
+  count: number
+  since: string | null
+  last: string | null
+  batchIds: readonly Id[]
+}
+
+/** Returns this command's own observation about a node. Returns nothing if the node is a peer. */
+function localObservation(nodeName: string, kind: FaultKind, reason: string, at: string | null): Observation[] {
+  const [, index] = /^signer (\d+)$/.exec(nodeName) ?? []
+  return index === undefined
+    ? []
+    : [{ by: 'this command', signer: Number(index), kind, reason, count: 1, since: at, last: at, batchIds: [] }]
+}
+
+function absenceObservations({ by, decisions, missing }: NodeSuspicions): Observation[] {
+  if (decisions < MISSING_IN_A_ROW) return []
+  return missing
+    .filter(({ missingInARow }) => missingInARow >= MISSING_IN_A_ROW)
+    .map(({ signer, missingInARow }) => ({
+      by,
+      signer,
+      kind: 'absent',
+      reason: `in none of the last ${MISSING_IN_A_ROW} certificates`,
+      count: missingInARow,
+      since: null,
+      last: null,
+      batchIds: [],
+    }))
+}
+
+function clockObservations({ by, clocks = [] }: NodeSuspicions): Observation[] {
+  return clocks
+    .filter(({ skewMs }) => Math.abs(skewMs) >= SKEW_WARNING_MS)
+    .map(({ signer, skewMs }) => {
+      const reason = `its clock is ${skewMs < 0 ? 'behind' : 'ahead of'} cluster time`
+      return { by, signer, kind: 'clock', reason, count: 1, since: null, last: null, batchIds: [] }
+    })
+}
+
+function mergeProofs(checked: readonly CheckedEvidence[]): ProvedFault[] {
+  const groups = new Map<string, ProvedFault>()
+  for (const { by, file, since, verdict } of checked) {
+    if (!verdict.valid) continue
+    const { kind, signers, batchIds, reason, statements } = verdict
+    const name = JSON.stringify([kind, signers, batchIds])
+    const known = groups.get(name)
+    groups.set(name, {
+      ...(known ?? { kind, signers, batchIds, reason, statements, file, since }),
+      since: known && known.since < since ? known.since : since,
+      heldBy: [...new Set([...(known?.heldBy ?? []), by])],
+    })
+  }
+  return [...groups.values()].sort((a, b) => (a.since < b.since ? -1 : a.since > b.since ? 1 : 0))
+}
+
+function mergeSuspicions(observed: readonly Observation[], maxByzantine: number, at: string): SuspectedFault[] {
+  const groups = new Map<string, Observation[]>()
+  for (const one of observed)
+    groups.set(`${one.signer} ${one.reason}`, [...(groups.get(`${one.signer} ${one.reason}`) ?? []), one])
+  const faults = [...groups.values()].flatMap((group): SuspectedFault[] => {
+    const [first] = group
+    if (!first) return []
+    const { signer, kind = 'invalid', reason } = first
+    const times = (pick: (one: Observation) => string | null) => group.flatMap((one) => pick(one) ?? []).sort()
+    const observers = [...new Set(group.map(({ by }) => by))]
+    return [
+      {
+        signer,
+        reason,
+        count: group.reduce((sum, { count }) => sum + count, 0),
+        since: times(({ since }) => since)[0] ?? null,
+        last: times(({ last }) => last).at(-1) ?? null,
+        observers,
+        batchIds: [...new Set(group.flatMap(({ batchIds }) => batchIds))].slice(0, 8),
+        // This command's own observation needs no confirmation from other nodes.
+        isShared: observers.includes('this command') || observers.length > maxByzantine,
+        advice: ADVICE[kind](at, signer),
+      },
+    ]
+  })
+  return faults.sort((a, b) => a.signer - b.signer || b.count - a.count)
+}

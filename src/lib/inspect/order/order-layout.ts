@@ -1,0 +1,276 @@
+/**
+ * Prepares a group of conflicting batches for drawing: their final order, labels, arrival positions
+ * and pairs. `order-explanations.ts` writes the explanations.
+ */
+import { getOrAdd } from '../../base/collections.js'
+import {
+  DIAGRAM_LIMITS,
+  type Finding,
+  type OrderBatch,
+  type OrderData,
+  type OrderPair,
+  type OrderRank,
+  type OrderView,
+} from '../batch/diagram-data.js'
+import { findingOn } from '../batch/verdict.js'
+import type { DiagramLine, LineDiagram } from '../drawing/line-diagram.js'
+import { toNumber } from '../drawing/signer-numbers.js'
+import { contentText, count, shortIds } from '../drawing/terminal-formatting.js'
+import { ancestorsOf, orderedGroups } from '../verification/partial-order.js'
+
+/** One batch in an order diagram. Undecided batches come last. */
+export interface OrderLine extends DiagramLine {
+  readonly batch: OrderBatch
+}
+
+/** Batches in a partial order: each group precedes the next, and is itself not in one order. */
+export type LineGroups = readonly (readonly OrderLine[])[]
+
+/** One signer's column in the line diagram. `signer` is its number. */
+export interface ArrivalColumn {
+  readonly signer: number
+  readonly groups: LineGroups
+  readonly finding: Finding['type'] | undefined
+  /** The batches that the proof against the signer is about. */
+  readonly contradicted: readonly OrderLine[]
+}
+
+/**
+ * The layout that the text and SVG diagrams of an order share. `hidden` is the number of batches
+ * that are not drawn.
+ */
+export interface OrderLayout {
+  readonly lines: readonly OrderLine[]
+  readonly hidden: number
+  /** The decided order, and the batches that each decided batch must follow. */
+  readonly decided: LineGroups
+  readonly ancestors: ReadonlyMap<OrderLine, ReadonlySet<OrderLine>>
+  readonly columns: readonly ArrivalColumn[] | undefined
+  readonly nameOf: (id: string) => string
+}
+
+const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz'
+
+/**
+ * Prepares a group of batches for drawing. Ignores ids in `arrivals` that are repeated or not in
+ * the group.
+ */
+export function layOutOrder(data: OrderData): OrderLayout {
+  const byId = new Map(data.batches.map((batch) => [batch.id, batch]))
+  const ids = [...new Set([...data.order.filter((id) => byId.has(id)), ...byId.keys()])]
+  const named = new Set(ids)
+  for (const { predecessors } of data.batches) for (const id of predecessors) named.add(id)
+  const nameOf = namesOf(data, [...named])
+  const lines = ids.slice(0, DIAGRAM_LIMITS.batches).flatMap((id, line): OrderLine[] => {
+    const batch = byId.get(id)
+    return batch
+      ? [{ batch, line, name: nameOf(id), letter: LETTERS[line] ?? '?', isRequested: id === data.asked?.batchId }]
+      : []
+  })
+  const lineOf = new Map(lines.map((line) => [line.batch.id, line]))
+  const arrivals = data.arrivalGroups ?? data.arrivals?.map((list) => [...new Set(list)].map((id) => [id]))
+  const columns = arrivals?.map((groups, index) => columnOf(data, toNumber(data)(index), groups, lineOf))
+  const conflicts = new Set(
+    data.pairs.flatMap(({ a, b }) => (lineOf.has(a) && lineOf.has(b) ? [`${a}\n${b}`, `${b}\n${a}`] : [])),
+  )
+  const precedes = (a: OrderLine, b: OrderLine) => a.line < b.line && conflicts.has(`${a.batch.id}\n${b.batch.id}`)
+  const ordered = lines.filter(({ batch }) => data.order.includes(batch.id))
+  return {
+    lines,
+    hidden: ids.length - lines.length,
+    decided: orderedGroups(ordered, precedes),
+    ancestors: ancestorsOf(ordered, precedes),
+    columns: columns?.sort((a, b) => a.signer - b.signer),
+    nameOf,
+  }
+}
+
+function columnOf(
+  data: OrderData,
+  signer: number,
+  arrived: readonly (readonly string[])[],
+  lineOf: ReadonlyMap<string, OrderLine>,
+): ArrivalColumn {
+  const linesOf = (ids: readonly string[]) => ids.flatMap((id) => lineOf.get(id) ?? [])
+  const groups = arrived.map(linesOf).filter(({ length }) => length > 0)
+  const finding = findingOn(data, signer)
+  const proof = finding?.type === 'proof' ? finding : undefined
+  const contradicted = linesOf(proof?.batchIds ?? [])
+  // The votes that were counted may look coherent, although the signer has also signed others.
+  const isInvolved = (group: readonly OrderLine[]) => group.some((line) => contradicted.includes(line))
+  const [from, to] = [groups.findIndex(isInvolved), groups.findLastIndex(isInvolved)]
+  if (proof?.kind === 'incoherent-votes' && from < to)
+    groups.splice(from, to - from + 1, groups.slice(from, to + 1).flat())
+  for (const group of groups) group.sort((a, b) => a.line - b.line)
+  return { signer, groups, finding: finding?.type, contradicted }
+}
+
+/** Returns a batch's position, counted from 1, which the batches of one group share. */
+export function positionIn(groups: LineGroups, line: OrderLine): number | null {
+  let position = 1
+  for (const group of groups) {
+    if (group.includes(line)) return position
+    position += group.length
+  }
+  return null
+}
+
+/** Writes a partial order as `{A B} → C`. */
+export function groupsText(groups: LineGroups, label: (line: OrderLine) => string, separator = ' '): string {
+  const parts = groups.map((group) => group.map(label).join(separator))
+  return parts.map((part, i) => (groups[i]?.length === 1 ? part : `{${part}}`)).join(' → ')
+}
+
+/** Writes the decided order with the names of the batches. */
+export function decidedText({ order }: OrderData, { decided }: OrderLayout): string {
+  const more = order.length - decided.flat().length
+  const listed = groupsText(decided, ({ name }) => name, ', ')
+  return order.length === 0 ? 'no batch is ordered yet' : `${listed}${more > 0 ? ` and ${more} more` : ''}`
+}
+
+/** Returns the line diagram of these signers' arrival orders, with one level for each position. */
+export function positionDiagram({ lines, decided }: OrderLayout, signers: readonly ArrivalColumn[]): LineDiagram {
+  const used = signers.flatMap(({ groups }) => lines.flatMap((line) => positionIn(groups, line) ?? []))
+  const positions = [...new Set([1, ...used])].sort((a, b) => a - b)
+  const pointsOf = ({ signer, groups, contradicted }: ArrivalColumn) =>
+    groups.flatMap((group) =>
+      group.map((line) => {
+        const position = positionIn(groups, line) ?? 1
+        const range = group.length === 1 ? '' : ` to ${position + group.length - 1}`
+        const tip = `signer ${signer}: ${line.name} arrived at position ${position}${range}`
+        return { line, level: positions.indexOf(position), tip, isContradicted: contradicted.includes(line) }
+      }),
+    )
+  return {
+    caption: 'arrival position, first at the bottom',
+    lines,
+    columns: signers.map((column) => ({ signer: column.signer, finding: column.finding, points: pointsOf(column) })),
+    ticks: positions.map((position, level) => ({ level, label: String(position) })),
+    levels: positions.length,
+    decided: lines.map((line) => positionIn(decided, line)),
+  }
+}
+
+/**
+ * Labels each batch with its id and, if known, its first transaction: `3f2a91cd (tx 7c2fdc06+2)`
+ * has two more transactions. The requested batch is marked with ▸.
+ */
+function namesOf({ batches, asked: requested }: OrderData, ids: readonly string[]): (id: string) => string {
+  const contents = new Map(batches.map(({ id, transactions }) => [id, transactions]))
+  const short = shortIds(ids)
+  return (id) => {
+    const transactions = contents.get(id)
+    const isRequested = requested?.batchId === id
+    return `${isRequested ? '▸' : ''}${short(id)}${contentText({ txId: isRequested ? requested.txId : undefined, transactions })}`
+  }
+}
+
+/** Explains the marks that occur in a diagram. `marks` says how it draws two of them. */
+export function orderNotes(
+  { batches, asked }: OrderData,
+  { columns = [], decided, lines }: OrderLayout,
+  marks: { group: string; proof: string },
+): string[] {
+  const notes: [boolean, string][] = [
+    [asked !== undefined, '▸ the requested batch'],
+    [batches.some(({ transactions }) => (transactions?.count ?? 1) > 1), '+N more transactions'],
+    [
+      [decided, ...columns.map(({ groups }) => groups)].flat().some(({ length }) => length > 1),
+      `${marks.group} the votes give no single order`,
+    ],
+    [columns.some(({ contradicted }) => contradicted.length > 0), `${marks.proof} named in the proof`],
+    [columns.some(({ finding }) => finding === 'suspicion'), '? suspected'],
+    [
+      columns.some(({ groups }) => groups.flat().length < lines.length),
+      'positions count only the batches with a known vote of that signer',
+    ],
+  ]
+  const line = notes.flatMap(([applies, note]) => (applies ? [note] : [])).join(' · ')
+  return line === '' ? [] : [line]
+}
+
+/** Returns the title of the text and SVG diagrams of an order. */
+export function orderTitle(data: OrderData): string {
+  return `Order of ${data.batches.length} batch${data.batches.length === 1 ? '' : 'es'} · ${count(data.n, 'signer')} · quorum ${data.quorum}`
+}
+
+/** Returns the same pair with `a` and `b` swapped. */
+function reversePair(pair: OrderPair): OrderPair {
+  const { a, b, before, support, decisive } = pair
+  return { a: b, b: a, before: [before[1], before[0]], support: [support[1], support[0]], decisive }
+}
+
+/** Finds the pair of two batches, and orients it so that `a` comes first. */
+export function pairOf(data: OrderData, a: string, b: string): OrderPair | undefined {
+  const pair = data.pairs.find((each) => (each.a === a && each.b === b) || (each.a === b && each.b === a))
+  return pair && pair.a !== a ? reversePair(pair) : pair
+}
+
+/**
+ * Returns all pairs, each oriented and sorted by the final order. `hidden` is the number of pairs
+ * that are not drawn.
+ */
+export function orderedPairs(
+  data: OrderData,
+  { lines }: OrderLayout,
+): { readonly pairs: readonly OrderPair[]; readonly hidden: number } {
+  const rank = new Map(lines.map(({ batch, line }) => [batch.id, line]))
+  const positionOf = (id: string) => rank.get(id) ?? Number.MAX_SAFE_INTEGER
+  const isDrawn = ({ a, b }: OrderPair) => rank.has(a) || rank.has(b)
+  const sorted = data.pairs
+    .filter(isDrawn)
+    .map((pair) => (positionOf(pair.a) <= positionOf(pair.b) ? pair : reversePair(pair)))
+    .sort((x, y) => positionOf(x.a) - positionOf(y.a) || positionOf(x.b) - positionOf(y.b))
+  const pairs = [...sorted, ...data.pairs.filter((pair) => !isDrawn(pair))].slice(0, DIAGRAM_LIMITS.pairs)
+  return { pairs, hidden: data.pairs.length - pairs.length }
+}
+
+/**
+ * Returns the distinct votes on a batch that are drawn, and counts the omitted votes and their
+ * signers.
+ */
+export function drawnViews({ views = [] }: OrderBatch): {
+  readonly views: readonly OrderView[]
+  readonly hidden: number
+  readonly hiddenSigners: number
+} {
+  const rest = views.slice(DIAGRAM_LIMITS.views)
+  return {
+    views: views.slice(0, DIAGRAM_LIMITS.views),
+    hidden: rest.length,
+    hiddenSigners: rest.reduce((sum, { signers }) => sum + signers.length, 0),
+  }
+}
+
+/** Names what breaks a tie between two of these batches. */
+export function tieBreakText({ batches }: Pick<OrderData, 'batches'>): string {
+  return batches[0]?.priority ? 'the higher priority' : 'the smaller id'
+}
+
+/** Describes the strength of a ranked pair, and whether it was locked or skipped. */
+export function rankText({ strength, locked }: OrderRank, data: Pick<OrderData, 'batches'>): string {
+  const how =
+    strength === null
+      ? 'predecessor in this direction only'
+      : strength === 0
+        ? `equal support, ${tieBreakText(data)} wins`
+        : `by ${strength}`
+  return `${how} · ${locked ? '✓ locked' : '✗ skipped: it would close a cycle'}`
+}
+
+/** Converts a batch's ordering score from a fraction to a number of votes. */
+export function scoreVotes(data: OrderData, batch: OrderBatch): number {
+  return Math.round(batch.score * data.n)
+}
+
+/** Groups columns with equal arrival orders: signers with a finding first, then by frequency. */
+export function arrivalOrders(columns: readonly ArrivalColumn[]): { column: ArrivalColumn; signers: number[] }[] {
+  const orders = new Map<string, { column: ArrivalColumn; signers: number[] }>()
+  for (const column of columns) {
+    const order = groupsText(column.groups, ({ letter }) => letter)
+    const key = column.finding === 'proof' ? String(column.signer) : `${column.finding} ${order}`
+    getOrAdd(orders, key, () => ({ column, signers: [] })).signers.push(column.signer)
+  }
+  const weight = ({ finding }: ArrivalColumn) => [undefined, 'suspicion', 'proof'].indexOf(finding)
+  return [...orders.values()].sort((a, b) => weight(b.column) - weight(a.column) || b.signers.length - a.signers.length)
+}

@@ -1,0 +1,208 @@
+/**
+ * Describes a transaction as text: its position in the order, how it was decided, the duration of
+ * each phase, and its result. The formats are a detailed view, a table row and a single line.
+ */
+
+import { type Painted, plain, type TextOptions } from '../../base/sanitize-output.js'
+import { wrap } from '../../base/terminal-width.js'
+import { count, type Line, milliseconds, printLines, shortId } from '../drawing/terminal-formatting.js'
+import { stepSummaryOf } from '../manifest/step-summary.js'
+
+/** A transaction as a signer reports it. */
+export interface TransactionData {
+  readonly txId: string
+  readonly batchId: string | null
+  /** The height of the transaction's batch in the log of each of its keys. */
+  readonly position: Readonly<Record<string, number>>
+  readonly index: number | null
+  readonly status: 'executed' | 'committed' | 'pending' | 'rejected'
+  readonly path: 'fast' | 'slow' | null
+  readonly ballot: number | null
+  /** The ordering score as a fraction of all signers, from 0 to 1. */
+  readonly score: number | null
+  readonly votes: number | null
+  readonly receipt:
+    | { readonly ok: true; readonly result: unknown }
+    | { readonly ok: false; readonly reason: string }
+    | null
+  readonly latencyMs: number | null
+  readonly phases: Readonly<Record<string, number | undefined>>
+  readonly reason?: string
+  /** The signer to which the transaction was submitted. Known only right after submission. */
+  readonly via?: number
+  /** Whether the client has verified the result. */
+  readonly verified?: boolean
+  /** The sender's public key. This field and the following are known while the batch is stored. */
+  readonly client?: string | null
+  readonly keys?: readonly string[]
+  readonly payload?: string
+  readonly json?: unknown
+  /** The batch's timestamp in Unix seconds. */
+  readonly time?: number
+  /** The execution time under a time bound, in Unix milliseconds. */
+  readonly timeMs?: number
+}
+
+/** The columns of `transactionRow`. */
+export const TRANSACTION_COLUMNS = ['transaction', 'position', 'path', 'score', 'phases', 'ms', 'outcome'] as const
+
+/**
+ * The columns that a narrow terminal omits (`spare`), and those that it then truncates (`cut`). `tx
+ * show` prints everything.
+ */
+export const NARROW = { spare: ['phases', 'score'], cut: ['outcome', 'position'] } as const
+
+/** The maximum width of a position or outcome cell in a table, in columns. */
+const CELL = 44
+const LABEL = 10
+/** The most characters of a payload that the detailed view prints. */
+const PAYLOAD_CHARACTERS = 1_000
+/** Explains the two unsuccessful statuses, which are easy to confuse. */
+const STATUS_NOTES: Readonly<Record<string, string>> = {
+  failed: 'ordered, but the state machine declined it',
+  rejected: 'invalid, so it was never ordered',
+}
+
+/**
+ * Returns a transaction's status in one word. `failed` means that it was ordered and the state
+ * machine declined it. `rejected` means that it is invalid and is never ordered.
+ */
+export function displayStatusOf({ status, receipt }: TransactionData): 'failed' | TransactionData['status'] {
+  return status === 'executed' && receipt?.ok === false ? 'failed' : status
+}
+
+/** Returns the known facts about a transaction as label and value pairs. */
+export function transactionFacts(data: TransactionData): [name: string, fact: string][] {
+  const { status, batchId, receipt } = data
+  const facts: [string, string][] = [
+    ['status', STATUS_NOTES[displayStatusOf(data)] ?? ''],
+    ['sender', data.client === null ? 'none (unsigned)' : (data.client ?? '')],
+    ['time', timeText(data)],
+    ['payload', payloadText(data)],
+    ['batch', batchId ?? ''],
+    ['position', `${positionText(data)}${withinBatch(data)}`],
+    ['decided', decisionText(data)],
+    ['phases', phasesText(data)],
+    ['latency', data.latencyMs === null ? '' : milliseconds(data.latencyMs)],
+    ['via', data.via === undefined ? '' : `signer ${data.via}`],
+    ['verified', data.verified === undefined ? '' : data.verified ? 'yes' : 'no, this is the report of one node'],
+    [receipt?.ok === false || status === 'rejected' ? 'reason' : 'receipt', outcomeText(data)],
+  ]
+  return facts.filter(([, fact]) => fact !== '')
+}
+
+/** Formats a transaction as a detailed view of several lines. */
+export function transactionText(data: TransactionData, options: TextOptions): Painted {
+  const displayStatus = displayStatusOf(data)
+  const tone =
+    displayStatus === 'executed' ? 'good' : displayStatus === 'failed' || displayStatus === 'rejected' ? 'bad' : 'warn'
+  const lines = transactionFacts(data).flatMap(([label, text]) =>
+    wrap(plain(text), Math.max(20, options.width - LABEL)).map(
+      (part, i): Line => [['faint', (i === 0 ? label : '').padEnd(LABEL)], part],
+    ),
+  )
+  return printLines(
+    [[[tone, `${displayStatus[0]?.toUpperCase()}${displayStatus.slice(1)}`], ' ', ['strong', data.txId]], ...lines],
+    options,
+  )
+}
+
+/**
+ * Formats a transaction as a table row for `TRANSACTION_COLUMNS`. All transactions of a batch have
+ * the same position on a key.
+ */
+export function transactionRow(data: TransactionData): (string | number | undefined)[] {
+  const { txId, status, path, ballot, score, phases, latencyMs } = data
+  const way = path === null ? status : `${path}${ballot !== null && ballot > 0 ? `, ballot ${ballot}` : ''}`
+  const names = phasesOf(phases).map(([phase]) => phase)
+  return [
+    shortId(txId),
+    clipped(positionText(data)),
+    way,
+    score === null ? undefined : percent(score),
+    names.length === 0 ? undefined : names.join(' '),
+    latencyMs === null ? undefined : Math.round(latencyMs),
+    clipped(`${displayStatusOf(data) === 'failed' ? 'failed: ' : ''}${outcomeText(data)}`),
+  ]
+}
+
+/** Formats a transaction's height in the log of each of its keys: “acct:alice 3, acct:bob 1”. */
+function positionText({ batchId, position, index, status }: TransactionData): string {
+  const heights = Object.entries(position).map(([key, height]) => `${key} ${height}`)
+  if (heights.length === 0 && status !== 'executed') return ''
+  // After garbage collection, only the receipt remains.
+  if (heights.length === 0) return batchId !== null && index === null ? 'garbage-collected' : 'none (no keys)'
+  return heights.join(', ')
+}
+
+/** Describes how many transactions precede this transaction within its batch. */
+function withinBatch({ index, position }: TransactionData): string {
+  return index !== null && index > 0 && Object.keys(position).length > 0 ? ` (+${index} in its batch)` : ''
+}
+
+/** No proof covers a time, so the text says so beside a verified result. */
+function timeText({ time, timeMs, verified }: TransactionData): string {
+  const date = new Date(timeMs ?? 1000 * (time ?? Number.NaN))
+  if (Number.isNaN(date.getTime())) return ''
+  const text = timeMs === undefined ? date.toISOString().replace('.000', '') : date.toISOString()
+  return verified ? `${text} (not verified)` : text
+}
+
+function payloadText({ keys, payload, json = stepSummaryOf(keys, payload) }: TransactionData): string {
+  if (payload === undefined) return ''
+  const text = json !== undefined ? JSON.stringify(json) : payload === '' ? 'empty' : `${payload} (hex)`
+  if (text.length <= PAYLOAD_CHARACTERS) return text
+  return `${text.slice(0, PAYLOAD_CHARACTERS)}… (${count(payload.length / 2, 'byte')}; --json prints all)`
+}
+
+function decisionText({ path, ballot, score, votes }: TransactionData): string {
+  if (path === null) return ''
+  const way =
+    path === 'fast'
+      ? 'fast path, by the votes alone'
+      : ballot === 0
+        ? 'slow path, with phase 3'
+        : `slow path, in ballot ${ballot}`
+  return `${way}${score === null ? '' : ` · score ${percent(score)}`}${votes === null ? '' : ` · ${count(votes, 'vote')}`}`
+}
+
+function phasesText({ phases }: TransactionData): string {
+  return phasesOf(phases)
+    .map(([phase, ms]) => `${phase}: ${milliseconds(ms ?? 0)}`)
+    .join(' · ')
+}
+
+/** Sorts the phases by name, because JavaScript objects list integer-like keys first. */
+function phasesOf(phases: TransactionData['phases']): [string, number | undefined][] {
+  return Object.entries(phases).sort(([a], [b]) => (a < b ? -1 : 1))
+}
+
+function outcomeText({ receipt, reason, status }: TransactionData): string {
+  if (reason !== undefined) return reason
+  if (receipt === null) return status === 'pending' || status === 'committed' ? 'not executed yet' : ''
+  if (!receipt.ok) return receipt.reason
+  return receipt.result === null || receipt.result === undefined ? 'done' : JSON.stringify(receipt.result)
+}
+
+function percent(share: number): string {
+  return `${Math.floor(share * 1000 + 1e-9) / 10} %`
+}
+
+function clipped(text: string): string {
+  const safe = plain(text)
+  return safe.length <= CELL ? safe : `${safe.slice(0, CELL - 1)}…`
+}
+
+/** Formats a transaction as a single line. */
+export function transactionLine(data: TransactionData): string {
+  const [id, position, way, score, , ms, outcome] = transactionRow(data)
+  const parts = [
+    id,
+    position,
+    way,
+    score === undefined ? '' : `score ${score}`,
+    ms === undefined ? '' : `${ms} ms`,
+    outcome,
+  ]
+  return parts.filter((part) => part !== undefined && part !== '').join(' · ')
+}

@@ -1,0 +1,177 @@
+/**
+ * Reads evidence files, as signers store them or as bare evidence, and verifies them using only the
+ * genesis manifest or the manifest of their epoch.
+ */
+
+import type { Id } from '../../base/bytes.js'
+import { fromJson, quoted } from '../../base/codec.js'
+import { invariant, MusigError } from '../../base/errors.js'
+import type { Painted, TextOptions } from '../../base/sanitize-output.js'
+import { wrap } from '../../base/terminal-width.js'
+import type { Crypto } from '../../bls/backend.js'
+import { type Evidence, type EvidenceKind, evidenceCodec, verifyEvidence } from '../../core/model/evidence.js'
+import type { Manifest } from '../../core/model/manifest.js'
+import { isInvalidInAnySignerSet } from '../../core/model/prove-order-is-invalid.js'
+import { manifestOfEpoch } from '../../core/model/reconfiguration.js'
+import { followChain } from '../../core/model/reconfiguration-chain.js'
+import { listSigners, numbersAfter } from '../drawing/signer-numbers.js'
+import { type Line, printLines, shortId } from '../drawing/terminal-formatting.js'
+import { signedStatements } from './signed-statements.js'
+
+/** The schema version of evidence documents. */
+const SCHEMA = 1
+const OTHER_CLUSTER = 'the evidence belongs to a different cluster than the manifest'
+
+/** The result of verifying evidence. */
+export interface EvidenceVerdict {
+  valid: boolean
+  kind: EvidenceKind
+  /** The provably faulty signers, by index in the evidence's epoch. Empty if it is invalid. */
+  signers: number[]
+  batchIds: Id[]
+  /** What the faulty signers did, or why the evidence is invalid. */
+  reason: string
+}
+
+/** A verdict with the evidence and the manifest that it is about. */
+export interface JudgedEvidence {
+  verdict: EvidenceVerdict
+  evidence: Evidence
+  manifest: Manifest
+  /** The numbers of the manifest's signers, if it was derived from the genesis manifest. */
+  numbers?: readonly number[] | undefined
+}
+
+/**
+ * Verifies evidence under manifests that are known to have been in force. Some kinds of evidence do
+ * not state their epoch, so each manifest is tried. The caller must have verified their proofs of
+ * possession. Throws `BAD_INPUT` or `BAD_ENCODING` if the document is malformed.
+ */
+export function judgeUnder(
+  crypto: Crypto,
+  manifests: readonly Manifest[],
+  json: unknown,
+  what: string,
+): JudgedEvidence {
+  let first: JudgedEvidence | undefined
+  for (const manifest of manifests) {
+    const { evidence, clusterId = manifest.clusterId } = readEvidence(manifest.clusterId, json, what)
+    const verdict =
+      clusterId === manifest.clusterId ? verdictOn(crypto, manifest, evidence) : invalid(evidence, OTHER_CLUSTER)
+    if (verdict.valid) return { verdict, evidence, manifest }
+    first ??= { verdict, evidence, manifest }
+  }
+  invariant(first, 'there is a manifest')
+  return first
+}
+
+/**
+ * Like `judgeUnder`, but if the genesis manifest is given and that of the evidence's epoch is not,
+ * derives it from the chain of reconfigurations in the document.
+ */
+export function judgeEvidence(crypto: Crypto, given: readonly Manifest[], json: unknown, what: string): JudgedEvidence {
+  const judged = judgeUnder(crypto, given, json, what)
+  const { evidence, verdict } = judged
+  const epoch = epochNamedIn(json)
+  if (verdict.valid || verdict.reason === OTHER_CLUSTER) return judged
+  if (epoch === undefined || given.some((manifest) => manifest.epoch === epoch)) return judged
+  const refuse = (reason: string) => ({
+    ...judged,
+    verdict: invalid(evidence, `${reason}; try the manifest of epoch ${epoch}`),
+  })
+  const genesis = given.find((manifest) => manifest.epoch === 0)
+  if (!genesis) return refuse('the manifest is neither the genesis manifest nor that of its epoch')
+  const { reconfigurations = [] } = json as { reconfigurations?: unknown[] }
+  const manifest = manifestAtEnd(crypto, genesis, reconfigurations, epoch)
+  if (typeof manifest === 'string') return refuse(manifest)
+  const derived = verdictOn(crypto, manifest, evidence)
+  if (!derived.valid) return refuse(derived.reason)
+  // The author of the file may have cut the chain short, or used a step that was never ordered.
+  if (evidence.type === 'false-order' && !isInvalidInAnySignerSet(manifest, evidence.batch, evidence.order))
+    return refuse('the order could be correct in another signer set, which the file cannot rule out')
+  return { verdict: derived, evidence, manifest, numbers: numbersAfter(genesis, reconfigurations) }
+}
+
+/** Returns the verdict of `judgeEvidence` under one manifest. */
+export function verifyEvidenceFile(crypto: Crypto, manifest: Manifest, json: unknown, what: string): EvidenceVerdict {
+  return judgeEvidence(crypto, [manifest], json, what).verdict
+}
+
+/** Returns the manifest to which a chain leads, or the reason why the chain is invalid. */
+export function manifestAtEnd(crypto: Crypto, genesis: Manifest, chain: unknown, epoch: number): Manifest | string {
+  try {
+    return followChain(crypto, genesis, chain, epoch)
+  } catch (error) {
+    if (error instanceof MusigError && error.code !== 'INTERNAL') return error.message
+    throw error
+  }
+}
+
+function verdictOn(crypto: Crypto, manifest: Manifest, evidence: Evidence): EvidenceVerdict {
+  const result = verifyEvidence(crypto, manifest, evidence)
+  if (result.type === 'fault') return invalid(evidence, result.fault)
+  const { signers, batchIds, text } = result
+  return { valid: true, kind: evidence.type, signers, batchIds, reason: text }
+}
+
+function invalid({ type }: Evidence, reason: string): EvidenceVerdict {
+  return { valid: false, kind: type, signers: [], batchIds: [], reason }
+}
+
+/**
+ * Returns the manifests under which an evidence document may be valid. `known` must contain the
+ * manifest after every step of the operators, latest first. Under retention there are too many
+ * epochs to try them all, so a stored proof names its epoch.
+ */
+export function manifestsForEvidence(known: readonly Manifest[], json: unknown): readonly Manifest[] {
+  const epoch = epochNamedIn(json)
+  const named = epoch === undefined ? undefined : manifestOfEpoch(known.toReversed(), epoch)
+  return named ? [named] : known
+}
+
+function epochNamedIn(json: unknown): number | undefined {
+  const { epoch } = (json ?? {}) as { epoch?: unknown }
+  return typeof epoch === 'number' && Number.isInteger(epoch) && epoch >= 0 && epoch < 2 ** 32 ? epoch : undefined
+}
+
+function readEvidence(clusterId: Id, json: unknown, what: string): { evidence: Evidence; clusterId: unknown } {
+  const isObject = typeof json === 'object' && json !== null
+  if (!isObject || !('evidence' in json || 'type' in json))
+    throw new MusigError('BAD_INPUT', `${what} is not evidence: it has no “evidence” field`)
+  const { schema = SCHEMA, ...rest } = json as Record<string, unknown>
+  if (schema !== SCHEMA)
+    throw new MusigError(
+      'BAD_INPUT',
+      `${what}: schema ${quoted(schema)} is not supported; this version reads schema ${SCHEMA}`,
+    )
+  const plain = 'evidence' in rest ? rest['evidence'] : rest
+  return { evidence: fromJson(evidenceCodec(clusterId), plain, `${what}: evidence`), clusterId: rest['clusterId'] }
+}
+
+/** Describes what the evidence proves, or why it is invalid. */
+export function evidenceText({ verdict, evidence, manifest, numbers }: JudgedEvidence, options: TextOptions): Painted {
+  const { valid, kind, signers, batchIds, reason } = verdict
+  if (!valid) {
+    const [first = '', ...rest] = wrap(`this ${kind} proves nothing: ${reason}`, Math.max(20, options.width - 9))
+    return printLines([[['bad', 'INVALID'], `: ${first}`], ...rest.map((line) => [line])], options)
+  }
+  const rows = [
+    ['who', signers.map((signer) => manifest.signers[signer]?.name ?? '').join(', ')],
+    ['what', reason],
+    ...signers
+      .slice(0, 1)
+      .flatMap((signer) => signedStatements(evidence, signer).map((text) => ['signed', text] as const)),
+    ['batches', batchIds.map((id) => shortId(id, 16)).join(' ')],
+    ['epoch', manifest.epoch > 0 ? String(manifest.epoch) : ''],
+  ] as const
+  return printLines(
+    [
+      [
+        ['good', 'Valid'],
+        `: ${kind}, by signer${signers.length === 1 ? '' : 's'} ${listSigners(signers, manifest, numbers)}`,
+      ],
+      ...rows.filter(([, text]) => text !== '').map(([label, text]): Line => [['faint', label.padEnd(9)], text]),
+    ],
+    options,
+  )
+}

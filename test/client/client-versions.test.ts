@@ -1,0 +1,198 @@
+/**
+ * Which responses a client accepts: none from a node that ignored part of the request, none from an
+ * evicted signer, and none from a signer that is cut off. The signers are scripted HTTP servers.
+ */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer, type Server } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import type { MusigError } from '../../src/lib/base/errors.js'
+import { Client } from '../../src/lib/client/client.js'
+import { capabilityHeaders } from '../../src/lib/contract/capabilities.js'
+import { until } from '../until.js'
+
+/** `oldest` ignores the newer parameters. `unreported` understands them, but does not say so. */
+type Release = 'oldest' | 'unreported' | 'current'
+
+interface Script {
+  release: Release
+  /** The value at every path; absent: nothing is there. */
+  value?: string
+  isCutOff?: boolean
+}
+
+const TX_ID = 'ab'.repeat(32)
+const folder = mkdtempSync(join(tmpdir(), 'musig-test-'))
+const servers: Server[] = []
+const clients: Client[] = []
+/** The targets of all requests so far. */
+const requests: string[] = []
+
+function responseOf({ release, value, isCutOff = false }: Script, method: string, url: URL): object | undefined {
+  if (url.pathname === '/healthz') return { status: isCutOff ? 'no quorum' : 'ready' }
+  if (method === 'POST') return { results: [[TX_ID, 0, [], 0, 0]], shared: [{ status: 'executed' }], receipts: [] }
+  if (url.pathname === '/api/transactions') return { transactions: value === 'no list' ? 7 : [{ txId: value }] }
+  if (url.pathname === `/api/transactions/${TX_ID}`) {
+    if (!isCutOff) return { status: 'executed' }
+    return url.searchParams.has('timeoutMs') ? undefined : { status: 'pending' }
+  }
+  if (value === undefined) return { error: { code: 'NOT_FOUND', message: 'nothing there' } }
+  return { value, ...(release !== 'oldest' && { ageMs: isCutOff ? 60_000 : 0 }) }
+}
+
+async function start(script: Script): Promise<string> {
+  const server = createServer((request, response) => {
+    requests.push(request.url ?? '')
+    const url = new URL(request.url ?? '', 'http://127.0.0.1')
+    const document = responseOf(script, request.method ?? '', url)
+    const reached = url.pathname.endsWith(TX_ID) ? '0-7' : '0-1'
+    if (document)
+      response
+        .writeHead(200, {
+          ...(script.release !== 'oldest' && { 'musig-reached': reached }),
+          ...(script.release === 'current' && capabilityHeaders('9.9.9')),
+        })
+        .end(JSON.stringify(document))
+  })
+  servers.push(server)
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+}
+
+function kept(client: Client): Client {
+  clients.push(client)
+  return client
+}
+
+async function clientOf(...scripts: Script[]): Promise<Client> {
+  return kept(new Client({ addresses: await Promise.all(scripts.map(start)) }))
+}
+
+function failure(read: Promise<unknown>): Promise<string> {
+  return read.then(
+    (value) => `no error: ${JSON.stringify(value)}`,
+    ({ code, message }: MusigError) => `${code}: ${message}`,
+  )
+}
+
+const OLDEST: Script = { release: 'oldest', value: 'stale' }
+const CURRENT: Script = { release: 'current', value: 'recent' }
+const CUT_OFF: Script = { release: 'current', value: 'stale', isCutOff: true }
+const TRANSACTION = {
+  deps: ['a'],
+  payload: new Uint8Array(1),
+  client: null,
+  nonce: new Uint8Array(1),
+  expiry: null,
+  signature: null,
+}
+
+test.after(() => {
+  for (const client of clients) client.close()
+  for (const server of servers) server.close().closeAllConnections()
+  rmSync(folder, { recursive: true })
+})
+
+test('a linearizable read fails by name if too many signers ignore the parameter', async () => {
+  const client = await clientOf(OLDEST, OLDEST, CURRENT)
+  assert.match(
+    await failure(client.query('a', { fresh: true })),
+    /^UNSUPPORTED: signer 0, signer 1 do not support .*“query-fresh”.*2 of 3 signers/,
+  )
+  assert.match(await failure(client.query('a', { fresh: true, from: 1 })), /^UNSUPPORTED: signer 1 does not/)
+})
+
+test('a linearizable read does not believe an old signer that finds nothing', async () => {
+  const client = await clientOf({ release: 'oldest' })
+  assert.match(await failure(client.query('a', { fresh: true })), /^UNSUPPORTED/)
+})
+
+test('signers that understand the parameter count, whether or not they report capabilities', async () => {
+  const client = await clientOf(OLDEST, { release: 'unreported', value: 'recent' }, CURRENT)
+  assert.is(await client.query('a', { fresh: true }), 'recent')
+  const empty = await clientOf({ release: 'unreported' })
+  assert.match(await failure(empty.query('a', { fresh: true })), /^NOT_FOUND/)
+})
+
+test('a read with a session token skips signers that would ignore it', async () => {
+  const client = await clientOf(OLDEST, CURRENT)
+  await client.query('a', { from: 1 })
+  assert.is(await client.query('a'), 'recent')
+  assert.match(await failure(client.query('a', { from: 0 })), /^UNSUPPORTED: signer 0 .*“query-after”/)
+})
+
+test('the session token is extended to a write that an old signer executed', async () => {
+  const client = await clientOf(OLDEST, CURRENT)
+  await client.submit(TRANSACTION, { to: 0 })
+  assert.is(await client.query('a'), 'recent')
+  assert.is(requests.at(-1), '/api/query?path=a&after=0-7')
+})
+
+test('plain reads keep working if all signers are old, and report an unknown age', async () => {
+  const client = await clientOf(OLDEST, OLDEST)
+  await client.submit(TRANSACTION)
+  assert.equal(await client.read('a'), { value: 'stale', ageMs: null, verified: false })
+})
+
+test('a list by key is not taken from a signer that ignores the key', async () => {
+  const client = await clientOf(OLDEST, CURRENT)
+  assert.equal(await client.list(), [{ txId: 'stale', verified: false }])
+  assert.equal(await client.list({ key: 'a' }), [{ txId: 'recent', verified: false }])
+  assert.match(await failure(client.list({ key: 'a', from: 0 })), /^UNSUPPORTED: signer 0 .*“list-by-key”/)
+})
+
+test('a response that is no list is an error of the node, and not an internal one', async () => {
+  const client = await clientOf({ release: 'current', value: 'no list' })
+  assert.match(await failure(client.listPage()), /^BAD_ENCODING: the response is not a list/)
+})
+
+test('a status has the capabilities of its node, also if the node does not list them', async () => {
+  const client = await clientOf(OLDEST, { ...OLDEST, release: 'unreported' })
+  assert.equal((await client.status({ from: 0 })).capabilities, [])
+  assert.ok((await client.status({ from: 1 })).capabilities.includes('query-fresh'))
+})
+
+test('evicted signers do not count, and a running client follows the cluster file', async () => {
+  const evicted = { ...CURRENT, value: 'from an evicted signer' }
+  const urls = await Promise.all([evicted, evicted, CURRENT].map(start))
+  const clusterFile = join(folder, 'cluster.json')
+  const write = (...evictedIn: (number | null)[]) =>
+    writeFileSync(
+      clusterFile,
+      JSON.stringify({ signers: evictedIn.map((epoch, i) => ({ url: urls[i], evictedIn: epoch })) }),
+    )
+  write(null, null)
+  const running = kept(new Client({ clusterFile }))
+  write(2, 3, null)
+  const later = kept(new Client({ clusterFile }))
+  assert.equal([await later.query('a', { fresh: true }), await later.query('a')], ['recent', 'recent'])
+  assert.is(await later.query('a', { from: 0 }), 'from an evicted signer')
+  await until('the running client follows', async () => (await running.query('a', { fresh: true })) === 'recent')
+  assert.is((await running.submit(TRANSACTION)).via, 2)
+})
+
+test('reads leave a signer that is cut off', async () => {
+  assert.is(await (await clientOf(CUT_OFF, CUT_OFF, CURRENT)).query('a'), 'recent')
+  assert.is(await (await clientOf({ release: 'current', isCutOff: true }, CURRENT)).query('a'), 'recent')
+  assert.equal(await (await clientOf(CUT_OFF, CURRENT)).list(), [{ txId: 'recent', verified: false }])
+  assert.is((await (await clientOf(CUT_OFF, CURRENT)).show(TX_ID)).status, 'executed')
+  assert.is((await (await clientOf(CUT_OFF, CURRENT)).wait(TX_ID)).status, 'executed')
+})
+
+test('a read returns old state, with its age, if the signer is named or no signer can commit', async () => {
+  const old = { value: 'stale', ageMs: 60_000, verified: false }
+  assert.equal(await (await clientOf(CUT_OFF, CURRENT)).read('a', { from: 0 }), old)
+  assert.equal(await (await clientOf(CUT_OFF, CUT_OFF)).read('a'), old)
+})
+
+test('a recent value costs one request', async () => {
+  const client = await clientOf(CURRENT, CURRENT)
+  const before = requests.length
+  await client.query('a')
+  assert.is(requests.length - before, 1)
+})
+
+test.run()

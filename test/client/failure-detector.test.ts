@@ -1,0 +1,87 @@
+/**
+ * A caller that waits for an unresponsive signer fails over, unless all signers are unresponsive.
+ * Any number of waiting callers share one probe.
+ */
+import { once } from 'node:events'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { FailureDetector } from '../../src/lib/client/failure-detector.js'
+
+const EVERY_MS = 10
+const later = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
+
+/**
+ * A failure detector for named endpoints. Those in `there` respond at once, and the others never.
+ */
+function lookout(there: Set<string>) {
+  const looks: string[] = []
+  const of = new FailureDetector<string>(async (place, timeoutMs) => {
+    looks.push(place)
+    if (!there.has(place)) await later(timeoutMs)
+    return there.has(place)
+  })
+  return { of, looks }
+}
+
+test('callers of an unresponsive signer fail over to a responsive one, and other callers stay', async () => {
+  const { of } = lookout(new Set(['b', 'c']))
+  const [stuck, well, alone] = [
+    of.wait('a', ['b', 'c'], EVERY_MS),
+    of.wait('b', ['a', 'c'], EVERY_MS),
+    of.wait('a', [], EVERY_MS),
+  ]
+  await later(5 * EVERY_MS)
+  assert.ok(stuck.signal.aborted)
+  assert.not.ok(well.signal.aborted)
+  for (const { end } of [stuck, well, alone]) end()
+})
+
+test('if no signer responds, no caller fails over, because every signer would receive everything again', async () => {
+  const there = new Set<string>()
+  const { of } = lookout(there)
+  const waits = ['a', 'b'].map((place) =>
+    of.wait(
+      place,
+      ['a', 'b', 'c'].filter((other) => other !== place),
+      EVERY_MS,
+    ),
+  )
+  await later(12 * EVERY_MS)
+  assert.not.ok(waits.some(({ signal }) => signal.aborted))
+  there.add('c')
+  await later(12 * EVERY_MS)
+  assert.ok(waits.every(({ signal }) => signal.aborted))
+  for (const { end } of waits) end()
+})
+
+test('a check probes at most three alternatives, and the only responsive one gets its turn', async () => {
+  const others = Array.from({ length: 30 }, (_, i) => `other${i}`)
+  const { of, looks } = lookout(new Set(['other13']))
+  const { signal, end } = of.wait('a', others, 1)
+  await once(signal, 'abort')
+  end()
+  const checks = looks.filter((place) => place === 'a').length
+  assert.ok(looks.length <= 4 * checks, `${looks.length} probes in ${checks} checks`)
+})
+
+test('a thousand waiting callers cause as many probes as one, and no callers cause no probes', async () => {
+  const { of, looks } = lookout(new Set(['a', 'b']))
+  const waits = Array.from({ length: 1000 }, () => of.wait('a', ['b'], EVERY_MS))
+  await later(10 * EVERY_MS)
+  assert.ok(looks.length >= 2 && looks.length <= 10, String(looks.length))
+  assert.ok(looks.every((place) => place === 'a'))
+  for (const { end } of waits) end()
+  const { length } = looks
+  await later(5 * EVERY_MS)
+  assert.ok(looks.length <= length + 1)
+})
+
+test('no caller keeps waiting after the detector ends', () => {
+  const { of } = lookout(new Set())
+  const waits = [of.wait('a', ['b'], EVERY_MS), of.wait('b', [], EVERY_MS)]
+  of.close()
+  assert.ok(waits.every(({ signal }) => signal.aborted))
+  for (const { end } of waits) end()
+})
+
+test.run()

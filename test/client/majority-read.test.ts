@@ -1,0 +1,54 @@
+/**
+ * Linearizable reads with Byzantine signers: a majority must report the same value, further signers
+ * are queried if some are unresponsive or Byzantine, and the value may change during the read.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { MusigError } from '../../src/lib/base/errors.js'
+import { readMajorityValue } from '../../src/lib/client/majority-read.js'
+
+const gone = () => Promise.reject(new MusigError('UNREACHABLE', 'gone'))
+
+test('only as many signers are queried as must agree', async () => {
+  const asked: number[] = []
+  const value = await readMajorityValue([0, 1, 2, 3], async (place) => asked.push(place) && { balance: 5 }, 1000)
+  assert.equal(value, { balance: 5 })
+  assert.equal(asked, [0, 1, 2])
+})
+
+test('if a minority reports the same false value or is down, the other signers decide', async () => {
+  assert.is(await readMajorityValue([0, 1, 2, 3, 4], async (place) => (place < 2 ? 'old' : 'new'), 1000), 'new')
+  assert.is(
+    await readMajorityValue([0, 1, 2, 3, 4], (place) => (place < 2 ? gone() : Promise.resolve('new')), 1000),
+    'new',
+  )
+  assert.is(await readMajorityValue([0, 1, 2], async (place) => (place === 0 ? 'there' : undefined), 1000), undefined)
+})
+
+test('a read succeeds although the value changes during the read', async () => {
+  const begun = performance.now()
+  const value = await readMajorityValue(
+    [0, 1, 2, 3],
+    async (place) => {
+      await sleep(place)
+      return Math.floor((performance.now() - begun) / 10)
+    },
+    60_000,
+  )
+  assert.type(value, 'number')
+})
+
+test('the read fails if too few signers respond or too few agree', async () => {
+  // A read that waited for this timeout would exceed the time limit of the test.
+  await readMajorityValue([0, 1, 2, 3], (place) => (place < 2 ? gone() : Promise.resolve(1)), 3_600_000).then(
+    () => assert.unreachable(),
+    (error) => assert.is(error.code, 'UNREACHABLE'),
+  )
+  await readMajorityValue([0, 1, 2, 3], async (place) => place % 2, 100).then(
+    () => assert.unreachable(),
+    (error) => assert.match(error.message, /fewer than 3 of 4 signers returned the same value within 100 ms/),
+  )
+})
+
+test.run()

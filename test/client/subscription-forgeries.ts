@@ -1,0 +1,275 @@
+/** Subscriptions at a signer that lies: the subscriber gets each true transaction once, in order. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import type { MusigError } from '../../src/lib/base/errors.js'
+import type { ReceivedTransaction } from '../../src/lib/client/subscription.js'
+import type { SubscribeFilter } from '../../src/lib/client/subscription-filter.js'
+import { putDocument } from '../node/cluster-fixture.js'
+import type { Lies } from '../node/lying-proxy.js'
+import { until } from '../until.js'
+import { type ProxiedCluster, startProxiedCluster } from './proxied-cluster.js'
+
+let cluster: ProxiedCluster
+let names = 0
+
+type Message = Record<string, unknown>
+type Shown = Pick<ReceivedTransaction, 'txId' | 'batchId' | 'index' | 'position' | 'receipt'>
+
+const shown = ({ txId, batchId, index, position, receipt }: Shown) => ({ txId, batchId, index, position, receipt })
+const withoutProofs = (url: URL) => new URL(url.href.replace('&prove', ''))
+
+async function subscribe(options: { after?: string | undefined; from?: number } & SubscribeFilter = {}) {
+  const { client, culprits } = cluster.connect()
+  const [received, missed, warnings] = [[] as ReceivedTransaction[], [] as unknown[], [] as MusigError[]]
+  await client.subscribe((result) => received.push(result), {
+    ...options,
+    missed: (reason) => missed.push(reason),
+    warning: (problem) => warnings.push(problem),
+  })
+  const expect = async (expected: Shown[]) => {
+    await until('all transactions have arrived', () => received.length >= expected.length, 30_000, 5)
+    assert.equal(received.map(shown), expected.map(shown))
+    assert.equal([missed, received.filter(({ verified }) => !verified)], [[], []])
+  }
+  return { received, culprits, warnings, missed, expect }
+}
+
+/** Writes a batch of three transactions and then two batches of one, all on one key. */
+async function writeOn(id: string): Promise<Shown[]> {
+  const transactions = [1, 2, 3].map((content) => putDocument(cluster.files.manifest, id, content))
+  const results = (await cluster.writer.submitAll(transactions, { to: 1 })) as Shown[]
+  return [...results, await cluster.put(id, 4), await cluster.put(id, 5)]
+}
+
+/** Collects the messages of each batch, and sends what `change` makes of them. */
+function perBatch(change: (batch: Message[], number: number) => Message[]): NonNullable<Lies['stream']> {
+  let [batch, number] = [[] as Message[], 0]
+  return (text) => {
+    const message = JSON.parse(text)
+    // The first cursor, and a batch of duplicates, pass unchanged.
+    if (!message.txId && batch.length === 0) return [text]
+    batch.push(message)
+    if (!message.reached) return []
+    const changed = change(batch, number++)
+    batch = []
+    return changed.map((one) => JSON.stringify(one))
+  }
+}
+
+const inFirstBatch = (change: (batch: Message[]) => Message[]) => () =>
+  perBatch((batch, number) => (number === 0 ? change(batch) : batch))
+
+const FORGERIES: Record<string, () => NonNullable<Lies['stream']>> = {
+  'a forged receipt': inFirstBatch(([first, ...rest]) => [{ ...first, receipt: { ok: true, result: 0 } }, ...rest]),
+  'a forged sender': inFirstBatch(([first, ...rest]) => [{ ...first, client: 'ab'.repeat(32) }, ...rest]),
+  'an omitted transaction': inFirstBatch((batch) => batch.toSpliced(1, 1)),
+  'swapped transactions': inFirstBatch(([first = {}, second = {}, ...rest]) => [second, first, ...rest]),
+  'an omitted batch': inFirstBatch(() => []),
+  'a replayed batch': inFirstBatch((batch) => [...batch, ...batch]),
+  'swapped batches': () => {
+    let held: Message[] = []
+    return perBatch((batch, number) => {
+      if (number === 0) held = batch
+      return number === 0 ? [] : number === 1 ? [...batch, ...held] : batch
+    })
+  },
+}
+
+/** Defines the quick tests, or the other ones. */
+export function defineSubscriptionTests(isLong: boolean): void {
+  test.before(async () => {
+    cluster = await startProxiedCluster('verified-subscriptions', { machine: 'documents/5' })
+    await cluster.put('first', 0)
+  })
+  test.after.each(() => cluster.reset())
+  test.after(() => cluster.stop())
+
+  defineForgeryTests(!isLong)
+  if (isLong) defineOtherTests()
+  else {
+    defineHonestTest()
+    defineContentTests()
+    defineExceptionTests()
+  }
+}
+
+function defineContentTests(): void {
+  const changed = (fields: Message) => (text: string) => {
+    const message = JSON.parse(text)
+    return [JSON.stringify(message.txId ? { ...message, ...fields } : message)]
+  }
+
+  test('a filtered subscription from the start has the true payloads, whatever `json` a signer sends', async () => {
+    const [one, _, two] = [await cluster.put('f1', 1), await cluster.put('g', 0), await cluster.put('f2', 2)]
+    cluster.liar.lies = { stream: changed({ json: 'forged' }) }
+    const { received, expect } = await subscribe({ after: 'start', keys: ['doc:f1'], prefixes: ['doc:f2'] })
+    await expect([one, two])
+    for (const { json, payload = '' } of received)
+      assert.equal(json, JSON.parse(Buffer.from(payload, 'hex').toString()))
+  })
+
+  test('the cursor of a filter moves past skipped transactions, and not past a wanted one', async () => {
+    const cursors: string[] = []
+    await subscribe({ keys: ['doc:quiet'], onCursor: (cursor) => cursors.push(cursor) })
+    await cluster.put('busy', 1)
+    await until('a cursor has arrived', () => cursors.length > 0)
+    const wanted = await cluster.put('quiet', 1)
+    await (await subscribe({ after: cursors[0] })).expect([wanted])
+  })
+
+  test('with requirePayloads, a subscription leaves a signer that withholds them', async () => {
+    cluster.liar.lies = { stream: changed({ payload: undefined }) }
+    const { received, expect } = await subscribe({ requirePayloads: true })
+    await expect([await cluster.put('withheld', 1)])
+    assert.equal(received[0]?.keys, ['doc:withheld'])
+  })
+}
+
+/** Signer 0 sends the heights 2, 5 and 4 of a key, and the other signers serve no witnesses. */
+function defineExceptionTests(): void {
+  let after: string | undefined
+  const subscribeWhile = async (statuses: number[], from?: number) => {
+    if (after === undefined) {
+      const { received, expect } = await subscribe()
+      await expect([await cluster.put('archived', 1)])
+      after = received[0]?.cursor
+      for (const step of [2, 3, 4, 5]) await cluster.put('archived', step)
+      cluster.reset()
+    }
+    const batches: Message[][] = []
+    cluster.liar.lies.stream = perBatch((batch) =>
+      batches.push(batch) === 4 ? [0, 3, 2].flatMap((i) => batches[i] ?? []) : [],
+    )
+    for (const [i, proxy] of cluster.proxies.slice(1).entries()) proxy.lies.subscribe = () => statuses[i] ?? 503
+    return subscribe({ after, ...(from !== undefined && { from }) })
+  }
+
+  test('the claim of one signer to have pruned does not replace the witnesses', async () => {
+    const { received, warnings } = await subscribeWhile([410, 503])
+    await until('the subscription has a problem', () => warnings.length + received.length > 0)
+    assert.match(warnings[0]?.message ?? '', /leaves signer 0: cannot verify transaction/)
+    assert.equal(received, [])
+  })
+
+  for (const [name, statuses, from] of [
+    ['an archive node', [410, 410]],
+    ['a named node', [503, 503], 0],
+  ] as const)
+    test(`what only ${name} sends is not called verified, and its heights never decrease`, async () => {
+      const { received, warnings, missed } = await subscribeWhile([...statuses], from)
+      await until('the third batch is handled', () => received.length + warnings.length + missed.length > 3)
+      assert.equal(
+        received.map(({ position, verified, resultVerified }) => [position['doc:archived'], verified, resultVerified]),
+        [
+          [2, false, true],
+          [5, false, true],
+        ],
+      )
+      assert.match(warnings[0]?.message ?? '', /cannot verify that signer 0 omits no transaction/)
+      for (const proxy of cluster.proxies) proxy.lies = {}
+      await until('the gap is reported', () => missed.length > 0)
+      assert.match(String(missed[0]), /arrived after a later one/)
+    })
+}
+
+function defineHonestTest(): void {
+  test('proofs alone verify batches that follow each other, and every cursor resumes anywhere', async () => {
+    const { received, expect } = await subscribe()
+    // The witness of the first cursor now falls silent.
+    for (const proxy of cluster.proxies.slice(1)) proxy.lies = { stream: () => [] }
+    const written = await writeOn('proved')
+    await expect(written)
+    cluster.reset()
+    for (const [i, { cursor }] of received.slice(0, -1).entries()) {
+      const resumed = await subscribe({ after: cursor, from: i % 3 })
+      await resumed.expect(written.slice(i + 1))
+      assert.is(resumed.received.at(-1)?.reached, received.at(-1)?.reached)
+    }
+  })
+}
+
+function defineForgeryTests(hasProofs: boolean): void {
+  for (const [name, forgery] of Object.entries(FORGERIES))
+    test(`${name} exposes a signer that ${hasProofs ? 'sends' : 'withholds'} proofs`, async () => {
+      const id = `forged-${names++}`
+      // The key has earlier writes, so the subscriber cannot know which height comes next.
+      await cluster.put(id, 0)
+      cluster.liar.lies = { stream: forgery(), ...(!hasProofs && { subscribe: withoutProofs }) }
+      const { culprits, expect } = await subscribe()
+      await expect(await writeOn(id))
+      assert.match(culprits.join('\n'), /^signer 0 .* sent a false response: [^\n]*$/)
+    })
+}
+
+function defineOtherTests(): void {
+  test('an invented transaction is never delivered, even to a subscriber that names the signer', async () => {
+    const invent = () =>
+      perBatch((batch) => [{ ...batch[0], txId: 'f'.repeat(64), position: { invented: 1 } }, ...batch.slice(1)])
+    cluster.liar.lies = { stream: invent() }
+    const pinned = await subscribe({ from: 0 })
+    await cluster.put('invented', 0)
+    await until('the signer is reported', () => pinned.culprits.length > 0)
+    assert.equal(pinned.received, [])
+    cluster.reset()
+    cluster.liar.lies = { stream: invent(), subscribe: withoutProofs }
+    const { expect } = await subscribe()
+    await expect([await cluster.put('invented', 1)])
+  })
+
+  test('forged cursors reach neither the subscriber nor, after the start, any other signer', async () => {
+    const forge = (isFirstToo: boolean, fields: Message) => (text: string) => {
+      const message = JSON.parse(text)
+      const isForged = message.reached && (isFirstToo || message.txId || message.batch)
+      return [JSON.stringify({ ...message, ...(isForged && fields) })]
+    }
+    for (const fields of [{ reached: '0-999_999_999' }, { history: 'f'.repeat(32) }])
+      for (const lies of [
+        { stream: forge(true, fields) },
+        { stream: forge(false, fields) },
+        { stream: forge(false, fields), subscribe: withoutProofs },
+      ]) {
+        cluster.liar.lies = lies
+        const { received, expect } = await subscribe()
+        const id = `cursor-${names++}`
+        const first = await cluster.put(id, 1)
+        await expect([first])
+        for (const proxy of cluster.proxies) proxy.requests.length = 0
+        cluster.liar.reset()
+        const second = await cluster.put(id, 2)
+        await expect([first, second])
+        await (await subscribe({ after: received[0]?.cursor, from: 1 })).expect([second])
+        assert.not.match(
+          [...cluster.proxies.flatMap(({ requests }) => requests), received[0]?.cursor].join(),
+          /999|ffff/,
+        )
+        cluster.reset()
+      }
+  })
+
+  test('a false 410 does not cost the cursor', async () => {
+    const { received, expect } = await subscribe()
+    await expect([await cluster.put('gone', 1)])
+    cluster.reset()
+    cluster.liar.lies = { subscribe: () => 410 }
+    const later = await cluster.put('gone', 2)
+    await (await subscribe({ after: received[0]?.cursor })).expect([later])
+  })
+
+  test('old signers confirm each other, and one signer alone gives an error with the way out', async () => {
+    for (const proxy of cluster.proxies) proxy.lies = { subscribe: withoutProofs }
+    const { received, expect } = await subscribe()
+    await expect(await writeOn('old'))
+    assert.match(received.at(-1)?.reached ?? '', /^0-[\d_]+~[0-9a-f]{32}$/)
+    cluster.reset()
+    for (const proxy of cluster.proxies.slice(1)) proxy.lies = { subscribe: () => 503 }
+    const failure = await subscribe().catch(({ message }: MusigError) => message)
+    assert.match(
+      String(failure),
+      /^no node serves a verified subscription: signer 0: .*2 signers must agree.*--no-verify/,
+    )
+    const pinned = await subscribe({ from: 0 })
+    await cluster.put('old', 6)
+    await until('the transaction has arrived', () => pinned.received.length > 0)
+    assert.equal([pinned.received[0]?.verified, pinned.received[0]?.resultVerified], [false, true])
+  })
+}

@@ -1,0 +1,73 @@
+/** How a client handles its transactions when signers are busy. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { fromCbor } from '../../src/lib/base/codec.js'
+import { MusigError } from '../../src/lib/base/errors.js'
+import { FailureDetector } from '../../src/lib/client/failure-detector.js'
+import { SignerSelector } from '../../src/lib/client/signer-selection.js'
+import { TransactionSender } from '../../src/lib/client/transaction-sender.js'
+import { transactionsCodec } from '../../src/lib/core/model/transaction.js'
+
+const AFTER_MS = 300
+const TRANSACTION = {
+  deps: ['k'],
+  payload: new Uint8Array(),
+  client: null,
+  nonce: Uint8Array.of(1),
+  expiry: null,
+  signature: null,
+}
+
+/**
+ * A sender for three signers that are all busy for the first `times` requests. `asked` records the
+ * time and target of each request.
+ */
+function busy(times: number) {
+  const asked: { signer: number; at: number }[] = []
+  const canCommit = async () => true
+  const outbox = new TransactionSender({
+    signers: () => [0, 1, 2],
+    selector: new SignerSelector(() => [0, 1, 2], canCommit),
+    failureDetector: new FailureDetector(canCommit),
+    post: async (signer, { body }) => {
+      asked.push({ signer, at: performance.now() })
+      const { length } = fromCbor(transactionsCodec, body, body.length)
+      const error = { code: 'BUSY', message: 'later', definite: true, afterMs: AFTER_MS }
+      return {
+        results: Array.from({ length }, () => (asked.length <= times ? { error } : { txId: 'a' })),
+        shared: [],
+        receipts: [],
+      }
+    },
+    checkSigner: () => {},
+    onExecuted: () => {},
+    describeSigners: () => 'a signer',
+  })
+  const submit = (timeoutMs: number) => outbox.submit(TRANSACTION, { to: 1, timeoutMs, wait: 'executed', again: false })
+  return { asked, outbox, submit }
+}
+
+test('a busy signer receives the transaction again only after the retry time that it names', async () => {
+  const { asked, outbox, submit } = busy(1)
+  const results = await Promise.all([submit(10 * AFTER_MS), submit(10 * AFTER_MS)])
+  assert.equal(
+    results.map(({ via }) => via),
+    [1, 1],
+  )
+  const [first, second] = asked
+  assert.ok(asked.every(({ signer }) => signer === 1))
+  assert.ok(first && second && second.at - first.at >= AFTER_MS - 1)
+  outbox.close()
+})
+
+test('a call whose timeout ends before the retry time fails at once, without a further request', async () => {
+  const { asked, outbox, submit } = busy(1)
+  for (let i = 0; i < 3; i++) {
+    const error = await submit(AFTER_MS / 2).catch((thrown: unknown) => thrown)
+    assert.ok(error instanceof MusigError && error.code === 'BUSY' && error.definite)
+  }
+  assert.is(asked.length, 1)
+  outbox.close()
+})
+
+test.run()

@@ -1,0 +1,219 @@
+/** Reads through a signer that lies: the client returns the truth or an error, never the lie. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { utf8 } from '../../src/lib/base/bytes.js'
+import type { MusigError } from '../../src/lib/base/errors.js'
+import type { ValuesResponse } from '../../src/lib/contract/proofs.js'
+import { documentsDraft } from '../../src/lib/machines/json-document-store.js'
+import { asError, type Lies, type ProxiedResponse, withDocument } from '../node/lying-proxy.js'
+import { until } from '../until.js'
+import { type ProxiedCluster, startProxiedCluster } from './proxied-cluster.js'
+
+let cluster: ProxiedCluster
+let nonces = 0
+
+test.before(async () => {
+  cluster = await startProxiedCluster('verified-reads', { machine: 'documents/6', timeBoundMs: 10_000 })
+  await cluster.put('a', 'true')
+  await cluster.put('b', 'other')
+  // The first read of a node starts the barrier that tells it the age of its state.
+  for (const from of [0, 1, 2])
+    await until('the age is known', async () => (await cluster.writer.read('doc:a', { from })).ageMs !== null)
+})
+test.after.each(() => cluster.reset())
+test.after(() => cluster.stop())
+
+const A = { id: 'a', version: 1, document: 'true' }
+const failureOf = (read: Promise<unknown>) =>
+  read.then(
+    (value) => `returned ${JSON.stringify(value)}`,
+    ({ code, message }: MusigError) => `${code} ${message}`,
+  )
+const unsigned = (draft: { deps: string[]; payload: Uint8Array }) => ({
+  ...draft,
+  client: null,
+  nonce: utf8(`read-${nonces++}`),
+  expiry: null,
+  signature: null,
+})
+
+/** Changes every response about values and queries. */
+function changing(change: (response: ProxiedResponse, url: URL) => ProxiedResponse): Lies {
+  const isRead = ({ pathname }: URL) => pathname === '/api/values' || pathname === '/api/query'
+  return { respond: async (url, forward) => (isRead(url) ? change(await forward(), url) : forward()) }
+}
+
+const forged = (response: ProxiedResponse) => ({ ...response, body: response.body.replaceAll('true', 'fake') })
+const unproved = (response: ProxiedResponse) => withDocument(response, (found: object) => ({ ...found, proof: null }))
+
+test('one signer proves a value, and that a key has none', async () => {
+  const { client } = cluster.connect()
+  await until('a proof arrives in time', async () => (await client.read('doc:a')).verifiedBy === 'proof')
+  for (const proxy of cluster.proxies) proxy.requests.length = 0
+  const { ageMs: _, executed, ...read } = await client.read('doc:a', { from: 2 })
+  const { height } =
+    ((await (await fetch(`${cluster.files.addresses[2]}/api/values?key=doc:a`)).json()) as ValuesResponse).values[0] ??
+    {}
+  const at = { key: 'doc:a', epoch: 0, height }
+  assert.equal(read, { path: 'doc:a', value: A, verified: true, verifiedBy: 'proof', at })
+  assert.ok(Number(executed) > 0)
+  assert.equal(await client.query('version:none', { from: 2 }), { id: 'none', version: 0, exists: false })
+  assert.match(await failureOf(client.query('doc:none', { from: 2 })), /^NOT_FOUND .*nothing at “doc:none”/)
+  assert.equal([cluster.proxies[0]?.requests, cluster.proxies[1]?.requests], [[], []])
+})
+
+test('paths of several keys and linearizable reads use matching replies', async () => {
+  const { client } = cluster.connect()
+  for (const [path, fresh] of [
+    ['doc:a,b', false],
+    ['docs:a', false],
+    ['doc:a', true],
+    ['docs:a', true],
+  ] as const) {
+    cluster.liar.lies = changing(forged)
+    const { value, verifiedBy } = await client.read(path, { fresh })
+    assert.equal([value, verifiedBy], [await cluster.writer.query(path), 'matching-replies'])
+  }
+  assert.is((await client.read('docs:a', { from: 1 })).verified, false)
+  assert.is((await cluster.connect({ verify: false }).client.read('doc:a')).verified, false)
+})
+
+test('a forged value, and a valid proof of another key, expose the signer', async () => {
+  const otherKey = (rename: boolean): Lies => ({
+    respond: async (url, forward) => {
+      const response = await forward(new URL(url.href.replace('doc%3Aa', 'doc%3Ab')))
+      return rename ? { ...response, body: response.body.replace('doc:b', 'doc:a') } : response
+    },
+  })
+  const absent = changing((response) =>
+    withDocument(response, (found: ValuesResponse) => ({ ...found, values: [{ ...found.values[0], text: null }] })),
+  )
+  for (const lies of [
+    changing(forged),
+    changing((r) => unproved(forged(r))),
+    otherKey(false),
+    otherKey(true),
+    absent,
+  ]) {
+    cluster.liar.lies = lies
+    const { client, culprits } = cluster.connect()
+    assert.equal(await client.query('doc:a'), A)
+    // Without a proof, the lie shows only if the liar is among the signers that are asked next.
+    if (culprits.length > 0) assert.match(culprits.join(), /^signer 0 .* sent a false response/)
+    const pinned = await client.read('doc:a', { from: 0 }).catch((error: MusigError) => error)
+    if (pinned instanceof Error) assert.match(`${pinned.message} ${culprits.length}`, /^signer 0 .*false response.* 1$/)
+    else assert.is(pinned.verified, false)
+  }
+  cluster.liar.lies = changing(forged)
+  assert.match(
+    await failureOf(cluster.connect().client.query('doc:a', { from: 0 })),
+    /^CHECK_FAILED .*proof is invalid/,
+  )
+})
+
+test('no error of one signer, and no silence, keeps a reader from the value', async () => {
+  const errors = [
+    [404, 'NOT_FOUND'],
+    [400, 'BAD_INPUT'],
+    [504, 'TIMED_OUT'],
+    [501, 'UNSUPPORTED'],
+  ] as const
+  const silent: Lies = { respond: (url, forward) => (url.pathname === '/healthz' ? forward() : new Promise(() => {})) }
+  for (const lies of [...errors.map(([status, code]) => changing((r) => asError(r, status, code))), silent]) {
+    cluster.liar.lies = lies
+    assert.equal(await cluster.connect().client.query('doc:a'), A)
+    assert.equal(await cluster.connect().client.query('docs:a'), { documents: [A], next: null })
+  }
+})
+
+/** Makes the liar repeat what it says about a document now. */
+async function freeze(id: string): Promise<void> {
+  let old: ProxiedResponse | undefined
+  cluster.liar.lies = changing((response) => {
+    old ??= withDocument(response, (found: object) => ({ ...found, ageMs: 0 }))
+    return { ...response, body: old.body }
+  })
+  assert.is((await cluster.connect().client.read(`doc:${id}`, { from: 0 })).verified, true)
+}
+
+test('an old valid proof is not accepted after a receipt, a read or a subscription', async () => {
+  await cluster.put('replayed', 1)
+  await freeze('replayed')
+  const [waiter, reader, subscriber] = [cluster.connect(), cluster.connect(), cluster.connect()]
+  const received: string[] = []
+  await subscriber.client.subscribe(({ txId }) => received.push(txId))
+  const { txId } = await cluster.put('replayed', 2)
+  await waiter.client.wait(txId)
+  await reader.client.read('doc:replayed', { from: 1 })
+  await until('the subscriber has the write', () => received.includes(txId))
+  for (const { client, culprits } of [waiter, reader, subscriber]) {
+    const pinned = await failureOf(client.query('doc:replayed', { from: 0 }))
+    assert.match(pinned, /^CHECK_FAILED signer 0 .* at height \d+ of epoch 0, but this client has seen a later one/)
+    assert.equal(await client.query('doc:replayed'), { id: 'replayed', version: 2, document: 2 })
+    assert.ok(culprits.every((message) => /^signer 0 .*older than one that was seen/.test(message)))
+  }
+})
+
+test('an old value with a false age deceives no read that verifies the age', async () => {
+  await cluster.put('aged', 1)
+  await freeze('aged')
+  await cluster.put('aged', 2)
+  for (const options of [{ fresh: true }, { verifyAge: true }])
+    assert.equal(await cluster.connect().client.query('doc:aged', options), { id: 'aged', version: 2, document: 2 })
+  const withAge = (ageMs: number) => changing((r) => withDocument(r, (found: object) => ({ ...found, ageMs })))
+  for (const [i, proxy] of cluster.proxies.entries()) proxy.lies = withAge(i === 0 ? 0 : 60_000)
+  for (const path of ['doc:a', 'docs:a'])
+    assert.is((await cluster.connect().client.read(path, { verifyAge: true })).ageMs, 60_000)
+})
+
+test('one signer cannot decide whether a document has expired', async () => {
+  const lease = (id: string, seconds: number) => unsigned(documentsDraft({ op: 'put', id, document: 1, seconds }))
+  await cluster.writer.submitAll([lease('held', 3600), lease('free', 1)])
+  const withTime = (timeMs: number) => changing((r) => withDocument(r, (found: object) => ({ ...found, timeMs })))
+  cluster.liar.lies = withTime(2 ** 50)
+  assert.is((await cluster.connect().client.read('doc:held', { fresh: true })).verified, true)
+  assert.is((await cluster.connect().client.read('doc:held')).verifiedBy, 'matching-replies')
+  await until('it has expired', async () => /^NOT_FOUND/.test(await failureOf(cluster.writer.query('doc:free'))))
+  cluster.liar.lies = withTime(0)
+  assert.match(await failureOf(cluster.connect().client.query('doc:free')), /^NOT_FOUND/)
+})
+
+test('a linearizable read ends although no two signers ever report the same value', async () => {
+  await cluster.put('hot', 0)
+  let [writes, turn] = [0, Promise.resolve()]
+  for (const proxy of cluster.proxies)
+    proxy.lies = {
+      respond: (_, forward) => {
+        const response = turn.then(() => cluster.put('hot', ++writes)).then(() => forward())
+        turn = response.then(() => {})
+        return response
+      },
+    }
+  const read = cluster.connect().client.query('doc:hot', { fresh: true, timeoutMs: 30_000 })
+  const { version, document } = (await read) as { version: number; document: number }
+  assert.ok(document > 0)
+  assert.is(version, document + 1)
+  cluster.reset()
+  await turn.catch(() => {})
+})
+
+test('signers without proofs give matching replies, and too few of them give an error with the way out', async () => {
+  const old = changing((response, { pathname }) => ({
+    ...(pathname === '/api/values' ? asError(response, 404, 'NOT_FOUND') : response),
+    headers: { ...response.headers, 'musig-capabilities': 'query-fresh, query-after' },
+  }))
+  for (const proxy of cluster.proxies) proxy.lies = old
+  const { value, verifiedBy } = await cluster.connect().client.read('doc:a')
+  assert.equal([value, verifiedBy], [A, 'matching-replies'])
+  for (const proxy of cluster.proxies.slice(1)) proxy.lies = { respond: () => Promise.reject(new Error('down')) }
+  assert.match(await failureOf(cluster.connect().client.query('doc:a')), /^UNREACHABLE cannot verify .*--no-verify/)
+  assert.equal(await cluster.connect({ verify: false }).client.query('doc:a'), A)
+})
+
+test('the error of one signer does not show that a key has no value', async () => {
+  cluster.liar.lies = changing((response) => asError(response, 404, 'NOT_FOUND'))
+  const { client } = cluster.connect({ addresses: [cluster.liar.url] })
+  assert.match(await failureOf(client.query('doc:a')), /^CHECK_FAILED cannot verify the read/)
+})
+
+test.run()

@@ -1,0 +1,58 @@
+/** Subscriptions at signers that withhold proofs or batches, or that forge cursors. */
+// time limit: 300 s
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { utf8 } from '../../src/lib/base/bytes.js'
+import type { ReceivedTransaction } from '../../src/lib/client/subscription.js'
+import { until } from '../until.js'
+import { startProxiedCluster } from './proxied-cluster.js'
+import { defineSubscriptionTests } from './subscription-forgeries.js'
+
+defineSubscriptionTests(true)
+
+test('a withheld batch arrives from another signer, although the stream never pauses', async () => {
+  const cluster = await startProxiedCluster('withheld-batch', { machine: 'documents/5' })
+  try {
+    let withheld: string | undefined
+    cluster.liar.lies.stream = (text) => {
+      const { batchId, batch } = JSON.parse(text)
+      withheld ??= batchId
+      return withheld !== undefined && (batchId ?? batch?.batchId) === withheld ? [] : [text]
+    }
+    const received: string[] = []
+    await cluster.connect().client.subscribe(({ txId }) => received.push(txId))
+    const written = [(await cluster.put('withheld', 0)).txId]
+    const hasArrived = async () => {
+      written.push((await cluster.put('busy', written.length)).txId)
+      return received.includes(written[0] ?? '')
+    }
+    await until('the withheld transaction has arrived', hasArrived, 30_000, 100)
+    await until('all transactions have arrived', () => received.length >= written.length)
+    assert.equal(received.toSorted(), written.toSorted())
+  } finally {
+    await cluster.stop()
+  }
+})
+
+test('the receipt of a transaction without keys comes from matching replies', async () => {
+  const cluster = await startProxiedCluster('keyless', { machine: 'append/3' })
+  try {
+    cluster.liar.lies.stream = (text) => {
+      const message = JSON.parse(text)
+      return [JSON.stringify(message.txId ? { ...message, receipt: { ok: true, result: 'forged' } } : message)]
+    }
+    const received: ReceivedTransaction[] = []
+    await cluster.connect().client.subscribe((result) => received.push(result))
+    const keyless = { deps: [], payload: utf8('x'), client: null, nonce: utf8('n'), expiry: null, signature: null }
+    const { txId, receipt } = await cluster.writer.submit(keyless)
+    await until('the transaction has arrived', () => received.length > 0)
+    assert.equal(
+      received.map((one) => [one.txId, one.receipt, one.verified]),
+      [[txId, receipt, true]],
+    )
+  } finally {
+    await cluster.stop()
+  }
+})
+
+test.run()

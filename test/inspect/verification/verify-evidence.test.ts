@@ -1,0 +1,111 @@
+/** Evidence of later epochs verifies against the genesis manifest, and never frames a signer. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { toJson } from '../../../src/lib/base/codec.js'
+import { type Evidence, evidenceCodec } from '../../../src/lib/core/model/evidence.js'
+import { chainBetween } from '../../../src/lib/core/model/reconfiguration-chain.js'
+import { FaultCollector } from '../../../src/lib/inspect/faults/fault-collector.js'
+import { evidenceText, judgeEvidence } from '../../../src/lib/inspect/verification/verify-evidence.js'
+import { EpochsFixture } from '../../core/model/epochs-fixture.js'
+import { ID, Liars, view } from '../../core/model/evidence-samples.js'
+import { FAKE } from '../../core/small-cluster.js'
+
+const PLAIN = { color: false, width: 100 }
+
+function latestEpochOf(cluster: EpochsFixture) {
+  const { manifest } = cluster.epochs
+  const { clusterId, epoch } = manifest
+  const chain = chainBetween(cluster.epochs, 0, epoch)
+  return {
+    manifest,
+    chain,
+    liars: new Liars(FAKE, { manifest, keys: cluster.keysOf(manifest) }),
+    fileOf: (evidence: Evidence, reconfigurations: unknown = chain) => ({
+      clusterId,
+      epoch,
+      reconfigurations,
+      evidence: toJson(evidenceCodec(clusterId), evidence),
+    }),
+    judge: (file: unknown, given = cluster.genesis) => judgeEvidence(FAKE, [given], file, 'the file'),
+  }
+}
+
+function afterThreeChanges(retentionSeconds: number): EpochsFixture {
+  const cluster = new EpochsFixture(FAKE, 5, retentionSeconds)
+  return cluster.take(cluster.evict(0)).renew(2).take(cluster.evict(2)).take(cluster.admit(0)).renew(1)
+}
+
+test('after two evictions and an admission, every kind of evidence names the signer by its number', () => {
+  for (const cluster of [0, 60].map(afterThreeChanges)) {
+    const { manifest, liars, fileOf, judge } = latestEpochOf(cluster)
+    const everyone = [...cluster.genesis.signers.map(({ name }) => name), 'spare 0']
+    const numbers = manifest.signers.map(({ name }) => everyone.indexOf(name))
+    for (const { evidence, guilty } of liars.samples()) {
+      const judged = judge(fileOf(evidence))
+      assert.equal([judged.verdict.signers, judged.numbers], [guilty, numbers], judged.verdict.reason)
+      const [index = -1, other] = guilty
+      if (other !== undefined) continue
+      assert.match(evidenceText(judged, PLAIN), `by signer ${numbers[index]}\n`)
+      // The manifest of a later epoch alone does not give the numbers.
+      assert.match(
+        evidenceText(judge(fileOf(evidence), manifest), PLAIN),
+        `by signer “${manifest.signers[index]?.name}”\n`,
+      )
+    }
+  }
+})
+
+test('a damaged chain makes the evidence invalid, and the verdict names the manifest to try', () => {
+  const { liars, chain, fileOf, judge } = latestEpochOf(afterThreeChanges(0))
+  for (const { evidence } of liars.samples().slice(0, 1))
+    for (const damaged of [[], chain.slice(1), chain.toReversed(), [null], 'text', null, {}])
+      assert.match(judge(fileOf(evidence, damaged)).verdict.reason, /^reconfigurations.*; try the manifest of epoch 6$/)
+})
+
+test('a chain that omits an eviction does not turn a correct order into evidence', () => {
+  const cluster = new EpochsFixture(FAKE, 7, 60)
+  const { manifest, liars, fileOf, judge } = latestEpochOf(cluster.take(cluster.evict(6)))
+  const batch = liars.batch(0, ['k'])
+  for (let m = manifest.quorum; m <= manifest.n; m++)
+    for (let named = 1; named <= m; named++) {
+      const votes = liars.votes(
+        batch.id,
+        Array.from({ length: m }, (_, signer) => [signer, view(signer < named ? [ID] : [])]),
+      )
+      const value = {
+        base: new Map(),
+        predecessors: named > manifest.inclusion ? [ID] : [],
+        tallies: { m, inc: new Map([[ID, named]]) },
+      }
+      const file = fileOf(
+        { type: 'false-order', batch, order: liars.order(batch, 0, value, { type: 'votes', votes }) },
+        [],
+      )
+      assert.match(judge(file, manifest).verdict.reason, 'nothing in it is false')
+      assert.equal(judge(file).verdict.signers, [], `${named} of ${m} votes`)
+    }
+})
+
+test('an export gets the true chain, although the holder of the proof gives a false one', async () => {
+  const cluster = afterThreeChanges(60)
+  const { manifest, liars, chain, fileOf, judge } = latestEpochOf(cluster)
+  const [sample] = liars.samples()
+  assert.ok(sample)
+  const { verdict } = judge(fileOf(sample.evidence))
+  const proofs = [{ ...verdict, file: 'proof.json', since: '' }]
+  const faults = new FaultCollector(
+    FAKE,
+    { manifest, earlier: [cluster.genesis] },
+    {
+      reports: async () =>
+        ['signer 1', 'signer 3'].map((name) => ({ name, status: { suspicion: [] }, conduct: null, proofs })),
+      proof: async () => fileOf(sample.evidence, []),
+      chain: async (name) => (name === 'signer 1' ? [] : chain),
+    },
+  )
+  await faults.collect()
+  assert.not.ok(judge(faults.document('proof.json')).verdict.valid)
+  assert.equal(judge(await faults.exportable('proof.json')).verdict, { ...verdict, valid: true })
+})
+
+test.run()
