@@ -112,11 +112,11 @@ test('the name of a file says whether it is keyed, and whether it comes in by an
   const [keyed, error] = [`echo '{"id":1,"value":{"interface":"keyed"}}'`, `echo '{"id":1,"error":"no"}'`]
   for (const [path, suffix, upgraded] of [
     [withMethods('whole.mjs', 'apply() {}'), '', '/3'],
-    [file('keyed.mjs', 'export function apply() {}'), '/4/keyed', '/4/keyed'],
+    [file('keyed.mjs', 'export function apply() {}'), '/5/keyed', '/5/keyed'],
     [program('whole', 'exit 1', `echo '{"id":1,"value":"${'00'.repeat(32)}"}'`), '/2', '/3'],
     [program('no-digest', 'exit 1', error), '/2', '/3'],
-    [program('keyed', keyed, error), '/4/keyed', '/4/keyed'],
-    [program('strict-keyed', keyed, 'exit 1'), '/4/keyed', '/4/keyed'],
+    [program('keyed', keyed, error), '/5/keyed', '/5/keyed'],
+    [program('strict-keyed', keyed, 'exit 1'), '/5/keyed', '/5/keyed'],
   ] as const) {
     const digest = await machineFileName(path)
     assert.equal([await checkMachineFile(path), await upgradeMachineName(path)], [digest + suffix, digest + upgraded])

@@ -7,7 +7,7 @@
  *
  * A user's file is named by its digest. `sha256:HEX` and `sha256:HEX/2` are whole-state machines of
  * a genesis manifest, `sha256:HEX/3` is one that came in by an upgrade or a repair, and
- * `sha256:HEX/keyed` and `sha256:HEX/4/keyed` are keyed state machines. Their names end alike,
+ * `sha256:HEX/keyed` and `sha256:HEX/N/keyed` are keyed state machines. Their names end alike,
  * because clients of earlier releases recognize a keyed file by that ending.
  */
 import { MusigError } from '../base/errors.js'
@@ -37,6 +37,8 @@ const NEWEST_FOR_FILES = 2
 const CHECKED_AT_EXECUTION = 3
 /** The version of the rules for keyed files from which a stored object's `toJSON` is called. */
 export const CALLS_TO_JSON = 4
+/** The version from which a keyed file runs in UTC, and its `dataVersion` decides on migrations. */
+export const PORTABLE_RULES = 5
 
 /** A state machine as a manifest names it. */
 export interface MachineName {
@@ -59,9 +61,9 @@ export function isMachineFile(name: string): boolean {
  * unknown version.
  */
 export function parseMachineName(name: string): MachineName {
-  const [, keyed, rules] = /^(sha256:[0-9a-f]+)(\/4)?\/keyed$/.exec(name) ?? []
+  const [, keyed, rules] = /^(sha256:[0-9a-f]+)(?:\/([45]))?\/keyed$/.exec(name) ?? []
   if (keyed !== undefined)
-    return { machine: keyed, version: rules ? CALLS_TO_JSON : CHECKED_AT_EXECUTION, isKeyed: true }
+    return { machine: keyed, version: rules ? Number(rules) : CHECKED_AT_EXECUTION, isKeyed: true }
   const [, machine, digits] = /^(sha256:[0-9a-f]+|[a-z]+)\/(\d+)$/.exec(name) ?? []
   if (machine === undefined) return { machine: name, version: 1 }
   const version = Number(digits)
@@ -93,12 +95,16 @@ export function nameWithoutTimeBound(name: string): string {
 
 /** The name of the keyed state machine in the file with this digest. */
 export function keyedName(digest: string): string {
-  return `${digest}/${CALLS_TO_JSON}/keyed`
+  return `${digest}/${PORTABLE_RULES}/keyed`
 }
 
-/** The name of a keyed file under the rules that do not call `toJSON`. */
-export function earlierKeyedName(name: string): string {
-  return `${parseMachineName(name).machine}/keyed`
+/** The name of a keyed file under the earlier rules of the state machine `current`. */
+export function earlierKeyedName(name: string, current: string): string {
+  return `${parseMachineName(name).machine}${callsToJson(current) ? `/${CALLS_TO_JSON}` : ''}/keyed`
+}
+
+export function hasPortableRules(name: string): boolean {
+  return isMachineFile(name) && parseMachineName(name).version >= PORTABLE_RULES
 }
 
 /** Whether a manifest's state machine is a file whose objects are stored by their `toJSON`. */
