@@ -2,7 +2,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
-import { PruningReports } from '../../../src/lib/node/process/detect-falling-behind-pruned-history.js'
+import { PruningReports } from '../../../src/lib/replica/snapshots/pruning-reports.js'
 import { journalWhen } from '../../core/renewed-records.js'
 
 const ONE_BYZANTINE = { deltaMs: 50, syncByzantineBound: 1 }

@@ -3,8 +3,8 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { clockWarnings, medianSkewMs } from '../../../src/lib/cluster/status/clock-skew.js'
 import { transactionOf } from '../../../src/lib/machines/compliance-test-harness.js'
-import { doubtRejections } from '../../../src/lib/node/signer/doubt-rejections-by-clock.js'
 import type { Reply } from '../../../src/lib/replica/driver.js'
+import { doubtRejections } from '../../../src/lib/replica/voting/doubt-rejections.js'
 import { SimulatedClocks, START_MS, YEAR_MS } from './simulated-clocks.js'
 
 const FIVE = { n: 5, quorum: 4, timeBoundMs: 10_000 }

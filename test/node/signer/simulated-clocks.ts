@@ -1,6 +1,6 @@
 /** The clock exchanges of several signers, on virtual hosts whose clocks a test can move. */
 import type { Message } from '../../../src/lib/core/model/message.js'
-import { ClockExchange } from '../../../src/lib/node/signer/clock-exchange.js'
+import { ClockExchange } from '../../../src/lib/replica/voting/clock-exchange.js'
 
 export const START_MS = 1_800_000_000_000
 export const YEAR_MS = 365 * 86_400_000

@@ -22,8 +22,8 @@ import type { LoadedMachine } from '../../execution/loaded-machine.js'
 import { compactMemory } from '../../memory/create-memory-efficient-journal-tables.js'
 import { StateSync, type StateSyncOptions } from '../../protocols/state-sync/state-sync.js'
 import type { VerificationMachine } from '../../protocols/state-sync/verifying-machine.js'
-import { captureMachineState, summarizeBatch } from '../../replica/checkpoints/checkpoint.js'
 import type { StateSyncBase } from '../../storage/leveldb-record-store.js'
+import { captureMachineState, summarizeBatch } from '../checkpoints/checkpoint.js'
 
 /**
  * Builds the initial content of a store from a confirmed snapshot. `records` is the number of

@@ -1,23 +1,19 @@
 /** Starts the application of a signer or peer, in the version that belongs to its checkpoint. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from 'pino'
-import type { Id } from '../../base/bytes.js'
-import { MusigError } from '../../base/errors.js'
-import { decodeSnapshot } from '../../core/journal/snapshot.js'
-import type { Manifest } from '../../core/model/manifest.js'
-import { decodeReconfiguration } from '../../core/model/reconfiguration.js'
-import { isMachineStep } from '../../core/model/state-machine-steps.js'
-import { machineFileName } from '../../execution/machine-code.js'
-import { findMachineFile } from '../../execution/machine-files.js'
-import {
-  describeMissingFile,
-  InstalledVersion,
-  type VersionOptions,
-} from '../../execution/versions/installed-version.js'
-import { FILE_POLL_MS, VersionedRuntime } from '../../execution/versions/versioned-runtime.js'
-import { parseMachineName } from '../../machines/state-machine-versions.js'
-import type { Checkpoint } from '../../storage/checkpoint-files.js'
-import type { SignerStore } from '../../storage/leveldb-record-store.js'
+import type { Id } from '../base/bytes.js'
+import { MusigError } from '../base/errors.js'
+import { decodeSnapshot } from '../core/journal/snapshot.js'
+import type { Manifest } from '../core/model/manifest.js'
+import { decodeReconfiguration } from '../core/model/reconfiguration.js'
+import { isMachineStep } from '../core/model/state-machine-steps.js'
+import { machineFileName } from '../execution/machine-code.js'
+import { findMachineFile } from '../execution/machine-files.js'
+import { describeMissingFile, InstalledVersion, type VersionOptions } from '../execution/versions/installed-version.js'
+import { FILE_POLL_MS, VersionedRuntime } from '../execution/versions/versioned-runtime.js'
+import { parseMachineName } from '../machines/state-machine-versions.js'
+import type { Checkpoint } from '../storage/checkpoint-files.js'
+import type { SignerStore } from '../storage/leveldb-record-store.js'
 
 /** A node that waits for a file logs that once in this many polls. */
 const POLLS_PER_REMINDER = 60

@@ -10,8 +10,8 @@ import type { Event } from '../../core/events-and-effects.js'
 import { isLargeCluster } from '../../core/model/large-cluster.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { Message } from '../../core/model/message.js'
-import type { DriverObserver } from '../../replica/driver.js'
-import { ClusterTime, type LocalClocks } from '../process/cluster-time.js'
+import type { DriverObserver } from '../driver.js'
+import { ClusterTime, type LocalClocks } from './cluster-time.js'
 
 /** How often the own clock is read and unanswered requests are repeated, in milliseconds. */
 const CHECK_MS = 1000

@@ -20,9 +20,9 @@ import type { Signer } from '../../core/signer.js'
 import type { Executor } from '../../execution/executor.js'
 import { captureSnapshotOf, slicedDigestOf } from '../../machines/table.js'
 import { SNAPSHOT_REFUSAL } from '../../protocols/state-sync/snapshot-refusal.js'
-import { StateSyncHistory } from '../../replica/checkpoints/history-encoding.js'
-import { stateSyncEntryFilter } from '../../replica/checkpoints/retained-history.js'
 import type { AppendOnlyFile } from '../../storage/append-only-file.js'
+import { StateSyncHistory } from '../checkpoints/history-encoding.js'
+import { stateSyncEntryFilter } from '../checkpoints/retained-history.js'
 import { KeyedSnapshotWriter } from './write-keyed-snapshot.js'
 
 export interface SnapshotServerOptions {

@@ -8,7 +8,7 @@ import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { maxLifetimeSeconds } from '../../core/model/retention.js'
 import type { Transaction } from '../../core/model/transaction.js'
-import type { Reply } from '../../replica/driver.js'
+import type { Reply } from '../driver.js'
 import type { ClockExchange } from './clock-exchange.js'
 
 type TimeRules = Pick<Manifest, 'timeBoundMs' | 'retentionSeconds'>
