@@ -17,8 +17,8 @@ import { type Batch, makeBatch } from '../../src/lib/core/model/transaction.js'
 import { type VoteSet, voteSetOf } from '../../src/lib/core/model/vote-set.js'
 import { neighboursOf } from '../../src/lib/diagnostics/batch-description.js'
 import { countSteps } from '../count-steps.js'
+import { heldMb, newId, newIds } from '../held-memory.js'
 import { longTest } from '../long-run.js'
-import { heldMb, newId, newIds } from '../memory/held-memory.js'
 import { FAKE, HOP_MS, SmallCluster } from './small-cluster.js'
 
 const NO_KEY = new Uint8Array(32)

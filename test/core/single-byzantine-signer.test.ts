@@ -21,8 +21,8 @@ import { orderMessageDigest, promiseDigest, voteDigest } from '../../src/lib/cor
 import { makeBatch, type Transaction } from '../../src/lib/core/model/transaction.js'
 import { Signer } from '../../src/lib/core/signer.js'
 import { countSteps } from '../count-steps.js'
+import { heldMb, newId, newIds } from '../held-memory.js'
 import { longTest } from '../long-run.js'
-import { heldMb, newId, newIds } from '../memory/held-memory.js'
 import { Attack } from './attack.js'
 import { batchOf, FAKE, HOP_MS, SmallCluster } from './small-cluster.js'
 

@@ -34,11 +34,11 @@ import {
 } from '../../src/lib/core/model/write-ahead-log-records.js'
 import type { Rules } from '../../src/lib/core/rules-that-tests-can-disable.js'
 import { Signer } from '../../src/lib/core/signer.js'
-import type { RecordReader } from '../../src/lib/memory/archived-batch-index.js'
-import { compactMemory } from '../../src/lib/memory/create-memory-efficient-journal-tables.js'
 import { Pruning } from '../../src/lib/memory/record-pruning.js'
 import { getSigners, type SecretKeys, type SignersOptions } from '../../src/lib/simulator/signer-keys.js'
 import type { DiskSnapshot } from '../../src/lib/simulator/virtual-disk.js'
+import type { RecordReader } from '../../src/lib/storage/indexes/archive.js'
+import { compactMemory } from '../../src/lib/storage/indexes/indexes.js'
 
 export const FAKE: Crypto = { bls: fake, ed25519: fakeEd25519 }
 

@@ -11,8 +11,8 @@ import {
 } from '../../src/lib/core/journal/execution-history-entries.js'
 import { RestoredHistory } from '../../src/lib/execution/restored-history.js'
 import { MachineHistory } from '../../src/lib/execution/state-digest-history.js'
-import { SpillInMemory } from '../../src/lib/memory/spill-file.js'
-import { IdTable } from '../../src/lib/memory/transaction-id-table.js'
+import { IdTable } from '../../src/lib/storage/indexes/id-table.js'
+import { SpillInMemory } from '../../src/lib/storage/indexes/spill-file.js'
 
 const receipt = { ok: true, result: null } as const
 const transactions = [0, 1, 2].map((index) => ({

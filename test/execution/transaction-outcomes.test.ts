@@ -17,8 +17,8 @@ import {
   receiptsIn,
 } from '../../src/lib/core/journal/execution-history-entries.js'
 import { BLOCK, type Outcome, Outcomes } from '../../src/lib/execution/transaction-outcomes.js'
-import { type SpillFile, SpillInMemory } from '../../src/lib/memory/spill-file.js'
-import { IdTable } from '../../src/lib/memory/transaction-id-table.js'
+import { IdTable } from '../../src/lib/storage/indexes/id-table.js'
+import { type SpillFile, SpillInMemory } from '../../src/lib/storage/indexes/spill-file.js'
 import { openStore } from '../../src/lib/storage/leveldb-record-store.js'
 
 const seed = String(Date.now())

@@ -13,10 +13,10 @@ import { EPOCH_KEY } from '../../src/lib/core/model/dependency-keys.js'
 import type { Batch } from '../../src/lib/core/model/transaction.js'
 import { tallyOf } from '../../src/lib/core/model/vote-tally.js'
 import { KeyLogs } from '../../src/lib/core/ordering/dependency-key-logs.js'
-import { compactMemory } from '../../src/lib/memory/create-memory-efficient-journal-tables.js'
 import { CompactedJournal, horizonEntryOf, keyEntriesAtHorizon } from '../../src/lib/memory/garbage-collection.js'
+import { compactMemory } from '../../src/lib/storage/indexes/indexes.js'
 import { SmallCluster } from '../core/small-cluster.js'
-import { heldMb } from './held-memory.js'
+import { heldMb } from '../held-memory.js'
 
 const CLUSTER = 'cd'.repeat(32)
 const KEYS = Array.from({ length: 30 }, (_, i) => `k${i}`)

@@ -2,8 +2,8 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../src/lib/base/prng.js'
-import { PagedNumbers } from '../../src/lib/memory/paged-uint32-array.js'
-import { SpillInMemory } from '../../src/lib/memory/spill-file.js'
+import { PagedNumbers } from '../../src/lib/storage/indexes/paged-numbers.js'
+import { SpillInMemory } from '../../src/lib/storage/indexes/spill-file.js'
 
 const seed = `${Date.now()}`
 

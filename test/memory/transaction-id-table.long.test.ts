@@ -1,3 +1,3 @@
 // time limit: 600 s
 /** Runs `transaction-id-table.test.ts` in full (see `long-run.ts`). */
-await import('./transaction-id-table.test.js')
+await import('../storage/indexes/id-table.test.js')

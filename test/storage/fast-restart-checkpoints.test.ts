@@ -23,13 +23,13 @@ import type { Batch } from '../../src/lib/core/model/transaction.js'
 import { encodeRecord, recordCodec } from '../../src/lib/core/model/write-ahead-log-records.js'
 import { KeyLogs } from '../../src/lib/core/ordering/dependency-key-logs.js'
 import { Executor } from '../../src/lib/execution/executor.js'
-import { compactMemory } from '../../src/lib/memory/create-memory-efficient-journal-tables.js'
-import { compactKeyLogsOf } from '../../src/lib/memory/memory-efficient-dependency-key-logs.js'
 import {
   FastRestartCheckpoints,
   type FastRestartOptions,
 } from '../../src/lib/replica/checkpoints/fast-restart-checkpoints.js'
 import { MixingMachine } from '../../src/lib/simulator/order-sensitive-state-machine.js'
+import { compactMemory } from '../../src/lib/storage/indexes/indexes.js'
+import { compactKeyLogsOf } from '../../src/lib/storage/indexes/key-logs.js'
 import { openStore } from '../../src/lib/storage/leveldb-record-store.js'
 import { comparable } from '../comparable.js'
 import { SmallCluster } from '../core/small-cluster.js'

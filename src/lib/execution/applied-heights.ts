@@ -4,8 +4,8 @@
  */
 
 import type { CapturedHeights } from '../core/ordering/read-key-logs-across-epochs.js'
-import type { KeyTable } from '../memory/assign-numbers-to-dependency-keys.js'
-import { PagedNumbers } from '../memory/paged-uint32-array.js'
+import type { KeyTable } from '../storage/indexes/key-table.js'
+import { PagedNumbers } from '../storage/indexes/paged-numbers.js'
 
 export class AppliedHeights {
   #keyTable: KeyTable

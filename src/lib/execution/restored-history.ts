@@ -4,9 +4,9 @@
  */
 import { fromHex, type Id } from '../base/bytes.js'
 import type { EntrySummary, HistoryEntry } from '../core/journal/execution-history-entries.js'
-import { PagedNumbers } from '../memory/paged-uint32-array.js'
-import type { SpillFile } from '../memory/spill-file.js'
-import type { IdTable } from '../memory/transaction-id-table.js'
+import type { IdTable } from '../storage/indexes/id-table.js'
+import { PagedNumbers } from '../storage/indexes/paged-numbers.js'
+import type { SpillFile } from '../storage/indexes/spill-file.js'
 import { Outcomes } from './transaction-outcomes.js'
 
 export class RestoredHistory {

@@ -9,9 +9,9 @@ import { invariant } from '../base/errors.js'
 import { parseJson } from '../base/json-depth.js'
 import { type EntrySummary, type HistoryEntry, KEYLESS, receiptsIn } from '../core/journal/execution-history-entries.js'
 import type { Receipt } from '../machines/state-machine.js'
-import { PagedNumbers } from '../memory/paged-uint32-array.js'
-import type { SpillFile } from '../memory/spill-file.js'
-import type { IdTable } from '../memory/transaction-id-table.js'
+import type { IdTable } from '../storage/indexes/id-table.js'
+import { PagedNumbers } from '../storage/indexes/paged-numbers.js'
+import type { SpillFile } from '../storage/indexes/spill-file.js'
 
 /** The outcome of a transaction: its position in the order, and its receipt. */
 export interface Outcome {

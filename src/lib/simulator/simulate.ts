@@ -3,7 +3,7 @@
  * checks the invariants against its history, and returns the result.
  */
 
-import { compactMemory } from '../memory/create-memory-efficient-journal-tables.js'
+import { compactMemory } from '../storage/indexes/indexes.js'
 import type { History, Violation } from './history-of-simulated-run.js'
 import { findViolations } from './invariant-checkers.js'
 import { type LoadResult, measureLoad } from './measure-throughput-and-latency.js'

@@ -13,7 +13,6 @@ import type { Manifest } from '../core/model/manifest.js'
 import type { DurableRecord } from '../core/model/write-ahead-log-records.js'
 import type { CarriedArrival } from '../core/shared-signer-state.js'
 import { Signer } from '../core/signer.js'
-import type { RecordReader } from '../memory/archived-batch-index.js'
 import {
   CompactedJournal,
   findGcHorizon,
@@ -22,6 +21,7 @@ import {
   keyEntriesAtHorizon,
 } from '../memory/garbage-collection.js'
 import { Pruning } from '../memory/record-pruning.js'
+import type { RecordReader } from '../storage/indexes/archive.js'
 import type { SignerIndexes } from './map-machines-to-signer-indexes.js'
 import { ceilToResolution, type Timeline } from './virtual-clock.js'
 import { type DiskSnapshot, type TornWrite, VirtualDisk } from './virtual-disk.js'

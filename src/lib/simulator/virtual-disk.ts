@@ -11,7 +11,7 @@ import type { Effect } from '../core/events-and-effects.js'
 import type { RestorableSummary } from '../core/journal/execution-history-entries.js'
 import type { ExecutedBatchSummary } from '../core/journal/snapshot.js'
 import { type DurableRecord, encodeRecord, recordCodec } from '../core/model/write-ahead-log-records.js'
-import type { RecordReader } from '../memory/archived-batch-index.js'
+import type { RecordReader } from '../storage/indexes/archive.js'
 
 /** The callbacks that a virtual disk needs from its host. */
 export interface DiskPorts {

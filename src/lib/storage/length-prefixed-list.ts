@@ -5,8 +5,8 @@
 import { createHash } from 'node:crypto'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { uint32 } from '../base/bytes.js'
-import type { SpillFile } from '../memory/spill-file.js'
 import type { AppendOnlyFile } from './append-only-file.js'
+import type { SpillFile } from './indexes/spill-file.js'
 
 const LENGTH_BYTES = 4
 /** The number of bytes read ahead when a file is scanned sequentially. */

@@ -5,10 +5,10 @@
  */
 import { randomBytes } from 'node:crypto'
 import type { Id } from '../base/bytes.js'
-import type { KeyTable } from '../memory/assign-numbers-to-dependency-keys.js'
-import type { SpillFile } from '../memory/spill-file.js'
-import { IdTable } from '../memory/transaction-id-table.js'
 import { AppendOnlyFile } from './append-only-file.js'
+import { IdTable } from './indexes/id-table.js'
+import type { KeyTable } from './indexes/key-table.js'
+import type { SpillFile } from './indexes/spill-file.js'
 import { ListFile } from './length-prefixed-list.js'
 import { makeFolder } from './store-folder.js'
 import { newKeyTable } from './temporary-files.js'

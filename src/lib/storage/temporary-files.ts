@@ -6,8 +6,8 @@
 import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
 import { join } from 'node:path'
-import { KeyTable } from '../memory/assign-numbers-to-dependency-keys.js'
-import { type ScratchFile, ScratchSpace } from '../memory/temporary-file-interface.js'
+import { KeyTable } from './indexes/key-table.js'
+import { type ScratchFile, ScratchSpace } from './indexes/scratch-space.js'
 import { DISK_ADVICE, withStoreError } from './store-errors.js'
 
 /**

@@ -10,7 +10,7 @@ import * as assert from 'uvu/assert'
 import type { Certificate } from '../../../src/lib/core/model/certificate.js'
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import type { Rules } from '../../../src/lib/core/rules-that-tests-can-disable.js'
-import { newIds } from '../../memory/held-memory.js'
+import { newIds } from '../../held-memory.js'
 import { Attack } from '../attack.js'
 import { HOP_MS } from '../small-cluster.js'
 

@@ -9,7 +9,7 @@ import { fakeEd25519 } from '../../../src/lib/bls/fake-signatures.js'
 import type { Message } from '../../../src/lib/core/model/message.js'
 import { prepareDigest, timeoutDigest, valueDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import type { Rules } from '../../../src/lib/core/rules-that-tests-can-disable.js'
-import { newIds } from '../../memory/held-memory.js'
+import { newIds } from '../../held-memory.js'
 import { arrivals, FAKE, HOP_MS, SmallCluster } from '../small-cluster.js'
 
 const test = suite('guard')

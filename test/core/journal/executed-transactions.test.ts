@@ -6,8 +6,8 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { type ExecutedIds, IdsInMap, recordExecution } from '../../../src/lib/core/journal/executed-transactions.js'
 import { type Batch, makeBatch, type Transaction } from '../../../src/lib/core/model/transaction.js'
-import { CompactExecutedIds } from '../../../src/lib/memory/ids-of-executed-transactions.js'
-import { IdTable } from '../../../src/lib/memory/transaction-id-table.js'
+import { CompactExecutedIds } from '../../../src/lib/storage/indexes/executed-ids.js'
+import { IdTable } from '../../../src/lib/storage/indexes/id-table.js'
 import { FAKE } from '../small-cluster.js'
 
 const CLUSTER = 'ab'.repeat(32)

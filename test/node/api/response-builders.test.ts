@@ -14,7 +14,6 @@ import { BatchTimeline } from '../../../src/lib/diagnostics/batch-timeline.js'
 import { Executor } from '../../../src/lib/execution/executor.js'
 import { MachineMonitor } from '../../../src/lib/execution/state-machine-monitor.js'
 import { Documents } from '../../../src/lib/machines/json-document-store.js'
-import { compactMemory } from '../../../src/lib/memory/create-memory-efficient-journal-tables.js'
 import { hashInBackground } from '../../../src/lib/node/api/background-hashing.js'
 import {
   batchResponse,
@@ -25,6 +24,7 @@ import {
 } from '../../../src/lib/node/api/response-builders.js'
 import { healthOf, type SignerStatusSource } from '../../../src/lib/node/api/signer-status.js'
 import { StatusDigests } from '../../../src/lib/node/api/status-digests.js'
+import { compactMemory } from '../../../src/lib/storage/indexes/indexes.js'
 import { testManifest } from '../../manifest.js'
 import { until } from '../../until.js'
 import { putDocument } from '../cluster-fixture.js'

@@ -4,11 +4,11 @@ import * as assert from 'uvu/assert'
 import { utf8 } from '../../../src/lib/base/bytes.js'
 import type { Transaction } from '../../../src/lib/core/model/transaction.js'
 import { RestoredHistory } from '../../../src/lib/execution/restored-history.js'
-import { SpillInMemory } from '../../../src/lib/memory/spill-file.js'
-import { IdTable } from '../../../src/lib/memory/transaction-id-table.js'
 import { API_LIMITS } from '../../../src/lib/node/api/request-validation.js'
 import type { NodeState } from '../../../src/lib/node/api/response-builders.js'
 import { listTransactions } from '../../../src/lib/node/api/serve-transaction-list.js'
+import { IdTable } from '../../../src/lib/storage/indexes/id-table.js'
+import { SpillInMemory } from '../../../src/lib/storage/indexes/spill-file.js'
 import { batchOf, cleanUp, honestNode, txIdsOf } from '../subscription-fixture.js'
 
 test.after.each(cleanUp)

@@ -16,10 +16,10 @@ import { voteSetOf } from '../../../src/lib/core/model/vote-set.js'
 import type { Value } from '../../../src/lib/core/model/vote-tally.js'
 import { type DurableRecord, encodeRecord, recordCodec } from '../../../src/lib/core/model/write-ahead-log-records.js'
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
-import type { RecordReader } from '../../../src/lib/memory/archived-batch-index.js'
-import { compactMemory } from '../../../src/lib/memory/create-memory-efficient-journal-tables.js'
 import { Learner } from '../../../src/lib/protocols/following/learner.js'
 import { getSigners } from '../../../src/lib/simulator/signer-keys.js'
+import type { RecordReader } from '../../../src/lib/storage/indexes/archive.js'
+import { compactMemory } from '../../../src/lib/storage/indexes/indexes.js'
 import { FAKE } from '../../core/small-cluster.js'
 
 const N = 4

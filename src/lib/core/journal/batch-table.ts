@@ -1,6 +1,6 @@
 /**
  * Holds the state of each batch that has arrived, in memory until the batch is pruned. Long-running
- * processes use `lib/memory/disk-backed-batch-table.ts` instead, which reloads old batches from
+ * processes use `lib/storage/indexes/archived-batches.ts` instead, which reloads old batches from
  * their stored records.
  */
 import type { Id } from '../../base/bytes.js'

@@ -1,6 +1,6 @@
 /**
  * Selects the data structures in which a journal keeps its history. `PLAIN_MEMORY` uses ordinary
- * maps. Long-running processes use `lib/memory/create-memory-efficient-journal-tables.ts`, which
+ * maps. Long-running processes use `lib/storage/indexes/indexes.ts`, which
  * behaves identically and needs far less memory.
  */
 import { LogsInMaps, type MakeLogStore } from '../ordering/storage-for-dependency-key-logs.js'

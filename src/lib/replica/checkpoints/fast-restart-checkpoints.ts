@@ -19,9 +19,6 @@ import type { KeyLogs } from '../../core/ordering/dependency-key-logs.js'
 import type { Signer } from '../../core/signer.js'
 import type { Executor } from '../../execution/executor.js'
 import { isCheckpointable } from '../../machines/state-machine.js'
-import { archivedBatchesIn } from '../../memory/disk-backed-batch-table.js'
-import { compactKeyLogsOf } from '../../memory/memory-efficient-dependency-key-logs.js'
-import { PagedNumbers } from '../../memory/paged-uint32-array.js'
 import {
   canSnapshot,
   IDLE_SNAPSHOT_FRACTION,
@@ -31,6 +28,9 @@ import {
 } from '../../memory/record-pruning.js'
 import { runInBackground } from '../../storage/background-task-scheduler.js'
 import { MAX_BYTES, type SummaryList } from '../../storage/checkpoint-files.js'
+import { archivedBatchesIn } from '../../storage/indexes/archived-batches.js'
+import { compactKeyLogsOf } from '../../storage/indexes/key-logs.js'
+import { PagedNumbers } from '../../storage/indexes/paged-numbers.js'
 import type { ListFile } from '../../storage/length-prefixed-list.js'
 import type { SignerStore } from '../../storage/leveldb-record-store.js'
 import { captureCheckpointState, type IndexEntry } from './checkpoint.js'

@@ -2,15 +2,15 @@
  * The journal's table of batches for a node that can read its records back from disk. Batches that
  * were executed long ago move from memory to the archive.
  */
-import type { Id } from '../base/bytes.js'
-import { invariant } from '../base/errors.js'
-import { applyToBatch, type BatchHead, headOf, type KnownBatch } from '../core/journal/batch-state.js'
-import { KnownBatches, type KnownBatchesOptions } from '../core/journal/batch-table.js'
-import type { Journal } from '../core/journal/journal.js'
-import type { Certificate } from '../core/model/certificate.js'
-import type { Batch } from '../core/model/transaction.js'
-import type { Value } from '../core/model/vote-tally.js'
-import { Archive, type RecordReader } from './archived-batch-index.js'
+import type { Id } from '../../base/bytes.js'
+import { invariant } from '../../base/errors.js'
+import { applyToBatch, type BatchHead, headOf, type KnownBatch } from '../../core/journal/batch-state.js'
+import { KnownBatches, type KnownBatchesOptions } from '../../core/journal/batch-table.js'
+import type { Journal } from '../../core/journal/journal.js'
+import type { Certificate } from '../../core/model/certificate.js'
+import type { Batch } from '../../core/model/transaction.js'
+import type { Value } from '../../core/model/vote-tally.js'
+import { Archive, type RecordReader } from './archive.js'
 import { BatchCache } from './batch-cache.js'
 
 /** Returns a journal's table of batches, which must be one with an archive. */

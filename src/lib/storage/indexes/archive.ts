@@ -1,18 +1,18 @@
 /**
  * An index of old executed batches that are kept on disk instead of in memory. It stores the
  * numbers of each batch's records, and reads them again when the batch is requested.
- * `disk-backed-batch-table.ts` decides which batches move here.
+ * `archived-batches.ts` decides which batches move here.
  */
-import type { Id } from '../base/bytes.js'
-import { bytes, fromCbor } from '../base/codec.js'
-import { getOrAdd } from '../base/collections.js'
-import { invariant } from '../base/errors.js'
-import { type BatchHead, type BatchStateRecord, batchIdIn, type KnownBatch } from '../core/journal/batch-state.js'
-import { emptyView } from '../core/model/arrival-view.js'
-import type { Certificate } from '../core/model/certificate.js'
-import { LIMITS, MAX_BATCH_BYTES } from '../core/model/protocol-limits.js'
-import { type BatchSummary, undecodedBatch } from '../core/model/transaction.js'
-import { recordCodecWith } from '../core/model/write-ahead-log-records.js'
+import type { Id } from '../../base/bytes.js'
+import { bytes, fromCbor } from '../../base/codec.js'
+import { getOrAdd } from '../../base/collections.js'
+import { invariant } from '../../base/errors.js'
+import { type BatchHead, type BatchStateRecord, batchIdIn, type KnownBatch } from '../../core/journal/batch-state.js'
+import { emptyView } from '../../core/model/arrival-view.js'
+import type { Certificate } from '../../core/model/certificate.js'
+import { LIMITS, MAX_BATCH_BYTES } from '../../core/model/protocol-limits.js'
+import { type BatchSummary, undecodedBatch } from '../../core/model/transaction.js'
+import { recordCodecWith } from '../../core/model/write-ahead-log-records.js'
 import type { CacheCapacity } from './batch-cache.js'
 
 /** Reads the signer's records from disk. Records are numbered from 0, including pruned ones. */

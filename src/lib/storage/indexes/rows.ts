@@ -3,7 +3,7 @@
  * pages of rows are in memory, and the others in a temporary file that is created when it is first
  * needed. Using a row costs at most one small read and one small write.
  */
-import type { ScratchFile, ScratchSpace } from './temporary-file-interface.js'
+import type { ScratchFile, ScratchSpace } from './scratch-space.js'
 
 /** The numbers in one page. Pages are small, because neighbouring rows are rarely used together. */
 export const PAGE_WORDS = 128

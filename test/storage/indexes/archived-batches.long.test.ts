@@ -5,13 +5,13 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { SeededRandom } from '../../src/lib/base/prng.js'
-import type { KnownBatch } from '../../src/lib/core/journal/batch-state.js'
-import { Journal } from '../../src/lib/core/journal/journal.js'
-import { type DurableRecord, encodeRecord, recordCodec } from '../../src/lib/core/model/write-ahead-log-records.js'
-import type { RecordReader } from '../../src/lib/memory/archived-batch-index.js'
-import { compactMemory } from '../../src/lib/memory/create-memory-efficient-journal-tables.js'
-import { SmallCluster } from '../core/small-cluster.js'
+import { SeededRandom } from '../../../src/lib/base/prng.js'
+import type { KnownBatch } from '../../../src/lib/core/journal/batch-state.js'
+import { Journal } from '../../../src/lib/core/journal/journal.js'
+import { type DurableRecord, encodeRecord, recordCodec } from '../../../src/lib/core/model/write-ahead-log-records.js'
+import type { RecordReader } from '../../../src/lib/storage/indexes/archive.js'
+import { compactMemory } from '../../../src/lib/storage/indexes/indexes.js'
+import { SmallCluster } from '../../core/small-cluster.js'
 
 /**
  * Runs contested batches at signers that lose messages, crash, and occasionally roll back their

@@ -5,10 +5,10 @@
  * entries and batches in execution order.
  */
 
-import { FileBackedRows } from './file-backed-rows.js'
-import { PagedNumbers } from './paged-uint32-array.js'
+import { PagedNumbers } from './paged-numbers.js'
+import { FileBackedRows } from './rows.js'
+import type { ScratchSpace } from './scratch-space.js'
 import type { SpillFile } from './spill-file.js'
-import type { ScratchSpace } from './temporary-file-interface.js'
 
 /** The list of keys is only read in order, so few of its pages need to stay in memory. */
 const KEY_PAGES_IN_MEMORY = 8

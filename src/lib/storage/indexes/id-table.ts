@@ -5,9 +5,9 @@
  * signers can share one `IdTable`, because ids are never removed and membership has no meaning by
  * itself.
  */
-import type { Id } from '../base/bytes.js'
-import { ColdIds } from './index-of-old-transaction-ids.js'
-import { PagedNumbers } from './paged-uint32-array.js'
+import type { Id } from '../../base/bytes.js'
+import { ColdIds } from './cold-ids.js'
+import { PagedNumbers } from './paged-numbers.js'
 import type { SpillFile } from './spill-file.js'
 
 const WORDS = 8

@@ -1,5 +1,5 @@
 /**
- * Temporary files for tables that change in place and may outgrow memory (`file-backed-rows.ts`).
+ * Temporary files for tables that change in place and may outgrow memory (`rows.ts`).
  * The files do not survive a restart: a node rebuilds its tables from its store.
  */
 

@@ -1,5 +1,5 @@
 /** Scratch space in memory whose caches are so small that almost every use of a key needs a file. */
-import { type ScratchFile, ScratchSpace } from '../../src/lib/memory/temporary-file-interface.js'
+import { type ScratchFile, ScratchSpace } from '../../../src/lib/storage/indexes/scratch-space.js'
 
 export class TinyScratch {
   reads = 0

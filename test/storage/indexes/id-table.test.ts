@@ -5,11 +5,11 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { toHex } from '../../src/lib/base/bytes.js'
-import { SeededRandom } from '../../src/lib/base/prng.js'
-import { type SpillFile, SpillInMemory } from '../../src/lib/memory/spill-file.js'
-import { IdTable } from '../../src/lib/memory/transaction-id-table.js'
-import { longTest } from '../long-run.js'
+import { toHex } from '../../../src/lib/base/bytes.js'
+import { SeededRandom } from '../../../src/lib/base/prng.js'
+import { IdTable } from '../../../src/lib/storage/indexes/id-table.js'
+import { type SpillFile, SpillInMemory } from '../../../src/lib/storage/indexes/spill-file.js'
+import { longTest } from '../../long-run.js'
 
 const seed = String(Date.now())
 console.log(`id table: seed ${seed}`)

@@ -2,7 +2,7 @@
  * Limits the memory of executed batches in two stages. First the decoded transactions of the oldest
  * batches are freed; later the whole batches move to the archive.
  */
-import type { Batch } from '../core/model/transaction.js'
+import type { Batch } from '../../core/model/transaction.js'
 
 /** How much of the most recently executed data stays in memory. */
 export interface CacheCapacity {

@@ -3,9 +3,10 @@
  * index uses extendible hashing: a lookup reads one bucket, and a full bucket splits by itself, so
  * the index never pauses to grow. Its directory, a few bytes per bucket, stays in memory.
  */
-import { FileBackedRows, PAGE_WORDS } from './file-backed-rows.js'
-import { fingerprintOf } from './keyed-string-hash.js'
-import type { ScratchSpace } from './temporary-file-interface.js'
+
+import { fingerprintOf } from './fingerprint.js'
+import { FileBackedRows, PAGE_WORDS } from './rows.js'
+import type { ScratchSpace } from './scratch-space.js'
 
 /**
  * A bucket holds its number of keys, the number of trailing fingerprint bits that they share, and

@@ -3,15 +3,15 @@
  * its signers share, a spill file for old entries, and a reader for records on disk.
  */
 
-import { KnownBatches } from '../core/journal/batch-table.js'
-import type { JournalMemory } from '../core/journal/storage-interfaces.js'
-import type { RecordReader } from './archived-batch-index.js'
-import { KeyTable } from './assign-numbers-to-dependency-keys.js'
-import { ArchivedBatches } from './disk-backed-batch-table.js'
-import { CompactExecutedIds } from './ids-of-executed-transactions.js'
-import { CompactKeyLogs } from './memory-efficient-dependency-key-logs.js'
+import { KnownBatches } from '../../core/journal/batch-table.js'
+import type { JournalMemory } from '../../core/journal/storage-interfaces.js'
+import type { RecordReader } from './archive.js'
+import { ArchivedBatches } from './archived-batches.js'
+import { CompactExecutedIds } from './executed-ids.js'
+import { IdTable } from './id-table.js'
+import { CompactKeyLogs } from './key-logs.js'
+import { KeyTable } from './key-table.js'
 import type { SpillFile } from './spill-file.js'
-import { IdTable } from './transaction-id-table.js'
 
 export interface CompactMemoryOptions {
   /** Tables that number the transaction ids and the keys. Several journals may share them. */

@@ -2,14 +2,14 @@
  * The hash chains over the key logs (protocol/execution.md, *Execution*). For each key this class
  * keeps the latest chain head and saves the head at every sixteenth height, from which any other
  * head is a few hashes away. There may be very many keys, so older and rarely used heads are in
- * files. `memory-efficient-dependency-key-logs.ts` decides when heads are computed.
+ * files. `key-logs.ts` decides when heads are computed.
  */
-import type { Id } from '../base/bytes.js'
-import { type ChainLinks, HEAD_BYTES } from '../core/ordering/storage-for-dependency-key-logs.js'
-import { FileBackedRows } from './file-backed-rows.js'
-import { PagedNumbers } from './paged-uint32-array.js'
+import type { Id } from '../../base/bytes.js'
+import { type ChainLinks, HEAD_BYTES } from '../../core/ordering/storage-for-dependency-key-logs.js'
+import { PagedNumbers } from './paged-numbers.js'
+import { FileBackedRows } from './rows.js'
+import type { ScratchSpace } from './scratch-space.js'
 import type { SpillFile } from './spill-file.js'
-import type { ScratchSpace } from './temporary-file-interface.js'
 
 const WORDS = HEAD_BYTES / 4
 const HEAD_EVERY = 16

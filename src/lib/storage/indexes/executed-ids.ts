@@ -2,11 +2,11 @@
  * The set of executed transaction ids in typed arrays. It behaves like `IdsInMap` but needs far
  * less memory.
  */
-import type { Id } from '../base/bytes.js'
-import type { ExecutedIds } from '../core/journal/executed-transactions.js'
-import { PagedNumbers } from './paged-uint32-array.js'
+import type { Id } from '../../base/bytes.js'
+import type { ExecutedIds } from '../../core/journal/executed-transactions.js'
+import type { IdTable } from './id-table.js'
+import { PagedNumbers } from './paged-numbers.js'
 import type { SpillFile } from './spill-file.js'
-import type { IdTable } from './transaction-id-table.js'
 
 /**
  * Encoding of the batch position of a transaction: 0 means not executed, 1 means executed in an

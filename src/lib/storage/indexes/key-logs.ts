@@ -2,18 +2,18 @@
  * The key logs in typed arrays, because a cluster may have very many keys and a process many
  * signers. Old entries and rarely used keys move to files. This class behaves like `LogsInMaps`.
  */
-import { invariant } from '../base/errors.js'
-import { finishSteps, type Steps } from '../base/interruptible-computation.js'
-import type { KeyLogs } from '../core/ordering/dependency-key-logs.js'
+import { invariant } from '../../base/errors.js'
+import { finishSteps, type Steps } from '../../base/interruptible-computation.js'
+import type { KeyLogs } from '../../core/ordering/dependency-key-logs.js'
 import {
   type Chain,
   HEAD_BYTES,
   type LatestHeads,
   type LogStore,
-} from '../core/ordering/storage-for-dependency-key-logs.js'
-import type { KeyTable } from './assign-numbers-to-dependency-keys.js'
-import { LogEntries } from './dependency-key-log-entries.js'
-import { KeyChains } from './hash-chain-per-dependency-key.js'
+} from '../../core/ordering/storage-for-dependency-key-logs.js'
+import { KeyChains } from './key-chains.js'
+import type { KeyTable } from './key-table.js'
+import { LogEntries } from './log-entries.js'
 import type { SpillFile } from './spill-file.js'
 
 /**

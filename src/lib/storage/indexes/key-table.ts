@@ -4,8 +4,8 @@
  * are never removed and membership has no meaning by itself. With scratch space, only recently used
  * keys are in memory.
  */
-import { KeyNames } from './file-backed-key-names.js'
-import type { ScratchSpace } from './temporary-file-interface.js'
+import { KeyNames } from './key-names.js'
+import type { ScratchSpace } from './scratch-space.js'
 
 export class KeyTable {
   /** All keys, if there is scratch space. Without it, the cache below holds all keys. */
