@@ -1,6 +1,6 @@
 /**
- * Damage in the files of LevelDB is found before LevelDB reads it: at the start, also where a
- * checkpoint lets the start skip records, and while the store is open.
+ * Damage in the files of LevelDB is found before LevelDB reads it: at the start, at the first read
+ * of an old record, and in the background.
  */
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -101,6 +101,24 @@ test('an altered, truncated or missing file fails the start with advice, and no 
       await rejects(openStore(folder, identity), 'STORE_FAILED', ADVICE)
       assert.equal(readdirSync(join(folder, 'records')), files)
     }
+})
+
+test('a large store opens without reading its old tables, and verifies each before its first use', async () => {
+  const folder = join(root, 'large')
+  const writer = await opened(folder)
+  for (let i = 0; i < 40; i++) await writer.append([new Uint8Array(1_000_000)])
+  const point = await writer.pointAt(39)
+  await writer.close()
+  const tables = readdirSync(join(folder, 'records')).filter((name) => name.endsWith('.ldb'))
+  // The first table holds the identity, and the second the oldest records. Record 0 stays intact.
+  flip(join(folder, 'records', tables.sort()[1] as string), 1_500_000)
+  const store = await openStore(folder, identity, { scrubPauseMs: 1e9 })
+  await rejects(store.read(), 'STORE_FAILED', ADVICE)
+  assert.is((await store.read(point)).length, 1)
+  assert.is(store.recordAt(12).length, 1_000_000)
+  assert.throws(() => store.recordAt(0), ADVICE)
+  await rejects(store.append([record('a vote')]), 'STORE_FAILED', ADVICE)
+  await store.close()
 })
 
 test('a damaged or missing log discards the checkpoint, so that the start verifies every record', async () => {

@@ -47,9 +47,9 @@ class Cursor {
     throw new FormatError('has an invalid number')
   }
 
-  /** Skips a field that starts with its length. */
-  skipString(): void {
-    this.bytes(this.varint())
+  /** Reads a field that starts with its length. */
+  string(): Buffer {
+    return this.bytes(this.varint())
   }
 }
 
@@ -138,10 +138,19 @@ export function readLog(log: Buffer): LogContent {
   return { records, end: fragments.length > 0 ? 'torn' : 'clean' }
 }
 
+/** A table file, with its size in bytes and the range of its keys. */
+export interface LiveTable {
+  number: number
+  level: number
+  size: number
+  smallest: Uint8Array
+  largest: Uint8Array
+}
+
 /** The files of which a database consists. */
 export interface LiveFiles {
-  /** The size of each table in bytes, by file number. */
-  tables: Map<number, number>
+  /** The tables by their file numbers. */
+  tables: Map<number, LiveTable>
   /**
    * The file number of the oldest write-ahead log whose data LevelDB has not yet flushed to a table
    * file, or 0 if there is none.
@@ -149,6 +158,8 @@ export interface LiveFiles {
   firstLog: number
 }
 
+/** LevelDB appends a sequence number and a type to each key. */
+const KEY_SUFFIX_BYTES = 8
 const TAG = { comparator: 1, log: 2, nextFile: 3, sequence: 4, pointer: 5, deleted: 6, added: 7, previousLog: 9 }
 
 /** Applies the records of a MANIFEST in order to find the live files. Throws `FormatError`. */
@@ -157,17 +168,14 @@ export function liveFilesOf(records: readonly Buffer[]): LiveFiles {
   for (const record of records)
     for (const edit = new Cursor(record); edit.remaining > 0; ) {
       const tag = edit.varint()
-      // These three kinds of MANIFEST entry start with a LevelDB level number. Skip that number,
-      // because it is not needed.
-      if (tag === TAG.pointer || tag === TAG.deleted || tag === TAG.added) edit.varint()
+      const level = tag === TAG.pointer || tag === TAG.deleted || tag === TAG.added ? edit.varint() : 0
       if (tag === TAG.log) live.firstLog = edit.varint()
       else if (tag === TAG.deleted) live.tables.delete(edit.varint())
       else if (tag === TAG.added) {
-        live.tables.set(edit.varint(), edit.varint())
-        // Skip the table's smallest and largest key.
-        edit.skipString()
-        edit.skipString()
-      } else if (tag === TAG.comparator || tag === TAG.pointer) edit.skipString()
+        const key = () => edit.string().subarray(0, -KEY_SUFFIX_BYTES)
+        const number = edit.varint()
+        live.tables.set(number, { number, level, size: edit.varint(), smallest: key(), largest: key() })
+      } else if (tag === TAG.comparator || tag === TAG.pointer) edit.string()
       else if (tag === TAG.nextFile || tag === TAG.sequence || tag === TAG.previousLog) edit.varint()
       else throw new FormatError(`has the unknown field ${tag}`)
     }

@@ -15,7 +15,7 @@ import { invariant, MusigError } from '../base/errors.js'
 import { digestOf } from '../base/hash.js'
 import { createSerialQueue } from '../system/serial-queue.js'
 import { AppendOnlyFile } from './append-only-file.js'
-import { runInBackground, type YieldPoint } from './background-task-scheduler.js'
+import { runInBackground } from './background-task-scheduler.js'
 import { deleteRecords, readBase, setAnchor } from './base-checkpoint.js'
 import { type Checkpoint, CheckpointFiles } from './checkpoint-files.js'
 import { LazyValueStore } from './checkpoint-values.js'
@@ -25,7 +25,7 @@ import type { RecordReader } from './indexes/archive.js'
 import type { Store } from './interfaces.js'
 import { deleteLegacyFiles } from './legacy-store-migration.js'
 import { ListFile } from './length-prefixed-list.js'
-import { areLogsIntact, verifyDatabase } from './leveldb-verification.js'
+import { areLogsIntact, liveTables, verifyDatabase } from './leveldb-verification.js'
 import {
   chainKey,
   chainOf,
@@ -35,7 +35,6 @@ import {
   readChain,
   type StoredRecords,
   type StoreIdentity,
-  storedAt,
   valueIn,
   type WriteBatch,
 } from './record-chain.js'
@@ -50,6 +49,7 @@ import {
   valuesPath,
   verifyIdentity,
 } from './store-folder.js'
+import { UnverifiedTables } from './unverified-tables.js'
 
 export type { StoreIdentity }
 
@@ -70,7 +70,7 @@ export interface StoreOptions {
    * signer stops if its disk hangs.
    */
   appendTimeoutMs?: number
-  /** Called for each LevelDB table file that is verified before the store opens. */
+  /** Called for each LevelDB table file that is verified at the start. */
   onProgress?: () => void
   /**
    * Called if the open store finds damage, after which it rejects every append, or if its value
@@ -104,7 +104,7 @@ export async function openStore(
   await makeFolder(folder)
   let database: Database | undefined
   try {
-    await verifyDatabase(databasePath(folder), onProgress)
+    const unverified = await UnverifiedTables.open(databasePath(folder), onProgress)
     const hasIntactLogs = await areLogsIntact(databasePath(folder))
     database = await openDatabase(folder)
     const genesis = genesisOf(identity)
@@ -124,7 +124,7 @@ export async function openStore(
     })
     const found = rollbackFile === undefined ? undefined : new RollbackProtectionFile(rollbackFile, folder)
     const settings = { advice, appendTimeoutMs, onDamage, scrubPauseMs }
-    return new SignerStore({ folder, database, genesis, head, rollbackFile: found, ...settings }, base)
+    return new SignerStore({ folder, database, unverified, genesis, head, rollbackFile: found, ...settings }, base)
   } catch (error) {
     await database?.close()
     if (isDamage(error)) throw damagedStoreError(folder, error, advice)
@@ -140,6 +140,7 @@ export function isHanging(error: MusigError): boolean {
 interface Opened extends Required<Omit<StoreOptions, 'rollbackFile' | 'onProgress'>> {
   folder: string
   database: Database
+  unverified: UnverifiedTables
   genesis: Uint8Array
   /** The last record that was known to be durable when the store was opened. */
   head: Head
@@ -240,7 +241,7 @@ export class SignerStore implements Store, RecordReader {
     // after the file was written may have left that entry missing. Write the entry now, because the
     // checkpoint has just been verified against the records.
     if (this.#summaryFile) await this.files.withTimeout(setAnchor(database, genesis))
-    this.#deletePruned()
+    if (await this.#hasPrunedRecords()) this.#deletePruned()
     void this.#scrub()
     return records
   }
@@ -258,12 +259,13 @@ export class SignerStore implements Store, RecordReader {
         start.count - 1,
         `is pruned, but the head file counts only ${head.count} records: the head file is an older copy`,
       )
-    const records = await readChain(database, start, passed, (...broken) => this.#throwBrokenChain(...broken)).catch(
-      (error) => {
+    const records = await this.opened.unverified
+      .verifyFrom(start.count)
+      .then(() => readChain(database, start, passed, (...broken) => this.#throwBrokenChain(...broken)))
+      .catch((error) => {
         if (isDamage(error)) throw damagedStoreError(folder, error, this.opened.advice)
         throw error instanceof MusigError ? error : storeError(`record ${tip.count} of ${folder} cannot be read`, error)
-      },
-    )
+      })
     if (tip.count < head.count)
       this.#throwBrokenChain(tip.count, `is missing, as are all after it: ${head.count} were written`)
     return { records, tip }
@@ -275,7 +277,7 @@ export class SignerStore implements Store, RecordReader {
   async pointAt(count: number): Promise<Head | undefined> {
     if (count === 0) return { count, chain: this.opened.genesis }
     if (count <= this.first) return count === this.first ? this.#start : undefined
-    const last = await this.opened.database.get(chainKey(count - 1))
+    const last = this.#find(count - 1)
     return last && { count, chain: chainOf(last) }
   }
 
@@ -354,16 +356,26 @@ export class SignerStore implements Store, RecordReader {
   }
 
   #storedAt(number: number): Uint8Array {
-    const { database, folder, advice } = this.opened
+    const stored = this.#find(number)
+    if (stored) return stored
+    if (number >= this.first && number < this.durable) this.#throwBrokenChain(number, 'is missing')
+    throw this.#unreadable(number, new Error('it is pruned or not yet written'))
+  }
+
+  #find(number: number): Uint8Array | undefined {
+    const { database, unverified, folder, advice } = this.opened
     try {
-      if (number < this.first || number >= this.durable) return storedAt(database, number)
-      const stored = database.getSync(chainKey(number))
-      if (stored) return stored
+      unverified.verifyAt(number)
+      return database.getSync(chainKey(number))
     } catch (error) {
-      if (isDamage(error)) throw this.#stopForDamage(damagedStoreError(folder, error, advice))
-      throw storeError(`record ${number} of ${folder} cannot be read again; ${DISK_ADVICE}`, error)
+      throw isDamage(error)
+        ? this.#stopForDamage(damagedStoreError(folder, error, advice))
+        : this.#unreadable(number, error)
     }
-    return this.#throwBrokenChain(number, 'is missing')
+  }
+
+  #unreadable(number: number, error: unknown): MusigError {
+    return storeError(`record ${number} of ${this.opened.folder} cannot be read again; ${DISK_ADVICE}`, error)
   }
 
   /**
@@ -387,9 +399,7 @@ export class SignerStore implements Store, RecordReader {
         await this.files.write('base', { ...base, records: start, kept: null })
         await this.files.withTimeout(setAnchor(database, genesis))
         this.#start = start
-        // Verify LevelDB's tables before deleting records. Deleting triggers a compaction, which
-        // would copy damaged data and give it a valid checksum, or abort the process.
-        this.#deletePruned((yieldPoint) => this.#verifyTables(yieldPoint))
+        this.#deletePruned()
       } catch (error) {
         this.#fail(`the snapshot that replaces ${records} records could not be written to ${folder}`, error)
       }
@@ -408,12 +418,20 @@ export class SignerStore implements Store, RecordReader {
     )
   }
 
+  async #hasPrunedRecords(): Promise<boolean> {
+    if (this.first === 0) return false
+    const tables = await liveTables(databasePath(this.opened.folder))
+    return tables.some(({ smallest }) => Buffer.compare(smallest, chainKey(this.first)) < 0)
+  }
+
   /** Deletes pruned records in the background. The next start finishes an interrupted deletion. */
-  #deletePruned(prepare?: (yieldPoint: YieldPoint) => Promise<void>): void {
+  #deletePruned(): void {
     const { first } = this
     const work = () =>
       runInBackground(this.#closing.signal, async (yieldPoint) => {
-        await prepare?.(yieldPoint)
+        // Deleting triggers a compaction, which would copy damaged data and give it a valid
+        // checksum, or abort the process.
+        await this.#verifyTables(yieldPoint)
         await deleteRecords(this.opened.database, first, yieldPoint)
       })
     if (first > 0) this.#queues.deletions(work).catch(() => {})
@@ -438,6 +456,7 @@ export class SignerStore implements Store, RecordReader {
     await verifyDatabase(databasePath(folder), beforeTable).catch((error: unknown) => {
       throw isDamage(error) ? this.#stopForDamage(damagedStoreError(folder, error, advice)) : error
     })
+    this.opened.unverified.clear()
   }
 
   /** Makes every further append fail, so that the signer cannot vote, and reports the damage. */

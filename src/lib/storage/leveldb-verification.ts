@@ -4,10 +4,11 @@
  * returns corrupt data from a damaged table or aborts the process. The checks here only read, and
  * may run while the database is open in this or another process.
  */
+import { readFileSync, statSync } from 'node:fs'
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemCode } from '../system/private-files.js'
-import { FormatError, type LiveFiles, liveFilesOf, readLog, verifyTable } from './leveldb-format.js'
+import { FormatError, type LiveFiles, type LiveTable, liveFilesOf, readLog, verifyTable } from './leveldb-format.js'
 
 /** A file of the database is damaged or missing. The message names the file and the problem. */
 export class DamagedFile extends Error {}
@@ -21,18 +22,45 @@ const MAX_FILE_BYTES = 2 ** 30
  * `DamagedFile` or system errors.
  */
 export async function verifyDatabase(folder: string, beforeTable: () => unknown): Promise<void> {
-  for (const [number, size] of (await liveFiles(folder)).tables) {
+  for (const table of await liveTables(folder)) {
     await beforeTable()
-    try {
-      await parseFile(folder, fileName(number, 'ldb'), (table) => {
-        if (table.length !== size) throw new FormatError(`has ${table.length} bytes instead of ${size}`)
-        verifyTable(table)
-      })
-    } catch (error) {
-      // A compaction may have replaced the table in the meantime.
-      if ((await liveFiles(folder)).tables.has(number)) throw error
-    }
+    await verifyLiveTable(folder, table)
   }
+}
+
+/** Returns the tables that the MANIFEST lists. Throws `DamagedFile` if one is missing. */
+export async function liveTables(folder: string): Promise<LiveTable[]> {
+  const tables = [...(await liveFiles(folder)).tables.values()]
+  const names = new Set(await namesIn(folder))
+  for (const table of tables) if (!names.has(fileName(table.number, 'ldb'))) await verifyLiveTable(folder, table)
+  return tables
+}
+
+/** Verifies one table, unless a compaction has replaced it. */
+export async function verifyLiveTable(folder: string, { number, size }: LiveTable): Promise<void> {
+  try {
+    await parseFile(folder, fileName(number, 'ldb'), (table) => {
+      checkSize(table.length, size)
+      verifyTable(table)
+    })
+  } catch (error) {
+    if ((await liveFiles(folder)).tables.has(number)) throw error
+  }
+}
+
+/** Like `verifyLiveTable`, but blocks, and leaves it to LevelDB to report a missing file. */
+export function verifyTableSync(folder: string, { number, size }: LiveTable): void {
+  const name = fileName(number, 'ldb')
+  try {
+    checkSize(statSync(join(folder, name)).size, size)
+    verifyTable(readFileSync(join(folder, name)))
+  } catch (error) {
+    if (systemCode(error) !== 'ENOENT') throw asDamage(name, error)
+  }
+}
+
+function checkSize(found: number, expected: number): void {
+  if (found !== expected) throw new FormatError(`has ${found} bytes instead of ${expected}`)
 }
 
 /**
@@ -93,11 +121,14 @@ async function parseFile<T>(folder: string, name: string, parse: (bytes: Buffer)
     if ((await stat(path)).size > MAX_FILE_BYTES) throw new FormatError(`is larger than ${MAX_FILE_BYTES} bytes`)
     return parse(await readFile(path))
   } catch (error) {
-    if (error instanceof FormatError) throw new DamagedFile(`${name} ${error.message}`)
-    if (systemCode(error) === 'ENOENT') throw new DamagedFile(`${name} is missing`)
-    if (systemCode(error) === 'EIO') throw new DamagedFile(`${name} cannot be read from the disk`)
-    throw error
+    throw asDamage(name, error)
   }
+}
+
+function asDamage(name: string, error: unknown): unknown {
+  if (error instanceof FormatError) return new DamagedFile(`${name} ${error.message}`)
+  if (systemCode(error) === 'ENOENT') return new DamagedFile(`${name} is missing`)
+  return systemCode(error) === 'EIO' ? new DamagedFile(`${name} cannot be read from the disk`) : error
 }
 
 function fileName(number: number, extension: string): string {
