@@ -20,8 +20,10 @@ export class PartWriter {
   /** Writes one part as soon as its proof exists. */
   async write(placed: readonly PlacedDocument[]): Promise<void> {
     const documents = placed.map(([, document]) => document)
-    const proof = this.certifier && (await proveResults(this.certifier, documents))
-    this.send({ places: placed.map(([place]) => place), ...packResults(documents), ...proof })
+    const proof = this.certifier && proveResults(this.certifier, documents)
+    // The results are packed while the other signers work on their shares.
+    const part = { places: placed.map(([place]) => place), ...packResults(documents) }
+    this.send({ ...part, ...(proof && (await proof)) })
   }
 
   /** Starts writing. With proofs, each batch gets a part, so that none waits for another. */

@@ -3,7 +3,7 @@
  * (protocol/results.md, *Facts*).
  */
 import type { Id } from '../../base/bytes.js'
-import { canonicalJson, type Json } from '../../base/canonical-json.js'
+import { canonicalJson, type Json, quoteJson } from '../../base/canonical-json.js'
 import { unreachable } from '../../base/errors.js'
 import { sha256OfText } from '../../base/hash.js'
 
@@ -35,6 +35,46 @@ export interface ReceiptFact {
   receipt: unknown
 }
 
+/**
+ * A receipt fact of this node. It is hashed without a `position` object, which would cost more than
+ * the hash.
+ */
+export class OwnReceiptFact implements ReceiptFact {
+  readonly type = 'receipt'
+
+  /** `heights` are those of the batch, and include all of the transaction's `keys`. */
+  constructor(
+    readonly batchId: Id,
+    readonly index: number,
+    readonly txId: Id,
+    readonly receipt: unknown,
+    private readonly keys: readonly string[],
+    private readonly heights: ReadonlyMap<string, number>,
+  ) {}
+
+  get position(): Record<string, number> {
+    return Object.fromEntries(this.keys.map((key) => [key, this.heights.get(key) ?? 0]))
+  }
+
+  /** The canonical JSON of `position`, which sorts keys by UTF-16 units and not by bytes. */
+  get positionText(): string {
+    let text = ''
+    for (const key of this.keys.length > 1 ? this.keys.toSorted() : this.keys)
+      text += `${text === '' ? '' : ','}${quoteJson(key)}:${this.heights.get(key) ?? 0}`
+    return `{${text}}`
+  }
+
+  /** Whether another fact about the same batch has the same hash. */
+  equals(other: OwnReceiptFact | undefined): boolean {
+    return (
+      other?.index === this.index &&
+      (other.receipt === this.receipt ||
+        canonicalJson(other.receipt as Json) === canonicalJson(this.receipt as Json)) &&
+      this.keys.every((key) => other.heights.get(key) === this.heights.get(key))
+    )
+  }
+}
+
 /** States the value that a key of a keyed state machine had in an epoch at a height. */
 export interface ValueFact {
   type: 'value'
@@ -61,8 +101,11 @@ export function leafHashes(facts: readonly Fact[]): Id[] {
   const [batchText, receiptText] = [reusingLastText(), reusingLastText()]
   return facts.map((fact) => {
     if (fact.type !== 'receipt') return leafHash(fact)
-    const { batchId, index, txId, position, receipt } = fact
-    const own = `${canonicalJson(index)},${canonicalJson(txId)},${canonicalJson(position)}`
+    const { batchId, index, txId, receipt } = fact
+    const own =
+      fact instanceof OwnReceiptFact
+        ? `${index},"${txId}",${fact.positionText}`
+        : `${canonicalJson(index)},${canonicalJson(txId)},${canonicalJson(fact.position)}`
     return sha256OfText(`musig/v1/fact\0["receipt",${batchText(batchId)},${own},${receiptText(receipt)}]`)
   })
 }

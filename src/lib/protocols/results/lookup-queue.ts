@@ -94,7 +94,7 @@ export class LookupQueue {
   #advance({ subjects, summaries, expiresAt }: QueuedJob): boolean {
     for (let subject = subjects[summaries.length]; subject; subject = subjects[summaries.length]) {
       const startedAt = this.host.now()
-      const subtree = this.#hasCredit() ? this.host.subtreeOf(subject) : 'later'
+      const subtree = this.#hasCredit() ? (this.host.summaryOf?.(subject) ?? this.host.subtreeOf(subject)) : 'later'
       this.#creditMs -= this.host.now() - startedAt
       if (subtree === 'later') return startedAt >= expiresAt
       summaries.push(subtree === 'never' ? null : { size: subtree.size, digest: subtree.digest })

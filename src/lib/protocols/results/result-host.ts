@@ -34,6 +34,8 @@ export interface ResultHost {
    * subject is looked up repeatedly, so recent subtrees should be cached.
    */
   subtreeOf(subject: Subject): Subtree | 'later' | 'never'
+  /** Like `subtreeOf`, for callers that need no facts. */
+  summaryOf?(subject: Subject): Pick<Subtree, 'size' | 'digest'> | 'later' | 'never'
   /**
    * Whether this node stands by its results. It does not while it verifies its log after a restart
    * or is non-voting, and then gives no share and compares nothing.

@@ -4,6 +4,7 @@
  */
 import { performance } from 'node:perf_hooks'
 import type { Logger } from 'pino'
+import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import type { Bls } from '../../bls/backend.js'
 import type { Event, ExecutedBatch } from '../../core/events-and-effects.js'
@@ -63,6 +64,10 @@ export class NodeResults implements DriverObserver {
   readonly #epochWaiters = new Set<() => void>()
   /** The time until which this node has used up its rate of audits. */
   #auditedUntil = 0
+  /** The kind of proof that clients asked for since the last early request, if any. */
+  #expectedKeys: ShareKeys | undefined
+  /** The certificate that was requested last before its batch was executed. */
+  #early: { batchId: Id; keys: ShareKeys; outcome: Promise<ResultCertificate | CertifyFailure> } | undefined
   #isStopped = false
 
   /** Throws `STORE_FAILED`. */
@@ -100,13 +105,43 @@ export class NodeResults implements DriverObserver {
     for (let isRetry = false; ; isRetry = true) {
       if (this.#isStopped || this.divergence.report) return UNPROVED[this.#isStopped ? 'closed' : 'diverged']
       const protocol = this.#protocol
-      const outcome = await new Promise<ResultCertificate | CertifyFailure>((done) =>
-        protocol.certify(subjects, done, preferred),
-      )
+      const outcome = await (this.#takeEarly(subjects, preferred) ?? this.#request(subjects, preferred))
       if (typeof outcome !== 'string') return outcome
       if (!isRetry && this.options.signer && state.journal.closingReconfiguration) await this.#nextEpoch()
       if (isRetry || protocol === this.#current?.protocol) return UNPROVED[outcome]
     }
+  }
+
+  #request(subjects: readonly Subject[], keys: ShareKeys): Promise<ResultCertificate | CertifyFailure> {
+    return new Promise((done) => this.#protocol.certify(subjects, done, keys))
+  }
+
+  /**
+   * Asks for the shares of an own batch as soon as it is decided (RESULT-15), so that the signers
+   * execute it at the same time and not one after the other.
+   */
+  willExecute({ batch }: ExecutedBatch): void {
+    const { signer, state } = this.options
+    const keys = this.#expectedKeys
+    if (this.#isStopped || !keys || batch.initiator !== signer?.self() || state.executor.queue.lag > 0) return
+    this.#expectedKeys = undefined
+    const outcome = this.#request([{ type: 'receipts', batchId: batch.id }], keys)
+    const early = { batchId: batch.id, keys, outcome }
+    this.#early = early
+    // The waiting clients take the outcome in the turn in which the batch is executed.
+    const forget = () => {
+      if (this.#early === early) this.#early = undefined
+    }
+    outcome.then(() => setImmediate(forget), forget)
+  }
+
+  #takeEarly(
+    [subject, ...others]: readonly Subject[],
+    keys: ShareKeys,
+  ): Promise<ResultCertificate | CertifyFailure> | undefined {
+    if (subject?.type !== 'receipts' || others.length > 0) return undefined
+    this.#expectedKeys = keys
+    return this.#early?.batchId === subject.batchId && this.#early.keys === keys ? this.#early.outcome : undefined
   }
 
   recordStep(event: Event): void {
@@ -139,6 +174,7 @@ export class NodeResults implements DriverObserver {
     const self = this.options.signer?.self() ?? -1
     const protocol = new ResultProtocol({ host: this.#newHost(), manifest, self: self < 0 ? undefined : self })
     this.#current = { epoch: manifest.epoch, protocol }
+    this.#early = undefined
     previous?.protocol.close()
     for (const wake of this.#epochWaiters) wake()
     return protocol
@@ -177,11 +213,8 @@ export class NodeResults implements DriverObserver {
     return {
       bls,
       link,
-      subtreeOf: (subject) => {
-        const subtree = this.#subjects.subtreeOf(subject)
-        if (subtree === 'later') this.isAwaited = true
-        return subtree
-      },
+      subtreeOf: (subject) => this.#noteAwaited(this.#subjects.subtreeOf(subject)),
+      summaryOf: (subject) => this.#noteAwaited(this.#subjects.summaryOf(subject)),
       isLogVerified: () => !this.divergence.report && isLogVerified(),
       isConnected: (other) => capabilitiesOf(other)?.includes('result-proofs') === true,
       sign: (digest, done) => {
@@ -200,6 +233,11 @@ export class NodeResults implements DriverObserver {
       },
       onDiverged: (divergence) => this.divergence.record(divergence),
     }
+  }
+
+  #noteAwaited<T>(found: T): T {
+    if (found === 'later') this.isAwaited = true
+    return found
   }
 
   /** A lookup reads from the store, so it may fail. The node then stops as after a failed step. */

@@ -8,8 +8,9 @@ import type { Journal } from '../../core/journal/journal.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import type { Batch } from '../../core/model/transaction.js'
 import type { Executor } from '../../execution/executor.js'
+import type { StartedBatch } from '../../execution/started-batch.js'
 import type { Outcome } from '../../execution/transaction-outcomes.js'
-import type { ReceiptFact } from '../../protocols/results/facts.js'
+import { OwnReceiptFact } from '../../protocols/results/facts.js'
 
 /** What a node has executed. */
 export interface ExecutedState {
@@ -22,35 +23,42 @@ export type Unavailable = 'later' | 'never'
 
 type OutcomeOf = (txId: Id, index: number) => Outcome | undefined
 
-/** Returns a batch with its receipt facts. The batch need not be committed, only its receipts. */
+/**
+ * Returns a batch with its receipt facts. The batch need not be committed, only its receipts. If it
+ * is the `lastCommitted` one, its outcomes are not looked up one by one.
+ */
 export function receiptFactsOf(
   { journal, executor }: ExecutedState,
   batchId: Id,
-): { batch: Batch; receipts: ReceiptFact[] } | Unavailable {
+  lastCommitted?: StartedBatch,
+): { batch: Batch; receipts: OwnReceiptFact[] } | Unavailable {
   const position = journal.logs.positionOf(batchId)
   if (position === undefined) return 'later'
   const { batch, committed } = journal.get(batchId) ?? {}
   if (!batch || !committed) return 'never'
-  const outcomeOf = outcomesOf(executor, batch, position)
+  const outcomeOf = outcomesOf(executor, batch, position, lastCommitted)
   if (!outcomeOf) return 'later'
-  const receipts: ReceiptFact[] = []
+  const receipts: OwnReceiptFact[] = []
   if (committed.value.untimely) return { batch, receipts }
-  const heights = journal.logs.heightsOf(batchId)
-  for (const [index, { deps }] of batch.transactions.entries()) {
-    const txId = batch.txIds[index] ?? ''
+  const heights = journal.logs.heightsOf(batchId) ?? new Map<string, number>()
+  const { transactions, txIds } = batch
+  transactions.forEach(({ deps }, index) => {
+    const txId = txIds[index] as Id
     const outcome = deps.length === 0 ? undefined : outcomeOf(txId, index)
-    if (deps.length > 0 && (outcome?.batchId !== batchId || outcome.index !== index)) continue
-    // The object has no prototype, because its property names are keys chosen by users.
-    const position: Record<string, number> = Object.create(null)
-    for (const key of deps) position[key] = heights?.get(key) ?? 0
-    receipts.push({ type: 'receipt', batchId, index, txId, position, receipt: outcome?.receipt ?? null })
-  }
+    if (deps.length === 0 || (outcome?.batchId === batchId && outcome.index === index))
+      receipts.push(new OwnReceiptFact(batchId, index, txId, outcome?.receipt ?? null, deps, heights))
+  })
   return { batch, receipts }
 }
 
 /** Returns the source of a batch's outcomes, or undefined while a receipt is missing. */
-function outcomesOf(executor: Executor, batch: Batch, position: number): OutcomeOf | undefined {
-  const started = executor.queue.startedAt(position)
+function outcomesOf(
+  executor: Executor,
+  batch: Batch,
+  position: number,
+  lastCommitted?: StartedBatch,
+): OutcomeOf | undefined {
+  const started = executor.queue.startedAt(position) ?? lastCommitted
   if (started?.batchId === batch.id) return started.hasReceipts() ? (_, index) => started.outcomes[index] : undefined
   // A reconfiguration has its receipt even while it waits behind a halt.
   const isAnnounced = isReconfiguration(batch.keys) && executor.outcome(batch.txIds[0] ?? '')?.batchId === batch.id

@@ -1,22 +1,38 @@
 /** Supplies this node's subtree of each subject, and caches the latest ones. */
 import { compareText, type Id } from '../../base/bytes.js'
+import { dropOldest } from '../../base/collections.js'
 import { unreachable } from '../../base/errors.js'
-import type { Subject } from '../../core/model/result-messages.js'
+import type { Subject, SubjectSummary } from '../../core/model/result-messages.js'
+import type { Batch } from '../../core/model/transaction.js'
+import type { StartedBatch } from '../../execution/started-batch.js'
+import type { OwnReceiptFact } from '../../protocols/results/facts.js'
 import { receiptsSubtree, type Subtree, valueSubtree, writesSubtree } from '../../protocols/results/subjects.js'
 import { type ExecutedState, receiptFactsOf, type Unavailable } from './receipt-facts.js'
 import { ValuesByHeight } from './values-by-height.js'
 
 /** The most facts in the cached subtrees of receipts. */
 const MAX_CACHED_FACTS = 8192
+const MAX_CACHED_SUMMARIES = 1024
+
+/**
+ * The receipts that any signer of this process summarized last. Another signer takes the summary
+ * only if its own facts are equal, so it still signs nothing but its own results.
+ */
+let lastSummarized: { batchId: Id; receipts: readonly OwnReceiptFact[]; summary: SubjectSummary } | undefined
 
 export class SubjectLookup {
   readonly values: ValuesByHeight
   /** The subtrees of receipts, in the order in which they were built. */
   readonly #receipts = new Map<Id, Subtree>()
   #cachedFacts = 0
+  readonly #summaries = new Map<Id, SubjectSummary>()
+  #lastCommitted: StartedBatch | undefined
 
   constructor(private readonly state: ExecutedState) {
     this.values = new ValuesByHeight(state)
+    state.executor.queue.onCommit((_executed, _outcomes, _isReplay, started) => {
+      this.#lastCommitted = started
+    })
   }
 
   subtreeOf(subject: Subject): Subtree | Unavailable {
@@ -38,11 +54,23 @@ export class SubjectLookup {
     }
   }
 
-  #buildReceipts(batchId: Id): Subtree | Unavailable {
-    const found = receiptFactsOf(this.state, batchId)
+  /** A share needs only the summary, so the tree of the receipts is not kept. */
+  summaryOf(subject: Subject): SubjectSummary | Unavailable {
+    if (subject.type !== 'receipts') return this.subtreeOf(subject)
+    const { batchId } = subject
+    const known = this.#summaries.get(batchId) ?? this.#receipts.get(batchId)
+    if (known) return known
+    const found = receiptFactsOf(this.state, batchId, this.#lastCommitted)
     if (typeof found === 'string') return found
-    const { epoch, initiator, sequence } = found.batch
-    const subtree = receiptsSubtree({ batchId, epoch, rootSigner: initiator, sequence }, found.receipts)
+    const summary = summarizeReceipts(found.batch, found.receipts)
+    dropOldest(this.#summaries.set(batchId, summary), MAX_CACHED_SUMMARIES)
+    return summary
+  }
+
+  #buildReceipts(batchId: Id): Subtree | Unavailable {
+    const found = receiptFactsOf(this.state, batchId, this.#lastCommitted)
+    if (typeof found === 'string') return found
+    const subtree = hashReceipts(found.batch, found.receipts)
     this.#receipts.set(batchId, subtree)
     this.#cachedFacts += subtree.size
     for (const [oldest, { size }] of this.#receipts) {
@@ -52,4 +80,19 @@ export class SubjectLookup {
     }
     return subtree
   }
+}
+
+type BatchHeader = Pick<Batch, 'id' | 'epoch' | 'initiator' | 'sequence'>
+
+function hashReceipts({ id, epoch, initiator, sequence }: BatchHeader, receipts: readonly OwnReceiptFact[]): Subtree {
+  return receiptsSubtree({ batchId: id, epoch, rootSigner: initiator, sequence }, receipts)
+}
+
+export function summarizeReceipts(batch: BatchHeader, receipts: readonly OwnReceiptFact[]): SubjectSummary {
+  const last = lastSummarized?.batchId === batch.id ? lastSummarized : undefined
+  if (last?.receipts.length === receipts.length && receipts.every((fact, i) => fact.equals(last.receipts[i])))
+    return last.summary
+  const { size, digest } = hashReceipts(batch, receipts)
+  lastSummarized = { batchId: batch.id, receipts, summary: { size, digest } }
+  return lastSummarized.summary
 }
