@@ -282,9 +282,11 @@ export class TransactionSender {
       queue.unacknowledged--
       if (!queue.isDue) this.#flush(at)
     }
-    const read = this.readerFor(at, transactions)
+    let body: Uint8Array
+    let read: PartReader | undefined
     const checks: Promise<void>[] = []
     const receive = (part: object) => {
+      read ??= this.readerFor(at, transactions, body)
       const outcomes = read(part as PackedResults)
       if (Array.isArray(outcomes)) return this.#onOutcomes(at, transactions, outcomes)
       checks.push(
@@ -312,7 +314,7 @@ export class TransactionSender {
       this.#onRequestFailed(at, transactions, new ConnectionFailed('the signer cannot commit', true))
     })
     try {
-      const body = encodeRequest(transactions)
+      body = encodeRequest(transactions)
       const copied = copies?.select(transactions) ?? []
       const isWhole = copied.length === transactions.length
       const sent = copied.length > 0 ? copies?.send(copied, at, isWhole ? body : encodeRequest(copied)) : undefined
@@ -359,7 +361,7 @@ export class TransactionSender {
   }
 
   /** Returns the function that reads the response to one request. This sender believes it. */
-  protected readerFor(at: number, request: readonly PendingTransaction[]): PartReader {
+  protected readerFor(at: number, request: readonly PendingTransaction[], _body: Uint8Array): PartReader {
     return (part) =>
       unpackResults(part, at).flatMap((result, i): Outcomes => {
         const pending = request[part.places?.[i] ?? i]

@@ -6,7 +6,7 @@
 import { MusigError } from '../base/errors.js'
 import { type StreamedResults, unpackResults } from '../contract/packed-results.js'
 import { isReconfiguration } from '../core/model/dependency-keys.js'
-import { type Transaction, transactionId } from '../core/model/transaction.js'
+import { type Transaction, transactionIdsIn } from '../core/model/transaction.js'
 import type { Endpoint } from './endpoints.js'
 import { ConnectionFailed, errorIn, Unauthorized } from './http-call.js'
 import {
@@ -93,10 +93,12 @@ export class VerifyingSender extends TransactionSender {
     this.dispatch(first)
   }
 
-  protected override readerFor(at: number, request: readonly PendingTransaction[]): PartReader {
+  protected override readerFor(at: number, request: readonly PendingTransaction[], body: Uint8Array): PartReader {
     const { verification } = this
     const { nodes, verifier } = verification
     const sender = nodes.endpointOf(at)
+    // The first part only acknowledges the request, so this runs while the signers work.
+    const txIds = transactionIdsIn(verifier.manifest.clusterId, body)
     let itemsLeft = MAX_ITEMS_PER_TRANSACTION * request.length
     return (part) => {
       const unpacked = unpackOrNull(part, at, request.length)
@@ -110,8 +112,7 @@ export class VerifyingSender extends TransactionSender {
         if (!pending) throw nodes.culprits.report(sender, 'a result that was not asked for')
         const error = errorIn(json)
         if (error) return [pending, error]
-        const txId = transactionId(verifier.manifest.clusterId, pending.transaction)
-        const result = readResult(verification, sender, json, txId) as SubmittedTransaction
+        const result = readResult(verification, sender, json, txIds[place] as string) as SubmittedTransaction
         if (result.status === 'rejected')
           return [pending, new MusigError('REJECTED', `the transaction was rejected: ${result.reason}`)]
         if (result.status !== 'executed' && pending.wait === 'executed')
