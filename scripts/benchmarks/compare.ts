@@ -27,6 +27,7 @@ const { values } = parseArgs({
 /** Node compiles a signer's code while it runs, so a new cluster first gets this much load. */
 const FIRST_WARM_UP_SECONDS = 20
 const WARM_UP_SECONDS = 3
+const COMMANDS_PER_RUN = 3
 
 interface Comparison {
   name: string
@@ -34,6 +35,8 @@ interface Comparison {
   cluster: string
   /** With one caller the figure is the median latency, and otherwise the throughput. */
   callers: number
+  /** Whether the one caller is the command `tx submit`, whose start-up then counts. */
+  isCommand?: true
   baselines: ('etcd' | 'earlier')[]
 }
 
@@ -49,13 +52,14 @@ const COMPARISONS: readonly Comparison[] = [
   { name: 'signed transfers', cluster: '-n 4 --pack 1 --machine ledger', callers: 1000, baselines: ['earlier'] },
   { name: '31 signers', cluster: '-n 31 --machine append', callers: 1000, baselines: ['earlier'] },
   { name: 'lone transaction', cluster: '-n 4 --pack 1 --machine append', callers: 1, baselines: ['earlier', 'etcd'] },
+  { name: 'tx submit', cluster: '-n 31 --machine append', callers: 1, isCommand: true, baselines: ['earlier'] },
 ]
 
 /** The figures of one run. The latency and the processor times per transaction are in ms. */
 interface Run {
   perSecond: number
   p50: number
-  clientCpuMs: number
+  clientCpuMs?: number
   /** Summed over the signers. */
   signersCpuMs?: number
 }
@@ -75,10 +79,25 @@ function etcdSide({ callers }: Comparison): Side {
   return { name: 'etcd', measure: () => etcd(settings, interruption.signal), runs: [] }
 }
 
+async function timeCommands(cluster: TemporaryCluster): Promise<Run> {
+  const times: number[] = []
+  for (let i = 0; i < COMMANDS_PER_RUN; i++) {
+    const startedAt = performance.now()
+    await cluster.submit(['hello', '--deps', 'greetings'])
+    times.push(performance.now() - startedAt)
+  }
+  const p50 = quantile(times, 0.5)
+  return { perSecond: 1000 / p50, p50 }
+}
+
 async function musigSide(name: string, cluster: TemporaryCluster, comparison: Comparison): Promise<Side> {
   const load = (duration: number) =>
     cluster.bench(`--clients ${comparison.callers} --seconds ${duration} --warm-up ${WARM_UP_SECONDS}`.split(' '))
   await cluster.up(comparison.cluster.split(' '))
+  if (comparison.isCommand) {
+    await timeCommands(cluster)
+    return { name, measure: () => timeCommands(cluster), runs: [] }
+  }
   await load(FIRST_WARM_UP_SECONDS)
   const measure = async (): Promise<Run> => {
     const { n, perSecond, perSigner, latencyMs, clientCpuMsPerTransaction, errors } = await load(seconds)
@@ -100,12 +119,13 @@ function print(sides: readonly Side[], { callers }: Comparison): void {
   for (const [index, side] of sides.entries()) {
     const figures = figuresOf(side)
     const figure = callers === 1 ? `${medianAndRange(figures, 1)} ms` : `${medianAndRange(figures, 0)} per second`
-    const clientUs = side.runs.map(({ clientCpuMs }) => 1000 * clientCpuMs)
-    const signersUs = side.runs.flatMap(({ signersCpuMs }) => (signersCpuMs ? [1000 * signersCpuMs] : []))
-    const signers = signersUs.length > 0 ? `signers ${quantile(signersUs, 0.5).toFixed(0)} µs and ` : ''
+    const cpu = (who: string, field: 'signersCpuMs' | 'clientCpuMs') => {
+      const times = side.runs.flatMap((run) => run[field] ?? [])
+      return times.length > 0 ? `, ${who} ${(1000 * quantile(times, 0.5)).toFixed(0)} µs each` : ''
+    }
     const ratios = figures.map((other, turn) => (own[turn] ?? Number.NaN) / other)
     const ratio = index === 0 ? '' : `, ratio ${medianAndRange(ratios, 2)}`
-    console.log(`  ${side.name}: ${figure}, ${signers}client ${quantile(clientUs, 0.5).toFixed(0)} µs each${ratio}`)
+    console.log(`  ${side.name}: ${figure}${cpu('signers', 'signersCpuMs')}${cpu('client', 'clientCpuMs')}${ratio}`)
   }
 }
 

@@ -52,6 +52,11 @@ export class TemporaryCluster {
     return JSON.parse(await this.#runSequentially(() => musig(this.bin, this.home, ['bench', ...args, '--json'])))
   }
 
+  /** Runs `tx submit`. */
+  submit(args: readonly string[]): Promise<void> {
+    return this.#musig(['tx', 'submit', ...args])
+  }
+
   /** Kills a signer's process. */
   kill(signer: number): Promise<void> {
     return this.#musig(['cluster', 'kill', String(signer)])
