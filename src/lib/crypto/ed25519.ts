@@ -34,19 +34,25 @@ export function loadLibsodiumEd25519(): Ed25519 | undefined {
     sodium.crypto_sign_seed_keypair(pair.publicKey, pair.secretKey, checkedSeed(seed))
     return pair
   })
+  // V8 keeps short arrays on its heap, and allocates memory for each that goes to native code.
+  const [digest, output] = [new Uint8Array(32), new Uint8Array(64)]
+  const inNativeMemory = (message: Uint8Array): Uint8Array => {
+    if (!(message instanceof Uint8Array) || message.length !== digest.length) return message
+    digest.set(message)
+    return digest
+  }
   return {
     publicKey: (seed) => keyPairOf(seed).publicKey.slice(),
     sign(seed, message) {
-      const signature = new Uint8Array(64)
-      sodium.crypto_sign_detached(signature, message, keyPairOf(seed).secretKey)
-      return signature
+      sodium.crypto_sign_detached(output, inNativeMemory(message), keyPairOf(seed).secretKey)
+      return output.slice()
     },
     // This version of libsodium verifies without the cofactor, as the protocol requires. Another
     // version may differ, so package.json pins it and test/bls/ed25519.test.ts checks it.
     verify: (publicKey, message, signature) =>
       isLinkSignatureWellFormed(signature) &&
       isLinkKeyWellFormed(publicKey) &&
-      sodium.crypto_sign_verify_detached(signature, message, publicKey),
+      sodium.crypto_sign_verify_detached(signature, inNativeMemory(message), publicKey),
   }
 }
 

@@ -18,11 +18,11 @@ const REASONS: Record<Ambiguity, string> = {
 }
 
 /**
- * Parses UTF-8 JSON. `accepts` decides whether a number is acceptable as written. Throws
+ * Parses JSON. `accepts` decides whether a number is acceptable as written. Throws
  * `BAD_ENCODING` with a reason that is identical at all signers.
  */
-export function readJson(bytes: Uint8Array, accepts: (number: string) => boolean = survivesParsing): Json {
-  const text = fromUtf8(bytes) ?? ''
+export function readJson(json: Uint8Array | string, accepts: (number: string) => boolean = survivesParsing): Json {
+  const text = typeof json === 'string' ? json : (fromUtf8(json) ?? '')
   let value: Json
   try {
     value = JSON.parse(text)

@@ -121,7 +121,7 @@ export function operationOf<O extends Operations>(
   const text = fromUtf8(transaction.payload)
   let known = parsedOperations.get(transaction)
   if (known?.operations !== operations || known.text !== text) {
-    known = { operations, text, read: parseOperation(operations, keysOf, transaction.payload) }
+    known = { operations, text, read: parseOperation(operations, keysOf, text ?? '') }
     parsedOperations.set(transaction, known)
   }
   const read = known.read as Parsed<OperationOf<O>>
@@ -135,7 +135,7 @@ export function operationOf<O extends Operations>(
 function parseOperation<O extends Operations>(
   operations: O,
   keysOf: (operation: OperationOf<O>) => string[],
-  payload: Uint8Array,
+  payload: string,
 ): Parsed<OperationOf<O>> {
   try {
     const operation = operationIn(operations, readJson(payload, isExecutableNumber))

@@ -44,11 +44,8 @@ const POLL_MS = 25
  * signers than cores, and their helpers would hinder each other.
  */
 const V8_POOL_FLAG = '--v8-pool-size=1'
-/**
- * For processes with one signer: half the usual young generation, which saves memory. A smaller one
- * would be collected too often.
- */
-const SINGLE_SIGNER_FLAGS = ['--max-semi-space-size=8', V8_POOL_FLAG]
+/** For processes with one signer: a young generation that outlasts a large batch. */
+const SINGLE_SIGNER_FLAGS = ['--max-semi-space-size=32', V8_POOL_FLAG]
 /**
  * For processes with several signers: a larger young generation. Thousands of transactions are in
  * flight at a time, and would otherwise survive several collections and be copied in each.

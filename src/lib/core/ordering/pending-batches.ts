@@ -48,7 +48,10 @@ export class PendingBatches {
   conflictingWith(keys: readonly string[]): Set<Id> {
     if (this.#all.size === 0 || (this.changesConflict && isReconfiguration(keys))) return new Set(this.#all)
     const found = new Set<Id>()
-    for (const key of keys) for (const id of this.#byKey.get(key) ?? []) found.add(id)
+    for (const key of keys) {
+      for (const id of this.#byKey.get(key) ?? []) found.add(id)
+      if (found.size === this.#all.size) return found
+    }
     if (this.changesConflict) for (const id of this.#byKey.get(EPOCH_KEY) ?? []) found.add(id)
     return found
   }
@@ -58,6 +61,7 @@ export class PendingBatches {
    * key.
    */
   someOn(key: string, predicate: (batchId: Id) => boolean): boolean {
+    if (this.#all.size === 0) return false
     if (this.changesConflict && key === EPOCH_KEY) return [...this.#all].some(predicate)
     for (const id of this.#byKey.get(key) ?? []) if (predicate(id)) return true
     return this.changesConflict && [...(this.#byKey.get(EPOCH_KEY) ?? [])].some(predicate)
