@@ -72,6 +72,8 @@ function readable(text: string, module: string): string {
         .map(([, kind]) => kind)
         .join(' | '),
     )
+    .replace(/(\n +\*)? @schema \w+/g, '')
+    .replace(/\]\(docs\//g, '](../')
     .replace(/Uint8Array<ArrayBufferLike>/g, 'Uint8Array')
     .replace(/^ +#private;\n/m, '')
     .replace(/^ +protected constructor.*\n/m, '')

@@ -1,12 +1,11 @@
 /** The schemas of the signed structures of the protocol: certificates, manifests and evidence. */
 
-import type { ReconfigurationsResponse } from '../../../src/lib/contract/signer-set.js'
-import type { EvidenceKind } from '../../../src/lib/core/model/evidence.js'
 import type { ReconfigurationStep } from '../../../src/lib/core/model/reconfiguration.js'
+import type { Proof } from '../../../src/lib/protocols/results/proof.js'
+import { derived } from './derived-schemas.js'
 import {
   anyOf,
   boolean,
-  component,
   count,
   hex,
   id,
@@ -16,6 +15,7 @@ import {
   nullable,
   oneOf,
   optional,
+  reference,
   type Schema,
   text,
   untypedComponent,
@@ -23,28 +23,24 @@ import {
 } from './schema.js'
 
 /** The signers of a multi-signature. */
-export const bitmap = named<string>(
+const bitmap = named<string>(
   'Bitmap',
   'A set of signers as a [bitmap](docs/protocol/encoding.md#multi-signatures) in hex.',
   hex(),
 )
 
 /** A signature of one or more signers. */
-export const blsSignature = named<string>('BlsSignature', 'A BLS signature or multi-signature in hex.', hex(96))
+const blsSignature = named<string>('BlsSignature', 'A BLS signature or multi-signature in hex.', hex(96))
 
 /** The content of a vote. */
-export const arrivalView = untypedComponent(
-  'ArrivalView',
-  'The conflicting batches that a signer received before a batch.',
-  {
-    heights: [mapOf(count), 'For each key, how many batches from the start of its log are included.'],
-    pending: [list(id), 'The other included batches.'],
-    untimely: optional(oneOf(true), 'Present if the timestamp of the batch missed the time bound at this signer.'),
-  },
-)
+const arrivalView = untypedComponent('ArrivalView', 'The conflicting batches that a signer received before a batch.', {
+  heights: [mapOf(count), 'For each key, how many batches from the start of its log are included.'],
+  pending: [list(id), 'The other included batches.'],
+  untimely: optional(oneOf(true), 'Present if the timestamp of the batch missed the time bound at this signer.'),
+})
 
 /** What a certificate decides. */
-export const decidedValue = untypedComponent('DecidedValue', 'What the signers decided about a batch.', {
+const decidedValue = untypedComponent('DecidedValue', 'What the signers decided about a batch.', {
   base: [mapOf(count), 'For each key, how many batches from the start of its log precede the batch.'],
   predecessors: [list(id), 'The other batches that precede the batch.'],
   tallies: [
@@ -64,8 +60,7 @@ export const decidedValue = untypedComponent('DecidedValue', 'What the signers d
 
 const certificateFields = { epoch: [count, 'The epoch of the signers.'], batchId: [id, 'The decided batch.'] } as const
 
-/** The proof of a decision. */
-export const certificate = named<unknown>(
+named<unknown>(
   'Certificate',
   'Proves the decision about a batch. [Reading a certificate](docs/reading-a-certificate.md) verifies one.',
   anyOf(
@@ -94,8 +89,7 @@ export const certificate = named<unknown>(
   ),
 )
 
-/** A coordinator's request to accept a value. */
-export const order = untypedComponent('Order', 'An [ORDER message](docs/protocol/messages.md#deciding-a-batch).', {
+untypedComponent('Order', 'An [ORDER message](docs/protocol/messages.md#deciding-a-batch).', {
   epoch: [count, 'The epoch of the batch.'],
   batchId: [id, 'The batch.'],
   ballot: [count, 'The Paxos ballot.'],
@@ -192,33 +186,6 @@ const reconfiguration = untypedComponent('Reconfiguration', 'A step that a quoru
   epoch: optional(count, 'The epoch that a version 1 reconfiguration starts.'),
 })
 
-/** The response to `GET /api/reconfigurations`. */
-export const reconfigurationChain = component<ReconfigurationsResponse>(
-  'ReconfigurationChain',
-  'The [chain](docs/protocol/epochs.md#the-chain-for-clients) from the manifest of one epoch to that of a later one.',
-  {
-    epoch: [count, 'The epoch to which the chain leads.'],
-    reconfigurations: [list(reconfiguration), 'The steps, oldest first.'],
-    heightOffset: optional(count, 'The height at which the key logs of this epoch begin, if it is the current one.'),
-  },
-)
-
-/** The kinds of provable violation. */
-export const evidenceKind = named<EvidenceKind>(
-  'EvidenceKind',
-  'A [kind of violation](docs/protocol/evidence.md#kinds-of-evidence).',
-  oneOf(
-    'double-vote',
-    'incoherent-votes',
-    'double-accept',
-    'false-promise',
-    'double-order',
-    'false-order',
-    'double-batch',
-    'double-report',
-  ),
-)
-
 /** The response to `GET /api/evidence/{file}`. */
 export const evidenceFile = untypedComponent('EvidenceFile', 'The file that `musig verify evidence` reads.', {
   schema: [oneOf(1), 'The version of the format.'],
@@ -226,7 +193,13 @@ export const evidenceFile = untypedComponent('EvidenceFile', 'The file that `mus
   epoch: optional(count, 'The epoch under whose manifest the evidence is valid.'),
   reconfigurations: optional(list(reconfiguration), 'The chain from the genesis manifest to that epoch.'),
   evidence: [
-    { ...untypedObject({ type: [evidenceKind, 'The kind of violation.'] }), additionalProperties: true },
+    { ...untypedObject({ type: [derived('EvidenceKind'), 'The kind of violation.'] }), additionalProperties: true },
     'The signed statements, in further fields that the specification defines for each kind.',
   ],
 })
+
+named<Proof['tree']>(
+  'ProofTree',
+  'A pruned Merkle tree: the number of a fact in the response, the hash of an omitted part, or a pair of trees.',
+  anyOf(count, id, list(reference<Proof['tree']>('ProofTree'), { minItems: 2, maxItems: 2 })),
+)

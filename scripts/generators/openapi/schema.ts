@@ -1,6 +1,6 @@
 /**
- * Builds JSON Schemas. A `Schema<T>` describes every value of the type `T`, so the compiler reports
- * a response type that has gained a field, a null or a word that its schema lacks.
+ * Builds JSON Schemas. A `Schema<T>` describes every value of the type `T`, so the compiler checks
+ * the few types whose schemas `derived-schemas.ts` cannot derive.
  */
 
 /** The keywords of JSON Schema that the description uses. */
@@ -33,14 +33,14 @@ type Field<T> = readonly [schema: Schema<T>, description: string]
 type OptionalField<T> = readonly [schema: Schema<T>, description: string, presence: 'optional']
 
 /** A schema and a description for each field of `T`. */
-export type Fields<T> = {
+type Fields<T> = {
   [K in keyof Required<T>]: Partial<Pick<T, K>> extends Pick<T, K>
     ? OptionalField<Exclude<T[K], undefined>>
     : Field<T[K]>
 }
 
 /** Fields that no type checks. */
-type AnyFields = Record<string, Field<never> | OptionalField<never>>
+export type AnyFields = Record<string, Field<never> | OptionalField<never>>
 
 /** The named schemas, in the order of their definitions. */
 export const NAMED_SCHEMAS = new Map<string, JsonSchema>()

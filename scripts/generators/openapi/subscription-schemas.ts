@@ -1,8 +1,8 @@
 /** The schemas of the messages that only subscriptions have (api.md, *Subscriptions*). */
+
 import type { EndReason } from '../../../src/lib/node/api/subscriber-channel.js'
-import { endOfBatch } from './proof-schemas.js'
+import { derived } from './derived-schemas.js'
 import { anyOf, component, named, oneOf, text, untypedComponent } from './schema.js'
-import { transactionResult } from './transaction-schemas.js'
 
 const cursor = untypedComponent('Cursor', 'A point from which a subscription can resume, at any node.', {
   reached: [text, 'The value of `after` with which to resume.'],
@@ -18,5 +18,5 @@ const streamEnd = component<{ reason: EndReason; message: string }>('StreamEnd',
 export const subscriptionEvent = named<unknown>(
   'SubscriptionEvent',
   'The `data` of one event. An event without a name is a `TransactionResult`, `cursor` is a `Cursor`, `proof` is an `EndOfBatch`, and `end` is a `StreamEnd`.',
-  anyOf(transactionResult, cursor, endOfBatch, streamEnd),
+  anyOf(derived('TransactionResult'), cursor, derived('EndOfBatch'), streamEnd),
 )

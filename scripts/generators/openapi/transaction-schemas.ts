@@ -1,24 +1,20 @@
 /** The schemas of submitted transactions and their results. */
 
-import { API_LIMITS } from '../../../src/lib/contract/api-constants.js'
 import type { PackedResults } from '../../../src/lib/contract/packed-results.js'
-import type { TransactionPage, TransactionResult } from '../../../src/lib/contract/transactions.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
-import type { BatchStatus } from '../../../src/lib/diagnostics/batch-description.js'
 import type { Phases } from '../../../src/lib/diagnostics/phase-durations.js'
 import type { Receipt } from '../../../src/lib/machines/state-machine.js'
+import { derived, fieldsOf } from './derived-schemas.js'
 import { errorResponse } from './error-schemas.js'
-import { cursorFields, receiptProofFields } from './proof-schemas.js'
 import {
+  type AnyFields,
   anyOf,
   anything,
   component,
   count,
-  type Fields,
   hex,
   id,
   list,
-  mapOf,
   named,
   nullable,
   number,
@@ -45,7 +41,7 @@ const transactionFields = {
 } as const
 
 /** A transaction with its payload in hex. */
-export const transaction = named<unknown>('Transaction', 'A transaction with its payload in hex.', {
+const transaction = named<unknown>('Transaction', 'A transaction with its payload in hex.', {
   ...untypedObject({
     ...transactionFields,
     payload: [hex(), `The input of the state machine, at most ${LIMITS.payloadBytes} bytes.`],
@@ -89,69 +85,12 @@ const receipt = named<Receipt>(
   ),
 )
 
-const phases = component<Phases>('Phases', 'The milliseconds that a batch spent in each phase, at one node.', {
+component<Phases>('Phases', 'The milliseconds that a batch spent in each phase, at one node.', {
   '1a': optional(number, 'The batch travels down its tree.'),
   '1b': optional(number, 'The votes travel up.'),
   '2': optional(number, 'The certificate or the order travels down.'),
   '3a': optional(number, 'On the slow path, the accepts travel up.'),
   '3b': optional(number, 'On the slow path, the certificate travels down.'),
-})
-
-/** The progress of a batch. */
-export const batchStatus = named<BatchStatus>(
-  'BatchStatus',
-  'The progress of a batch at one node. `committed` means decided, but not yet executed.',
-  oneOf('pending', 'committed', 'executed'),
-)
-
-/** The fields that say how a batch was decided. */
-export const decisionFields: Fields<Pick<TransactionResult, 'path' | 'ballot' | 'score' | 'votes' | 'phases'>> = {
-  path: [nullable(oneOf('fast', 'slow')), 'Whether one round decided the batch. Null if undecided or unknown.'],
-  ballot: [nullable(count), 'The Paxos ballot that decided the batch.'],
-  score: [nullable(number), 'The batch’s [ordering score](docs/glossary.md#votes-and-the-order), from 0 to 1.'],
-  votes: [nullable(count), 'The number of votes that were counted.'],
-  phases: [phases, 'The phases that this node has timed.'],
-}
-
-const sharedFields: Fields<PackedResults['shared'][number]> = {
-  batchId: [nullable(id), 'The transaction’s batch. Null if it has none yet, or the node does not know it.'],
-  status: [
-    oneOf('pending', 'committed', 'executed', 'rejected'),
-    '`committed` means decided, but not yet executed. A `rejected` transaction is invalid.',
-  ],
-  ...decisionFields,
-  latencyMs: [nullable(number), 'The time until this node executed the transaction. Null after a restart.'],
-}
-
-const resultFields: Fields<TransactionResult> = {
-  txId: [id, 'The id of the transaction.'],
-  ...sharedFields,
-  position: [mapOf(count), 'For each key, the position of the batch on that key, from 1. Empty until execution.'],
-  index: [nullable(count), 'The transaction’s index in its batch. Null until execution.'],
-  receipt: [nullable(receipt), 'The state machine’s result. Null until execution.'],
-  reason: optional(text, 'Why the transaction was rejected.'),
-  keys: optional(list(text), 'The dependency keys.'),
-  client: optional(...transactionFields.client),
-  nonce: optional(...transactionFields.nonce),
-  expiry: optional(nullable(count), 'The expiry in Unix seconds.'),
-  payloadBytes: optional(count, 'The size of the payload.'),
-  payload: optional(hex(), `The payload. A page leaves it out above ${API_LIMITS.listedPayloadBytes} bytes.`),
-  json: optional(anything, 'The parsed `payload`, if it is unambiguous JSON.'),
-  time: optional(count, 'The batch’s timestamp in Unix seconds, by its root signer’s clock. No proof covers it.'),
-  timeMs: optional(count, 'With a time bound, the [execution time](docs/protocol/time.md). No proof covers it.'),
-}
-
-/** The result of one transaction, with the fields that some routes add. */
-export const transactionResult = untypedComponent(
-  'TransactionResult',
-  'The status and result of a transaction. Without a proof, it is the unsigned report of one node. The fields from `keys` to `timeMs` are absent in the response to a submission, with `brief`, and while the node lacks the batch.',
-  { ...resultFields, ...receiptProofFields, ...cursorFields },
-)
-
-/** The response to `GET /api/transactions`. */
-export const transactionPage = component<TransactionPage>('TransactionPage', 'A page of transactions.', {
-  transactions: [list(transactionResult), 'The transactions, newest first.'],
-  next: [nullable(id), 'The value of `before` for the next page, or null on the last page.'],
 })
 
 const packedRow: Schema<unknown> = named<unknown>(
@@ -165,17 +104,19 @@ const packedRow: Schema<unknown> = named<unknown>(
   },
 )
 
-const packedFields: Fields<PackedResults> = {
-  results: [list(anyOf(packedRow, transactionResult, errorResponse)), 'One entry for each transaction.'],
-  shared: [
-    list(component<PackedResults['shared'][number]>('SharedFields', 'The fields that rows share.', sharedFields)),
-    'The fields to which the rows refer.',
-  ],
+const receiptProofFields = fieldsOf('TransactionResult', 'batches', 'proof', 'unproved')
+
+const packedFields: Record<keyof PackedResults, AnyFields[string]> = {
+  results: [list(anyOf(packedRow, derived('TransactionResult'), errorResponse)), 'One entry for each transaction.'],
+  shared: [list(derived('SharedFields')), 'The fields to which the rows refer.'],
   receipts: [list(nullable(receipt)), 'The receipts to which the rows refer.'],
 }
 
 const resultList = untypedComponent('ResultList', 'The response to a list of transactions.', {
-  results: [list(anyOf(transactionResult, errorResponse)), 'A result or an error for each transaction, in order.'],
+  results: [
+    list(anyOf(derived('TransactionResult'), errorResponse)),
+    'A result or an error for each transaction, in order.',
+  ],
   ...receiptProofFields,
 })
 
@@ -185,7 +126,7 @@ const packedResults = untypedComponent('PackedResults', 'With `packed`, the resp
 })
 
 /** The body of a submission's response with the status 200. */
-export const submissionResults = anyOf(transactionResult, resultList, packedResults)
+export const submissionResults = anyOf(derived('TransactionResult'), resultList, packedResults)
 
 /** One line of a streamed response. */
 export const resultsPart = untypedComponent(

@@ -17,28 +17,47 @@ export interface ExecutedBatchesResponse {
  * protocol structure; decode them with the matching codec.
  */
 export interface BatchResponse {
+  /** The id of the batch. */
   batchId: Id
   /** The epoch of the batch. Signers are numbered as in its manifest. */
   epoch: number
+  /** The index of the root signer, which proposed the batch. */
   initiator: number
+  /** The number of the batch among those of its root signer. */
   sequence: number
   /** The root signer's timestamp, in Unix seconds. */
   time: number
-  /** The execution time in Unix milliseconds, once the batch is executed under a time bound. */
+  /** With a time bound, the [execution time](docs/protocol/time.md) of an executed batch. */
   timeMs?: number
-  /** Set if the signers did not confirm the timestamp, so that no transaction was applied. */
+  /** Present if the batch executed nothing, because it missed the time bound. */
   untimely?: true
+  /** The dependency keys of all transactions of the batch. */
   keys: string[]
-  /** The encoded batch in hex, from which the batch id is computed. */
+  /**
+   * The encoded batch in hex, from which its id is computed. With fair order, it includes the
+   * arrival reports. @schema hex
+   */
   bytes: string
-  transactions: { txId: Id; transaction: unknown }[]
+  /** The transactions, in order. */
+  transactions: {
+    /** Its id. */
+    txId: Id
+    /** Its fields. @schema Transaction */
+    transaction: unknown
+  }[]
   /** With fair order, the indexes of the transactions that another batch has executed. */
   duplicates?: number[]
+  /** The progress of the batch at this node. */
   status: BatchStatus
+  /** For each key, the position of the batch on that key, from 1. Empty until execution. */
   position: Record<string, number>
+  /** Whether one round decided the batch. Null if undecided or unknown. */
   path: 'fast' | 'slow' | null
+  /** The Paxos ballot that decided the batch. */
   ballot: number | null
-  /** The ordering score as a fraction of all signers. */
+  /**
+   * The batch’s [ordering score](docs/glossary.md#votes-and-the-order), from 0 to 1. @schema number
+   */
   score: number | null
   /** The number of votes that were counted for the decision. */
   votes: number | null
@@ -47,27 +66,60 @@ export interface BatchResponse {
    * put it before this batch.
    */
   inc: Record<Id, number>
-  ownVote: { view: unknown; signature: string } | null
+  /** This signer’s vote, if it has voted. */
+  ownVote: {
+    /** The vote. @schema ArrivalView */
+    view: unknown
+    /** The signature. @schema BlsSignature */
+    signature: string
+  } | null
+  /** The highest ballot that this signer has promised. @schema integer */
   promised: number
-  /** The latest order that this signer accepted. */
-  accepted: unknown
-  certificate: unknown
+  /** The latest order that this signer has accepted. @schema Order */
+  accepted: unknown | null
+  /** The certificate. Null until the batch is committed. @schema Certificate */
+  certificate: unknown | null
+  /** The digest of the certificate. */
   certificateId: Id | null
-  value: unknown
+  /** The decided value. @schema DecidedValue */
+  value: unknown | null
   /** The batch or key height that this committed batch must wait for before it can be executed. */
-  waitingFor: { batchId: Id } | { key: string; height: number } | null
+  waitingFor:
+    | {
+        /** A batch that must be executed first. */
+        batchId: Id
+      }
+    | {
+        /** A key whose log must grow first. */
+        key: string
+        /** The height that the log must reach. */
+        height: number
+      }
+    | null
+  /** The phases that this node has timed. */
   phases: Phases
+  /** The time from the arrival of the batch at this node until its execution. @schema number */
   totalMs: number | null
 }
 
 /** A certificate with everything that is needed to verify it offline, except the manifest. */
 export interface CertificateResponse {
+  /** The id of the cluster. */
   clusterId: Id
+  /** The id of the batch. */
   batchId: Id
+  /** The dependency keys of all transactions of the batch. */
   keys: string[]
+  /**
+   * The encoded batch in hex, from which its id is computed. With fair order, it includes the
+   * arrival reports. @schema hex
+   */
   batch: string
+  /** The certificate. @schema Certificate */
   certificate: unknown
+  /** The digest of the certificate. */
   certificateId: Id
+  /** The decided value. @schema DecidedValue */
   value: unknown
 }
 
@@ -82,26 +134,33 @@ export interface DescriptionResponse extends BatchDescription {
  * is null if there was no phase 3 or the node no longer has the timing.
  */
 export interface GroupBatch extends DescriptionResponse {
+  /** The duration of phase 3, if there was one and the node still has the timing. @schema number */
   phase3Ms: number | null
-  /** The id of the batch's first transaction, and the number of its transactions. */
-  transactions: { first: Id | null; count: number }
+  /** The transactions of the batch. */
+  transactions: {
+    /** The id of the first one. */
+    first: Id | null
+    /** Their number. */
+    count: number
+  }
 }
 
 /** The batches of one diagram, oldest first. All belong to the same epoch. */
 export interface GroupResponse {
+  /** The batches, oldest first. All belong to one epoch. */
   batches: GroupBatch[]
 }
 
 /** The timeline of a batch, as one node saw it. */
 export interface TimelineResponse {
+  /** The id of the batch. */
   batchId: Id
   /** The epoch of the batch. Signers are numbered as in its manifest. */
   epoch: number
+  /** The index of the root signer, which proposed the batch. */
   initiator: number
+  /** The progress of the batch at this node. */
   status: BatchStatus
-  /**
-   * The timeline events, with times in milliseconds since 1970 by the node's clock. Null if the
-   * node no longer has them, after a restart or after many newer batches.
-   */
+  /** The events. Null after a restart or after many newer batches. */
   moments: TimelineEvent[] | null
 }

@@ -13,23 +13,40 @@ export interface MachineReport {
   name: string
   /** The number of failures of each method. Methods that never failed are omitted. */
   failures: Partial<Record<MachineCall, number>>
-  lastFailure: { call: MachineCall; txId: Id | null; error: string } | null
-  /**
-   * The number of transactions that took over 250 ms, and the slowest of them. Null after ten
-   * minutes without a slow transaction.
-   */
-  slow: { count: number; txId: Id; ms: number } | null
+  /** The latest failure. */
+  lastFailure: {
+    /** The method. */
+    call: MachineCall
+    /** The transaction, if the call was about one. */
+    txId: Id | null
+    /** The error. */
+    error: string
+  } | null
+  /** The transactions that took over 250 ms. Null after ten minutes without one. */
+  slow: {
+    /** Their number. */
+    count: number
+    /** The slowest one. */
+    txId: Id
+    /** Its duration. @schema number */
+    ms: number
+  } | null
 }
 
 /** A transaction on which the state machine exited, timed out or broke its protocol. */
 export interface FatalTransaction {
+  /** Its id. */
   txId: Id
+  /** What it did to the state machine. */
   reason: string
 }
 
 /** Why a node has stopped executing. A node that executes normally has neither reason. */
 export interface Halt {
-  /** The first 256 fatal transactions that are not yet repaired, in the node's order. */
+  /**
+   * Up to 256 transactions that have [halted the
+   * node](docs/operating/monitoring.md#a-node-is-halted).
+   */
   fatal: FatalTransaction[]
   /** What else execution waits for, such as the file of an upgrade. */
   blocked: string | null
@@ -44,9 +61,9 @@ export interface DivergenceReport {
    * Null until a signer has sent the certified leaves.
    */
   txId: Id | null
-  /** The key whose value differs; null if a receipt differs. */
+  /** The key whose value differs. Null if a receipt differs. */
   key: string | null
-  /** When the node found the difference, in ISO 8601. */
+  /** When the node found the difference, in ISO 8601. @schema dateTime */
   since: string
 }
 
@@ -54,7 +71,7 @@ export interface DivergenceReport {
 export interface MachineStatus extends MachineReport, Partial<Halt> {
   /** The number of ordered batches whose execution has not finished. */
   lag?: number
-  /** The number of upgrades and repairs among those batches. */
+  /** The number of upgrades and repairs among these batches. */
   pendingSteps?: number
   /** How the node's results differ from certified ones; null if no difference is known. */
   divergence?: DivergenceReport | null

@@ -10,6 +10,7 @@ export const MAX_KEYS_PER_READ = 64
 
 /** A proof of the facts in a response, or the reason why the node has none. */
 export interface ProofFields {
+  /** With `prove`: the proof, or null if the node could not get one. */
   proof: Proof | null
   /** Present exactly if `proof` is null. The text is for people, and nothing proves it. */
   unproved?: string
@@ -17,10 +18,13 @@ export interface ProofFields {
 
 /** The fields of a batch fact. */
 export interface ProvedBatch {
+  /** The id of the batch. */
   batchId: Id
+  /** The epoch of the batch. */
   epoch: number
-  /** The index of the root signer. */
+  /** The index of its root signer. */
   initiator: number
+  /** Its number among the batches of that signer. */
   sequence: number
   /** The number of receipt facts of the batch. */
   receipts: number
@@ -31,7 +35,7 @@ export interface ProvedBatch {
  * 0, and then the executed results in the order of the response.
  */
 export interface ReceiptProofFields extends ProofFields {
-  /** The batches of the executed results, each once. Empty if `proof` is null. */
+  /** With `prove`: the batches of the executed results. Empty if `proof` is null. */
   batches: ProvedBatch[]
 }
 
@@ -40,33 +44,48 @@ export interface ReceiptProofFields extends ProofFields {
  * tree numbers the batch 0, then these transactions, and then `repeated`.
  */
 export interface EndOfBatch extends ProofFields {
+  /** The batch. */
   batch: ProvedBatch
   /** The transactions without keys that the node had already executed in another batch. */
-  repeated: { index: number; txId: Id }[]
-  /** The node's cursor after the batch, if the subscriber asked for cursors. */
+  repeated: {
+    /** Its index in the batch. */
+    index: number
+    /** Its id. */
+    txId: Id
+  }[]
+  /** In a subscription, at the end of a batch: the value of `after` with which to resume. */
   reached?: string
+  /** In a subscription, at the end of a batch: the value of `history` with which to resume. */
   history?: string
 }
 
 /** The response to `GET /api/values`. With `prove`, the tree numbers `values` from 0. */
 export interface ValuesResponse extends Partial<ProofFields> {
+  /** The values, in the order of the request. */
   values: KeyValue[]
-  /** As in the response to a query. */
+  /** The number of batches that the state includes. */
   executed: number
+  /**
+   * The state includes everything that was committed more than this long ago. Null if the node
+   * cannot know.
+   */
   ageMs: number | null
   /**
    * The code that answers queries from these values: the name of a built-in state machine,
    * `default`, or `own` for that of a user's state machine.
    */
   queries: string
-  /** The time at which the node would judge an expiry, in Unix milliseconds. */
+  /** The time at which the node would judge an expiry, in Unix milliseconds. @schema number */
   timeMs: number
 }
 
 /** The stored value of a key after the batch at a height of its log. */
 export interface KeyValue {
+  /** The key. */
   key: string
+  /** The epoch in which the key had this value. */
   epoch: number
+  /** The number of batches that had been executed on the key. */
   height: number
   /** The stored canonical JSON text, or null if the key has no value. */
   text: string | null

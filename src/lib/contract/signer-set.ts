@@ -2,9 +2,13 @@
 
 /** The injected faults of the link to one signer. Delay and loss affect only outgoing frames. */
 export interface LinkFault {
+  /** The signer at the other end. */
   signer: number
+  /** Whether nothing is sent or received. */
   cut: boolean
+  /** The delay of each outgoing message. @schema delay */
   delayMs: number
+  /** How many of 1,000 outgoing messages are lost. @schema perMille */
   lossPerMille: number
 }
 
@@ -13,7 +17,9 @@ export interface LinkFault {
  * earlier releases omit the optional fields.
  */
 export interface SignerSetResponse {
+  /** The signers, in the order of the manifest. */
   signers: {
+    /** The BLS public key. @schema hex48 */
     publicKey: string
     /** The signer's link address in the responding signer's addresses file; null if it has none. */
     address: string | null
@@ -26,13 +32,16 @@ export interface SignerSetResponse {
     /** The capabilities that the signer listed when its link opened; null if there is no link. */
     capabilities?: readonly string[] | null
   }[]
-  /** The connected peers that cannot follow a version 2 reconfiguration. */
-  outdatedPeers?: { linkKey: string; address: string }[]
-  /** The connected peers that cannot follow an upgrade or repair of the state machine. */
-  peersWithoutUpgrades?: { linkKey: string; address: string }[]
-  /** The connected peers that cannot run a keyed file under the newest rules. */
-  peersWithOlderRules?: { linkKey: string; address: string }[]
-  /** Why the history is too large for a version 1 reconfiguration; null if it is not. */
+  /** The peers that lack the capability `reconfiguration-v2`. */
+  outdatedPeers?: ConnectedPeer[]
+  /** The peers that lack the capability `machine-upgrade`. */
+  peersWithoutUpgrades?: ConnectedPeer[]
+  /** The peers that lack the capability `keyed-rules-4`. */
+  peersWithOlderRules?: ConnectedPeer[]
+  /**
+   * Null unless the history is too large for a [version 1
+   * reconfiguration](docs/operating/reconfiguration.md).
+   */
   version1Problem?: string | null
 }
 
@@ -40,6 +49,7 @@ export interface SignerSetResponse {
 export interface ReconfigurationsResponse {
   /** The epoch to which the chain leads. */
   epoch: number
+  /** The steps, oldest first. @schema Reconfiguration */
   reconfigurations: unknown[]
   /** The height at which the key logs of `epoch` begin. Present only for the current epoch. */
   heightOffset?: number
@@ -47,33 +57,45 @@ export interface ReconfigurationsResponse {
 
 /** The 50th, 95th and 99th percentile of a latency, in milliseconds. */
 export interface Percentiles {
+  /** The median. @schema number */
   p50: number
+  /** The 95th percentile. @schema number */
   p95: number
+  /** The 99th percentile. @schema number */
   p99: number
 }
 
 /** Statistics on how the signers participate in decisions, as one node sees them. */
 export interface ParticipationResponse {
-  /** This node's votes on recent batches. `missed` counts batches executed without its vote. */
-  votes: { given: number; missed: number }
-  /**
-   * The time from the arrival of a batch at this node until its own vote, the decision and the
-   * execution. Null if the node has no recent timings.
-   */
-  latencyMs: { vote: Percentiles | null; commit: Percentiles | null; execute: Percentiles | null }
-  /** How many of the latest decisions of this epoch were counted. */
+  /** This node’s votes on recent batches. */
+  votes: {
+    /** The batches on which it voted. */
+    given: number
+    /** The batches that were executed without its vote. */
+    missed: number
+  }
+  /** The time from the arrival of a batch at this node. A field is null without recent timings. */
+  latencyMs: {
+    /** Until its own vote. */
+    vote: Percentiles | null
+    /** Until the decision. */
+    commit: Percentiles | null
+    /** Until the execution. */
+    execute: Percentiles | null
+  }
+  /** How many of the latest certificates were counted, at most 32. */
   decisions: number
-  /**
-   * How many of these decisions were contested: no quorum of signers voted the same arrival view.
-   * Nodes of earlier releases do not report it.
-   */
+  /** How many of these batches did not get identical votes from a quorum. */
   contested?: number
-  /**
-   * For each signer, the number of counted certificates that include it, and the number of
-   * consecutive latest certificates that do not. A certificate needs only a quorum, so a correct
-   * signer may be missing from some.
-   */
-  signers: { signer: number; counted: number; missingInARow: number }[]
+  /** A certificate needs only a quorum, so an honest signer may be missing from some. */
+  signers: {
+    /** The signer. */
+    signer: number
+    /** The number of certificates that include it. */
+    counted: number
+    /** The number of consecutive latest certificates that do not. */
+    missingInARow: number
+  }[]
 }
 
 /** The maximum injected delay, in milliseconds. */
@@ -81,3 +103,11 @@ export const MAX_DELAY_MS = 60_000
 
 /** The denominator of loss rates: they are given in thousandths. */
 export const LOSS_DENOMINATOR = 1000
+
+/** A peer that has a link to a signer. */
+export interface ConnectedPeer {
+  /** The peer’s public link key. @schema hex32 */
+  linkKey: string
+  /** The address from which it has connected. */
+  address: string
+}

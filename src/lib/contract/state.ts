@@ -3,10 +3,14 @@ import type { Id } from '../base/bytes.js'
 
 /** The response to GET /api/state-digest. */
 export interface StateDigestResponse {
-  /** `cursor` for the requested state. The node's own state is `current` or `stale`. */
+  /**
+   * `cursor` for the requested state. Otherwise the state is the node’s own, and `current` if the
+   * node has caught up.
+   */
   at: 'cursor' | 'current' | 'stale'
+  /** The state machine, as a manifest names it. */
   machine: string
-  /** Null if the state machine has no digest at the moment. */
+  /** The digest, or null if the state machine has none at the moment. */
   digest: Id | null
   /** The state includes this many of the first batches in the node's order. */
   batches: number
@@ -14,8 +18,11 @@ export interface StateDigestResponse {
 
 /** One transaction in the response to GET /api/machine. */
 export interface HistoryEntry {
+  /** The id of the transaction. */
   txId: Id
+  /** Its batch. */
   batchId: Id
+  /** Its index in the batch. */
   index: number
   /** A digest of the logs of the transaction's keys up to its batch; empty if it has no keys. */
   order: string
@@ -27,15 +34,24 @@ export interface HistoryEntry {
 
 /** The response to GET /api/machine. */
 export interface HistoryResponse {
+  /** The name of the state machine. */
   name: string
   /** Whether `transactions` lists every transaction that was ever executed. */
   isWhole: boolean
-  /**
-   * The state before the first listed transaction: the XOR of the ids of all transactions executed
-   * until then, and the state digest if it is known.
-   */
-  before: { sum: Id; digest: Id | null }
+  /** The state before the first listed transaction. */
+  before: {
+    /** The XOR of the ids of all executed transactions. */
+    sum: Id
+    /** The digest of the state, if it is known. */
+    digest: Id | null
+  }
+  /** The latest executed transactions. */
   transactions: HistoryEntry[]
-  /** The XOR of the ids of all executed transactions, and the digest of the current state. */
-  now: { sum: Id; digest: Id }
+  /** The current state. */
+  now: {
+    /** The XOR of the ids of all executed transactions. */
+    sum: Id
+    /** The digest of the state. */
+    digest: Id
+  }
 }

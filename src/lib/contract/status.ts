@@ -17,24 +17,31 @@ export interface LinkProblem {
 
 /** How much of one limit a node has used. */
 export interface LimitUsage {
-  /** The name of the limit. A later release may report further names. */
+  /** The [limit](docs/reference/limits.md#limits-that-a-running-cluster-can-reach). */
   name: string
-  /** The sink or signer that the entry is about; null if it is about the node itself. */
+  /** The sink or signer that blocks pruning, and otherwise null. */
   subject: string | null
+  /** The usage, in the unit of the limit. @schema number */
   used: number
+  /** The value of the limit. @schema number */
   max: number
 }
 
 /** A suspicion about one signer, as a node's status reports it. */
 export interface Suspicion {
+  /** The suspected signer. */
   signer: number
+  /** The kind of behaviour. */
   kind: SuspicionKind
+  /** The observation, for people. */
   reason: string
+  /** The number of observations. */
   count: number
-  /** The times of the first and the latest observation, in ISO 8601. */
+  /** The time of the first one. @schema dateTime */
   since: string
+  /** The time of the latest one. @schema dateTime */
   last: string
-  /** The ids of the latest batches for which the behaviour was observed. */
+  /** The latest batches that were affected. */
   batchIds: Id[]
 }
 
@@ -50,31 +57,44 @@ export type SinkState = 'connecting' | 'ready' | 'waiting' | 'failing' | 'stoppe
 
 /** A sink's entry in the node status. It contains no credentials. */
 export interface SinkStatus {
+  /** The name of the sink. */
   name: string
+  /** The kind of sink. */
   type: string
-  /** The sink's destination: a file, a database or a web origin. */
+  /** The destination, without credentials. */
   target: string
+  /** The state of the sink. */
   state: SinkState
   /** The number of transactions in the sink; null until the sink has been opened. */
   position: number | null
-  /** The number of executed transactions that the sink lacks; null if `position` is null. */
+  /**
+   * The number of executed transactions that the sink lacks. Negative if it is ahead.
+   * @schema integer
+   */
   behind: number | null
   /** The most recent error; null once the sink is ready. */
   lastError: string | null
-  /** When the sink entered this state, in ISO 8601. */
+  /** When the sink entered this state, in ISO 8601. @schema dateTime */
   since: string
 }
 
 /** The status fields that signers and peers have in common. */
 export interface NodeStatus {
+  /** The id of the cluster, which every transaction id covers. */
   clusterId: Id
+  /** The name of the cluster. */
   cluster: string
+  /** The node’s version of musig. */
   version: string
-  /** The names of the optional API features that the node supports. */
+  /** The node’s [capabilities](docs/api.md#versions-and-capabilities). */
   capabilities: readonly string[]
+  /** The id of the node’s process. */
   pid: number
+  /** The time since the node started. */
   uptimeMs: number
+  /** The number of signers. */
   n: number
+  /** The number of signers that a decision needs. */
   quorum: number
   /** Present only in a cluster with fair order. */
   order?: 'fair'
@@ -89,32 +109,25 @@ export interface NodeStatus {
   beyondReach: Id | null
   /** The number of executed batches. */
   executed: number
+  /** The number of executed transactions. */
   transactions: number
   /** The size of the node's store on disk. */
   storeBytes: number
   /** How much of each limit the node has used. Nodes of earlier releases do not report it. */
   limits?: LimitUsage[]
-  /**
-   * A digest of the order of the batches on each key. With `ledger/3`, `documents/4`, `append/3`
-   * and later versions it equals `epochOrderDigest`. In other clusters its cost grows with the
-   * number of keys.
-   */
+  /** A [digest](docs/operating/monitoring.md#comparing-nodes) of the order on every key. */
   orderDigest: Id
-  /**
-   * A digest of the order of the current epoch's batches, which the node maintains incrementally.
-   * Nodes of earlier releases do not report it.
-   */
+  /** A digest of the order of the current epoch’s batches. */
   epochOrderDigest?: Id
-  /**
-   * A digest of the set of executed batches, independent of their order. Null while the state
-   * machine has not applied all of them.
-   */
+  /** A digest of the set of executed batches. Null while execution lags. */
   executedDigest: Id | null
+  /** A digest of the state. */
   machineDigest: Id
   /** A report on the node's state machine. */
   machine: MachineStatus
   /** The digests of the state machine files in the node's store. Earlier releases omit them. */
   machineFiles?: string[]
+  /** The implementation of BLS signatures. */
   bls: string
   /** Suspicious behaviour of signers that the node observed but cannot prove. */
   suspicion: Suspicion[]
@@ -128,21 +141,24 @@ export type Brief<P extends NodeStatus> = Omit<P, 'orderDigest' | 'executedDiges
 
 /** The section `clock` of a signer's status. */
 export interface ClockStatus {
-  /** The signer's estimate of cluster time, in Unix milliseconds. */
+  /** The signer's estimate of cluster time, in Unix milliseconds. @schema number */
   timeMs: number
   /** Whether the clocks of a quorum have confirmed the estimate. */
   confirmed: boolean
   /**
    * By signer index, how many milliseconds that signer's clock is at least ahead of cluster time
-   * (negative: behind). Null if the clock has not been measured.
+   * (negative: behind). Null if the clock has not been measured. @schema number
    */
   skewMs: (number | null)[]
 }
 
 /** A transaction that a signer has accepted and not finished. A batch is named by its first one. */
 export interface Wait {
+  /** The transaction, or the first transaction of the batch. */
   txId: Id
+  /** What it waits for. */
   awaits: 'batch' | 'decision' | 'predecessor' | 'epoch' | 'execution'
+  /** How long it has waited at this signer. */
   waitedMs: number
 }
 
@@ -178,22 +194,29 @@ export type Health =
 
 /** A summary of stored evidence against provably faulty signers, without the signatures. */
 export interface EvidenceSummary {
+  /** The kind of violation. */
   kind: EvidenceKind
+  /** The provably faulty signers. */
   signers: number[]
+  /** The batches that the evidence is about. */
   batchIds: Id[]
-  /** The path of the evidence file, relative to the store's folder. */
+  /** The path in the store. `GET /api/evidence/{file}` takes its last segment. */
   file: string
-  /** When the evidence was found, in ISO 8601. */
+  /** When the evidence was found, in ISO 8601. @schema dateTime */
   since: string
 }
 
 /** A signer's status. */
 export interface SignerStatusResponse extends NodeStatus {
+  /** The signer’s index, or −1 outside the signer set. @schema integer */
   index: number
+  /** The signer’s name. */
   name: string
+  /** The signer’s BLS public key. @schema hex48 */
   publicKey: string
-  /** The current epoch. `evictedIn` is the epoch in which this signer was evicted, if it was. */
+  /** The current epoch. */
   epoch: number
+  /** The epoch in which the signer was evicted. */
   evictedIn: number | null
   /** The number of peers that are connected to this signer. */
   peers: number
@@ -206,10 +229,11 @@ export interface SignerStatusResponse extends NodeStatus {
    * the other signers and signs nothing.
    */
   lost: string | null
-  /** The progress of recovery from state loss, once the operator has accepted the loss. */
+  /** Null unless the signer is recovering from state loss. */
   returning: StateRecoveryProgress | null
   /** The progress of state sync; null if no state sync is running. */
   beginning: StateSyncProgress | null
+  /** The number of batches that are received, but not committed. */
   undecided: number
   /** The work that has waited longest; null if nothing waits. Earlier releases omit it. */
   oldestWait?: Wait | null
@@ -238,23 +262,28 @@ export type PeerHealth = 'level' | 'behind' | 'no signer' | 'left behind' | 'beg
 
 /** A peer's status. */
 export interface PeerStatusResponse extends NodeStatus {
+  /** Only a peer’s status has this field. */
   role: 'peer'
-  /** The peer's public link key, in hex. */
+  /** The peer's public link key, in hex. @schema hex32 */
   key: string
+  /** Whether the peer keeps up with the signers. */
   health: PeerHealth
   /**
    * How many signers must report the same log before the peer executes a batch. With 0, the batch's
    * certificate is enough.
    */
   confirm: number
+  /** The signers that the peer follows. */
   follows: number[]
-  /** The signers that sent invalid data and are temporarily ignored. */
+  /** The signers that sent invalid data, and are ignored for a while. */
   distrusted: number[]
-  /**
-   * The number of executed batches that each signer reports. Null if the signer has not reported
-   * since it connected, or is ignored.
-   */
-  signers: { index: number; executed: number | null }[]
+  /** The progress of the followed signers. */
+  signers: {
+    /** The signer. */
+    index: number
+    /** The number of executed batches that it has reported. */
+    executed: number | null
+  }[]
   /** The number of batches that wait for earlier batches or for confirmation. */
   waiting: number
   /**
@@ -262,7 +291,10 @@ export interface PeerStatusResponse extends NodeStatus {
    * if too few signers have reported their counts.
    */
   behind: number | null
-  /** Milliseconds since the peer was last caught up: 0 if it is now, and null if it never was. */
+  /**
+   * Milliseconds since the peer was last caught up: 0 if it is now, and null if it never was.
+   * @schema number
+   */
   behindMs: number | null
   /** The progress of state sync; null if no state sync is running. */
   beginning: StateSyncProgress | null

@@ -10,15 +10,17 @@ import { readJson } from '../machines/deterministic-json.js'
 export interface TransactionContent {
   /** The dependency keys, sorted. */
   keys: string[]
-  /** The sender's public key in hex, or null for an unsigned transaction. */
+  /**
+   * The sender’s Ed25519 public key in hex, or null if the transaction is unsigned. @schema hex32
+   */
   client: string | null
-  /** The nonce in hex. */
+  /** 1 to 32 bytes in hex that distinguish otherwise identical transactions. @schema nonce */
   nonce: string
   /** The expiry in Unix seconds. */
   expiry: number | null
   /** The size of the payload. */
   payloadBytes: number
-  /** The payload in hex. A list leaves out large payloads. */
+  /** The payload in hex. A page leaves it out above 4096 bytes. @schema hex */
   payload?: string
   /** The parsed payload, if the payload is JSON that all parsers interpret identically. */
   json?: unknown

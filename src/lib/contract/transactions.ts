@@ -10,6 +10,7 @@ import type { TransactionContent } from './transaction-content.js'
  * and subscriptions add what the transaction was and when, if the node has its batch.
  */
 export interface TransactionResult extends Partial<TransactionContent> {
+  /** The id of the transaction. */
   txId: Id
   /**
    * The id of the transaction's batch. Null while the transaction waits for a batch, if it was
@@ -17,42 +18,51 @@ export interface TransactionResult extends Partial<TransactionContent> {
    */
   batchId: Id | null
   /**
-   * The transaction's position in the order: for each of its dependency keys, the height of its
-   * batch in that key's log. Covers all keys of the batch if the batch was pruned. Empty until the
-   * transaction is executed.
+   * For each key of the transaction, the position of its batch on that key, from 1. Covers all keys
+   * of the batch if the batch was pruned. Empty until execution.
    */
   position: Record<string, number>
   /** The transaction's index in its batch; null until it is executed. */
   index: number | null
+  /** `committed` means decided, but not yet executed. A `rejected` transaction is invalid. */
   status: BatchStatus | 'rejected'
   /**
    * Whether the batch was decided on the fast or the slow path. Null before the decision, and if a
    * peer knows the batch only from a snapshot.
    */
   path: 'fast' | 'slow' | null
+  /** The Paxos ballot that decided the batch. */
   ballot: number | null
-  /** The ordering score as a fraction of all signers. */
+  /**
+   * The batch’s [ordering score](docs/glossary.md#votes-and-the-order), from 0 to 1. @schema number
+   */
   score: number | null
   /** The number of votes that were counted for the decision. */
   votes: number | null
+  /** The state machine’s result. Null until execution. */
   receipt: Receipt | null
   /**
    * Milliseconds until this node executed the transaction, measured from its submission here, or
    * from when this node first saw it if it was submitted to another signer. Null if it was executed
-   * before this node last started.
+   * before this node last started. @schema number
    */
   latencyMs: number | null
+  /** The phases that this node has timed. */
   phases: Phases
   /** Why the transaction was rejected as invalid. Present only if `status` is `rejected`. */
   reason?: string
-  /** The batch's timestamp from its root signer's clock, in Unix seconds. */
+  /** The batch’s timestamp in Unix seconds, by its root signer’s clock. No proof covers it. */
   time?: number
-  /** The execution time in Unix milliseconds, once the batch is executed under a time bound. */
+  /**
+   * With a time bound, the [execution time](docs/protocol/time.md) in Unix milliseconds. No proof
+   * covers it.
+   */
   timeMs?: number
 }
 
 /** A page of the list of transactions, newest first. */
 export interface TransactionPage {
+  /** The transactions, newest first. */
   transactions: TransactionResult[]
   /** The value of `before` for the next page, or null if this page is the last. */
   next: Id | null

@@ -37,10 +37,15 @@ export type TimelineEventKind =
  * undefined if the event does not belong to one ballot.
  */
 export interface TimelineEvent {
+  /** The kind of event. `locked` means committed, but not yet final. */
   readonly what: TimelineEventKind
-  /** The time of the event on the signer's clock, in milliseconds. */
+  /**
+   * The time in milliseconds by the node’s clock. In a response it is a Unix time. @schema number
+   */
   readonly at: number
+  /** The other signer that was involved. */
   readonly signer?: number
+  /** The ballot to which the event belongs. */
   readonly ballot?: number
 }
 

@@ -245,8 +245,8 @@ test('a malformed status counts as no response of that signer', async () => {
     ...['name', 'epoch', 'connected', 'executed', 'orderDigest', 'machineDigest'].map((name) => ({ [name]: odd })),
     { health: 'no quorum', faults: [null] },
     { returning: { awaits: 1 } },
-    { machine: { failures: {}, lastFailure: { call: odd }, slow: null } },
-    { machine: { failures: {}, lastFailure: null, slow: null, fatal: [{ txId: 'ab', reason: odd }] } },
+    { machine: { name: 'own', failures: {}, lastFailure: { call: odd }, slow: null } },
+    { machine: { name: 'own', failures: {}, lastFailure: null, slow: null, fatal: [{ txId: 'ab', reason: odd }] } },
     { evidence: [{ file: 1 }] },
     { suspicion: 1 },
   ]
@@ -264,7 +264,14 @@ test('a malformed status counts as no response of that signer', async () => {
 
 test('a cluster is halted only if too few signers are ready, and its warnings name the fatal transaction', async () => {
   const txId = 'ab'.repeat(32)
-  const machine = { failures: {}, lastFailure: null, slow: null, fatal: [{ txId, reason: 'it exited' }], blocked: null }
+  const machine = {
+    name: 'own',
+    failures: {},
+    lastFailure: null,
+    slow: null,
+    fatal: [{ txId, reason: 'it exited' }],
+    blocked: null,
+  }
   overrides[4] = { status: statusOf(4, { health: 'halted', machine }) }
   const alone = await remoteStatus()
   assert.equal([alone.ready, alone.halted], [true, false])

@@ -16,6 +16,7 @@ import type { Batch } from './transaction.js'
 export interface BatchPriority {
   /** The position of the batch's root signer in the priority list of the epoch. */
   rank: number
+  /** The number of the batch among those of its root signer. */
   sequence: number
 }
 

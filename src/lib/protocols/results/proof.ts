@@ -24,12 +24,16 @@ export const PROOF_LIMITS = { depth: 32, pairs: 2 ** 19 } as const
 export interface Proof {
   /** The epoch in which the signers signed. The facts may be older. */
   epoch: number
-  /** The bitmap of the signers, in hex. */
+  /** The bitmap of the signers, in hex. @schema Bitmap */
   signers: string
-  /** Present only in a link proof, which a node sends only on request. */
+  /** Only with `linkProof`: the signers signed with their link keys. */
   keys?: 'link'
-  /** Their aggregate BLS signature in hex, or in a link proof their concatenated signatures. */
+  /**
+   * Their aggregate BLS signature, or with `keys` their concatenated Ed25519 signatures.
+   * @schema hex
+   */
   signature: string
+  /** The paths from the facts to the signed root. @schema ProofTree */
   tree: PrunedTree
 }
 

@@ -57,14 +57,17 @@ type Phase =
  * it (`fetching`), and verifies it (`rehearsing`) until enough signers confirm it.
  */
 export interface StateSyncProgress {
+  /** The phase. `rehearsing` is verification. */
   phase: 'choosing' | 'asking' | 'fetching' | 'rehearsing' | 'over'
   /** The signer that provides the snapshot. */
   signer: number | null
-  /** The number of bytes downloaded so far, and the total size of the snapshot. */
+  /** The bytes downloaded so far. */
   bytes: number
+  /** The size of the snapshot. */
   ofBytes: number
-  /** The number of signers that have confirmed the snapshot, and the number required. */
+  /** The number of signers that have confirmed the snapshot. */
   confirmed: number
+  /** The number of confirmations required. */
   needed: number
 }
 

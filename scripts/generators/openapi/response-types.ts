@@ -1,0 +1,152 @@
+/** The types from which `derived-schemas.ts` derives schemas, by their names in openapi.json. */
+
+import type {
+  BatchResponse,
+  CertificateResponse,
+  DescriptionResponse,
+  ExecutedBatchesResponse,
+  GroupBatch,
+  GroupResponse,
+  TimelineResponse,
+} from '../../../src/lib/contract/batches.js'
+import type { DivergenceReport, MachineStatus } from '../../../src/lib/contract/machine-status.js'
+import type { PackedResults } from '../../../src/lib/contract/packed-results.js'
+import type {
+  EndOfBatch,
+  KeyValue,
+  ProvedBatch,
+  ReceiptProofFields,
+  ValuesResponse,
+} from '../../../src/lib/contract/proofs.js'
+import type {
+  ConnectedPeer,
+  LinkFault,
+  ParticipationResponse,
+  Percentiles,
+  ReconfigurationsResponse,
+  SignerSetResponse,
+} from '../../../src/lib/contract/signer-set.js'
+import type { HistoryResponse, StateDigestResponse } from '../../../src/lib/contract/state.js'
+import type {
+  Brief,
+  ClockStatus,
+  EvidenceSummary,
+  Health,
+  LimitUsage,
+  PeerHealth,
+  PeerStatusResponse,
+  SignerStatusResponse,
+  SinkStatus,
+  Suspicion,
+} from '../../../src/lib/contract/status.js'
+import type { TransactionPage, TransactionResult } from '../../../src/lib/contract/transactions.js'
+import type { EvidenceKind } from '../../../src/lib/core/model/evidence.js'
+import type { BatchStatus, DescribedNode, DescribedVotes } from '../../../src/lib/diagnostics/batch-description.js'
+import type { TimelineEvent } from '../../../src/lib/diagnostics/batch-timeline.js'
+import type { Proof } from '../../../src/lib/protocols/results/proof.js'
+import type { StateSyncProgress } from '../../../src/lib/protocols/state-sync/state-sync.js'
+
+export interface ResponseTypes {
+  /**
+   * The status and result of a transaction. Without a proof, it is the unsigned report of one node.
+   * The fields from `keys` to `timeMs` are absent in the response to a submission, with `brief`,
+   * and while the node lacks the batch.
+   */
+  TransactionResult: TransactionResult & Partial<ReceiptProofFields> & Pick<EndOfBatch, 'reached' | 'history'>
+  /** A range of one node’s execution order. */
+  BatchRange: ExecutedBatchesResponse
+  /** Everything that a node knows about a batch. */
+  Batch: BatchResponse
+  /** The file that `musig verify cert` reads. With the manifest, it can be verified offline. */
+  CertificateFile: CertificateResponse
+  /** A group of identical votes. */
+  DescribedVotes: DescribedVotes
+  /** One signer in the tree of a batch. */
+  TreeNode: DescribedNode
+  /** The votes and the tree of a batch, as one node saw them. */
+  BatchDescription: DescriptionResponse
+  /** The description of a batch in a group. */
+  GroupBatch: GroupBatch
+  /** A batch and the nearby conflicting batches. */
+  BatchGroup: GroupResponse
+  /** One protocol event. */
+  TimelineEvent: TimelineEvent
+  /** The protocol events of a batch at one node. */
+  Timeline: TimelineResponse
+  /**
+   * Shows that more signers than may be Byzantine computed the [facts in the
+   * response](docs/api.md#proofs).
+   */
+  Proof: Proof
+  /** What a proof says about a batch. */
+  BatchFact: ProvedBatch
+  /**
+   * With `prove`, the message that [follows the transactions of a
+   * batch](docs/api.md#proofs-in-a-subscription).
+   */
+  EndOfBatch: EndOfBatch
+  /**
+   * The [chain](docs/protocol/epochs.md#the-chain-for-clients) from the manifest of one epoch to
+   * that of a later one.
+   */
+  ReconfigurationChain: ReconfigurationsResponse
+  /** A [kind of violation](docs/protocol/evidence.md#kinds-of-evidence). */
+  EvidenceKind: EvidenceKind
+  /** A connected peer. */
+  ConnectedPeer: ConnectedPeer
+  /** How one signer sees the other nodes. */
+  SignerSet: SignerSetResponse
+  /** Percentiles of a latency, in milliseconds. */
+  Percentiles: Percentiles
+  /** How the signers take part in decisions, as one node sees it. */
+  Participation: ParticipationResponse
+  /** The injected faults of the link to one signer. */
+  LinkFault: LinkFault
+  /** The stored value of a key. */
+  KeyValue: KeyValue
+  /** The [stored values of keys](docs/api.md#proofs-of-values). */
+  ValuesResponse: ValuesResponse
+  /** The digest of a recent state. */
+  StateDigest: StateDigestResponse
+  /**
+   * Digests of recent results, which [show where nodes
+   * diverge](docs/state-machines.md#detecting-divergence).
+   */
+  MachineHistory: HistoryResponse
+  /**
+   * The [state](docs/operating/monitoring.md#node-states) of a signer. Only a signer that is
+   * `ready` can commit.
+   */
+  SignerHealth: Health
+  /**
+   * The [state](docs/operating/monitoring.md#node-states) of a peer. `level` means that it is
+   * caught up.
+   */
+  PeerHealth: PeerHealth
+  /** How a node’s results differ from certified ones. */
+  Divergence: DivergenceReport
+  /** A report on a node’s state machine. */
+  MachineStatus: MachineStatus
+  /** How much of one limit a node has used. */
+  LimitUsage: LimitUsage
+  /** Behaviour that a node observed, but cannot prove. */
+  Suspicion: Suspicion
+  /** The progress of a [sink](docs/sinks.md). */
+  SinkStatus: SinkStatus
+  /** The progress of a start from a snapshot. */
+  StateSyncProgress: StateSyncProgress
+  /** Evidence that a signer has stored. */
+  EvidenceSummary: EvidenceSummary
+  /** [Cluster time](docs/operating/clocks.md) at one signer. */
+  ClockStatus: ClockStatus
+  /** The status of a signer. */
+  SignerStatus: Brief<SignerStatusResponse>
+  /** The status of a peer (a non-voting node). */
+  PeerStatus: Brief<PeerStatusResponse>
+  /** The progress of a batch at one node. `committed` means decided, but not yet executed. */
+  BatchStatus: BatchStatus
+  /** A page of transactions. */
+  TransactionPage: TransactionPage
+  /** The fields that rows share. */
+  SharedFields: PackedResults['shared'][number]
+}
