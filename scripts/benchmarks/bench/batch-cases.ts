@@ -37,7 +37,7 @@ import {
   transactionResponse,
 } from '../../../src/lib/node/api/response-builders.js'
 import { Metrics } from '../../../src/lib/node/process/metrics.js'
-import { reportCommits } from '../../../src/lib/node/process/supervise-execution.js'
+import { reportCommits } from '../../../src/lib/node/process/report-commits.js'
 import { getSigners } from '../../../src/lib/simulator/signer-keys.js'
 import { extend } from '../../../src/lib/storage/record-chain.js'
 import { type MicroCase, uncached } from './micro.js'

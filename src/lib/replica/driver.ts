@@ -1,6 +1,6 @@
 /**
- * The driver runs a `Steppable` (the pure protocol core) in real time. It is responsible for the
- * clock, the timer for `tick` events, message encoding and decoding, stopping after a failure, and
+ * The driver runs a `Steppable` (the pure protocol core) on a clock. It is responsible for
+ * the timer for `tick` events, message encoding and decoding, stopping after a failure, and
  * the order of effects: an effect is performed only after the records that it depends on are
  * durable (protocol/durable-state.md, *A signer's state*). Executed batches are passed to the
  * driver's owner.
@@ -10,7 +10,7 @@
  * append, and their effects are queued for the next append. Records that nothing waits for, such as
  * most certificates, are delayed briefly, so that a batch costs a signer one append instead of two.
  */
-import { performance } from 'node:perf_hooks'
+
 import type { Id } from '../base/bytes.js'
 import { getOrAdd } from '../base/collections.js'
 import { MusigError } from '../base/errors.js'
@@ -29,6 +29,7 @@ import { LIMITS } from '../core/model/protocol-limits.js'
 import type { Transaction } from '../core/model/transaction.js'
 import { encodedRecords, recordCodec } from '../core/model/write-ahead-log-records.js'
 import type { Signing, Store, Transport } from '../storage/interfaces.js'
+import { type CancelTimer, type Clock, systemClock } from '../system/clock.js'
 
 /** A signer's response to a submitted transaction. */
 export type Reply = Extract<Effect, { type: 'reply' }>
@@ -75,8 +76,7 @@ export interface DriverOptions {
    */
   failed: (error: MusigError) => void
   observers?: readonly DriverObserver[]
-  /** A monotonic clock, in milliseconds. */
-  now?: () => number
+  clock?: Clock
   /** The wall clock in Unix seconds, with a fraction. It stamps and checks batches and expiries. */
   time?: () => number
 }
@@ -99,8 +99,6 @@ interface PendingReplies {
  * executed on this node that much later.
  */
 const MAX_WRITE_DELAY_MS = 50
-/** The longest delay that Node's timers support; a timer with a longer delay fires immediately. */
-const MAX_TIMER_MS = 2 ** 31 - 1
 /** A step of the response to a peer ends once it has this many bytes. */
 const RESPONSE_STEP_BYTES = 128 * 1024
 /** Peers are not served while this many bytes of responses to them wait for an append. */
@@ -108,7 +106,7 @@ const MAX_HELD_RESPONSE_BYTES = 1024 * 1024
 
 export class Driver {
   readonly #options: DriverOptions
-  readonly #now: () => number
+  readonly #clock: Clock
   readonly #time: () => number
   readonly #messages: ReturnType<typeof messageCodec>
   readonly #records: ReturnType<typeof recordCodec>
@@ -127,7 +125,7 @@ export class Driver {
   #flushing: Promise<void> | undefined
   /** Ends the delay of the queued records. Undefined unless a write is being delayed. */
   #endWriteDelay: (() => void) | undefined
-  #timer: NodeJS.Timeout | undefined
+  #cancelTick: CancelTimer | undefined
   #timerAt = Number.POSITIVE_INFINITY
   #lastRequest = 0
   /** Callbacks of the reads that wait at the read barrier, by request id. */
@@ -140,8 +138,8 @@ export class Driver {
 
   constructor(options: DriverOptions) {
     this.#options = options
-    this.#now = options.now ?? (() => performance.now())
-    this.#time = options.time ?? (() => Date.now() / 1000)
+    this.#clock = options.clock ?? systemClock
+    this.#time = options.time ?? (() => this.#clock.wallMs() / 1000)
     this.#messages = messageCodec(options.clusterId)
     this.#records = recordCodec(options.clusterId)
     this.#observers = options.observers ?? []
@@ -150,11 +148,11 @@ export class Driver {
   /** Sends the `start` event to the steppable, then opens the links. */
   async start(): Promise<void> {
     this.#started = true
-    this.#step({ type: 'start', now: this.#now(), time: this.#time() })
+    this.#step({ type: 'start', now: this.#clock.now(), time: this.#time() })
     await this.#options.transport.start({
       message: (from, frame) => this.#receive(from, frame),
-      connected: (signer) => this.#step({ type: 'connected', now: this.#now(), signer }),
-      disconnected: (signer) => this.#step({ type: 'disconnected', now: this.#now(), signer }),
+      connected: (signer) => this.#step({ type: 'connected', now: this.#clock.now(), signer }),
+      disconnected: (signer) => this.#step({ type: 'disconnected', now: this.#clock.now(), signer }),
       peers: {
         serve: (peer, frame) => this.#servePeer(peer, frame),
         isBacklogged: () => this.#heldResponseBytes >= MAX_HELD_RESPONSE_BYTES,
@@ -182,7 +180,7 @@ export class Driver {
         resolve,
         reject,
       })
-      this.#step({ type: 'submit', now: this.#now(), requests, time: this.#time(), limitMs, isSentToAll })
+      this.#step({ type: 'submit', now: this.#clock.now(), requests, time: this.#time(), limitMs, isSentToAll })
     })
   }
 
@@ -191,7 +189,7 @@ export class Driver {
    * Returns the ids of the dropped transactions, which this signer will never propose.
    */
   withdraw(txIds: readonly Id[]): readonly Id[] {
-    const effects = this.#step({ type: 'withdraw', now: this.#now(), txIds })
+    const effects = this.#step({ type: 'withdraw', now: this.#clock.now(), txIds })
     return effects.flatMap((effect) => (effect.type === 'withdrawn' ? effect.txIds : []))
   }
 
@@ -204,14 +202,14 @@ export class Driver {
     return new Promise((resolve) => {
       if (this.#failure || this.#stopped || !this.#started) return resolve(false)
       const requestId = ++this.#lastRequest
-      const timer = setTimeout(() => end(false), limitMs)
+      const cancel = this.#clock.setTimer(limitMs, () => end(false))
       const end = (isCaughtUp: boolean) => {
-        clearTimeout(timer)
+        cancel()
         this.#pendingReads.delete(requestId)
         resolve(isCaughtUp)
       }
       this.#pendingReads.set(requestId, end)
-      this.#step({ type: 'level', now: this.#now(), requestId, keys, reached, limitMs })
+      this.#step({ type: 'level', now: this.#clock.now(), requestId, keys, reached, limitMs })
     })
   }
 
@@ -234,7 +232,7 @@ export class Driver {
 
   #receive(from: number, frame: Uint8Array): void {
     const message = this.#decode(from, frame)
-    if (message) this.#step({ type: 'message', now: this.#now(), from, message, time: this.#time() })
+    if (message) this.#step({ type: 'message', now: this.#clock.now(), from, message, time: this.#time() })
   }
 
   /**
@@ -256,7 +254,7 @@ export class Driver {
       }
       const event: Event = {
         type: 'message',
-        now: this.#now(),
+        now: this.#clock.now(),
         from,
         message,
         time: this.#time(),
@@ -329,19 +327,19 @@ export class Driver {
     this.#votesBeingSigned++
     this.#options.signing?.sign(message, (signature) => {
       this.#votesBeingSigned--
-      this.#step({ type: 'signed', now: this.#now(), task, signature })
+      this.#step({ type: 'signed', now: this.#clock.now(), task, signature })
     })
   }
 
   #verify({ task, parts, signature }: Extract<Effect, { type: 'verify' }>): void {
     this.#options.signing?.verify(parts, signature, (holds) =>
-      this.#step({ type: 'verified', now: this.#now(), task, holds }),
+      this.#step({ type: 'verified', now: this.#clock.now(), task, holds }),
     )
   }
 
   /** Performs queued effects, starting at the end of this event-loop turn, until none are left. */
   async #flush(): Promise<void> {
-    await new Promise((resolve) => setImmediate(resolve))
+    await this.#clock.nextTurn()
     try {
       while (this.#queuedEffects.length > 0 && !this.#failure) {
         if (this.#canWait()) await this.#delayWrite()
@@ -374,11 +372,11 @@ export class Driver {
   #delayWrite(): Promise<void> {
     return new Promise((resolve) => {
       const end = () => {
-        clearTimeout(timer)
+        cancel()
         this.#endWriteDelay = undefined
         resolve()
       }
-      const timer = setTimeout(end, MAX_WRITE_DELAY_MS)
+      const cancel = this.#clock.setTimer(MAX_WRITE_DELAY_MS, end)
       this.#endWriteDelay = end
     })
   }
@@ -390,9 +388,9 @@ export class Driver {
     // therefore forwarded before it is stored.
     this.#releaseAll(first < 0 ? turn : turn.slice(0, first))
     if (records.length === 0) return
-    const startedAt = this.#now()
+    const startedAt = this.#clock.now()
     await this.#options.store.append(encodedRecords(this.#records, records))
-    this.#notifyObservers((observer) => observer.appended?.(records.length, this.#now() - startedAt))
+    this.#notifyObservers((observer) => observer.appended?.(records.length, this.#clock.now() - startedAt))
     this.#releaseAll(turn.slice(first))
   }
 
@@ -464,20 +462,20 @@ export class Driver {
     if (due === undefined || due >= this.#timerAt) return
     this.#cancelTimer()
     this.#timerAt = due
-    this.#timer = setTimeout(() => this.#onTimer(), Math.min(MAX_TIMER_MS, Math.max(0, Math.ceil(due - this.#now()))))
+    this.#cancelTick = this.#clock.setTimer(Math.ceil(due - this.#clock.now()), () => this.#onTimer())
   }
 
   #onTimer(): void {
     this.#cancelTimer()
     const due = this.#options.steppable.wakeAt
-    if (due !== undefined && due <= this.#now()) this.#step({ type: 'tick', now: this.#now(), time: this.#time() })
+    if (due !== undefined && due <= this.#clock.now())
+      this.#step({ type: 'tick', now: this.#clock.now(), time: this.#time() })
     // Reschedule even if the tick did not change the steppable's wake-up time.
     this.#scheduleTick()
   }
 
   #cancelTimer(): void {
-    clearTimeout(this.#timer)
-    this.#timer = undefined
+    this.#cancelTick?.()
     this.#timerAt = Number.POSITIVE_INFINITY
   }
 

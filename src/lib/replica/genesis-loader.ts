@@ -2,6 +2,7 @@
  * Gives a starting node its cluster's genesis state (protocol/execution.md, *Genesis state*). The
  * state is the beginning of the node's history, so the store keeps a copy until it is pruned.
  */
+
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -15,6 +16,7 @@ import { openExportFile } from '../execution/state-export-file.js'
 import { isKeyedMachine } from '../machines/state-machine-versions.js'
 import type { Checkpoint, CheckpointName } from '../storage/checkpoint-files.js'
 import type { GenesisEntries } from '../storage/checkpoint-values.js'
+import type { SignerStore } from '../storage/leveldb-record-store.js'
 import { copyPrivateFile } from '../system/private-files.js'
 import { restoreProgressLogger } from './checkpoints/restore-progress.js'
 
@@ -31,6 +33,11 @@ const BASE: CheckpointName = 'base'
 export function lacksGenesisState({ manifest, store, genesisFile }: GenesisConfig): boolean {
   const sources = [genesisFile, join(store, GENESIS_FILE), join(store, BASE)]
   return manifest.genesisState !== undefined && !sources.some((file) => existsSync(file))
+}
+
+/** Whether a store has neither a base checkpoint nor a record. */
+export async function isEmptyStore(store: SignerStore, config: GenesisConfig): Promise<boolean> {
+  return !existsSync(join(config.store, BASE)) && (await store.pointAt(1)) === undefined
 }
 
 /** The error of a node that needs the genesis state and does not have it. */

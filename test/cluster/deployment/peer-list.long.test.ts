@@ -1,6 +1,7 @@
 // runs in CI
 // time limit: 400 s
 /** Who can read from the link ports of signers that run as `musig deploy systemd` installs them. */
+
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pino } from 'pino'
@@ -10,8 +11,8 @@ import { toHex } from '../../../src/lib/base/bytes.js'
 import { readManifest } from '../../../src/lib/core/model/manifest.js'
 import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
 import { ManifestCache } from '../../../src/lib/node/process/manifest-cache.js'
-import { peerLinksTo } from '../../../src/lib/node/signer/catch-up-on-past-epochs.js'
 import { loadConfig } from '../../../src/lib/node/signer/signer-config.js'
+import { SignerNetwork } from '../../../src/lib/node/signer/signer-network.js'
 import { LiveCluster } from '../../commands/live-cluster.js'
 import { freePorts } from '../../node/cluster-fixture.js'
 import { peerStatus } from '../../node/signers-fixture.js'
@@ -130,7 +131,9 @@ test('a joining signer fetches a snapshot without an entry, and an evicted one i
   )
   assert.match(signers.map((signer) => services.logOf(signer)).join(), `"key":"${toHex(config.key.linkKey)}"`)
   const current = readManifest(JSON.parse(readFileSync(grown, 'utf8')))
-  const links = peerLinksTo(current, await config.addresses(), { config, crypto, log: pino({ level: 'silent' }) })
+  const network = new SignerNetwork({ config, crypto, log: pino({ level: 'silent' }) })
+  await network.refresh()
+  const links = network.temporaryLinks(current)
   await links.start({ connected() {}, disconnected() {}, message() {} })
   try {
     await eventually('a current signer has peer links', () => links.connected().length === 2)

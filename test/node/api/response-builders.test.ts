@@ -59,7 +59,8 @@ function setUp() {
     peers: () => 0,
     lost: () => undefined,
     stateRecoveryProgress: () => undefined,
-    isVerifyingLog: () => false,
+    lifeCycle: () => 'running',
+    evictedIn: () => undefined,
     isVoting: () => true,
     beyondReach: () => undefined,
     stateSyncProgress: () => undefined,
@@ -256,21 +257,21 @@ test('a signer is ready if it reaches a quorum, including itself', () => {
   assert.is(healthOf({ ...subject, connected: new Set([1, 2]) }), 'no quorum')
   const connected = new Set([1, 2, 3])
   assert.is(healthOf({ ...subject, connected }), 'ready')
-  assert.is(healthOf({ ...subject, connected, isVerifyingLog: () => true }), 'compares')
-  assert.is(healthOf({ ...subject, connected, lost: () => 'its store' }), 'follows')
+  assert.is(healthOf({ ...subject, connected, lifeCycle: () => 'verifying-log' }), 'compares')
+  assert.is(healthOf({ ...subject, connected, lifeCycle: () => 'lost-records', lost: () => 'its store' }), 'follows')
 })
 
 test('signers that do not vote do not count towards the quorum', () => {
   const subject = { ...setUp().subject, isVoting: (signer: number) => signer !== 3 }
   assert.is(healthOf({ ...subject, connected: new Set([1, 2, 3]) }), 'no quorum')
   assert.is(healthOf({ ...subject, connected: new Set([1, 2, 3, 4]) }), 'ready')
-  assert.is(healthOf({ ...subject, connected: new Set([1, 2, 3]), isVerifyingLog: () => true }), 'compares')
+  assert.is(healthOf({ ...subject, connected: new Set([1, 2, 3]), lifeCycle: () => 'verifying-log' }), 'compares')
 })
 
 test('a joining node reports whether it is able to join', () => {
   const { subject } = setUp()
-  assert.is(healthOf({ ...subject, self: -1 }), 'joining')
-  assert.is(healthOf({ ...subject, self: -1, beyondReach: () => '0'.repeat(64) }), 'left behind')
+  assert.is(healthOf({ ...subject, lifeCycle: () => 'joining' }), 'joining')
+  assert.is(healthOf({ ...subject, lifeCycle: () => 'left-behind' }), 'left behind')
 })
 
 test.run()

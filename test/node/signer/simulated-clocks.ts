@@ -1,6 +1,8 @@
 /** The clock exchanges of several signers, on virtual hosts whose clocks a test can move. */
+
 import type { Message } from '../../../src/lib/core/model/message.js'
 import { ClockExchange } from '../../../src/lib/replica/voting/clock-exchange.js'
+import { systemClock } from '../../../src/lib/system/clock.js'
 
 export const START_MS = 1_800_000_000_000
 export const YEAR_MS = 365 * 86_400_000
@@ -66,9 +68,10 @@ export class SimulatedClocks {
         this.#inFlight.push({ at: this.now + this.delayMs(self, to), from: self, to, message })
       },
       log: { info: () => {}, warn: () => {} },
-      clocks: {
-        monotonic: () => this.now - START_MS + 777 * self - (this.suspendedMs[self] ?? 0),
-        wall: () => this.now + (this.errorMs[self] ?? 0),
+      clock: {
+        ...systemClock,
+        now: () => this.now - START_MS + 777 * self - (this.suspendedMs[self] ?? 0),
+        wallMs: () => this.now + (this.errorMs[self] ?? 0),
       },
     })
   }

@@ -8,12 +8,14 @@ import { toHex } from '../../base/bytes.js'
 import type { Brief, PeerHealth, PeerStatusResponse } from '../../contract/status.js'
 import type { Learner } from '../../protocols/following/learner.js'
 import type { StateSyncProgress } from '../../protocols/state-sync/state-sync.js'
+import type { ReplicaState } from '../../replica/life-cycle.js'
 import { type NodeStatusSource, nodeStatusOf } from './node-status.js'
 
 /** The state of a running peer from which its status is built. */
 export interface PeerStatusSource extends NodeStatusSource {
   key: Uint8Array
-  learner: Pick<Learner, 'linked' | 'distrusted' | 'reportedCounts' | 'furthest' | 'beyondReach' | 'journal'>
+  lifeCycle: () => ReplicaState
+  learner: Pick<Learner, 'linked' | 'distrusted' | 'reportedCounts' | 'furthest' | 'beyondReach'>
   confirm: number
   follow: readonly number[]
   beginning: () => StateSyncProgress | undefined
@@ -47,12 +49,13 @@ export function behindMsOf(state: PeerStatusSource): number | undefined {
 }
 
 export function peerHealthOf(state: PeerStatusSource): PeerHealth {
-  const { learner, caughtUpAt, beginning } = state
-  if (state.results.divergence.report) return 'diverged'
-  if (learner.beyondReach !== undefined) return 'left behind'
-  if (state.executor.queue.isHalted) return 'halted'
+  const { learner, caughtUpAt } = state
+  const current = state.lifeCycle()
+  if (current === 'diverged' || current === 'halted') return current
+  if (current === 'upgrading') return 'halted'
+  if (current === 'left-behind') return 'left behind'
   if (learner.linked.size === 0) return 'no signer'
-  if (beginning()) return 'begins'
+  if (current === 'state-sync') return 'begins'
   return performance.now() - (caughtUpAt() ?? Number.NEGATIVE_INFINITY) < CAUGHT_UP_GRACE_MS ? 'level' : 'behind'
 }
 

@@ -8,7 +8,6 @@ import { bool, type Decoded, fromJson, list, nullable, object, text, uint } from
 import { MusigError } from '../../base/errors.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
-import { signerIndexOf } from '../../core/model/reconfiguration.js'
 import type { LoadedCrypto } from '../../crypto/load-crypto.js'
 import { genesisFileOf } from '../../execution/genesis-state.js'
 import { installStartupFiles } from '../../execution/machine-files.js'
@@ -166,29 +165,4 @@ export async function loadPeer(config: PeerConfig, crypto: LoadedCrypto): Promis
     first,
     sinks,
   }
-}
-
-/** The indexes of the signers that a peer dials in one epoch, and the addresses of all signers. */
-export interface FollowedSigners {
-  follow: number[]
-  addresses: string[]
-}
-
-/**
- * Returns the signers that a peer follows under a later manifest. These are the configured signers
- * or, if one of those has left, all signers with a known address. Throws if the addresses file
- * cannot be read.
- */
-export async function followedIn(
-  { manifest, follow, addresses }: LoadedPeer,
-  current: Manifest,
-): Promise<FollowedSigners> {
-  const book = await addresses()
-  const known = current.signers.map(({ publicKey }) => book.get(toHex(publicKey)) ?? '')
-  const indexes = follow.map((signer) =>
-    signerIndexOf(current, manifest.signers[signer]?.publicKey ?? new Uint8Array()),
-  )
-  const all = known.flatMap((address, signer) => (address === '' ? [] : [signer]))
-  const isChosen = follow.length < manifest.n && !indexes.includes(-1)
-  return { follow: isChosen ? indexes.sort((a, b) => a - b) : all, addresses: known }
 }

@@ -3,6 +3,7 @@
  * code that signer and peer processes share; `running-peer.ts` has the peer itself.
  */
 
+import { SharedTables } from '../../storage/shared-id-tables.js'
 import { NodeSupervisor, type NodeSupervisorOptions } from '../process/node-supervisor.js'
 import { type ProcessOptions, runNodes } from '../process/process-lifecycle.js'
 import { loadPeer, type PeerConfig } from './peer-config.js'
@@ -16,18 +17,17 @@ export function runPeer(peer: PeerConfig, options: ProcessOptions): Promise<numb
   return runNodes(options, async ({ crypto, log, version, failed }) => {
     const config = await loadPeer(peer, crypto)
     const own = log.child({ self: config.name })
-    let first = config.first
-    const latestKnown = {}
-    const start: NodeSupervisorOptions['start'] = ({ startsOver }) =>
-      // Request the snapshot from another signer after each restart, because the previous signer's
-      // snapshot may have caused the restart.
+    const discovered = {}
+    const tables = new SharedTables(config.store)
+    const start: NodeSupervisorOptions['start'] = async ({ startsOver: restart }) =>
       RunningPeer.start({
-        config: { ...config, first: first++ % config.manifest.n },
+        config,
         crypto,
         log: own,
         version,
-        latestKnown,
-        restart: startsOver,
+        discovered,
+        tables: await tables.of(config),
+        restart,
         failed,
       })
     return [new NodeSupervisor({ start, failed })]

@@ -5,6 +5,8 @@
 
 import type { Id } from '../../base/bytes.js'
 import type { Suspicion } from '../../contract/status.js'
+import type { Manifest } from '../../core/model/manifest.js'
+import { signerIndexOf } from '../../core/model/reconfiguration.js'
 
 /** One observation of suspicious behaviour. */
 export type SuspectObservation = Pick<Suspicion, 'signer' | 'kind' | 'reason'> & { batchId: Id | null }
@@ -36,12 +38,13 @@ export class Suspicions {
    * Maps the signer indexes to those of a new epoch, and drops suspicions about signers that have
    * left the signer set.
    */
-  renumber(numberOf: (signer: number) => number | undefined): void {
+  renumber(before: Manifest, now: Manifest): void {
     const all = [...this.#entries.values()]
     this.#entries.clear()
     for (const entry of all) {
-      const signer = numberOf(entry.signer)
-      if (signer !== undefined) this.#entries.set(`${signer} ${entry.reason}`, { ...entry, signer })
+      const suspect = before.signers[entry.signer]
+      const signer = suspect ? signerIndexOf(now, suspect.publicKey) : -1
+      if (signer >= 0) this.#entries.set(`${signer} ${entry.reason}`, { ...entry, signer })
     }
   }
 

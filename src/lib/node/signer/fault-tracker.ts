@@ -68,9 +68,7 @@ export class FaultTracker {
    */
   onEpochStarted(): void {
     const [before, now] = this.#options.manifests().slice(-2)
-    if (!before || !now) return
-    const numbers = new Map(now.signers.map(({ publicKey }, signer) => [toHex(publicKey), signer]))
-    this.suspicions.renumber((signer) => numbers.get(toHex(before.signers[signer]?.publicKey ?? new Uint8Array())))
+    if (before && now) this.suspicions.renumber(before, now)
   }
 
   /**

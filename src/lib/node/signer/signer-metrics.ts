@@ -1,25 +1,26 @@
 /** Registers the signer's metrics whose values are read at each scrape. */
+
+import type { Replica } from '../../replica/replica.js'
 import { isOverdue, stallThresholdOf } from '../api/oldest-wait.js'
 import { healthOf, type SignerStatusSource } from '../api/signer-status.js'
 import type { Metrics } from '../process/metrics.js'
-import type { CurrentEpoch } from './components-of-current-epoch.js'
 import type { FaultTracker } from './fault-tracker.js'
+import type { SignerNetwork } from './signer-network.js'
 
 export function registerSignerMetrics(
   metrics: Metrics,
   state: SignerStatusSource,
-  epoch: CurrentEpoch,
-  faults: FaultTracker,
+  { replica, network, faults }: { replica: Replica; network: SignerNetwork; faults: FaultTracker },
 ): void {
   metrics.watch({
     state,
-    queuedEffects: () => epoch.driver.queueLength,
-    links: () => epoch.transport.metrics,
+    queuedEffects: () => replica.epochs.driver.queueLength,
+    links: () => network.transport.metrics,
     queuedBytes: () =>
-      epoch.transport.connected().reduce((sum, signer) => sum + epoch.transport.queuedBytes(signer), 0),
+      network.transport.connected().reduce((sum, signer) => sum + network.transport.queuedBytes(signer), 0),
   })
   metrics.gauge('musig_connected_signers', 'Signers with a live link to this one', () => state.connected.size)
-  metrics.gauge('musig_connected_peers', 'Peers with a link to this one', () => epoch.transport.peers)
+  metrics.gauge('musig_connected_peers', 'Peers with a link to this one', () => network.transport.peers)
   metrics.gauge('musig_ready', 'Whether this signer is ready to commit transactions (1) or not (0)', () =>
     Number(healthOf(state) === 'ready'),
   )

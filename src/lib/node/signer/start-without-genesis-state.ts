@@ -3,12 +3,16 @@
  * could execute no batch, so it only fetches a snapshot (protocol/execution.md, *Genesis state*).
  * The next incarnation starts from that snapshot.
  */
+
 import { decodeRecord, encodeRecord, recordCodec } from '../../core/model/write-ahead-log-records.js'
 import { missingGenesisState } from '../../replica/genesis-loader.js'
+import { type ConfirmedSnapshot, SnapshotFetcher } from '../../replica/snapshots/snapshot-fetcher.js'
+import { voting } from '../../replica/voting/voting.js'
 import { openStore } from '../../storage/leveldb-record-store.js'
+import { systemClock } from '../../system/clock.js'
 import type { Incarnation } from '../process/node-supervisor.js'
 import type { RunningSignerOptions } from './running-signer-options.js'
-import { type ConfirmedSnapshot, SignerStateSync } from './signer-state-sync.js'
+import { SignerNetwork } from './signer-network.js'
 
 /**
  * Starts the state sync. The operator must have accepted the loss of the records, unless the signer
@@ -40,7 +44,15 @@ export async function startWithoutGenesisState(options: RunningSignerOptions): P
     snapshot = found
     restart()
   }
-  const stateSync = new SignerStateSync({ ...options, isNeeded: () => true, confirmed })
+  const stateSync = new SnapshotFetcher({
+    ...options,
+    ...voting({ config }),
+    clock: systemClock,
+    network: new SignerNetwork(options),
+    sources: () => config.manifest,
+    isNeeded: () => true,
+    confirmed,
+  })
   stateSync.schedule()
   return {
     removePidFile: () => {},

@@ -113,6 +113,14 @@ export class Learner implements Steppable {
     })
   }
 
+  /** Returns the learner of the next epoch. Call this after the journal has entered that epoch. */
+  successor(): Learner {
+    const { manifest, crypto, journal, rules } = this.#ctx
+    const next = new Learner({ manifest, crypto, journal, rules, confirm: this.#confirm })
+    next.#confirmations.takeOver(this.#confirmations)
+    return next
+  }
+
   /** The peer's journal of batches, certificates and key logs. Callers must not modify it. */
   get journal(): Journal {
     return this.#ctx.journal

@@ -3,11 +3,13 @@
  * after enough signers report the same log head for each of the batch's keys. This file tracks the
  * unconfirmed batches, requests log heads from signers, and counts their reports.
  */
+
 import { type Id, toHex } from '../../base/bytes.js'
 import type { ExecutedBatch } from '../../core/events-and-effects.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import type { MessageOf } from '../../core/model/message.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
+import { decodeReconfiguration } from '../../core/model/reconfiguration.js'
 import type { NodeContext } from '../../core/node-context.js'
 
 export interface ConfirmationEvents {
@@ -33,11 +35,10 @@ export class Confirmations {
   readonly #events: ConfirmationEvents
   /** Batches that the peer has ordered but not yet delivered, in local log order. */
   #waiting: ExecutedBatch[] = []
-  /**
-   * Ids of the delivered batches, and for each key the height and head of its last delivered batch.
-   */
-  readonly #delivered = new Set<Id>()
-  readonly #deliveredTips = new Map<string, { height: number; head: string }>()
+  /** The epoch of each delivered batch that a rebuilt log could order again. */
+  #delivered = new Map<Id, number>()
+  /** For each key, the height and head of its last delivered batch. */
+  #deliveredTips = new Map<string, { height: number; head: string }>()
   /** Whether a batch was delivered since the last request for log heads. */
   #hasProgressed = false
   /** For each key and signer, the height up to which the signer's log matches the local log. */
@@ -53,6 +54,23 @@ export class Confirmations {
     this.#ctx = ctx
     this.#needed = needed
     this.#events = events
+  }
+
+  /**
+   * Continues the work of the previous epoch, and forgets what concerns only pruned batches. The
+   * reports are not taken over, because the indexes of the signers may have changed.
+   */
+  takeOver(previous: Confirmations): void {
+    const { logs, epochs, pruned } = this.#ctx.journal
+    this.#waiting = previous.#waiting
+    this.#delivered = previous.#delivered
+    this.#deliveredTips = previous.#deliveredTips
+    const last = epochs.reconfigurations.findLast(({ batchId }) => (logs.positionOf(batchId) ?? -1) < pruned)
+    if (!last) return
+    const firstUnpruned = decodeReconfiguration(last.transaction).epoch
+    for (const [batchId, epoch] of this.#delivered) if (epoch < firstUnpruned) this.#delivered.delete(batchId)
+    for (const [key, { height }] of this.#deliveredTips)
+      if (logs.acrossRestarts.isDiscarded(height)) this.#deliveredTips.delete(key)
   }
 
   /** The number of batches that are ordered but not yet confirmed. */
@@ -80,7 +98,7 @@ export class Confirmations {
   /** Records that a batch is delivered, now or before a restart. */
   markDelivered({ batch, heights }: ExecutedBatch): void {
     for (const [key, height] of heights) this.#deliveredTips.set(key, { height, head: this.#localHead(key, height) })
-    this.#delivered.add(batch.id)
+    this.#delivered.set(batch.id, batch.epoch)
   }
 
   /** Records the whole local log as delivered, because the peer's state came from a snapshot. */
@@ -185,7 +203,8 @@ export class Confirmations {
     for (const [key, height] of executed.heights) {
       const end = this.#deliveredTips.get(key)
       if (Math.max(offset, end?.height ?? 0) !== height - 1) return false
-      if (end && end.head !== this.#localHead(key, end.height)) return false
+      // A tip at or below the offset is from logs that have closed, and may be garbage-collected.
+      if (end && end.height > offset && end.head !== this.#localHead(key, end.height)) return false
       let count = 0
       for (const reported of this.#matchingReports.get(key)?.values() ?? []) if (reported >= height) count++
       if (count < this.#needed) return false

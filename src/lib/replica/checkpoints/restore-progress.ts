@@ -3,12 +3,16 @@
  * can take minutes on a busy host, and operators must see that the process is still working.
  * `cluster up` recognizes these log lines by their text.
  */
+
 import type { KeyLogs } from '../../core/ordering/dependency-key-logs.js'
+import type { Executor } from '../../execution/executor.js'
 
 export const RESTORING = 'restoring the execution history from the store'
 /** The text that earlier releases log instead of `RESTORING`. */
 export const LEGACY_RESTORING = 'takes back what was executed before'
 const EVERY_MS = 2_000
+/** How often a replay checks whether to log its progress, in milliseconds. */
+const PROGRESS_CHECK_MS = 250
 
 type Log = { info(fields: object, message: string): void }
 
@@ -43,4 +47,16 @@ export function restoreHeads(logs: KeyLogs, log: Log): void {
     restored()
     return false
   })
+}
+
+/**
+ * Resolves when the replayed batches are committed, so that a node never serves an older state than
+ * before its restart. It also resolves if execution halts, because a halted node must stay up, and
+ * if a peer was stopped while it rebuilt its log, because the peer must then fetch batches again.
+ */
+export async function finishReplay({ queue }: Executor, log: Log): Promise<void> {
+  const logProgress = restoreProgressLogger(log, () => ({ remaining: queue.lag }))
+  const timer = setInterval(logProgress, PROGRESS_CHECK_MS)
+  await queue.until(() => queue.lag === 0 || queue.isHalted || queue.awaitsJournal)
+  clearInterval(timer)
 }

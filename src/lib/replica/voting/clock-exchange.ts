@@ -2,7 +2,7 @@
  * Measures the other signers' clocks over the links, and responds to their measurements
  * (protocol/clocks.md). It observes the driver's events, and lasts across epochs.
  */
-import { performance } from 'node:perf_hooks'
+
 import type { Logger } from 'pino'
 import { SKEW_WARNING_MS } from '../../base/time.js'
 import type { ClockStatus } from '../../contract/status.js'
@@ -10,8 +10,9 @@ import type { Event } from '../../core/events-and-effects.js'
 import { isLargeCluster } from '../../core/model/large-cluster.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { Message } from '../../core/model/message.js'
+import type { CancelTimer, Clock } from '../../system/clock.js'
 import type { DriverObserver } from '../driver.js'
-import { ClusterTime, type LocalClocks } from './cluster-time.js'
+import { ClusterTime } from './cluster-time.js'
 
 /** How often the own clock is read and unanswered requests are repeated, in milliseconds. */
 const CHECK_MS = 1000
@@ -20,8 +21,6 @@ const MEASURE_EVERY_MS = 30_000
 /** How far the middle clocks may be apart in a cluster without a time bound, in milliseconds. */
 const DEFAULT_TOLERANCE_MS = 10_000
 
-const SYSTEM_CLOCKS: LocalClocks = { monotonic: () => performance.now(), wall: () => Date.now() }
-
 export interface ClockExchangeOptions {
   manifest: () => Pick<Manifest, 'n' | 'quorum' | 'timeBoundMs'>
   self: () => number
@@ -29,20 +28,18 @@ export interface ClockExchangeOptions {
   understands: (signer: number) => boolean
   send: (to: number, message: Message) => void
   log: Pick<Logger, 'info' | 'warn'>
-  clocks?: LocalClocks
+  clock: Clock
 }
 
 export class ClockExchange implements DriverObserver {
   readonly #time: ClusterTime
-  readonly #clocks: LocalClocks
   /** The connected signers that understand clock messages, in the order of their next turn. */
   readonly #signers = new Set<number>()
-  #timer: NodeJS.Timeout | undefined
+  #cancelCheck: CancelTimer | undefined
   #isSkewLogged = false
 
   constructor(private readonly options: ClockExchangeOptions) {
-    this.#clocks = options.clocks ?? SYSTEM_CLOCKS
-    this.#time = new ClusterTime(this.#clocks, () => {
+    this.#time = new ClusterTime(options.clock, () => {
       const { quorum, timeBoundMs = DEFAULT_TOLERANCE_MS } = options.manifest()
       return { quorum, toleranceMs: timeBoundMs }
     })
@@ -50,11 +47,11 @@ export class ClockExchange implements DriverObserver {
 
   start(): void {
     this.check()
-    this.#timer = setInterval(() => this.check(), CHECK_MS).unref()
+    this.#cancelCheck = this.options.clock.setTimer(CHECK_MS, () => this.start(), true)
   }
 
   stop(): void {
-    clearInterval(this.#timer)
+    this.#cancelCheck?.()
   }
 
   /** Returns cluster time, after checking that the own clock has not jumped. */
@@ -66,7 +63,7 @@ export class ClockExchange implements DriverObserver {
   /** The time by which the core stamps and checks, in Unix milliseconds (CLOCK-8). */
   get protocolTimeMs(): number {
     const { timeMs } = this.read()
-    return this.options.manifest().timeBoundMs === undefined ? this.#clocks.wall() : timeMs
+    return this.options.manifest().timeBoundMs === undefined ? this.options.clock.wallMs() : timeMs
   }
 
   status(): ClockStatus {
@@ -122,7 +119,7 @@ export class ClockExchange implements DriverObserver {
 
   #onMessage(from: number, message: Message): void {
     if (message.type === 'clock-request') {
-      const timeMs = Math.max(0, Math.floor(this.#clocks.wall()))
+      const timeMs = Math.max(0, Math.floor(this.options.clock.wallMs()))
       this.options.send(from, { type: 'clock', sentAt: message.sentAt, timeMs })
       if (message.hasJumped && this.#signers.has(from)) this.#request(from, false)
     } else if (message.type === 'clock' && this.#signers.has(from)) {
@@ -132,6 +129,6 @@ export class ClockExchange implements DriverObserver {
   }
 
   #request(signer: number, hasJumped: boolean): void {
-    this.options.send(signer, { type: 'clock-request', sentAt: Math.floor(this.#clocks.monotonic()), hasJumped })
+    this.options.send(signer, { type: 'clock-request', sentAt: Math.floor(this.options.clock.now()), hasJumped })
   }
 }

@@ -3,7 +3,9 @@
  * is kept as an offset from this node's monotonic clock, so a jump of the own wall clock moves
  * neither the other clocks nor the estimate. This file has no I/O; `clock-exchange.ts` has.
  */
+
 import type { ClockStatus } from '../../contract/status.js'
+import type { Clock } from '../../system/clock.js'
 
 /** A sudden change of the own wall clock by more than this is a jump, in milliseconds. */
 const JUMP_MS = 250
@@ -11,13 +13,6 @@ const JUMP_MS = 250
 const RESOLUTION_MS = 2
 /** How fast two clocks are assumed to drift apart at most, in milliseconds per millisecond. */
 const MAX_DRIFT = 0.001
-
-/** A node's two clocks, in milliseconds. */
-export interface LocalClocks {
-  monotonic(): number
-  /** Unix time. */
-  wall(): number
-}
 
 /** What the estimate needs to know about the current epoch. */
 export interface ClockRules {
@@ -44,17 +39,17 @@ export class ClusterTime {
   #wasConfirmed = false
 
   constructor(
-    private readonly clocks: LocalClocks,
+    private readonly clock: Pick<Clock, 'now' | 'wallMs'>,
     private readonly rules: () => ClockRules,
   ) {
-    this.#validFrom = Math.floor(clocks.monotonic())
-    this.#ownOffset = clocks.wall() - clocks.monotonic()
+    this.#validFrom = Math.floor(clock.now())
+    this.#ownOffset = clock.wallMs() - clock.now()
     this.#offset = this.#ownOffset
   }
 
   /** The estimate in Unix milliseconds. It is a guess unless `isConfirmed`. */
   get timeMs(): number {
-    return Math.max(0, Math.round(this.clocks.monotonic() + this.#offset))
+    return Math.max(0, Math.round(this.clock.now() + this.#offset))
   }
 
   /** Whether a quorum has confirmed the estimate since the start and the own clock's last jump. */
@@ -65,7 +60,7 @@ export class ClusterTime {
   /** Returns how long ago a signer's clock was measured, or undefined if it was not. */
   ageOf(signer: number): number | undefined {
     const reading = this.#readings.get(signer)
-    return reading && this.clocks.monotonic() - reading.at
+    return reading && this.clock.now() - reading.at
   }
 
   /**
@@ -73,8 +68,8 @@ export class ClusterTime {
    * because the cause may be a suspended machine, whose monotonic clock stood still (CLOCK-7).
    */
   readOwnClock(): boolean {
-    const now = this.clocks.monotonic()
-    const offset = this.clocks.wall() - now
+    const now = this.clock.now()
+    const offset = this.clock.wallMs() - now
     const changeMs = Math.abs(offset - this.#ownOffset)
     // This runs for every message, and the wall clock shows only whole milliseconds.
     if (changeMs < RESOLUTION_MS) return false
@@ -91,7 +86,7 @@ export class ClusterTime {
 
   /** Records that a signer's clock showed `timeMs` between the monotonic time `sentAt` and now. */
   record(signer: number, sentAt: number, timeMs: number): void {
-    const at = this.clocks.monotonic()
+    const at = this.clock.now()
     if (sentAt < this.#validFrom || sentAt > at) return
     // A clock that shows whole milliseconds may be up to one further.
     const measured = { low: timeMs - at, high: timeMs + 1 - sentAt, at }

@@ -1,24 +1,26 @@
 /**
- * State sync for a signer that lacks batches that the other signers have pruned. It fetches a
- * snapshot as a peer would, over separate peer links, while the signer itself keeps running. Once
- * the snapshot is confirmed, the signer restarts from it.
+ * State sync for a node that lacks batches that the signers have pruned. It fetches a snapshot over
+ * separate peer links, while the node itself keeps running.
  */
+
 import type { MusigError } from '../../base/errors.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
 import type { SnapshotFacts } from '../../core/state-loss/return-by-state-sync.js'
 import { loadMachine } from '../../execution/state-machine-loader.js'
-import type { StateSyncProgress } from '../../protocols/state-sync/state-sync.js'
-import { awaitVersionFile, hasVersionFile, requireVersionFile } from '../../replica/application.js'
-import { Driver } from '../../replica/driver.js'
-import { type SnapshotBaseFactory, StateSyncRunner } from '../../replica/snapshots/state-sync-runner.js'
-import type { PeerTransport } from '../links/connections-from-peer-to-signers.js'
-import { peerLinksTo } from './catch-up-on-past-epochs.js'
-import type { RunningSignerOptions } from './running-signer-options.js'
+import type { StateSync, StateSyncProgress } from '../../protocols/state-sync/state-sync.js'
+import type { CancelTimer } from '../../system/clock.js'
+import { awaitVersionFile, hasVersionFile, requireVersionFile } from '../application.js'
+import { Driver, type DriverObserver } from '../driver.js'
+import type { Links, ReplicaOptions, RoleSettings } from '../options.js'
+import { type SnapshotBaseFactory, StateSyncRunner } from './state-sync-runner.js'
 
-export interface SignerStateSyncOptions
-  extends Pick<RunningSignerOptions, 'config' | 'crypto' | 'log' | 'failed' | 'discovered'> {
-  /** Whether the signer still needs a snapshot. */
+export interface SnapshotFetcherOptions
+  extends Pick<ReplicaOptions, 'config' | 'clock' | 'network' | 'crypto' | 'log' | 'failed'>,
+    Pick<RoleSettings, 'isSigner' | 'publicKey' | 'firstSource' | 'confirm'> {
+  /** Returns the latest manifest that the node knows. */
+  sources: () => Manifest
+  /** Whether the node still needs a snapshot. */
   isNeeded: () => boolean
   /** Called when enough signers have confirmed the snapshot. */
   confirmed: (snapshot: ConfirmedSnapshot) => void
@@ -33,12 +35,12 @@ export interface ConfirmedSnapshot extends SnapshotFacts {
 interface Attempt {
   beginning: StateSyncRunner
   driver: Driver
-  transport: PeerTransport
+  transport: Links
 }
 
 /**
- * The delay before state sync starts, in milliseconds. It gives links to unpruned signers time to
- * open, which can make a snapshot unnecessary.
+ * The delay before a signer starts state sync, in milliseconds. It gives links to unpruned signers
+ * time to open, which can make a snapshot unnecessary.
  */
 const START_DELAY_MS = 2_000
 /** The progress of a state sync that has not contacted a signer yet. */
@@ -51,13 +53,15 @@ export const INITIAL_PROGRESS: StateSyncProgress = {
   needed: 0,
 }
 
-export class SignerStateSync {
-  readonly #options: SignerStateSyncOptions
+export class SnapshotFetcher {
+  /** They observe the steps of every attempt. */
+  readonly observers: DriverObserver[] = []
+  readonly #options: SnapshotFetcherOptions
   /** The latest manifest that a signer has reported. It may list signers that were added later. */
-  #latestManifest: Manifest
+  #reported: Manifest | undefined
   /** The index of the signer from which the next attempt first requests a snapshot. */
   #first: number
-  #timer: NodeJS.Timeout | undefined
+  #timer: CancelTimer | undefined
   #attempt: Attempt | undefined
   /** Resolves when the attempt that is starting or stopping has finished doing so. */
   #transition: Promise<void> = Promise.resolve()
@@ -65,39 +69,47 @@ export class SignerStateSync {
   #cancelFileWait: (() => void) | undefined
   #isStopped = false
 
-  constructor(options: SignerStateSyncOptions) {
+  constructor(options: SnapshotFetcherOptions) {
     this.#options = options
-    this.#latestManifest = options.discovered?.laterEpoch ?? options.config.manifest
-    this.#first = Math.max(0, options.config.self) + 1
+    this.#first = options.firstSource
   }
 
-  /** The progress of the state sync, or undefined while the signer needs no snapshot. */
+  /** The protocol of the current attempt, from which a peer's status is built. */
+  get attempt(): StateSync | undefined {
+    return this.#attempt?.beginning.steppable
+  }
+
+  get #latestManifest(): Manifest {
+    return this.#reported ?? this.#options.sources()
+  }
+
+  /** The progress of the state sync, or undefined while the node needs no snapshot. */
   get progress(): StateSyncProgress | undefined {
     return this.#attempt?.beginning.steppable.progress ?? (this.#timer && INITIAL_PROGRESS)
   }
 
   /**
-   * Schedules the state sync, because the signer needs a snapshot. Repeated calls have no effect.
+   * Schedules the state sync, because the node needs a snapshot. Repeated calls have no effect.
    */
   schedule(): void {
     if (this.#isStopped || this.#timer) return
-    this.#timer = setTimeout(() => {
+    this.#timer = this.#options.clock.setTimer(this.#options.isSigner ? START_DELAY_MS : 0, () => {
       if (this.#options.isNeeded()) return this.#restartAttempt()
       this.#timer = undefined
-    }, START_DELAY_MS)
+    })
   }
 
-  /** Abandons the state sync, because the signer has caught up in another way. */
+  /** Abandons the state sync, because the node has caught up in another way. */
   cancel(): void {
     if (!this.#timer) return
-    clearTimeout(this.#timer)
+    this.#timer?.()
     this.#timer = undefined
     this.#restartAttempt()
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true
-    clearTimeout(this.#timer)
+    this.#timer?.()
     await this.#transition
     await this.#stopAttempt()
   }
@@ -126,7 +138,7 @@ export class SignerStateSync {
   }
 
   async #startAttempt(): Promise<void> {
-    const { config, crypto, log, failed, confirmed } = this.#options
+    const { config, clock, network, crypto, log, failed, confirmed, publicKey, confirm = 0 } = this.#options
     const { manifest } = config
     const links = this.#latestManifest
     const machine = await loadMachine(links.machine, await requireVersionFile(config, links.machine), {
@@ -136,20 +148,21 @@ export class SignerStateSync {
         this.#restartAttempt()
       },
     })
-    const transport = peerLinksTo(links, await config.addresses(), this.#options)
+    await network.refresh()
+    const transport = network.temporaryLinks(links)
     const beginning = new StateSyncRunner({
-      ...{ manifest, links, crypto, machine, log, failed },
+      ...{ manifest, links, crypto, confirm, machine, log, failed },
       first: this.#first++ % links.n,
       onNewManifest: (present, signer) => {
         // Retry with the same signer, because other signers may report a different manifest.
         this.#first = Math.max(0, signerIndexOf(present, links.signers[signer]?.publicKey ?? new Uint8Array()))
-        this.#latestManifest = present
+        this.#reported = present
         this.#restartAttempt()
       },
       persistSnapshot: async (makeBase, { epoch, rootSigners }) => {
         // The snapshot's epoch has the signers of `links`, or this attempt would have been
         // restarted.
-        const hasOwnBatch = rootSigners.has(signerIndexOf(links, config.key.publicKey))
+        const hasOwnBatch = rootSigners.has(signerIndexOf(links, publicKey))
         confirmed({ makeBase, epoch, hasOwnBatch })
       },
       done: () => {},
@@ -159,11 +172,12 @@ export class SignerStateSync {
       clusterId: manifest.clusterId,
       store: { append: async () => {} },
       transport,
+      clock,
       executed: () => {},
       // The attempt's view of the signer set is outdated when the epoch ends.
       onEpochEnd: () => this.#restartAttempt(),
       failed,
-      observers: [{ recordStep: (_, effects) => beginning.stepped(effects) }],
+      observers: [{ recordStep: (_, effects) => beginning.stepped(effects) }, ...this.observers],
     })
     this.#attempt = { beginning, driver, transport }
     await driver.start()

@@ -2,36 +2,44 @@
  * The transition to the next epoch in a process: pending transactions carry over, whatever happens
  * to the signer meanwhile.
  */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pino } from 'pino'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { utf8 } from '../../../src/lib/base/bytes.js'
-import { fake } from '../../../src/lib/bls/fake-signatures.js'
-import type { ExecutedBatch } from '../../../src/lib/core/events-and-effects.js'
-import { type Manifest, makeManifest, signerEntry } from '../../../src/lib/core/model/manifest.js'
-import { decodeMessage, encodeMessage, messageCodec } from '../../../src/lib/core/model/message.js'
+import { utf8 } from '../../src/lib/base/bytes.js'
+import { fake } from '../../src/lib/bls/fake-signatures.js'
+import { type Manifest, makeManifest, signerEntry } from '../../src/lib/core/model/manifest.js'
+import { decodeMessage, encodeMessage, messageCodec } from '../../src/lib/core/model/message.js'
 import {
   approve,
   makeReconfigurationTransaction,
   manifestAfter,
   type ReconfigurationStep,
-} from '../../../src/lib/core/model/reconfiguration.js'
-import type { Transaction } from '../../../src/lib/core/model/transaction.js'
-import { Signer } from '../../../src/lib/core/signer.js'
-import { CurrentEpoch, type CurrentEpochOptions } from '../../../src/lib/node/signer/components-of-current-epoch.js'
-import type { DriverObserver } from '../../../src/lib/replica/driver.js'
-import { getSigners } from '../../../src/lib/simulator/signer-keys.js'
-import { IdTable } from '../../../src/lib/storage/indexes/id-table.js'
-import { KeyTable } from '../../../src/lib/storage/indexes/key-table.js'
-import type { TransportHandlers } from '../../../src/lib/storage/interfaces.js'
-import { FAKE } from '../../core/small-cluster.js'
-import { until } from '../../until.js'
-import { InstantStore, RecordingTransport } from '../memory-ports.js'
+} from '../../src/lib/core/model/reconfiguration.js'
+import type { Transaction } from '../../src/lib/core/model/transaction.js'
+import { Signer } from '../../src/lib/core/signer.js'
+import type { DriverObserver } from '../../src/lib/replica/driver.js'
+import { Replica } from '../../src/lib/replica/replica.js'
+import { type Voting, voting } from '../../src/lib/replica/voting/voting.js'
+import { getSigners } from '../../src/lib/simulator/signer-keys.js'
+import { IdTable } from '../../src/lib/storage/indexes/id-table.js'
+import { KeyTable } from '../../src/lib/storage/indexes/key-table.js'
+import type { TransportHandlers } from '../../src/lib/storage/interfaces.js'
+import { systemClock } from '../../src/lib/system/clock.js'
+import { FAKE } from '../core/small-cluster.js'
+import { RecordingTransport } from '../node/memory-ports.js'
+import { until } from '../until.js'
 
 const made = getSigners(FAKE, { n: 2, tolerance: '1/2', deltaMs: 0, fanout: 2, regions: [], timing: {}, spare: 1 })
 /** With a window of one batch, all other transactions wait. */
-const manifest = makeManifest({ ...made.manifest, window: 1 })
+const manifest = makeManifest({ ...made.manifest, window: 1, machine: 'append' })
 const [own, other, spare] = made.keys.map(({ bls, link }) => ({ blsSecretKey: bls, linkSecretKey: link }))
 const signing = { manifest, crypto: FAKE, check: () => undefined }
+
+const folder = mkdtempSync(join(tmpdir(), 'musig-epochs-'))
+test.after(() => rmSync(folder, { recursive: true }))
 
 /** A link to a signer that the test controls. */
 class BesideTransport extends RecordingTransport {
@@ -70,47 +78,48 @@ const nameOf = ({ nonce }: Transaction): string => Buffer.from(nonce).toString()
  * Starts a signer that evicts the only other signer while three transactions are pending. `happens`
  * is called once, when the signer first performs the action `at.doing` in epoch `at.epoch`.
  */
-async function evicting(at: { epoch: number; doing: string }, happens: (epoch: CurrentEpoch) => void) {
+async function evicting(at: { epoch: number; doing: string }, happens: (replica: Replica<Voting>) => void) {
   const executed: string[] = []
   const failures: Error[] = []
   const transports: RecordingTransport[] = []
   let isFirst = true
   const observer: DriverObserver = {
     recordStep: (event, effects) => {
-      if (!isFirst || epoch.manifest.epoch !== at.epoch || ![event, ...effects].some(({ type }) => type === at.doing))
+      if (
+        !isFirst ||
+        replica.journal.manifest.epoch !== at.epoch ||
+        ![event, ...effects].some(({ type }) => type === at.doing)
+      )
         return
       isFirst = false
-      happens(epoch)
+      happens(replica)
     },
   }
-  const log = { info() {}, warn() {}, error() {} }
-  const key = { publicKey: made.publicKeys[0], secretKey: own?.blsSecretKey, linkSecretKey: own?.linkSecretKey }
-  const epoch: CurrentEpoch = new CurrentEpoch({
-    clock: { protocolTimeMs: Date.now(), read: () => ({ isConfirmed: true, ownSkewMs: 0 }) },
-    running: {
-      config: { self: 0, manifest, key, store: 'no-such-store', addresses: async () => new Map() },
-      crypto: FAKE,
-      tables: { ids: new IdTable(), keys: new KeyTable() },
-      log,
-      failed: (error: Error) => failures.push(error),
+  assert.ok(own)
+  const key = { publicKey: fake.publicKey(own.blsSecretKey), secretKey: own.blsSecretKey, ...own }
+  const store = mkdtempSync(join(folder, 'store-'))
+  const config = {
+    ...{ self: 0, manifest, key, store, history: `${store}.history`, machineFile: undefined, genesisFile: '' },
+    ...{ acceptLostHistory: false, batchSize: 100, snapshotEvery: 0, archive: false, sinks: [] },
+  }
+  const links = ({ epoch }: Manifest) => {
+    const transport = epoch === 0 ? new BesideTransport() : new RecordingTransport()
+    transports.push(transport)
+    return Object.assign(transport, { capabilitiesOf: () => [] })
+  }
+  const replica = await Replica.open(
+    {
+      ...{ config, clock: systemClock, crypto: FAKE, log: pino({ level: 'silent' }), version: '0' },
+      network: { refresh: async () => {}, ownLinks: links, temporaryLinks: links },
+      tables: { ids: new IdTable(), keys: new KeyTable(), idsBehind: async () => new IdTable() },
+      restart: () => failures.push(new Error('the replica restarts')),
+      failed: (error) => failures.push(error),
     },
-    makers: {
-      createTransport: ({ manifest: { epoch } }: { manifest: Manifest }) => {
-        const transport = epoch === 0 ? new BesideTransport() : new RecordingTransport()
-        transports.push(transport)
-        return transport
-      },
-    },
-    store: new InstantStore(),
-    check: () => undefined,
-    hasLostRecords: false,
-    executed: ({ batch }: ExecutedBatch) => executed.push(...batch.transactions.map(nameOf)),
-    observers: [observer],
-    onEpochEntered: () => {},
-    onEpochStarted: () => {},
-  } as unknown as CurrentEpochOptions)
-  epoch.open(undefined as never, new Map())
-  await epoch.driver.start()
+    voting({ config }),
+  )
+  replica.observe(observer)
+  replica.executor.queue.onCommit(({ batch }) => executed.push(...batch.transactions.map(nameOf)))
+  await replica.start()
   const waiting = ['a', 'b', 'c'].map((name) => ({
     deps: [name],
     payload: utf8(''),
@@ -120,13 +129,13 @@ async function evicting(at: { epoch: number; doing: string }, happens: (epoch: C
     signature: null,
   }))
   const replies = (
-    await Promise.all([change(manifest, eviction), ...waiting].map((transaction) => epoch.submit([transaction])))
+    await Promise.all([change(manifest, eviction), ...waiting].map((transaction) => replica.role.submit([transaction])))
   ).flat()
   assert.equal(
     replies.map(({ status }) => status),
     ['taken', 'taken', 'taken', 'taken'],
   )
-  return { epoch, executed, failures, transports }
+  return { replica, executed, failures, transports }
 }
 
 test('pending transactions carry over to the next epoch, and to the one after if that epoch ends at once', async () => {
@@ -137,27 +146,28 @@ test('pending transactions carry over to the next epoch, and to the one after if
     'new',
   )
   const admission = change(alone, { type: 'admit', signer: entry })
-  const { epoch, executed, failures } = await evicting({ epoch: 1, doing: 'submit' }, (present) => {
-    void present.submit([admission])
+  const { replica, executed, failures } = await evicting({ epoch: 1, doing: 'submit' }, (present) => {
+    void present.role.submit([admission])
   })
   // Nothing is decided in the third epoch, because the new signer is not running.
   const open = () =>
-    [...epoch.journal.undecided].flatMap((batchId) => epoch.journal.get(batchId)?.batch.transactions ?? [])
+    [...replica.journal.undecided].flatMap((batchId) => replica.journal.get(batchId)?.batch.transactions ?? [])
   const names = () =>
-    [...executed, ...[...open(), ...epoch.signer.components.proposer.waiting].map(nameOf)].filter((name) =>
+    [...executed, ...[...open(), ...replica.role.signer.components.proposer.waiting].map(nameOf)].filter((name) =>
       'abc'.includes(name),
     )
-  await until('all three', () => (epoch.manifest.epoch === 2 && names().length === 3) || failures.length > 0)
+  await until('all three', () => (replica.journal.manifest.epoch === 2 && names().length === 3) || failures.length > 0)
   assert.equal(failures, [])
   assert.equal(names(), ['a', 'b', 'c'])
-  await epoch.stop()
+  await replica.stop()
+  await replica.close()
 })
 
 /** Stops the signer at the given point, and returns its state some time later. */
 async function stoppedAt(at: { epoch: number; doing: string }) {
   let stopped: Promise<void> | undefined
   const { failures, transports } = await evicting(at, (present) => {
-    stopped = present.stop()
+    stopped = present.stop().then(() => present.close())
   })
   await until('the stop', () => stopped !== undefined)
   await stopped

@@ -1,17 +1,18 @@
 /**
  * Handles a running signer's loss of records: reports the loss, records the operator's acceptance,
- * and replaces the records with another signer's snapshot. `core/loss/` decides when the signer may
- * sign again.
+ * and replaces the records with another signer's snapshot. `core/state-loss/` decides when the
+ * signer may sign again.
  */
+import type { Logger } from 'pino'
 import { MusigError } from '../../base/errors.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
 import { encodeRecord, recordCodec } from '../../core/model/write-ahead-log-records.js'
+import type { Signer } from '../../core/signer.js'
 import { judgeReturn, ownUnexecutedBatches } from '../../core/state-loss/return-by-state-sync.js'
 import { isFirstStore } from '../../storage/first-store.js'
 import type { SignerStore } from '../../storage/leveldb-record-store.js'
-import type { CurrentEpoch } from './components-of-current-epoch.js'
-import type { RunningSignerOptions } from './running-signer-options.js'
-import type { ConfirmedSnapshot } from './signer-state-sync.js'
+import type { ConfirmedSnapshot } from '../snapshots/snapshot-fetcher.js'
+import type { VotingConfig } from './options.js'
 
 const RETURN_MESSAGES = {
   discard: 'the snapshot is not of a later epoch than this signer’s records, so it keeps them',
@@ -24,9 +25,9 @@ export class StateLossHandler {
   lost: string | undefined
 
   constructor(
-    private readonly options: Pick<RunningSignerOptions, 'config' | 'log'>,
+    private readonly options: { config: VotingConfig; log: Logger },
     private readonly store: SignerStore,
-    private readonly epoch: Pick<CurrentEpoch, 'signer' | 'journal'>,
+    private readonly role: { readonly signer: Signer },
   ) {}
 
   /**
@@ -41,7 +42,7 @@ export class StateLossHandler {
     const { config, log } = this.options
     if (!config.acceptLostHistory) return this.reportLoss(this.store.lost)
     const isEmpty = this.store.written === 0
-    if (this.store.lost === undefined && !this.epoch.signer.hasLostRecords && !isEmpty)
+    if (this.store.lost === undefined && !this.role.signer.hasLostRecords && !isEmpty)
       throw new MusigError(
         'BAD_INPUT',
         `no records of signer ${config.self} are lost; start it without --accept-lost-history`,
@@ -60,11 +61,11 @@ export class StateLossHandler {
    * description of the loss, if the store detected it.
    */
   reportLoss(lost?: string): void {
-    const { hasLostRecords, stateRecoveryProgress } = this.epoch.signer
+    const { hasLostRecords, stateRecoveryProgress } = this.role.signer
     if (!hasLostRecords || stateRecoveryProgress || this.lost !== undefined) return
     this.lost =
       lost ??
-      (this.epoch.journal.stateSyncedCount > 0
+      (this.role.signer.journal.stateSyncedCount > 0
         ? 'the signer started from a snapshot, which does not show what it has signed'
         : 'a certificate contains a signature of this signer that is missing from its records')
     this.options.log.error(
@@ -78,7 +79,7 @@ export class StateLossHandler {
    * accepted remains. Call this after the signer has processed its last event.
    */
   async replaceRecords(snapshot: ConfirmedSnapshot): Promise<void> {
-    const { hasLostRecords, isInSignerSet, journal } = this.epoch.signer
+    const { hasLostRecords, isInSignerSet, journal } = this.role.signer
     const { makeBase } = snapshot
     const isNewcomer = !isInSignerSet && isFirstStore(this.options.config.store)
     if ((journal.manifest.retentionSeconds !== undefined || isNewcomer) && !hasLostRecords)
@@ -86,13 +87,13 @@ export class StateLossHandler {
     // The signer has recovered in the meantime and no longer needs the snapshot.
     if (isInSignerSet && !hasLostRecords) return
     const records = this.store.written
-    if (this.epoch.journal.isRecoveringState) await this.store.append([this.#lossRecord])
+    if (this.role.signer.journal.isRecoveringState) await this.store.append([this.#lossRecord])
     await this.store.installSnapshot(records, makeBase(records))
   }
 
   async #returnWithIntactStore(snapshot: ConfirmedSnapshot): Promise<void> {
     const { config, log } = this.options
-    const { journal } = this.epoch.signer
+    const { journal } = this.role.signer
     const verdict = judgeReturn(journal, snapshot, isFirstStore(config.store))
     log.info({ epoch: journal.manifest.epoch, snapshotEpoch: snapshot.epoch }, RETURN_MESSAGES[verdict])
     if (verdict === 'discard') return

@@ -4,48 +4,23 @@
  * it uses peer links with a temporary key, verifies every certificate under the manifest of the
  * batch's own epoch, and signs nothing.
  */
-import { randomBytes } from 'node:crypto'
-import { equalBytes, type Id, toHex } from '../../base/bytes.js'
+import type { Id } from '../../base/bytes.js'
 import type { Effect, Event, Steppable } from '../../core/events-and-effects.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { Signer } from '../../core/signer.js'
 import { Learner } from '../../protocols/following/learner.js'
-import { PeerTransport } from '../links/connections-from-peer-to-signers.js'
-import type { AddressBook } from '../process/config-files.js'
-import type { RunningSignerOptions } from './running-signer-options.js'
-
-const LINK_KEY_BYTES = 32
-
-type FollowerOptions = Pick<RunningSignerOptions, 'config' | 'crypto' | 'log'>
-
-/** Creates peer links, with a temporary key, to the other signers of a manifest. */
-export function peerLinksTo(
-  manifest: Manifest,
-  book: AddressBook,
-  { config, crypto, log }: FollowerOptions,
-): PeerTransport {
-  const addresses = manifest.signers.map(({ publicKey }) => book.get(toHex(publicKey)) ?? '')
-  const follow = manifest.signers.flatMap(({ publicKey }, signer) =>
-    addresses[signer] === '' || equalBytes(publicKey, config.key.publicKey) ? [] : [signer],
-  )
-  const linkSecretKey = new Uint8Array(randomBytes(LINK_KEY_BYTES))
-  const ownerSecretKey = config.key.linkSecretKey
-  return new PeerTransport({ manifest, crypto, linkSecretKey, ownerSecretKey, addresses, follow, log })
-}
+import type { ReplicaOptions } from '../options.js'
 
 export class EpochFollower implements Steppable {
-  readonly transport: PeerTransport
   readonly #learner: Learner
 
   /** `sources` is the manifest of the later epoch. */
   constructor(
     private readonly signer: Pick<Signer, 'journal' | 'detectLoss'>,
     private readonly sources: Manifest,
-    book: AddressBook,
-    private readonly options: FollowerOptions,
+    private readonly options: Pick<ReplicaOptions, 'crypto' | 'log'>,
   ) {
     const { journal } = signer
-    this.transport = peerLinksTo(sources, book, options)
     this.#learner = new Learner({ manifest: journal.manifest, crypto: options.crypto, journal })
   }
 

@@ -1,0 +1,83 @@
+/** Creates the servers of a signer process, and its links for each epoch. */
+
+import type { Server } from 'node:http'
+import { toHex } from '../../base/bytes.js'
+import { invariant } from '../../base/errors.js'
+import type { Manifest } from '../../core/model/manifest.js'
+import { signerIndexOf } from '../../core/model/reconfiguration.js'
+import type { Links, Network } from '../../replica/options.js'
+import { hostOf } from '../../system/address-validation.js'
+import { webCertificate } from '../api/browser-tls-certificate.js'
+import { createApiServer } from '../api/http-server.js'
+import type { PeerTransport } from '../links/connections-from-peer-to-signers.js'
+import { createLinkServer } from '../links/link-tls.js'
+import { createTransport, type LinkTransport } from '../links/transport.js'
+import type { LinkServer } from '../links/transport-options.js'
+import type { AddressBook } from '../process/config-files.js'
+import { temporaryLinks } from '../process/temporary-links.js'
+import type { RunningSignerOptions } from './running-signer-options.js'
+
+export class SignerNetwork implements Network {
+  readonly apiServer: Server
+  addresses: AddressBook = new Map()
+  /** The manifest of the signer's own links, and its index in that manifest. */
+  manifest: Manifest
+  self: number
+  /** The server for links over TLS. Other links share the server of the API. */
+  linkServer: LinkServer | undefined
+  /** Called when a signer's key turns out to be in two processes. */
+  onSecondSession: ((signer: number) => void) | undefined
+  #transport: LinkTransport | undefined
+
+  /** Throws if the certificate for browsers cannot be used. */
+  constructor(private readonly options: Pick<RunningSignerOptions, 'config' | 'crypto' | 'log' | 'local' | 'makers'>) {
+    const { url, linkUrl = url, key, webCertificate: file } = options.config
+    const byHost = file === undefined ? undefined : webCertificate(file, (why) => options.log.warn(why))
+    this.apiServer = createApiServer(url, key.linkSecretKey, byHost, [url, linkUrl].map(hostOf))
+    this.manifest = options.config.manifest
+    this.self = options.config.self
+  }
+
+  get linkSecretKey(): Uint8Array {
+    return this.options.config.key.linkSecretKey
+  }
+
+  /** The signer's own links in the current epoch. */
+  get transport(): LinkTransport {
+    invariant(this.#transport, 'the replica has created its links')
+    return this.#transport
+  }
+
+  async refresh(): Promise<void> {
+    this.addresses = await this.options.config.addresses()
+  }
+
+  ownLinks(manifest: Manifest, isIdle: boolean): Links {
+    const { config, crypto, log, local, makers } = this.options
+    const { publicKey, linkSecretKey } = config.key
+    this.manifest = manifest
+    this.self = signerIndexOf(manifest, publicKey)
+    if (config.linkUrl) this.linkServer ??= createLinkServer(this)
+    const addresses = manifest.signers.map((one) => (isIdle ? undefined : this.addresses.get(toHex(one.publicKey))))
+    const signers = manifest.signers.filter((_, index) => addresses[index] === undefined).map(({ name }) => name)
+    if (signers.length > 0 && !isIdle)
+      log.warn({ signers }, 'the addresses file has no address for these signers; add them and restart this signer')
+    this.#transport = (makers?.createTransport ?? createTransport)({
+      ...{ manifest, publicKey, linkSecretKey, addresses, crypto, log },
+      self: this.self,
+      local: isIdle ? undefined : local,
+      server: this.linkServer ?? this.apiServer,
+      secondSession: (signer) => this.onSecondSession?.(signer),
+      peerList: config.peerList,
+    })
+    return this.#transport
+  }
+
+  temporaryLinks(manifest: Manifest): PeerTransport {
+    const { config, crypto, log } = this.options
+    const self = signerIndexOf(manifest, config.key.publicKey)
+    const addresses = manifest.signers.map(({ publicKey }) => this.addresses.get(toHex(publicKey)) ?? '')
+    const follow = [...addresses.keys()].filter((signer) => signer !== self && addresses[signer] !== '')
+    return temporaryLinks({ manifest, crypto, log, addresses, follow, linkSecretKey: this.linkSecretKey })
+  }
+}

@@ -1,0 +1,74 @@
+/** Everything that a replica receives from outside: from a process, or from a simulation. */
+import type { Logger } from 'pino'
+import type { MusigError } from '../base/errors.js'
+import type { Crypto } from '../bls/backend.js'
+import type { Manifest } from '../core/model/manifest.js'
+import type { openRuntime } from '../execution/open-runtime.js'
+import type { Transport } from '../storage/interfaces.js'
+import type { openStore } from '../storage/leveldb-record-store.js'
+import type { Tables } from '../storage/shared-id-tables.js'
+import type { Clock } from '../system/clock.js'
+import type { ApplicationConfig } from './application.js'
+import type { SinkSpec } from './sinks/sink-flag-parser.js'
+
+/** The links to the signers of one manifest. They are started and stopped once. */
+export interface Links extends Transport {
+  /** Returns the capabilities of a signer, or undefined if there is no link to it. */
+  capabilitiesOf(signer: number): readonly string[] | undefined
+}
+
+export interface Network {
+  /** Rereads the addresses of the signers, for the links that are created afterwards. */
+  refresh(): Promise<void>
+  /** Creates the links under the node's own key. Idle links connect to nobody. */
+  ownLinks(manifest: Manifest, isIdle: boolean): Links
+  /** Creates peer links under a temporary key, which can be open beside the node's own links. */
+  temporaryLinks(manifest: Manifest): Links
+}
+
+/** The settings that signers and peers have in common. */
+export interface ReplicaConfig extends ApplicationConfig {
+  /** The path at which the node looks for the genesis state, if it needs it. */
+  genesisFile: string
+  /** Whether the node keeps everything even under retention. */
+  archive: boolean
+  sinks: readonly SinkSpec[]
+}
+
+export interface ReplicaOptions {
+  config: ReplicaConfig
+  clock: Clock
+  network: Network
+  crypto: Crypto
+  tables: Tables
+  log: Logger
+  version: string
+  /** The verified manifest of an epoch that is known to have begun. */
+  laterEpoch?: Manifest | undefined
+  /** These replace the store and the choice of the runtime, in tests. */
+  openStore?: typeof openStore | undefined
+  openRuntime?: typeof openRuntime | undefined
+  /** Requests that the replica be stopped, closed and opened again from its store. */
+  restart: () => void
+  /** Called when the replica has failed permanently. */
+  failed: (error: MusigError) => void
+}
+
+/** What a replica must know about its role before it opens the store. */
+export interface RoleSettings {
+  isSigner: boolean
+  /** The key to which the store is bound. */
+  publicKey: Uint8Array
+  /** The file outside the store by which a signer detects that it has lost records. */
+  rollbackFile?: string
+  /** Without retention, the number of executed batches between two prunings; 0 disables them. */
+  snapshotEvery: number
+  /** The records of a Byzantine signer may differ from its state, so nothing may rely on them. */
+  isByzantine?: boolean
+  /** Whether an empty store is filled from a snapshot instead of the history. */
+  fromSnapshot?: boolean
+  /** The index of the signer that is first asked for a snapshot. */
+  firstSource: number
+  /** How many signers must confirm a snapshot, if that is more than the protocol requires. */
+  confirm?: number
+}

@@ -1,0 +1,322 @@
+/**
+ * A replica holds a copy of the cluster's state. It owns the store, execution, checkpoints, state
+ * sync, results and sinks, and its role makes it a signer or a peer. Its owner calls `open`,
+ * `start`, `stop` and `close`, in this order.
+ */
+import type { Effect, Event } from '../core/events-and-effects.js'
+import type { Journal } from '../core/journal/journal.js'
+import type { JournalMemory } from '../core/journal/storage-interfaces.js'
+import { ExecutedWatermark } from '../core/model/executed-batches-watermark.js'
+import type { Manifest } from '../core/model/manifest.js'
+import type { Message } from '../core/model/message.js'
+import { executedBatchesIn } from '../execution/executed-transaction-log.js'
+import { Executor } from '../execution/executor.js'
+import type { MachineRuntime } from '../execution/machine-runtime.js'
+import { isKeyedMachine, isMachineFile } from '../machines/state-machine-versions.js'
+import { compactMemory } from '../storage/indexes/indexes.js'
+import { openStore, type SignerStore } from '../storage/leveldb-record-store.js'
+import { ADVICE } from '../storage/store-errors.js'
+import { openApplication } from './application.js'
+import type { PruningBlocker } from './checkpoints/pruning-blockers.js'
+import { CheckpointManager, readStartupState, type StartupState } from './checkpoints/restart-replay-and-pruning.js'
+import { finishReplay, restoreHeads, restoreProgressLogger } from './checkpoints/restore-progress.js'
+import type { DriverObserver } from './driver.js'
+import { EpochRunner } from './epoch-runner.js'
+import { genesisEntriesOf, isEmptyStore, loadGenesisState } from './genesis-loader.js'
+import { activeStateOf, type ReplicaState } from './life-cycle.js'
+import type { ReplicaOptions, RoleSettings } from './options.js'
+import { NodeResults } from './results/node-results.js'
+import type { Role } from './role.js'
+import { Sinks } from './sinks/sink-manager.js'
+import { PruningReports } from './snapshots/pruning-reports.js'
+import { type ConfirmedSnapshot, SnapshotFetcher } from './snapshots/snapshot-fetcher.js'
+
+export interface RoleFactory<R extends Role> extends RoleSettings {
+  /** During this call, only the replica's options, store, memory and executor exist. */
+  create(replica: Replica): R
+}
+
+export interface ReplicaObserver extends DriverObserver {
+  /** Called for each epoch after the one in which the replica started. */
+  onEpochStarted?(): void
+}
+
+/** The resources that `open` acquires before it constructs the replica. */
+interface Resources {
+  store: SignerStore
+  startup: StartupState
+  runtime: MachineRuntime
+  hasState: boolean
+}
+
+/** How long a clean stop waits for the execution of ordered batches, in milliseconds. */
+const STOP_GRACE_MS = 2_000
+
+export class Replica<R extends Role = Role> {
+  readonly store: SignerStore
+  /** The data structures for the role's journal. */
+  readonly memory: JournalMemory
+  readonly executor: Executor
+  readonly role: R
+  readonly sinks: Sinks
+  readonly results: NodeResults
+  readonly checkpoints: CheckpointManager
+  readonly pruningReports: PruningReports
+  readonly stateSync: SnapshotFetcher
+  readonly epochs: EpochRunner
+  /** False if the replica lacks even the genesis state, and only waits for a snapshot. */
+  readonly hasState: boolean
+  readonly replayedRecords: number
+  readonly #observers: ReplicaObserver[] = []
+  #phase: 'starting' | 'started' | 'stopped' = 'starting'
+  /** The snapshot that state sync has confirmed. It is installed when the replica stops. */
+  #confirmedSnapshot: ConfirmedSnapshot | undefined
+
+  /**
+   * Opens the store, and restores the state that the replica had. Throws `BUSY` if the store is in
+   * use, `STORE_FAILED`, `NOT_FOUND` or `BAD_INPUT`.
+   */
+  static async open<R extends Role>(options: ReplicaOptions, role: RoleFactory<R>): Promise<Replica<R>> {
+    const { config, log, version } = options
+    const { isSigner } = role
+    const store = await openStoreOf(options, role)
+    let startup: StartupState | undefined
+    let runtime: MachineRuntime | undefined
+    let replica: Replica<R> | undefined
+    try {
+      const hasState = !(role.fromSnapshot && (await isEmptyStore(store, config)))
+      if (hasState) store.values.genesis = genesisEntriesOf(config, log)
+      const { machine } = config.manifest
+      const isAlwaysCapturable = !isMachineFile(machine) || isKeyedMachine(machine) || store.values.exists
+      const usesFastRestart = isSigner && role.snapshotEvery === 0 && !role.isByzantine && isAlwaysCapturable
+      startup = await readStartupState(store, usesFastRestart, version, log)
+      const { checkpoint } = startup
+      const hasReceipt = (txId: string): boolean => replica?.executor.isExecuted(txId) === true
+      runtime = await openApplication({ ...options, store, isSigner, checkpoint, hasReceipt })
+      if (hasState) await loadGenesisState(config, runtime, checkpoint, log)
+      replica = new Replica(options, role, { store, startup, runtime, hasState })
+      await replica.#replay(startup, isSigner)
+      await options.network.refresh()
+      replica.epochs.open()
+      return replica
+    } catch (error) {
+      await replica?.stop()
+      await runtime?.close()
+      await replica?.checkpoints.close()
+      for (const list of [startup?.summaries, startup?.index]) await list?.file.close()
+      await store.close()
+      throw error
+    }
+  }
+
+  private constructor(
+    readonly options: ReplicaOptions,
+    role: RoleFactory<R>,
+    { store, startup, runtime, hasState }: Resources,
+  ) {
+    const { config, tables, log } = options
+    const { ids, keys } = tables
+    const hasSinks = config.sinks.length > 0
+    const batches = hasSinks ? executedBatchesIn(() => this.journal) : undefined
+    this.store = store
+    this.hasState = hasState
+    this.replayedRecords = startup.records.length
+    this.memory = compactMemory({ ids, keys, spill: store.spill, records: role.isByzantine ? undefined : store })
+    this.executor = new Executor(runtime, { batches, spill: store.spill, ids, keyTable: keys })
+    this.role = role.create(this)
+    this.sinks = new Sinks(config, this.executor, log)
+    this.results = this.#newResults()
+    this.checkpoints = keys.load(() => this.#restoreCheckpoint(role, startup))
+    this.pruningReports = new PruningReports(() => this.journal, hasSinks)
+    this.stateSync = this.#newStateSync(role)
+    this.epochs = this.#newEpochRunner()
+    this.results.divergence.watch((refusal) => this.sinks.suspend(refusal))
+    this.observe(this.role, { recordStep: (event, effects) => this.#onStep(event, effects) }, this.results)
+  }
+
+  /** Connects to the other nodes. */
+  async start(): Promise<void> {
+    this.#phase = 'started'
+    await this.epochs.driver.start()
+    this.role.start?.()
+    this.sinks.start()
+  }
+
+  /** Makes pending records durable, sends pending messages, and closes the links. */
+  async stop(): Promise<void> {
+    const wasStarted = this.#phase === 'started'
+    this.#phase = 'stopped'
+    this.role.stop?.()
+    await this.results.stop()
+    await this.stateSync.stop()
+    await this.epochs.stop()
+    if (wasStarted) await this.executor.queue.settle(STOP_GRACE_MS)
+    this.executor.queue.stop()
+    if (wasStarted && this.hasState) await this.checkpoints.end()
+    if (this.#confirmedSnapshot) await this.role.installSnapshot(this.#confirmedSnapshot)
+  }
+
+  /** Releases the state machine and the store. Nothing can be read afterwards. */
+  async close(): Promise<void> {
+    await this.sinks.stop()
+    await this.executor.runtime.close()
+    await this.checkpoints.close()
+    await this.store.close()
+  }
+
+  get state(): ReplicaState {
+    if (this.#phase !== 'started') return this.#phase
+    return this.role.passiveState ?? activeStateOf(this.journal, this.executor, Boolean(this.results.divergence.report))
+  }
+
+  get journal(): Journal {
+    return this.role.journal
+  }
+
+  /** The manifest of a later epoch, from whose signers the replica fetches its own epoch. */
+  get laterEpoch(): Manifest | undefined {
+    const { laterEpoch } = this.options
+    return laterEpoch && laterEpoch.epoch > this.journal.manifest.epoch ? laterEpoch : undefined
+  }
+
+  observe(...observers: ReplicaObserver[]): void {
+    this.#observers.push(...observers)
+  }
+
+  /** Sends a message that depends on no pending record. */
+  send(to: number, message: Message): void {
+    this.epochs.driver.sendNow(to, message)
+  }
+
+  /** Returns the capabilities of a connected signer of the current epoch, or undefined. */
+  capabilitiesOf(signer: number): readonly string[] | undefined {
+    return this.role.isConnected(signer) ? this.epochs.links?.capabilitiesOf(signer) : undefined
+  }
+
+  /** Like `Driver.readBarrier`. If the epoch ends first, it repeats the barrier in the next one. */
+  async readBarrier(keys: readonly string[] | null, limitMs: number): Promise<boolean> {
+    const { clock } = this.options
+    const end = clock.now() + limitMs
+    for (;;) {
+      const driver = await this.epochs.settledDriver()
+      // The signers of a later epoch cannot form a quorum of this one.
+      if (this.laterEpoch) return false
+      const reached = this.executor.queue.orderedWatermark ?? new ExecutedWatermark(this.journal.manifest.epoch)
+      if (await driver.readBarrier(keys, reached, end - clock.now())) return true
+      if ((await this.epochs.settledDriver()) === driver || clock.now() >= end) return false
+    }
+  }
+
+  async #replay({ records }: StartupState, isSigner: boolean): Promise<void> {
+    const { tables, log } = this.options
+    tables.keys.load(() => {
+      this.checkpoints.replay(records, this.role, isSigner)
+      restoreHeads(this.journal.logs, log)
+    })
+    await this.role.onRestored?.()
+    await finishReplay(this.executor, log)
+  }
+
+  #onStep(event: Event, effects: readonly Effect[]): void {
+    let records = 0
+    for (const { type } of effects) {
+      if (type === 'persist') records++
+      // The queue may hold batches that are no longer valid. The replica restarts without them.
+      if (type === 'start-over') this.executor.queue.stop()
+    }
+    if (this.hasState) this.checkpoints.onStep(event.now, records)
+    this.pruningReports.onStep(event)
+    if (this.role.needsSnapshot) this.stateSync.schedule()
+    else if (this.checkpoints.followsRetention && !this.pruningReports.areCredible) this.stateSync.cancel()
+  }
+
+  #restoreCheckpoint({ snapshotEvery }: RoleSettings, startup: StartupState): CheckpointManager {
+    const { config, tables, version, log, failed } = this.options
+    const { role, executor, store, sinks } = this
+    return new CheckpointManager(
+      {
+        ...{ signer: role, executor, store, failed },
+        keeping: {
+          version,
+          failed: (error) => log.warn({ err: error }, 'cannot write a checkpoint; the next start will take longer'),
+        },
+        every: snapshotEvery,
+        archive: config.archive,
+        hasSinks: config.sinks.length > 0,
+        areTaken: (executed) => role.mayPrune?.(executed) !== false && sinks.waitingFor(executed).length === 0,
+        waitsFor: (executed) => this.#pruningBlockers(executed),
+        restored: restoreProgressLogger(log),
+        idsBehind: (reconfigurationId) => {
+          log.info({ batchId: reconfigurationId }, 'garbage-collecting the history before the renewed epoch')
+          return tables.idsBehind(reconfigurationId)
+        },
+      },
+      startup,
+    )
+  }
+
+  #pruningBlockers(executed: number): Omit<PruningBlocker, 'sinceMs'>[] {
+    const signers = this.checkpoints.followsRetention ? [] : (this.role.signersLacking?.(executed) ?? [])
+    return [
+      ...this.sinks.waitingFor(executed).map((name) => ({ kind: 'sink' as const, name })),
+      ...signers.map((signer) => ({ kind: 'signer' as const, name: String(signer) })),
+    ]
+  }
+
+  #newResults(): NodeResults {
+    const { config, crypto } = this.options
+    return new NodeResults({
+      ...this.options,
+      ...this.role.resultKeys,
+      state: this,
+      folder: config.store,
+      bls: crypto.bls,
+      isLogVerified: () => this.role.isLogVerified,
+      capabilitiesOf: (signer) => this.capabilitiesOf(signer),
+      send: (to, message) => this.send(to, message),
+    })
+  }
+
+  #newStateSync(role: RoleSettings): SnapshotFetcher {
+    return new SnapshotFetcher({
+      ...this.options,
+      ...role,
+      sources: () => this.laterEpoch ?? this.journal.manifest,
+      isNeeded: () => this.role.needsSnapshot,
+      confirmed: (snapshot) => {
+        this.#confirmedSnapshot = snapshot
+        this.options.restart()
+      },
+    })
+  }
+
+  #newEpochRunner(): EpochRunner {
+    const { store, executor, results, checkpoints } = this
+    return new EpochRunner(this.role, {
+      ...this.options,
+      store,
+      observers: this.#observers,
+      executed: (batch) => executor.queue.add(batch),
+      hasWaitingClients: () => executor.waiting.hasWaiters || results.isAwaited,
+      onEntered: () => checkpoints.onEpochStarted(),
+      onStarted: () => {
+        for (const observer of this.#observers) observer.onEpochStarted?.()
+      },
+    })
+  }
+}
+
+function openStoreOf(options: ReplicaOptions, role: RoleSettings): Promise<SignerStore> {
+  const { config, log, failed } = options
+  const { publicKey, rollbackFile, isSigner } = role
+  return (options.openStore ?? openStore)(
+    config.store,
+    { clusterId: config.manifest.clusterId, publicKey },
+    {
+      ...(rollbackFile !== undefined && { rollbackFile }),
+      advice: isSigner ? ADVICE.signer : ADVICE.peer,
+      onProgress: restoreProgressLogger(log, (tables) => ({ tables })),
+      onDamage: failed,
+    },
+  )
+}

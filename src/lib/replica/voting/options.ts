@@ -1,0 +1,28 @@
+/** What a replica needs in order to vote. */
+import type { Signer, SignerOptions } from '../../core/signer.js'
+import type { Signing } from '../../storage/interfaces.js'
+import type { ReplicaConfig } from '../options.js'
+
+export interface VotingConfig extends ReplicaConfig {
+  /** The signer's index in the genesis manifest, or −1 if it was added later. */
+  self: number
+  key: { publicKey: Uint8Array; secretKey: Uint8Array; linkSecretKey: Uint8Array }
+  /** The path of the rollback-protection file. */
+  history: string
+  acceptLostHistory: boolean
+  batchSize: number
+  snapshotEvery: number
+}
+
+/** What the driver steps: a signer, or its Byzantine wrapper. */
+export type SteppedSigner = Pick<Signer, 'step' | 'wakeAt' | 'restore' | 'connected'>
+
+export interface VotingOptions {
+  config: VotingConfig
+  /** Signs and verifies on a worker thread. */
+  signing?: Signing | undefined
+  /** An admission check for clients' transactions, in addition to that of the state machine. */
+  objection?: SignerOptions['objection']
+  /** Makes the signer Byzantine, in a test cluster. */
+  corrupt?: ((signer: Signer, options: SignerOptions) => SteppedSigner) | undefined
+}

@@ -1,0 +1,354 @@
+/**
+ * The role of a signer: it runs the consensus protocol, measures cluster time, serves snapshots,
+ * and notices when it has lost records.
+ */
+import type { Id } from '../../base/bytes.js'
+import { MusigError } from '../../base/errors.js'
+import type { Effect, Event, ExecutedBatch } from '../../core/events-and-effects.js'
+import type { Journal } from '../../core/journal/journal.js'
+import { isReconfiguration } from '../../core/model/dependency-keys.js'
+import { signerIndexOf } from '../../core/model/reconfiguration.js'
+import type { Transaction } from '../../core/model/transaction.js'
+import type { DurableRecord } from '../../core/model/write-ahead-log-records.js'
+import { Signer, type SignerOptions } from '../../core/signer.js'
+import type { LoadedMachine } from '../../execution/loaded-machine.js'
+import { hasCheckInConsensus } from '../../machines/state-machine-versions.js'
+import type { StateSyncProgress } from '../../protocols/state-sync/state-sync.js'
+import { AppendOnlyFile } from '../../storage/append-only-file.js'
+import { isFirstStore } from '../../storage/first-store.js'
+import type { Reply } from '../driver.js'
+import type { PassiveState } from '../life-cycle.js'
+import type { Replica, RoleFactory } from '../replica.js'
+import type { EpochParts, Role } from '../role.js'
+import { type ConfirmedSnapshot, INITIAL_PROGRESS } from '../snapshots/snapshot-fetcher.js'
+import { SnapshotServer } from '../snapshots/snapshot-server.js'
+import { ClockExchange } from './clock-exchange.js'
+import { doubtRejections } from './doubt-rejections.js'
+import { EpochFollower } from './epoch-follower.js'
+import type { SteppedSigner, VotingOptions } from './options.js'
+import { StateLossHandler } from './state-loss-handler.js'
+
+export function voting(options: VotingOptions): RoleFactory<Voting> {
+  const { key, history, snapshotEvery, self } = options.config
+  return {
+    isSigner: true,
+    publicKey: key.publicKey,
+    rollbackFile: history,
+    snapshotEvery,
+    isByzantine: options.corrupt !== undefined,
+    firstSource: Math.max(0, self) + 1,
+    create: (replica) => new Voting(replica, options),
+  }
+}
+
+export class Voting implements Role {
+  readonly clusterTime: ClockExchange
+  readonly stateLoss: StateLossHandler
+  /** Receives the replies to the transactions that were carried over into a new epoch. */
+  onCarriedOver: ((reply: Reply) => void) | undefined
+  readonly #snapshotServer: SnapshotServer
+  #signer: Signer
+  #stepped: SteppedSigner
+  /** Runs instead of the signer while the current epoch is known to have ended. */
+  #follower: EpochFollower | undefined
+
+  constructor(
+    private readonly replica: Replica,
+    private readonly options: VotingOptions,
+  ) {
+    const { config, corrupt } = options
+    const { clock, log } = replica.options
+    const signerOptions = this.#signerOptions(replica.store.lost !== undefined && !config.acceptLostHistory)
+    this.#signer = new Signer(signerOptions)
+    this.#stepped = corrupt?.(this.#signer, signerOptions) ?? this.#signer
+    this.stateLoss = new StateLossHandler({ config, log }, replica.store, this)
+    this.#snapshotServer = this.#newSnapshotServer()
+    this.clusterTime = new ClockExchange({
+      manifest: () => this.journal.manifest,
+      self: () => this.#signer.self,
+      understands: (signer) => replica.capabilitiesOf(signer)?.includes('cluster-time') === true,
+      send: (to, message) => replica.send(to, message),
+      clock,
+      log,
+    })
+  }
+
+  /** The protocol core of the current epoch. */
+  get signer(): Signer {
+    return this.#signer
+  }
+
+  get journal(): Journal {
+    return this.#signer.journal
+  }
+
+  get connected(): ReadonlySet<number> {
+    return this.#stepped.connected
+  }
+
+  isConnected(signer: number): boolean {
+    return this.connected.has(signer)
+  }
+
+  get timeMs(): number {
+    return this.clusterTime.protocolTimeMs
+  }
+
+  get hasLostRecords(): boolean {
+    return this.#signer.hasLostRecords
+  }
+
+  get isVerifyingLog(): boolean {
+    return this.#signer.isVerifyingLog
+  }
+
+  get passiveState(): PassiveState | undefined {
+    if (!this.#signer.isInSignerSet && this.evictedIn !== undefined) return 'evicted'
+    if (this.stateSyncProgress) return 'state-sync'
+    if (this.unobtainableBatch !== undefined) return 'left-behind'
+    if (!this.#signer.isInSignerSet) return 'joining'
+    if (this.hasLostRecords) return 'lost-records'
+    return this.isVerifyingLog ? 'verifying-log' : undefined
+  }
+
+  /** The epoch in which this signer was evicted, or undefined if it was not. */
+  get evictedIn(): number | undefined {
+    let wasSigner = false
+    for (const manifest of this.journal.epochs.manifests) {
+      const isSigner = signerIndexOf(manifest, this.options.config.key.publicKey) >= 0
+      if (wasSigner && !isSigner) return manifest.epoch
+      wasSigner = isSigner
+    }
+    return undefined
+  }
+
+  /** Like `Driver.submit`. If the epoch ends first, it submits again in the next one. */
+  async submit(transactions: readonly Transaction[], limitMs?: number, isSentToAll?: boolean): Promise<Reply[]> {
+    const { epochs } = this.replica
+    for (;;) {
+      const driver = await epochs.settledDriver()
+      if (this.#follower)
+        throw new MusigError('UNREACHABLE', 'this signer is still catching up on earlier epochs; use another signer')
+      try {
+        const replies = await driver.submit(transactions, limitMs, isSentToAll)
+        return doubtRejections(replies, transactions, this.journal.manifest, this.clusterTime)
+      } catch (error) {
+        if ((await epochs.settledDriver()) === driver) throw error
+      }
+    }
+  }
+
+  restoreSnapshot(...snapshot: Parameters<Signer['restoreSnapshot']>): void {
+    this.#signer.restoreSnapshot(...snapshot)
+  }
+
+  restore(records: Iterable<DurableRecord>): ExecutedBatch[] {
+    return this.#stepped.restore(records)
+  }
+
+  onRestored(): Promise<void> {
+    const { executor, checkpoints } = this.replica
+    for (const { batch } of [...this.journal.unexecutedBatches(), ...this.journal.abandonedBatches()])
+      executor.waiting.onBatchArrived(batch)
+    this.#reportAbandonedBatches()
+    return this.stateLoss.atStart((records) => checkpoints.replay(records, this))
+  }
+
+  start(): void {
+    this.clusterTime.start()
+  }
+
+  stop(): void {
+    this.clusterTime.stop()
+    this.#snapshotServer.stop()
+  }
+
+  recordStep(event: Event, effects: readonly Effect[]): void {
+    this.clusterTime.recordStep(event)
+    for (const effect of effects)
+      if (effect.type === 'persist' && effect.record.type === 'batch')
+        this.replica.executor.waiting.onBatchArrived(effect.record.batch)
+    this.stateLoss.reportLoss()
+  }
+
+  openEpoch(): EpochParts {
+    const { laterEpoch, options } = this.replica
+    const { manifest } = this.journal
+    const links = options.network.ownLinks(manifest, laterEpoch !== undefined || this.evictedIn !== undefined)
+    if (laterEpoch) {
+      this.#follower = new EpochFollower(this.#signer, laterEpoch, options)
+      return { steppable: this.#follower, links: options.network.temporaryLinks(laterEpoch), idleLinks: links }
+    }
+    return {
+      steppable: this.#stepped,
+      links,
+      peersFrom: manifest.n,
+      signing: this.options.signing,
+      onSnapshotRequest: (peer, request) => this.#snapshotServer.onRequest(peer, request),
+    }
+  }
+
+  /**
+   * A signer that has fetched past epochs must verify its log before it signs anything, and a
+   * Byzantine signer may contain a second signer.
+   */
+  get mustRestart(): boolean {
+    return this.replica.laterEpoch?.epoch === this.journal.manifest.epoch + 1 || this.options.corrupt !== undefined
+  }
+
+  enterEpoch(): void {
+    const { journal, hasLostRecords, isVerifyingLog, arrivals } = this.#signer
+    const options = this.#signerOptions(hasLostRecords && !journal.isRecoveringState)
+    this.#signer = new Signer({ ...options, journal, arrivals, isToCompare: isVerifyingLog })
+    this.#stepped = this.#signer
+    this.clusterTime.onEpochEntered()
+    const { log } = this.replica.options
+    const { epoch, n, quorum } = journal.manifest
+    if (this.evictedIn !== undefined)
+      log.warn({ epoch }, `evicted in epoch ${epoch}: this signer no longer takes part in the cluster; stop it`)
+    else log.info({ epoch, signers: n, quorum, index: this.#signer.self }, 'the next epoch begins')
+  }
+
+  carryOver(queued: readonly Transaction[]): void {
+    const { waiting } = this.replica.executor
+    this.#reportAbandonedBatches()
+    // The clients of an evicted signer must turn to another signer, which may have the transaction.
+    if (this.passiveState === 'evicted') for (const txId of waiting.all()) waiting.drop(txId)
+    this.submit(queued).then(
+      (replies) => {
+        for (const reply of replies) this.onCarriedOver?.(reply)
+      },
+      // The signer has stopped. The transactions were not durable, so they may be dropped.
+      () => {},
+    )
+  }
+
+  /**
+   * Reports batches of earlier epochs that will never be executed. Their transactions are proposed
+   * again, except for a reconfiguration, which was valid only in the epoch that has ended.
+   */
+  #reportAbandonedBatches(): void {
+    for (const { batch } of this.journal.abandonedBatches())
+      this.replica.executor.waiting.onBatchRemoved(
+        batch,
+        isReconfiguration(batch.keys) ? 'another reconfiguration was executed before it' : undefined,
+      )
+  }
+
+  get isLogVerified(): boolean {
+    return this.passiveState === undefined
+  }
+
+  get resultKeys(): NonNullable<Role['resultKeys']> {
+    const { config, signing } = this.options
+    const { ed25519 } = this.replica.options.crypto
+    return {
+      signer: { self: () => this.#signer.self, secretKey: config.key.secretKey, signing },
+      link: {
+        sign: (digest) => ed25519.sign(config.key.linkSecretKey, digest),
+        verify: ed25519.verify,
+        isSupportedBy: (signer) => this.replica.capabilitiesOf(signer)?.includes('link-proofs') === true,
+      },
+    }
+  }
+
+  mayPrune(executed: number): boolean {
+    // A signer that fetches past epochs has not verified its log yet.
+    if (this.#follower && this.replica.checkpoints.followsRetention) return false
+    return executed <= this.#snapshotServer.pruningLimit
+  }
+
+  isHeldByAll(executed: number): boolean {
+    return this.#signer.isHeldByAll(executed)
+  }
+
+  signersLacking(executed: number): number[] {
+    const { self, components } = this.#signer
+    const signers = [...this.journal.manifest.signers.keys()]
+    return signers.filter((signer) => signer !== self && !components.logSync.isHeldBy(signer, executed))
+  }
+
+  /** A missing batch that every connected signer has pruned, if there is one. */
+  get unobtainableBatch(): Id | undefined {
+    return (this.#follower ?? this.#signer).unobtainableBatch
+  }
+
+  /**
+   * A pruning signer starts state sync as soon as any signer has pruned batches that it lacks,
+   * because with the synchrony guard too few signers may be left to attest that a batch is final.
+   * An unpruned signer keeps fetching batches as long as any signer has them.
+   */
+  get needsSnapshot(): boolean {
+    const { checkpoints, pruningReports } = this.replica
+    if (this.#mayReturnBySnapshot && pruningReports.isLeftBehind) return true
+    if (this.options.corrupt) return false
+    if (this.#follower) return this.unobtainableBatch !== undefined && this.#signer.isStateDisposable
+    const prunes = this.options.config.snapshotEvery > 0 || checkpoints.followsRetention
+    return this.#signer.needsSnapshot && (prunes || this.unobtainableBatch !== undefined)
+  }
+
+  /** Whether the signer needs no operator if the others have pruned batches that it lacks. */
+  get #mayReturnBySnapshot(): boolean {
+    return this.replica.checkpoints.followsRetention && (!this.hasLostRecords || this.#signer.isStateDisposable)
+  }
+
+  /** The progress of a state sync that is running or about to start. */
+  get stateSyncProgress(): StateSyncProgress | undefined {
+    const isImminent = this.#mayReturnBySnapshot && this.unobtainableBatch !== undefined
+    return this.replica.stateSync.progress ?? (isImminent ? INITIAL_PROGRESS : undefined)
+  }
+
+  installSnapshot(snapshot: ConfirmedSnapshot): Promise<void> {
+    return this.stateLoss.replaceRecords(snapshot)
+  }
+
+  #signerOptions(hasLostRecords: boolean): SignerOptions {
+    const { config, signing, corrupt, objection } = this.options
+    const { self, manifest, batchSize, key } = config
+    return {
+      ...{ self, manifest, batchSize, hasLostRecords },
+      crypto: this.replica.options.crypto,
+      memory: this.replica.memory,
+      blsSecretKey: key.secretKey,
+      linkSecretKey: key.linkSecretKey,
+      check: (transaction, batch) => this.#checkingMachine?.check(transaction, batch),
+      objection: (transaction) => this.#checkingMachine?.objection?.(transaction) ?? objection?.(transaction),
+      isFirstStore: isFirstStore(config.store),
+      hasSigningThread: signing !== undefined && !corrupt,
+    }
+  }
+
+  /**
+   * The state machine, if its `check` is part of consensus. That ends with the epoch of the first
+   * upgrade or repair, however far execution lags (UPGRADE-20).
+   */
+  get #checkingMachine(): LoadedMachine | undefined {
+    const { machine } = this.journal.manifest
+    const { runtime } = this.replica.executor
+    return (runtime.name ?? machine) === machine && hasCheckInConsensus(machine) ? runtime.machine : undefined
+  }
+
+  #newSnapshotServer(): SnapshotServer {
+    const { replica } = this
+    const { config, crypto, clock, log } = replica.options
+    return new SnapshotServer({
+      manifest: {
+        clusterId: config.manifest.clusterId,
+        get epoch() {
+          return replica.journal.manifest.epoch
+        },
+      },
+      signer: this,
+      isLeftBehind: () => this.needsSnapshot,
+      executor: replica.executor,
+      ed25519: crypto.ed25519,
+      linkSecretKey: this.options.config.key.linkSecretKey,
+      send: (peer, message) => replica.send(peer, message),
+      warn: (what) => log.warn(what),
+      newFile: () => AppendOnlyFile.anonymous(config.store),
+      follow: () => replica.checkpoints.followSummaries(),
+      later: (work, ms) => clock.setTimer(ms, work, true),
+      now: () => clock.now(),
+    })
+  }
+}
