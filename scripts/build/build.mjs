@@ -13,8 +13,9 @@ import { inputsDigest, main, root, run, stampFile } from './ready.mjs'
 const PROCESSES = {
   'src/lib/node/signer/signer-process-entry-point.ts': 'signer.js',
   'src/lib/node/peer/peer-process-entry-point.ts': 'peer.js',
-  // Worker threads of the signer and peer, whose bundles must be in the same folder.
+  // Workers of the signer and peer, whose bundles must be in the same folder.
   'src/lib/execution/threads/machine-worker.ts': 'machine-worker.js',
+  'src/lib/execution/threads/module-process.ts': 'module-process.js',
   'src/lib/node/keys/signing-worker.ts': 'signing-worker.js',
 }
 

@@ -1,4 +1,5 @@
-/** Starts this package's worker threads, each of which runs one module. */
+/** Starts this package's worker threads and processes, each of which runs one module. */
+import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { Worker, type WorkerOptions } from 'node:worker_threads'
@@ -7,7 +8,16 @@ import { isFromSources, packageFolder } from './package-folder.js'
 /** The worker modules, with the source folder of each. */
 const THREADS = {
   'machine-worker': 'execution/threads',
+  'module-process': 'execution/threads',
   'signing-worker': 'node/keys',
+}
+
+/** Returns the command that runs a module as a process, with the heap limit of this one. */
+export function commandOf(module: keyof typeof THREADS): string[] {
+  const node = [process.execPath, ...process.execArgv.filter((flag) => flag.startsWith('--max-old-space-size='))]
+  if (!isFromSources) return [...node, join(packageFolder, `dist/${module}.js`)]
+  const loader = pathToFileURL(createRequire(join(packageFolder, 'package.json')).resolve('tsx')).href
+  return [...node, '--import', loader, join(packageFolder, `src/lib/${THREADS[module]}/${module}.ts`)]
 }
 
 /** Starts a worker thread from the build or, when running from sources, through the tsx loader. */

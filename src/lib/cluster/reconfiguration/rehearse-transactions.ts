@@ -52,14 +52,14 @@ async function onEntries(
   const values = new Map<string, StoredValue>()
   for await (const entries of groups) for (const [key, value] of entries) if (keys.has(key)) values.set(key, value)
   const thread = new MachineThread<KeyedCalls>(code, 'keyed')
-  const progress = new GroupProgress()
+  const progress = new GroupProgress(thread.callMemory)
   try {
     const receipts: Receipt[] = []
     for (const task of tasks) {
       const group = new CallGroupBuilder()
       group.addApply(task, (key) => values.get(key))
       progress.reset()
-      const unpublished = await thread.call('run', group.build(), progress.buffer)
+      const unpublished = await thread.call('run', group.build())
       const result: unknown = unpublished === undefined ? progress.takeResults()[0] : JSON.parse(unpublished)
       invariant(result, 'a call that ends has a result')
       const [receipt, writes] = result as ApplyResult

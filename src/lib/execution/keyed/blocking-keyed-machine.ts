@@ -35,12 +35,12 @@ export async function startBlockingKeyedMachine(
     thread.close()
     throw error
   }
-  const progress = new GroupProgress()
+  const progress = new GroupProgress(thread.callMemory)
   const application = remoteApplication((addTo) => {
     const group = new CallGroupBuilder()
     addTo(group)
     progress.reset()
-    const unpublished = thread.callBlocking('run', group.build(), progress.buffer)
+    const unpublished = thread.callBlocking('run', group.build())
     if (errors.length > 0) throw errors.splice(0)[0]
     return unpublished === undefined ? progress.takeResults()[0] : JSON.parse(unpublished)
   })

@@ -4,8 +4,6 @@
  * in a slow call or after it has died.
  */
 
-/** The space for the results of one group, in bytes. Memory that is never used costs nothing. */
-const RESULT_BYTES = 4 * 1024 * 1024
 const CELL = { begun: 0, writtenBytes: 1 }
 const HEADER_BYTES = 8
 /** Added to the number of begun calls to forbid further ones. No group is that large. */
@@ -16,9 +14,9 @@ export class GroupProgress {
   readonly #results: Buffer
   #readBytes = 0
 
-  constructor(readonly buffer = new SharedArrayBuffer(HEADER_BYTES + RESULT_BYTES)) {
-    this.#cells = new Int32Array(buffer, 0, HEADER_BYTES / 4)
-    this.#results = Buffer.from(buffer, HEADER_BYTES)
+  constructor(memory: Buffer) {
+    this.#cells = new Int32Array(memory.buffer, memory.byteOffset, HEADER_BYTES / 4)
+    this.#results = memory.subarray(HEADER_BYTES)
   }
 
   /** The pool calls this before it sends a group. */
@@ -47,7 +45,7 @@ export class GroupProgress {
   publish(json: string): boolean {
     const offset = Atomics.load(this.#cells, CELL.writtenBytes)
     // A UTF-16 unit takes at most three bytes in UTF-8.
-    if (offset + 3 * json.length + 1 > RESULT_BYTES) return false
+    if (offset + 3 * json.length + 1 > this.#results.length) return false
     Atomics.store(this.#cells, CELL.writtenBytes, offset + this.#results.write(`${json},`, offset))
     return true
   }

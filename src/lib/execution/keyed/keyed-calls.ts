@@ -14,10 +14,10 @@ export interface KeyedCalls {
   /** Returns the optional functions that the state machine has. */
   describe(): OptionalFunction[]
   /**
-   * Runs calls in order, and publishes each result in the `GroupProgress` with this buffer. If a
+   * Runs calls in order, and publishes each result in the thread's `GroupProgress`. If a
    * result does not fit there, it is returned as JSON, and the remaining calls do not run.
    */
-  run(group: CallGroup, progress: SharedArrayBuffer): Promise<string | undefined>
+  run(group: CallGroup): Promise<string | undefined>
   /** Begins to migrate some entries or a snapshot. `takeMigrated` does the work. */
   beginMigration(source: readonly StoredEntry[] | Uint8Array): void
   /** Returns the next entries of the migration, or none at its end. Throws `MACHINE_FAILED`. */
@@ -26,10 +26,11 @@ export interface KeyedCalls {
 
 export async function createKeyedCalls(host: MachineHost): Promise<KeyedCalls> {
   const functions = await keyedFunctionsOf(host)
+  const progress = new GroupProgress(host.callMemory)
   let migration: AsyncIterator<StoredEntry[]> | undefined
   return {
     describe: () => functions.provided,
-    run: (group, progress) => runGroup(host, functions, group, new GroupProgress(progress)),
+    run: (group) => runGroup(host, functions, group, progress),
     beginMigration(source) {
       migration = migrate(host, functions, source)
     },

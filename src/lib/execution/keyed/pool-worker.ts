@@ -21,7 +21,7 @@ interface Suspect {
 export class PoolWorker {
   /** The time at which the latest group ended, from `performance.now()`. */
   idleSince = performance.now()
-  readonly #progress = new GroupProgress()
+  readonly #progress: GroupProgress
   /** The jobs of the current group that have not been taken back. */
   #jobs: Job[] = []
   #finished = 0
@@ -36,7 +36,9 @@ export class PoolWorker {
     private readonly queue: JobQueue,
     private readonly spread: number,
     private readonly onProgress: () => void,
-  ) {}
+  ) {
+    this.#progress = new GroupProgress(thread.callMemory)
+  }
 
   get isIdle(): boolean {
     return this.#jobs.length === 0
@@ -54,7 +56,7 @@ export class PoolWorker {
     this.#finished = 0
     this.#progress.reset()
     if (jobs.length > 1) this.#checkLater(0)
-    const outcome = await this.thread.call('run', calls, this.#progress.buffer).catch((error: Error) => error)
+    const outcome = await this.thread.call('run', calls).catch((error: Error) => error)
     clearTimeout(this.#timer)
     if (outcome instanceof Error) this.thread.close()
     this.#collect()

@@ -10,6 +10,10 @@ export interface MachineHost {
   readonly version: number
   readonly code: { kind: 'module'; exports: Record<string, unknown> } | { kind: 'program'; program: Program }
   readonly limits: MachineLimits
+  /** Memory that the thread's owner can read at any time, even after a crash. */
+  readonly callMemory: Buffer
+  /** Returns the frames of an error's stack that are in the user's sources. */
+  locate(error: unknown): string[]
   /**
    * Must precede each call of the user's code. It starts the time limit, and lets the thread's
    * owner name the step if the thread ends in it.

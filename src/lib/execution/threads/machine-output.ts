@@ -6,6 +6,8 @@ const WINDOW_MS = 5_000
 const MAX_CHARACTERS = 500
 /** How many of the last lines are searched for an error. */
 const LAST_LINES = 10
+/** A line of the native stack trace that follows a fatal error of V8. */
+const NATIVE_FRAME = /^ ?\d+: 0x[0-9a-f]+/
 
 export class MachineOutput {
   #line = ''
@@ -20,7 +22,7 @@ export class MachineOutput {
     for (const line of lines) {
       const words = line.trimEnd().slice(0, MAX_CHARACTERS)
       if (words === '') continue
-      this.#recent = [...this.#recent.slice(1 - LAST_LINES), words.trim()]
+      if (!NATIVE_FRAME.test(words)) this.#recent = [...this.#recent.slice(1 - LAST_LINES), words.trim()]
       this.#forwardWithinLimit(words)
     }
   }

@@ -3,18 +3,22 @@
  * thread. Calls run one at a time and in order. If the code exits, exceeds a time limit or breaks
  * its protocol, its state is unknown, so the thread ends and all further calls fail.
  */
+import { closeSync, existsSync } from 'node:fs'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, type Worker } from 'node:worker_threads'
 import { type Id, shorten } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import type { MachineCall } from '../../contract/machine-status.js'
+import { canShareMemory, createMemory } from '../../system/process-memory.js'
 import { startThread } from '../../system/worker-threads.js'
 import type { MachineCode } from '../machine-code.js'
 import type { MachineLog } from '../state-machine-monitor.js'
 import {
   MACHINE_LIMITS,
   type MachineLimits,
+  MEMORY_BYTES,
   Progress,
   type Report,
+  ReportSignal,
   type Request,
   type Step,
   type ThreadData,
@@ -71,7 +75,9 @@ export class MachineThread<Calls> {
   readonly #limits: MachineLimits
   readonly #worker: Worker
   readonly #port: MessagePort
-  readonly #progress = new Progress()
+  readonly #progress: Progress
+  readonly #reports = new ReportSignal()
+  readonly #hasProcess: boolean
   readonly #pending: PendingCall[] = []
   /** Runs only while a call is pending, and is all that keeps the process alive for the thread. */
   #timer: NodeJS.Timeout | undefined
@@ -86,7 +92,11 @@ export class MachineThread<Calls> {
   ) {
     const { port1, port2: port } = new MessageChannel()
     const limits = { ...MACHINE_LIMITS, ...options.limits }
-    const workerData: ThreadData = { code, interface: threadInterface, limits, port, progress: this.#progress.buffer }
+    const { buffer, fd } = allocateMemory(code, options.log)
+    const shared = { port, memory: fd === undefined ? buffer : fd, reports: this.#reports.buffer }
+    const workerData: ThreadData = { code, interface: threadInterface, limits, ...shared }
+    this.#progress = new Progress(buffer)
+    this.#hasProcess = code.kind === 'program' || fd !== undefined
     this.#limits = limits
     this.#port = port1.on('message', (report: Report) => this.#onReport(report))
     this.#worker = startThread('machine-worker', {
@@ -97,11 +107,17 @@ export class MachineThread<Calls> {
     })
     this.#worker.on('error', (error) => this.#onWorkerGone(`crashed: ${error.message}`))
     this.#worker.on('exit', (exitCode) => this.#onWorkerGone(`exited with code ${exitCode}`))
+    if (fd !== undefined) this.#worker.on('exit', () => closeSync(fd))
     this.#worker.unref()
     this.#port.unref()
     this.ready = new Promise((resolve, reject) => this.#expect({ resolve: () => resolve(), reject }))
     // An owner need not wait for `ready`, because its calls fail with the same error.
     this.ready.catch(() => {})
+  }
+
+  /** The memory that the thread's calls see as `MachineHost.callMemory`. */
+  get callMemory(): Buffer {
+    return this.#progress.callMemory
   }
 
   get isEnded(): boolean {
@@ -121,12 +137,12 @@ export class MachineThread<Calls> {
       reject: (error) => outcomes.push({ error }),
     })
     for (;;) {
-      const seen = this.#progress.reports
+      const seen = this.#reports.count
       this.#receiveReports()
       const [outcome] = outcomes
       if (outcome && 'error' in outcome) throw outcome.error
       if (outcome) return outcome.value as Result<Calls[Name]>
-      if (!this.#progress.waitForReport(seen, TICK_MS)) this.#tick()
+      if (!this.#reports.wait(seen, TICK_MS)) this.#tick()
     }
   }
 
@@ -184,6 +200,8 @@ export class MachineThread<Calls> {
       case 'ended':
         return this.#end(report.reason)
       case 'failure':
+        if (report.error instanceof Error && report.frames.length > 0)
+          report.error.stack = [report.error, ...report.frames].join('\n    at ')
         return onFailure?.(report.call, report.error, report.txId)
       case 'warning':
         return log?.warn(report.fields, report.message)
@@ -209,8 +227,8 @@ export class MachineThread<Calls> {
 
   #stop(error: MachineEnded): MachineEnded {
     this.#ended = error
-    // A program's thread stops by itself once it has reaped the program, so no zombie remains.
-    if (this.code.kind === 'program') this.#port.postMessage({ type: 'close' } satisfies Request)
+    // A thread stops by itself once it has reaped its process, so no zombie remains.
+    if (this.#hasProcess) this.#port.postMessage({ type: 'close' } satisfies Request)
     else void this.#worker.terminate()
     this.#port.close()
     return error
@@ -219,4 +237,19 @@ export class MachineThread<Calls> {
   #rejectPending(error: MachineEnded): void {
     while (this.#pending.length > 0) this.#takePending()?.reject(error)
   }
+}
+
+/** The memory has a descriptor if the code is a module that must run in a process. */
+function allocateMemory(
+  code: MachineCode,
+  log: MachineLog | undefined,
+): { buffer: ArrayBuffer; fd: number } | { buffer: SharedArrayBuffer; fd?: undefined } {
+  const needsProcess = code.kind === 'module'
+  if (needsProcess && canShareMemory() && existsSync('/bin/sh')) return createMemory(MEMORY_BYTES)
+  if (needsProcess)
+    log?.warn(
+      {},
+      'without /bin/sh or the binary of koffi, the state machine shares the process and the time zone of this node; run the node with TZ=UTC, or use the sandbox',
+    )
+  return { buffer: new SharedArrayBuffer(MEMORY_BYTES) }
 }

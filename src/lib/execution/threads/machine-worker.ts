@@ -1,138 +1,42 @@
 /**
- * The entry point of a machine thread. It loads a module or starts a program, and then serves the
- * calls of one interface. `machine-thread.ts` is the other side, and enforces the time limits.
+ * The entry point of a machine thread. It serves its owner's calls, or relays them to the process
+ * of a module. `machine-thread.ts` is the other side, and enforces the time limits.
  */
+import type { Duplex } from 'node:stream'
 import { workerData } from 'node:worker_threads'
-import { MusigError } from '../../base/errors.js'
-import { messageOf } from '../../machines/untrusted-calls.js'
-import { createKeyedCalls } from '../keyed/keyed-calls.js'
-import { readMachineCode } from '../machine-code.js'
-import { createDescribeCalls } from './describe-calls.js'
-import { captureOutput, importModule, loadError } from './import-module.js'
-import type { MachineHost } from './machine-host.js'
+import { commandOf } from '../../system/worker-threads.js'
+import { CallServer } from './call-server.js'
 import { MachineOutput } from './machine-output.js'
-import { Program } from './program.js'
-import {
-  Progress,
-  type Report,
-  type Request,
-  type StepCall,
-  type ThreadData,
-  type ThreadInterface,
-} from './thread-protocol.js'
-import { createWholeStateCalls } from './whole-state-calls.js'
+import { encodeMessage, MODULE_FD, readMessages } from './module-pipes.js'
+import { type ProcessData, type Report, ReportSignal, type Request, type ThreadData } from './thread-protocol.js'
+import { WatchedProcess } from './watched-process.js'
 
-/** Creates the calls of each interface. An error means that the code does not implement it. */
-const INTERFACES: Record<ThreadInterface, (host: MachineHost) => object | Promise<object>> = {
-  'whole-state': createWholeStateCalls,
-  describe: createDescribeCalls,
-  keyed: createKeyedCalls,
-}
-const CALLS_ON_WHOLE_STATE: ReadonlySet<StepCall> = new Set(['snapshot', 'restore', 'migrateSnapshot', 'migrate'])
+const { port, memory, reports, ...data } = workerData as ThreadData
+const signal = new ReportSignal(reports)
 
-const { code, limits, port, ...data } = workerData as ThreadData
-const progress = new Progress(data.progress)
-const output = new MachineOutput((line) => report({ type: 'output', line }))
-let hasEnded = false
-let isFirstStep = true
-
-function report(message: Report): void {
-  if (!hasEnded) port.postMessage(message)
+function send(report: Report): void {
+  port.postMessage(report)
+  if (report.type === 'result' || report.type === 'error' || report.type === 'ended') signal.announce()
 }
 
-/** Reports that the state machine can no longer be used. The owner then stops this thread. */
-function end(reason: string): void {
-  output.flush()
-  report({ type: 'ended', reason })
-  hasEnded = true
-  progress.announceReport()
-}
-
-function hostOf(hosted: MachineHost['code']): MachineHost {
-  return {
-    file: code.file,
-    version: code.version,
-    code: hosted,
-    limits,
-    begin(call, index = 0, txId) {
-      if (hasEnded) throw new Error('the state machine has ended')
-      const isLong = isFirstStep || CALLS_ON_WHOLE_STATE.has(call)
-      isFirstStep = false
-      progress.beginStep(call, index, txId, isLong ? limits.stateMs : limits.callMs)
-    },
-    failed(call, error, txId) {
-      if (hasEnded) throw error
-      const failure = { type: 'failure', call, txId: txId ?? null } as const
-      try {
-        report({ ...failure, error: error instanceof Error ? error : messageOf(error) })
-      } catch {
-        // The error has a cause that cannot be sent to another thread.
-        report({ ...failure, error: messageOf(error) })
-      }
-    },
-  }
-}
-
-async function startProgram(): Promise<Program> {
-  // A program is run from its file, which may have changed since the node started.
-  await readMachineCode(code.digest, code.file)
-  return new Program(code, limits, {
+function startModuleProcess(memoryFd: number): Pick<CallServer, 'call' | 'stop'> {
+  const output = new MachineOutput((line) => send({ type: 'output', line }))
+  const watched = new WatchedProcess(
+    data.code,
+    { command: commandOf('module-process'), descriptors: ['pipe', 'pipe', memoryFd] },
     output,
-    end,
-    warn: (fields, message) => report({ type: 'warning', fields, message }),
-  })
+    (reason) => send({ type: 'ended', reason }),
+  )
+  const pipe = (fd: number) => watched.child.stdio[fd] as Duplex
+  const write = (message: object) => void pipe(MODULE_FD.requests).write(encodeMessage(message))
+  watched.child.stdout?.setEncoding('utf8').on('data', (text: string) => output.write(text))
+  readMessages(pipe(MODULE_FD.reports), send)
+  write({ ...data, argv: process.argv.slice(2) } satisfies ProcessData)
+  return { call: write, stop: () => watched.stop() }
 }
 
-async function stopProgram(): Promise<void> {
-  const program = await starting?.catch(() => undefined)
-  await program?.stop()
-  process.exit()
-}
-
-async function load(): Promise<object> {
-  const createCalls = INTERFACES[data.interface]
-  try {
-    const program = await starting
-    return await createCalls(
-      hostOf(program ? { kind: 'program', program } : { kind: 'module', exports: await importModule(code) }),
-    )
-  } catch (error) {
-    throw error instanceof MusigError ? error : loadError(code.file, error)
-  }
-}
-
-/** Runs one call, and reports its result or its error. */
-async function respond(work: () => unknown): Promise<void> {
-  try {
-    const value = await work()
-    if (!hasEnded) progress.endStep()
-    report({ type: 'result', value })
-  } catch (error) {
-    if (!hasEnded) progress.endStep()
-    report({ type: 'error', code: error instanceof MusigError ? error.code : 'INTERNAL', message: messageOf(error) })
-  }
-  progress.announceReport()
-}
-
-function printError(error: unknown): void {
-  output.write(`${error instanceof Error ? error.stack : messageOf(error)}\n`)
-}
-
-// A rejected promise is only printed. It cannot affect a receipt, and if it ended the thread after
-// the call, no transaction could be named as fatal and repaired.
-process.on('unhandledRejection', printError)
-process.on('uncaughtException', (error) => {
-  printError(error)
-  end(`did not handle an error: ${messageOf(error)}`)
-})
-process.on('exit', (exitCode) => end(`exited with code ${exitCode}`))
-captureOutput(output)
-
-const starting = code.kind === 'program' ? startProgram() : undefined
-const calls = load() as Promise<Record<string, (...args: unknown[]) => unknown>>
-let queue = respond(async () => void (await calls))
-
+const server = typeof memory === 'number' ? startModuleProcess(memory) : new CallServer(data, memory, send)
 port.on('message', (request: Request) => {
-  if (request.type === 'close') void stopProgram()
-  else queue = queue.then(() => respond(async () => (await calls)[request.name]?.(...request.args)))
+  if (request.type === 'call') server.call(request)
+  else void server.stop().then(() => process.exit())
 })

@@ -2,7 +2,6 @@
  * Calls a state machine that is a program in any language, which reads one JSON request per line
  * and writes one JSON response per line. This file defines the content and limits of those lines.
  */
-import { resolve } from 'node:path'
 import { shorten } from '../../base/bytes.js'
 import { findChangedNumber } from '../../base/detect-ambiguous-json.js'
 import { isTooDeep } from '../../machines/receipt-validation.js'
@@ -32,7 +31,7 @@ export class Program {
     private readonly limits: MachineLimits,
     private readonly events: ProgramEvents,
   ) {
-    this.#process = new ProgramProcess(resolve(code.file), events.output, events.end)
+    this.#process = new ProgramProcess(code, events.output, events.end)
   }
 
   /**

@@ -22,7 +22,7 @@ export const MACHINE_LIMITS = {
 }
 export type MachineLimits = typeof MACHINE_LIMITS
 
-/** The set of calls that a machine thread offers (`machine-worker.ts`). */
+/** The set of calls that a machine thread offers (`call-server.ts`). */
 export type ThreadInterface = 'whole-state' | 'describe' | 'keyed'
 
 const STEP_CALLS = [...MACHINE_CALLS, 'keysOf', 'migrate', 'migrateSnapshot', 'describe'] as const
@@ -37,39 +37,56 @@ export interface Step {
   txId: Id | undefined
 }
 
-/** The input of a machine thread. */
-export interface ThreadData {
+export interface ServerData {
   code: MachineCode
   interface: ThreadInterface
   limits: MachineLimits
-  port: MessagePort
-  progress: SharedArrayBuffer
 }
 
-/** A message to a machine thread. Only a thread that runs a program is asked to close. */
-export type Request = { type: 'call'; name: string; args: unknown[] } | { type: 'close' }
+/** The input of a machine thread. */
+export interface ThreadData extends ServerData {
+  port: MessagePort
+  /** The memory of `Progress`, or its file descriptor if the module must run in a process. */
+  memory: SharedArrayBuffer | number
+  reports: SharedArrayBuffer
+}
+
+/** The first message to the process of a module. */
+export interface ProcessData extends ServerData {
+  argv: string[]
+}
+
+export type CallRequest = { type: 'call'; name: string; args: unknown[] }
+
+/** A message to a machine thread. Only a thread that has a child process is asked to close. */
+export type Request = CallRequest | { type: 'close' }
 
 /** A message from a machine thread. Loading and each call end in a `result` or an `error`. */
 export type Report =
   | { type: 'result'; value: unknown }
   | { type: 'error'; code: ErrorCode; message: string }
   | { type: 'ended'; reason: string }
-  | { type: 'failure'; call: MachineCall; error: unknown; txId: Id | null }
+  | { type: 'failure'; call: MachineCall; error: unknown; txId: Id | null; frames: string[] }
   | { type: 'output'; line: string }
   | { type: 'warning'; fields: object; message: string }
 
-const CELL = { reports: 0, changes: 1, call: 2, index: 3, limitMs: 4, idBytes: 5 }
+const CELL = { changes: 0, call: 1, index: 2, limitMs: 3, idBytes: 4 }
 const CELLS = Object.keys(CELL).length
 const ID_BYTES = 32
+/** The size of the shared memory. Memory that is never used costs nothing. */
+export const MEMORY_BYTES = 4 * 1024 * 1024
 
 /** The shared memory. The machine thread writes it, and the owner reads it. */
 export class Progress {
+  /** The rest of the memory, which the calls of an interface may use. */
+  readonly callMemory: Buffer
   readonly #cells: Int32Array
   readonly #txId: Buffer
 
-  constructor(readonly buffer = new SharedArrayBuffer(4 * CELLS + ID_BYTES)) {
+  constructor(buffer: ArrayBufferLike) {
     this.#cells = new Int32Array(buffer, 0, CELLS)
-    this.#txId = Buffer.from(buffer, 4 * CELLS)
+    this.#txId = Buffer.from(buffer, 4 * CELLS, ID_BYTES)
+    this.callMemory = Buffer.from(buffer, 4 * CELLS + ID_BYTES)
   }
 
   beginStep(call: StepCall, index: number, txId: Id | undefined, limitMs: number): void {
@@ -97,20 +114,27 @@ export class Progress {
     const txId = this.#txId.toString('hex', 0, cell('idBytes')) || undefined
     return call && { call, index: cell('index'), txId, limitMs: cell('limitMs') }
   }
+}
 
-  /** A number that changes whenever a call has ended. */
-  get reports(): number {
-    return Atomics.load(this.#cells, CELL.reports)
+/** Wakes an owner that blocks until a call has ended. */
+export class ReportSignal {
+  readonly #cell: Int32Array
+
+  constructor(readonly buffer = new SharedArrayBuffer(4)) {
+    this.#cell = new Int32Array(buffer)
   }
 
-  /** Wakes an owner that blocks in `waitForReport`. */
-  announceReport(): void {
-    Atomics.add(this.#cells, CELL.reports, 1)
-    Atomics.notify(this.#cells, CELL.reports)
+  get count(): number {
+    return Atomics.load(this.#cell, 0)
   }
 
-  /** Blocks until `reports` differs from `seen`. Returns false on a timeout. */
-  waitForReport(seen: number, timeoutMs: number): boolean {
-    return Atomics.wait(this.#cells, CELL.reports, seen, timeoutMs) !== 'timed-out'
+  announce(): void {
+    Atomics.add(this.#cell, 0, 1)
+    Atomics.notify(this.#cell, 0)
+  }
+
+  /** Blocks until `count` differs from `seen`. Returns false on a timeout. */
+  wait(seen: number, timeoutMs: number): boolean {
+    return Atomics.wait(this.#cell, 0, seen, timeoutMs) !== 'timed-out'
   }
 }

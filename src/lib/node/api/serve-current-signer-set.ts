@@ -45,7 +45,7 @@ export function signerSetResponse({
     })),
     outdatedPeers: peersWithout('reconfiguration-v2'),
     peersWithoutUpgrades: peersWithout('machine-upgrade'),
-    peersWithOlderRules: peersWithout('keyed-rules-4'),
+    peersWithOlderRules: peersWithout('keyed-rules-5'),
     version1Problem: validateVersion1Limits(journal) ?? null,
   }
 }
