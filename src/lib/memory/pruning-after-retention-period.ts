@@ -5,7 +5,7 @@
  * A restart takes the same snapshots again while it replays the records, so it delays nothing.
  */
 import { encodeSnapshot } from '../core/journal/snapshot.js'
-import { findGcHorizon } from './garbage-collection.js'
+import { findGcHorizon } from '../core/journal/garbage-collection.js'
 import { BATCHES_PER_STEP, PRUNING_POLL_MS, type PrunableSigner, type Pruned } from './record-pruning.js'
 
 export interface RetentionPruningOptions<Machine> {

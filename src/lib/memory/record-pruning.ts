@@ -9,7 +9,7 @@
 import type { Id } from '../base/bytes.js'
 import type { Journal } from '../core/journal/journal.js'
 import { encodeSnapshot, type Snapshot } from '../core/journal/snapshot.js'
-import type { GcHorizon } from './garbage-collection.js'
+import type { GcHorizon } from '../core/journal/garbage-collection.js'
 
 /** The part of a signer's state that pruning reads. */
 export interface PrunableSigner {

@@ -19,7 +19,7 @@ import {
   type GcHorizon,
   horizonEntryOf,
   keyEntriesAtHorizon,
-} from '../memory/garbage-collection.js'
+} from '../core/journal/garbage-collection.js'
 import { Pruning } from '../memory/record-pruning.js'
 import type { RecordReader } from '../storage/indexes/archive.js'
 import type { SignerIndexes } from './map-machines-to-signer-indexes.js'

@@ -10,7 +10,7 @@ import { type ExecutedBatchSummary, summarizeBatch } from '../../../src/lib/core
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
 import { valueDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import { Signer } from '../../../src/lib/core/signer.js'
-import { CompactedJournal, horizonEntryOf, keyEntriesAtHorizon } from '../../../src/lib/memory/garbage-collection.js'
+import { CompactedJournal, horizonEntryOf, keyEntriesAtHorizon } from '../../../src/lib/core/journal/garbage-collection.js'
 import { Pruning } from '../../../src/lib/memory/record-pruning.js'
 import { batchOf, FAKE, HOP_MS, SmallCluster } from '../small-cluster.js'
 import { eviction } from './eviction.js'

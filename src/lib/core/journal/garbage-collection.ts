@@ -3,19 +3,19 @@
  * rebuilt from the retained history while the journal keeps running. The rebuilt structures give
  * the same answers about retained batches, and use no memory for the discarded ones.
  */
-import { concat, type Id } from '../base/bytes.js'
-import { inChunks } from '../base/collections.js'
-import type { KnownBatch } from '../core/journal/batch-state.js'
-import type { Epochs } from '../core/journal/epochs.js'
-import type { ExecutedIds } from '../core/journal/executed-transactions.js'
-import type { EntrySummary, HistoryEntry } from '../core/journal/execution-history-entries.js'
-import { applyHistoryEntry } from '../core/journal/journal.js'
-import { type JournalMemory, PLAIN_MEMORY } from '../core/journal/storage-interfaces.js'
-import { LIMITS } from '../core/model/protocol-limits.js'
-import { decodeReconfiguration } from '../core/model/reconfiguration.js'
-import { KeyLogs, type RestartRule } from '../core/ordering/dependency-key-logs.js'
-import { readSortedHeads } from '../core/ordering/order-digest.js'
-import { HEAD_BYTES } from '../core/ordering/storage-for-dependency-key-logs.js'
+import { concat, type Id } from '../../base/bytes.js'
+import { inChunks } from '../../base/collections.js'
+import type { KnownBatch } from './batch-state.js'
+import type { Epochs } from './epochs.js'
+import type { ExecutedIds } from './executed-transactions.js'
+import type { EntrySummary, HistoryEntry } from './execution-history-entries.js'
+import { applyHistoryEntry } from './journal.js'
+import { type JournalMemory, PLAIN_MEMORY } from './storage-interfaces.js'
+import { LIMITS } from '../model/protocol-limits.js'
+import { decodeReconfiguration } from '../model/reconfiguration.js'
+import { KeyLogs, type RestartRule } from '../ordering/dependency-key-logs.js'
+import { readSortedHeads } from '../ordering/order-digest.js'
+import { HEAD_BYTES } from '../ordering/storage-for-dependency-key-logs.js'
 
 /**
  * The garbage-collection horizon: the start of an epoch before which all history may be discarded.
