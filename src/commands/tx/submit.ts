@@ -18,8 +18,8 @@ import {
   transactionRow,
   transactionText,
 } from '../../lib/inspect/report/format-transaction.js'
-import { hasEmptyTransactions, isEmptyTransaction } from '../../lib/machines/no-op-transaction.js'
-import { parseMachineName } from '../../lib/machines/state-machine-versions.js'
+import { isEmptyTransaction } from '../../lib/machines/no-op-transaction.js'
+import { hasEmptyTransactions, parseMachineName } from '../../lib/machines/state-machine-versions.js'
 import { plainDraft, readTransactionLines, trimmedLines } from '../../lib/machines/transaction-file-parser.js'
 
 /** How many transactions of a file are listed individually. Unsuccessful ones are always listed. */

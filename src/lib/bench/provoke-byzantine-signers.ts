@@ -20,9 +20,8 @@ import { loadCrypto } from '../crypto/load-crypto.js'
 import { FaultCollector } from '../inspect/faults/fault-collector.js'
 import { deletePayload } from '../machines/json-document-store.js'
 import { transferPayload } from '../machines/ledger.js'
-import { hasEmptyTransactions } from '../machines/no-op-transaction.js'
 import type { Draft } from '../machines/parse-operation-payloads.js'
-import { isMachineFile, parseMachineName } from '../machines/state-machine-versions.js'
+import { hasEmptyTransactions, isMachineFile, parseMachineName } from '../machines/state-machine-versions.js'
 import { ConflictingLoad } from './conflicting-transaction-workload.js'
 
 /** The default time limits in seconds, for runs that expect evidence and runs that do not. */

@@ -9,9 +9,9 @@ import { id, object, text, uint } from '../base/codec.js'
 import { nextChainHead } from '../base/hash.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import type { Transaction } from '../core/model/transaction.js'
-import { EMPTY_RECEIPT, hasEmptyTransactions, isEmptyTransaction } from './no-op-transaction.js'
+import { EMPTY_RECEIPT, isEmptyTransaction } from './no-op-transaction.js'
 import type { Position, Receipt, StateMachine } from './state-machine.js'
-import { hasIncrementalDigests } from './state-machine-versions.js'
+import { hasEmptyTransactions, hasIncrementalDigests } from './state-machine-versions.js'
 import { declareWholeState, Table } from './table.js'
 
 /** The head of an empty log. */

@@ -9,7 +9,7 @@ import { keyedDocuments, timedDocuments } from './keyed-documents.js'
 import { keyedLedger } from './keyed-ledger.js'
 import { Ledger } from './ledger.js'
 import type { StateMachine } from './state-machine.js'
-import { parseMachineName } from './state-machine-versions.js'
+import { BUILT_IN_VERSIONS, isBuiltInVersion, parseMachineName } from './state-machine-versions.js'
 
 const KEYED_MACHINES: ReadonlyMap<string, KeyedApplication> = new Map([
   ['ledger/4', keyedLedger],
@@ -17,21 +17,8 @@ const KEYED_MACHINES: ReadonlyMap<string, KeyedApplication> = new Map([
   ['documents/6', timedDocuments],
 ])
 
-const WHOLE_STATE_MACHINES: ReadonlyMap<string, () => StateMachine> = new Map<string, () => StateMachine>([
-  ['ledger', () => new Ledger()],
-  ['ledger/2', () => new Ledger(2)],
-  ['ledger/3', () => new Ledger(3)],
-  ['documents', () => new Documents()],
-  ['documents/2', () => new Documents(2)],
-  ['documents/3', () => new Documents(3)],
-  ['documents/4', () => new Documents(4)],
-  ['append', () => new Append()],
-  ['append/2', () => new Append(2)],
-  ['append/3', () => new Append(3)],
-])
-
 /** The names of the built-in state machines, without version numbers. */
-export const MACHINE_NAMES: readonly string[] = ['ledger', 'documents', 'append']
+export const MACHINE_NAMES: readonly string[] = [...BUILT_IN_VERSIONS.keys()]
 
 /** Returns the built-in keyed state machine with this name in a manifest, if there is one. */
 export function keyedBuiltIn(name: string): KeyedApplication | undefined {
@@ -45,12 +32,12 @@ export function keyedBuiltIn(name: string): KeyedApplication | undefined {
 export function machineByName(name: string): StateMachine {
   const keyed = keyedBuiltIn(name)
   if (keyed) return new InMemoryKeyedMachine(keyed)
-  parseMachineName(name)
-  const make = WHOLE_STATE_MACHINES.get(name)
-  if (!make)
+  const { machine, version } = parseMachineName(name)
+  if (!MACHINE_NAMES.includes(name) && !isBuiltInVersion(name))
     throw new MusigError(
       'BAD_INPUT',
       `unknown state machine “${shorten(name)}”; the built-in ones are ${MACHINE_NAMES.join(', ')}`,
     )
-  return make()
+  if (machine === 'ledger') return new Ledger(version)
+  return machine === 'documents' ? new Documents(version) : new Append(version)
 }

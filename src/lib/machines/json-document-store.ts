@@ -16,7 +16,7 @@ import type { Json } from './deterministic-json.js'
 import { discardDeleted, storedIdCodec } from './discard-deleted-documents.js'
 import { findIgnoredGuard } from './document-preconditions.js'
 import { queryDocuments } from './document-queries.js'
-import { EMPTY_RECEIPT, hasEmptyTransactions, isEmptyTransaction } from './no-op-transaction.js'
+import { EMPTY_RECEIPT, isEmptyTransaction } from './no-op-transaction.js'
 import {
   checkExactNumbers,
   type Draft,
@@ -29,7 +29,7 @@ import {
   withTypedNames,
 } from './parse-operation-payloads.js'
 import type { Position, Receipt, StateMachine } from './state-machine.js'
-import { hasIncrementalDigests } from './state-machine-versions.js'
+import { hasEmptyTransactions, hasIncrementalDigests } from './state-machine-versions.js'
 import { declareWholeState, Table } from './table.js'
 
 export { MAX_DOCUMENT_BYTES } from './apply-document-change.js'

@@ -7,7 +7,7 @@
 import { equalBytes, toHex } from '../base/bytes.js'
 import { bytes, checked, type Decoded, object, oneOf, rejectValue, uint } from '../base/codec.js'
 import type { Transaction } from '../core/model/transaction.js'
-import { EMPTY_RECEIPT, hasEmptyTransactions, isEmptyTransaction } from './no-op-transaction.js'
+import { EMPTY_RECEIPT, isEmptyTransaction } from './no-op-transaction.js'
 import {
   checkExactNumbers,
   type Draft,
@@ -18,7 +18,7 @@ import {
   withTypedNames,
 } from './parse-operation-payloads.js'
 import type { Receipt, StateMachine } from './state-machine.js'
-import { hasIncrementalDigests } from './state-machine-versions.js'
+import { hasEmptyTransactions, hasIncrementalDigests } from './state-machine-versions.js'
 import { declareWholeState, Table } from './table.js'
 
 /** The maximum opening balance of an account. */

@@ -12,25 +12,24 @@
  */
 import { MusigError } from '../base/errors.js'
 
-/** The version of each built-in state machine that new clusters get. */
-const NEWEST_BUILT_IN: ReadonlyMap<string, number> = new Map([
-  ['ledger', 4],
-  ['documents', 6],
-  ['append', 3],
+/** The newest version of a built-in state machine, and the first version with each feature. */
+interface BuiltInVersions {
+  newest: number
+  /** A transaction with keys and no payload changes no state. */
+  emptyTransactions: number
+  /** The cost of a digest depends on the changes rather than on the state. */
+  incrementalDigests: number
+  keyed?: number
+  /** The cluster needs a time bound. */
+  timed?: number
+}
+
+export const BUILT_IN_VERSIONS: ReadonlyMap<string, BuiltInVersions> = new Map([
+  ['ledger', { newest: 4, emptyTransactions: 2, incrementalDigests: 3, keyed: 4 }],
+  ['documents', { newest: 6, emptyTransactions: 3, incrementalDigests: 4, keyed: 5, timed: 6 }],
+  ['append', { newest: 3, emptyTransactions: 2, incrementalDigests: 3 }],
 ])
-/** The first version of each built-in state machine that needs a cluster with a time bound. */
-const FIRST_TIMED: ReadonlyMap<string, number> = new Map([['documents', 6]])
-/** The first version of each built-in state machine that is keyed. */
-const FIRST_KEYED: ReadonlyMap<string, number> = new Map([
-  ['ledger', 4],
-  ['documents', 5],
-])
-/** The first version of each built-in state machine whose digest is incremental. */
-const FIRST_INCREMENTAL: ReadonlyMap<string, number> = new Map([
-  ['ledger', 3],
-  ['documents', 4],
-  ['append', 3],
-])
+
 /** The version of the rules for subprocess state machines that new clusters get. */
 const NEWEST_FOR_FILES = 2
 /** The version of the rules for keyed files and upgrades, under which the core calls no `check`. */
@@ -68,7 +67,7 @@ export function parseMachineName(name: string): MachineName {
   if (machine === undefined) return { machine: name, version: 1 }
   const version = Number(digits)
   const known = isMachineFile(machine) ? CHECKED_AT_EXECUTION : newestVersion(machine)
-  const isKeyed = version >= (FIRST_KEYED.get(machine) ?? Number.POSITIVE_INFINITY)
+  const isKeyed = version >= firstVersion(machine, 'keyed')
   if (version > 1 && version <= known) return { machine, version, ...(isKeyed && { isKeyed }) }
   throw new MusigError(
     'BAD_INPUT',
@@ -89,7 +88,7 @@ export function newestName(machine: string): string {
 /** Returns the latest version of a state machine, up to the named one, that needs no time bound. */
 export function nameWithoutTimeBound(name: string): string {
   const { machine, version } = parseMachineName(name)
-  const firstTimed = FIRST_TIMED.get(machine) ?? Number.POSITIVE_INFINITY
+  const firstTimed = firstVersion(machine, 'timed')
   return version < firstTimed ? name : `${machine}/${firstTimed - 1}`
 }
 
@@ -139,14 +138,22 @@ export function isCheckedAtExecution(version: number): boolean {
 /** Whether a name is a built-in state machine with a known version, as in `ledger/1`. */
 export function isBuiltInVersion(name: string): boolean {
   const [, machine = '', digits] = /^([a-z]+)\/([1-9]\d*)$/.exec(name) ?? []
-  return Number(digits) <= (NEWEST_BUILT_IN.get(machine) ?? 0)
+  return Number(digits) <= (BUILT_IN_VERSIONS.get(machine)?.newest ?? 0)
 }
 
-/** Whether the cost of this version's digest depends on the changes rather than on the state. */
 export function hasIncrementalDigests({ machine, version }: MachineName): boolean {
-  return version >= (FIRST_INCREMENTAL.get(machine) ?? Number.POSITIVE_INFINITY)
+  return version >= firstVersion(machine, 'incrementalDigests')
+}
+
+export function hasEmptyTransactions({ machine, version }: MachineName): boolean {
+  return version >= firstVersion(machine, 'emptyTransactions')
+}
+
+/** Returns infinity if no version of the state machine has the feature. */
+function firstVersion(machine: string, feature: keyof BuiltInVersions): number {
+  return BUILT_IN_VERSIONS.get(machine)?.[feature] ?? Number.POSITIVE_INFINITY
 }
 
 function newestVersion(machine: string): number {
-  return isMachineFile(machine) ? NEWEST_FOR_FILES : (NEWEST_BUILT_IN.get(machine) ?? 1)
+  return isMachineFile(machine) ? NEWEST_FOR_FILES : (BUILT_IN_VERSIONS.get(machine)?.newest ?? 1)
 }
