@@ -5,7 +5,8 @@
  * - `beside`: the latency on one key while a 200 ms `apply` runs on another, and when idle;
  * - `eight`: eight 200 ms transactions on eight keys, and one, with eight workers that have started;
  * - `throughput`: a trivial keyed module, and the built-in `append`, under `musig bench`.
- *   `--compare ledger/4,ledger/3` measures two built-in state machines instead.
+ *   `--compare ledger/4,ledger/3` measures two built-in state machines instead, and
+ *   `--compare sandbox,module` the same module inside and outside the sandbox.
  *
  * The slow `apply` blocks without using the processor. Build the project first.
  *
@@ -46,6 +47,11 @@ const TRIVIAL_MACHINE = `export function apply({ deps }, state) {
   for (const key of deps) state.set(key, (state.get(key) ?? 0) + 1)
   return { ok: true, result: null }
 }`
+
+const MODULES = new Map([
+  ['module', { source: TRIVIAL_MACHINE }],
+  ['sandbox', { source: `import 'musig:sandbox'\n${TRIVIAL_MACHINE}` }],
+])
 
 const clusters: TemporaryCluster[] = []
 const interruption = new AbortController()
@@ -106,9 +112,9 @@ async function measureLatency(): Promise<void> {
 
 async function measureThroughput(): Promise<void> {
   const sideOf = (cluster: TemporaryCluster) => ({ cluster, perSecond: [] as number[], cpuUs: [] as number[] })
-  const [name, referenceName = 'append'] = values.compare?.split(',') ?? []
-  const keyed = sideOf(await startCluster(name ?? { source: TRIVIAL_MACHINE }))
-  const reference = sideOf(await startCluster(referenceName))
+  const [name = 'module', referenceName = 'append'] = values.compare?.split(',') ?? []
+  const keyed = sideOf(await startCluster(MODULES.get(name) ?? name))
+  const reference = sideOf(await startCluster(MODULES.get(referenceName) ?? referenceName))
   for (let round = 0; round < Number(values.rounds); round++)
     for (const side of [keyed, reference]) {
       interruption.signal.throwIfAborted()
@@ -117,7 +123,7 @@ async function measureThroughput(): Promise<void> {
       side.perSecond.push(perSecond)
       side.cpuUs.push(1000 * (perSigner?.cpuMsPerTransaction ?? Number.NaN))
     }
-  const title = `throughput of ${name ?? 'a keyed module'}, against ${referenceName}`
+  const title = `throughput of ${name}, against ${referenceName}`
   printRatio(title, 'per second', keyed.perSecond, reference.perSecond)
   printRatio('processor time of a signer per transaction', 'µs', keyed.cpuUs, reference.cpuUs)
 }

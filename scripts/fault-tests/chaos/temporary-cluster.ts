@@ -125,6 +125,10 @@ export class TemporaryCluster {
     if (!keep) rmSync(this.home, { recursive: true, force: true })
   }
 
+  upgrade(file: string): Promise<void> {
+    return this.#musig(['machine', 'upgrade', file])
+  }
+
   async #musig(args: readonly string[]): Promise<void> {
     await this.#runSequentially(() => musig(this.bin, this.home, [...args, '--json']))
   }

@@ -1,4 +1,5 @@
 /** `musig manifest show`: describes a manifest or a reconfiguration proposal. */
+
 import { Args } from '@oclif/core'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { fileArg, pathOf } from '../../lib/cli/path-flags.js'
@@ -15,6 +16,7 @@ import { loadManifest, type Manifest, manifestToJson } from '../../lib/core/mode
 import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { manifestLines, signerRows, spellingWarning } from '../../lib/inspect/manifest/format-manifest.js'
 import { approvalText, reconfigurationLines } from '../../lib/inspect/manifest/format-reconfiguration.js'
+import { sandboxOf } from '../../lib/machines/state-machine-versions.js'
 import { type Approvals, genesisSubject, readApprovals } from '../../lib/node/keys/manifest-approvals.js'
 
 export default class ManifestShow extends MusigCommand {
@@ -49,7 +51,12 @@ export default class ManifestShow extends MusigCommand {
     const warning = spellingWarning(manifest)
     if (warning !== undefined) this.warn(warning)
     const { clusterId, quorum } = manifest
-    const document = { clusterId, quorum, manifest: manifestToJson(manifest) }
+    const document = {
+      clusterId,
+      quorum,
+      manifest: manifestToJson(manifest),
+      sandbox: sandboxOf(manifest.machine) ?? null,
+    }
     if (paths.length === 0) return document
     const approvals = await readApprovals(paths, genesisSubject(manifest), bls)
     const { approved, others } = splitByApproval(approvals, manifest)
@@ -72,7 +79,15 @@ export default class ManifestShow extends MusigCommand {
     const { missing, of } = missingApprovals(stagesOf(proposal, approvals))
     this.log(approvalText(approved, missing, of))
     const { clusterId, quorum } = next
-    return { clusterId, quorum, manifest: manifestToJson(next), why, approved, missing }
+    return {
+      clusterId,
+      quorum,
+      manifest: manifestToJson(next),
+      sandbox: sandboxOf(next.machine) ?? null,
+      why,
+      approved,
+      missing,
+    }
   }
 }
 

@@ -2,14 +2,17 @@
  * Reads the file of a custom state machine. The manifest names the file by its digest, so that all
  * nodes run the same code.
  */
+
 import { createHash } from 'node:crypto'
 import { constants } from 'node:fs'
 import { access, stat } from 'node:fs/promises'
 import { extname, resolve } from 'node:path'
 import { MusigError, shellWord } from '../base/errors.js'
-import { parseMachineName } from '../machines/state-machine-versions.js'
+import type { SandboxBudgets } from '../machines/sandbox-budgets.js'
+import { keyedName, parseMachineName } from '../machines/state-machine-versions.js'
 import { systemCode } from '../system/private-files.js'
 import { readLimited } from '../system/size-limited-read.js'
+import { readDeclaration } from './sandbox/declaration.js'
 
 /** The code of a custom state machine, from which any number of threads can be started. */
 export interface MachineCode {
@@ -21,6 +24,8 @@ export interface MachineCode {
   kind: 'module' | 'program'
   /** The text of a module. A program is run from its file, so its content is empty. */
   content: Uint8Array
+  /** Set for a module that runs in the sandbox. */
+  sandbox?: SandboxBudgets
 }
 
 /** The maximum size of a state machine file, in bytes. */
@@ -47,7 +52,7 @@ export async function machineFileName(file: string): Promise<string> {
  * the file has another digest or cannot be run.
  */
 export async function readMachineCode(name: string, file: string): Promise<MachineCode> {
-  const { machine: wanted, version } = parseMachineName(name)
+  const { machine: wanted, version, sandbox: agreed } = parseMachineName(name)
   const content = await read(file)
   const digest = nameOf(content)
   if (digest !== wanted)
@@ -56,8 +61,14 @@ export async function readMachineCode(name: string, file: string): Promise<Machi
       `${file} is not the state machine of the manifest: its digest is ${digest}, not ${wanted}`,
     )
   const kind = await kindOf(file)
+  const sandbox = kind === 'module' ? readDeclaration(content, file)?.budgets : undefined
+  if (name !== digest && keyedName(digest, sandbox) !== keyedName(digest, agreed))
+    throw new MusigError(
+      'BAD_INPUT',
+      `the manifest names ${name}, but ${file} ${sandbox ? `declares itself as ${keyedName(digest, sandbox)}` : 'is not a module that asks for the sandbox'}; create the manifest or the proposal again from the file`,
+    )
   return kind === 'module'
-    ? { file, digest, version, kind, content: new Uint8Array(content) }
+    ? { file, digest, version, kind, content: new Uint8Array(content), ...(sandbox && { sandbox }) }
     : { file: resolve(file), digest, version, kind, content: new Uint8Array() }
 }
 

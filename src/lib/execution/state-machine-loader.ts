@@ -2,6 +2,7 @@
  * Loads a state machine by its name in the manifest, and chooses the name for a user's file. A
  * built-in machine runs in the calling thread, and a custom one in a thread of its own.
  */
+
 import { MusigError } from '../base/errors.js'
 import { MACHINE_NAMES, machineByName } from '../machines/built-in-machines.js'
 import {
@@ -14,6 +15,7 @@ import {
 } from '../machines/state-machine-versions.js'
 import { BlockingMachine, type LoadOptions } from './blocking-state-machine.js'
 import { startBlockingKeyedMachine } from './keyed/blocking-keyed-machine.js'
+import type { KeyedCalls } from './keyed/keyed-calls.js'
 import { type MachineCode, machineFileName, readMachineCode } from './machine-code.js'
 import { machineFileNotGiven } from './machine-files.js'
 import { MachineMonitor } from './state-machine-monitor.js'
@@ -31,6 +33,11 @@ import type { LoadedMachine } from './loaded-machine.js'
  */
 export async function newMachineName(file: string): Promise<string> {
   const code = await readMachineCode(await machineFileName(file), file)
+  if (code.sandbox) {
+    const thread = new MachineThread<KeyedCalls>(code, 'keyed')
+    await thread.ready.finally(() => thread.close())
+    return keyedName(code.digest, code.sandbox)
+  }
   // The whole-state interface is tried first, because older programs do not know `describe`.
   const trial = new MachineThread<WholeStateCalls>(code, 'whole-state')
   const digest = trial.call('initialDigest').finally(() => trial.close())

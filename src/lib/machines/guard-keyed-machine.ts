@@ -2,6 +2,7 @@
  * Makes a user's keyed state machine safe to call (state-machines.md). A function that throws or
  * returns an invalid value is reported, and gets a result that is identical at every node.
  */
+
 import { type Id, shorten, utf8Length } from '../base/bytes.js'
 import type { Json } from '../base/canonical-json.js'
 import { MusigError } from '../base/errors.js'
@@ -18,6 +19,7 @@ import {
 import type { KeyedResult, KeyedStateMachine, KeyRange, StoredEntry } from './keyed-state-machine.js'
 import { copyAnswer, queryFailure } from './query-answers.js'
 import { MAX_REASON, readReceipt } from './receipt-validation.js'
+import { BudgetExceeded } from './sandbox-budgets.js'
 import { type Position, withTimeMs } from './state-machine.js'
 import {
   exceedsBytes,
@@ -89,7 +91,7 @@ function check(machine: KeyedStateMachine, transaction: Transaction, report: Fai
     throw new TypeError('the method returned neither a reason nor undefined')
   } catch (error) {
     report('check', error, null)
-    return 'the state machine fails on it'
+    return error instanceof BudgetExceeded ? error.message : 'the state machine fails on it'
   }
 }
 
@@ -110,7 +112,7 @@ function apply(
   } catch (error) {
     const reason = state.violation()
     if (reason === undefined) report('apply', error, txId)
-    return failedResult(reason ?? 'the state machine failed')
+    return failedResult(reason ?? (error instanceof BudgetExceeded ? error.message : 'the state machine failed'))
   }
 }
 

@@ -10,7 +10,9 @@
  * `sha256:HEX/keyed` and `sha256:HEX/N/keyed` are keyed state machines. Their names end alike,
  * because clients of earlier releases recognize a keyed file by that ending.
  */
+
 import { MusigError } from '../base/errors.js'
+import type { SandboxBudgets } from './sandbox-budgets.js'
 
 /** The newest version of a built-in state machine, and the first version with each feature. */
 interface BuiltInVersions {
@@ -48,6 +50,8 @@ export interface MachineName {
   version: number
   /** Set for a keyed state machine. */
   isKeyed?: true
+  /** Set for a file that runs in the sandbox. */
+  sandbox?: SandboxBudgets
 }
 
 /** Whether a manifest's state machine is a user's file rather than a built-in one. */
@@ -60,6 +64,8 @@ export function isMachineFile(name: string): boolean {
  * unknown version.
  */
 export function parseMachineName(name: string): MachineName {
+  const sandbox = sandboxOf(name)
+  if (sandbox) return { machine: name.slice(0, name.indexOf('/')), version: PORTABLE_RULES, isKeyed: true, sandbox }
   const [, keyed, rules] = /^(sha256:[0-9a-f]+)(?:\/([45]))?\/keyed$/.exec(name) ?? []
   if (keyed !== undefined)
     return { machine: keyed, version: rules ? Number(rules) : CHECKED_AT_EXECUTION, isKeyed: true }
@@ -93,7 +99,8 @@ export function nameWithoutTimeBound(name: string): string {
 }
 
 /** The name of the keyed state machine in the file with this digest. */
-export function keyedName(digest: string): string {
+export function keyedName(digest: string, sandbox?: SandboxBudgets): string {
+  if (sandbox) return `${digest}/quickjs1-${sandbox.steps}-${sandbox.memoryMiB}-${sandbox.stackKiB}/keyed`
   return `${digest}/${PORTABLE_RULES}/keyed`
 }
 
@@ -156,4 +163,10 @@ function firstVersion(machine: string, feature: keyof BuiltInVersions): number {
 
 function newestVersion(machine: string): number {
   return isMachineFile(machine) ? NEWEST_FOR_FILES : (BUILT_IN_VERSIONS.get(machine)?.newest ?? 1)
+}
+
+/** The budgets in the name of a sandboxed file (protocol/sandbox.md). */
+export function sandboxOf(name: string): SandboxBudgets | undefined {
+  const [, steps, memory, stack] = /^sha256:[0-9a-f]+\/quickjs1-(\d+)-(\d+)-(\d+)\/keyed$/.exec(name) ?? []
+  return steps ? { steps: Number(steps), memoryMiB: Number(memory), stackKiB: Number(stack) } : undefined
 }

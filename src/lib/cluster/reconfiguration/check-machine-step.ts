@@ -74,7 +74,7 @@ export function checkNodesAreReady(step: MachineStep, manifest: Manifest, survey
   if (outdated.length > 0 && !force)
     throw new MusigError(
       'UNSUPPORTED',
-      `the release of ${listOf(outdated)} does not support upgrades and repairs of the state machine. No step was submitted. Install a newer musig there, or add --force, at which older nodes stop until they are upgraded`,
+      `the release of ${listOf(outdated)} does not support ${parseMachineName(step.machine).sandbox ? 'the sandbox' : 'upgrades and repairs of the state machine'}. No step was submitted. Install a newer musig there, or add --force, at which older nodes stop until they are upgraded`,
     )
   const { lacking, unknown } = missingFileLines(step, manifest, survey.reports)
   if (lacking !== undefined && !force)

@@ -3,6 +3,7 @@
  * proposal holds the current manifest, the steps and the reason. Operators share the file, and each
  * operator can review and approve it offline (`node/keys/manifest-approvals.ts`).
  */
+
 import { equalBytes, toHex } from '../../base/bytes.js'
 import { bytes, type Decoded, fromJson, list, object, rejectValue, text, toJson } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
@@ -23,6 +24,7 @@ import {
   validateStepVersion,
 } from '../../core/model/reconfiguration.js'
 import { isMachineStep } from '../../core/model/state-machine-steps.js'
+import { parseMachineName } from '../../machines/state-machine-versions.js'
 import { type ApprovalSubject, type Approvals, genesisSubject } from '../../node/keys/manifest-approvals.js'
 import { checkAddresses } from '../../node/process/validate-advertised-addresses.js'
 import { linkUrl } from '../../system/address-validation.js'
@@ -51,6 +53,7 @@ export function leavingKeysOf(steps: readonly ReconfigurationStep[]): string[] {
 
 /** Returns the capability that a node needs to follow these steps in version 2. */
 export function capabilityFor(steps: readonly ReconfigurationStep[]): Capability {
+  if (steps.filter(isMachineStep).some(({ machine }) => parseMachineName(machine).sandbox)) return 'keyed-rules-5'
   return steps.some(isMachineStep) ? 'machine-upgrade' : 'reconfiguration-v2'
 }
 

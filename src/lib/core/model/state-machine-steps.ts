@@ -26,7 +26,7 @@ export type MachineStep = UpgradeStep | RepairStep
 /**
  * The names that a step may set: a keyed file, or a whole-state file with version 3 of the rules.
  */
-const NAME_IN_STEP = /^sha256:[0-9a-f]{64}\/([45]\/keyed|keyed|3)$/
+const NAME_IN_STEP = /^sha256:[0-9a-f]{64}\/((([45]|quickjs1(-[1-9]\d{0,9}){3})\/)?keyed|3)$/
 
 /** The versions of the built-in state machines that are keyed. */
 const KEYED_BUILT_IN = ['ledger/4', 'documents/5', 'documents/6']
@@ -44,7 +44,7 @@ function isKeyed(name: string): boolean {
 /** Returns the reason why a step cannot follow the state machine `current`, or undefined. */
 export function validateMachineStep(current: string, step: MachineStep): string | undefined {
   if (!NAME_IN_STEP.test(step.machine))
-    return 'the state machine must be a file, named sha256:DIGEST/5/keyed, sha256:DIGEST/4/keyed, sha256:DIGEST/keyed or sha256:DIGEST/3'
+    return 'the state machine must be a file, named sha256:DIGEST/quickjs1-STEPS-MEMORY-STACK/keyed, sha256:DIGEST/5/keyed, sha256:DIGEST/4/keyed, sha256:DIGEST/keyed or sha256:DIGEST/3'
   if (step.type === 'upgrade') {
     if (step.machine === current) return 'the cluster runs this state machine already'
     const losesKeys = isKeyed(current) && !isKeyed(step.machine)

@@ -2,6 +2,7 @@
  * Gives a keyed module and a keyed program (keyed-programs.md) the same functions. The responses of
  * a program pass through the same guard as the results of a module, so both follow the same rules.
  */
+
 import { toHex } from '../../base/bytes.js'
 import type { Json } from '../../base/canonical-json.js'
 import { toJson } from '../../base/codec.js'
@@ -15,6 +16,7 @@ import type {
   StoredEntry,
   StoredValue,
 } from '../../machines/keyed-state-machine.js'
+import type { SandboxBudgets } from '../../machines/sandbox-budgets.js'
 import type { Position, Receipt } from '../../machines/state-machine.js'
 import { CALLS_TO_JSON } from '../../machines/state-machine-versions.js'
 import type { MachineHost } from '../threads/machine-host.js'
@@ -36,6 +38,8 @@ type Eventually<T> = T | Promise<T>
 export interface KeyedFunctions {
   /** The optional functions that the state machine has. */
   provided: OptionalFunction[]
+  /** In the sandbox: the smallest budgets that allow what the latest call did. */
+  usage?(): SandboxBudgets
   check(transaction: Transaction): Eventually<string | undefined>
   apply(transaction: Transaction, position: Position, read: (key: string) => StoredValue): Eventually<KeyedResult>
   keysOf(path: string): Eventually<QueryReads>
@@ -50,6 +54,8 @@ export async function keyedFunctionsOf(host: MachineHost): Promise<KeyedFunction
   // The first step of a thread has a longer time limit, which no transaction may get.
   host.begin('describe')
   if (host.code.kind === 'module') return moduleFunctions(host.code.exports, host.version, onFailure)
+  if (host.code.kind === 'sandbox')
+    return { ...moduleFunctions(host.code.exports, host.version, onFailure), usage: host.code.usage.bind(host.code) }
   const { program } = host.code
   return new ProgramFunctions(program, readDescription(await program.call('describe', {})), onFailure)
 }

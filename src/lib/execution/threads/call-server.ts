@@ -2,12 +2,14 @@
  * Loads a user's code, and serves the calls of one interface. It takes over the output and the
  * unhandled errors of its thread or process.
  */
+
 import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import type { MachineCall } from '../../contract/machine-status.js'
 import { messageOf } from '../../machines/untrusted-calls.js'
 import { createKeyedCalls } from '../keyed/keyed-calls.js'
 import { readMachineCode } from '../machine-code.js'
+import { Sandbox } from '../sandbox/sandbox.js'
 import { createDescribeCalls } from './describe-calls.js'
 import { captureOutput, importModule, loadError } from './import-module.js'
 import type { MachineHost } from './machine-host.js'
@@ -88,7 +90,16 @@ export class CallServer {
 
   async #loadCode(): Promise<MachineHost['code']> {
     if (this.#program) return { kind: 'program', program: await this.#program }
-    return { kind: 'module', exports: await importModule(this.data.code) }
+    const { code } = this.data
+    if (!code.sandbox) return { kind: 'module', exports: await importModule(code) }
+    return new Sandbox(code, {
+      print: (text) => this.#output.write(text),
+      abort: (error) => {
+        this.#end(`lost its sandbox: ${messageOf(error)}`)
+        // This ends only the thread, and does so before a result can be published.
+        return process.exit(1)
+      },
+    })
   }
 
   async #load(): Promise<object> {
@@ -112,7 +123,8 @@ export class CallServer {
   #begin(call: StepCall, index: number, txId: Id | undefined): void {
     if (this.#hasEnded) throw new Error('the state machine has ended')
     const { stateMs, callMs } = this.data.limits
-    const isLong = this.#isFirstStep || CALLS_ON_WHOLE_STATE.has(call)
+    // Budgets end a call in the sandbox, so a slow host must get the time to reach them.
+    const isLong = this.data.code.sandbox || this.#isFirstStep || CALLS_ON_WHOLE_STATE.has(call)
     this.#isFirstStep = false
     this.#progress.beginStep(call, index, txId, isLong ? stateMs : callMs)
   }

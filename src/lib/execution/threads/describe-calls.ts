@@ -9,7 +9,7 @@ export function createDescribeCalls(host: MachineHost): DescribeCalls {
   const { code } = host
   return {
     async isKeyed() {
-      if (code.kind === 'module') return !('default' in code.exports) && typeof code.exports.apply === 'function'
+      if (code.kind !== 'program') return !('default' in code.exports) && typeof code.exports.apply === 'function'
       host.begin('describe')
       const description = await code.program.call('describe', {}).catch(() => undefined)
       return (description as { interface?: unknown } | null | undefined)?.interface === 'keyed'

@@ -35,9 +35,15 @@ export function loadError(file: string, error: unknown): MusigError {
 
 function reasonOf(error: unknown, file: string): string {
   const message = messageOf(error)
+  if (/protocol 'musig:'|module 'musig:/.test(message))
+    return 'to run in the sandbox, it must have import "musig:sandbox" once, as its first statement'
+  const imported = /^could not load module '([^']{1,200})'/.exec(message)?.[1]
+  if (imported !== undefined)
+    return `it imports “${imported}”, but the sandbox has no modules, not even those of Node; bundle it into one file with esbuild --bundle --format=esm --platform=neutral`
   const specifier = /Failed to resolve module specifier "([^"]{1,200})"/.exec(message)?.[1]
   if (specifier !== undefined)
     return `it imports “${specifier}”, but the manifest’s digest covers only one file: bundle it (npx esbuild ${file} --bundle --format=esm --platform=node)`
   if (error instanceof SyntaxError) return `${message} (node --check ${file} may show where)`
-  return shorten(message, 200)
+  const line = error instanceof Error ? /[ (]application\.js:(\d+)/.exec(error.stack ?? '')?.[1] : undefined
+  return `${shorten(message, 200)}${line ? ` (line ${line})` : ''}`
 }

@@ -1,6 +1,8 @@
 /** What the calls of a machine thread use to run the user's code and to report on it. */
+
 import type { Id } from '../../base/bytes.js'
 import type { MachineCall } from '../../contract/machine-status.js'
+import type { Sandbox } from '../sandbox/sandbox.js'
 import type { Program } from './program.js'
 import type { MachineLimits, StepCall } from './thread-protocol.js'
 
@@ -8,7 +10,7 @@ export interface MachineHost {
   readonly file: string
   /** The version of the rules under which the file runs. */
   readonly version: number
-  readonly code: { kind: 'module'; exports: Record<string, unknown> } | { kind: 'program'; program: Program }
+  readonly code: { kind: 'module'; exports: Record<string, unknown> } | { kind: 'program'; program: Program } | Sandbox
   readonly limits: MachineLimits
   /** Memory that the thread's owner can read at any time, even after a crash. */
   readonly callMemory: Buffer

@@ -68,6 +68,8 @@ interface PendingCall {
 const TICK_MS = 100
 /** The stack of Node's main thread, so that a module overflows it at the same depth as there. */
 const STACK_MB = 1.15
+/** The largest stack budget allows 32,768 frames, each of which gets 2 KiB here. */
+const SANDBOX_STACK_MB = 64
 
 export class MachineThread<Calls> {
   /** Resolves when the code is loaded. Rejects with `BAD_INPUT` or `MACHINE_FAILED`. */
@@ -103,7 +105,7 @@ export class MachineThread<Calls> {
       workerData,
       transferList: [port],
       argv: process.argv.slice(2),
-      resourceLimits: { stackSizeMb: STACK_MB },
+      resourceLimits: { stackSizeMb: code.sandbox ? SANDBOX_STACK_MB : STACK_MB },
     })
     this.#worker.on('error', (error) => this.#onWorkerGone(`crashed: ${error.message}`))
     this.#worker.on('exit', (exitCode) => this.#onWorkerGone(`exited with code ${exitCode}`))
@@ -244,7 +246,7 @@ function allocateMemory(
   code: MachineCode,
   log: MachineLog | undefined,
 ): { buffer: ArrayBuffer; fd: number } | { buffer: SharedArrayBuffer; fd?: undefined } {
-  const needsProcess = code.kind === 'module'
+  const needsProcess = code.kind === 'module' && !code.sandbox
   if (needsProcess && canShareMemory() && existsSync('/bin/sh')) return createMemory(MEMORY_BYTES)
   if (needsProcess)
     log?.warn(

@@ -1,9 +1,12 @@
 /** Describes a cluster's manifest for a terminal. */
+
 import { toHex } from '../../base/bytes.js'
 import { typedText } from '../../base/normalize-user-input.js'
 import { retentionText } from '../../base/retention-period.js'
 import { timeBoundText } from '../../base/time.js'
 import type { Manifest } from '../../core/model/manifest.js'
+import { describeBudgets } from '../../machines/sandbox-budgets.js'
+import { isMachineFile, sandboxOf } from '../../machines/state-machine-versions.js'
 import { boundsText } from './format-fault-bounds.js'
 
 /** States what fair order means for a cluster's transactions. */
@@ -18,6 +21,7 @@ export function manifestLines(manifest: Manifest): string[] {
     `${n} ${n === 1 ? 'signer' : 'signers'}, ${quorum} are a quorum`,
     boundsText(manifest),
     `They run the state machine ${machine}, in ${trees} with up to ${tree.fanout} children`,
+    ...sandboxLines('Its code', machine),
     ...(genesisState
       ? [`They start from the exported state with digest ${genesisState.digest} and checksum ${genesisState.checksum}`]
       : []),
@@ -65,4 +69,11 @@ function isNormalized(text: string): boolean {
 /** Returns one table row per signer: index, name, region and public key. */
 export function signerRows({ signers }: Manifest): (string | number)[][] {
   return signers.map(({ name, region, publicKey }, index) => [index, name, region || '-', toHex(publicKey)])
+}
+
+/** Says whether a user's file is sandboxed. A built-in state machine gets no line. */
+export function sandboxLines(subject: string, machine: string): string[] {
+  const budgets = sandboxOf(machine)
+  if (budgets) return [`${subject} is sandboxed, with ${describeBudgets(budgets)} for each call`]
+  return isMachineFile(machine) ? [`${subject} is not sandboxed: it can read the files and the key of each node`] : []
 }

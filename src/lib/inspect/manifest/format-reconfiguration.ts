@@ -1,4 +1,5 @@
 /** Describes a reconfiguration for a terminal: what it changes, and who has approved it. */
+
 import { equalBytes, toHex } from '../../base/bytes.js'
 import { unreachable } from '../../base/errors.js'
 import { listOf } from '../../base/normalize-user-input.js'
@@ -12,6 +13,7 @@ import {
 } from '../../core/model/reconfiguration.js'
 import type { MachineStep } from '../../core/model/state-machine-steps.js'
 import { boundsText } from './format-fault-bounds.js'
+import { sandboxLines } from './format-manifest.js'
 
 /** A reconfiguration from one manifest to the next, in one or two steps. */
 interface Reconfiguration {
@@ -79,7 +81,12 @@ function stepLines({ manifest, addresses }: Reconfiguration, step: Reconfigurati
 }
 
 function machineLines(manifest: Manifest, { machine }: MachineStep): string[] {
-  return [`Current state machine: ${manifest.machine}`, `New state machine:     ${machine}`]
+  return [
+    `Current state machine: ${manifest.machine}`,
+    `New state machine:     ${machine}`,
+    ...sandboxLines('The current code', manifest.machine),
+    ...sandboxLines('The new code', machine),
+  ]
 }
 
 function signerName(manifest: Manifest, publicKey: Uint8Array): string | undefined {

@@ -1,0 +1,123 @@
+/**
+ * Copies values into and out of the engine's memory. No object of the host ever enters the engine,
+ * and no address from the engine is trusted.
+ */
+import type { MemoryImage } from './memory-image.js'
+import { OBJECT, type QuickJs, RUNTIME, STRING, TAG, trap, UINT8_ARRAY_CLASS, VALUE_BYTES } from './quickjs-build.js'
+
+/** Bytes leave the engine as a `Uint8Array`, and enter it as an `ArrayBuffer`. */
+export type Value = undefined | null | number | string | Uint8Array
+
+/** What QuickJS counts for each allocation in this build, whatever its size. */
+const COUNTED_BYTES = 8
+const IS_WIDE = 1 << 31
+const WIDE_CHARACTER = /[\u0100-\uffff]/
+
+export class EngineHeap {
+  runtime = 0
+  context = 0
+  readonly #words: Int32Array
+
+  constructor(
+    private readonly quickJs: QuickJs,
+    private readonly memory: Buffer,
+    private readonly image: MemoryImage,
+  ) {
+    this.#words = new Int32Array(memory.buffer)
+  }
+
+  word(address: number): number {
+    return this.#words[address >>> 2] ?? trap('the engine used an invalid address')
+  }
+
+  setWord(address: number, value: number): void {
+    this.#requireRange(address, 4)
+    this.#words[address >>> 2] = value
+    this.image.mark(address, 4)
+  }
+
+  addToWord(address: number, amount: number): void {
+    this.setWord(address, this.word(address) + amount)
+  }
+
+  write(address: number, bytes: Uint8Array): void {
+    this.#requireRange(address, bytes.length)
+    this.memory.set(bytes, address)
+    this.image.mark(address, bytes.length)
+  }
+
+  /** Returns the address of a copy. */
+  newBytes(bytes: Uint8Array): number {
+    const address = this.#allocate(bytes.length)
+    this.write(address, bytes)
+    return address
+  }
+
+  tagOf(value: number): number {
+    return this.word(value + 4)
+  }
+
+  /** Reads an integer, a flat string or a view of bytes. Everything else is undefined. */
+  read(value: number): Value {
+    const content = this.word(value)
+    const tag = this.tagOf(value)
+    if (tag === TAG.integer) return content
+    if (tag === TAG.string) return this.#readString(content)
+    if (tag !== TAG.object || this.word(content + OBJECT.flagsAndClass) >>> 16 !== UINT8_ARRAY_CLASS) return undefined
+    const start = this.word(content + OBJECT.elements)
+    const length = this.word(content + OBJECT.length)
+    this.#requireRange(start, length)
+    return this.memory.subarray(start, start + length)
+  }
+
+  /** Returns the address of a new value. */
+  newValue(value: Value): number {
+    if (typeof value === 'string') return this.#newTagged(TAG.string, this.#newString(value))
+    if (typeof value === 'number') return this.quickJs.newFloat64(this.context, value)
+    if (value) return this.quickJs.newArrayBuffer(this.context, this.newBytes(value), value.length)
+    return this.#newTagged(value === null ? TAG.null : TAG.undefined, 0)
+  }
+
+  #newTagged(tag: number, content: number): number {
+    const address = this.#allocate(VALUE_BYTES)
+    this.setWord(address, content)
+    this.setWord(address + 4, tag)
+    return address
+  }
+
+  #readString(address: number): string {
+    const length = this.word(address + STRING.length)
+    const start = address + STRING.characters
+    const bytes = length & IS_WIDE ? 2 * (length & ~IS_WIDE) : length
+    this.#requireRange(start, bytes)
+    return this.memory.toString(length & IS_WIDE ? 'utf16le' : 'latin1', start, start + bytes)
+  }
+
+  /** The build's own function for this would end the text at a null character. */
+  #newString(text: string): number {
+    const isWide = WIDE_CHARACTER.test(text)
+    const size = STRING.characters + (isWide ? 2 : 1) * text.length
+    const address = this.#allocate(size + 1)
+    this.setWord(address + STRING.references, 1)
+    this.setWord(address + STRING.length, text.length | (isWide ? IS_WIDE : 0))
+    this.setWord(address + STRING.hash, 0)
+    this.setWord(address + STRING.next, 0)
+    this.memory.write(text, address + STRING.characters, isWide ? 'utf16le' : 'latin1')
+    this.memory[address + size] = 0
+    this.image.mark(address, size + 1)
+    // QuickJS subtracts these when it frees the string.
+    this.addToWord(this.runtime + RUNTIME.allocations, 1)
+    this.addToWord(this.runtime + RUNTIME.allocatedBytes, COUNTED_BYTES)
+    return address
+  }
+
+  #allocate(bytes: number): number {
+    const address = this.quickJs.malloc(bytes) || trap('the engine is out of memory')
+    this.#requireRange(address, bytes)
+    return address
+  }
+
+  #requireRange(address: number, length: number): void {
+    if (address < 0 || length < 0 || address + length > this.memory.length) trap('the engine used an invalid address')
+  }
+}

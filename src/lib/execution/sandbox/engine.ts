@@ -1,0 +1,218 @@
+/**
+ * One metered instance of QuickJS with a loaded module (protocol/sandbox.md, *Calls*). Every call
+ * starts from the same memory, so its result and its cost follow from its input alone.
+ */
+import { BudgetExceeded, type SandboxBudgets } from '../../machines/sandbox-budgets.js'
+import { MAX_BUDGETS } from './declaration.js'
+import { EngineHeap, type Value } from './engine-heap.js'
+import { MemoryImage } from './memory-image.js'
+import { ENTRY, PRELUDE } from './prelude.js'
+import { HEAP_START, instantiate, isTrap, type QuickJs, RUNTIME, TAG, trap, VALUE_BYTES } from './quickjs-build.js'
+
+const KIB = 1024
+const MIB = 1024 * KIB
+/** The cost of a request to the host, and of each byte or character that crosses the boundary. */
+const REQUEST_STEPS = 1000
+const BYTE_STEPS = 16
+/** What the engine may use beyond the budgets to describe where a call has ended. */
+const FOR_TRACE: SandboxBudgets = { steps: 50_000_000, memoryMiB: 1, stackKiB: 64 }
+const MAX_TRACE_LINES = 20
+/** Keeps a garbage collection that is nearly due in the image from running in every call. */
+const COLLECTION_HEADROOM = 256 * KIB
+const EVAL = { script: 0, module: 1 }
+
+/** An exception that the application did not catch. */
+export class ApplicationError extends Error {
+  constructor(name: string, message: string, frames: string) {
+    super(message)
+    this.name = name
+    setFrames(this, frames)
+  }
+}
+
+export interface EngineHost {
+  /** Serves a request of the prelude. The message of a returned error is thrown in the engine. */
+  serve(request: Value, first: Value, second: Value): Value | Error
+  now(): number
+  /** Called for a failure that other nodes might not have. No result may follow from it. */
+  abort(error: unknown): never
+}
+
+export class Engine {
+  readonly #quickJs: QuickJs
+  readonly #image: MemoryImage
+  readonly #heap: EngineHeap
+  /** Undefined while the engine starts, and while it describes where a call has ended. */
+  #host: EngineHost | undefined
+  #limits: SandboxBudgets
+  #heapEnd = HEAP_START
+  #imageEnd = HEAP_START
+  #usageAtFailure: SandboxBudgets | undefined
+  /** The addresses of the prelude's function, of its first argument, and of its argument list. */
+  #entry = { function: 0, selector: 0, list: 0 }
+
+  constructor(
+    private readonly budgets: SandboxBudgets,
+    private readonly host: EngineHost,
+  ) {
+    this.#limits = { ...MAX_BUDGETS, memoryMiB: budgets.memoryMiB }
+    const { quickJs, memory } = instantiate((budgets.memoryMiB + FOR_TRACE.memoryMiB) * MIB, {
+      growHeap: (end) => this.#growHeap(end),
+      now: () => (this.#host ? this.#host.now() : 0),
+      clear: (address, length) => this.#heap.write(address, new Uint8Array(length)),
+      callHost: (count, values) => this.#serve(count, values),
+    })
+    this.#quickJs = quickJs
+    this.#image = new MemoryImage(memory)
+    this.#heap = new EngineHeap(quickJs, memory, this.#image)
+  }
+
+  /** Runs the top level of a module, and saves the image. Throws like `call`. */
+  load(source: string): void {
+    const [quickJs, heap] = [this.#quickJs, this.#heap]
+    this.#resetMeters()
+    try {
+      this.#start()
+      this.#host = this.host
+      const result = this.#evaluate(source, 'application.js', EVAL.module)
+      const exception = quickJs.resolveException(heap.context, result)
+      this.#enter(exception ? ENTRY.throw : ENTRY.load, exception || result)
+      quickJs.executePendingJobs(heap.runtime, -1, heap.newBytes(new Uint8Array(4)))
+    } catch (error) {
+      throw this.#explain(error)
+    }
+    heap.addToWord(heap.runtime + RUNTIME.collectionThreshold, COLLECTION_HEADROOM)
+    this.#image.save()
+    this.#imageEnd = this.#heapEnd
+  }
+
+  /** Throws `BudgetExceeded` or `ApplicationError`. */
+  call(entry: number, argument?: Value): Value {
+    this.#image.restore()
+    this.#heapEnd = this.#imageEnd
+    this.#host = this.host
+    this.#limits = this.budgets
+    this.#resetMeters()
+    try {
+      return this.#enter(entry, argument === undefined ? undefined : this.#heap.newValue(this.#charged(argument)))
+    } catch (error) {
+      throw this.#explain(error)
+    }
+  }
+
+  /** Charges the running call for work of the host. */
+  charge(steps: number): void {
+    const left = this.#quickJs.get_stepsLeft() - steps
+    this.#quickJs.set_stepsLeft(Math.max(left, -1))
+    if (left < 0) trap('no steps are left')
+  }
+
+  /** The smallest budgets that allow what the latest call did. */
+  usage(): SandboxBudgets {
+    return (
+      this.#usageAtFailure ?? {
+        steps: this.#limits.steps - this.#quickJs.get_stepsLeft(),
+        memoryMiB: Math.ceil((this.#heapEnd - HEAP_START) / MIB),
+        stackKiB: Math.ceil(this.#quickJs.get_peak() / KIB),
+      }
+    )
+  }
+
+  #start(): void {
+    const [quickJs, heap] = [this.#quickJs, this.#heap]
+    quickJs.initialize()
+    heap.runtime = quickJs.newRuntime()
+    // This removes the engine's own limit, whose error the application could catch.
+    quickJs.setMaxStackSize(heap.runtime, 0)
+    heap.context = quickJs.newContext(heap.runtime, 0)
+    const [selector, list] = [heap.newValue(0), heap.newBytes(new Uint8Array(8))]
+    const prelude = this.#evaluate(PRELUDE, 'sandbox.js', EVAL.script)
+    heap.setWord(list, quickJs.newFunction(heap.context, 0, 0, 0, 1))
+    this.#entry = { function: quickJs.call(heap.context, prelude, selector, 1, list), selector, list }
+    heap.setWord(list, selector)
+  }
+
+  #evaluate(source: string, name: string, type: number): number {
+    const heap = this.#heap
+    const text = Buffer.from(`${source}\0`)
+    const address = heap.newBytes(text)
+    return this.#quickJs.eval(heap.context, address, text.length - 1, heap.newBytes(Buffer.from(`${name}\0`)), 0, type)
+  }
+
+  #enter(entry: number, argument?: number): Value {
+    const heap = this.#heap
+    const { selector, list } = this.#entry
+    heap.setWord(selector, entry)
+    if (argument) heap.setWord(list + 4, argument)
+    const result = this.#quickJs.call(heap.context, this.#entry.function, selector, argument ? 2 : 1, list)
+    if (heap.tagOf(result) === TAG.exception) trap('the application threw a value that cannot be converted to text')
+    return this.#charged(heap.read(result))
+  }
+
+  #resetMeters(): void {
+    this.#usageAtFailure = undefined
+    this.#quickJs.set_stackPointer(HEAP_START)
+    this.#quickJs.set_frames(HEAP_START)
+    this.#applyLimits()
+  }
+
+  #applyLimits(): void {
+    this.#quickJs.set_stepsLeft(this.#limits.steps)
+    this.#quickJs.set_peak(0)
+    this.#quickJs.set_maxHeight(this.#limits.stackKiB * KIB)
+  }
+
+  #growHeap(end: number): void {
+    this.#heapEnd = Math.max(this.#heapEnd, end)
+    if (end > HEAP_START + this.#limits.memoryMiB * MIB) trap('no memory is left')
+  }
+
+  #serve(count: number, values: number): number {
+    const heap = this.#heap
+    const host = this.#host ?? trap('no call is running')
+    const argument = (index: number) =>
+      index < count ? this.#charged(heap.read(values + index * VALUE_BYTES)) : undefined
+    this.charge(REQUEST_STEPS)
+    const result = host.serve(argument(0), argument(1), argument(2))
+    if (result instanceof Error) return this.#quickJs.throw(heap.context, heap.newValue(result.message))
+    // The build takes a null pointer for undefined.
+    return result === undefined ? 0 : heap.newValue(this.#charged(result))
+  }
+
+  #charged(value: Value): Value {
+    if (value && typeof value !== 'number') this.charge(BYTE_STEPS * value.length)
+    return value
+  }
+
+  #explain(error: unknown): Error {
+    if (error instanceof ApplicationError) return error
+    if (!isTrap(error)) this.host.abort(error)
+    const [used, limits] = [this.usage(), this.#limits]
+    this.#usageAtFailure = used
+    const budget = (['steps', 'memoryMiB', 'stackKiB'] as const).find((name) => used[name] > limits[name])
+    const frames = this.#trace()
+    return budget
+      ? setFrames(new BudgetExceeded(budget, limits), frames)
+      : new ApplicationError('Error', error.message, frames)
+  }
+
+  /** A trap leaves the engine's frames in place, but may leave its heap unusable. */
+  #trace(): string {
+    const { memoryMiB, stackKiB } = this.#limits
+    this.#host = undefined
+    this.#limits = { ...FOR_TRACE, memoryMiB: memoryMiB + FOR_TRACE.memoryMiB, stackKiB: stackKiB + FOR_TRACE.stackKiB }
+    this.#applyLimits()
+    try {
+      return String(this.#enter(ENTRY.trace))
+    } catch {
+      return ''
+    }
+  }
+}
+
+/** Gives an error the application's frames in place of the host's. */
+function setFrames(error: Error, frames: string): Error {
+  const lines = frames.split('\n', MAX_TRACE_LINES).filter((line) => line !== '' && !line.includes('sandbox.js'))
+  error.stack = [`${error.name}: ${error.message}`, ...lines.map((line) => line.slice(0, 200))].join('\n')
+  return error
+}

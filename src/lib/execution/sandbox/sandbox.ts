@@ -1,0 +1,171 @@
+/**
+ * Loads a module into the sandbox (sandbox.md), and offers stand-ins for its exports. They pass
+ * through the same guard as the exports of any other keyed module.
+ */
+import { shorten } from '../../base/bytes.js'
+import type { Json } from '../../base/canonical-json.js'
+import { invariant } from '../../base/errors.js'
+import type { Transaction } from '../../core/model/transaction.js'
+import type { KeyedState } from '../../machines/keyed-state-machine.js'
+import type { SandboxBudgets } from '../../machines/sandbox-budgets.js'
+import type { Position } from '../../machines/state-machine.js'
+import type { MachineCode } from '../machine-code.js'
+import { convert } from './conversions.js'
+import { readDeclaration } from './declaration.js'
+import { ApplicationError, Engine } from './engine.js'
+import type { Value } from './engine-heap.js'
+import { ENTRY, FIELDS, REQUEST, WHOLE_RECEIPT } from './prelude.js'
+import { trap } from './quickjs-build.js'
+
+/** The additional cost of a hash, of a line in the log, and of a request that fails. */
+const SLOW_REQUEST_STEPS = 20_000
+const MAX_LOGGED_CHARACTERS = 4000
+/** The exports that are not functions. */
+const DATA_EXPORTS = ['dataVersion']
+const NO_CLOCK =
+  'the clock gives the time of the transaction, so it works only in apply, and only in a cluster with a time bound; pass the time as data'
+
+interface SandboxOptions {
+  print(text: string): void
+  /** Called if the host fails, as when its own stack is too small. It must end the thread. */
+  abort(error: unknown): never
+}
+
+/** What the running call may ask for. */
+interface CallInput {
+  transaction?: Transaction
+  position?: Position
+  state?: KeyedState
+  migrated?: [string, Json][]
+}
+
+export class Sandbox {
+  readonly kind = 'sandbox'
+  readonly exports: Record<string, unknown> = {}
+  readonly #engine: Engine
+  #input: CallInput = {}
+
+  /** Throws if the top level of the module throws or exceeds a budget. */
+  constructor(
+    { content, file }: Pick<MachineCode, 'content' | 'file'>,
+    private readonly options: SandboxOptions,
+  ) {
+    const declared = readDeclaration(content, file)
+    invariant(declared, 'the module asks for the sandbox')
+    this.#engine = new Engine(declared.budgets, {
+      serve: (request, first, second) => {
+        const result = this.#serve(request, first, second)
+        const isSlow = result instanceof Error || request === REQUEST.log || request === REQUEST.sha256
+        if (isSlow) this.#engine.charge(SLOW_REQUEST_STEPS)
+        return result
+      },
+      now: () => this.#input.position?.timeMs ?? trap(NO_CLOCK),
+      abort: options.abort,
+    })
+    this.#engine.load(declared.source)
+    const standIns = this.#standIns()
+    for (const name of [...Object.keys(standIns), ...DATA_EXPORTS]) {
+      const description = this.#call(ENTRY.describe, {}, name)
+      this.exports[name] = typeof description === 'number' ? (standIns[name] ?? null) : parse(description)
+    }
+  }
+
+  /** The smallest budgets that allow what the latest call did. */
+  usage(): SandboxBudgets {
+    return this.#engine.usage()
+  }
+
+  #standIns(): Record<string, unknown> {
+    return {
+      apply: (transaction: Transaction, state: KeyedState, position: Position) =>
+        receiptIn(
+          this.#call(position.timeMs === undefined ? ENTRY.apply : ENTRY.applyWithTime, {
+            transaction,
+            state,
+            position,
+          }),
+        ),
+      check: (transaction: Transaction) => this.#call(ENTRY.check, { transaction }),
+      keysOf: (path: string) => parse(this.#call(ENTRY.keysOf, {}, path)),
+      query: (path: string, values: ReadonlyMap<string, Json>) =>
+        parse(this.#call(ENTRY.query, {}, JSON.stringify([path, [...values]]))),
+      migrate: (key: string, value: Json) => this.#migrate(ENTRY.migrate, JSON.stringify([key, value])),
+      migrateSnapshot: (snapshot: Uint8Array) => this.#migrate(ENTRY.migrateSnapshot, snapshot),
+    }
+  }
+
+  #call(entry: number, input: CallInput, argument?: Value): Value {
+    this.#input = input
+    return this.#engine.call(entry, argument)
+  }
+
+  #migrate(entry: number, argument: Value): [string, Json][] {
+    const migrated: [string, Json][] = []
+    this.#call(entry, { migrated }, argument)
+    return migrated
+  }
+
+  #serve(request: Value, first: Value, second: Value): Value | Error {
+    const { transaction, position, state, migrated } = this.#input
+    switch (request) {
+      case REQUEST.field:
+        return fieldOf(this.#input, FIELDS[Number(first)])
+      case REQUEST.key:
+        return transaction?.deps[Number(first)]
+      case REQUEST.height:
+        return position?.heights.get(transaction?.deps[Number(first)] ?? '')
+      case REQUEST.get:
+        return catchRefusal(() => {
+          const value = state?.get(first as string)
+          return typeof value === 'number' ? value : JSON.stringify(value)
+        })
+      case REQUEST.set: {
+        const value = parse(second) as Json
+        return catchRefusal(() => void state?.set(first as string, value))
+      }
+      case REQUEST.emit:
+        return void migrated?.push([String(first), parse(second) as Json])
+      case REQUEST.log:
+        return void this.options.print(`${shorten(String(first), MAX_LOGGED_CHARACTERS)}\n`)
+      case REQUEST.fail: {
+        const [name = 'Error', message = '', frames = ''] = [parse(first)]
+          .flat()
+          .filter((part) => typeof part === 'string')
+        throw new ApplicationError(name, message, frames)
+      }
+      default:
+        return convert(request, first, Number(second))
+    }
+  }
+}
+
+function fieldOf({ transaction, position }: CallInput, name: (typeof FIELDS)[number] | undefined): Value {
+  if (name === 'deps') return transaction?.deps.length
+  if (name === 'batchId' || name === 'index' || name === 'txId' || name === 'timeMs') return position?.[name]
+  return name && transaction?.[name]
+}
+
+/** Returns the error if the state refuses an access. A `RangeError` is a failure of the host. */
+function catchRefusal(access: () => Value): Value | Error {
+  try {
+    return access()
+  } catch (error) {
+    if (error instanceof Error && !(error instanceof RangeError)) return error
+    throw error
+  }
+}
+
+function receiptIn(outcome: Value): unknown {
+  const isWhole = typeof outcome === 'string' && outcome.startsWith(WHOLE_RECEIPT)
+  return isWhole ? parse(outcome.slice(WHOLE_RECEIPT.length)) : { ok: true, result: parse(outcome) }
+}
+
+function parse(text: Value): unknown {
+  if (typeof text === 'number') return text
+  try {
+    return typeof text === 'string' ? JSON.parse(text) : undefined
+  } catch (error) {
+    if (error instanceof SyntaxError) trap('the engine returned invalid JSON')
+    throw error
+  }
+}

@@ -1,0 +1,22 @@
+/** The budgets of an application in the sandbox (protocol/sandbox.md, *Budgets*). */
+
+/** What one call may use, or what it has used. */
+export interface SandboxBudgets {
+  steps: number
+  memoryMiB: number
+  stackKiB: number
+}
+
+/** These texts are in receipts, so they must never change. */
+const UNITS = { steps: 'steps', memoryMiB: 'MiB of memory', stackKiB: 'KiB of stack' }
+
+/** Ends a call in the sandbox. The message is the reason in the receipt. */
+export class BudgetExceeded extends Error {
+  constructor(budget: keyof SandboxBudgets, budgets: SandboxBudgets) {
+    super(`the state machine exceeded its budget of ${budgets[budget]} ${UNITS[budget]}`)
+  }
+}
+
+export function describeBudgets({ steps, memoryMiB, stackKiB }: SandboxBudgets): string {
+  return `${steps} ${UNITS.steps}, ${memoryMiB} ${UNITS.memoryMiB} and ${stackKiB} ${UNITS.stackKiB}`
+}

@@ -1,0 +1,71 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { utf8 } from '../../../src/lib/base/bytes.js'
+import { capabilityFor } from '../../../src/lib/cluster/reconfiguration/proposal-file.js'
+import { validateMachineStep } from '../../../src/lib/core/model/state-machine-steps.js'
+import { machineFileName, readMachineCode } from '../../../src/lib/execution/machine-code.js'
+import { readDeclaration } from '../../../src/lib/execution/sandbox/declaration.js'
+import { newMachineName } from '../../../src/lib/execution/state-machine-loader.js'
+import { newFolder } from '../keyed/runtime-bench.js'
+
+const APPLY = 'export const apply = () => ({ ok: true })'
+const budgetsOf = (source: string) => readDeclaration(utf8(source), 'a.js')?.budgets
+const failureOf = (promise: Promise<unknown>) =>
+  promise.then(
+    () => 'no failure',
+    (error: Error) => error.message,
+  )
+
+function fileOf(source: string, name = 'machine.mjs'): string {
+  const file = join(newFolder(), name)
+  writeFileSync(file, source, { mode: 0o700 })
+  return file
+}
+
+test('only the first statement declares the sandbox', () => {
+  for (const before of ['', '\ufeff', '#!/bin/x\r\n// a\r\n/** b\n */ '])
+    assert.equal(budgetsOf(`${before}import"musig:sandbox";`), { steps: 200_000_000, memoryMiB: 32, stackKiB: 1024 })
+  for (const before of ['// ', '/* ', '`', 'f()\n']) assert.is(budgetsOf(`${before}import 'musig:sandbox'`), undefined)
+})
+
+test('invalid budgets are refused', () => {
+  for (const budget of [
+    'steps',
+    'steps=1e9',
+    'steps=2000000001',
+    'memoryMiB=0',
+    'toString=1',
+    'stackKiB=64&stackKiB=64',
+  ])
+    assert.throws(() => budgetsOf(`import 'musig:sandbox?${budget}'`), /a\.js has the invalid sandbox budget/, budget)
+})
+
+test('the name holds the engine and the budgets, and must agree with the file', async () => {
+  const source = `import 'musig:sandbox?stackKiB=64&steps=2000000000'\n${APPLY}`
+  const [file, plain] = [fileOf(source), fileOf(APPLY)]
+  const [machine, digest] = [await newMachineName(file), await machineFileName(file)]
+  assert.is(machine, `${digest}/quickjs1-2000000000-32-64/keyed`)
+  assert.is(validateMachineStep('ledger/4', { type: 'upgrade', machine }), undefined)
+  assert.is(capabilityFor([{ type: 'upgrade', machine }]), 'keyed-rules-5')
+  for (const name of [`${digest}/4/keyed`, machine.replace('-64/', '-65/')])
+    assert.match(await failureOf(readMachineCode(name, file)), 'declares itself as')
+  for (const other of [plain, fileOf(source, 'program')]) {
+    const name = machine.replace(digest, await machineFileName(other))
+    assert.match(await failureOf(readMachineCode(name, other)), 'is not a module that asks for the sandbox')
+  }
+})
+
+test('a misplaced declaration runs no code, and an import gets advice', async () => {
+  assert.match(
+    await failureOf(newMachineName(fileOf(`process.exit(3)\nimport 'musig:sandbox'\n${APPLY}`))),
+    'as its first statement',
+  )
+  assert.match(
+    await failureOf(newMachineName(fileOf(`import 'musig:sandbox'\nimport 'node:fs'\n${APPLY}`))),
+    'imports “node:fs”',
+  )
+})
+
+test.run()

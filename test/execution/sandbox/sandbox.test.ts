@@ -1,0 +1,252 @@
+import { createHash } from 'node:crypto'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { utf8 } from '../../../src/lib/base/bytes.js'
+import { DIRTY_MAP, MemoryImage } from '../../../src/lib/execution/sandbox/memory-image.js'
+import { PRELUDE } from '../../../src/lib/execution/sandbox/prelude.js'
+import { meteredBuild } from '../../../src/lib/execution/sandbox/quickjs-build.js'
+import { Sandbox } from '../../../src/lib/execution/sandbox/sandbox.js'
+import { guardKeyedMachine } from '../../../src/lib/machines/guard-keyed-machine.js'
+import { type KeyedApplication, readEntries } from '../../../src/lib/machines/keyed-application.js'
+import type { KeyedStateMachine } from '../../../src/lib/machines/keyed-state-machine.js'
+import { RUNAWAYS } from './runaways.js'
+
+/** Each function evaluates the code that it is given. */
+const SOURCE = `let calls = await 0
+export function apply(transaction, state, position) {
+  let receipt
+  const result = eval(new TextDecoder().decode(transaction.payload))
+  return receipt === undefined ? { ok: true, result } : receipt
+}
+export const check = ({ deps }) => (deps[0] === 'check' ? eval(deps[1]) : undefined)
+export const keysOf = (path) => (path.startsWith('keys:') ? eval(path) : ['a'])
+export const query = (path, values) => eval(path)
+export const migrate = (key, value) => eval(value)
+export function* migrateSnapshot(bytes) { for (const byte of bytes) yield ['k' + byte, [byte]] }`
+const POSITION = {
+  batchId: 'b',
+  index: 2,
+  heights: new Map([
+    ['a', 7],
+    ['é\0😀', 2 ** 40],
+  ]),
+  txId: 't',
+}
+const TIMED = { ...POSITION, timeMs: 1_720_000_000_123 }
+
+const printed: string[] = []
+const errors: Error[] = []
+const guard = (exports: object) =>
+  guardKeyedMachine(exports as KeyedStateMachine, (_, error) => errors.push(error as Error))
+const digestOf = (data: string | Uint8Array) => createHash('sha256').update(data).digest('hex').slice(0, 32)
+
+function load(source: string, budgets = 'steps=20000000&memoryMiB=4&stackKiB=128'): Sandbox {
+  const content = utf8(`import 'musig:sandbox?${budgets}'\n${source}`)
+  return new Sandbox(
+    { file: 'test', content },
+    {
+      print: (text) => printed.push(text),
+      abort(error) {
+        throw new Error(`aborted: ${error}`)
+      },
+    },
+  )
+}
+
+/** The memory of each engine, which it shows to nobody. */
+const memories: Uint8Array[] = []
+const wasm = Reflect.get(globalThis, 'WebAssembly')
+wasm.Memory = new Proxy(wasm.Memory, {
+  construct(Memory, [pages]) {
+    const memory = new Memory(pages)
+    memories.push(new Uint8Array(memory.buffer))
+    return memory
+  },
+})
+const sandbox = load(SOURCE)
+const inside = guard(sandbox.exports)
+
+function transactionOf(code: string, deps = [...POSITION.heights.keys()]) {
+  return { deps, payload: utf8(code), client: Uint8Array.of(1), nonce: new Uint8Array(), expiry: null, signature: null }
+}
+
+function apply(code: string, application = inside, position: typeof POSITION = TIMED) {
+  const { receipt, writes } = application.apply(transactionOf(code), position, (key) =>
+    key === 'a' ? '{"n":1.5}' : undefined,
+  )
+  return { receipt, writes: [...writes] }
+}
+
+function resultOf(code: string): unknown {
+  const { receipt } = apply(code)
+  return receipt.ok ? receipt.result : receipt.reason
+}
+
+const query = (path: string, application = inside) => readEntries(application.startQuery(path), [['a', '[1]']])
+
+const VALUES = [
+  ...['0', '-0', '2 ** 31', '1e21', '0.1', 'NaN', '1n', 'null', 'undefined', 'true', '() => 1', 'Symbol()'],
+  ...["''", "'!'", "'é\\0😀'", "'\\ud800'", "'x'.repeat(9000) + 'y'.repeat(9000)", '[undefined]', '[, 1]', '[1 / 0]'],
+  ...['{ z: 1, a: [{}], 2: undefined }', 'new Date(0)', '[new Map()]', 'new Uint8Array(1)', 'Object(1)'],
+  ...['{ a: { toJSON: (name) => name } }', 'new (class { x = 1 })()', 'JSON.parse(\'{"__proto__":1}\')'],
+  ...['Promise.resolve(1)', "JSON.parse('['.repeat(101) + ']'.repeat(101))", "[['k', 1], ['l', null]]"],
+  ...[
+    "{ ok: false, reason: 'no' }",
+    '{ ok: true }',
+    '{ ok: 1 }',
+    "{ prefix: 'a', limit: 2 }",
+    "['a', 'b']",
+    "{ prefix: '', limit: NaN }",
+  ],
+]
+const PROGRAMS = [
+  ...VALUES.flatMap((value) => [`(${value})`, `receipt = ${value}`, `state.set('a', ${value}); state.get('a')`]),
+  'transaction.deps.push(1); transaction.expiry = 5; [{ ...transaction }, position, [...position.heights]]',
+  "const { get, set } = state; get('a').n++; set(transaction.deps[1], get('a')); state.delete('a'); [get('a')]",
+  ...["get('x')", 'get(1)', "set('x', NaN)", "delete(['a'])"].map((use) => `try { state.${use} } catch {}`),
+  "try { state.set('a', '\\ud800') } catch (error) { error.message }",
+  "state.set('a', 1); throw Object.create(null)",
+  "[...new TextEncoder().encode('é\\0😀\\ud800')]",
+  '[{}, { ignoreBOM: true }].map((o) => new TextDecoder("utf8", o).decode(Uint8Array.of(239, 187, 191, 0, 240, 159, 255, 237, 160, 128)))',
+  "new TextDecoder('utf-8', { fatal: true }).decode(Uint8Array.of(255))",
+  'new TextDecoder().decode(new DataView(Uint8Array.of(65, 66, 67).buffer, 1, 1))',
+  ...["btoa('é\\0')", "btoa('€')", "atob(' 6Q A=')", "atob('6QA')", "atob('6')", "atob('6Q-_')"],
+]
+
+test('a module gives the same results inside the sandbox as outside', async () => {
+  const outside = guard(await import(`data:text/javascript,${encodeURIComponent(SOURCE)}`))
+  function compare(what: string, call: (application: KeyedApplication) => unknown): void {
+    const [actual, expected] = [inside, outside].map((application) => {
+      try {
+        return JSON.stringify(call(application))
+      } catch {
+        return 'throws'
+      }
+    })
+    assert.is(actual, expected, what)
+  }
+  for (const code of PROGRAMS) compare(code, (application) => apply(code, application))
+  compare('no time', (application) => apply('Object.keys(position)', application, POSITION))
+  compare('values', (application) => query('[...values]', application))
+  compare('snapshot', (application) => [...(application.migrateSnapshot?.(Uint8Array.of(1, 2)) ?? [])])
+  for (const code of VALUES.map((value) => `(${value})`)) {
+    compare(`check ${code}`, (application) => application.check(transactionOf('', ['check', code])))
+    compare(`keysOf ${code}`, (application) => application.keysOf(`keys:${code}`))
+    compare(`query ${code}`, (application) => query(code, application))
+    compare(`migrate ${code}`, (application) => application.migrate?.('a', JSON.stringify(code)))
+  }
+})
+
+const EXCESSES = [
+  ...Object.values(RUNAWAYS),
+  ['Array.prototype.indexOf.call({ length: 2 ** 53 }, 1)', 'steps'],
+  ['for (const bytes = new Uint8Array(3e6); ; ) bytes.copyWithin(1, 0)', 'steps'],
+  ['for (const bytes = new Uint8Array(1e5); ; ) sha256(bytes)', 'steps'],
+  ['for (;;) console.log()', 'steps'],
+  ['(7n ** 300000n).toString()', 'steps'],
+  ['for (const all = []; ; ) all.push(new ArrayBuffer(1e5))', 'MiB of memory'],
+  ["JSON.parse('['.repeat(1e4))", 'KiB of stack'],
+  ["eval('!'.repeat(1e4))", 'KiB of stack'],
+] as const
+
+test('an exceeded budget fails the call, whatever the code catches', () => {
+  for (const [runaway, unit] of EXCESSES) {
+    const [code, reason] = [`try { ${runaway} } catch {}`, new RegExp(`exceeded its budget of \\d+ ${unit}$`)]
+    const { receipt, writes } = apply(`state.set('a', 1); ${code}`)
+    assert.match(receipt.ok ? 'ok' : receipt.reason, reason, runaway)
+    assert.equal(writes, [])
+    assert.match(inside.check(transactionOf('', ['check', code])) ?? '', reason)
+    assert.throws(() => query(code), reason)
+  }
+})
+
+test('no byte of memory outlives a call', () => {
+  const [fresh, probe] = [guard(load(SOURCE).exports), '[++calls, typeof leak, typeof [].leak]']
+  assert.equal(apply(probe, fresh).receipt, { ok: true, result: [1, 'undefined', 'undefined'] })
+  const expected = Buffer.from(memories.at(-1) ?? [])
+  const leaks = ['globalThis.leak = Array.prototype.leak = 1', 'void Promise.resolve().then(() => calls++)']
+  for (const code of [...leaks, 'new Uint8Array(1e5).toHex().length', ...EXCESSES.map(([runaway]) => runaway)]) {
+    apply(code)
+    apply(probe)
+    assert.ok(memories[0] && expected.equals(memories[0]), code)
+  }
+})
+
+test('a stray write that erases a mark is undone as well', () => {
+  const memory = Buffer.alloc(1024 * 1024)
+  const image = new MemoryImage(memory)
+  image.save()
+  for (const [address, byte] of [
+    [5, 9],
+    [DIRTY_MAP, 0],
+  ] as const) {
+    memory[address] = byte
+    image.mark(address, 1)
+  }
+  image.restore()
+  assert.ok(memory.equals(Buffer.alloc(memory.length)))
+})
+
+test('the clock gives the time of the transaction in UTC, and nothing else of the host shows', () => {
+  process.env.TZ = 'Asia/Kathmandu'
+  assert.equal(resultOf('[Date.now(), Date(), +new Date(1970, 0, 2)]'), [
+    TIMED.timeMs,
+    'Wed Jul 03 2024 09:46:40 GMT+0000',
+    86_400_000,
+  ])
+  assert.throws(() => query('Date.now()'), /works only in apply/)
+  assert.throws(() => inside.migrate?.('a', '"[[key, Date.now()]]"'), /works only in apply/)
+  assert.throws(() => query('Math.random()'), /put one into the transaction/)
+  const names = ['process', 'require', 'fetch', 'performance', 'setTimeout', 'crypto', 'Intl', 'std', 'os', 'host']
+  assert.equal(
+    resultOf(`${JSON.stringify(names)}.filter((name) => name in state.get.constructor('return this')())`),
+    [],
+  )
+})
+
+test('hex, base64, SHA-256 and logging', () => {
+  assert.is(resultOf("sha256('é').toHex().slice(0, 32)"), digestOf('é'))
+  assert.is(resultOf("Uint8Array.fromHex('00FBff').subarray(1).toBase64()"), '+/8=')
+  assert.is(resultOf("Uint8Array.fromBase64('+/8').toBase64({ alphabet: 'base64url', omitPadding: true })"), '-_8')
+  for (const text of ['0', '0g']) assert.throws(() => query(`Uint8Array.fromHex('${text}')`), /not valid hex/)
+  apply("console.log('a', { b: [1n, new Set([2])] })")
+  assert.is(printed.at(-1), 'a {"b":["1n",[2]]}\n')
+})
+
+test('an exception and an exceeded budget name the line', () => {
+  for (const code of ['null.x', 'for (;;);']) {
+    apply(code)
+    assert.match(
+      errors.at(-1)?.stack ?? '',
+      /^(TypeError: cannot read|Error: .* steps).*at apply \(application\.js:5:\d+\)$/s,
+    )
+  }
+})
+
+test('a module whose top level fails does not load', () => {
+  for (const [source, message] of [
+    ['let a = )', /unexpected token/],
+    ["await 0; throw new Error('late')", /^late$/],
+    ['await new Promise(() => {})', /never settles/],
+    ['new Uint8Array(5e6)', /4 MiB of memory/],
+    ['Date.now()', /works only in apply/],
+  ] as const)
+    assert.throws(() => load(source), message)
+})
+
+test('a host whose own stack is too small aborts', () => {
+  const { query } = load(SOURCE, 'stackKiB=4096').exports as Required<KeyedStateMachine>
+  assert.throws(() => query("eval('!'.repeat(1e5))", new Map()), /^aborted: RangeError/)
+})
+
+// Stored histories depend on these values. A change needs a new engine beside `quickjs1`.
+test('the engine quickjs1 never changes', () => {
+  const floats = '[...new Uint8Array(Float32Array.of(0 / 0, Math.sqrt(-1)).buffer), Math.sin(1e22), 1.1 ** 0.3]'
+  const costs = [...PROGRAMS, floats, ...EXCESSES.map(([code]) => code)].map((code) => [apply(code), sandbox.usage()])
+  assert.is(
+    [meteredBuild(), PRELUDE, JSON.stringify(costs)].map(digestOf).join(' '),
+    '915da263e9cf9ed734a738456f8d9c98 c3444aa4d7f7e71ac66c7ea02c3bd40c 73b324dbeecf67bdaf379d21828a8556',
+  )
+})
+
+test.run()
