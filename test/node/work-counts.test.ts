@@ -18,7 +18,11 @@ const METRICS = {
   verifications: 'musig_bls_verifications_total',
   fsyncs: 'musig_store_append_seconds_count',
   messages: 'musig_link_sent_messages_total',
+  untimedMessages: 'musig_messages_total',
 }
+
+/** Latency probes and gossip follow timers, so a slow machine sends more of them for each batch. */
+const TIMED_MESSAGES = /type="(heads|gossip|clock)/
 
 let files: ClusterFiles
 let signers: RunningSigner[]
@@ -34,6 +38,8 @@ test.before(async () => {
   files = await clusterFiles(N, 'work-counts', undefined, 0, { machine: 'documents/5' })
   signers = await Promise.all(files.addresses.map((_, index) => startSigner(files, index)))
   client = new Client({ addresses: files.addresses, manifest: files.manifest, token: TOKEN })
+  // A counter with labels appears with its first event.
+  await write(1)
 })
 
 test.after(async () => {
@@ -47,7 +53,7 @@ async function readCounts(): Promise<Record<string, number>> {
   const lines = texts.join('\n').split('\n')
   const sum = (metric: string) =>
     lines
-      .filter((line) => line.startsWith(`${metric}{`))
+      .filter((line) => line.startsWith(`${metric}{`) && !TIMED_MESSAGES.test(line))
       .map((line) => Number(line.split(' ').at(-1)))
       .reduce((a, b) => a + b)
   return { hashes, ...Object.fromEntries(Object.entries(METRICS).map(([name, metric]) => [name, sum(metric)])) }
@@ -76,7 +82,7 @@ async function write(count: number) {
 }
 
 test('a verified batch costs each signer one BLS signature, one verification and two fsyncs', () =>
-  assertAtMost({ signatures: N, verifications: N, fsyncs: 2 * N, messages: 13 }, () => write(1)))
+  assertAtMost({ signatures: N, verifications: N, fsyncs: 2 * N, untimedMessages: 13 }, () => write(1)))
 
 test('a transaction costs the signers and the client at most 17 hashes in all', () =>
   assertAtMost({ hashes: 17 * 100 }, () => write(100)))

@@ -38,6 +38,8 @@ export type Reply = Extract<Effect, { type: 'reply' }>
 export interface DriverObserver {
   /** Called after each step, before any effect of the step is performed. */
   recordStep?(event: Event, effects: readonly Effect[]): void
+  /** Called before a batch is passed on for execution, once its decision is durable. */
+  willExecute?(batch: ExecutedBatch): void
   /** Called after each append to the store, with the number of records written. */
   appended?(records: number, durationMs: number): void
   received?(from: number, bytes: number): void
@@ -386,20 +388,24 @@ export class Driver {
     const first = turn.findIndex((effect) => effect.type === 'persist')
     // Effects that precede the first record depend only on data that is already durable. A batch is
     // therefore forwarded before it is stored.
-    this.#releaseAll(first < 0 ? turn : turn.slice(0, first))
+    if (first !== 0) await this.#releaseAll(first < 0 ? turn : turn.slice(0, first))
     if (records.length === 0) return
     const startedAt = this.#clock.now()
     await this.#options.store.append(encodedRecords(this.#records, records))
     this.#notifyObservers((observer) => observer.appended?.(records.length, this.#clock.now() - startedAt))
-    this.#releaseAll(turn.slice(first))
+    await this.#releaseAll(turn.slice(first))
   }
 
   /**
    * Sends messages before the other effects, because other signers wait for the messages but not
    * for this node's execution.
    */
-  #releaseAll(effects: readonly Effect[]): void {
+  async #releaseAll(effects: readonly Effect[]): Promise<void> {
     for (const effect of effects) if (effect.type === 'send') this.#release(effect)
+    for (const effect of effects)
+      if (effect.type === 'execute') this.#notifyObservers((observer) => observer.willExecute?.(effect.executed))
+    // A link collects its frames, and writes them in a microtask.
+    await Promise.resolve()
     for (const effect of effects) if (effect.type !== 'send') this.#release(effect)
   }
 

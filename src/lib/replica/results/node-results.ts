@@ -13,6 +13,7 @@ import type { ResultCertificate } from '../../protocols/results/result-certifica
 import type { CertifyFailure, LinkSigning, ResultHost, ShareKeys } from '../../protocols/results/result-host.js'
 import { ResultProtocol } from '../../protocols/results/result-protocol.js'
 import type { Signing } from '../../storage/interfaces.js'
+import type { Clock } from '../../system/clock.js'
 import type { DriverObserver } from '../driver.js'
 import { DivergenceState } from './divergence-state.js'
 import type { ExecutedState } from './receipt-facts.js'
@@ -24,6 +25,7 @@ export interface NodeResultsOptions {
   state: ExecutedState
   /** The node's store folder. */
   folder: string
+  clock: Clock
   bls: Bls
   link?: LinkSigning
   /** The signer's index in the current epoch, or −1; its key; and its signing thread, if any. */
@@ -132,7 +134,7 @@ export class NodeResults implements DriverObserver {
     const forget = () => {
       if (this.#early === early) this.#early = undefined
     }
-    outcome.then(() => setImmediate(forget), forget)
+    outcome.then(() => this.options.clock.nextTurn()).then(forget, forget)
   }
 
   #takeEarly(
