@@ -1,4 +1,4 @@
-/** Supplies release 2db75db7 from the git history, unless MUSIG_OLD_RELEASE names a built copy. */
+/** Supplies release e682b82c from the git history, unless MUSIG_OLD_RELEASE names a built copy. */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import type { Bench } from './commands/musig.js'
 import { skipped } from './skip.js'
 
-export const OLD_RELEASE = '2db75db7'
+export const OLD_RELEASE = 'e682b82c'
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const given = process.env['MUSIG_OLD_RELEASE']
 

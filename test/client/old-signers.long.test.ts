@@ -1,5 +1,5 @@
 // time limit: 900 s
-/** A verifying client uses real signers of release 2db75db7, while they are upgraded one by one. */
+/** A verifying client uses real signers of release e682b82c, while they are upgraded one by one. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { MusigError } from '../../src/lib/base/errors.js'
@@ -79,7 +79,7 @@ if (hasOldRelease(1))
   test(`results are verified while all, most or some signers run ${OLD_RELEASE}`, async () => {
     const clusterFile = startOldCluster(bench, ['-n', '5', '--pack', '1', '--machine', 'documents'])
     await useEverySigner(clusterFile, 'all-old')
-    // Two signers offer proofs, but a result certificate needs three.
+    // Two signers offer link proofs, but a link proof needs three.
     for (const signer of ['0', '1']) await cluster('restart', signer)
     await useEverySigner(clusterFile, 'most-old')
     await cluster('restart', '2')

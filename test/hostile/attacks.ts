@@ -3,10 +3,12 @@
  * number of connections open and reports how they ended. This file manages the connections; the
  * tests check the effect on the signer and its clients.
  */
+
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { WebSocket } from 'ws'
 import { decodeCbor, encodeCbor, type Plain } from '../../src/lib/base/cbor.js'
+import { LINK_HEADERS } from '../../src/lib/contract/capabilities.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
 import { nodeEd25519 } from '../../src/lib/crypto/ed25519.js'
 import { DiallerHandshake, signerIdentity } from '../../src/lib/node/links/handshake.js'
@@ -149,7 +151,7 @@ export function link(
   begin: (webSocket: WebSocket) => void,
   answered: (message: Uint8Array, webSocket: WebSocket) => void = () => {},
 ): Connection {
-  const webSocket = new WebSocket(new URL('/link', address), { perMessageDeflate: false })
+  const webSocket = new WebSocket(new URL('/link', address), { perMessageDeflate: false, headers: LINK_HEADERS })
   webSocket.on('open', () => begin(webSocket))
   webSocket.on('message', (data: Buffer) => answered(new Uint8Array(data), webSocket))
   webSocket.on('error', () => {})

@@ -1,7 +1,9 @@
 /** Attacks by anonymous peers. A signer serves anyone who has a key as a peer. */
+
 import { randomBytes } from 'node:crypto'
 import { WebSocket } from 'ws'
 import type { Id } from '../../src/lib/base/bytes.js'
+import { LINK_HEADERS } from '../../src/lib/contract/capabilities.js'
 import { encodeMessage, messageCodec } from '../../src/lib/core/model/message.js'
 import { nodeEd25519 } from '../../src/lib/crypto/ed25519.js'
 import { PEER_PACK, pack } from '../../src/lib/node/links/framing.js'
@@ -13,7 +15,7 @@ function login({ address, index, manifest }: Target, welcomed: (webSocket: WebSo
   const linkSecretKey = Uint8Array.from(randomBytes(32))
   const self = peerIdentity(nodeEd25519.publicKey(linkSecretKey))
   const dialler = new DiallerHandshake({ self, manifest, ed25519: nodeEd25519, linkSecretKey }, index)
-  const webSocket = new WebSocket(new URL('/peer', address), { perMessageDeflate: false })
+  const webSocket = new WebSocket(new URL('/peer', address), { perMessageDeflate: false, headers: LINK_HEADERS })
   let answers = 0
   webSocket.on('open', () => webSocket.send(dialler.hello()))
   webSocket.on('message', (data: Buffer) => {

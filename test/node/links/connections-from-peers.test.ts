@@ -3,12 +3,14 @@
  * A signer's links to peers. Any peer may connect, up to a limit, and peers are numbered from n.
  * Also covers peers that request too much, read too slowly or impersonate a signer.
  */
+
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
 import { type ClientOptions, WebSocket } from 'ws'
 import { toHex } from '../../../src/lib/base/bytes.js'
+import { LINK_HEADERS } from '../../../src/lib/contract/capabilities.js'
 import type { Effect, Event } from '../../../src/lib/core/events-and-effects.js'
 import { encodeMessage, messageCodec } from '../../../src/lib/core/model/message.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
@@ -74,7 +76,11 @@ function stranger(
   { path = '/peer', ...options }: ClientOptions & { path?: string } = {},
 ): Stranger {
   const url = new URL(path, address.replace('wss:', 'https:').replace('http', 'ws'))
-  const webSocket = new WebSocket(url, { perMessageDeflate: false, ...options })
+  const webSocket = new WebSocket(url, {
+    perMessageDeflate: false,
+    ...options,
+    headers: { ...LINK_HEADERS, ...options.headers },
+  })
   const self = peerIdentity(nodeEd25519.publicKey(key))
   const dialler = new DiallerHandshake(
     { self, manifest: cluster.manifest, ed25519: nodeEd25519, linkSecretKey: key },

@@ -1,8 +1,10 @@
 /** The transport against attackers that use raw sockets and WebSockets on a signer's port. */
+
 import { connect, type Socket } from 'node:net'
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
 import { type ClientOptions, WebSocket, WebSocketServer } from 'ws'
+import { LINK_HEADERS } from '../../../src/lib/contract/capabilities.js'
 import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
 import { AcceptorHandshake, DiallerHandshake, signerIdentity } from '../../../src/lib/node/links/handshake.js'
 import { until } from '../../until.js'
@@ -43,7 +45,7 @@ interface Attacker {
 
 async function attack(
   address: string,
-  headers: Record<string, string> = {},
+  headers: Record<string, string> = LINK_HEADERS,
   options: ClientOptions = {},
 ): Promise<Attacker> {
   const webSocket = new WebSocket(new URL('/link', address), { ...options, perMessageDeflate: false, headers })
@@ -259,7 +261,7 @@ test('a second session of a signer replaces an unresponsive one, without the kee
 
 test('a pong that was still in flight when the older session died does not block a new session', async () => {
   const { node, address } = await target({ timing: shortProbe })
-  const older = await attack(address, {}, { autoPong: false })
+  const older = await attack(address, LINK_HEADERS, { autoPong: false })
   await login(older, 0)
   await until('the link', () => node.links.includes('+0'))
   older.webSocket.on('ping', () => older.webSocket.pong('late'))
@@ -314,6 +316,37 @@ test('no link opens if a different signer responds at the dialled address', asyn
   await until('several dials', () => dials >= 5)
   assert.equal(honest.links, [])
   webSocketServer.close()
+})
+
+const tooOld = (signer: number) =>
+  `handshake refused: signer ${signer} runs a musig older than 0.2.0; upgrade it (a rolling upgrade must go through 0.2.0)`
+
+test('a dialler older than 0.2.0 gets no link, and both ends learn why', async () => {
+  const { node, address } = await target()
+  const old = await attack(address, {})
+  await login(old, 0)
+  assert.is(await old.ended, `4000 ${tooOld(0)}`)
+  assert.equal(node.links, [])
+  assert.equal(node.transport.linkProblems()[0], { signer: 0, reason: tooOld(0) })
+})
+
+test('an acceptor older than 0.2.0 gets no link, and both ends learn why', async () => {
+  const [old, own] = [await listen(), await listen()]
+  const server = new WebSocketServer({ server: old.server })
+  const told = new Promise((resolve) =>
+    server.on('connection', (webSocket) => {
+      webSocket.on('message', (hello: Buffer) =>
+        webSocket.send(new AcceptorHandshake(context(2)).answer(new Uint8Array(hello))),
+      )
+      webSocket.on('close', (_code, reason) => resolve(String(reason))).on('error', () => {})
+    }),
+  )
+  const addresses = [await listen(), own, old].map(({ port }) => `http://127.0.0.1:${port}`)
+  const node = await startNode(cluster, 1, { server: own.server, addresses, timing })
+  assert.is(await told, tooOld(2))
+  assert.equal(node.links, [])
+  assert.equal(node.transport.linkProblems().at(-1), { signer: 2, reason: tooOld(2) })
+  server.close()
 })
 
 test.run()

@@ -2,6 +2,7 @@
  * Links over TLS: the transport compliance suite, also on non-loopback addresses, and callers with
  * a wrong key or no key.
  */
+
 import { createPublicKey, randomBytes, X509Certificate } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { createServer as createTcpServer, type Socket, connect as tcpConnect } from 'node:net'
@@ -12,6 +13,7 @@ import { type ConnectionOptions, connect, createServer as createTlsServer, type 
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
 import { WebSocket } from 'ws'
+import { LINK_HEADERS } from '../../../src/lib/contract/capabilities.js'
 import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
 import { linkCertificate } from '../../../src/lib/crypto/link-certificate.js'
 import { secretKeyObject } from '../../../src/lib/crypto/openssl-ed25519.js'
@@ -64,6 +66,7 @@ async function knockAt(port: number, options: ConnectionOptions): Promise<string
 /** Opens a WebSocket with the given link key. Returns how it ended and what it received. */
 function dial(port: number, linkSecretKey: Uint8Array) {
   const webSocket = new WebSocket(`wss://127.0.0.1:${port}/link`, {
+    headers: LINK_HEADERS,
     ...linkCertificate(linkSecretKey),
     rejectUnauthorized: false,
   })

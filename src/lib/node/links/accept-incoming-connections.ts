@@ -15,7 +15,7 @@ import { capabilitiesOf, LINK_HEADERS } from '../../contract/capabilities.js'
 import { provedKey } from '../../crypto/link-agent.js'
 import { isLoopback } from '../../system/address-validation.js'
 import { ownerOf } from './endorsement.js'
-import { AcceptorHandshake, HANDSHAKE_BYTES, type HandshakeContext, type Identity } from './handshake.js'
+import { AcceptorHandshake, checkRelease, HANDSHAKE_BYTES, type HandshakeContext, type Identity } from './handshake.js'
 import { HandshakeGuard } from './handshake-limits.js'
 import { signerOfSocket } from './link-tls.js'
 import type { TransportLog } from './transport-options.js'
@@ -51,7 +51,7 @@ export interface LinkAcceptorOptions {
   log: TransportLog | undefined
   /** Called when a signer sends a dial-back request, which asks this signer to dial it. */
   onDialBackRequest?(signer: number): void
-  /** Called when the link handshake fails with a signer that TLS had already authenticated. */
+  /** Called when the link handshake fails with a signer that is already authenticated. */
   failed?(signer: number, reason: string): void
   /** Resolves with the reason for rejecting an authenticated dialler, or undefined to admit it. */
   checkAdmission(dialler: Dialler): Promise<string | undefined>
@@ -140,7 +140,7 @@ export class LinkAcceptor {
     const connection = { webSocket, socket, capabilities: capabilitiesOf(headers) }
     const { context, role, handshakeMs, maxPendingHandshakes: cap, metrics, log } = this.#options
     const acceptor = new AcceptorHandshake(context, role)
-    const signer = socket instanceof TLSSocket ? signerOfSocket(context.manifest, socket) : undefined
+    let signer = socket instanceof TLSSocket ? signerOfSocket(context.manifest, socket) : undefined
     let step: 'hello' | 'proof' | 'done' = 'hello'
     const guard = new HandshakeGuard(webSocket, socket, early, {
       limitMs: handshakeMs,
@@ -158,6 +158,8 @@ export class LinkAcceptor {
           const dialler = acceptor.dialler(bytes)
           if (socket instanceof TLSSocket && !equalBytes(provedKey(socket) ?? new Uint8Array(), dialler.key))
             throw new Error(`handshake refused: the TLS key does not belong to ${nameOf(dialler)}`)
+          signer = dialler.index ?? undefined
+          checkRelease(nameOf(dialler), connection.capabilities)
           step = 'done'
           const owner = role === 'peer' ? ownerOf(context, dialler.key, headers) : toHex(dialler.key)
           void this.#admit({ ...dialler, owner, address: socket.remoteAddress ?? '' }, connection, guard, acceptor)

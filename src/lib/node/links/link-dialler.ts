@@ -12,7 +12,7 @@ import { LinkAgent } from '../../crypto/link-agent.js'
 import { describeConnectionFailure } from '../../system/connection-failure.js'
 import { LINK_PATHS } from './accept-incoming-connections.js'
 import { PACKED_BYTES } from './framing.js'
-import { DiallerHandshake, type HandshakeContext, signerIdentity } from './handshake.js'
+import { checkRelease, DiallerHandshake, type HandshakeContext, signerIdentity } from './handshake.js'
 import { HandshakeGuard } from './handshake-limits.js'
 import type { LinkProblems } from './link-failure-reasons.js'
 import { Semaphore } from './semaphore.js'
@@ -120,7 +120,9 @@ export class LinkDialler {
       ended: (reason) => this.#failed(webSocket, reason),
       message: (bytes) => {
         if (!proved) {
-          webSocket.send(dialler.proof(bytes))
+          const proof = dialler.proof(bytes)
+          checkRelease(`signer ${signer}`, connection.capabilities)
+          webSocket.send(proof)
           proved = true
           guard.removeByteLimit()
           return

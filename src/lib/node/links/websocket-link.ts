@@ -103,16 +103,13 @@ export interface LinkOptions {
  */
 export interface SignerLink {
   readonly openedAt: number
-  /** The capabilities of the node at the other end. Earlier releases list none. */
+  /** The capabilities of the node at the other end. */
   readonly capabilities: readonly string[]
   /** Resolves when the link has closed, at both ends if this end can observe that. */
   readonly gone: Promise<void>
   /** The number of bytes in the send queue. */
   readonly queuedBytes: number
-  /**
-   * Whether the signer at the other end votes. False until that is known. A signer of an older
-   * version announces nothing, and is assumed to vote.
-   */
+  /** Whether the signer at the other end votes. False until that is known. */
   readonly isVoting: boolean
   /** Tells the other end whether this signer votes. */
   announceVoting(isVoting: boolean): void
@@ -125,10 +122,7 @@ export interface SignerLink {
   close(code: number, reason: string): void
 }
 
-/**
- * The payloads of the pings with which a signer announces whether it votes. Older versions answer
- * a ping and ignore its payload, whereas they would count an unknown message as malformed.
- */
+/** The payloads of the pings with which a signer announces whether it votes. */
 const VOTING = 'voting'
 const NON_VOTING = 'non-voting'
 
@@ -163,7 +157,7 @@ export class WebSocketLink implements SignerLink {
   #lastReceivedAt = performance.now()
   #bytesRead = 0
   #probes = 0
-  #isVoting: boolean | undefined
+  #isVoting = false
 
   constructor({ webSocket, socket, capabilities }: Connection, options: LinkOptions) {
     this.capabilities = capabilities
@@ -174,10 +168,6 @@ export class WebSocketLink implements SignerLink {
     webSocket.on('ping', (data) => {
       const payload = data.toString()
       if (payload === VOTING || payload === NON_VOTING) this.#isVoting = payload === VOTING
-    })
-    // A signer sends its announcement before its first pong, unless it is of an older version.
-    webSocket.once('pong', () => {
-      this.#isVoting ??= true
     })
     this.gone = new Promise((resolve) => {
       webSocket.on('close', (code, reason) => {
@@ -192,7 +182,7 @@ export class WebSocketLink implements SignerLink {
   }
 
   get isVoting(): boolean {
-    return this.#isVoting === true
+    return this.#isVoting
   }
 
   announceVoting(isVoting: boolean): void {
