@@ -1,8 +1,10 @@
 /** Tests how signers collect link proofs, and what a verifier rejects. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { bitmapOf, setBitsOf } from '../../../src/lib/base/bitmap.js'
+import { fromHex, toHex } from '../../../src/lib/base/bytes.js'
 import { fakeEd25519 } from '../../../src/lib/bls/fake-signatures.js'
-import { readLinkProof, validateLinkProof } from '../../../src/lib/protocols/results/link-proof.js'
+import { MAX_LINK_SHARES, readLinkProof, validateLinkProof } from '../../../src/lib/protocols/results/link-proof.js'
 import { readProof } from '../../../src/lib/protocols/results/proof.js'
 import { ResultCertificate } from '../../../src/lib/protocols/results/result-certificate.js'
 import type { NodeAddress } from '../../../src/lib/protocols/results/result-host.js'
@@ -37,6 +39,28 @@ test('a verifier rejects other facts, another epoch, and missing, repeated or mi
   assert.ok(problemOf(cluster, { ...proof, epoch: 1 }))
   for (const shares of [[], [a, b], [a, b, b], [a, c, b], [a, b, c, c]])
     assert.ok(problemOf(cluster, { ...proof, signature: shares.join('') }))
+})
+
+test('a verifier rejects valid shares that are too few, or that name a signer outside the manifest', () => {
+  const cluster = new ResultCluster(5)
+  const proof = prove(cluster)
+  const two = setBitsOf(fromHex(proof.signers)).slice(0, 2)
+  const signedBy = (signers: number[]) => ({
+    ...proof,
+    signers: toHex(bitmapOf(8, signers)),
+    signature: proof.signature.slice(0, 128 * signers.length),
+  })
+  assert.is(problemOf(cluster, signedBy(two)), 'it has 2 signers, and needs 3')
+  assert.is(problemOf(cluster, signedBy([...two, 7])), 'its signers are not a bitmap of 5 signers')
+})
+
+test('the reader rejects other keys, and more shares than the limit', () => {
+  const proof = prove(new ResultCluster(5))
+  assert.throws(() => readLinkProof({ ...proof, keys: 'bls' }), /proof.keys/)
+  assert.throws(
+    () => readLinkProof({ ...proof, signature: '0'.repeat(128 * (MAX_LINK_SHARES + 1)) }),
+    /proof.signature/,
+  )
 })
 
 test('an invalid share spoils the proof only without the rule resultSharesVerified', () => {
