@@ -20,7 +20,7 @@
 /* The rules that -DWITHOUT can remove. */
 mtype = {
   ACCEPT_2, ACCEPT_6, GUARD_4, GUARD_5, GUARD_7, GUARD_9, GUARD_13, GUARD_14_later, GUARD_14_conflict,
-  GUARD_16, GUARD_17, GUARD_18, GUARD_19, GUARD_20, GUARD_21, GUARD_28, GUARD_30, GUARD_33,
+  GUARD_16, GUARD_17, GUARD_18, GUARD_19, GUARD_20, GUARD_21, GUARD_28, GUARD_30, GUARD_33, GUARD_34,
   RESTART_1, RESTART_6, RESTART_8, RESTART_16
 };
 
@@ -286,6 +286,19 @@ byte reportCounts[4];
 #define isReported(s, b, v) \
   (reportCounts[2 * (b) + (v)] - contains(reported(s, b), v) + BYZANTINE > (RULE(GUARD_13) -> F_S : F_S - 1))
 
+/*
+ * GUARD-34: a signer that is down stands in for a report, but not in addition to its own. The model
+ * does not wait for the end of the poll.
+ */
+#define standsIn(i, v) (status(i) == DOWN && (!contains(reported(i, b), v) || !RULE(GUARD_34)))
+#if RESTARTS
+#define isPolled(s, b, v) \
+  ((standsIn(0, v) || standsIn(1, v) || standsIn(2, v) || standsIn(3, v)) && \
+   reportCounts[2 * (b) + (v)] - contains(reported(s, b), v) + BYZANTINE >= F_S)
+#else
+#define isPolled(s, b, v) false
+#endif
+
 #define isUnopposed(s, b, c) (hasNoLaterRound(s, b, c) && staysOrdered(s, b, c))
 
 /* GUARD-4, GUARD-27, RESTART-2: a signer may report its final value at any time. */
@@ -315,9 +328,9 @@ inline finalize(c) {
       outcome(finalAfterRestart, wasDown(s));
       commit(c)
     }
-  /* GUARD-13 */
+  /* GUARD-13, GUARD-34 */
   :: d_step {
-      mayHold(s, b, c) && isReported(s, b, valueOf(c)) ->
+      mayHold(s, b, c) && (isReported(s, b, valueOf(c)) || isPolled(s, b, valueOf(c))) ->
       outcome(finalByReports, !hasNoLaterRound(s, b, c));
       commit(c)
     }

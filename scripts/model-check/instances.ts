@@ -96,7 +96,7 @@ export const INSTANCES: readonly Instance[] = [
   ...without('ACCEPT_2 GUARD_4 GUARD_9 GUARD_13 GUARD_14_later GUARD_16 GUARD_28', guard(5, 2, [1, 0])),
   ...without('ACCEPT_6 GUARD_5 GUARD_14_conflict GUARD_17', guard(5, 2, [0, 1])),
   ...without('GUARD_33', guard(5, 2, [1, 2]), LARGE),
-  ...without('GUARD_19 GUARD_20 GUARD_21 RESTART_1 RESTART_6 RESTART_8', restart([1, 0])),
+  ...without('GUARD_19 GUARD_20 GUARD_21 GUARD_34 RESTART_1 RESTART_6 RESTART_8', restart([1, 0])),
   ...without('GUARD_18', restart([1, 0], { WAITS: 1 }), LARGE),
   ...without('GUARD_30 RESTART_16', restart([0, 1]), LARGE),
 

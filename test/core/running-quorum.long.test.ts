@@ -63,15 +63,14 @@ for (const hasOutage of [false, true])
     }
   })
 
-test('f_s reports do not finalize a contested batch, so a signer waits for the missing one', () => {
+test('a contested batch waits for a silent signer until that one is stopped, and can then be replaced', () => {
   const cluster = new SmallCluster({ n: 5, deltaMs: 50 })
   cluster.crash(0)
   cluster.delay = ({ to, message }) =>
     to === 3 && ['certificate', 'finals', 'page', 'have'].includes(message.type) ? undefined : HOP_MS
   const { id } = cluster.propose(1, ['k'])
   assert.ok(cluster.runUntil(() => cluster.sentOf('notice', id).some(({ from }) => from === 3)))
-  cluster.crash(DYING)
-  cluster.delay = () => HOP_MS
+  cluster.delay = ({ from }) => (from === DYING ? undefined : HOP_MS)
   returnFromSnapshot(cluster)
   cluster.run(120_000)
   assert.equal(
@@ -81,8 +80,8 @@ test('f_s reports do not finalize a contested batch, so a signer waits for the m
   assert.ok(cluster.signers[3]?.journal.get(id)?.lock)
   cluster.submit(1, change(cluster, replacementOf(cluster, DYING), cluster.manifest, 2).transaction)
   assert.not.ok(reachesNextEpoch(cluster, 60_000))
-  cluster.restart(DYING)
-  assert.ok(cluster.settle(id))
+  cluster.crash(DYING)
+  assert.ok(reachesNextEpoch(cluster, 180_000))
 })
 
 for (const [n, isEnough] of [
@@ -102,6 +101,11 @@ for (const [n, isEnough] of [
       (running, signer) => running && cluster.recordsOf(signer, 'epoch').length > 0,
     )
     assert.is(entered.length, next.syncByzantineBound + (isEnough ? 1 : 0))
+    if (isEnough) return
+    reachesNextEpoch(cluster, 1_000)
+    cluster.delay = () => HOP_MS
+    cluster.restart(DYING)
+    assert.ok(cluster.runUntil(() => cluster.recordsOf(DYING, 'epoch').length > 0))
   })
 
 test.run()

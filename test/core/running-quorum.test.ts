@@ -49,9 +49,21 @@ test('more than f_s signers that have executed a fence enter the next epoch with
   assert.equal(inNextEpoch(dieAtEpochEnd([4], 2)), CURRENT)
 })
 
-test('f_s signers do not enter the next epoch, nor do more without a closing certificate', () => {
+test('f_s signers do not enter the next epoch', () => {
   assert.equal(inNextEpoch(dieAtEpochEnd([3, 4], 2)), [])
-  assert.equal(inNextEpoch(dieAtEpochEnd([4], 1)), [])
+  assert.equal(inNextEpoch(dieAtEpochEnd([3, 4], 1)), [])
+})
+
+test('without a fence, the epoch ends without a dead signer, but waits for a connected one', () => {
+  const cluster = withoutSignerZero()
+  cluster.delay = dropping(({ from, to, message }) => to === 0 || (from === 4 && message.type === 'finals'))
+  cluster.restart(0)
+  endEpoch(cluster, 1)
+  cluster.run(LONG_MS)
+  assert.equal(inNextEpoch(cluster), [])
+  cluster.crash(4)
+  cluster.run(LONG_MS)
+  assert.equal(inNextEpoch(cluster), CURRENT)
 })
 
 test('an evicted signer stays in its epoch until a quorum has executed the fence', () => {

@@ -3,6 +3,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { digestsOf, signOrder } from '../../../src/lib/core/model/certificate.js'
+import type { Message } from '../../../src/lib/core/model/message.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { type Batch, makeBatch, type Transaction } from '../../../src/lib/core/model/transaction.js'
 import { change } from '../membership/eviction.js'
@@ -57,6 +58,16 @@ class ChainAttack extends SmallCluster {
   startChain(): string {
     for (let i = 0; i < 2; i++) this.addLink()
     return this.submit(0, this.transaction(['k0']))
+  }
+
+  /** Returns a NOTICE of ballot 0. Its ORDER borrows the votes of the first executed batch. */
+  noticeFor(batchId: string): Message {
+    const { certificate, value } = this.executed[0]?.[0] ?? {}
+    if (certificate?.type !== 'fast' || !value) throw new Error('the first batch did not take the fast path')
+    const proof = { type: 'votes', votes: certificate.votes } as const
+    const order = signOrder(FAKE, this.manifest, this.rootKey, { batchId, ballot: 0, value, proof })
+    const round = { type: 'order', ...digestsOf(this.manifest, order) } as const
+    return { type: 'notice', batchId, ballot: 0, heights: new Map(), round }
   }
 
   fillLimitAt(signer: number): void {
@@ -121,19 +132,46 @@ test('a signer that turns a batch away objects at once when more than n − q si
   assert.ok(attack.runUntil(() => attack.orderAt(0).includes(id)))
   attack.fillLimitAt(0)
   const rival = attack.batchOf(attack.transaction(['k']))
-  const { certificate, value } = attack.executed[0]?.[0] ?? {}
-  if (certificate?.type !== 'fast' || !value) throw new Error('the first batch did not take the fast path')
-  const proof = { type: 'votes', votes: certificate.votes } as const
-  const order = signOrder(FAKE, attack.manifest, attack.rootKey, { batchId: rival.id, ballot: 0, value, proof })
-  const round = { type: 'order', ...digestsOf(attack.manifest, order) } as const
   const objects = (to: number) => {
     attack.supply(to, 0, attack.batchOf(attack.transaction([])))
     attack.forget()
     attack.supply(to, 0, rival)
-    attack.inject(to, 0, { type: 'notice', batchId: rival.id, ballot: 0, heights: new Map(), round })
+    attack.inject(to, 0, attack.noticeFor(rival.id))
     return attack.sentOf('certificate', id).some((sent) => sent.to === to)
   }
   assert.equal([objects(1), objects(2)], [false, true])
+})
+
+test('once a fence has a certificate, another is admitted only if it is needed', () => {
+  const attack = new ChainAttack({ n: 5 })
+  const { delay } = attack
+  attack.delay = (sent) => (sent.message.type === 'executed' && sent.message.fence !== null ? undefined : delay(sent))
+  const { transaction } = change(attack, { type: 'renew', time: 1 }, attack.manifest, 2)
+  attack.submit(1, transaction)
+  assert.ok(attack.runUntil(() => attack.recordsOf(0, 'certificate').length > 0))
+  const copy = attack.batchOf(transaction)
+  assert.equal([attack.supply(attack.root, 0, copy), attack.supply(1, 0, copy)], [false, true])
+})
+
+test('the NOTICE of a distrusted signer suspends fast finality once more when its batch is needed', () => {
+  const attack = new ChainAttack({ n: 7 })
+  const { deltaMs } = attack.manifest
+  const first = attack.propose(0, ['first'])
+  assert.ok(attack.runUntil(() => attack.orderAt(0).includes(first.id)))
+  const suspends = (from: number, batchId: string): boolean => {
+    attack.inject(from, 0, attack.noticeFor(batchId))
+    const { id } = attack.propose(0, [`k${attack.now}`])
+    attack.run(3.9 * deltaMs)
+    const isLocked = attack.signers[0]?.journal.get(id)?.lock !== undefined
+    assert.ok(attack.runUntil(() => attack.orderAt(0).includes(id)))
+    return isLocked
+  }
+  const [a = '', b = '', missing = ''] = ['a', 'b', 'c'].map((digit) => digit.repeat(64))
+  assert.equal([suspends(1, a), suspends(2, b)], [true, true])
+  assert.equal(
+    [1, 2, 1, 2, 1].map((from) => suspends(from, missing)),
+    [false, true, true, false, false],
+  )
 })
 
 test.run()

@@ -244,6 +244,10 @@ export class GuardMessages implements NoticeUpcalls {
     if (isAwaited) for (const signer of this.ctx.connected) this.ctx.send(signer, { type: 'fetch', ids: [batch.id] })
   }
 
+  beginPoll(known: KnownBatch): void {
+    this.guard.polls.begin(known)
+  }
+
   #queueInquiry(about: Id, rankHeld: number): void {
     const { timers, now } = this.ctx
     this.#pendingInquiries.set(about, rankHeld)

@@ -3,7 +3,7 @@
  * the reconfiguration that ends the current epoch. With the synchrony guard on, the signer also
  * waits until a quorum has executed the reconfiguration, because slower signers may need its help
  * to finalize their batches. Any batch that the signer votes on during this wait is ordered after
- * the reconfiguration. After a fence, the wait for a quorum has a time limit.
+ * the reconfiguration. The wait for a quorum has a time limit.
  */
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
@@ -48,22 +48,29 @@ export class EpochTransition {
     const advanced = agreeing.filter(
       (signer) => this.#advancedSigners.has(signer) && signer !== this.guard.evictedSigner,
     )
-    return agreeing.length + 1 >= this.#requiredReports || advanced.length >= this.guard.requiredConfirmations
+    return (
+      agreeing.length + 1 >= this.#requiredReports(end.batchId, agreeing) ||
+      advanced.length >= this.guard.requiredConfirmations
+    )
   }
 
   /**
    * How many signers, including this one, must have executed the reconfiguration. The rest of a
    * running quorum may be waiting for a snapshot, which exists only in the next epoch. But more
    * than f_s signers of every quorum have signed the closing certificate of a fence (EPOCH-56).
+   * Without a fence, only the signers that are down are not awaited (EPOCH-58).
    */
-  get #requiredReports(): number {
-    const { manifest, journal, now, self } = this.ctx
+  #requiredReports(batchId: Id, agreeing: readonly number[]): number {
+    const { manifest, journal, now, self, connected } = this.ctx
     const isOverdue = this.#announcedAt !== undefined && now >= this.#announcedAt + manifest.timing.recoveryTimeoutMs
-    const fence = isOverdue && journal.closing && journal.get(journal.closing.batchId)?.batch.transactions[0]
-    if (!fence) return manifest.quorum
+    const reconfiguration = isOverdue && journal.get(batchId)?.batch.transactions[0]
+    if (!reconfiguration) return manifest.quorum
     // An evicted signer serves nobody in the next epoch, so it stays to help slower signers.
-    const removed = removedKeyOf(decodeReconfiguration(fence).step)
-    return removed && signerIndexOf(manifest, removed) === self ? manifest.quorum : manifest.syncByzantineBound + 1
+    const removed = removedKeyOf(decodeReconfiguration(reconfiguration).step)
+    if (removed && signerIndexOf(manifest, removed) === self) return manifest.quorum
+    if (journal.closing) return manifest.syncByzantineBound + 1
+    const down = manifest.n - new Set([self, ...connected, ...agreeing]).size
+    return down > manifest.crashBound ? manifest.quorum : manifest.quorum - down
   }
 
   /** Records that another signer has sent a message about a batch of a later epoch. */

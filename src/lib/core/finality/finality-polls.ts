@@ -1,0 +1,58 @@
+/**
+ * Finalizes a contested lock with fewer than f_s + 1 reports while signers are down
+ * (protocol/guard.md, GUARD-34). Each signer that is down is one of the f_s faulty signers, so one
+ * reporter fewer can be Byzantine.
+ */
+import type { Id } from '../../base/bytes.js'
+import type { KnownBatch } from '../journal/batch-state.js'
+import { valueDigest } from '../model/signed-statement-digests.js'
+import type { Value } from '../model/vote-tally.js'
+import type { SignerContext } from '../shared-signer-state.js'
+
+interface Poll {
+  digest: Id
+  /** The signers that have had no connection since the poll began. */
+  absent: Set<number>
+  /** The signers that have reported the value during the poll, and on their latest connection. */
+  reporters: Set<number>
+  isOver: boolean
+}
+
+export class FinalityPolls {
+  readonly #polls = new Map<Id, Poll>()
+
+  constructor(private readonly ctx: SignerContext) {}
+
+  /** Begins a poll for a batch that has timed out. Its TIMEOUT or INQUIRE asks for the reports. */
+  begin({ batch, lock }: KnownBatch): void {
+    const { manifest, connected, self, timers, now, upcalls } = this.ctx
+    const absent = new Set([...manifest.signers.keys()].filter((signer) => signer !== self && !connected.has(signer)))
+    if (!lock || this.#polls.has(batch.id) || absent.size === 0 || absent.size > manifest.crashBound) return
+    const digest = valueDigest(manifest.clusterId, lock.value)
+    const poll: Poll = { digest, absent, reporters: new Set(), isOver: false }
+    this.#polls.set(batch.id, poll)
+    timers.set(`poll ${batch.id}`, now + manifest.timing.recoveryTimeoutMs + 2 * manifest.deltaMs, () => {
+      poll.isOver = true
+      upcalls.certificates.recheckAllLocks()
+      this.#polls.delete(batch.id)
+    })
+  }
+
+  onReport(from: number, batchId: Id, digest: Id): void {
+    const poll = this.#polls.get(batchId)
+    if (poll?.digest === digest) poll.reporters.add(from)
+  }
+
+  /** The signer is no longer absent, and may have rolled back what it reported. */
+  onConnected(signer: number): void {
+    for (const { absent, reporters } of this.#polls.values()) for (const set of [absent, reporters]) set.delete(signer)
+  }
+
+  confirms(batchId: Id, value: Value): boolean {
+    const { manifest, connected } = this.ctx
+    const poll = this.#polls.get(batchId)
+    if (!poll?.isOver || poll.digest !== valueDigest(manifest.clusterId, value)) return false
+    const reporters = [...poll.reporters].filter((signer) => connected.has(signer))
+    return reporters.length + poll.absent.size > manifest.syncByzantineBound
+  }
+}

@@ -1,0 +1,52 @@
+// not a unit test: it runs for many virtual seconds
+/** Signer 0 holds a contested lock, and hears nothing but the reports that a test hands it. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { valueDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
+import { HOP_MS, SmallCluster } from '../small-cluster.js'
+
+/** Five signers tolerate two faults. `during` runs after the reports, while the poll is open. */
+function isFinalWith(down: number[], reporters: number[], during?: (cluster: SmallCluster) => void, digest?: string) {
+  const cluster = new SmallCluster({ n: 5, deltaMs: 50, rules: { shortWaits: false, measuredWaits: false } })
+  cluster.delay = ({ to, message }) =>
+    to === 0 && ['certificate', 'finals', 'page', 'have', 'promise', 'order'].includes(message.type)
+      ? undefined
+      : HOP_MS
+  const { id: batchId } = cluster.propose(1, ['k'])
+  assert.ok(cluster.runUntil(() => cluster.sentOf('notice', batchId).some(({ from }) => from === 0)))
+  cluster.delay = () => undefined
+  const executed = cluster.executed[1]?.[0]
+  assert.ok(executed)
+  cluster.inject(1, 0, { type: 'certificate', certificate: executed.certificate })
+  for (const signer of down) cluster.crash(signer)
+  cluster.forget()
+  assert.ok(cluster.runUntil(() => cluster.sentOf('timeout').some(({ from }) => from === 0)))
+  const items = [{ batchId, valueDigest: digest ?? valueDigest(cluster.manifest.clusterId, executed.value) }]
+  for (const from of reporters) cluster.inject(from, 0, { type: 'finals', items })
+  during?.(cluster)
+  return cluster.runUntil(() => cluster.orderAt(0).includes(batchId), 2 * cluster.manifest.timing.recoveryTimeoutMs)
+}
+
+test('a signer that is down stands in for one report', () => {
+  assert.equal([isFinalWith([4], [1, 2]), isFinalWith([4], [1]), isFinalWith([], [1, 2])], [true, false, false])
+})
+
+test('reports of another value do not count', () => {
+  assert.not.ok(isFinalWith([4], [1, 2], undefined, 'f'.repeat(64)))
+})
+
+test('a signer that is cut off from a quorum counts nobody as down', () => {
+  assert.not.ok(isFinalWith([3, 4], [1, 2]))
+})
+
+test('a signer that returns, crashes or restarts during the poll does not count', () => {
+  const restart = (cluster: SmallCluster): void => {
+    cluster.crash(2)
+    cluster.restart(2)
+  }
+  assert.not.ok(isFinalWith([4], [1, 2], (cluster) => cluster.restart(4)))
+  assert.not.ok(isFinalWith([4], [1, 2], (cluster) => cluster.crash(2)))
+  assert.not.ok(isFinalWith([4], [1, 2], restart))
+})
+
+test.run()
