@@ -81,6 +81,12 @@ export function invariant(condition: unknown, message: string): asserts conditio
   if (!condition) throw new MusigError('INTERNAL', `broken invariant: ${message}`)
 }
 
+/** Returns a value that only our own bug could make missing. No input may decide whether it is. */
+export function present<T>(value: T | null | undefined, what: string): T {
+  if (value === undefined || value === null) invariant(false, `${what} is missing`)
+  return value
+}
+
 /** Ends a `switch` over a union: does not compile unless every case is handled. */
 export function unreachable(value: never): never {
   throw new MusigError('INTERNAL', `broken invariant: unexpected ${JSON.stringify(value)}`)

@@ -4,8 +4,10 @@
  * the signers, and each subtree covers a contiguous range of that permutation.
  * `aggregation-tree-rounds.ts` decides how to route around a signer that is down.
  */
+
 import { fromHex, type Id, utf8 } from '../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../base/collections.js'
+import { present } from '../../base/errors.js'
 import { digestOf, sha256Id } from '../../base/hash.js'
 import { HashStream } from '../../base/prng.js'
 import type { Manifest } from './manifest.js'
@@ -55,12 +57,12 @@ export class Tree {
    */
   #split(top: number, fanout: number): void {
     let start = top + 1
-    const rest = (this.#ends[top] ?? 0) - start
+    const rest = present(this.#ends[top], 'a subtree') - start
     for (let part = 0; part < fanout && part < rest; part++) {
       const size = Math.floor(rest / fanout) + (part < rest % fanout ? 1 : 0)
       this.#parents[start] = top
       this.#ends[start] = start + size
-      this.#depths[start] = (this.#depths[top] ?? 0) + 1
+      this.#depths[start] = present(this.#depths[top], 'a depth') + 1
       this.#children[top]?.push(this.#signerAt(start))
       start += size
     }
@@ -119,7 +121,7 @@ export class Tree {
   }
 
   #signerAt(position: number): number {
-    return this.permutation[position] ?? 0
+    return present(this.permutation[position], 'a signer of a tree')
   }
 }
 
@@ -160,8 +162,8 @@ export function shuffledSigners(seed: Uint8Array, n: number): number[] {
   const permutation = Array.from({ length: n }, (_, i) => i)
   for (let i = n - 1; i > 0; i--) {
     const j = stream.upTo(i)
-    const moved = permutation[i] ?? 0
-    permutation[i] = permutation[j] ?? 0
+    const moved = present(permutation[i], 'a shuffled signer')
+    permutation[i] = present(permutation[j], 'a shuffled signer')
     permutation[j] = moved
   }
   return permutation

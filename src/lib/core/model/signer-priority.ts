@@ -3,9 +3,11 @@
  * Both follow one shuffle of the signers for each epoch. Without the manifest field `priority`,
  * both follow the batch id, which a root signer can choose by varying its batch.
  */
+
 import type { Id } from '../../base/bytes.js'
 import { object, toCbor } from '../../base/codec.js'
 import { getOrAdd } from '../../base/collections.js'
+import { present } from '../../base/errors.js'
 import { statementDigest } from '../../base/hash.js'
 import { shuffledSigners, type TreeParameters, treeOf } from './aggregation-tree.js'
 import type { Manifest } from './manifest.js'
@@ -51,9 +53,10 @@ export function coordinatorOf(
   { id, initiator }: Pick<Batch, 'id' | 'initiator'>,
   ballot: number,
 ): number {
-  if (manifest.priority === undefined) return treeOf(id, initiator, manifest).permutation[ballot % manifest.n] ?? 0
+  if (manifest.priority === undefined)
+    return present(treeOf(id, initiator, manifest).permutation[ballot % manifest.n], 'a coordinator')
   const { signers, ranks } = priorityListOf(manifest)
-  return signers[((ranks[initiator] ?? 0) + ballot) % manifest.n] ?? 0
+  return present(signers[((ranks[initiator] ?? 0) + ballot) % manifest.n], 'a coordinator')
 }
 
 /** Returns the coordinators of the ballots 0 to n − 1. Later ballots repeat them. */

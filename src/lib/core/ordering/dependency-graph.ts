@@ -4,7 +4,9 @@
  * topological order, and `ranked-pairs.ts` orders the batches within each component. The result
  * depends only on the decided batches, not on the order in which they arrived.
  */
+
 import type { Id } from '../../base/bytes.js'
+import { present } from '../../base/errors.js'
 import { type DecidedBatch, type RankedPair, rankedOrder } from './ranked-pairs.js'
 import { smallestFirst } from './transitive-closure.js'
 
@@ -27,14 +29,15 @@ export function componentsOf(starts: Iterable<Id>, edgesOf: (batchId: Id) => rea
     isOpen.add(batchId)
     path.push({ batchId, edges: edgesOf(batchId), next: 0 })
   }
-  const low = (batchId: Id): number => lows.get(batchId) ?? 0
+  const low = (batchId: Id): number => present(lows.get(batchId), 'a visited batch')
   for (const start of starts) {
     if (!indexes.has(start)) enter(start)
     for (let frame = path.at(-1); frame; frame = path.at(-1)) {
       const edge = frame.edges[frame.next++]
       if (edge !== undefined) {
         if (!indexes.has(edge)) enter(edge)
-        else if (isOpen.has(edge)) lows.set(frame.batchId, Math.min(low(frame.batchId), indexes.get(edge) ?? 0))
+        else if (isOpen.has(edge))
+          lows.set(frame.batchId, Math.min(low(frame.batchId), present(indexes.get(edge), 'an open batch')))
         continue
       }
       path.pop()
@@ -69,11 +72,13 @@ export function orderOf(batches: ReadonlyMap<Id, DecidedBatch>): { order: Id[]; 
   const components = componentsOf([...batches.keys()].sort(), edgesOf).sort(([a = ''], [b = '']) => (a < b ? -1 : 1))
   const homes = new Map(components.flatMap((component, i) => component.map((vertex): [Id, number] => [vertex, i])))
   const before = components.map((component, i) => {
-    const named = new Set(component.flatMap((vertex) => edgesOf(vertex).map((id) => homes.get(id) ?? i)))
+    const named = new Set(
+      component.flatMap((vertex) => edgesOf(vertex).map((id) => present(homes.get(id), 'a component'))),
+    )
     named.delete(i)
     return [...named]
   })
   return smallestFirst(before).map((i) =>
-    rankedOrder((components[i] ?? []).flatMap((vertex) => batches.get(vertex) ?? [])),
+    rankedOrder(present(components[i], 'a component').map((vertex) => present(batches.get(vertex), 'a batch'))),
   )
 }

@@ -3,8 +3,10 @@
  * (protocol/execution.md, *Key logs*). Its cost grows with the number of keys, so it is computed
  * only on request and in short steps, and nothing is kept afterwards.
  */
+
 import { compareText, type Id, toHex } from '../../base/bytes.js'
 import { CborWriter } from '../../base/cbor-writer.js'
+import { present } from '../../base/errors.js'
 import { statementHasher } from '../../base/hash.js'
 import type { Steps } from '../../base/interruptible-computation.js'
 import { sortInSteps } from '../../base/interruptible-merge-sort.js'
@@ -38,7 +40,9 @@ export function* readSortedHeads(store: LogStore, heightOf: (key: string) => num
     }
     yield
   }
-  const sorted = yield* sortInSteps(indexes, (a, b) => compareText(keys[a] ?? '', keys[b] ?? ''))
+  const sorted = yield* sortInSteps(indexes, (a, b) =>
+    compareText(present(keys[a], 'a key'), present(keys[b], 'a key')),
+  )
   return { keys, heights, heads, sorted }
 }
 
@@ -53,7 +57,7 @@ export function* computeOrderDigest(clusterId: Id, store: LogStore, heightOf: (k
   writer.list(sorted.length)
   for (const [done, i] of sorted.entries()) {
     writer.list(2)
-    writer.text(keys[i] ?? '')
+    writer.text(present(keys[i], 'a key'))
     writer.bytes(heads.subarray(HEAD_BYTES * i, HEAD_BYTES * (i + 1)))
     if ((done + 1) % KEYS_PER_STEP !== 0) continue
     hasher.update(writer.endTransient())

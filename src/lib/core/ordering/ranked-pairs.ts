@@ -4,7 +4,9 @@
  * Tideman 1987). Each pair of conflicting batches has a preferred order. These preferences are
  * adopted from strongest to weakest, skipping any that would create a cycle.
  */
+
 import type { Id } from '../../base/bytes.js'
+import { present } from '../../base/errors.js'
 import { conflictsWith } from '../model/dependency-keys.js'
 import { compareInTie, type TiedBatch } from '../model/signer-priority.js'
 import { Precedence, smallestFirst } from './transitive-closure.js'
@@ -44,12 +46,12 @@ export function rankedOrder(component: readonly DecidedBatch[]): { order: Id[]; 
   const precedence = new Precedence(batches.length)
   const before = batches.map((): number[] => [])
   for (const pair of pairs) {
-    const winner = indexes.get(pair.winner) ?? 0
-    const loser = indexes.get(pair.loser) ?? 0
+    const winner = present(indexes.get(pair.winner), 'the winner of a pair')
+    const loser = present(indexes.get(pair.loser), 'the loser of a pair')
     pair.locked = precedence.add(winner, loser)
     if (pair.locked) before[loser]?.push(winner)
   }
-  return { order: smallestFirst(before).flatMap((i) => batches[i]?.id ?? []), pairs }
+  return { order: smallestFirst(before).map((i) => present(batches[i], 'a ranked batch').id), pairs }
 }
 
 /**

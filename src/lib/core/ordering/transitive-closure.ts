@@ -3,6 +3,7 @@
  * pair that would create a cycle. `ranked-pairs.ts` decides which pairs are added and in which
  * order.
  */
+import { invariant, present } from '../../base/errors.js'
 
 /** A square bit matrix in which each row is a set of elements. Row i always contains element i. */
 class BitMatrix {
@@ -80,7 +81,8 @@ export function smallestFirst(before: readonly (readonly number[])[]): number[] 
   for (let next = waitsFor.indexOf(0); next >= 0; next = waitsFor.indexOf(0)) {
     order.push(next)
     waitsFor[next] = -1
-    for (const one of after[next] ?? []) waitsFor[one] = (waitsFor[one] ?? 0) - 1
+    for (const one of present(after[next], 'an element')) waitsFor[one] = present(waitsFor[one], 'a successor') - 1
   }
+  invariant(order.length === before.length, 'the relation to sort has a cycle')
   return order
 }
