@@ -1,11 +1,7 @@
-/** Seeds of random tests. */
-import { createHash } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+/** The seed of random tests. */
+import { chosenSeed, FIXED_SEED } from '../scripts/test-runner/seed.mjs'
 
-/**
- * A seed below `end` that is derived from the sources of the build. Each source change therefore
- * tries new seeds, and a failure reproduces on other machines.
- */
-export function freshSeed(end = 1_000_000_000): number {
-  return createHash('sha256').update(readFileSync('dist/.inputs')).digest().readUIntBE(0, 6) % end
+/** A seed below `end`. It is fixed, unless `MUSIG_TEST_SEED` sets a fresh one. */
+export function freshSeed(end = Number.MAX_SAFE_INTEGER): number {
+  return chosenSeed(FIXED_SEED) % end
 }

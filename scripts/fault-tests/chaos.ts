@@ -14,6 +14,7 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import { Client } from '../../src/lib/client/client.js'
+import { chosenSeed } from '../test-runner/seed.mjs'
 import { checkHistory, type Violation } from './chaos/checker.js'
 import { accusations, settled, statesOf, verifyCertificates } from './chaos/collect.js'
 import { type FaultCounts, injectFaults, NO_FAULTS } from './chaos/faults.js'
@@ -49,7 +50,7 @@ function parseOptions(args: string[]): ChaosOptions & { json: boolean } {
       losses: { type: 'string', default: '0' },
       'snapshot-every': { type: 'string', default: '0' },
       clients: { type: 'string', default: '8' },
-      seed: { type: 'string', default: String(Date.now() % 1_000_000) },
+      seed: { type: 'string', default: String(chosenSeed()) },
       json: { type: 'boolean', default: false },
     },
   })

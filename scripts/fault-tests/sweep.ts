@@ -1,8 +1,8 @@
 /**
  * Runs a range of seeds of a simulator sweep (docs/simulator.md), and prints a summary. Exits with
- * 1 if a run was unsafe or stuck, and with 2 on a usage error.
+ * 1 if a run was unsafe or stuck, and with 2 on a usage error. The seeds are fresh by default.
  *
- *   npm run sweep -- NAME [--seeds 100] [--first 1] [--priority id] [--json]
+ *   npm run sweep -- NAME [--seeds 100] [--first SEED] [--priority id] [--json]
  *   npm run sweep -- NAME --without RULE                 stops at the first run that needs the rule
  *   npm run sweep -- NAME --first 42 --seeds 1 --trace   lists every step of one run
  */
@@ -12,6 +12,7 @@ import { ALL_RESULT_RULES } from '../../src/lib/protocols/results/result-rules.j
 import { formatTraceLine, type TraceLine } from '../../src/lib/simulator/format-event-trace.js'
 import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import { SWEEP_SCENARIO } from '../../src/lib/simulator/seed-sweep.js'
+import { chosenSeed, SEED_VARIABLE } from '../test-runner/seed.mjs'
 import { runSweep, type SweepOptions, type SweepSummary } from './sweep-runner.js'
 import { SWEEPS, type Sweep } from './sweeps.js'
 
@@ -23,7 +24,7 @@ function parseCommandLine(): { sweep: Sweep; options: SweepOptions; json: boolea
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
-      first: { type: 'string', default: '1' },
+      first: { type: 'string', default: String(chosenSeed()) },
       seeds: { type: 'string', default: '100' },
       priority: { type: 'string', default: SWEEP_SCENARIO.priority },
       without: { type: 'string' },
@@ -68,11 +69,11 @@ function main(): number {
   })
   if (json) console.log(JSON.stringify(summary))
   else {
-    console.log(formatVerdicts(summary))
+    console.log(`From seed ${options.first}, ${formatVerdicts(summary)}`)
     printCounts(`The conclusive runs have ${summary.count} ${sweep.goal}. Runs with:`, summary.traits)
     printCounts('Reasons for inconclusive runs:', summary.reasons)
     for (const { seed, verdict, command, violations } of summary.failures)
-      console.log([`seed ${seed}: ${verdict}, ${command}`, ...violations].join('\n  '))
+      console.log([`${SEED_VARIABLE}=${seed}: ${verdict}, ${command}`, ...violations].join('\n  '))
   }
   return summary.failures.length > 0 ? 1 : 0
 }

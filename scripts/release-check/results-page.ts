@@ -83,7 +83,7 @@ The steps ran on ${distinct(all.map(({ machine }) => machine)).join(' and ')}, s
 ${list('These steps failed:', names(failed))}${list('These steps passed only after an earlier failure:', names(retried))}
 ## Simulator sweeps
 
-Each [sweep](../simulator.md#sweeps) runs consecutive seeds from 1, and \`npm run sweep -- NAME --seeds RUNS\` repeats it. A run is *inconclusive* if it violated nothing, but a planned fault never occurred or the run did not reach what the last column counts. An inconclusive run is not evidence of correctness. Progress is required only if a quorum of honest signers is running at the end; the other runs test only safety.
+Each [sweep](../simulator.md#sweeps) runs consecutive seeds that depend on the simulated code, and \`npm run release-check -- --list\` shows the commands that repeat it. A run is *inconclusive* if it violated nothing, but a planned fault never occurred or the run did not reach what the last column counts. An inconclusive run is not evidence of correctness. Progress is required only if a quorum of honest signers is running at the end; the other runs test only safety.
 
 ${sweepTable(rowsOf('sweeps'))}
 

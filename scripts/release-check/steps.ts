@@ -128,7 +128,9 @@ export async function listSteps(inputs: StepInputs): Promise<Step[]> {
     .update(readFileSync(join(root, SWEEP_BUNDLE)))
     .digest('hex')
   const files = findTestFiles(join(root, 'test'), ['.long.'], true)
-  const firstSeeds = Array.from({ length: SEEDS_PER_SWEEP / SEEDS_PER_STEP }, (_, i) => 1 + i * SEEDS_PER_STEP)
+  // Each version of the simulated code gets fresh seeds.
+  const start = Number.parseInt(sweepInputs.slice(0, 7), 16)
+  const firstSeeds = Array.from({ length: SEEDS_PER_SWEEP / SEEDS_PER_STEP }, (_, i) => start + i * SEEDS_PER_STEP)
   return [
     ...CHAOS_RUNS.map((flags) => chaosStep(flags, inputs)),
     ...files.map((file) => testStep(file, inputs)),

@@ -1,4 +1,5 @@
 /** Runs one test file, and judges and describes its result. */
+import { chosenSeed, FIXED_SEED, SEED_VARIABLE } from './seed.mjs'
 import { runProcess } from './test-process.mjs'
 
 /** At a lower priority a process gets a third of the usual processor time, so its limit grows. */
@@ -31,7 +32,7 @@ export async function runTestFile(file, priority) {
     `${failed ? '✘' : '✔'} ${file.name}  ${counts}  ${((Date.now() - started) / 1000).toFixed(1)} s`,
     ...announced.map(([, count, reason]) => `    skipped ${count}: ${reason}`),
     ...problems.map((problem) => problem.replace(/^/gm, '    ')),
-    ...(failed ? [output.trimEnd().replace(/^/gm, '    │ ')] : []),
+    ...(failed ? [output.trimEnd().replace(/^/gm, '    │ '), `    ${SEED_VARIABLE}=${chosenSeed(FIXED_SEED)}`] : []),
   ]
   const skipReasons = announced.map(([, , reason = '']) => reason)
   return { passed, failed, skipped, skipReasons, text: lines.join('\n'), times: report?.times ?? [] }

@@ -2,7 +2,7 @@
 /**
  * Reads from a cluster of processes under kill -9, pauses, partitions and delayed links. Fresh
  * reads are linearizable together with all writes, and a client's own reads are monotonic.
- * `READS_SEED` repeats the faults, and `READS_SECONDS` sets the duration.
+ * `MUSIG_TEST_SEED` repeats the faults, and `READS_SECONDS` sets the duration.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -13,14 +13,14 @@ import { SeededRandom } from '../../src/lib/base/prng.js'
 import { Client } from '../../src/lib/client/client.js'
 import { newTransaction } from '../../src/lib/library/transactions.js'
 import { putPayload } from '../../src/lib/machines/json-document-store.js'
+import { freshSeed } from '../fresh-seed.js'
 
 const N = 5
 const KEYS = 4
-const seed = process.env['READS_SEED'] ?? String(Date.now() % 1_000_000)
+const seed = String(freshSeed())
 const seconds = Number(process.env['READS_SECONDS'] ?? 120)
 
 test('reads stay consistent under faults', async () => {
-  console.log(`reads: READS_SEED=${seed}`)
   const cluster = new TemporaryCluster()
   try {
     await cluster.up(['-n', String(N), '--pack', '1', '--machine', 'documents'])

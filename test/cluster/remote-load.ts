@@ -13,6 +13,7 @@ import { SeededRandom } from '../../src/lib/base/prng.js'
 import { openBenchTarget } from '../../src/lib/bench/benchmark.js'
 import { Client } from '../../src/lib/client/client.js'
 import { ClusterFolder } from '../../src/lib/cluster/cluster-folder.js'
+import { freshSeed } from '../fresh-seed.js'
 
 const CLIENTS = 6
 const PAUSE_MS = 50
@@ -22,7 +23,7 @@ const SETTLE_MS = 120_000
 const [, , home = '', name = ''] = process.argv
 const client = new Client({ clusterFile: new ClusterFolder(home, name).file })
 const { clusterId, n } = await client.manifest()
-const seed = String(Date.now() % 1_000_000)
+const seed = String(freshSeed())
 const transfers = new Transfers({
   ...{ client, clusterId, n, prefix: `far-${seed}-`, accounts: 6, conflicts: 0.3, doubles: 0.1 },
   ...{ timeoutMs: TIMEOUT_MS, random: new SeededRandom(seed) },

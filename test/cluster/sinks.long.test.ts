@@ -20,6 +20,7 @@ import { Client } from '../../src/lib/client/client.js'
 import { LogReader } from '../../src/lib/cluster/local/log-reader.js'
 import { processesOf } from '../../src/lib/cluster/local/process-control.js'
 import { clusterStatus } from '../../src/lib/cluster/status/collect-status.js'
+import { freshSeed } from '../fresh-seed.js'
 
 import { noServer, PostgresServer } from '../replica/sinks/postgres-server.js'
 import { assertExact, type Judged, recordsOf, type ToldBatch, toldBatch } from '../replica/sinks/whole.js'
@@ -39,7 +40,7 @@ const ACCOUNTS = 12
 const OPENING = 1000
 
 const test = suite('sinks stay correct under random faults')
-const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 1_000_000))
+const seed = freshSeed()
 const random = new SeededRandom(seed)
 const cluster = new TemporaryCluster()
 let server: PostgresServer
@@ -204,7 +205,7 @@ async function inDatabase(): Promise<Read[]> {
   }))
 }
 
-test(`each transaction appears once, in order, with the receipt that a ledger computes (SEED=${seed})`, async () => {
+test(`each transaction appears once, in order, with the receipt that a ledger computes (MUSIG_TEST_SEED=${seed})`, async () => {
   const transfers = new Transfers({
     client,
     clusterId: cluster.folder.manifest(cluster.folder.read()).clusterId,

@@ -22,11 +22,12 @@ import { signTransaction } from '../../src/lib/core/model/transaction.js'
 import { nodeEd25519 } from '../../src/lib/crypto/ed25519.js'
 import { putPayload } from '../../src/lib/machines/json-document-store.js'
 import { Bench } from '../commands/musig.js'
+import { freshSeed } from '../fresh-seed.js'
 
 const N = 7
 const TRANSACTIONS = 2000
 const AT_ONCE = 140
-const seed = Math.floor(Math.random() * 2 ** 32)
+const seed = freshSeed()
 
 /** Calls `work` for 0..count-1, this many at a time. */
 async function each<T>(count: number, atOnce: number, work: (i: number) => Promise<T>): Promise<T[]> {

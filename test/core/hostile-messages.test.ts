@@ -25,7 +25,7 @@ import { freshSeed } from '../fresh-seed.js'
 import { isLongRun } from '../long-run.js'
 import { FAKE, SmallCluster } from './small-cluster.js'
 
-const seed = Number(process.env.MUSIG_TEST_SEED ?? freshSeed())
+const seed = freshSeed()
 console.log(`hostile messages: seed ${seed}`)
 
 /** The maximum number of effects that one message may cause, for n = 7. */

@@ -20,8 +20,9 @@ import { BLOCK, type Outcome, Outcomes } from '../../src/lib/execution/transacti
 import { IdTable } from '../../src/lib/storage/indexes/id-table.js'
 import { type SpillFile, SpillInMemory } from '../../src/lib/storage/indexes/spill-file.js'
 import { openStore } from '../../src/lib/storage/leveldb-record-store.js'
+import { freshSeed } from '../fresh-seed.js'
 
-const seed = String(Date.now())
+const seed = String(freshSeed())
 console.log(`outcomes: seed ${seed}`)
 
 /**

@@ -20,11 +20,12 @@ import { decodeBatch, transactionCodec, transactionId } from '../../src/lib/core
 import { recordCodec } from '../../src/lib/core/model/write-ahead-log-records.js'
 import { Liars } from '../core/model/evidence-samples.js'
 import { FAKE } from '../core/small-cluster.js'
+import { freshSeed } from '../fresh-seed.js'
 import { isLongRun } from '../long-run.js'
 import { conflict } from '../seed/conflict.js'
 import { Mutator } from './mutator.js'
 
-const seed = process.env.MUSIG_TEST_SEED ?? String(Date.now())
+const seed = String(freshSeed())
 const MAX_BYTES = 2 ** 24
 const INPUTS = isLongRun ? 4000 : 800
 

@@ -5,11 +5,12 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { freshSeed } from '../fresh-seed.js'
 import { fuzz, heapBytes } from './fuzz.js'
 
 await import('./decoders.test.js')
 
-const seed = process.env.MUSIG_TEST_SEED ?? String(Date.now())
+const seed = String(freshSeed())
 const INPUTS = 250_000
 /** The allowed heap growth. It covers code and fixed-size caches, but no leak per input. */
 const GROWTH_BYTES = 24 * 2 ** 20

@@ -5,10 +5,11 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { freshSeed } from '../fresh-seed.js'
 import { isLongRun } from '../long-run.js'
 import { fuzz } from './fuzz.js'
 
-const seed = process.env.MUSIG_TEST_SEED ?? String(Date.now())
+const seed = String(freshSeed())
 /** Only the long run has large inputs, because counting their steps is slow. */
 const [INPUTS, LARGE_INPUTS] = isLongRun ? [20_000, 40] : [4000, 0]
 

@@ -21,7 +21,7 @@ import { tampered } from '../protocols/results/proof-file-fixture.js'
 
 export const START_US = 1_700_000_000_000_000
 
-export const seed = Number(process.env['SEED'] ?? freshSeed())
+export const seed = freshSeed()
 export const verify = (genesis: Manifest, file: unknown) => verifyOrderFile(FAKE, genesis, readOrderFile(file, 'file'))
 
 export function provedBy(genesis: Manifest, file: unknown) {

@@ -14,7 +14,7 @@ import { Ledger, openPayload, transferPayload } from '../../src/lib/machines/led
 import { freshSeed } from '../fresh-seed.js'
 import { CLIENTS, POSITION, transactionOf, transactionOfText } from './compliance.js'
 
-const SEED = Number(process.env['SEED'] ?? freshSeed())
+const SEED = freshSeed()
 const NAMES = ['a', 'a/1', 'a/2', 'B', '__proto__', '7']
 
 /** Runs both versions side by side, and compares their receipts and answers as JSON text. */
@@ -34,13 +34,16 @@ class Versions<Old extends Ledger | Documents> {
       objection: machine.objection(transaction),
       receipt: machine.apply(transaction, { ...POSITION, time }),
     }))
-    assert.is(JSON.stringify(keyed), JSON.stringify(old), `SEED=${SEED}`)
+    assert.is(JSON.stringify(keyed), JSON.stringify(old), `MUSIG_TEST_SEED=${SEED}`)
     return keyed?.receipt.ok === true
   }
 
   query(path: string): unknown {
     const answer = this.keyed.query(path)
-    assert.ok(JSON.stringify(answer) === JSON.stringify(this.old.query(path)), `${path.slice(0, 40)}, SEED=${SEED}`)
+    assert.ok(
+      JSON.stringify(answer) === JSON.stringify(this.old.query(path)),
+      `${path.slice(0, 40)}, MUSIG_TEST_SEED=${SEED}`,
+    )
     return answer
   }
 
@@ -78,7 +81,7 @@ test('ledger/4 gives the receipts and answers of ledger/3', () => {
     for (const path of ['accounts', `acct:${from}`, `acct:${to}`, 'acct:', 'acct:*', from]) versions.query(path)
     if (i % 100 === 99) versions.restoreKeyed()
   }
-  assert.ok(succeeded > 15, `${succeeded} succeeded, SEED=${SEED}`)
+  assert.ok(succeeded > 15, `${succeeded} succeeded, MUSIG_TEST_SEED=${SEED}`)
 })
 
 function randomChange(random: SeededRandom, versionOf: (id: string) => number) {
@@ -110,7 +113,7 @@ test('documents/5 gives the receipts and answers of documents/4, with expiry and
     for (const path of [...paths, 'documents', 'docs:', 'doc:', 'doc:*', 'version:', a]) versions.query(path)
     if (time % 100 === 9) versions.restoreKeyed()
   }
-  assert.ok(succeeded > 80 && versionOf('') > 0, `${succeeded} succeeded, SEED=${SEED}`)
+  assert.ok(succeeded > 80 && versionOf('') > 0, `${succeeded} succeeded, MUSIG_TEST_SEED=${SEED}`)
 })
 
 test('documents/5 ends its pages where documents/4 does', () => {

@@ -8,6 +8,7 @@ import { chachaStream } from '../../src/lib/base/lattice-hash.js'
 import { digestOfEntries, KeyedStateDigest, valueHash } from '../../src/lib/machines/keyed-state-digest.js'
 import type { StoredEntry } from '../../src/lib/machines/keyed-state-machine.js'
 import { decodeEntries, encodeEntries } from '../../src/lib/machines/keyed-state-snapshot.js'
+import { freshSeed } from '../fresh-seed.js'
 
 const sha256 = (...parts: (string | Uint8Array)[]) =>
   parts.reduce((hash, part) => hash.update(part), createHash('sha256')).digest('hex')
@@ -50,6 +51,7 @@ test('the digest depends only on the entries, whenever it is folded or continued
       }
       assert.equal(digest.digest(), digestOfEntries(values))
     }),
+    { seed: freshSeed() },
   )
 })
 

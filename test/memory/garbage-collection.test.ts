@@ -16,6 +16,7 @@ import { KeyLogs } from '../../src/lib/core/ordering/dependency-key-logs.js'
 import { CompactedJournal, horizonEntryOf, keyEntriesAtHorizon } from '../../src/lib/core/journal/garbage-collection.js'
 import { compactMemory } from '../../src/lib/storage/indexes/indexes.js'
 import { SmallCluster } from '../core/small-cluster.js'
+import { freshSeed } from '../fresh-seed.js'
 import { heldMb } from '../held-memory.js'
 
 const CLUSTER = 'cd'.repeat(32)
@@ -57,7 +58,7 @@ function nextLife(logs: KeyLogs, change: string): KeyLogs {
 
 for (const workedOut of ['at the change', 'later', 'in an earlier life']) {
   const isHashed = workedOut !== 'later'
-  const seed = `${Date.now()}`
+  const seed = `${freshSeed()}`
   test(`logs give the same results after their oldest entries were garbage-collected, with heads computed ${workedOut}, seed ${seed}`, () => {
     const random = new SeededRandom(seed)
     const all = new KeyLogs(CLUSTER, compactMemory().logs)

@@ -4,8 +4,9 @@ import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import { PagedNumbers } from '../../src/lib/storage/indexes/paged-numbers.js'
 import { SpillInMemory } from '../../src/lib/storage/indexes/spill-file.js'
+import { freshSeed } from '../fresh-seed.js'
 
-const seed = `${Date.now()}`
+const seed = `${freshSeed()}`
 
 class Counting extends SpillInMemory {
   puts = 0

@@ -1,6 +1,6 @@
 /**
  * Simulated crashes around a reconfiguration: at a fresh random sample of the records and sends
- * (`CRASH_SEED` repeats it), and at points that once failed. `epoch-crashes.long.test.ts` covers
+ * (`MUSIG_TEST_SEED` repeats it), and at points that once failed. `epoch-crashes.long.test.ts` covers
  * all points.
  */
 import { test } from 'uvu'
@@ -10,14 +10,13 @@ import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import { freshSeed } from '../fresh-seed.js'
 import { changing, crashAtEach, faultsAt, type Point, pointsOf, RETURNS_MS } from './epoch-crashes.js'
 
-const seed = process.env['CRASH_SEED'] ?? String(freshSeed())
+const seed = String(freshSeed())
 
 for (const [type, deltaMs] of [
   ['evict', 50],
   ['admit', 0],
 ] as const)
-  test(`${type}, Δ ${deltaMs}: a signer crashes at any record or send, and comes back: CRASH_SEED=${seed}`, async () => {
-    console.log(`${type}, Δ ${deltaMs}: CRASH_SEED=${seed}`)
+  test(`${type}, Δ ${deltaMs}: a signer crashes at any record or send, and comes back: MUSIG_TEST_SEED=${seed}`, async () => {
     const scenario = changing(type, deltaMs, 1)
     const random = new SeededRandom(`crashes/${seed}/${type}/${deltaMs}`)
     const points = pointsOf(scenario)

@@ -4,8 +4,7 @@ import * as assert from 'uvu/assert'
 import { freshSeed } from '../fresh-seed.js'
 import { READ_RUNS, readRuns } from './reads-runs.js'
 
-const first = Number(process.env['READS_SEED'] ?? freshSeed())
-console.log(`reads: READS_SEED=${first}`)
+const first = freshSeed()
 for (const [what, base] of READ_RUNS.filter(([kind]) => kind === 'peers'))
   test(what, () => void readRuns(base, 1, first))
 

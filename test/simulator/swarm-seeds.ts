@@ -1,6 +1,6 @@
 /**
- * Swarm testing: fresh seeds with all faults and Byzantine signers, in full asynchrony and with the
- * synchrony guard. It prints its first seed, and `SWARM_SEED` repeats a run. Add each failure to
+ * Swarm testing: seeds with all faults and Byzantine signers, in full asynchrony and with the
+ * synchrony guard. `MUSIG_TEST_SEED` repeats a run. Add each failure to
  * `regressions.long.test.ts` with the printed command.
  */
 import * as assert from 'uvu/assert'
@@ -8,6 +8,7 @@ import { type Bounds, boundsOf } from '../../src/lib/core/model/manifest.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { scenarioForSeed } from '../../src/lib/simulator/seed-sweep.js'
 import { simulate, type Verdict } from '../../src/lib/simulator/simulate.js'
+import { freshSeed } from '../fresh-seed.js'
 
 const SIZES = [7, 4, 10, 5, 7, 9, 13]
 /** In every second run each signer has a separate signing thread. */
@@ -22,12 +23,11 @@ const KINDS: ((bounds: Bounds) => Partial<Scenario>)[] = [
 ]
 
 /**
- * Runs this many seeds, starting at `from`. A failure lists the commands that repeat the failing
+ * Runs this many seeds. A failure lists the commands that repeat the failing
  * runs.
  */
-export function swarm(seeds: number, from: number): void {
-  const first = Number(process.env['SWARM_SEED'] ?? from)
-  console.log(`swarm: SWARM_SEED=${first}`)
+export function swarm(seeds: number): void {
+  const first = freshSeed()
   const counts: Record<Verdict, number> = { ok: 0, unsafe: 0, stuck: 0, unknown: 0 }
   const failures: string[] = []
   for (let seed = first; seed < first + seeds && failures.length < 5; seed++) {

@@ -3,6 +3,6 @@
 import { test } from 'uvu'
 import { swarm } from './swarm-seeds.js'
 
-test('fresh seeds violate no invariant', () => swarm(600, Date.now() % 1_000_000_000))
+test('random runs violate no invariant', () => swarm(600))
 
 test.run()

@@ -15,6 +15,7 @@ import { fromHex, toHex } from '../../src/lib/base/bytes.js'
 import type { MusigError } from '../../src/lib/base/errors.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import { openStore, type StoreIdentity } from '../../src/lib/storage/leveldb-record-store.js'
+import { freshSeed } from '../fresh-seed.js'
 import { longTestOf } from '../long-run.js'
 import { memoryDisk, memoryStore } from './memory-store.js'
 import { record, rejects, storeCompliance, text } from './store-compliance.js'
@@ -276,7 +277,7 @@ const loader = new Loader()
 test.after(() => loader.end())
 
 longTest('a flipped bit or a truncation anywhere on disk is either detected or harmless', async () => {
-  const seed = Number(process.env['MUSIG_TEST_SEED'] ?? Date.now())
+  const seed = freshSeed()
   console.log(`seed ${seed}`)
   const random = new SeededRandom(seed)
   let refused = 0

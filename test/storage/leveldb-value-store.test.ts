@@ -15,6 +15,7 @@ import type { KeyRange, StoredEntry, StoredValue } from '../../src/lib/machines/
 import { encodeEntries } from '../../src/lib/machines/keyed-state-snapshot.js'
 import { LevelValueStore } from '../../src/lib/storage/leveldb-value-store.js'
 import type { ValuePoint, ValueView } from '../../src/lib/storage/value-store.js'
+import { freshSeed } from '../fresh-seed.js'
 import { until } from '../until.js'
 
 const root = mkdtempSync(join(tmpdir(), 'musig-values-'))
@@ -128,7 +129,7 @@ test('commits, replacements, checkpoints, restarts and rollbacks agree with a mo
       await store.close()
     },
   )
-  await fc.assert(property, { numRuns: 10, endOnFailure: true })
+  await fc.assert(property, { seed: freshSeed(), numRuns: 10, endOnFailure: true })
 })
 
 test('a checkpoint is refused by a store that is older, trimmed further or of another order', async () => {

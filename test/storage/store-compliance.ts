@@ -6,6 +6,7 @@ import type { Test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import type { Store } from '../../src/lib/storage/interfaces.js'
+import { freshSeed } from '../fresh-seed.js'
 
 export interface StorePlaces<P> {
   fresh(): Promise<P>
@@ -39,7 +40,7 @@ export function storeCompliance<P>(test: Test, name: string, places: StorePlaces
   })
 
   test(`${name}: records come back in order after reopening, bytes unchanged`, async () => {
-    const seed = Date.now()
+    const seed = freshSeed()
     const random = new SeededRandom(seed)
     const place = await places.fresh()
     const written: Uint8Array[] = []

@@ -12,6 +12,7 @@ import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import { openStore } from '../../src/lib/storage/leveldb-record-store.js'
 import { bundled } from '../bundled-scripts.js'
+import { freshSeed } from '../fresh-seed.js'
 import { longTestOf } from '../long-run.js'
 import { rejects } from './store-compliance.js'
 import { WRITER_GROUP, WRITER_IDENTITY, writerRecord } from './store-writer-records.js'
@@ -80,7 +81,7 @@ async function readBack(folder: string, bytes: number): Promise<number> {
 }
 
 test('kill -9 during appends loses nothing acknowledged and leaves whole groups', async () => {
-  const seed = Date.now()
+  const seed = freshSeed()
   const random = new SeededRandom(seed)
   const folder = await freshFolder()
   let before = 0
@@ -102,7 +103,7 @@ test('kill -9 during appends loses nothing acknowledged and leaves whole groups'
 })
 
 longTest('kill -9 while records are pruned leaves a store that starts, with all that was acknowledged', async () => {
-  const seed = Date.now()
+  const seed = freshSeed()
   const random = new SeededRandom(seed)
   const folder = await freshFolder()
   let before = 0

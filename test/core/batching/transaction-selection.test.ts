@@ -12,6 +12,7 @@ import {
 } from '../../../src/lib/core/batching/transaction-selection.js'
 import { EPOCH_KEY } from '../../../src/lib/core/model/dependency-keys.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
+import { freshSeed } from '../../fresh-seed.js'
 
 const waiting = (...keys: string[][]): QueuedTransaction[] =>
   keys.map((deps, i) => ({
@@ -94,7 +95,7 @@ test('a batch respects its limits, and a reconfiguration gets a batch of its own
 })
 
 test('all transactions of random queues are selected, contested ones separately, and none overtakes another on a key', () => {
-  const seed = Date.now()
+  const seed = freshSeed()
   console.log(`seed ${seed}`)
   const random = new SeededRandom(`packing ${seed}`)
   const keys = Array.from({ length: 12 }, (_, i) => `k${i}`)

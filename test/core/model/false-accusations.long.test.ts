@@ -5,10 +5,11 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { loadCrypto } from '../../../src/lib/crypto/load-crypto.js'
+import { freshSeed } from '../../fresh-seed.js'
 import { Liars } from './evidence-samples.js'
 import { slander } from './false-accusations.js'
 
-const seed = process.env.MUSIG_TEST_SEED ?? String(Date.now())
+const seed = String(freshSeed())
 
 test('none of ten thousand mutants of valid evidence, covering every field, is accepted', () => {
   const mutants = slander(new Liars(loadCrypto(undefined)), seed, { eachField: 50, eachKind: 700 })

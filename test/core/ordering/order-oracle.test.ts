@@ -8,6 +8,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { OrderData } from '../../../src/lib/inspect/batch/diagram-data.js'
 import { deriveFromVotes } from '../../../src/lib/inspect/order/votes-file.js'
+import { freshSeed } from '../../fresh-seed.js'
 import { isLongRun, longTest } from '../../long-run.js'
 import { type Derived, deriveByText } from '../../oracle/derive.js'
 import { randomVotes, shuffled } from '../../oracle/votes.js'
@@ -38,8 +39,6 @@ function compare(first: number, count: number): void {
 
 test('fixed inputs are ordered as the specification requires', () => compare(0, isLongRun ? 400 : 100))
 
-longTest('new random inputs are ordered as the specification requires', () =>
-  compare(1_000_000 + Math.floor(Math.random() * 1_000_000_000), 400),
-)
+longTest('new random inputs are ordered as the specification requires', () => compare(1_000_000 + freshSeed(), 400))
 
 test.run()

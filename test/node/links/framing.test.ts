@@ -4,11 +4,12 @@ import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { PACKED_BYTES, pack, SIGNER_PACK, unpack } from '../../../src/lib/node/links/framing.js'
+import { freshSeed } from '../../fresh-seed.js'
 
 const test = suite('framing')
 
 test('frames are decoded in order, each into its own plain byte array', () => {
-  const seed = Date.now()
+  const seed = freshSeed()
   const random = new SeededRandom(seed)
   for (let round = 0; round < 50; round++) {
     const frames = Array.from({ length: 1 + random.upTo(30) }, () => random.bytes(1 + random.upTo(300)))
@@ -54,7 +55,7 @@ test('malformed messages are rejected', () => {
 })
 
 test('random bytes decode to frames or cause a typed error', () => {
-  const seed = Date.now()
+  const seed = freshSeed()
   const random = new SeededRandom(seed)
   for (let round = 0; round < 2000; round++) {
     const message = random.bytes(random.upTo(40)).map((byte) => (random.upTo(2) === 0 ? byte : 0))

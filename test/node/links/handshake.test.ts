@@ -18,6 +18,7 @@ import {
   peerIdentity,
   signerIdentity,
 } from '../../../src/lib/node/links/handshake.js'
+import { freshSeed } from '../../fresh-seed.js'
 import { type TestCluster, testCluster } from './mesh.js'
 
 const test = suite('handshake')
@@ -244,7 +245,7 @@ test('any flipped bit in a response is detected', () => {
 })
 
 test('any changed byte of any message is rejected with a typed error', () => {
-  const seed = Date.now()
+  const seed = freshSeed()
   const random = new SeededRandom(seed)
   const damaged = (message: Uint8Array) => {
     const copy = message.slice()

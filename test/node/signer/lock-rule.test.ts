@@ -12,7 +12,7 @@ import { allPayload } from '../../../src/lib/machines/json-document-store.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { SimulatedClocks, YEAR_MS } from './simulated-clocks.js'
 
-const SEED = Number(process.env['SEED'] ?? freshSeed())
+const SEED = freshSeed()
 const [BOUND_MS, LEASE_SECONDS, MARGIN_MS] = [1000, 3, 200]
 const FAULTY = 4
 const TAKE = transactionOf(allPayload([{ op: 'create', id: 'lock', document: 1, seconds: LEASE_SECONDS }]))
@@ -65,12 +65,12 @@ function sweep(rules: Rules, seed = SEED) {
 test('by the rule, two holders never overlap, with a wrong clock or a Byzantine signer', () => {
   for (const isByzantine of [false, true]) {
     const { fewestTaken, hasOverlap } = sweep({ isByzantine, hasBound: true, bounds: 2 })
-    assert.ok(!hasOverlap && fewestTaken >= 10, `SEED=${SEED}`)
+    assert.ok(!hasOverlap && fewestTaken >= 10, `MUSIG_TEST_SEED=${SEED}`)
   }
 })
 
 test('a wrong clock alone does not shorten a lease', () => {
-  assert.not.ok(sweep({ isByzantine: false, hasBound: true, bounds: 0 }).hasOverlap, `SEED=${SEED}`)
+  assert.not.ok(sweep({ isByzantine: false, hasBound: true, bounds: 0 }).hasOverlap, `MUSIG_TEST_SEED=${SEED}`)
 })
 
 test('holders do overlap without a time bound, or if they subtract it only once', () => {

@@ -9,6 +9,7 @@ import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { SNAPSHOT_REFUSAL } from '../../../src/lib/protocols/state-sync/snapshot-refusal.js'
 import { SmallCluster } from '../../core/small-cluster.js'
+import { freshSeed } from '../../fresh-seed.js'
 import { isLongRun } from '../../long-run.js'
 import { BeginningBeside, type BesideOptions } from './joining-peer.js'
 
@@ -85,9 +86,7 @@ function beginsUnderLoad(deltaMs: number, seed: number): boolean {
   return new Set(points).size > 1
 }
 
-for (const [deltaMs, first] of (isLongRun ? [0, 50] : [50]).map(
-  (delta) => [delta, Math.floor(Math.random() * 1_000_000)] as const,
-)) {
+for (const [deltaMs, first] of (isLongRun ? [0, 50] : [50]).map((delta) => [delta, freshSeed()] as const)) {
   test(`state sync succeeds with signers under load, in independent groups, with Δ ${deltaMs}, seeds from ${first} on`, () => {
     // If two signers are enough, they may happen to be at the same point. Such a run shows nothing,
     // so the test tries the next seed.

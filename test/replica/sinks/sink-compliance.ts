@@ -14,6 +14,7 @@ import type {
   SinkPosition,
   SinkRecord,
 } from '../../../src/lib/replica/sinks/sink-interface.js'
+import { freshSeed } from '../../fresh-seed.js'
 import { isLongRun } from '../../long-run.js'
 import { until } from '../../until.js'
 import { batchOf, CLUSTER_ID, history, reordered, TestNode, transaction } from './history.js'
@@ -169,7 +170,7 @@ export function sinkCompliance<P>(test: Test, name: string, places: SinkPlaces<P
   })
 
   test(`${name}: after a kill at any step and a restart, each transaction is stored once, in order`, async () => {
-    const seed = Date.now()
+    const seed = freshSeed()
     const random = new SeededRandom(seed)
     const place = await places.fresh()
     const node = new TestNode()
@@ -342,7 +343,7 @@ function mergingCompliance<P>(test: Test, name: string, places: SinkPlaces<P>): 
   }
 
   test(`${name}: nodes that executed in other orders fill it one after the other: each transaction once, in a valid order`, async () => {
-    const seed = Date.now()
+    const seed = freshSeed()
     const random = new SeededRandom(seed)
     for (let run = 0; run < (isLongRun ? 5 : 2); run++) {
       const place = await places.fresh()

@@ -12,6 +12,7 @@ import { type DurableRecord, encodeRecord, recordCodec } from '../../../src/lib/
 import type { RecordReader } from '../../../src/lib/storage/indexes/archive.js'
 import { compactMemory } from '../../../src/lib/storage/indexes/indexes.js'
 import { SmallCluster } from '../../core/small-cluster.js'
+import { freshSeed } from '../../fresh-seed.js'
 
 /**
  * Runs contested batches at signers that lose messages, crash, and occasionally roll back their
@@ -53,7 +54,7 @@ function toldOf(
 }
 
 for (const deltaMs of [0, 50]) {
-  const seed = `${Date.now()} ${deltaMs}`
+  const seed = `${freshSeed()} ${deltaMs}`
   test(`a batch read from its records is the same as in memory, seed ${seed}`, () => {
     const cluster = lived(seed, deltaMs)
     const codec = recordCodec(cluster.manifest.clusterId)

@@ -9,9 +9,10 @@ import { toHex } from '../../../src/lib/base/bytes.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { IdTable } from '../../../src/lib/storage/indexes/id-table.js'
 import { type SpillFile, SpillInMemory } from '../../../src/lib/storage/indexes/spill-file.js'
+import { freshSeed } from '../../fresh-seed.js'
 import { longTest } from '../../long-run.js'
 
-const seed = String(Date.now())
+const seed = String(freshSeed())
 console.log(`id table: seed ${seed}`)
 
 /**
