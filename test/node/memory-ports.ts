@@ -19,15 +19,6 @@ export class HeldStore implements Store {
   async close(): Promise<void> {}
 }
 
-/** Appends are durable at once. */
-export class InstantStore extends HeldStore {
-  readonly records: Uint8Array[] = []
-
-  override async append(records: Iterable<Uint8Array>): Promise<void> {
-    for (const record of records) this.records.push(record.slice())
-  }
-}
-
 /** Keeps what is sent; the test plays the other side through `handlers`. */
 export class RecordingTransport implements Transport {
   readonly sent: { to: number; frame: Uint8Array }[] = []
