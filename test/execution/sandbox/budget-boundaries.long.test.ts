@@ -1,22 +1,25 @@
 // runs in CI
+// time limit: 400 s
 /**
  * Transactions just below and above each budget must have the same receipts and digests on every
- * host. This file starts itself once for each host. `MUSIG_OTHER_NODE` names the executable of
+ * host. Each host is a process with other settings. `MUSIG_OTHER_NODE` names the executable of
  * another version of Node, which then runs every host as well.
  */
 import { execFileSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { bundle } from '../../../scripts/build/bundle.mjs'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { startBlockingKeyedMachine } from '../../../src/lib/execution/keyed/blocking-keyed-machine.js'
 import { machineFileName, readMachineCode } from '../../../src/lib/execution/machine-code.js'
+import { packageFolder } from '../../../src/lib/system/package-folder.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { skipped } from '../../skip.js'
-import { until } from '../../until.js'
-import { Bench, newFolder, openValues, type Scripted, startPooled, TestBatch } from '../keyed/runtime-bench.js'
+import { newFolder, TestBatch } from '../keyed/runtime-bench.js'
+import type { Plan } from './execute-plan.js'
 
 /** The stack budget is the largest one, so that the host's own stack is under test too. */
 const SOURCE = `import 'musig:sandbox?steps=30000000&memoryMiB=2&stackKiB=4096'
@@ -55,33 +58,7 @@ const HOSTS = [
 ]
 const BATCHES = 4
 
-interface Plan {
-  file: string
-  batches: Scripted<object>[][]
-  workers: number
-  restartAt: number
-}
-
 const codeIn = async (file: string) => readMachineCode(await machineFileName(file), file)
-
-async function execute({ file, batches, workers, restartAt }: Plan): Promise<object> {
-  const folder = newFolder()
-  async function runUpTo(end: number): Promise<object> {
-    const runtime = await startPooled(await codeIn(file), { workers, values: await openValues(folder) })
-    // The pool grows only while calls wait.
-    while (end === batches.length && runtime.workers < workers)
-      await Promise.allSettled(Array.from({ length: 16 }, () => runtime.query('busy')))
-    const bench = new Bench<typeof runtime, object>(runtime)
-    for (const batch of batches.slice(0, end)) bench.start(batch)
-    await until('all receipts', () => bench.commitAll())
-    const outcome = { receipts: bench.batches.map(({ receipts }) => receipts), digest: toHex(runtime.digest()) }
-    await runtime.values.flush()
-    await runtime.close()
-    return outcome
-  }
-  await runUpTo(restartAt)
-  return runUpTo(batches.length)
-}
 
 /** Returns the last size that passes and the first that fails, for each kind of work. */
 async function findBoundaries(file: string, random: SeededRandom): Promise<object[]> {
@@ -104,36 +81,38 @@ async function findBoundaries(file: string, random: SeededRandom): Promise<objec
   return scripts
 }
 
-if (process.env.SANDBOX_PLAN) process.stdout.write(JSON.stringify(await execute(JSON.parse(process.env.SANDBOX_PLAN))))
-else {
-  const seed = freshSeed()
-  test(`receipts and digests at the edge of each budget are equal on all hosts (seed ${seed})`, async () => {
-    const [random, file] = [new SeededRandom(seed), join(newFolder(), 'machine.mjs')]
-    writeFileSync(file, SOURCE)
-    const scripts = await findBoundaries(file, random)
-    const batches = Array.from({ length: BATCHES }, () =>
-      scripts
-        .map((script) => ({ script, rank: random.uint32() }))
-        .sort((a, b) => a.rank - b.rank)
-        .map(({ script }) => ({ deps: [`k${random.upTo(9)}`], script })),
-    )
-    const serial = await startBlockingKeyedMachine(await codeIn(file), {})
-    const receipts = batches.map((batch, number) =>
-      new TestBatch(number, batch).tasks.map(({ transaction, position }) => serial.apply(transaction, position)),
-    )
-    const expected = { receipts, digest: toHex(serial.digest()) }
-    serial.close()
-    assert.is(2 * receipts.flat().filter(({ ok }) => ok).length, BATCHES * scripts.length)
+const program = join(packageFolder, `node_modules/.cache/execute-plan-${process.pid}.mjs`)
+test.before(() => bundle('test/execution/sandbox/execute-plan.ts', program))
+test.after(() => rmSync(program))
 
-    const other = process.env.MUSIG_OTHER_NODE
-    if (!other) skipped(1, 'MUSIG_OTHER_NODE names no other version of Node')
-    for (const node of other ? [process.execPath, other] : [process.execPath])
-      for (const { workers, zone, flags } of HOSTS) {
-        const plan: Plan = { file, batches, workers, restartAt: random.pick([1, 2, 3]) }
-        const env = { ...process.env, TZ: zone, SANDBOX_PLAN: JSON.stringify(plan) }
-        const output = execFileSync(node, [...process.execArgv, ...flags, ...process.argv.slice(1)], { env })
-        assert.equal(JSON.parse(output.toString()), expected, `${node} with ${workers} workers in ${zone}`)
-      }
-  })
-  test.run()
-}
+const seed = freshSeed()
+test(`receipts and digests at the edge of each budget are equal on all hosts (seed ${seed})`, async () => {
+  const [random, file] = [new SeededRandom(seed), join(newFolder(), 'machine.mjs')]
+  writeFileSync(file, SOURCE)
+  const scripts = await findBoundaries(file, random)
+  const batches = Array.from({ length: BATCHES }, () =>
+    scripts
+      .map((script) => ({ script, rank: random.uint32() }))
+      .sort((a, b) => a.rank - b.rank)
+      .map(({ script }) => ({ deps: [`k${random.upTo(9)}`], script })),
+  )
+  const serial = await startBlockingKeyedMachine(await codeIn(file), {})
+  const receipts = batches.map((batch, number) =>
+    new TestBatch(number, batch).tasks.map(({ transaction, position }) => serial.apply(transaction, position)),
+  )
+  const expected = { receipts, digest: toHex(serial.digest()) }
+  serial.close()
+  assert.is(2 * receipts.flat().filter(({ ok }) => ok).length, BATCHES * scripts.length)
+
+  const other = process.env.MUSIG_OTHER_NODE
+  if (!other) skipped(1, 'MUSIG_OTHER_NODE names no other version of Node')
+  for (const node of other ? [process.execPath, other] : [process.execPath])
+    for (const { workers, zone, flags } of HOSTS) {
+      const plan: Plan = { file, batches, workers, restartAt: random.pick([1, 2, 3]) }
+      const env = { ...process.env, TZ: zone }
+      const output = execFileSync(node, [...flags, program, JSON.stringify(plan)], { env })
+      assert.equal(JSON.parse(output.toString()), expected, `${node} with ${workers} workers in ${zone}`)
+    }
+})
+
+test.run()
