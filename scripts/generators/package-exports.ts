@@ -56,7 +56,11 @@ function find(module: string, name: string, path: string): Exported {
   const end = /^[^\n]*\{\n/.test(rest)
     ? rest.search(/^\}(?:.*;)?$/m) + (/^\}(?:.*;)?$/m.exec(rest)?.[0].length ?? 0)
     : rest.indexOf('\n')
-  return { name, kind: kind as Exported['kind'], text: readable(rest.slice(0, end), module), ...docOf(comment) }
+  const codecs = [...module.matchAll(/^import .* from '(\.\/[\w-]+-codec)\.js';$/gm)].map(([, file]) =>
+    declarations(posix.join(posix.dirname(path), `${file}.d.ts`)),
+  )
+  const text = readable(rest.slice(0, end), [module, ...codecs].join('\n'))
+  return { name, kind: kind as Exported['kind'], text, ...docOf(comment) }
 }
 
 /** Simplifies a compiler-generated declaration to the form that a person would write. */
@@ -85,8 +89,10 @@ function readable(text: string, module: string): string {
 
 /** The type of a codec's values, from its declaration. */
 function codecType(module: string, codec: string): string {
+  const [, original] = new RegExp(`declare const ${codec}: typeof (\\w+);`).exec(module) ?? []
+  if (original !== undefined) return codecType(module, original)
   const found = new RegExp(
-    `^(?:export )?declare const ${codec}: (?:import\\([^)]*\\)\\.)?(?:Object)?Codec<(\\{\\n[^]*?^\\})>;$`,
+    `(?:declare const|^\\}>,) ${codec}: (?:import\\([^)]*\\)\\.)?(?:Object)?Codec<(\\{\\n[^]*?^\\})>[;,]`,
     'm',
   ).exec(module)
   if (found?.[1] === undefined) throw new Error(`no type of ${codec} is declared`)
