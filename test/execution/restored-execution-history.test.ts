@@ -9,10 +9,9 @@ import {
   type HistoryEntry,
   retainedHistoryEntries,
 } from '../../src/lib/core/journal/execution-history-entries.js'
-import { RestoredHistory } from '../../src/lib/execution/restored-history.js'
+import { KeyLogs } from '../../src/lib/core/ordering/dependency-key-logs.js'
+import { Executor } from '../../src/lib/execution/executor.js'
 import { MachineHistory } from '../../src/lib/execution/state-digest-history.js'
-import { IdTable } from '../../src/lib/storage/indexes/id-table.js'
-import { SpillInMemory } from '../../src/lib/storage/indexes/spill-file.js'
 
 const receipt = { ok: true, result: null } as const
 const transactions = [0, 1, 2].map((index) => ({
@@ -33,9 +32,11 @@ for (const [source, entries] of forms)
   test(`a history from ${source} has the same sum of ids as a node that executed it`, () => {
     const live = new MachineHistory(null)
     for (const { txId, index } of transactions) live.executed({ txId, batchId, index, heights: new Map() }, receipt)
-    const restored = new RestoredHistory(new SpillInMemory(), new IdTable())
-    for (const one of entries) restored.add(decodeSummary(encodeEntry(one)))
-    assert.is(toHex(restored.sumOfIds), live.answer('', undefined as never, '').now.sum)
+    const history = new MachineHistory(null)
+    const restored = new Executor({ watch: { history }, digest: () => new Uint8Array(32) } as never).beginRestore()
+    for (const one of entries) restored.entry(decodeSummary(encodeEntry(one)))
+    restored.end(new KeyLogs(batchId), undefined)
+    assert.is(toHex(history.sum), live.answer('', undefined as never, '').now.sum)
   })
 
 test.run()

@@ -1,10 +1,7 @@
 /**
  * Compares the outcomes of old transactions with a Map. They must be equal whether they are still
- * in memory or were moved out, also to a store.
+ * in memory or were moved to a disk.
  */
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../src/lib/base/bytes.js'
@@ -17,10 +14,9 @@ import {
   receiptsIn,
 } from '../../src/lib/core/journal/execution-history-entries.js'
 import { BLOCK, type Outcome, Outcomes } from '../../src/lib/execution/transaction-outcomes.js'
-import { IdTable } from '../../src/lib/storage/indexes/id-table.js'
-import { type SpillFile, SpillInMemory } from '../../src/lib/storage/indexes/spill-file.js'
-import { openStore } from '../../src/lib/storage/leveldb-record-store.js'
 import { freshSeed } from '../fresh-seed.js'
+import { Indexes } from '../../src/lib/storage/indexes/indexes.js'
+import { TinyDisk } from '../storage/indexes/tiny-disk.js'
 
 const seed = String(freshSeed())
 console.log(`outcomes: seed ${seed}`)
@@ -63,18 +59,21 @@ function outcomesOf(entry: HistoryEntry): [string, Outcome][] {
   return [[txId, { batchId: null, index: null, ...place, receipt: JSON.parse(receipt), isKeyless: true }]]
 }
 
-function compare(spill: SpillFile, count: number): void {
+function compare(indexes: Indexes, count: number): void {
   const random = new SeededRandom(seed)
   const batches = Array.from({ length: 50 }, () => toHex(random.bytes(32)))
-  const ids = new IdTable()
+  const tables = indexes.newGroup()
+  const { ids } = tables.generation
   const past = pastOf(random, batches.slice(0, 20))
-  const outcomes = new Outcomes(batches, spill, ids, (number) => past[number] as HistoryEntry)
+  const outcomes = new Outcomes(tables, (number) => past[number] as HistoryEntry)
   for (const entry of past) outcomes.restoreEntry(entry)
   const map = new Map(past.flatMap(outcomesOf))
   const before = map.size
   for (let i = 0; i < count; i++) {
     const txId = toHex(random.bytes(32))
-    const place = random.upTo(49)
+    const place = 20 + Math.floor(i / 500)
+    if (i % 500 === 0) outcomes.beginBatch(batches[place] ?? '')
+    if (i === 2 * BLOCK + 100) outcomes.endBlock()
     const receipt =
       random.fraction() < 0.2
         ? { ok: false as const, reason: `é “${i}”` }
@@ -90,8 +89,8 @@ function compare(spill: SpillFile, count: number): void {
     if (random.fraction() < 0.5) ids.add(random.fraction() < 0.5 ? txId : toHex(random.bytes(32)))
     assert.is(outcomes.has(txId), false)
     assert.is(outcomes.get(txId), undefined)
-    outcomes.add(ids.add(txId), outcome, place)
-    outcomes.add(ids.add(txId), { batchId: null, index: null, receipt: { ok: true, result: null } }, 0)
+    outcomes.add(ids.add(txId), outcome)
+    outcomes.add(ids.add(txId), { batchId: null, index: null, receipt: { ok: true, result: null } })
     map.set(txId, outcome)
   }
   const all = [...map.keys()]
@@ -119,33 +118,8 @@ function compare(spill: SpillFile, count: number): void {
   }
 }
 
-test('outcomes kept in memory match the reference', () => compare(new SpillInMemory(), 3 * BLOCK + 7))
+test('outcomes kept in memory match the reference', () => compare(new Indexes(), 3 * BLOCK + 7))
 
-test('outcomes kept in a store match the reference, and entries of another incarnation are not looked up', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'musig-outcomes-'))
-  try {
-    for (let life = 0; life < 2; life++) {
-      const store = await openStore(join(folder, 'store'), {
-        clusterId: 'ab'.repeat(32),
-        publicKey: new Uint8Array(48),
-      })
-      await store.load()
-      compare(store.spill, (3 - life) * BLOCK + 7)
-      // Also look up the entries once they are in the file.
-      await store.append([Uint8Array.of(1)])
-      await new Promise((resolve) => setTimeout(resolve, 50))
-      assert.ok(store.spill.get(0))
-      assert.equal(
-        readdirSync(join(folder, 'store')).sort(),
-        ['head', 'owner', 'records'],
-        'a process that is killed leaves none of it',
-      )
-      assert.is((await store.load()).length, life + 1)
-      await store.close()
-    }
-  } finally {
-    rmSync(folder, { recursive: true, force: true })
-  }
-})
+test('outcomes kept on a disk match the reference', () => compare(new Indexes(new TinyDisk(32)), 3 * BLOCK + 7))
 
 test.run()

@@ -10,7 +10,6 @@ import { NodeSupervisor } from '../../src/lib/node/process/node-supervisor.js'
 import { RunningSigner } from '../../src/lib/node/signer/running-signer.js'
 import type { RunningSignerOptions } from '../../src/lib/node/signer/running-signer-options.js'
 import { loadConfig, type SignerConfig } from '../../src/lib/node/signer/signer-config.js'
-import { SharedTables } from '../../src/lib/storage/shared-id-tables.js'
 import { until } from '../until.js'
 import { type ClusterFiles, clusterFiles, TOKEN } from './cluster-fixture.js'
 
@@ -53,7 +52,7 @@ export class RetentionCluster {
       new ManifestCache(crypto),
     )
     const log = pino({ level: 'info', base: { index } }, { write: (line: string) => this.log.push(line) })
-    const [tables, discovered] = [new SharedTables(config.store), {}]
+    const discovered = {}
     const failed = (error: unknown) => {
       throw error
     }
@@ -62,7 +61,6 @@ export class RetentionCluster {
         RunningSigner.start({
           ...{ crypto, log, discovered, failed, version: '0.0.0-test', restart: startsOver },
           config: { ...config, acceptLostHistory: isFirst && config.acceptLostHistory },
-          tables: await tables.of(config),
           includesProcessMetrics: () => false,
           openRuntime: this.openRuntime,
         }),

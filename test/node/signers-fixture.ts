@@ -10,8 +10,6 @@ import { NodeSupervisor } from '../../src/lib/node/process/node-supervisor.js'
 import { RunningSigner } from '../../src/lib/node/signer/running-signer.js'
 import type { RunningSignerOptions } from '../../src/lib/node/signer/running-signer-options.js'
 import { loadConfig } from '../../src/lib/node/signer/signer-config.js'
-import { IdTable } from '../../src/lib/storage/indexes/id-table.js'
-import { KeyTable } from '../../src/lib/storage/indexes/key-table.js'
 import { type ClusterFiles, freePorts } from './cluster-fixture.js'
 
 const crypto = loadCrypto()
@@ -32,7 +30,6 @@ export async function startSigner(
     config: loaded,
     crypto,
     log,
-    tables: { keys: new KeyTable(), ids: new IdTable(), idsBehind: async () => new IdTable() },
     version: '0.0.0-test',
     includesProcessMetrics: () => index === 0,
     openRuntime: files.openRuntime,
@@ -100,7 +97,6 @@ export async function startPeer(
         log,
         version: '0.0.0-test',
         discovered: heard,
-        tables: { keys: new KeyTable(), ids: new IdTable(), idsBehind: async () => new IdTable() },
         openRuntime: files.openRuntime,
         restart: startsOver,
         failed,

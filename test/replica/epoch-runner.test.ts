@@ -24,8 +24,6 @@ import type { DriverObserver } from '../../src/lib/replica/driver.js'
 import { Replica } from '../../src/lib/replica/replica.js'
 import { type Voting, voting } from '../../src/lib/replica/voting/voting.js'
 import { getSigners } from '../../src/lib/simulator/signer-keys.js'
-import { IdTable } from '../../src/lib/storage/indexes/id-table.js'
-import { KeyTable } from '../../src/lib/storage/indexes/key-table.js'
 import type { TransportHandlers } from '../../src/lib/storage/interfaces.js'
 import { systemClock } from '../../src/lib/system/clock.js'
 import { FAKE } from '../core/small-cluster.js'
@@ -111,7 +109,6 @@ async function evicting(at: { epoch: number; doing: string }, happens: (replica:
     {
       ...{ config, clock: systemClock, crypto: FAKE, log: pino({ level: 'silent' }), version: '0' },
       network: { refresh: async () => {}, ownLinks: links, temporaryLinks: links },
-      tables: { ids: new IdTable(), keys: new KeyTable(), idsBehind: async () => new IdTable() },
       restart: () => failures.push(new Error('the replica restarts')),
       failed: (error) => failures.push(error),
     },

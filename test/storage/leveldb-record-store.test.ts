@@ -502,10 +502,7 @@ test('the database never writes a record a second time', async () => {
   const store = await openStore(folder, identity)
   await store.load()
   // LevelDB merges after four tables of some 4 MiB that overlap.
-  for (let i = 0; i < 32; i++) {
-    store.spill.put(new Uint8Array(1024))
-    await store.append([new Uint8Array(2 ** 20)])
-  }
+  for (let i = 0; i < 32; i++) await store.append([new Uint8Array(2 ** 20)])
   await store.close()
   const log = await readFile(join(folder, 'records', 'LOG'), 'utf8')
   assert.match(log, /Level-0 table #\d+: \d+ bytes OK/)

@@ -8,32 +8,59 @@ import { type Id, utf8 } from './bytes.js'
 import { getOrAdd } from './collections.js'
 import { sha256Id } from './hash.js'
 
-/** The ids with the same first two hex digits, grouped by their third. */
-interface Branch {
-  leaves: Map<string, Leaf>
-  digest: Id | undefined
+const [BRANCHES, LEAVES_PER_BRANCH] = [256, 16]
+
+/** Stores the ids of a set by their first three hex digits, which number the leaves. */
+export interface Leaves {
+  /** The leaves that have gained an id since they were last hashed. */
+  readonly changed: number[]
+  add(leaf: number, id: Id): void
+  idsOf(leaf: number): Id[]
+  /** Returns undefined for an empty leaf. */
+  digestOf(leaf: number): Id | undefined
+  setDigest(leaf: number, digest: Id): void
 }
 
-/** The ids with the same first three hex digits. */
-interface Leaf {
-  ids: Id[]
-  digest: Id
+export class LeavesInMemory implements Leaves {
+  readonly changed: number[] = []
+  readonly #ids = new Map<number, Id[]>()
+  readonly #digests = new Map<number, Id>()
+
+  add(leaf: number, id: Id): void {
+    this.idsOf(leaf).push(id)
+  }
+
+  idsOf(leaf: number): Id[] {
+    return getOrAdd(this.#ids, leaf, () => [])
+  }
+
+  digestOf(leaf: number): Id | undefined {
+    return this.#digests.get(leaf)
+  }
+
+  setDigest(leaf: number, digest: Id): void {
+    this.#digests.set(leaf, digest)
+  }
 }
 
 export class SetDigest {
-  readonly #branches = new Map<string, Branch>()
-  /** The leaves that have gained an id since they were last hashed. */
-  readonly #changed = new Set<Leaf>()
+  /** The digests of the unchanged branches. An empty branch has an empty text. */
+  readonly #branches = new Map<number, Id>()
   #digest: Id | undefined
+
+  constructor(private readonly leaves: Leaves = new LeavesInMemory()) {}
 
   /** Adds an id that is not in the set yet. */
   add(id: Id): void {
-    const branch = getOrAdd(this.#branches, id.slice(0, 2), () => ({ leaves: new Map(), digest: undefined }))
-    const leaf = getOrAdd(branch.leaves, id.slice(2, 3), () => ({ ids: [], digest: '' }))
-    leaf.ids.push(id)
-    this.#changed.add(leaf)
-    branch.digest = undefined
+    const leaf = Number.parseInt(id.slice(0, 3), 16)
+    this.leaves.add(leaf, id)
+    if (!this.leaves.changed.includes(leaf)) this.leaves.changed.push(leaf)
+    this.#branches.delete(Math.floor(leaf / LEAVES_PER_BRANCH))
     this.#digest = undefined
+  }
+
+  get isHashed(): boolean {
+    return this.leaves.changed.length === 0
   }
 
   /**
@@ -41,23 +68,28 @@ export class SetDigest {
    * reading `digest` hashes at most 4,096 leaf digests, however large the set is.
    */
   hash(isTime: () => boolean): boolean {
-    for (const leaf of this.#changed) {
-      if (isTime()) return false
-      leaf.digest = digestOfIds(leaf.ids)
-      this.#changed.delete(leaf)
+    while (!this.isHashed && !isTime()) {
+      const leaf = this.leaves.changed.pop() as number
+      this.leaves.setDigest(leaf, digestOfIds(this.leaves.idsOf(leaf)))
     }
-    return true
+    return this.isHashed
   }
 
   get digest(): Id {
-    if (this.#digest !== undefined) return this.#digest
     this.hash(() => false)
-    const branches = [...this.#branches.values()].map((branch) => {
-      branch.digest ??= digestOfIds([...branch.leaves.values()].map(({ digest }) => digest))
-      return branch.digest
-    })
-    this.#digest = digestOfIds(branches)
+    this.#digest ??= digestOfIds(
+      Array.from({ length: BRANCHES }, (_, branch) => getOrAdd(this.#branches, branch, () => this.#hashBranch(branch))),
+    )
     return this.#digest
+  }
+
+  #hashBranch(branch: number): Id {
+    const digests: Id[] = []
+    for (let i = 0; i < LEAVES_PER_BRANCH; i++) {
+      const digest = this.leaves.digestOf(LEAVES_PER_BRANCH * branch + i)
+      if (digest !== undefined) digests.push(digest)
+    }
+    return digests.length === 0 ? '' : digestOfIds(digests)
   }
 }
 

@@ -4,24 +4,21 @@
  * `pending-transactions.ts` tracks unexecuted transactions, and `transaction-outcomes.ts` stores
  * the outcomes. After a restart, they are rebuilt from the records or restored with the snapshot.
  */
-import { type Id, toHex } from '../base/bytes.js'
+import { fromHex, type Id, toHex } from '../base/bytes.js'
 import { invariant } from '../base/errors.js'
 import { ID_DIGITS } from '../base/normalize-user-input.js'
 import { type ExecutedBatch, hasOutcome } from '../core/events-and-effects.js'
 import type { EntrySummary, HistoryEntry } from '../core/journal/execution-history-entries.js'
 import { ExecutedWatermark } from '../core/model/executed-batches-watermark.js'
 import type { KeyLogs } from '../core/ordering/dependency-key-logs.js'
-import { IdTable } from '../storage/indexes/id-table.js'
-import { KeyTable } from '../storage/indexes/key-table.js'
-import { PagedNumbers } from '../storage/indexes/paged-numbers.js'
-import { type SpillFile, SpillInMemory } from '../storage/indexes/spill-file.js'
-import { AppliedHeights } from './applied-heights.js'
+import type { IdTable } from '../storage/indexes/id-table.js'
+import { Indexes } from '../storage/indexes/indexes.js'
+import { AppliedHeights, type StartHeights } from './applied-heights.js'
 import { type ExecutedBatches, ExecutedLog } from './executed-transaction-log.js'
 import { ExecutionQueue, type QUEUE_LIMITS, watermarkAfter } from './execution-queue.js'
 import type { LoadedMachine } from './loaded-machine.js'
 import type { MachineRuntime } from './machine-runtime.js'
 import { PendingTransactions } from './pending-transactions.js'
-import { RestoredHistory } from './restored-history.js'
 import { StartedBatch } from './started-batch.js'
 import { SynchronousRuntime } from './synchronous-runtime.js'
 import { type Outcome, Outcomes } from './transaction-outcomes.js'
@@ -43,9 +40,8 @@ interface HistoryRestorer {
 const MAX_KEYS_HASHED_PER_BATCH = 32
 
 export interface ExecutorOptions {
-  spill?: SpillFile
-  ids?: IdTable | undefined
-  keyTable?: KeyTable | undefined
+  /** Holds the history. Default: memory. */
+  indexes?: Indexes | undefined
   batches?: ExecutedBatches | undefined
   queueLimits?: typeof QUEUE_LIMITS
 }
@@ -56,31 +52,15 @@ export class Executor {
   /** The ordered log of executed transactions, from which sinks read. */
   readonly log: ExecutedLog | undefined
   #outcomes: Outcomes
-  /**
-   * Outcomes from before the latest garbage-collection epoch. They stay readable until the next.
-   */
-  #previousOutcomes: Outcomes | undefined
-  #spill: SpillFile
-  ids: IdTable
+  /** Outcomes that a garbage collection has discarded, but that can still be found by their id. */
+  previousOutcomes: Outcomes | undefined
   /** Transactions that this node knows but has not executed. */
   readonly waiting = new PendingTransactions(
     (txId) => this.isExecuted(txId),
     (txId) => this.queue.isOrdered(txId),
   )
   readonly #subscribers = new Set<(txIds: readonly Id[]) => void>()
-  readonly #heights: AppliedHeights
-  /**
-   * Counts from before the latest garbage-collection epoch: the applied batches, the transactions
-   * whose outcomes were deleted, and the transactions that are in both `#previousOutcomes` and
-   * `#outcomes`.
-   */
-  #countsBeforeGc = { batches: 0, forgotten: 0, repeated: 0 }
-  /**
-   * The batches applied since the latest garbage-collection epoch, in order, and the number of
-   * outcomes before each batch.
-   */
-  #batches: Id[] = []
-  #starts = new PagedNumbers()
+  #heights: AppliedHeights
   #digest: { at: number; digest: Id } | undefined
   /**
    * The executed watermark: the set of applied batches. Undefined if the node started from a
@@ -91,19 +71,24 @@ export class Executor {
   restored: ExecutedWatermark | undefined
 
   /**
-   * A state machine that is given instead of a runtime runs synchronously. `spill` is the file that
-   * holds old outcomes. `ids` and `keyTable` number transactions and keys, and may be shared with
-   * other components. `batches` is needed only if the node has sinks.
+   * A state machine that is given instead of a runtime runs synchronously. `batches` is needed only
+   * if the node has sinks.
    */
   constructor(application: MachineRuntime | LoadedMachine, options: ExecutorOptions = {}) {
-    const { spill = new SpillInMemory(), ids = new IdTable(), keyTable = new KeyTable(), batches } = options
+    const { indexes = new Indexes(), batches } = options
     this.runtime = 'commit' in application ? application : new SynchronousRuntime(application)
     this.queue = new ExecutionQueue(this, options.queueLimits)
-    this.#heights = new AppliedHeights(keyTable)
-    this.#spill = spill
-    this.ids = ids
-    this.#outcomes = new Outcomes(this.#batches, spill, ids)
+    this.#heights = new AppliedHeights(indexes.newGroup())
+    this.#outcomes = new Outcomes(indexes.newGroup())
     this.log = batches && new ExecutedLog(this, batches)
+  }
+
+  get outcomes(): Outcomes {
+    return this.#outcomes
+  }
+
+  get ids(): IdTable {
+    return this.#outcomes.tables.generation.ids
   }
 
   /** The state machine with the committed state. */
@@ -119,34 +104,33 @@ export class Executor {
    */
   beginRestore(state?: Uint8Array, entryAt?: (number: number) => HistoryEntry): HistoryRestorer {
     if (state) this.machine.restore(state)
-    this.ids.open()
-    const history = new RestoredHistory(this.#spill, this.ids, entryAt)
+    const outcomes = new Outcomes(this.#outcomes.tables.generation.newGroup(), entryAt)
+    const sumOfIds = new Uint8Array(32)
     return {
-      entry: (entry) => history.add(entry),
+      entry: (entry) => {
+        outcomes.restoreEntry(entry)
+        const ids =
+          entry.type === 'keyless' ? fromHex(entry.txId) : 'transactions' in entry ? entry.transactions.txIds : []
+        for (let i = 0; i < ids.length; i++) sumOfIds[i & 31] = (sumOfIds[i & 31] ?? 0) ^ (ids[i] ?? 0)
+      },
       end: (logs, reached) => {
-        this.replaceHistory(history)
-        this.#digest = undefined
-        this.ids.close()
+        this.replaceHistory(outcomes, logs.captureHeights())
         this.reached = reached
         this.restored = reached
-        this.#heights.restore(logs.captureHeights())
-        this.machine.watch.history?.skip(history.sumOfIds, this.machineDigest)
+        this.machine.watch.history?.skip(sumOfIds, this.machineDigest)
       },
     }
   }
 
   /**
-   * Switches to a rebuilt history, which must end with the last applied batch. Transactions keep
-   * their positions, except for those before the garbage-collection horizon.
+   * Switches to a history that ends with the last applied batch, and to the heights after it.
+   * Transactions keep their positions, except for those before the garbage-collection horizon.
    */
-  replaceHistory({ outcomes, batches, starts, discarded, ids, spill }: RestoredHistory): void {
-    this.#previousOutcomes = undefined
+  replaceHistory(outcomes: Outcomes, heights: StartHeights): void {
+    this.previousOutcomes = undefined
     this.#outcomes = outcomes
-    this.#batches = batches
-    this.#starts = starts
-    this.ids = ids
-    this.#spill = spill
-    this.#countsBeforeGc = { batches: discarded.batches, forgotten: discarded.transactions, repeated: 0 }
+    this.#heights = new AppliedHeights(outcomes.tables.generation.newGroup(), heights)
+    this.#digest = undefined
   }
 
   /**
@@ -186,7 +170,7 @@ export class Executor {
     const numbers = this.ids.of(batch.txIds)
     const outcomes: Outcome[] = []
     const ended: TrackedTransaction[] = []
-    const start = this.#outcomes.size
+    this.#outcomes.beginBatch(batch.id)
     started.outcomes.forEach((outcome, index) => {
       if (!outcome) return
       const txId = batch.txIds[index] ?? ''
@@ -198,13 +182,11 @@ export class Executor {
         if (!started.isReplay && tracked.submittedAt !== undefined) outcome.latencyMs ??= now - tracked.submittedAt
         ended.push(tracked)
       }
-      this.#outcomes.add(numbers[index] ?? 0, outcome, this.#batches.length)
+      this.#outcomes.add(numbers[index] ?? 0, outcome)
       outcomes.push(outcome)
     })
     this.waiting.onBatchRemoved(batch)
     this.reached = watermarkAfter(this.reached, batch)
-    this.#batches.push(batch.id)
-    this.#starts.push(start)
     this.#heights.update(heights)
     // The key logs restart after some reconfigurations (protocol/retention.md).
     if (restartHeight !== undefined) this.#heights.restartAt(restartHeight)
@@ -218,18 +200,13 @@ export class Executor {
     return outcomes
   }
 
-  /** Called when garbage collection has moved the key logs to a new table of keys. */
-  useKeyTable(keyTable: KeyTable): void {
-    this.#heights.moveTo(keyTable)
-  }
-
   /** Whether a transaction has its receipt. Its batch may not be committed yet. */
   isExecuted(txId: Id): boolean {
-    return this.#outcomes.has(txId) || this.#previousOutcomes?.has(txId) === true || this.queue.earlyOutcomes.has(txId)
+    return this.#outcomes.has(txId) || this.previousOutcomes?.has(txId) === true || this.queue.earlyOutcomes.has(txId)
   }
 
   outcome(txId: Id): Outcome | undefined {
-    return this.#outcomes.get(txId) ?? this.#previousOutcomes?.get(txId) ?? this.queue.earlyOutcomes.get(txId)
+    return this.#outcomes.get(txId) ?? this.previousOutcomes?.get(txId) ?? this.queue.earlyOutcomes.get(txId)
   }
 
   /**
@@ -241,7 +218,7 @@ export class Executor {
       if (this.isExecuted(prefix) || this.waiting.has(prefix)) yield prefix
       return
     }
-    for (const outcomes of [this.#previousOutcomes, this.#outcomes]) if (outcomes) yield* outcomes.idsWithPrefix(prefix)
+    for (const outcomes of [this.previousOutcomes, this.#outcomes]) if (outcomes) yield* outcomes.idsWithPrefix(prefix)
     yield* this.waiting.idsWithPrefix(prefix)
     if (this.queue.lag === 0) return
     for (const txId of this.ids.beginningWith(prefix)) if (this.queue.isOrdered(txId)) yield txId
@@ -255,32 +232,16 @@ export class Executor {
     const uncommitted =
       before === undefined && limit > 0 ? [...this.queue.earlyOutcomes.keys(), ...this.waiting.all()] : []
     const newest = uncommitted.slice(-limit).reverse()
-    const end = Math.min(before ?? Number.POSITIVE_INFINITY, this.#firstPositionSinceGc + this.#outcomes.size)
-    const latest: Id[] = []
-    // Unexpired transactions from before a garbage-collection epoch appear twice.
-    const isRepeated = (position: number) =>
-      position >= this.#firstPositionSinceGc && position < this.#firstPositionSinceGc + this.#countsBeforeGc.repeated
-    for (
-      let position = end - 1;
-      position >= this.#countsBeforeGc.forgotten && newest.length + latest.length < limit;
-      position--
-    )
-      if (!isRepeated(position)) latest.push(this.idAt(position))
-    return [...newest, ...latest]
+    const end = Math.min(before ?? Number.POSITIVE_INFINITY, this.executedTransactions)
+    for (let position = end - 1; position >= this.#outcomes.discarded.transactions && newest.length < limit; position--)
+      newest.push(this.idAt(position))
+    return newest
   }
 
   /** Returns the zero-based position of a transaction in this node's execution order. */
   positionOf(txId: Id): number | undefined {
     const position = this.#outcomes.positionOf(txId)
-    const earlier = position === undefined ? this.#previousOutcomes?.positionOf(txId) : undefined
-    if (position !== undefined) return this.#firstPositionSinceGc + position
-    return earlier === undefined ? undefined : this.#countsBeforeGc.forgotten + earlier
-  }
-
-  /** Like `positionOf`, but a transaction that appears twice has its position in `latest`. */
-  firstPositionOf(txId: Id): number | undefined {
-    const earlier = this.#previousOutcomes?.positionOf(txId)
-    return earlier === undefined ? this.positionOf(txId) : this.#countsBeforeGc.forgotten + earlier
+    return position === undefined ? undefined : this.#outcomes.discarded.transactions + position
   }
 
   /**
@@ -291,12 +252,12 @@ export class Executor {
   }
 
   get executedBatches(): number {
-    return this.#countsBeforeGc.batches + this.#batches.length
+    return this.#outcomes.discarded.batches + this.#outcomes.batchCount
   }
 
   /** Returns the batch applied at a zero-based position, unless it is garbage-collected. */
   batchIdAt(position: number): Id | undefined {
-    return this.#batches[position - this.#countsBeforeGc.batches]
+    return this.#outcomes.batchIdOf(position - this.#outcomes.discarded.batches)
   }
 
   /**
@@ -305,60 +266,29 @@ export class Executor {
    * their batches.
    */
   appliedAt(position: number): { batchId: Id; txIds: Id[]; placeless: Id[] } | undefined {
-    const at = position - this.#countsBeforeGc.batches
-    const batchId = this.#batches[at]
+    const at = position - this.#outcomes.discarded.batches
+    const batchId = this.#outcomes.batchIdOf(at)
     if (batchId === undefined) return undefined
     const applied = { batchId, txIds: [] as Id[], placeless: [] as Id[] }
-    for (const txId of this.#outcomes.ids(this.#outcomesBefore(at), this.#outcomesBefore(at + 1)))
+    for (const txId of this.#outcomes.ids(this.#outcomes.countBefore(at), this.#outcomes.countBefore(at + 1)))
       applied[this.#outcomes.get(txId)?.batchId === batchId ? 'txIds' : 'placeless'].push(txId)
     return applied
   }
 
   /** Returns the id of the transaction executed at a zero-based position. */
   idAt(position: number): Id {
-    return position >= this.#firstPositionSinceGc
-      ? this.#outcomes.idAt(position - this.#firstPositionSinceGc)
-      : (this.#previousOutcomes?.idAt(position - this.#countsBeforeGc.forgotten) ?? '')
+    const at = position - this.#outcomes.discarded.transactions
+    return at < 0 ? '' : this.#outcomes.idAt(at)
   }
 
   /** How many transactions had been executed after the first `batches` batches. */
   countOf(batches: number): number {
-    const outcomes = this.#outcomesBefore(Math.max(0, batches - this.#countsBeforeGc.batches))
-    return this.#firstPositionSinceGc + outcomes - this.#countsBeforeGc.repeated
-  }
-
-  /** The number of outcomes before the batch with this index in `#batches`. */
-  #outcomesBefore(index: number): number {
-    return index < this.#batches.length ? this.#starts.at(index) : this.#outcomes.size
+    const { discarded } = this.#outcomes
+    return discarded.transactions + this.#outcomes.countBefore(Math.max(0, batches - discarded.batches))
   }
 
   get executedTransactions(): number {
-    return this.#firstPositionSinceGc + this.#outcomes.size - this.#countsBeforeGc.repeated
-  }
-
-  /** The position of the first transaction executed since the latest garbage-collection epoch. */
-  get #firstPositionSinceGc(): number {
-    return this.#countsBeforeGc.forgotten + (this.#previousOutcomes?.size ?? 0)
-  }
-
-  /**
-   * Starts a garbage-collection epoch in a cluster without retention. The current outcomes stay
-   * readable until the next such epoch; after that, only the outcomes of unexpired transactions
-   * remain. The given history holds those unexpired outcomes, and no batch.
-   */
-  garbageCollect({ ids, spill, outcomes, batches }: RestoredHistory): void {
-    const { executedBatches, executedTransactions } = this
-    this.#previousOutcomes = this.#outcomes
-    this.#outcomes = outcomes
-    this.#batches = batches
-    this.#starts = new PagedNumbers()
-    this.ids = ids
-    this.#spill = spill
-    this.#countsBeforeGc = {
-      batches: executedBatches,
-      forgotten: executedTransactions - this.#previousOutcomes.size,
-      repeated: outcomes.size,
-    }
+    return this.#outcomes.discarded.transactions + this.#outcomes.size
   }
 
   /** The digest of the state machine, computed at most once for each state. Empty if unknown. */

@@ -30,7 +30,8 @@ export class MachineHistory {
   #dropped: boolean
   #before = new Uint8Array(32)
   #beforeDigest: Id | null
-  readonly #sum = new Uint8Array(32)
+  /** The XOR of the ids of all transactions so far. */
+  readonly sum = new Uint8Array(32)
 
   /**
    * `digest` is the digest of the state before the first transaction. It is null for a history that
@@ -46,8 +47,8 @@ export class MachineHistory {
    * `digest` is the digest of the state after them.
    */
   skip(sum: Uint8Array, digest: Id): void {
-    this.#sum.set(sum)
-    this.#before.set(this.#sum)
+    this.sum.set(sum)
+    this.#before.set(this.sum)
     this.#entries.length = 0
     this.#dropped = true
     this.#beforeDigest = digest
@@ -58,7 +59,7 @@ export class MachineHistory {
     { txId, batchId, index, heights }: { txId: Id; batchId: Id; index: number; heights: ReadonlyMap<string, number> },
     receipt: Receipt,
   ): void {
-    add(this.#sum, txId)
+    add(this.sum, txId)
     const receiptDigest = sha256OfText(canonicalJson(receipt as Json)).slice(0, 2 * SHORT_DIGEST_BYTES)
     this.#entries.push({ txId, batchId, index, heights, receipt: receiptDigest, digest: null })
     // Remove old entries in bulk, because each removal shifts the whole array.
@@ -96,7 +97,7 @@ export class MachineHistory {
       isWhole: !this.#dropped,
       before: { sum: toHex(this.#before), digest: this.#beforeDigest },
       transactions: this.#entries.map(({ heights, ...entry }) => ({ ...entry, order: orderOf(heights) })),
-      now: { sum: toHex(this.#sum), digest },
+      now: { sum: toHex(this.sum), digest },
     }
   }
 }

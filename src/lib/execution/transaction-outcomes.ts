@@ -1,17 +1,17 @@
 /**
- * Stores the outcome of each executed transaction, in execution order. Outcomes are grouped into
- * blocks. Only the latest blocks, and a few numbers per transaction, stay in memory; an older block
- * is read back from the spill file on demand. Outcomes from before the checkpoint at which the
- * process started are read from the checkpoint's batch summaries.
+ * The executor's history: the applied batches, and the outcome of each transaction, in execution
+ * order. Outcomes are grouped into blocks, of which only the latest stay in memory. Outcomes that
+ * were restored from history entries are read from those entries again.
  */
 import type { Id } from '../base/bytes.js'
 import { invariant } from '../base/errors.js'
 import { parseJson } from '../base/json-depth.js'
 import { type EntrySummary, type HistoryEntry, KEYLESS, receiptsIn } from '../core/journal/execution-history-entries.js'
+import { lastUpTo, type Numbers } from '../core/ordering/tables.js'
 import type { Receipt } from '../machines/state-machine.js'
-import type { IdTable } from '../storage/indexes/id-table.js'
-import { PagedNumbers } from '../storage/indexes/paged-numbers.js'
-import type { SpillFile } from '../storage/indexes/spill-file.js'
+import { ID_WORDS, type IdTable, readId, writeId } from '../storage/indexes/id-table.js'
+import type { Rows } from '../storage/indexes/rows.js'
+import type { TableGroup } from '../storage/indexes/table-group.js'
 
 /** The outcome of a transaction: its position in the order, and its receipt. */
 export interface Outcome {
@@ -31,113 +31,122 @@ export interface Outcome {
   latencyMs?: number
 }
 
-/** The number of transactions in a block. Between one and two blocks are kept in memory. */
+/** The most transactions in a block. A checkpoint ends a block early. */
 export const BLOCK = 4096
-/** The number of pages of each index that stay in memory, enough for about 260,000 transactions. */
-const PAGES_IN_MEMORY = 16
 /**
- * Byte offsets of the columns of an encoded block: latencies, batch positions, indexes and receipt
- * numbers. The receipts follow as a JSON array.
+ * Byte offsets in the row of a transaction: its latency, the number of its batch, its index, and
+ * the number of its receipt. In an encoded block, the receipts follow the rows as a JSON array.
  */
-const [LATENCY, BATCH_POSITION, INDEX, RECEIPT, RECEIPTS] = [0, 8 * BLOCK, 12 * BLOCK, 14 * BLOCK, 16 * BLOCK] as const
+const [LATENCY, BATCH, INDEX, RECEIPT, ROW_BYTES] = [0, 8, 12, 14, 16]
 
 class Block {
-  readonly #columns: ArrayBuffer
-  readonly #latencies: Float64Array
-  readonly #batchPositions: Uint32Array
-  readonly #indexes: Uint16Array
-  readonly #receiptOf: Uint16Array
-  /** The block's receipts. Identical consecutive receipts are stored once. */
-  readonly #receipts: Receipt[]
-  #size: number
+  /** `first` is the first transaction's position. Identical consecutive receipts are kept once. */
+  constructor(
+    readonly first: number,
+    public size = 0,
+    private readonly rows: DataView = new DataView(new ArrayBuffer(ROW_BYTES * BLOCK)),
+    private readonly receipts: Receipt[] = [],
+  ) {}
 
-  constructor(columns = new ArrayBuffer(RECEIPTS), receipts: Receipt[] = [], size = 0) {
-    this.#size = size
-    this.#columns = columns
-    this.#latencies = new Float64Array(columns, LATENCY, BLOCK)
-    this.#batchPositions = new Uint32Array(columns, BATCH_POSITION, BLOCK)
-    this.#indexes = new Uint16Array(columns, INDEX, BLOCK)
-    this.#receiptOf = new Uint16Array(columns, RECEIPT, BLOCK)
-    this.#receipts = receipts
+  static decode(first: number, size: number, { buffer }: Uint32Array): Block {
+    const receipts = parseJson(Buffer.from(buffer, ROW_BYTES * size).toString('utf8')) as Receipt[]
+    return new Block(first, size, new DataView(buffer), receipts)
   }
 
-  /** Decodes a full block. */
-  static decode(bytes: Uint8Array): Block {
-    const receipts = Buffer.from(bytes.buffer, bytes.byteOffset + RECEIPTS, bytes.length - RECEIPTS).toString('utf8')
-    return new Block(new Uint8Array(bytes.subarray(0, RECEIPTS)).buffer, parseJson(receipts) as Receipt[], BLOCK)
+  encode(): Uint32Array {
+    const [start, receipts] = [ROW_BYTES * this.size, JSON.stringify(this.receipts)]
+    const words = new Uint32Array(Math.ceil((start + Buffer.byteLength(receipts)) / 4))
+    // Spaces fill the last word.
+    const bytes = Buffer.from(words.buffer).fill(' ', words.byteLength - 4)
+    bytes.set(new Uint8Array(this.rows.buffer, 0, start))
+    bytes.write(receipts, start)
+    return words
   }
 
-  encode(): Uint8Array {
-    return Buffer.concat([new Uint8Array(this.#columns), Buffer.from(JSON.stringify(this.#receipts))])
+  has(position: number): boolean {
+    return position >= this.first && position < this.first + this.size
   }
 
-  get isFull(): boolean {
-    return this.#size === BLOCK
+  add({ receipt, index, isKeyless, latencyMs }: Outcome, batch: number): void {
+    const row = ROW_BYTES * this.size++
+    if (this.receipts.at(-1) !== receipt) this.receipts.push(receipt)
+    this.rows.setFloat64(row + LATENCY, latencyMs ?? Number.NaN)
+    this.rows.setUint32(row + BATCH, batch)
+    this.rows.setUint16(row + INDEX, (index ?? 0) + (isKeyless ? KEYLESS : 0))
+    this.rows.setUint16(row + RECEIPT, this.receipts.length - 1)
   }
 
-  add({ receipt, index, isKeyless, latencyMs }: Outcome, position: number): void {
-    const i = this.#size++
-    this.#latencies[i] = latencyMs ?? Number.NaN
-    this.#batchPositions[i] = position
-    this.#indexes[i] = (index ?? 0) + (isKeyless ? KEYLESS : 0)
-    if (this.#receipts.at(-1) !== receipt) this.#receipts.push(receipt)
-    this.#receiptOf[i] = this.#receipts.length - 1
-  }
-
-  at(i: number, batches: readonly Id[]): Outcome {
-    const [latencyMs, position, index] = [this.#latencies[i], this.#batchPositions[i], this.#indexes[i] ?? 0]
-    const receipt = this.#receipts[this.#receiptOf[i] ?? 0]
-    invariant(
-      latencyMs !== undefined && position !== undefined && receipt !== undefined,
-      'the transaction index is within the block',
-    )
-    const outcome: Outcome = { batchId: batches[position] ?? null, index: index % KEYLESS, receipt }
+  at(position: number, outcomes: Outcomes): Outcome {
+    const row = ROW_BYTES * (position - this.first)
+    const [latencyMs, index] = [this.rows.getFloat64(row + LATENCY), this.rows.getUint16(row + INDEX)]
+    const receipt = this.receipts[this.rows.getUint16(row + RECEIPT)]
+    invariant(receipt !== undefined, 'a block has the receipts of its transactions')
+    const batchId = outcomes.batchIdOf(this.rows.getUint32(row + BATCH)) ?? null
+    const outcome: Outcome = { batchId, index: index % KEYLESS, receipt }
     if (index >= KEYLESS) outcome.isKeyless = true
     if (!Number.isNaN(latencyMs)) outcome.latencyMs = latencyMs
     return outcome
   }
 }
 
+/** Batches and transactions are numbered from 0, without those that are garbage-collected. */
 export class Outcomes {
-  readonly #spill: SpillFile
-  /** Reads a history entry from the checkpoint's batch summaries. */
-  readonly #entryAt: (number: number) => HistoryEntry
-  /** For each history entry, the position of its first transaction. */
-  readonly #entryStarts = new PagedNumbers()
-  #restoredCount = 0
-  /** The ids of the batches, in the order in which they were applied. */
-  readonly #batches: readonly Id[]
+  /** The numbers of batches and transactions that garbage collection has discarded. */
+  readonly discarded: { batches: number; transactions: number }
   readonly #ids: IdTable
+  /** The id of each batch, and the position of its first transaction. */
+  readonly #batchIds: Rows
+  readonly #batchStarts: Rows
+  /** For each restored history entry, the position of its first transaction. */
+  readonly #entryStarts: Rows
   /**
    * `#order` maps a position to a transaction number. `#positionsPlusOne` maps a transaction number
    * to its position + 1, or to 0 if the transaction has not been executed.
    */
-  readonly #order: PagedNumbers
-  readonly #positionsPlusOne: PagedNumbers
-  /** The handles of the full blocks in the spill file. */
-  readonly #spillHandles: number[] = []
-  /** The last block, and the one before it. */
-  #latest = new Block()
+  readonly #order: Rows
+  readonly #positionsPlusOne: Rows
+  /** The encoded blocks; the first position and the size of each; and where each one ends. */
+  readonly #blocks: Rows
+  readonly #blockRanges: Rows
+  readonly #blockEnds: Numbers
+  /** The block that is being filled, and the one before it. */
+  #latest: Block | undefined
   #previous: Block | undefined
-  /**
-   * The most recently read block and history entry. They are cached because neighbouring
-   * transactions are usually requested together.
-   */
-  #cachedBlock: { number: number; block: Block } | undefined
+  /** What was read last, because neighbouring transactions are usually requested together. */
+  #cachedBlock: Block | undefined
   #cachedEntry: { number: number; entry: HistoryEntry; receipts: readonly string[] } | undefined
+  #cachedBatch: { number: number; id: Id } | undefined
 
+  /** `entryAt` rereads a restored entry by its zero-based number. */
   constructor(
-    batches: readonly Id[],
-    spill: SpillFile,
-    ids: IdTable,
-    entryAt: (number: number) => HistoryEntry = throwNoHistory,
+    readonly tables: TableGroup,
+    private readonly entryAt: (number: number) => HistoryEntry = throwNoHistory,
   ) {
-    this.#batches = batches
-    this.#spill = spill
-    this.#ids = ids
-    this.#entryAt = entryAt
-    this.#order = new PagedNumbers({ spill, pieces: PAGES_IN_MEMORY })
-    this.#positionsPlusOne = new PagedNumbers({ spill, pieces: PAGES_IN_MEMORY })
+    this.discarded = tables.state({ batches: 0, transactions: 0 })
+    this.#ids = tables.generation.ids
+    this.#batchIds = tables.rows('batch-ids', ID_WORDS)
+    this.#batchStarts = tables.rows('batch-starts')
+    this.#entryStarts = tables.rows('entry-starts')
+    this.#order = tables.rows('order')
+    this.#positionsPlusOne = tables.rows('positions')
+    this.#blocks = tables.rows('blocks')
+    this.#blockRanges = tables.rows('block-ranges', 2)
+    this.#blockEnds = tables.numbers('block-ends')
+  }
+
+  get batchCount(): number {
+    return this.#batchIds.length
+  }
+
+  batchIdOf(number: number): Id | undefined {
+    if (number < 0 || number >= this.batchCount) return undefined
+    if (this.#cachedBatch?.number !== number) this.#cachedBatch = { number, id: readId(this.#batchIds, number) }
+    return this.#cachedBatch.id
+  }
+
+  /** The number of outcomes before a batch. */
+  countBefore(batch: number): number {
+    return batch < this.batchCount ? this.#batchStarts.at(batch) : this.size
   }
 
   get size(): number {
@@ -151,9 +160,7 @@ export class Outcomes {
   get(txId: Id): Outcome | undefined {
     const at = this.positionOf(txId)
     if (at === undefined) return undefined
-    if (at < this.#restoredCount) return this.#restoredOutcomeAt(at)
-    const here = at - this.#restoredCount
-    return this.#block(Math.floor(here / BLOCK)).at(here % BLOCK, this.#batches)
+    return this.#blockAt(at)?.at(at, this) ?? this.#restoredOutcomeAt(at)
   }
 
   /** Returns the zero-based position of a transaction in this node's execution order. */
@@ -165,29 +172,39 @@ export class Outcomes {
 
   /** Restores one history entry. All entries must be restored, in order, before `add` is called. */
   restoreEntry(entry: EntrySummary): void {
-    if (entry.type === 'keyless') this.restoreNumberedEntry([this.#ids.add(entry.txId)])
-    else this.restoreNumberedEntry('transactions' in entry ? this.#ids.addAll(entry.transactions.txIds) : [])
-  }
-
-  /** Restores a history entry whose transactions already have the given numbers. */
-  restoreNumberedEntry(numbers: ArrayLike<number>): void {
+    if (entry.type === 'renewal')
+      Object.assign(this.discarded, { batches: entry.executed, transactions: entry.forgotten })
+    if (entry.type === 'batch') this.beginBatch(entry.id)
     this.#entryStarts.push(this.size)
-    for (let i = 0; i < numbers.length; i++) this.#appendToOrder(numbers[i] ?? 0)
-    this.#restoredCount = this.size
+    if (entry.type === 'keyless') this.#appendToOrder(this.#ids.add(entry.txId))
+    else if ('transactions' in entry)
+      for (const number of this.#ids.addAll(entry.transactions.txIds)) this.#appendToOrder(number)
   }
 
-  /**
-   * Adds the outcome of a numbered transaction, with the position of its batch. Does nothing if the
-   * transaction already has an outcome.
-   */
-  add(number: number, outcome: Outcome, position: number): void {
+  beginBatch(id: Id): void {
+    this.#cachedBatch = { number: this.batchCount, id }
+    writeId(this.#batchIds, this.batchCount, id)
+    this.#batchStarts.push(this.size)
+  }
+
+  /** Adds the outcome of a numbered transaction of the latest batch, unless it has one already. */
+  add(number: number, outcome: Outcome): void {
     if (this.#positionsPlusOne.at(number) !== 0) return
+    this.#latest ??= new Block(this.size)
+    this.#latest.add(outcome, this.batchCount - 1)
     this.#appendToOrder(number)
-    this.#latest.add(outcome, position)
-    if (!this.#latest.isFull) return
-    this.#spillHandles.push(this.#spill.put(this.#latest.encode()))
-    this.#previous = this.#latest
-    this.#latest = new Block()
+    if (this.#latest.size === BLOCK) this.endBlock()
+  }
+
+  /** Moves the latest outcomes to the tables. */
+  endBlock(): void {
+    const block = this.#latest
+    if (!block) return
+    this.#blocks.write(this.#blocks.length, block.encode())
+    this.#blockEnds.put(this.#blockRanges.length, this.#blocks.length)
+    this.#blockRanges.write(this.#blockRanges.length, Uint32Array.of(block.first, block.size))
+    this.#previous = block
+    this.#latest = undefined
   }
 
   /** Returns the id of the transaction executed at a zero-based position. */
@@ -207,13 +224,13 @@ export class Outcomes {
 
   #appendToOrder(number: number): void {
     this.#order.push(number)
-    if (this.#positionsPlusOne.at(number) === 0) this.#positionsPlusOne.put(number, this.size)
+    if (this.#positionsPlusOne.at(number) === 0) this.#positionsPlusOne.put(number, 0, this.size)
   }
 
   #restoredOutcomeAt(at: number): Outcome {
-    const number = this.#entryStarts.lastUpTo(at)
+    const number = lastUpTo(this.#entryStarts, at)
     if (this.#cachedEntry?.number !== number) {
-      const entry = this.#entryAt(number)
+      const entry = this.entryAt(number)
       this.#cachedEntry = { number, entry, receipts: 'transactions' in entry ? receiptsIn(entry.transactions) : [] }
     }
     const { entry, receipts } = this.#cachedEntry
@@ -237,16 +254,15 @@ export class Outcomes {
     return index < KEYLESS ? outcome : { ...outcome, isKeyless: true }
   }
 
-  #block(number: number): Block {
-    const latest = Math.floor((this.size - this.#restoredCount) / BLOCK)
-    if (number === latest) return this.#latest
-    if (number === latest - 1 && this.#previous) return this.#previous
-    if (this.#cachedBlock?.number !== number) {
-      const handle = this.#spillHandles[number]
-      invariant(handle !== undefined, 'a full block has been written to the spill file')
-      this.#cachedBlock = { number, block: Block.decode(this.#spill.get(handle)) }
-    }
-    return this.#cachedBlock.block
+  /** Returns undefined for a restored outcome. */
+  #blockAt(position: number): Block | undefined {
+    for (const block of [this.#latest, this.#previous, this.#cachedBlock]) if (block?.has(position)) return block
+    const number = lastUpTo(this.#blockRanges, position)
+    if (number < 0) return undefined
+    const start = this.#blockEnds.at(number - 1)
+    const words = this.#blocks.read(start, new Uint32Array(this.#blockEnds.at(number) - start))
+    this.#cachedBlock = Block.decode(this.#blockRanges.at(number), this.#blockRanges.at(number, 1), words)
+    return this.#cachedBlock
   }
 }
 

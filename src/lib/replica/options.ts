@@ -6,7 +6,6 @@ import type { Manifest } from '../core/model/manifest.js'
 import type { openRuntime } from '../execution/open-runtime.js'
 import type { Transport } from '../storage/interfaces.js'
 import type { openStore } from '../storage/leveldb-record-store.js'
-import type { Tables } from '../storage/shared-id-tables.js'
 import type { Clock } from '../system/clock.js'
 import type { ApplicationConfig } from './application.js'
 import type { SinkSpec } from './sinks/sink-flag-parser.js'
@@ -40,7 +39,6 @@ export interface ReplicaOptions {
   clock: Clock
   network: Network
   crypto: Crypto
-  tables: Tables
   log: Logger
   version: string
   /** The verified manifest of an epoch that is known to have begun. */

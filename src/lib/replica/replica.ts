@@ -114,19 +114,19 @@ export class Replica<R extends Role = Role> {
     role: RoleFactory<R>,
     { store, startup, runtime, hasState }: Resources,
   ) {
-    const { config, tables, log } = options
-    const { ids, keys } = tables
+    const { config, log } = options
+    const { indexes } = store
     const hasSinks = config.sinks.length > 0
     const batches = hasSinks ? executedBatchesIn(() => this.journal) : undefined
     this.store = store
     this.hasState = hasState
     this.replayedRecords = startup.records.length
-    this.memory = compactMemory({ ids, keys, spill: store.spill, records: role.isByzantine ? undefined : store })
-    this.executor = new Executor(runtime, { batches, spill: store.spill, ids, keyTable: keys })
+    this.memory = compactMemory({ indexes, records: role.isByzantine ? undefined : store })
+    this.executor = new Executor(runtime, { batches, indexes })
     this.role = role.create(this)
     this.sinks = new Sinks(config, this.executor, log)
     this.results = this.#newResults()
-    this.checkpoints = keys.load(() => this.#restoreCheckpoint(role, startup))
+    this.checkpoints = this.#restoreCheckpoint(role, startup)
     this.pruningReports = new PruningReports(() => this.journal, hasSinks)
     this.stateSync = this.#newStateSync(role)
     this.epochs = this.#newEpochRunner()
@@ -208,11 +208,9 @@ export class Replica<R extends Role = Role> {
   }
 
   async #replay({ records }: StartupState, isSigner: boolean): Promise<void> {
-    const { tables, log } = this.options
-    tables.keys.load(() => {
-      this.checkpoints.replay(records, this.role, isSigner)
-      restoreHeads(this.journal.logs, log)
-    })
+    const { log } = this.options
+    this.checkpoints.replay(records, this.role, isSigner)
+    restoreHeads(this.journal.logs, log)
     await this.role.onRestored?.()
     await finishReplay(this.executor, log)
   }

@@ -6,13 +6,12 @@ import { createHash } from 'node:crypto'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { uint32 } from '../base/bytes.js'
 import type { AppendOnlyFile } from './append-only-file.js'
-import type { SpillFile } from './indexes/spill-file.js'
 
 const LENGTH_BYTES = 4
 /** The number of bytes read ahead when a file is scanned sequentially. */
 const READ_AHEAD_BYTES = 1024 * 1024
 
-export class ListFile implements SpillFile, Iterable<Uint8Array> {
+export class ListFile implements Iterable<Uint8Array> {
   /** The offset of each value's length prefix, followed by the end offset of the last value. */
   readonly #starts = [0]
   readonly #hash = createHash('sha256')

@@ -21,7 +21,9 @@ import { type Checkpoint, CheckpointFiles } from './checkpoint-files.js'
 import { LazyValueStore } from './checkpoint-values.js'
 import { CLOSE_MS, DiskTimeoutError, WRITE_MS, waitBestEffort, withDeadline } from './disk-timeouts.js'
 import { type Head, HeadFile } from './head-file.js'
+import { openIndexes } from './index-file.js'
 import type { RecordReader } from './indexes/archive.js'
+import type { Indexes } from './indexes/indexes.js'
 import type { Store } from './interfaces.js'
 import { deleteLegacyFiles } from './legacy-store-migration.js'
 import { ListFile } from './length-prefixed-list.js'
@@ -161,8 +163,7 @@ export class SignerStore implements Store, RecordReader {
   readonly files: CheckpointFiles
   /** The state of a keyed state machine. */
   readonly values: LazyValueStore
-  /** A temporary file for data that does not fit into memory. It exists until it is closed. */
-  readonly spill: ListFile
+  readonly indexes: Indexes
   readonly #headFile: HeadFile
   /**
    * The checkpoint that replaces the pruned records. The store holds it only until `takeBase` is
@@ -191,7 +192,7 @@ export class SignerStore implements Store, RecordReader {
   ) {
     this.files = new CheckpointFiles(opened.folder, opened.genesis, opened.appendTimeoutMs)
     this.values = new LazyValueStore(opened.folder, { failed: opened.onDamage })
-    this.spill = this.newSpill()
+    this.indexes = openIndexes(opened.folder, (error) => this.onDamagedCache(error))
     this.#headFile = new HeadFile(headPath(opened.folder), false)
     this.#base = base
     this.#summaryFile = base?.summaries.file
@@ -489,7 +490,8 @@ export class SignerStore implements Store, RecordReader {
       // Ignore a failure to delete the owner file, for example in a read-only folder, so that the
       // remaining files and the database are still closed.
       await rm(ownerPath(folder), { force: true }).catch(() => {})
-      for (const file of [this.spill.file, this.#summaryFile]) await file?.close()
+      this.indexes.close()
+      await this.#summaryFile?.close()
       await withDeadline(database.close(), CLOSE_MS, 'closing')
     }
   }

@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert'
 import { type ExecutedIds, IdsInMap, recordExecution } from '../../../src/lib/core/journal/executed-transactions.js'
 import { type Batch, makeBatch, type Transaction } from '../../../src/lib/core/model/transaction.js'
 import { CompactExecutedIds } from '../../../src/lib/storage/indexes/executed-ids.js'
-import { IdTable } from '../../../src/lib/storage/indexes/id-table.js'
+import { Indexes } from '../../../src/lib/storage/indexes/indexes.js'
 import { FAKE } from '../small-cluster.js'
 
 const CLUSTER = 'ab'.repeat(32)
@@ -18,7 +18,7 @@ let sequence = 0
  */
 function both(name: string, run: (executed: ExecutedIds) => void): void {
   test(`${name}, in a map`, () => run(new IdsInMap()))
-  test(`${name}, in flat memory`, () => run(new CompactExecutedIds(new IdTable())))
+  test(`${name}, in flat memory`, () => run(new CompactExecutedIds(new Indexes().newGroup())))
 }
 
 function transaction(nonce: number, expiry: number | null = null): Transaction {
@@ -75,9 +75,9 @@ both('a rollback keeps the transactions of the remaining batches, and transactio
   }
 })
 
-test('a transaction that other signers added to the shared id table does not count as executed', () => {
-  const ids = new IdTable()
-  const [one, other] = [new CompactExecutedIds(ids), new CompactExecutedIds(ids)]
+test('a transaction that another journal added to the shared id table does not count as executed', () => {
+  const indexes = new Indexes()
+  const [one, other] = [new CompactExecutedIds(indexes.newGroup()), new CompactExecutedIds(indexes.newGroup())]
   const batches = [
     batchOf(1, transaction(1), transaction(2)),
     batchOf(1, transaction(2), transaction(3)),

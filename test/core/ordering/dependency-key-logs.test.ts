@@ -10,7 +10,6 @@ import { sha256 } from '../../../src/lib/base/hash.js'
 import { finishSteps } from '../../../src/lib/base/interruptible-computation.js'
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
 import { compactMemory } from '../../../src/lib/storage/indexes/indexes.js'
-import { SpillInMemory } from '../../../src/lib/storage/indexes/spill-file.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { hex, u32, unhex } from '../model/independent-decoder.js'
 
@@ -27,7 +26,7 @@ const steps = fc.array(fc.uniqueArray(fc.constantFrom('a', 'b', 'c', 'é', '😀
 function both(name: string, run: (fresh: (cluster?: string) => KeyLogs) => void): void {
   const forms = {
     'in maps': () => undefined,
-    'in flat memory': () => compactMemory({ spill: new SpillInMemory() }).logs,
+    'in flat memory': () => compactMemory().logs,
   }
   for (const [form, make] of Object.entries(forms))
     test(`${name}, ${form}`, () => run((cluster = CLUSTER) => new KeyLogs(cluster, make())))

@@ -3,12 +3,11 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../../src/lib/base/bytes.js'
 import type { Transaction } from '../../../src/lib/core/model/transaction.js'
-import { RestoredHistory } from '../../../src/lib/execution/restored-history.js'
+import { Outcomes } from '../../../src/lib/execution/transaction-outcomes.js'
 import { API_LIMITS } from '../../../src/lib/node/api/request-validation.js'
 import type { NodeState } from '../../../src/lib/node/api/response-builders.js'
 import { listTransactions } from '../../../src/lib/node/api/serve-transaction-list.js'
-import { IdTable } from '../../../src/lib/storage/indexes/id-table.js'
-import { SpillInMemory } from '../../../src/lib/storage/indexes/spill-file.js'
+import { Indexes } from '../../../src/lib/storage/indexes/indexes.js'
 import { batchOf, cleanUp, honestNode, txIdsOf } from '../subscription-fixture.js'
 
 test.after.each(cleanUp)
@@ -62,15 +61,18 @@ test('one request searches a limited number of transactions, and the next page c
 })
 
 test('paging advances over transactions that a garbage collection has retained', async () => {
-  const batch = batchOf(0, [sent('a'), sent('b'), sent('c')])
+  const batch = batchOf(0, [sent('d'), sent('a'), sent('b'), sent('c')])
   const { state } = await honestNode([batch])
-  const [first, second, third] = batch.txIds
-  const history = new RestoredHistory(new SpillInMemory(), new IdTable(), (number) => entryOf(batch.txIds[number]))
+  const [discarded, first, second, third] = batch.txIds
+  const history = new Outcomes(new Indexes().newGroup(), (number) => entryOf(batch.txIds[number + 1]))
   const entryOf = (txId = '') => ({ type: 'keyless', txId, place: null, expiry: 0, receipt: '{"ok":true}' }) as const
-  for (const txId of batch.txIds) history.add(entryOf(txId))
-  state.executor.garbageCollect(history)
+  for (const txId of batch.txIds.slice(1)) history.restoreEntry(entryOf(txId))
+  const previous = state.executor.outcomes
+  state.executor.replaceHistory(history, state.journal.logs.captureHeights())
+  state.executor.previousOutcomes = previous
   const after = async (txId = '') => (await list(state, `before=${txId}`)).transactions.map((one) => one.txId)
   assert.equal([await after(third), await after(second), await after(first)], [[second, first], [first], []])
+  assert.equal(await after(discarded), [])
 })
 
 test('searches run one at a time, and end when their client is gone', async () => {

@@ -1,139 +1,57 @@
-// not a unit test: it fills large tables
-/**
- * Compares the id table with a Map. Each id keeps its first number, whatever is added later, even
- * if ids share a prefix.
- */
+/** Tables of ids on a disk behave like maps and sets. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { toHex } from '../../../src/lib/base/bytes.js'
+import { bytesOfIds, toHex } from '../../../src/lib/base/bytes.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
-import { IdTable } from '../../../src/lib/storage/indexes/id-table.js'
-import { type SpillFile, SpillInMemory } from '../../../src/lib/storage/indexes/spill-file.js'
+import { SetDigest } from '../../../src/lib/base/set-digest.js'
+import { HashIndex } from '../../../src/lib/storage/indexes/hash-index.js'
+import { Indexes } from '../../../src/lib/storage/indexes/indexes.js'
 import { freshSeed } from '../../fresh-seed.js'
-import { longTest } from '../../long-run.js'
+import { TinyDisk } from './tiny-disk.js'
 
-const seed = String(freshSeed())
+const seed = freshSeed()
 console.log(`id table: seed ${seed}`)
+const random = new SeededRandom(seed)
+const randomIds = (length: number) => Array.from({ length }, () => toHex(random.bytes(32)))
 
-/**
- * `alike` is the length in bytes of the prefix that all ids share. `spill` is the file for older
- * ids.
- */
-function compare(count: number, alike: number, spill?: SpillFile): void {
-  const random = new SeededRandom(`${seed} ${alike}`)
-  const [table, map] = [new IdTable({ spill }), new Map<string, number>()]
-  const beginning = random.bytes(alike)
-  const made = () => toHex(Uint8Array.from([...beginning, ...random.bytes(32 - alike)]))
-  const ids: string[] = []
-  for (let i = 0; i < count; i++) {
-    const old = ids[random.upTo(ids.length + 1)]
-    const id = random.fraction() < 0.3 && old !== undefined ? old : made()
-    ids.push(id)
-    assert.is(table.get(id), map.get(id))
-    if (!map.has(id)) map.set(id, map.size)
-    assert.is(table.add(id), map.get(id))
-    assert.is(table.size, map.size)
-    const other = made()
-    assert.is(table.get(other), map.get(other))
+test('ids are numbered in order of arrival, and an absent id rarely needs the disk', () => {
+  const disk = new TinyDisk(32)
+  const { ids } = new Indexes(disk).newGroup().generation
+  const similar = Array.from({ length: 1000 }, (_, i) => i.toString(16).padStart(64, '0'))
+  const all = [...similar, ...randomIds(30_000)]
+  ids.addAll(bytesOfIds(all.slice(0, 5000)))
+  assert.ok(ids.of(all).every((number, i) => number === i))
+  assert.ok(all.every((id, i) => ids.get(id) === i && ids.idOf(i) === id))
+  for (const text of ['', 'z'.repeat(64), `${all[0]}0`]) assert.is(ids.get(text), undefined)
+  for (const digits of [0, 1, 3, 8, 9, 64]) {
+    const prefix = all[2000]?.slice(0, digits) ?? ''
+    assert.equal(
+      [...ids.beginningWith(prefix)],
+      all.filter((id) => id.startsWith(prefix)),
+    )
   }
-  for (const id of ids) assert.is(table.get(id), map.get(id))
-  for (const [id, number] of map) assert.is(table.idOf(number), id)
-  for (const digits of [0, 1, 6, 8, 9, 63, 64])
-    for (const id of [ids[0] ?? '', ids.at(-1) ?? '', made()]) {
-      const prefix = id.slice(0, digits)
-      assert.equal(
-        [...table.beginningWith(prefix)],
-        [...map.keys()].filter((one) => one.startsWith(prefix)),
-      )
-    }
-}
-
-test('an id table gives the same numbers as a Map, across several chunks of memory', () => compare(5_000, 0))
-
-for (const alike of [4, 8, 29])
-  test(`an id table gives the same numbers as a Map if all ids begin with the same ${alike} bytes`, () =>
-    compare(500, alike))
-
-test('an id table gives the same numbers as a Map even if many ids share a fingerprint and are repeatedly spilled', () => {
-  const spill = new SpillInMemory()
-  let settled = 0
-  const put = spill.put.bind(spill)
-  spill.put = (bytes) => {
-    settled++
-    return put(bytes)
-  }
-  compare(3_500, 8, spill)
-  assert.ok(settled >= 2, String(settled))
+  disk.reads = 0
+  assert.ok(randomIds(2000).every((id) => ids.get(id) === undefined))
+  assert.ok(disk.reads < 300, `${disk.reads} reads`)
 })
 
-longTest(
-  'with more than a million ids the older ids are spilled, and all ids are found, also after a bulk restore',
-  () => {
-    const random = new SeededRandom(seed)
-    const lists = Array.from({ length: 2_600 }, () => random.bytes(32 * 500))
-    const idAt = (number: number) =>
-      toHex(
-        (lists[Math.floor(number / 500)] ?? new Uint8Array()).subarray(32 * (number % 500), 32 * (number % 500) + 32),
-      )
-    for (const isStart of [false, true]) {
-      const table = new IdTable({
-        spill: new SpillInMemory(),
-        secret: Uint32Array.of(random.upTo(2 ** 31), random.upTo(2 ** 31)),
-      })
-      if (isStart) table.open()
-      for (const list of lists) table.addAll(list)
-      table.close()
-      for (let i = 0; i < 2_000; i++) {
-        const number = random.upTo(table.size - 1)
-        assert.is(table.get(idAt(number)), number)
-        assert.is(table.get(toHex(random.bytes(32))), undefined)
-      }
-    }
-  },
-)
-
-test('ids that are added together get the numbers that they would get one by one, in an empty table or not', () => {
-  const random = new SeededRandom(seed)
-  const [table, other] = [new IdTable(), new IdTable()]
-  const batches = Array.from({ length: 40 }, () => random.bytes(32 * 25))
-  const idsOf = (bytes: Uint8Array) => Array.from({ length: 25 }, (_, i) => toHex(bytes.slice(32 * i, 32 * i + 32)))
-  for (let past = 0; past < 2; past++) {
-    table.open()
-    for (const bytes of batches) {
-      const numbers = idsOf(bytes).map((id) => other.add(id))
-      for (const asked of [bytes, bytes, bytes.slice()])
-        if (past > 0 || asked === bytes) assert.equal([...table.addAll(asked)], numbers)
-    }
-    table.close()
-    for (const id of batches.flatMap(idsOf)) assert.is(table.get(id), other.get(id))
-    assert.is(table.get(toHex(random.bytes(32))), undefined)
-    assert.is(table.size, other.size)
-  }
+test('entries with the same fingerprint stay apart on both levels', () => {
+  const index = new HashIndex(new Indexes(new TinyDisk(16)).newGroup(), 1 / 8)
+  const fingerprints = [0, 2 ** 32 - 1, ...Array.from({ length: 998 }, () => random.uint32())]
+  for (let i = 1; i <= 5000; i++) index.add(fingerprints[i % 1000] ?? 0, i)
+  for (let i = 1; i <= 6000; i++)
+    assert.is(
+      index.find(fingerprints[i % 1000] ?? 0, (number) => number === i),
+      i <= 5000 ? i : 0,
+    )
 })
 
-test('an id table never grows all at once, which would block its caller for seconds', () => {
-  const lengths: number[] = []
-  const { Uint32Array: original } = globalThis
-  globalThis.Uint32Array = new Proxy(original, {
-    construct(target, args, made) {
-      if (typeof args[0] === 'number') lengths.push(args[0])
-      return Reflect.construct(target, args, made)
-    },
-  })
-  try {
-    const [table, random] = [new IdTable(), new SeededRandom(seed)]
-    for (let i = 0; i < 50_000; i++) table.add(toHex(random.bytes(32)))
-    assert.is(table.size, 50_000)
-  } finally {
-    globalThis.Uint32Array = original
+test('a set has the same digest on a disk, also with large leaves', () => {
+  const [plain, stored] = [new SetDigest(), new SetDigest(new Indexes(new TinyDisk(8)).newGroup().leaves())]
+  for (const [i, id] of randomIds(1200).entries()) {
+    for (const set of [plain, stored]) set.add(i % 2 === 0 ? id : `ab${i % 4}${id.slice(3)}`)
+    if (i % 11 === 0) assert.is(stored.digest, plain.digest)
   }
-  // The largest allowed allocation is one chunk of ids.
-  assert.ok(Math.max(...lengths) <= 2 ** 14, String(Math.max(...lengths)))
-})
-
-test('an empty id table has no ids', () => {
-  assert.is(new IdTable().get('00'.repeat(32)), undefined)
-  assert.equal([...new IdTable().beginningWith('')], [])
 })
 
 test.run()

@@ -1,28 +1,21 @@
 // not a unit test: it fills large tables
-/**
- * Tests key logs in flat memory: the data that they keep across a restart, and the data that the
- * signers of one process share.
- */
+/** Key logs in tables on a disk behave like key logs in plain maps. */
 import fc from 'fast-check'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { sha256 } from '../../../src/lib/base/hash.js'
-import { finishSteps } from '../../../src/lib/base/interruptible-computation.js'
 import { Journal } from '../../../src/lib/core/journal/journal.js'
 import { snapshotAfterStateSync } from '../../../src/lib/core/journal/snapshot.js'
 import { findKeyAhead, freezeView, isViewTooOld } from '../../../src/lib/core/model/arrival-view.js'
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
 import type { LatestHeads } from '../../../src/lib/core/ordering/storage-for-dependency-key-logs.js'
 import { getSigners } from '../../../src/lib/simulator/signer-keys.js'
-import { compactMemory } from '../../../src/lib/storage/indexes/indexes.js'
-import { compactKeyLogsOf } from '../../../src/lib/storage/indexes/key-logs.js'
-import { KeyTable } from '../../../src/lib/storage/indexes/key-table.js'
-import { SpillInMemory } from '../../../src/lib/storage/indexes/spill-file.js'
+import { compactMemory, Indexes } from '../../../src/lib/storage/indexes/indexes.js'
 import { hex, u32 } from '../../core/model/independent-decoder.js'
 import { FAKE } from '../../core/small-cluster.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { isLongRun, longTest } from '../../long-run.js'
-import { TinyScratch } from './tiny-disk.js'
+import { TinyDisk } from './tiny-disk.js'
 
 const seed = freshSeed()
 console.log(`key logs: seed ${seed}`)
@@ -30,12 +23,7 @@ const RUNS = isLongRun ? 100 : 30
 const CLUSTER = 'ab'.repeat(32)
 const id = (i: number): string => hex(sha256(u32(i)))
 
-/** Logs whose keys are far apart in the table, so that using one key evicts the others. */
-function coldLogs() {
-  const keys = new KeyTable(new TinyScratch().space)
-  for (const key of ['a', 'b', 'c']) keys.of([key, ...Array.from({ length: 63 }, (_, i) => key + i)])
-  return compactMemory({ keys }).logs
-}
+const coldLogs = (disk = new TinyDisk(8)) => compactMemory({ indexes: new Indexes(disk) }).logs
 
 const steps = fc.array(fc.uniqueArray(fc.constantFrom('a', 'b', 'c', 'é', '😀', '～'), { maxLength: 4 }), {
   maxLength: 12,
@@ -44,13 +32,7 @@ const steps = fc.array(fc.uniqueArray(fc.constantFrom('a', 'b', 'c', 'é', '😀
 longTest(
   'the heads of very many entries equal the heads computed for each key separately, wherever the entries are stored',
   () => {
-    const [logs, few] = [
-      new KeyLogs(
-        CLUSTER,
-        compactMemory({ spill: new SpillInMemory(), keys: new KeyTable(new TinyScratch(1024, 1000).space) }).logs,
-      ),
-      new KeyLogs(CLUSTER),
-    ]
+    const [logs, few] = [new KeyLogs(CLUSTER, coldLogs(new TinyDisk(256))), new KeyLogs(CLUSTER)]
     const keys = Array.from({ length: 1000 }, (_, i) => `k${i}`)
     for (let i = 0; i < 700; i++) {
       logs.append(id(i), keys)
@@ -90,11 +72,6 @@ test('heads that were saved before a restart equal the recomputed heads, and so 
       first.headOf('a')
       append(0, told + more, whole)
       append(0, told, second, third)
-      const [heads, marks] = [
-        finishSteps(compactKeyLogsOf(first).exportHeads()),
-        compactKeyLogsOf(first).exportMarks(0),
-      ]
-      compactKeyLogsOf(second).restoreHeads(heads, [marks])
       third.restoreLatestHeads(first.latestHeads() as LatestHeads)
       append(told, told + more, second, third)
       for (let i = 0; i < 20; i++) {
@@ -143,19 +120,19 @@ test('views are compared with flat logs as with plain ones', () => {
 })
 
 test('requesting the heads of very many short logs does not read each entry separately', () => {
-  const scratch = new TinyScratch(64, 20_000)
-  const logs = new KeyLogs(CLUSTER, compactMemory({ keys: new KeyTable(scratch.space) }).logs)
+  const disk = new TinyDisk(64)
+  const logs = new KeyLogs(CLUSTER, coldLogs(disk))
   const keys = Array.from({ length: 10_000 }, (_, i) => `k${i}`)
   for (let i = 0; i < 80; i++) logs.append(id(i), keys.slice(1000 * (i % 10), 1000 * (i % 10) + 1000))
-  scratch.reads = 0
+  disk.reads = 0
   for (const key of keys) logs.headOf(key)
-  assert.ok(scratch.reads < 20_000, `${scratch.reads} reads`)
+  assert.ok(disk.reads < 20_000, `${disk.reads} reads`)
 })
 
 test('batches without keys are found without reading the keys of all other batches', () => {
-  const [records, scratch] = [{ first: 0, durable: 0, recordAt: () => new Uint8Array() }, new TinyScratch(16, 1000)]
+  const [records, disk] = [{ first: 0, durable: 0, recordAt: () => new Uint8Array() }, new TinyDisk(128)]
   const { manifest } = getSigners(FAKE, { n: 1, tolerance: '1/2', deltaMs: 0, fanout: 2, regions: [], timing: {} })
-  const journal = new Journal(manifest, { memory: compactMemory({ records, keys: new KeyTable(scratch.space) }) })
+  const journal = new Journal(manifest, { memory: compactMemory({ records, indexes: new Indexes(disk) }) })
   const keys = Array.from({ length: 1000 }, (_, i) => `k${i}`)
   const past = Array.from({ length: 700 }, (_, i) => ({
     type: 'batch' as const,
@@ -166,21 +143,22 @@ test('batches without keys are found without reading the keys of all other batch
     transactions: { txIds: new Uint8Array() },
   }))
   journal.restore(past, snapshotAfterStateSync({ records: 0, executed: past.length, changes: [] }))
-  scratch.reads = 0
+  disk.reads = 0
   assert.equal(
     journal.keyless(),
     [3, 103, 203, 303, 403, 503, 603].map((i) => id(i)),
   )
-  assert.is(scratch.reads, 0)
+  // One page of positions, and six of ids. The entries of the logs take 2,700 pages.
+  assert.ok(disk.reads <= 7)
 })
 
 test('logs that share a key table behave as if each had its own', () => {
   fc.assert(
     fc.property(steps, steps, (batches, others) => {
-      const table = new KeyTable(new TinyScratch().space)
+      const indexes = new Indexes(new TinyDisk(8))
       const [one, other, alone] = [
-        new KeyLogs(CLUSTER, compactMemory({ keys: table }).logs),
-        new KeyLogs(CLUSTER, compactMemory({ keys: table }).logs),
+        new KeyLogs(CLUSTER, compactMemory({ indexes }).logs),
+        new KeyLogs(CLUSTER, compactMemory({ indexes }).logs),
         new KeyLogs(CLUSTER),
       ]
       for (let i = 0; i < Math.max(batches.length, others.length); i++) {
@@ -196,10 +174,10 @@ test('logs that share a key table behave as if each had its own', () => {
 })
 
 test('logs with different histories compute their own heads for the same batch', () => {
-  const table = new KeyTable()
+  const indexes = new Indexes()
   const [one, other, alone] = [
-    new KeyLogs(CLUSTER, compactMemory({ keys: table }).logs),
-    new KeyLogs(CLUSTER, compactMemory({ keys: table }).logs),
+    new KeyLogs(CLUSTER, compactMemory({ indexes }).logs),
+    new KeyLogs(CLUSTER, compactMemory({ indexes }).logs),
     new KeyLogs(CLUSTER),
   ]
   other.append(id(0), ['a'])

@@ -1,34 +1,39 @@
-/** Scratch space in memory whose caches are so small that almost every use of a key needs a file. */
-import { type ScratchFile, ScratchSpace } from '../../../src/lib/storage/indexes/scratch-space.js'
+/** A disk in memory whose cache is so small that almost every use of a table reads a page. */
+import type { PageDisk } from '../../../src/lib/storage/indexes/page-file.js'
 
-export class TinyScratch {
+export class TinyDisk implements PageDisk {
   reads = 0
   writes = 0
-  isDiskFull = false
-  readonly space: ScratchSpace
+  isFull = false
 
-  constructor(cachedPages = 1, cachedKeys = 2, secret = Uint32Array.of(1, 2)) {
-    this.space = new ScratchSpace({ newFile: () => this.#newFile(), secret, cachedPages, cachedKeys })
+  constructor(
+    readonly cachePages = 2,
+    readonly pages = new Map<number, Uint32Array>(),
+  ) {}
+
+  /** Returns the disk as a process that is killed now leaves it. */
+  copy(): TinyDisk {
+    return new TinyDisk(this.cachePages, new Map(this.pages))
   }
 
-  #newFile(): ScratchFile {
-    let content = new Uint8Array()
-    return {
-      read: (position, bytes) => {
-        this.reads++
-        bytes.fill(0).set(content.subarray(position, position + bytes.length))
-      },
-      write: (position, bytes) => {
-        if (this.isDiskFull) return false
-        this.writes++
-        if (position + bytes.length > content.length) {
-          const larger = new Uint8Array(2 * (position + bytes.length))
-          larger.set(content)
-          content = larger
-        }
-        content.set(bytes, position)
-        return true
-      },
-    }
+  read(position: number, words: Uint32Array): void {
+    this.reads++
+    words.set(this.pages.get(position) ?? this.fail(new Error('no such page')))
   }
+
+  write(position: number, words: Uint32Array): void {
+    if (this.isFull) throw new Error('the disk is full')
+    this.writes++
+    this.pages.set(position, words.slice())
+  }
+
+  async sync(length: number): Promise<void> {
+    for (const position of this.pages.keys()) if (position >= length) this.pages.delete(position)
+  }
+
+  fail(cause: unknown): never {
+    throw cause
+  }
+
+  close(): void {}
 }

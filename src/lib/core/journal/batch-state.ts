@@ -64,16 +64,6 @@ export function batchIdIn(record: BatchStateRecord): Id {
   return 'order' in record ? record.order.batchId : record.certificate.batchId
 }
 
-/** The signer that proposed a batch, and whether the batch was committed on the fast path. */
-export interface BatchHead {
-  initiator: number
-  isFast: boolean
-}
-
-export function headOf({ batch, committed }: KnownBatch): BatchHead {
-  return { initiator: batch.initiator, isFast: committed?.certificate.type === 'fast' }
-}
-
 /** Applies a record to a batch's state. `decided` derives the value that a certificate commits. */
 export function applyToBatch(
   known: KnownBatch,

@@ -1,7 +1,6 @@
 /**
- * Holds the state of each batch that has arrived, in memory until the batch is pruned. Long-running
- * processes use `lib/storage/indexes/archived-batches.ts` instead, which reloads old batches from
- * their stored records.
+ * Holds the state of each batch that has arrived, in memory until the batch is pruned. Nodes use
+ * `storage/indexes/archived-batches.ts` instead, which reloads old batches from their records.
  */
 import type { Id } from '../../base/bytes.js'
 import { invariant } from '../../base/errors.js'
@@ -9,11 +8,13 @@ import type { Certificate } from '../model/certificate.js'
 import type { Batch } from '../model/transaction.js'
 import type { Value } from '../model/vote-tally.js'
 import type { KeyLogs } from '../ordering/dependency-key-logs.js'
-import { type BatchHead, headOf, type KnownBatch } from './batch-state.js'
+import type { Tables } from '../ordering/tables.js'
+import type { KnownBatch } from './batch-state.js'
 
 /** The dependencies that a journal passes to its table of batches. */
 export interface KnownBatchesOptions {
   clusterId: Id
+  tables: Tables
   /**
    * Returns the journal's per-key logs of executed batches. This is a function because a rollback
    * or garbage collection replaces the logs with a new object.
@@ -50,36 +51,10 @@ export class KnownBatches {
     return this.inMemory.get(batchId)
   }
 
-  /**
-   * Adds the number of a newly stored record to the list of records about a batch, and returns the
-   * batch's state.
-   */
-  noteRecord(batchId: Id, number: number): KnownBatch {
-    const known = this.getExisting(batchId)
-    known.records?.push(number)
-    return known
-  }
-
-  /** Registers an executed batch whose records are on disk. Only subclasses support this. */
-  restore(_position: number, _head: BatchHead, _records: readonly number[]): void {
-    invariant(false, 'only a batch table that can reload records restores unpruned batches')
-  }
-
-  /** Returns the root signer and certificate type of a batch that is not pruned. */
-  headOf(batchId: Id): BatchHead | undefined {
-    const known = this.inMemory.get(batchId)
-    return known && headOf(known)
-  }
-
-  /**
-   * Removes an executed batch and returns its root signer and certificate type. All earlier batches
-   * must already be pruned.
-   */
-  prune(batchId: Id): BatchHead {
-    const head = this.headOf(batchId)
-    invariant(head, `batch ${batchId} is executed, and not pruned`)
-    this.inMemory.delete(batchId)
-    return head
+  /** Removes the first `executed` batches of the logs. */
+  prune(executed: number, logs: KeyLogs): void {
+    for (const batchId of this.inMemory.keys())
+      if ((logs.positionOf(batchId) ?? executed) < executed) this.inMemory.delete(batchId)
   }
 
   /**

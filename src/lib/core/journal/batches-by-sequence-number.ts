@@ -3,12 +3,14 @@
  * with each number, and which number each root signer is expected to use next.
  */
 import type { Id } from '../../base/bytes.js'
+import { getOrAdd } from '../../base/collections.js'
 import type { ExecutedWatermark } from '../model/executed-batches-watermark.js'
 import type { Batch } from '../model/transaction.js'
+import type { Numbers, Tables } from '../ordering/tables.js'
 
 /**
- * The largest gap in a signer's batch sequence numbers that the arrays in `#executed` may span. A
- * batch that follows a larger gap is kept in the map `#first` instead, so that a signer cannot
+ * The largest gap in a signer's batch sequence numbers that a list in `#lists` may span. A
+ * batch that follows a larger gap is kept in `#first` instead, so that a signer cannot
  * waste memory by skipping numbers.
  */
 const MAX_SEQUENCE_GAP = 1024
@@ -19,12 +21,22 @@ export class SequenceIndex {
   /** The next expected sequence number, by epoch and root signer. */
   readonly #next = new Map<string, number>()
   /** The ids of unexecuted batches, by epoch, root signer and sequence number. */
-  readonly #first = new Map<string, Id>()
+  readonly #first: Record<string, Id>
   /**
-   * By epoch and root signer, an array indexed by sequence number. Each element is the batch's
-   * execution position plus 1, or 0 if it is not executed.
+   * By epoch and root signer, a list with an element for each sequence number from the one in
+   * `#starts` on: the batch's execution position plus 1, or 0 if it is not executed.
    */
-  readonly #executed = new Map<string, number[]>()
+  readonly #lists = new Map<string, Numbers>()
+  readonly #starts: Record<string, number>
+
+  constructor(private readonly tables: Tables) {
+    this.#first = tables.group('first').state({})
+    this.#starts = tables.group('starts').state({})
+  }
+
+  #listOf(key: string): Numbers {
+    return getOrAdd(this.#lists, key, () => this.tables.group(key).numbers('positions'))
+  }
 
   /** Returns one more than the highest sequence number received from a root signer. */
   next(epoch: number, initiator: number): number {
@@ -37,8 +49,10 @@ export class SequenceIndex {
    */
   first(numbered: SequencedBatch): Id | number | undefined {
     const { epoch, initiator, sequence } = numbered
-    const after = this.#executed.get(`${epoch}/${initiator}`)?.[sequence] ?? 0
-    return after > 0 ? after - 1 : this.#first.get(mapKeyOf(numbered))
+    const key = `${epoch}/${initiator}`
+    const start = this.#starts[key]
+    const after = start === undefined ? 0 : this.#listOf(key).at(sequence - start)
+    return after > 0 ? after - 1 : this.#first[mapKeyOf(numbered)]
   }
 
   /**
@@ -47,14 +61,16 @@ export class SequenceIndex {
    * other batch as its id.
    */
   *outside(reached: ExecutedWatermark): Iterable<Id | number> {
-    for (const [key, executed] of this.#executed) {
+    for (const [key, start] of Object.entries(this.#starts)) {
       const [epoch = 0, initiator = 0] = key.split('/').map(Number)
-      const bounds =
-        epoch < reached.epoch ? [executed.length] : epoch === reached.epoch ? reached.boundsOf(initiator) : [0]
-      for (let i = 0; i < bounds.length; i += 2)
-        for (const after of executed.slice(bounds[i] ?? 0, bounds[i + 1])) if (after > 0) yield after - 1
+      if (epoch < reached.epoch) continue
+      const [list, bounds] = [this.#listOf(key), epoch === reached.epoch ? reached.boundsOf(initiator) : [0]]
+      for (let i = 0; i < bounds.length; i += 2) {
+        const end = Math.min(list.length, (bounds[i + 1] ?? Number.POSITIVE_INFINITY) - start)
+        for (let at = Math.max(0, (bounds[i] ?? 0) - start); at < end; at++) if (list.at(at) > 0) yield list.at(at) - 1
+      }
     }
-    for (const [key, batchId] of this.#first) {
+    for (const [key, batchId] of Object.entries(this.#first)) {
       const [epoch = 0, initiator = 0, sequence = 0] = key.split('/').map(Number)
       if (!reached.has({ epoch, initiator, sequence })) yield batchId
     }
@@ -68,38 +84,45 @@ export class SequenceIndex {
   markArrived(batch: SequencedBatch & Pick<Batch, 'id'>): void {
     const { epoch, initiator, sequence } = batch
     this.#next.set(`${epoch}/${initiator}`, Math.max(this.next(epoch, initiator), sequence + 1))
-    if (this.first(batch) === undefined) this.#first.set(mapKeyOf(batch), batch.id)
+    if (this.first(batch) === undefined) this.#first[mapKeyOf(batch)] = batch.id
   }
 
   /** Replaces the id of an executed batch with its execution position. */
   markExecuted(batch: SequencedBatch & Pick<Batch, 'id'>, position: number): void {
     const { epoch, initiator, sequence } = batch
-    const executed = this.#executed.get(`${epoch}/${initiator}`) ?? []
-    // Do not grow the array across a large gap in sequence numbers, because a signer could then
-    // waste this node's memory by skipping numbers.
-    if (this.#first.get(mapKeyOf(batch)) !== batch.id || sequence > executed.length + MAX_SEQUENCE_GAP) return
-    this.#executed.set(`${epoch}/${initiator}`, executed)
-    executed[sequence] = position + 1
-    this.#first.delete(mapKeyOf(batch))
+    if (this.#first[mapKeyOf(batch)] !== batch.id) return
+    const key = `${epoch}/${initiator}`
+    // A node that starts from a snapshot sees high numbers first.
+    this.#starts[key] ??= Math.max(0, sequence - MAX_SEQUENCE_GAP)
+    const [list, index] = [this.#listOf(key), sequence - this.#starts[key]]
+    if (index < 0 || index > list.length + MAX_SEQUENCE_GAP) return
+    list.put(index, position + 1)
+    delete this.#first[mapKeyOf(batch)]
   }
 
   /** Marks a batch as unexecuted again after a rollback. */
   markRolledBack(batch: SequencedBatch & Pick<Batch, 'id'>): void {
     const { epoch, initiator, sequence } = batch
-    const executed = this.#executed.get(`${epoch}/${initiator}`)
-    if (executed?.[sequence]) executed[sequence] = 0
+    const key = `${epoch}/${initiator}`
+    if (typeof this.first(batch) === 'number') this.#listOf(key).put(sequence - (this.#starts[key] ?? 0), 0)
     this.markArrived(batch)
   }
 
   /** Removes the ids of pruned batches. Their sequence numbers remain used. */
   dropPruned(isPruned: (batchId: Id) => boolean): void {
-    for (const [key, batchId] of this.#first) if (isPruned(batchId)) this.#first.delete(key)
+    for (const [key, batchId] of Object.entries(this.#first)) if (isPruned(batchId)) delete this.#first[key]
   }
 
   /** Removes all entries of the epochs before this one. */
   dropEpochsBefore(epoch: number): void {
-    for (const numbered of [this.#next, this.#first, this.#executed])
-      for (const key of numbered.keys()) if (Number.parseInt(key, 10) < epoch) numbered.delete(key)
+    const isOld = (key: string) => Number.parseInt(key, 10) < epoch
+    for (const key of Object.keys(this.#first).filter(isOld)) delete this.#first[key]
+    for (const key of [...this.#next.keys()].filter(isOld)) {
+      this.#next.delete(key)
+      this.#lists.delete(key)
+      delete this.#starts[key]
+      this.tables.group(key).drop()
+    }
   }
 
   /** The next sequence number of each root signer, in the form stored in a snapshot. */

@@ -5,7 +5,7 @@
 import { type Id, toHex } from '../../base/bytes.js'
 import type { SkipReason } from '../events-and-effects.js'
 import type { Batch } from '../model/transaction.js'
-import type { LoggedTime } from '../ordering/dependency-key-logs.js'
+import type { LoggedTime } from '../ordering/execution-order.js'
 
 const ID_BYTES = 32
 

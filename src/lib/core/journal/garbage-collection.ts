@@ -5,17 +5,17 @@
  */
 import { concat, type Id } from '../../base/bytes.js'
 import { inChunks } from '../../base/collections.js'
+import { LIMITS } from '../model/protocol-limits.js'
+import { decodeReconfiguration } from '../model/reconfiguration.js'
+import { KeyLogs, type RestartRule } from '../ordering/dependency-key-logs.js'
+import { readSortedHeads } from '../ordering/order-digest.js'
+import { HEAD_BYTES } from '../ordering/storage-for-dependency-key-logs.js'
 import type { KnownBatch } from './batch-state.js'
 import type { Epochs } from './epochs.js'
 import type { ExecutedIds } from './executed-transactions.js'
 import type { EntrySummary, HistoryEntry } from './execution-history-entries.js'
 import { applyHistoryEntry } from './journal.js'
 import { type JournalMemory, PLAIN_MEMORY } from './storage-interfaces.js'
-import { LIMITS } from '../model/protocol-limits.js'
-import { decodeReconfiguration } from '../model/reconfiguration.js'
-import { KeyLogs, type RestartRule } from '../ordering/dependency-key-logs.js'
-import { readSortedHeads } from '../ordering/order-digest.js'
-import { HEAD_BYTES } from '../ordering/storage-for-dependency-key-logs.js'
 
 /**
  * The garbage-collection horizon: the start of an epoch before which all history may be discarded.
@@ -112,6 +112,6 @@ export class CompactedJournal {
     const [batchId = ''] = journal.logs.from(position, position + 1)
     const time = journal.logs.loggedTimeOf(batchId)
     if (!time.untimely) this.executedIds.add(journal.get(batchId)?.batch.txIds ?? [], position)
-    this.logs.append(batchId, journal.logs.keysOf(batchId), time)
+    this.logs.copyFrom(journal.logs, position + 1)
   }
 }

@@ -5,6 +5,7 @@
  */
 import type { Id } from '../../base/bytes.js'
 import { invariant, unreachable } from '../../base/errors.js'
+import type { SetDigest } from '../../base/set-digest.js'
 import type { ExecutedBatch } from '../events-and-effects.js'
 import { type ArrivalView, freezeView, type Heights, idsAbove } from '../model/arrival-view.js'
 import { timestampMsOf } from '../model/batch-time.js'
@@ -20,10 +21,11 @@ import type { Batch, BatchSummary, Transaction } from '../model/transaction.js'
 import type { Value } from '../model/vote-tally.js'
 import type { DurableRecord } from '../model/write-ahead-log-records.js'
 import { KeyLogs } from '../ordering/dependency-key-logs.js'
-import { ExecutedBatchesDigest } from '../ordering/digest-of-executed-batches.js'
+import type { BatchOrigin } from '../ordering/execution-order.js'
 import { ExecutionScheduler, type WaitingFor } from '../ordering/execution-scheduler.js'
 import { executionTimeOf, ownTimeOf, transactionTimesOf } from '../ordering/execution-time.js'
 import { PendingBatches } from '../ordering/pending-batches.js'
+import type { Tables } from '../ordering/tables.js'
 import { ALL_RULES, type Rules } from '../rules-that-tests-can-disable.js'
 import { applyToBatch, type BatchStateRecord, batchIdIn, type KnownBatch } from './batch-state.js'
 import type { KnownBatches } from './batch-table.js'
@@ -35,6 +37,18 @@ import type { Snapshot } from './snapshot.js'
 import { type JournalMemory, PLAIN_MEMORY } from './storage-interfaces.js'
 
 const ID_BYTES = 32
+/**
+ * The most batches that one certificate adds to the digest of the executed set. Many are
+ * outstanding after the logs were rebuilt.
+ */
+const BATCHES_PER_DIGEST_UPDATE = 8
+
+/** The tables that hold a journal's history. */
+export interface JournalTables {
+  own: Tables
+  logs: Tables
+  executedIds: ExecutedIds
+}
 
 export interface JournalOptions {
   rules?: Rules
@@ -52,6 +66,7 @@ export function applyHistoryEntry(entry: EntrySummary, { logs, executedIds }: Ex
   switch (entry.type) {
     case 'batch':
       executedIds.restore(entry.transactions.txIds, logs.count)
+      logs.order.setOrigin(logs.count, entry)
       return logs.append(entry.id, entry.keys, entry)
     case 'keyless':
       return void executedIds.add([entry.txId], logs.positionOf(entry.place?.batchId ?? '') ?? null)
@@ -75,21 +90,20 @@ export class Journal {
   readonly epochs: Epochs
   readonly #rules: Rules
   /** The batches that have arrived and are not pruned. */
-  readonly batches: KnownBatches
+  batches: KnownBatches
   /** The number of records applied so far, including pruned ones. */
   #recordCount = 0
   #pending: PendingBatches
   readonly #undecided = new Set<Id>()
   /** The batch id of the executed reconfiguration that ends the current epoch, if there is one. */
   closingReconfiguration: Id | undefined
-  readonly #sequences = new SequenceIndex()
+  #tables: Tables
+  #sequences: SequenceIndex
   #executedIds: ExecutedIds
-  /** Summaries of the pruned batches, which are a prefix of `logs.executed`. */
-  readonly #prunedBatches = new Map<Id, { initiator: number; isFast: boolean | null }>()
+  #counts: { pruned: number; stateSynced: number }
   #execution: ExecutionScheduler
   /** With fair order, the times of the batches that the current record has appended to the logs. */
   readonly #transactionTimes = new Map<Id, number[] | undefined>()
-  readonly #executedDigest = new ExecutedBatchesDigest()
   /** Whether the operator has ever acknowledged that this signer lost records. */
   hasRejoined = false
   /**
@@ -97,12 +111,6 @@ export class Journal {
    * recovered its earlier signed statements from the other signers.
    */
   isRecoveringState = false
-  /**
-   * The number of batches at the start of the log that this signer obtained by state sync. For
-   * these batches it knows neither the sequence numbers nor its own earlier statements, because
-   * snapshots do not contain them.
-   */
-  stateSyncedCount = 0
   /**
    * The batches that were undecided when this signer recovered from state loss, and for which no
    * vote of this signer was recovered.
@@ -119,12 +127,38 @@ export class Journal {
     this.logs = new KeyLogs(manifest.clusterId, memory.logs, this.epochs)
     this.#pending = new PendingBatches(rules.changesConflict)
     this.#executedIds = memory.executedIds()
-    this.batches = memory.batches({
-      clusterId: manifest.clusterId,
+    this.#tables = memory.tables()
+    this.#counts = this.#tables.state({ pruned: 0, stateSynced: 0 })
+    this.#sequences = new SequenceIndex(this.#tables.group('sequences'))
+    this.batches = this.#openBatches()
+    this.#execution = this.#newExecution()
+  }
+
+  get tables(): JournalTables {
+    return { own: this.#tables, logs: this.logs.tables, executedIds: this.#executedIds }
+  }
+
+  /**
+   * Gives an empty journal the tables that were saved together with a snapshot. Call `restore`
+   * next, with that snapshot and no history.
+   */
+  reopen({ own, logs, executedIds }: JournalTables): void {
+    this.logs = new KeyLogs(this.manifest.clusterId, this.options.memory?.logs, this.epochs, logs)
+    this.#executedIds = executedIds
+    this.#tables = own
+    this.#counts = own.state(this.#counts)
+    this.#sequences = new SequenceIndex(own.group('sequences'))
+    this.batches = this.#openBatches()
+    this.#execution = this.#newExecution()
+  }
+
+  #openBatches(): KnownBatches {
+    return (this.options.memory ?? PLAIN_MEMORY).batches({
+      clusterId: this.manifest.clusterId,
+      tables: this.#tables.group('batches'),
       logs: () => this.logs,
       valueIn: (known, certificate) => this.#valueOf(known, certificate),
     })
-    this.#execution = this.#newExecution()
   }
 
   #newExecution(): ExecutionScheduler {
@@ -239,13 +273,23 @@ export class Journal {
    * Returns the summary that remains of a pruned batch, or undefined if the batch is not pruned.
    * The batch's keys and log positions are kept in the key logs.
    */
-  prunedBatchOf(batchId: Id): { initiator: number; isFast: boolean | null } | undefined {
-    return this.#prunedBatches.get(batchId)
+  prunedBatchOf(batchId: Id): BatchOrigin | undefined {
+    const position = this.logs.positionOf(batchId) ?? this.pruned
+    return position < this.pruned ? this.logs.order.originAt(position) : undefined
+  }
+
+  /**
+   * The number of batches at the start of the log that this signer obtained by state sync. For
+   * these batches it knows neither the sequence numbers nor its own earlier statements, because
+   * snapshots do not contain them.
+   */
+  get stateSyncedCount(): number {
+    return this.#counts.stateSynced
   }
 
   /** The number of pruned batches. They form a prefix of the execution order. */
   get pruned(): number {
-    return this.logs.first + this.#prunedBatches.size
+    return Math.max(this.logs.first, this.#counts.pruned)
   }
 
   /** Whether a batch has arrived, even if it has since been pruned. */
@@ -262,8 +306,8 @@ export class Journal {
   summaryOf(batchId: Id): BatchSummary | undefined {
     const known = this.batches.inMemory.get(batchId)
     if (known) return known.batch
-    const pruned = this.#prunedBatches.get(batchId) ?? this.batches.headOf(batchId)
-    return pruned && { id: batchId, initiator: pruned.initiator, keys: this.logs.keysOf(batchId) }
+    const origin = this.logs.order.originAt(this.logs.positionOf(batchId) ?? -1)
+    return origin && { id: batchId, initiator: origin.initiator, keys: this.logs.keysOf(batchId) }
   }
 
   isExecuted(batchId: Id): boolean {
@@ -317,8 +361,20 @@ export class Journal {
 
   /** Identifies the set of batches that this node has executed. */
   get executedSet(): ExecutedSet {
-    const digest = this.#executedDigest.read(this.logs, this.epochStartPosition)
+    const { digest } = this.#extendExecutedSet(Number.POSITIVE_INFINITY)
     return { epoch: this.manifest.epoch, executed: this.logs.count, digest }
+  }
+
+  /**
+   * Adds at most `limit` batches to the set of those executed in this epoch (protocol/epochs.md,
+   * *Stable batches*). It grows with every batch, so that closing a long epoch causes no pause.
+   */
+  #extendExecutedSet(limit: number): SetDigest {
+    const [{ executedSet, count }, start] = [this.logs, this.epochStartPosition]
+    if (executedSet.start !== start) executedSet.startAt(start)
+    const end = Math.min(count, executedSet.next + limit)
+    while (executedSet.next < end) executedSet.add(this.logs.idAt(executedSet.next))
+    return executedSet.set
   }
 
   /**
@@ -341,7 +397,7 @@ export class Journal {
 
   /** Returns the batches of the current epoch that are executed and have no dependency keys. */
   keyless(): Id[] {
-    return this.logs.keylessFrom(this.epochStartPosition)
+    return this.logs.order.keylessFrom(this.epochStartPosition)
   }
 
   /** The number of batches executed before the current epoch, which is the same at every signer. */
@@ -373,7 +429,7 @@ export class Journal {
    */
   bySequence(initiator: number, sequence: number): Id | undefined {
     const first = this.#sequences.first({ epoch: this.manifest.epoch, initiator, sequence })
-    return typeof first === 'number' ? this.logs.from(first, first + 1)[0] : first
+    return typeof first === 'number' ? this.logs.idAt(first) : first
   }
 
   /**
@@ -382,21 +438,13 @@ export class Journal {
    */
   *executedOutside(reached: ExecutedWatermark): Iterable<Id> {
     for (const one of this.#sequences.outside(reached)) {
-      const batchId = typeof one === 'number' ? this.logs.from(one, one + 1)[0] : one
+      const batchId = typeof one === 'number' ? this.logs.idAt(one) : one
       if (batchId !== undefined && this.isExecuted(batchId)) yield batchId
     }
   }
 
   hasExecuted(txId: Id): boolean {
     return this.#executedIds.has(txId)
-  }
-
-  /**
-   * Whether this batch arrived before any other batch with the same proposer and sequence number.
-   */
-  isFirstOfSequence(batch: Pick<Batch, 'id' | 'epoch' | 'initiator' | 'sequence'>): boolean {
-    const first = this.#sequences.first(batch)
-    return first === batch.id || first === this.logs.positionOf(batch.id)
   }
 
   /**
@@ -434,19 +482,10 @@ export class Journal {
     // The epochs come first, because they tell the key logs where to restart.
     for (const reconfiguration of reconfigurations) this.epochs.begin(reconfiguration)
     for (const entry of history) {
-      const position = this.logs.count
       applyHistoryEntry(entry, { logs: this.logs, executedIds: this.#executedIds })
       if (entry.isFromStateSync || (entry.type === 'batch' && entry.isFast === null))
-        this.stateSyncedCount = this.logs.count
-      if (entry.type !== 'batch') continue
-      const { id, initiator, isFast, unprunedRecords } = entry
-      if (unprunedRecords) {
-        this.batches.restore(position, { initiator, isFast: isFast === true }, unprunedRecords.records)
-        if (unprunedRecords.sequence === null) continue
-        const numbered = { id, epoch: unprunedRecords.epoch, initiator, sequence: unprunedRecords.sequence }
-        this.#sequences.markArrived(numbered)
-        this.#sequences.markExecuted(numbered, position)
-      } else this.#prunedBatches.set(id, { initiator, isFast })
+        this.#counts.stateSynced = this.logs.count
+      this.#counts.pruned = this.logs.count
     }
     invariant(this.logs.count === executed, 'the length of the restored history matches the snapshot')
     this.epochs.dropCollected((batchId) => !this.isExecuted(batchId))
@@ -485,7 +524,6 @@ export class Journal {
     this.#beginLogs(logs)
     this.#executedIds = executedIds
     this.#execution = this.#newExecution()
-    for (const batchId of this.#prunedBatches.keys()) if (!this.isExecuted(batchId)) this.#prunedBatches.delete(batchId)
     this.#discardAbandonedBatches()
     this.epochs.dropCollected((batchId) => !this.isExecuted(batchId))
   }
@@ -516,9 +554,11 @@ export class Journal {
    * are kept. Returns the number of newly pruned batches.
    */
   prune(executed: number): number {
-    const pruned = this.logs.from(this.pruned, executed)
-    for (const batchId of pruned) this.#prunedBatches.set(batchId, this.batches.prune(batchId))
-    return pruned.length
+    const count = Math.min(executed, this.logs.count) - this.pruned
+    if (count <= 0) return 0
+    this.#counts.pruned = this.pruned + count
+    this.batches.prune(this.pruned, this.logs)
+    return count
   }
 
   /**
@@ -527,7 +567,7 @@ export class Journal {
    * not pruned.
    */
   prepareRecordDeletion(first: number, open: Iterable<Id>): void {
-    this.#sequences.dropPruned((batchId) => this.#prunedBatches.has(batchId))
+    this.#sequences.dropPruned((batchId) => this.prunedBatchOf(batchId) !== undefined)
     this.batches.prepareRecordDeletion(first, open)
   }
 
@@ -535,15 +575,12 @@ export class Journal {
   copyPrunedHistory(): Journal {
     const journal = new Journal(this.epochs.first, this.options)
     journal.#recordCount = this.#recordCount
-    journal.stateSyncedCount = this.stateSyncedCount
+    Object.assign(journal.#counts, this.#counts)
     journal.logs = this.logs.emptyCopy(journal.epochs)
     journal.#execution = journal.#newExecution()
     for (const reconfiguration of this.epochs.reconfigurations)
       if ((this.logs.positionOf(reconfiguration.batchId) ?? 0) < this.pruned) journal.epochs.begin(reconfiguration)
-    for (const [batchId, summary] of this.#prunedBatches) {
-      journal.logs.append(batchId, this.summaryOf(batchId)?.keys ?? [], this.logs.loggedTimeOf(batchId))
-      journal.#prunedBatches.set(batchId, summary)
-    }
+    journal.logs.copyFrom(this.logs, this.pruned)
     journal.#beginLogs(journal.logs)
     journal.#executedIds = this.#executedIds.upTo(this.pruned)
     return journal
@@ -574,8 +611,9 @@ export class Journal {
     const batchId = batchIdIn(record)
     // Ignore a record about a pruned batch. Such a record can follow the snapshot if this signer
     // wrote it while helping other signers to finalize the batch.
-    if (this.#prunedBatches.has(batchId)) return []
-    const known = this.batches.noteRecord(batchId, number)
+    if (this.prunedBatchOf(batchId)) return []
+    const known = this.batches.getExisting(batchId)
+    known.records?.push(number)
     if (record.type === 'certificate' && known.committed) return []
     applyToBatch(known, record, (_, certificate) => ({ certificate, value: this.#valueOf(known, certificate) }))
     if (record.type === 'vote' || record.type === 'certificate') this.#unvoted.delete(batchId)
@@ -588,7 +626,7 @@ export class Journal {
     if (record.type !== 'certificate') return []
     this.#undecided.delete(batchId)
     const executed = this.#execution.commit(batchId).map((id) => this.#executed(id))
-    this.#executedDigest.update(this.logs, this.epochStartPosition)
+    this.#extendExecutedSet(BATCHES_PER_DIGEST_UPDATE).hash(() => false)
     return this.fences.length > 0 ? [...executed, ...this.#executeFenceIfDue()] : executed
   }
 
@@ -617,15 +655,13 @@ export class Journal {
       const known = this.batches.reload(batchId)
       if (known) this.#sequences.markRolledBack(known.batch)
     }
-    const logs = this.logs.emptyCopy()
-    const validIds = new Set(this.logs.from(0, Math.max(count, this.pruned)))
-    for (const batchId of validIds)
-      logs.append(batchId, this.summaryOf(batchId)?.keys ?? [], this.logs.loggedTimeOf(batchId))
+    const logs = this.logs.emptyCopy().copyFrom(this.logs, Math.max(count, this.pruned))
+    const isValid = (batchId: Id) => logs.positionOf(batchId) !== undefined
     for (const known of this.batches.inMemory.values()) {
       const { frozen, batch, vote } = known
       if (vote) continue
       const history = this.historyOf(batch)
-      const isUndone = (batchId: Id | undefined) => batchId !== undefined && !validIds.has(batchId)
+      const isUndone = (batchId: Id | undefined) => batchId !== undefined && !isValid(batchId)
       const heights = new Map<string, number>()
       for (const [key, frozenHeight] of frozen.heights) {
         let height = Math.min(frozenHeight, history.heightOf(key))
@@ -638,10 +674,9 @@ export class Journal {
     this.logs = logs
     // A reconfiguration that is not found in the logs was garbage-collected. Keep it, because it is
     // older than every batch that can be rolled back.
-    this.epochs.rollBackTo((batchId) => validIds.has(batchId) || before.positionOf(batchId) === undefined)
+    this.epochs.rollBackTo((batchId) => isValid(batchId) || before.positionOf(batchId) === undefined)
     this.#beginLogs(logs)
-    if (this.closingReconfiguration && !validIds.has(this.closingReconfiguration))
-      this.closingReconfiguration = undefined
+    if (this.closingReconfiguration && !isValid(this.closingReconfiguration)) this.closingReconfiguration = undefined
     this.#execution = this.#newExecution()
     this.#executedIds = this.#executedIds.upTo(logs.count)
     this.#rebuildPending((known) => {
@@ -708,6 +743,7 @@ export class Journal {
     const position = this.logs.positionOf(batchId)
     invariant(position !== undefined, 'an executed batch has a position in the logs')
     this.#sequences.markExecuted(batch, position)
+    this.logs.order.setOrigin(position, { initiator: batch.initiator, isFast: committed.certificate.type === 'fast' })
     const time = this.logs.loggedTimeOf(batchId)
     const skipped = recordExecution(this.#executedIds, batch, position, this.epochs.renewedAt, time)
     const heights = this.logs.heightsOf(batchId) ?? new Map<string, number>()

@@ -15,9 +15,12 @@ import type { Heights } from '../model/arrival-view.js'
 import type { History } from '../model/dependency-key-log-interface.js'
 import { isReconfiguration, isVersion1Reconfiguration } from '../model/dependency-keys.js'
 import { computeEarlierState, type EarlierLogState } from './digest-for-log-verification.js'
+import { ExecutionOrder, type LoggedTime } from './execution-order.js'
 import { LogSegment } from './key-log-segment.js'
+import { RangeDigest } from './range-digest.js'
 import { type CapturedHeights, LogsAcrossRestarts } from './read-key-logs-across-epochs.js'
-import { type LatestHeads, type LogStore, LogsInMaps, type MakeLogStore } from './storage-for-dependency-key-logs.js'
+import type { LatestHeads, LogStore } from './storage-for-dependency-key-logs.js'
+import { PLAIN_TABLES, type Tables } from './tables.js'
 
 /**
  * Tells whether the logs restart after a reconfiguration. Without an id, or for a reconfiguration
@@ -27,11 +30,14 @@ export interface RestartRule {
   restartsLogsAfter(reconfigurationId?: Id): boolean
 }
 
-/** What the logs keep about the time of a batch. It is empty in a cluster without a time bound. */
-export interface LoggedTime {
-  /** The execution time in Unix milliseconds (protocol/time.md). */
-  timeMs?: number | undefined
-  untimely?: true | undefined
+interface LogsState {
+  /** The arguments of `beginAtRestart` and `startAtHorizon`. */
+  digestBefore?: Id
+  horizon?: { reconfigurationId: Id; digest: Id; timeMs: number | undefined }
+  latestTimeMs: number
+  epochStartTimeMs: number
+  /** The bytes of `executedDigest`. */
+  digest: number[]
 }
 
 const NEVER_RESTART: RestartRule = { restartsLogsAfter: () => false }
@@ -52,19 +58,23 @@ const MAX_EARLIER_STATES = 8
  * enough for about a hundred large batches.
  */
 const MAX_CACHED_HEIGHTS = 64 * 1024
+/** The memory of a cached batch without its pairs, in the same unit. */
+const HEIGHTS_PER_CACHED_BATCH = 16
 
 export class KeyLogs implements History {
   /** The retained segments of the logs, oldest first. Batches are appended to the last one. */
-  readonly #segments: LogSegment[]
+  readonly #segments: LogSegment[] = []
   /**
    * The segment that consensus sees. It is the last one, except from the execution of a
    * reconfiguration until the next epoch begins.
    */
   #current: LogSegment
   readonly acrossRestarts: LogsAcrossRestarts
-  readonly #positions = new Map<Id, number>()
-  /** The positions in the execution order of the batches that have no dependency keys. */
-  readonly #keyless: number[] = []
+  readonly order: ExecutionOrder
+  /** The sets behind `Journal.executedSet` and `EpochOrderDigest`, which extend them. */
+  readonly executedSet: RangeDigest
+  readonly orderSet: RangeDigest
+  readonly #state: LogsState
   /** The number of batches executed before the current epoch (protocol/epochs.md). */
   #epochStart = 0
   /**
@@ -74,29 +84,44 @@ export class KeyLogs implements History {
    */
   readonly #heightsCache = new Map<Id, Heights>()
   #cachedHeightCount = 0
-  /** The number of executed batches that were garbage-collected and precede `executed`. */
-  first = 0
-  #horizon: Parameters<KeyLogs['startAtHorizon']> | undefined
-  /** The ids of the retained executed batches, in this node's execution order. */
-  readonly executed: Id[] = []
-  /** The execution time of each batch in `executed`. Empty in a cluster without a time bound. */
-  readonly #timesMs: number[] = []
-  /** The greatest execution time so far, and that of the latest reconfiguration. */
-  latestTimeMs = 0
-  epochStartTimeMs = 0
-  readonly #digest = new Uint8Array(32)
   #orderDigest: Id | undefined
   /** The latest results of the method `without`, by its arguments. */
   readonly #earlier = new Map<string, EarlierLogState>()
 
   constructor(
     private readonly clusterId: Id,
-    private readonly make: MakeLogStore = (chain) => new LogsInMaps(chain),
+    private readonly newTables: () => Tables = () => PLAIN_TABLES,
     private readonly rule: RestartRule = NEVER_RESTART,
+    readonly tables: Tables = newTables(),
   ) {
-    this.#current = new LogSegment(clusterId, make)
-    this.#segments = [this.#current]
+    this.#state = tables.state({ latestTimeMs: 0, epochStartTimeMs: 0, digest: new Array<number>(32).fill(0) })
+    this.order = new ExecutionOrder(tables.group('order'))
+    this.executedSet = new RangeDigest(tables.group('executed-set'))
+    this.orderSet = new RangeDigest(tables.group('order-set'))
+    do this.#current = this.#openSegment()
+    while (this.#current.isClosed)
     this.acrossRestarts = new LogsAcrossRestarts(this.#segments)
+  }
+
+  #openSegment(): LogSegment {
+    const [tables, before] = [this.tables.group(`${this.#segments.length}`), this.#segments.at(-1)]
+    this.#segments.push(new LogSegment(this.clusterId, tables, this.order, before ?? this.#state.digestBefore))
+    return this.#last
+  }
+
+  /** The number of executed batches that were garbage-collected. */
+  get first(): number {
+    return this.order.first
+  }
+
+  /** The greatest execution time so far. */
+  get latestTimeMs(): number {
+    return this.#state.latestTimeMs
+  }
+
+  /** The execution time of the latest reconfiguration. */
+  get epochStartTimeMs(): number {
+    return this.#state.epochStartTimeMs
   }
 
   get segments(): readonly LogSegment[] {
@@ -122,8 +147,10 @@ export class KeyLogs implements History {
    * final digest. Call it before `startAtHorizon`.
    */
   beginAtRestart(digestBefore: Id): void {
-    this.#current = new LogSegment(this.clusterId, this.make, digestBefore)
-    this.#segments[0] = this.#current
+    this.#state.digestBefore = digestBefore
+    this.#segments.length = 0
+    this.tables.group('0').drop()
+    this.#current = this.#openSegment()
     this.#orderDigest = undefined
   }
 
@@ -143,12 +170,11 @@ export class KeyLogs implements History {
    * `timeMs` is the execution time of the reconfiguration.
    */
   startAtHorizon(reconfigurationId: Id, executed: number, digest: Id, timeMs?: number): void {
-    this.latestTimeMs = timeMs ?? 0
-    this.epochStartTimeMs = timeMs ?? 0
-    this.first = executed
-    this.#current.first = executed
-    this.#horizon = [reconfigurationId, executed, digest, timeMs]
-    this.#digest.set(fromHex(digest))
+    this.#state.latestTimeMs = timeMs ?? 0
+    this.#state.epochStartTimeMs = timeMs ?? 0
+    this.#state.horizon = { reconfigurationId, digest, timeMs }
+    this.#state.digest = [...fromHex(digest)]
+    this.order.first = executed
   }
 
   /**
@@ -156,13 +182,14 @@ export class KeyLogs implements History {
    * one element. The list is empty if there was no garbage collection.
    */
   get horizonBatchIds(): Id[] {
-    return this.#horizon ? [this.#horizon[0]] : []
+    return this.#state.horizon ? [this.#state.horizon.reconfigurationId] : []
   }
 
   /** Returns empty logs that start at the same garbage-collection horizon as these. */
   emptyCopy(rule = this.rule): KeyLogs {
-    const logs = new KeyLogs(this.clusterId, this.make, rule)
-    if (!this.#horizon) return logs
+    const logs = new KeyLogs(this.clusterId, this.newTables, rule)
+    const { horizon } = this.#state
+    if (!horizon) return logs
     const { store, digestBefore } = this.segmentAt(this.first)
     if (digestBefore !== undefined) logs.beginAtRestart(digestBefore)
     else
@@ -170,29 +197,34 @@ export class KeyLogs implements History {
         const height = store.beginOf(key)
         if (height > 0) logs.beginAt(key, height, store.headOf(key, height))
       }
-    logs.startAtHorizon(...this.#horizon)
+    logs.startAtHorizon(horizon.reconfigurationId, this.first, horizon.digest, horizon.timeMs)
     return logs
+  }
+
+  /** Appends batches of `other`, which has the same order, until these logs count `end` batches. */
+  copyFrom(other: KeyLogs, end: number): this {
+    for (let position = this.count; position < Math.min(end, other.count); position++) {
+      const [batchId = '', origin] = [other.idAt(position), other.order.originAt(position)]
+      this.append(batchId, other.keysOf(batchId), other.loggedTimeOf(batchId))
+      if (origin) this.order.setOrigin(position, origin)
+    }
+    return this
   }
 
   /** Appends a batch to the log of each of its keys. */
   append(batchId: Id, keys: readonly string[], { timeMs, untimely }: LoggedTime = {}): void {
     if (timeMs !== undefined) {
-      this.#timesMs[this.executed.length] = timeMs
-      this.latestTimeMs = Math.max(this.latestTimeMs, timeMs)
-      if (isReconfiguration(keys)) this.epochStartTimeMs = timeMs
+      this.#state.latestTimeMs = Math.max(this.latestTimeMs, timeMs)
+      if (isReconfiguration(keys)) this.#state.epochStartTimeMs = timeMs
     }
-    if (untimely) this.#last.untimely.add(batchId)
-    if (keys.length === 0) this.#keyless.push(this.count)
-    this.#positions.set(batchId, this.count)
-    this.executed.push(batchId)
+    this.order.append(batchId, keys.length === 0, { timeMs, untimely })
     this.#current = this.#last
-    this.#last.batches.push(batchId)
     this.store.append(keys)
-    xorInto(this.#digest, batchId)
+    xorInto(this.#state.digest, batchId)
     this.#orderDigest = undefined
     if (!isReconfiguration(keys) || !this.rule.restartsLogsAfter(batchId)) return
-    this.#last.isClosed = true
-    this.#segments.push(new LogSegment(this.clusterId, this.make, this.#last))
+    this.#last.close()
+    this.#openSegment()
   }
 
   /**
@@ -242,12 +274,24 @@ export class KeyLogs implements History {
 
   /** The total number of executed batches, including garbage-collected ones. */
   get count(): number {
-    return this.first + this.executed.length
+    return this.order.count
+  }
+
+  /** A copy of the ids of all retained batches. A node may have too many, and reads ranges. */
+  get executed(): Id[] {
+    return this.from(0)
+  }
+
+  /** Returns the retained batch at a zero-based position of this node's execution order. */
+  idAt(position: number): Id | undefined {
+    return this.order.idAt(position)
   }
 
   /** Returns the retained batches from a zero-based position up to, but not including, `end`. */
   from(position: number, end = this.count): Id[] {
-    return this.executed.slice(Math.max(0, position - this.first), Math.max(0, end - this.first))
+    const ids: Id[] = []
+    for (let at = Math.max(position, this.first); at < Math.min(end, this.count); at++) ids.push(this.idAt(at) ?? '')
+    return ids
   }
 
   heightOf(key: string): number {
@@ -277,13 +321,13 @@ export class KeyLogs implements History {
    * Garbage-collected batches are skipped. At most `maxEntries` log entries are examined.
    */
   *above(keys: readonly string[], heights: Heights, maxEntries = Number.POSITIVE_INFINITY): Iterable<Id> {
-    const { store, batches } = this.#current
-    for (const batch of store.above(keys, heights, maxEntries)) yield batches[batch] ?? ''
+    const segment = this.#current
+    for (const batch of segment.store.above(keys, heights, maxEntries)) yield segment.idOf(batch)
   }
 
   /** Returns a batch's zero-based position in this node's execution order, if it was executed. */
   positionOf(batchId: Id): number | undefined {
-    return this.#positions.get(batchId)
+    return this.order.positionOf(batchId)
   }
 
   /**
@@ -291,33 +335,33 @@ export class KeyLogs implements History {
    * keys.
    */
   heightsOf(batchId: Id): Heights | undefined {
-    const position = this.#positions.get(batchId)
+    const position = this.order.positionOf(batchId)
     if (position === undefined) return undefined
     return this.#heightsCache.get(batchId) ?? this.#cacheHeights(batchId, this.segmentAt(position).heightsAt(position))
   }
 
   #cacheHeights(batchId: Id, heights: Heights): Heights {
     this.#heightsCache.set(batchId, heights)
-    this.#cachedHeightCount += heights.size
+    this.#cachedHeightCount += heights.size + HEIGHTS_PER_CACHED_BATCH
     for (const [oldest, { size }] of this.#heightsCache) {
       if (this.#cachedHeightCount <= MAX_CACHED_HEIGHTS || oldest === batchId) break
       this.#heightsCache.delete(oldest)
-      this.#cachedHeightCount -= size
+      this.#cachedHeightCount -= size + HEIGHTS_PER_CACHED_BATCH
     }
     return heights
   }
 
   /** Returns the execution time of a retained batch, or of the reconfiguration at the horizon. */
   timeMsOf(batchId: Id): number | undefined {
-    const position = this.#positions.get(batchId)
-    if (position !== undefined) return this.#timesMs[position - this.first]
-    return batchId === this.#horizon?.[0] ? this.#horizon[3] : undefined
+    const position = this.order.positionOf(batchId)
+    if (position !== undefined) return this.order.timeMsAt(position)
+    return batchId === this.#state.horizon?.reconfigurationId ? this.#state.horizon.timeMs : undefined
   }
 
   /** Returns the time with which an executed batch was appended. */
   loggedTimeOf(batchId: Id): LoggedTime {
     const timeMs = this.timeMsOf(batchId)
-    const isUntimely = this.segmentAt(this.positionOf(batchId) ?? 0).untimely.has(batchId)
+    const isUntimely = this.order.isUntimelyAt(this.positionOf(batchId) ?? -1)
     return isUntimely ? { timeMs, untimely: true } : { timeMs }
   }
 
@@ -326,21 +370,13 @@ export class KeyLogs implements History {
     return [...(this.heightsOf(batchId)?.keys() ?? [])]
   }
 
-  /**
-   * Returns the batches that have no dependency keys and are at or after the given position in the
-   * execution order.
-   */
-  keylessFrom(position: number): Id[] {
-    return this.#keyless.flatMap((at) => (at < position ? [] : (this.executed[at - this.first] ?? [])))
-  }
-
   isBelow(batchId: Id, heights: Heights): boolean {
     return this.#isBelowIn(this.#current, batchId, heights)
   }
 
-  #isBelowIn({ first, offset, batches }: LogSegment, batchId: Id, heights: Heights): boolean {
+  #isBelowIn({ first, offset, size }: LogSegment, batchId: Id, heights: Heights): boolean {
     const position = this.positionOf(batchId) ?? -1
-    const own = position >= first && position < first + batches.length && this.heightsOf(batchId)
+    const own = position >= first && position < first + size && this.heightsOf(batchId)
     if (!own) return false
     // Iterate over the smaller map, because the batch may have a thousand dependency keys while
     // `heights` has only one.
@@ -444,7 +480,7 @@ export class KeyLogs implements History {
    * the same set of batches.
    */
   get executedDigest(): Id {
-    return toHex(this.#digest)
+    return this.digestAt(this.count)
   }
 
   /**
@@ -452,13 +488,13 @@ export class KeyLogs implements History {
    * still be retained.
    */
   digestAt(count: number): Id {
-    const digest = this.#digest.slice()
-    for (const batchId of this.from(count)) xorInto(digest, batchId)
-    return toHex(digest)
+    const digest = this.#state.digest.slice()
+    for (let at = Math.max(count, this.first); at < this.count; at++) xorInto(digest, this.idAt(at) ?? '')
+    return toHex(new Uint8Array(digest))
   }
 }
 
-function xorInto(digest: Uint8Array, id: Id): void {
+function xorInto(digest: number[], id: Id): void {
   const bytes = fromHex(id)
   for (let i = 0; i < digest.length; i++) digest[i] = (digest[i] ?? 0) ^ (bytes[i] ?? 0)
 }

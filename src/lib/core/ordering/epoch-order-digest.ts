@@ -9,8 +9,6 @@
 import { concat, fromHex, type Id } from '../../base/bytes.js'
 import { statementId } from '../../base/hash.js'
 import type { DeferredHashing } from '../../base/interruptible-computation.js'
-import { SetDigest } from '../../base/set-digest.js'
-import type { Heights } from '../model/arrival-view.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
 import type { KeyLogs } from './dependency-key-logs.js'
 import { batchDigest } from './key-log-segment.js'
@@ -20,48 +18,41 @@ export interface OrderPosition {
   logs: KeyLogs
   /** The number of batches before the node's current epoch. */
   epochStart: number
-  /** The number of batches that the digest shall cover. It never decreases for the same logs. */
+  /** The number of batches that the digest shall cover. */
   count: number
 }
 
 export class EpochOrderDigest implements DeferredHashing {
-  #logs: KeyLogs | undefined
-  /** The position of the first batch of the epoch that `#set` describes. */
-  #start = 0
-  /** The position of the first batch that is not in `#set` yet. */
-  #next = 0
-  #set = new SetDigest()
-  #isSetHashed = true
-
   constructor(
     private readonly clusterId: Id,
     private readonly position: () => OrderPosition,
   ) {}
 
   get unhashed(): number {
-    return this.#follow().count - this.#next + (this.#isSetHashed ? 0 : 1)
+    const { logs, count } = this.#follow()
+    return count - logs.orderSet.next + (logs.orderSet.set.isHashed ? 0 : 1)
   }
 
   hash(isTime: () => boolean): boolean {
     const { logs, count } = this.#follow()
-    while (this.#next < count) {
-      const [batchId = ''] = logs.from(this.#next, ++this.#next)
-      const heights: Heights = logs.heightsOf(batchId) ?? new Map()
-      if (isReconfiguration([...heights.keys()])) this.#startAt(this.#next)
-      else if (heights.size > 0) this.#set.add(batchDigest(logs.segmentAt(this.#next - 1).hashedIdOf(batchId), heights))
-      this.#isSetHashed = false
+    const { orderSet } = logs
+    for (let position = orderSet.next; position < count; position++) {
+      const heights = logs.heightsOf(logs.idAt(position) ?? '') ?? new Map<string, number>()
+      const segment = logs.segmentAt(position)
+      if (isReconfiguration([...heights.keys()])) orderSet.startAt(position + 1)
+      else
+        orderSet.add(heights.size > 0 ? batchDigest(segment.hashedIdOf(position - segment.first), heights) : undefined)
       if (isTime()) return false
     }
-    this.#isSetHashed = this.#set.hash(isTime)
-    return this.#isSetHashed
+    return orderSet.set.hash(isTime)
   }
 
   /** Finishes the outstanding hashing at once. To avoid a long pause, call `hash` first. */
   get digest(): Id {
     this.hash(() => false)
     const { logs } = this.position()
-    const [reconfiguration = this.clusterId] = [...logs.from(this.#start - 1, this.#start), ...logs.horizonBatchIds]
-    const content = concat(fromHex(reconfiguration), fromHex(this.#set.digest))
+    const reconfiguration = logs.idAt(logs.orderSet.start - 1) ?? logs.horizonBatchIds[0] ?? this.clusterId
+    const content = concat(fromHex(reconfiguration), fromHex(logs.orderSet.set.digest))
     return statementId('musig/v1/epoch-order-digest', this.clusterId, content)
   }
 
@@ -69,16 +60,10 @@ export class EpochOrderDigest implements DeferredHashing {
   #follow(): OrderPosition {
     const position = this.position()
     const { logs, epochStart, count } = position
-    // A rollback or a garbage collection replaces the logs, which always begin with an epoch.
-    if (logs !== this.#logs) this.#startAt(logs.first)
-    this.#logs = logs
-    if (this.#next < epochStart && epochStart <= count) this.#startAt(epochStart)
+    const { orderSet, first } = logs
+    // The logs always begin with an epoch.
+    if (orderSet.next < first || orderSet.next > Math.max(first, count)) orderSet.startAt(first)
+    if (orderSet.next < epochStart && epochStart <= count) orderSet.startAt(epochStart)
     return position
-  }
-
-  #startAt(position: number): void {
-    this.#start = position
-    this.#next = position
-    this.#set = new SetDigest()
   }
 }

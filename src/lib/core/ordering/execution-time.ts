@@ -9,7 +9,8 @@ import { fairThresholdsOf, majorityTimesMsOf } from '../model/fair-order.js'
 import type { Manifest } from '../model/manifest.js'
 import type { Batch } from '../model/transaction.js'
 import type { Value } from '../model/vote-tally.js'
-import type { KeyLogs, LoggedTime } from './dependency-key-logs.js'
+import type { KeyLogs } from './dependency-key-logs.js'
+import type { LoggedTime } from './execution-order.js'
 
 /** A committed batch. `timestampMs` is absent in a cluster without a time bound. */
 export interface TimestampedBatch {

@@ -10,25 +10,19 @@ import { concat, fromHex, type Id, toHex } from '../../base/bytes.js'
 import { invariant } from '../../base/errors.js'
 import { sha256, statementId } from '../../base/hash.js'
 import { finishSteps, type Steps } from '../../base/interruptible-computation.js'
-import { SetDigest } from '../../base/set-digest.js'
 import { EPOCH_KEY } from '../model/dependency-keys.js'
+import type { ExecutionOrder } from './execution-order.js'
 import { computeOrderDigest } from './order-digest.js'
-import { ChainLinks, type LogStore, type MakeLogStore, NO_HEAD } from './storage-for-dependency-key-logs.js'
+import { RangeDigest } from './range-digest.js'
+import { ChainLinks, type LogStore, NO_HEAD } from './storage-for-dependency-key-logs.js'
+import type { Tables } from './tables.js'
 
 export class LogSegment {
   readonly store: LogStore
-  /** The ids of the segment's retained batches, by their numbers in the store. */
-  readonly batches: Id[] = []
-  /** The ids of the untimely batches among `batches`, oldest first (protocol/time.md). */
-  readonly untimely = new Set<Id>()
-  /** The position of the first retained batch in the execution order. */
-  first = 0
-  /** Whether the segment's last batch is a reconfiguration after which the logs restarted. */
-  isClosed = false
-  /** The digests of the first `#summarized` batches. Dropped once the final digest is known. */
-  #batchDigests = new SetDigest()
-  #summarized = 0
-  #finalDigest: Id | undefined
+  /** `end` is the position after the segment's last batch, once the segment is closed. */
+  readonly #state: { end?: number; finalDigest?: Id }
+  /** The digests of the first batches, by their numbers. Emptied once the final digest is known. */
+  readonly #summary: RangeDigest
 
   /**
    * `before` is the preceding segment, or its final digest if it was garbage-collected. It is
@@ -36,11 +30,36 @@ export class LogSegment {
    */
   constructor(
     private readonly clusterId: Id,
-    make: MakeLogStore,
+    tables: Tables,
+    private readonly order: ExecutionOrder,
     private readonly before?: LogSegment | Id,
   ) {
-    this.store = make({ idOf: (batch) => this.hashedIdOf(this.batches[batch] ?? ''), links: new ChainLinks(clusterId) })
-    if (before instanceof LogSegment) this.first = before.first + before.batches.length
+    this.store = tables.logs({ idOf: (batch) => this.hashedIdOf(batch), links: new ChainLinks(clusterId) })
+    this.#state = tables.state({})
+    this.#summary = new RangeDigest(tables.group('summary'))
+  }
+
+  /** The position of the first retained batch in the execution order. */
+  get first(): number {
+    return (this.before instanceof LogSegment ? this.before.#state.end : undefined) ?? this.order.first
+  }
+
+  /** The number of retained batches. The store numbers them from 0. */
+  get size(): number {
+    return (this.#state.end ?? this.order.count) - this.first
+  }
+
+  /** Whether the segment's last batch is a reconfiguration after which the logs restarted. */
+  get isClosed(): boolean {
+    return this.#state.end !== undefined
+  }
+
+  close(): void {
+    this.#state.end = this.order.count
+  }
+
+  idOf(batch: number): Id {
+    return this.order.idAt(this.first + batch) ?? ''
   }
 
   get isRestarted(): boolean {
@@ -61,13 +80,14 @@ export class LogSegment {
    * Returns the id that stands for a batch in hash chains and order digests. It differs for an
    * untimely batch, so that equal logs still mean that the same transactions were applied.
    */
-  hashedIdOf(batchId: Id): Id {
-    return this.untimely.has(batchId) ? statementId('musig/v1/untimely', this.clusterId, fromHex(batchId)) : batchId
+  hashedIdOf(batch: number): Id {
+    const [batchId, isUntimely] = [this.idOf(batch), this.order.isUntimelyAt(this.first + batch)]
+    return isUntimely ? statementId('musig/v1/untimely', this.clusterId, fromHex(batchId)) : batchId
   }
 
   batchAt(key: string, height: number): Id | undefined {
     const batch = this.store.batchAt(key, height)
-    return batch === undefined ? undefined : this.batches[batch]
+    return batch === undefined ? undefined : this.idOf(batch)
   }
 
   /** Returns the heights, with the offset, of the batch at a position of the execution order. */
@@ -122,13 +142,13 @@ export class LogSegment {
   }
 
   get hasFinalDigest(): boolean {
-    return this.#finalDigest !== undefined
+    return this.#state.finalDigest !== undefined
   }
 
   /** The amount of work that `summarize` has left, in batches or log entries. */
   get unsummarized(): number {
     if (this.hasFinalDigest) return 0
-    if (this.#isOneEpoch) return this.batches.length - this.#summarized
+    if (this.#isOneEpoch) return this.size - this.#summary.next
     return this.isClosed ? this.store.unhashed : 0
   }
 
@@ -139,13 +159,12 @@ export class LogSegment {
   summarize(isTime: () => boolean): boolean {
     if (this.hasFinalDigest) return true
     if (!this.#isOneEpoch) return !this.isClosed || this.store.hash(isTime)
-    for (; this.#summarized < this.batches.length; this.#summarized++) {
+    for (let batch = this.#summary.next; batch < this.size; batch++) {
       if (isTime()) return false
-      const hashedId = this.hashedIdOf(this.batches[this.#summarized] ?? '')
-      this.#batchDigests.add(batchDigest(hashedId, this.store.heightsOf(this.#summarized)))
+      this.#summary.add(batchDigest(this.hashedIdOf(batch), this.store.heightsOf(batch)))
     }
-    if (!this.#batchDigests.hash(isTime)) return false
-    if (this.isClosed) this.#finishWith(this.#batchDigests.digest)
+    if (!this.#summary.set.hash(isTime)) return false
+    if (this.isClosed) this.#finishWith(this.#summary.set.digest)
     return true
   }
 
@@ -163,19 +182,14 @@ export class LogSegment {
       if (one.#isOneEpoch) one.summarize(() => false)
       else one.#finishWith(one.orderDigestAt((key) => one.store.heightOf(key)))
     }
-    invariant(this.#finalDigest !== undefined, 'only a closed segment has a final digest')
-    return this.#finalDigest
+    invariant(this.#state.finalDigest !== undefined, 'only a closed segment has a final digest')
+    return this.#state.finalDigest
   }
 
   #finishWith(own: Id): void {
     const before = this.digestBefore === undefined ? NO_HEAD : fromHex(this.digestBefore)
-    this.restoreFinalDigest(statementId('musig/v1/closed-logs', this.clusterId, before, fromHex(own)))
-  }
-
-  /** Sets the final digest to a value that was computed earlier. */
-  restoreFinalDigest(digest: Id): void {
-    this.#batchDigests = new SetDigest()
-    this.#finalDigest = digest
+    this.#state.finalDigest = statementId('musig/v1/closed-logs', this.clusterId, before, fromHex(own))
+    this.#summary.startAt(0)
   }
 }
 

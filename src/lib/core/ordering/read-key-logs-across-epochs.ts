@@ -64,10 +64,11 @@ export class LogsAcrossRestarts {
   *above(keys: readonly string[], heights: Heights): Iterable<Id> {
     const lowest = keys.reduce((low, key) => Math.min(low, heights.get(key) ?? 0), Number.POSITIVE_INFINITY)
     const first = this.segments.findLastIndex(({ offset }) => offset <= lowest)
-    for (const { store, offset, batches } of this.segments.slice(Math.max(0, first))) {
+    for (const segment of this.segments.slice(Math.max(0, first))) {
+      const { store, offset } = segment
       const within = (key: string) => Math.min(Math.max(0, (heights.get(key) ?? 0) - offset), store.heightOf(key))
       const skipped = new Map(keys.map((key) => [key, within(key)]))
-      for (const batch of store.above(keys, skipped, Number.POSITIVE_INFINITY)) yield batches[batch] ?? ''
+      for (const batch of store.above(keys, skipped, Number.POSITIVE_INFINITY)) yield segment.idOf(batch)
     }
   }
 
@@ -109,8 +110,7 @@ export class LogsAcrossRestarts {
    * key of reconfigurations, whose head covers the earlier logs even if no other key is retained.
    */
   capture(): CapturedHeights {
-    const { store, offset, batches, isRestarted } = this.#last
-    const count = batches.length
+    const { store, offset, size: count, isRestarted } = this.#last
     const heightOf = (key: string) => offset + store.heightAfter(key, count)
     const lists = this.segments.map(({ store }) => ({
       size: store.size,

@@ -52,8 +52,8 @@ export function participationResponse({ manifest, journal, timeline }: NodeState
  * because the same index may mean a different signer there.
  */
 function latestCertificates(journal: NodeState['journal']): Certificate[] {
-  return journal.logs.executed
-    .slice(-MAX_COUNTED_DECISIONS)
+  return journal.logs
+    .from(journal.logs.count - MAX_COUNTED_DECISIONS)
     .reverse()
     .flatMap((batchId) => journal.get(batchId)?.committed?.certificate ?? [])
     .filter(({ epoch }) => epoch === journal.manifest.epoch)

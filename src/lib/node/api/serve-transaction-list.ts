@@ -61,8 +61,10 @@ function latestIds(state: NodeState, key: string | null, limit: number, before: 
   const { executor } = state
   if (key !== null) return latestOnKey(state, key, limit, before)
   if (before === undefined) return executor.latest(limit)
+  const position = executor.positionOf(before)
+  if (position === undefined && executor.previousOutcomes?.has(before)) return []
   // If `before` is a pending transaction, all executed transactions come before it.
-  return executor.latest(limit, executor.firstPositionOf(before) ?? Number.POSITIVE_INFINITY)
+  return executor.latest(limit, position ?? Number.POSITIVE_INFINITY)
 }
 
 /** Returns the test that the parameters `prefix` and `client` ask for, if there are any. */

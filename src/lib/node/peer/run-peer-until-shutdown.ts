@@ -3,7 +3,6 @@
  * code that signer and peer processes share; `running-peer.ts` has the peer itself.
  */
 
-import { SharedTables } from '../../storage/shared-id-tables.js'
 import { NodeSupervisor, type NodeSupervisorOptions } from '../process/node-supervisor.js'
 import { type ProcessOptions, runNodes } from '../process/process-lifecycle.js'
 import { loadPeer, type PeerConfig } from './peer-config.js'
@@ -18,7 +17,6 @@ export function runPeer(peer: PeerConfig, options: ProcessOptions): Promise<numb
     const config = await loadPeer(peer, crypto)
     const own = log.child({ self: config.name })
     const discovered = {}
-    const tables = new SharedTables(config.store)
     const start: NodeSupervisorOptions['start'] = async ({ startsOver: restart }) =>
       RunningPeer.start({
         config,
@@ -26,7 +24,6 @@ export function runPeer(peer: PeerConfig, options: ProcessOptions): Promise<numb
         log: own,
         version,
         discovered,
-        tables: await tables.of(config),
         restart,
         failed,
       })

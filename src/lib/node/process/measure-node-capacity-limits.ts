@@ -6,7 +6,6 @@ import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { Executor } from '../../execution/executor.js'
 import { entryCountOf } from '../../machines/table.js'
 import type { PruningBlocker } from '../../replica/checkpoints/pruning-blockers.js'
-import { MAX_BYTES } from '../../storage/checkpoint-files.js'
 import { compactKeyLogsOf } from '../../storage/indexes/key-logs.js'
 import type { LimitMeasure } from './capacity-limit-monitor.js'
 import { usageOf } from './capacity-limit-warnings.js'
@@ -23,10 +22,10 @@ export interface MeasuredNode {
 
 /** The most entries that a JavaScript `Map` can hold. */
 const MAP_ENTRIES = 2 ** 24
-/** A `PagedNumbers` array holds this many numbers, each of which is less than this. */
+/** The indexes number batches, transactions and entries of key logs with 32 bits. */
 const UINT32_RANGE = 2 ** 32
-/** The checkpoint of an archive signer has 2 GiB for heights and heads, at 36 bytes per key. */
-const MAX_KEYS = MAX_BYTES / 36
+/** The table of keys has 2^32 words, and a key takes at most 66 of them. */
+const MAX_KEYS = Math.floor(UINT32_RANGE / (LIMITS.keyBytes / 2 + 2))
 /** Pruning normally waits a few seconds for sinks and signers, and a restart takes longer. */
 const MAX_BLOCKED_SECONDS = 60
 
@@ -45,11 +44,9 @@ export function nodeLimitMeasures({ folder, journal, executor, checkpoints }: Me
       const { logs, epochs, manifest } = journal()
       const { hashed, unhashed } = compactKeyLogsOf(logs)
       return [
-        usageOf('retained-batches', logs.executed.length, MAP_ENTRIES),
-        // The id table takes eight numbers per transaction.
-        usageOf('retained-transactions', executor.ids.size, UINT32_RANGE / 8),
-        // An entry of a key log takes four numbers.
-        usageOf('key-log-entries', hashed + unhashed, UINT32_RANGE / 4),
+        usageOf('retained-batches', logs.count - logs.first, UINT32_RANGE),
+        usageOf('retained-transactions', executor.ids.size, UINT32_RANGE),
+        usageOf('key-log-entries', hashed + unhashed, UINT32_RANGE),
         usageOf('keys', logs.store.size, MAX_KEYS),
         // A key's height has 32 bits and never exceeds this count. Under retention it restarts.
         ...(manifest.retentionSeconds === undefined ? [usageOf('total-batches', logs.count, UINT32_RANGE)] : []),

@@ -4,7 +4,6 @@ import type { MusigError } from '../../base/errors.js'
 import type { LoadedCrypto } from '../../crypto/load-crypto.js'
 import type { openRuntime } from '../../execution/open-runtime.js'
 import type { openStore } from '../../storage/leveldb-record-store.js'
-import type { Tables } from '../../storage/shared-id-tables.js'
 import type { SigningThread } from '../keys/signing-thread.js'
 import type { LocalLinks } from '../links/in-process-links.js'
 import type { createTransport } from '../links/transport.js'
@@ -28,7 +27,6 @@ export interface RunningSignerOptions {
   local?: LocalLinks | undefined
   /** The shared state of the process's Byzantine signers. Required to run an attack strategy. */
   byzantineSigners?: ByzantineSigners | undefined
-  tables: Tables
   /** What the signer discovered before its restarts. Without it, the signer does not search. */
   discovered?: Discovered
   version: string

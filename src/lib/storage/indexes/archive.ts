@@ -7,12 +7,13 @@ import type { Id } from '../../base/bytes.js'
 import { bytes, fromCbor } from '../../base/codec.js'
 import { getOrAdd } from '../../base/collections.js'
 import { invariant } from '../../base/errors.js'
-import { type BatchHead, type BatchStateRecord, batchIdIn, type KnownBatch } from '../../core/journal/batch-state.js'
+import { type BatchStateRecord, batchIdIn, type KnownBatch } from '../../core/journal/batch-state.js'
 import { emptyView } from '../../core/model/arrival-view.js'
 import type { Certificate } from '../../core/model/certificate.js'
 import { LIMITS, MAX_BATCH_BYTES } from '../../core/model/protocol-limits.js'
 import { type BatchSummary, undecodedBatch } from '../../core/model/transaction.js'
 import { recordCodecWith } from '../../core/model/write-ahead-log-records.js'
+import type { Numbers, Tables } from '../../core/ordering/tables.js'
 import type { CacheCapacity } from './batch-cache.js'
 
 /** Reads the signer's records from disk. Records are numbered from 0, including pruned ones. */
@@ -32,19 +33,8 @@ export interface RecordReader {
 /** A record codec that leaves the batch encoded, because its transactions are rarely needed. */
 const recordCodec = recordCodecWith(bytes({ max: MAX_BATCH_BYTES }))
 
-/**
- * The archive keeps four numbers per batch: three record numbers and a header. Most batches have at
- * most three records.
- */
-const GROUP = 4
-const IN_GROUP = GROUP - 1
-/** The number of batches whose groups share one array. */
-const BATCHES_PER_PAGE = 256
-/**
- * Record numbers are stored modulo this number, so that they fit into 32 bits. Pruning lets a node
- * write far more records than that, but it never holds as many.
- */
-const RECORD_MODULUS = 2 ** 32 - 1
+/** The number of batches that share a table, which is dropped once all of them are pruned. */
+const BATCHES_PER_TABLE = 2 ** 16
 /**
  * How many recently read batches stay decoded, because a batch is usually requested several times
  * in a row.
@@ -55,55 +45,39 @@ export class Archive {
   readonly #clusterId: Id
   readonly #records: RecordReader
   /**
-   * `GROUP` numbers per batch, by its position in the execution order. The first three are record
-   * numbers + 1, or 0 for none. The last is the header: 2 × root signer + 1, plus 1 for a fast
-   * certificate, or 0 if the batch is not archived. Pruned batches have no page.
+   * A table begins with one number for each of its batches: 0 if the batch is not archived, and
+   * otherwise the index of a count that is followed by as many record numbers.
    */
-  readonly #pages = new Map<number, Uint32Array>()
-  #firstPage = 0
-  /** The record numbers of batches that have more than three records, by batch position. */
-  readonly #overflowRecords = new Map<number, readonly number[]>()
+  readonly #lists = new Map<number, Numbers>()
+  readonly #state: { pruned: number }
   readonly #cache = new Map<Id, KnownBatch>()
 
-  constructor(clusterId: Id, records: RecordReader) {
+  constructor(
+    clusterId: Id,
+    records: RecordReader,
+    private readonly tables: Tables,
+  ) {
     this.#clusterId = clusterId
     this.#records = records
+    this.#state = tables.state({ pruned: 0 })
   }
 
-  /**
-   * Archives the batch at a position, given the numbers of its records. Returns false, and does
-   * nothing, while one of these records is not durable.
-   */
-  put(position: number, { initiator, isFast }: BatchHead, records: readonly number[]): boolean {
-    if (records.some((number) => number >= this.#records.durable)) return false
-    const group = [
-      ...Array.from({ length: IN_GROUP }, (_, i) => ((records[i] ?? -1) % RECORD_MODULUS) + 1),
-      2 * initiator + Number(isFast) + 1,
-    ]
-    getOrAdd(this.#pages, pageOf(position), () => new Uint32Array(GROUP * BATCHES_PER_PAGE)).set(
-      group,
-      offsetOf(position),
-    )
-    if (records.length > IN_GROUP) this.#overflowRecords.set(position, records.slice(IN_GROUP))
-    return true
+  /** Archives the batch at a position, given the numbers of its records. */
+  put(position: number, records: readonly number[]): void {
+    const list = this.#listOf(position)
+    if (this.has(position) && list.at(list.at(position % BATCHES_PER_TABLE)) === records.length) return
+    const start = Math.max(BATCHES_PER_TABLE, list.length)
+    list.put(position % BATCHES_PER_TABLE, start)
+    for (const [i, number] of [records.length, ...records].entries()) list.put(start + i, number)
   }
 
   has(position: number): boolean {
-    return this.#at(position, IN_GROUP) !== 0
+    return position >= this.#state.pruned && this.#listOf(position).at(position % BATCHES_PER_TABLE) !== 0
   }
 
-  /** Returns one number from the group of the batch at a position. */
-  #at(position: number, index: number): number {
-    return this.#pages.get(pageOf(position))?.[offsetOf(position) + index] ?? 0
-  }
-
-  /**
-   * Returns the root signer and path of the batch at a position, or undefined if it is not
-   * archived.
-   */
-  headOf(position: number): BatchHead | undefined {
-    const head = this.#at(position, IN_GROUP) - 1
-    return head < 0 ? undefined : { initiator: head >>> 1, isFast: head % 2 === 1 }
+  #listOf(position: number): Numbers {
+    const table = tableOf(position)
+    return getOrAdd(this.#lists, table, () => this.tables.group(`${table}`).numbers('records'))
   }
 
   /**
@@ -155,35 +129,29 @@ export class Archive {
 
   /** Removes a batch from the archive, because another record about it will be written. */
   remove(position: number, id: Id): void {
-    this.#pages.get(pageOf(position))?.set([0], offsetOf(position) + IN_GROUP)
-    this.#overflowRecords.delete(position)
+    if (this.has(position)) this.#listOf(position).put(position % BATCHES_PER_TABLE, 0)
     this.#cache.delete(id)
   }
 
-  /** Removes a pruned batch. All earlier batches must have been pruned already. */
-  prune(position: number, id: Id): void {
-    this.remove(position, id)
-    if (pageOf(position) === this.#firstPage) return
-    this.#firstPage = pageOf(position)
-    for (const page of this.#pages.keys()) if (page < this.#firstPage) this.#pages.delete(page)
+  /** Removes the first `executed` batches. */
+  prune(executed: number): void {
+    for (let table = tableOf(this.#state.pruned); table < tableOf(executed); table++) {
+      this.#lists.delete(table)
+      this.tables.group(`${table}`).drop()
+    }
+    this.#state.pruned = executed
   }
 
-  /** The numbers of a batch's records. */
+  /** The numbers of an archived batch's records. */
   recordsOf(position: number): number[] {
-    const last = this.#records.durable - 1
-    const inGroup = Array.from({ length: IN_GROUP }, (_, i) => this.#at(position, i) - 1)
-      .filter((remainder) => remainder >= 0)
-      .map((remainder) => last - ((last - remainder) % RECORD_MODULUS))
-    return [...inGroup, ...(this.#overflowRecords.get(position) ?? [])]
+    const list = this.#listOf(position)
+    const start = list.at(position % BATCHES_PER_TABLE)
+    return Array.from({ length: list.at(start) }, (_, i) => list.at(start + 1 + i))
   }
 }
 
-function pageOf(position: number): number {
-  return Math.floor(position / BATCHES_PER_PAGE)
-}
-
-function offsetOf(position: number): number {
-  return GROUP * (position % BATCHES_PER_PAGE)
+function tableOf(position: number): number {
+  return Math.floor(position / BATCHES_PER_TABLE)
 }
 
 function isLater(record: { type: string }): record is BatchStateRecord {

@@ -4,12 +4,13 @@
  */
 import type { Id } from '../../base/bytes.js'
 import { invariant } from '../../base/errors.js'
-import { applyToBatch, type BatchHead, headOf, type KnownBatch } from '../../core/journal/batch-state.js'
+import { applyToBatch, type Decision, type KnownBatch } from '../../core/journal/batch-state.js'
 import { KnownBatches, type KnownBatchesOptions } from '../../core/journal/batch-table.js'
 import type { Journal } from '../../core/journal/journal.js'
 import type { Certificate } from '../../core/model/certificate.js'
 import type { Batch } from '../../core/model/transaction.js'
 import type { Value } from '../../core/model/vote-tally.js'
+import type { KeyLogs } from '../../core/ordering/dependency-key-logs.js'
 import { Archive, type RecordReader } from './archive.js'
 import { BatchCache } from './batch-cache.js'
 
@@ -24,19 +25,12 @@ export class ArchivedBatches extends KnownBatches {
   readonly #records: RecordReader
   readonly #archive: Archive
   readonly #batchCache: BatchCache
-  /**
-   * How many batches, from the start of the execution order, the checkpoint already covers.
-   * `#laterRecords` lists the records written about them since then, as pairs of batch position and
-   * record number.
-   */
-  #inCheckpoint = 0
-  #laterRecords: number[] = []
 
   constructor(options: KnownBatchesOptions, records: RecordReader) {
     super()
     this.#options = options
     this.#records = records
-    this.#archive = new Archive(options.clusterId, records)
+    this.#archive = new Archive(options.clusterId, records, options.tables)
     this.#batchCache = new BatchCache((batch) => this.#moveToArchive(batch), records.room)
   }
 
@@ -46,7 +40,7 @@ export class ArchivedBatches extends KnownBatches {
 
   override certificateOf(batchId: Id): Certificate | undefined {
     const position = this.#positionOf(batchId)
-    const isArchived = position !== undefined && this.#archive.has(position)
+    const isArchived = position !== undefined && !this.inMemory.has(batchId) && this.#archive.has(position)
     return isArchived ? this.#archive.certificateAt(position) : super.certificateOf(batchId)
   }
 
@@ -60,66 +54,35 @@ export class ArchivedBatches extends KnownBatches {
   }
 
   override reload(batchId: Id): KnownBatch | undefined {
-    const known = this.#archived(batchId)
+    const known = this.get(batchId)
     const position = this.#positionOf(batchId)
-    if (!known || position === undefined) return this.inMemory.get(batchId)
+    if (!known || position === undefined) return known
     this.#archive.remove(position, batchId)
     this.inMemory.set(batchId, known)
     return known
   }
 
-  override noteRecord(batchId: Id, number: number): KnownBatch {
-    const known = super.noteRecord(batchId, number)
-    const position = this.#inCheckpoint === 0 ? undefined : this.#positionOf(batchId)
-    if (position !== undefined && position < this.#inCheckpoint) this.#laterRecords.push(position, number)
-    return known
-  }
-
   /**
-   * Returns and clears the pairs in `#laterRecords`, and notes that the checkpoint now covers the
-   * first `inCheckpoint` batches.
+   * Prepares a checkpoint by entering the executed batches in memory into the archive too. Returns
+   * those that their records do not describe, which the checkpoint must hold in full.
    */
-  takeLater(inCheckpoint: number): number[] {
-    this.#inCheckpoint = inCheckpoint
-    return this.#laterRecords.splice(0)
+  archiveAll(): KnownBatch[] {
+    return [...this.inMemory.values()].filter((known) => {
+      const position = this.#positionOf(known.batch.id)
+      if (position !== undefined && isArchivable(known)) this.#archive.put(position, known.records)
+      return position !== undefined && !isArchivable(known)
+    })
   }
 
-  /** Restores the pairs that `takeLater` returned. Their batches must be restored first. */
-  restoreLater(pairs: readonly number[]): void {
-    for (let i = 0; i < pairs.length; i += 2) {
-      const [position = 0, number = 0] = pairs.slice(i, i + 2)
-      const head = this.#archive.headOf(position)
-      invariant(
-        head && this.#archive.put(position, head, [...this.#archive.recordsOf(position), number]),
-        'they are restored',
-      )
-    }
+  /** Restores a batch that `archiveAll` returned. */
+  restore(known: KnownBatch): void {
+    known.committed &&= this.#decisionOf(known, known.committed.certificate)
+    this.inMemory.set(known.batch.id, known)
   }
 
-  /** The numbers of the records about a batch. */
-  recordsOf(batchId: Id): readonly number[] {
-    const position = this.#positionOf(batchId)
-    return this.inMemory.get(batchId)?.records ?? (position === undefined ? [] : this.#archive.recordsOf(position))
-  }
-
-  override restore(position: number, head: BatchHead, records: readonly number[]): void {
-    invariant(this.#archive.put(position, head, records), 'what is taken back is on the disk')
-    this.#inCheckpoint = position + 1
-  }
-
-  override headOf(batchId: Id): BatchHead | undefined {
-    const position = this.#positionOf(batchId)
-    return super.headOf(batchId) ?? (position === undefined ? undefined : this.#archive.headOf(position))
-  }
-
-  /**
-   * Prunes a batch without reading its records, because very many batches may be pruned at once.
-   */
-  override prune(batchId: Id): BatchHead {
-    const head = super.prune(batchId)
-    const position = this.#positionOf(batchId)
-    if (position !== undefined && this.#archive.has(position)) this.#archive.prune(position, batchId)
-    return head
+  override prune(executed: number, logs: KeyLogs): void {
+    super.prune(executed, logs)
+    this.#archive.prune(executed)
   }
 
   override prepareRecordDeletion(first = this.#records.first, open: Iterable<Id> = []): void {
@@ -148,21 +111,22 @@ export class ArchivedBatches extends KnownBatches {
   #archived(batchId: Id): KnownBatch | undefined {
     const position = this.#positionOf(batchId)
     if (position === undefined || !this.#archive.has(position)) return undefined
-    const { valueIn, logs } = this.#options
-    return this.#archive.read(position, { id: batchId, keys: logs().keysOf(batchId) }, (known, record) =>
-      applyToBatch(known, record, (_, certificate) => {
-        // The decided value is computed lazily, because that is slower than reading the certificate
-        // and few callers need it.
-        let value: Value | undefined
-        return {
-          certificate,
-          get value() {
-            value ??= valueIn(known, certificate)
-            return value
-          },
-        }
-      }),
+    return this.#archive.read(position, { id: batchId, keys: this.#options.logs().keysOf(batchId) }, (known, record) =>
+      applyToBatch(known, record, (_, certificate) => this.#decisionOf(known, certificate)),
     )
+  }
+
+  /** Computes the value lazily, because that is slow and few callers need it. */
+  #decisionOf(known: KnownBatch, certificate: Certificate): Decision {
+    const { valueIn } = this.#options
+    let value: Value | undefined
+    return {
+      certificate,
+      get value() {
+        value ??= valueIn(known, certificate)
+        return value
+      },
+    }
   }
 
   /** Moves a batch from memory to the archive. Returns false if it must be tried again later. */
@@ -171,9 +135,13 @@ export class ArchivedBatches extends KnownBatches {
     const position = this.#positionOf(id)
     // A batch that is pruned, rolled back, or not fully described by its records cannot be
     // archived.
-    if (!known?.records || known.isForgotten || position === undefined) return true
-    const isThere = this.#archive.put(position, headOf(known), known.records)
-    if (isThere) this.inMemory.delete(id)
-    return isThere
+    if (!known || !isArchivable(known) || position === undefined) return true
+    if (known.records.some((number) => number >= this.#records.durable)) return false
+    this.#archive.put(position, known.records)
+    return this.inMemory.delete(id)
   }
+}
+
+function isArchivable(known: KnownBatch): known is KnownBatch & { records: number[] } {
+  return known.records !== undefined && !known.isForgotten
 }

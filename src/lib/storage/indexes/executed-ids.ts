@@ -1,12 +1,9 @@
-/**
- * The set of executed transaction ids in typed arrays. It behaves like `IdsInMap` but needs far
- * less memory.
- */
+/** The set of executed transaction ids in tables. It behaves like `IdsInMap`. */
 import type { Id } from '../../base/bytes.js'
 import type { ExecutedIds } from '../../core/journal/executed-transactions.js'
 import type { IdTable } from './id-table.js'
-import { PagedNumbers } from './paged-numbers.js'
-import type { SpillFile } from './spill-file.js'
+import type { Rows } from './rows.js'
+import type { TableGroup } from './table-group.js'
 
 /**
  * Encoding of the batch position of a transaction: 0 means not executed, 1 means executed in an
@@ -19,25 +16,17 @@ const [NOWHERE, FIRST] = [1, 2]
  */
 const POSITION_MODULUS = 2 ** 32 - FIRST
 
-/** The number of pages of `#batchOf` that stay in memory, enough for about 260,000 transactions. */
-const IN_MEMORY = 16
-
 export class CompactExecutedIds implements ExecutedIds {
   readonly #ids: IdTable
   /** The encoded batch position of each transaction, indexed by its number in the id table. */
-  readonly #batchOf: PagedNumbers
-  readonly #spill: SpillFile | undefined
-  /** The greatest position so far, from which the others are decoded. */
-  #latest = 0
+  readonly #batchOf: Rows
+  /** `latest` is the greatest position so far, from which the others are decoded. */
+  readonly #state: { latest: number }
 
-  /**
-   * Several signers may share the table `ids`. `spill` is a file for the entries of older
-   * transactions.
-   */
-  constructor(ids: IdTable, spill?: SpillFile) {
-    this.#ids = ids
-    this.#spill = spill
-    this.#batchOf = new PagedNumbers({ spill, pieces: IN_MEMORY })
+  constructor(readonly tables: TableGroup) {
+    this.#ids = tables.generation.ids
+    this.#batchOf = tables.rows('batches')
+    this.#state = tables.state({ latest: 0 })
   }
 
   has(txId: Id): boolean {
@@ -49,34 +38,34 @@ export class CompactExecutedIds implements ExecutedIds {
     const [skipped, stored] = [new Set<number>(), this.#encode(position)]
     this.#ids.of(txIds).forEach((number, index) => {
       if (this.#batchOf.at(number) !== 0 || isExpired(index)) skipped.add(index)
-      else this.#batchOf.put(number, stored)
+      else this.#batchOf.put(number, 0, stored)
     })
     return skipped
   }
 
   restore(txIds: Uint8Array, position: number | null): void {
     const stored = this.#encode(position)
-    for (const number of this.#ids.addAll(txIds)) this.#batchOf.put(number, stored)
+    for (const number of this.#ids.addAll(txIds)) this.#batchOf.put(number, 0, stored)
   }
 
   upTo(batches: number): CompactExecutedIds {
-    const retained = new CompactExecutedIds(this.#ids, this.#spill)
+    const retained = new CompactExecutedIds(this.tables.generation.newGroup())
     for (let number = 0; number < this.#batchOf.length; number++) {
       const stored = this.#batchOf.at(number)
       if (stored === 0) continue
       const position = this.#decode(stored)
-      if (position === null || position < batches) retained.#batchOf.put(number, retained.#encode(position))
+      if (position === null || position < batches) retained.#batchOf.put(number, 0, retained.#encode(position))
     }
     return retained
   }
 
   #encode(position: number | null): number {
     if (position === null) return NOWHERE
-    this.#latest = Math.max(this.#latest, position)
+    this.#state.latest = Math.max(this.#state.latest, position)
     return FIRST + (position % POSITION_MODULUS)
   }
 
   #decode(stored: number): number | null {
-    return stored === NOWHERE ? null : this.#latest - ((this.#latest - (stored - FIRST)) % POSITION_MODULUS)
+    return stored === NOWHERE ? null : this.#state.latest - ((this.#state.latest - (stored - FIRST)) % POSITION_MODULUS)
   }
 }

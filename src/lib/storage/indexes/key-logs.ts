@@ -1,9 +1,5 @@
-/**
- * The key logs in typed arrays, because a cluster may have very many keys and a process many
- * signers. Old entries and rarely used keys move to files. This class behaves like `LogsInMaps`.
- */
+/** The key logs in tables of rows. This class behaves like `LogsInMaps`. */
 import { invariant } from '../../base/errors.js'
-import { finishSteps, type Steps } from '../../base/interruptible-computation.js'
 import type { KeyLogs } from '../../core/ordering/dependency-key-logs.js'
 import {
   type Chain,
@@ -11,10 +7,10 @@ import {
   type LatestHeads,
   type LogStore,
 } from '../../core/ordering/storage-for-dependency-key-logs.js'
+import type { RowGroup } from './catalog.js'
 import { KeyChains } from './key-chains.js'
-import type { KeyTable } from './key-table.js'
+import { heightsIn, type KeyTable } from './key-table.js'
 import { LogEntries } from './log-entries.js'
-import type { SpillFile } from './spill-file.js'
 
 /**
  * How many sequentially computed hash chain links cost as much as one link of a single key, whose
@@ -48,14 +44,11 @@ export class CompactKeyLogs implements LogStore {
    */
   #randomAccessCost = 0
 
-  /**
-   * `table` numbers the keys, and may be shared by several logs. `spill` is a file for old entries.
-   */
-  constructor(chain: Chain, table: KeyTable, spill?: SpillFile) {
+  constructor(chain: Chain, table: KeyTable, tables: RowGroup) {
     this.table = table
     this.#chain = chain
-    this.#entries = new LogEntries(spill, table.scratch)
-    this.#heads = new KeyChains(chain.links, spill, table.scratch)
+    this.#entries = new LogEntries(tables)
+    this.#heads = new KeyChains(chain.links, tables)
   }
 
   get size(): number {
@@ -100,7 +93,7 @@ export class CompactKeyLogs implements LogStore {
   }
 
   differing(keys: readonly string[], heights: ReadonlyMap<string, number>): string[] {
-    const [numbers, wanted] = [this.table.of(keys), this.table.heightsIn(heights, keys)]
+    const [numbers, wanted] = [this.table.of(keys), heightsIn(heights, keys)]
     return keys.filter((_, i) => this.#entries.topHeightOf(numbers[i] ?? 0) !== wanted[i])
   }
 
@@ -110,7 +103,7 @@ export class CompactKeyLogs implements LogStore {
   }
 
   *above(keys: readonly string[], heights: ReadonlyMap<string, number>, limit: number): Iterable<number> {
-    const [numbers, known] = [this.table.of(keys), this.table.heightsIn(heights, keys)]
+    const [numbers, known] = [this.table.of(keys), heightsIn(heights, keys)]
     const found = new Set<number>()
     let batch = -1
     for (const [i, key] of numbers.entries()) {
@@ -164,12 +157,12 @@ export class CompactKeyLogs implements LogStore {
   }
 
   get unhashed(): number {
-    return this.#entries.length - this.#heads.entries
+    return this.#entries.length - this.#heads.hashed.entries
   }
 
   /** The number of log entries whose chain heads have been computed. */
   get hashed(): number {
-    return this.#heads.entries
+    return this.#heads.hashed.entries
   }
 
   /**
@@ -192,71 +185,15 @@ export class CompactKeyLogs implements LogStore {
     return true
   }
 
-  /** The number of saved chain heads. One is saved at every sixteenth height of each key. */
-  get marked(): number {
-    return this.#heads.marked
-  }
-
-  /**
-   * Exports the computed chain heads for the checkpoint: the number of hashed entries, then the
-   * heights and heads of the keys in the order in which their logs started. The export describes
-   * the time of the call, and the logs may grow between its steps.
-   */
-  *exportHeads(entries = this.hashed): Steps<Uint32Array> {
-    const count = this.#sizeBefore(entries)
-    const all = new Uint32Array(1 + count * (1 + HEAD_BYTES / 4))
-    const heads = new Uint8Array(all.buffer, 4 * (1 + count))
-    all[0] = entries
-    for (let i = 0; i < count; i++) {
-      const number = this.#entries.keys.at(i)
-      const height = this.#heightBefore(number, entries)
-      all[1 + i] = height
-      heads.set(this.#peekHead(number, height), HEAD_BYTES * i)
-      if (i % KEYS_PER_STEP === KEYS_PER_STEP - 1) yield
-    }
-    return all
-  }
-
-  /** Returns a head without copying it if it is the key's latest one, so use the result at once. */
-  #peekHead(number: number, height: number): Uint8Array {
-    if (height === this.#heads.heightOf(number)) return this.#heads.peekLatest(number)
-    return this.headOf(this.table.keyOf(number), height)
-  }
-
-  /** Returns the number of keys whose log had started before an entry was appended. */
-  #sizeBefore(entry: number): number {
-    let [low, high] = [0, this.size]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#heightBefore(this.#entries.keys.at(middle), entry) > 0) low = middle + 1
-      else high = middle
-    }
-    return low
-  }
-
-  /** Exports the saved heads from number `since` on. */
-  exportMarks(since: number): Uint32Array {
-    return this.#heads.marksFrom(since)
-  }
-
-  /** Restores what `exportHeads` and `exportMarks` returned. No head may have been computed yet. */
-  restoreHeads(all: Uint32Array, marks: Iterable<Uint32Array>): void {
-    const count = (all.length - 1) / (1 + HEAD_BYTES / 4)
-    const heads = all.subarray(1 + count)
-    for (let i = 0; i < count; i++) this.#heads.restore(this.#entries.keys.at(i), all[1 + i] ?? 0, heads, i)
-    this.#heads.restoreMarks(marks)
-    this.#heads.entries = all[0] ?? 0
-  }
-
   latestHeads(): LatestHeads {
-    const all = finishSteps(this.exportHeads())
-    const count = this.#sizeBefore(this.hashed)
-    return {
-      executed: this.#entries.batchOf(this.hashed),
-      keys: this.keys(0, count),
-      heights: [...all.subarray(1, 1 + count)],
-      heads: new Uint8Array(all.buffer, 4 * (1 + count)),
+    const [heights, heads] = [[] as number[], new Uint8Array(HEAD_BYTES * this.size)]
+    // The keys that have a head come first, because their logs started first.
+    for (let i = 0; i < this.size && this.#heads.heightOf(this.#entries.keys.at(i)) > 0; i++) {
+      heights.push(this.#heads.heightOf(this.#entries.keys.at(i)))
+      heads.set(this.#heads.peekLatest(this.#entries.keys.at(i)), HEAD_BYTES * i)
     }
+    const [executed, keys] = [this.#entries.batchOf(this.hashed), this.keys(0, heights.length)]
+    return { executed, keys, heights, heads: heads.subarray(0, HEAD_BYTES * keys.length) }
   }
 
   restoreLatestHeads({ executed, keys, heights, heads }: LatestHeads): void {
@@ -266,6 +203,6 @@ export class CompactKeyLogs implements LogStore {
         heights[i] ?? 0,
         heads.subarray(HEAD_BYTES * i, HEAD_BYTES * (i + 1)),
       )
-    this.#heads.entries = this.#entries.endOf(executed - 1)
+    this.#heads.hashed.entries = this.#entries.endOf(executed - 1)
   }
 }

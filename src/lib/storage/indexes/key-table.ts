@@ -1,51 +1,66 @@
 /**
  * Assigns consecutive numbers to dependency keys, in order of arrival. Other tables index their
- * data about keys by these numbers. All signers of a process can share one `KeyTable`, because keys
- * are never removed and membership has no meaning by itself. With scratch space, only recently used
- * keys are in memory.
+ * data about keys by these numbers. The journal and the executor share one `KeyTable`, because keys
+ * are never removed and membership has no meaning by itself.
  */
-import { KeyNames } from './key-names.js'
-import type { ScratchSpace } from './scratch-space.js'
+import type { RowGroup } from './catalog.js'
+import { fingerprintOf } from './fingerprint.js'
+import { HashIndex } from './hash-index.js'
+import type { Rows } from './rows.js'
+
+/** How many keys are kept as text for each page of the cache. */
+const CACHED_KEYS_PER_PAGE = 16
+
+/** The results of `heightsIn`. The signers of a process share their batches and votes. */
+const heightLists = new WeakMap<ReadonlyMap<string, number>, { keys: readonly string[]; heights: Uint32Array }>()
+
+/** Returns the height of each of a batch's keys, or 0. The arguments must not change afterwards. */
+export function heightsIn(heights: ReadonlyMap<string, number>, keys: readonly string[]): Uint32Array {
+  let known = heightLists.get(heights)
+  if (known?.keys !== keys) {
+    known = { keys, heights: new Uint32Array(keys.map((key) => heights.get(key) ?? 0)) }
+    heightLists.set(heights, known)
+  }
+  return known.heights
+}
 
 export class KeyTable {
-  /** All keys, if there is scratch space. Without it, the cache below holds all keys. */
-  readonly #stored: KeyNames | undefined
-  /** The cache. A key's slot is its number modulo `#slots`. */
-  readonly #slots: number
+  /**
+   * One record for each key: its UTF-16 code units in pairs, their count, and the key's number. A
+   * record is found by its end, which is never 0.
+   */
+  readonly #records: Rows
+  /** The end of each key's record, by the key's number and by its fingerprint. */
+  readonly #ends: Rows
+  readonly #index: HashIndex
+  readonly #secret: Uint32Array
+  /** The recently used keys. A key's slot is its number modulo `#slots`. */
+  #slots: number | undefined
   readonly #numbers = new Map<string, number>()
   readonly #keyInSlot: string[] = []
   readonly #numberInSlot: number[] = []
   readonly #lists = new WeakMap<readonly string[], Uint32Array>()
-  readonly #heights = new WeakMap<ReadonlyMap<string, number>, { keys: readonly string[]; heights: Uint32Array }>()
 
-  /** Tables that are indexed by this table's numbers use `scratch` too. */
-  constructor(readonly scratch?: ScratchSpace) {
-    this.#stored = scratch && new KeyNames(scratch)
-    this.#slots = scratch?.cachedKeys ?? 2 ** 30
+  constructor(private readonly tables: RowGroup) {
+    this.#records = tables.hotRows('records')
+    this.#ends = tables.hotRows('ends')
+    this.#index = new HashIndex(tables, 1 / 8)
+    this.#secret = Uint32Array.from(tables.state([...tables.catalog.secret]))
   }
 
-  /** Returns a table without keys that uses the same scratch space. */
-  emptyCopy(): KeyTable {
-    return new KeyTable(this.scratch)
-  }
-
-  /** Runs `work`, which restores a node, with this table's scratch space in `load` mode. */
-  load<T>(work: () => T): T {
-    return this.scratch ? this.scratch.load(work) : work()
-  }
-
-  /** Returns the number of a key, or undefined if it is not in the table. */
   get(key: string): number | undefined {
+    return this.#numbers.get(key) ?? this.#find(key, fingerprintOf(key, this.#secret))
+  }
+
+  /** Returns the number of a key, adding the key if it is new. */
+  add(key: string): number {
     const cached = this.#numbers.get(key)
     if (cached !== undefined) return cached
-    const number = this.#stored?.get(key)
-    return number === undefined ? undefined : this.#cache(key, number)
+    const fingerprint = fingerprintOf(key, this.#secret)
+    return this.#find(key, fingerprint) ?? this.#append(key, fingerprint)
   }
 
-  /**
-   * Returns the numbers of a batch's keys, adding new ones. The result is cached per array, which
-   * the signers of a process share, so the array must not change.
-   */
+  /** Like `add`, for a batch's keys. The result is cached per array, which must not change. */
   of(keys: readonly string[]): Uint32Array {
     let numbers = this.#lists.get(keys)
     if (!numbers) {
@@ -56,46 +71,60 @@ export class KeyTable {
     return numbers
   }
 
-  /**
-   * Returns the height of each of a batch's keys, or 0 for a key without one. The result is cached
-   * in the same way as in the method `of`.
-   */
-  heightsIn(heights: ReadonlyMap<string, number>, keys: readonly string[]): Uint32Array {
-    let known = this.#heights.get(heights)
-    if (known?.keys !== keys) {
-      known = { keys, heights: new Uint32Array(keys.map((key) => heights.get(key) ?? 0)) }
-      this.#heights.set(heights, known)
-    }
-    return known.heights
-  }
-
-  /** Returns the keys with these numbers, and caches the reverse mapping for `of`. */
-  listOf(numbers: Uint32Array): string[] {
-    const keys: string[] = []
-    for (let i = 0; i < numbers.length; i++) keys.push(this.keyOf(numbers[i] ?? 0))
-    this.#lists.set(keys, numbers)
-    return keys
-  }
-
-  /** Returns the number of a key, adding the key if it is new. */
-  add(key: string): number {
-    return this.#numbers.get(key) ?? this.#cache(key, this.#stored?.add(key) ?? this.#numbers.size)
-  }
-
   keyOf(number: number): string {
-    const slot = number % this.#slots
-    return (this.#numberInSlot[slot] === number ? this.#keyInSlot[slot] : this.#stored?.keyOf(number)) ?? ''
+    const slot = number % (this.#slots ?? 1)
+    if (this.#numberInSlot[slot] === number) return this.#keyInSlot[slot] ?? ''
+    const end = this.#ends.at(number)
+    const units = new Array<number>(this.#records.at(end - 2))
+    for (let i = 0, at = startOf(end, units.length); i < units.length; i += 2) {
+      const pair = this.#records.at(at++)
+      units[i] = pair & 0xffff
+      if (i + 1 < units.length) units[i + 1] = pair >>> 16
+    }
+    return String.fromCharCode(...units)
+  }
+
+  #find(key: string, fingerprint: number): number | undefined {
+    const end = this.#index.find(fingerprint, (end) => this.#isRecordOf(key, end))
+    return end === 0 ? undefined : this.#cache(key, this.#records.at(end - 1))
+  }
+
+  #isRecordOf(key: string, end: number): boolean {
+    if (this.#records.at(end - 2) !== key.length) return false
+    for (let i = 0, at = startOf(end, key.length); i < key.length; i += 2)
+      if (this.#records.at(at++) !== pairAt(key, i)) return false
+    return true
+  }
+
+  #append(key: string, fingerprint: number): number {
+    const [records, number] = [this.#records, this.#ends.length]
+    for (let i = 0; i < key.length; i += 2) records.push(pairAt(key, i))
+    records.push(key.length)
+    records.push(number)
+    this.#ends.push(records.length)
+    this.#index.add(fingerprint, records.length)
+    return this.#cache(key, number)
   }
 
   #cache(key: string, number: number): number {
+    // The capacity is known only once all nodes of the process have opened their stores.
+    this.#slots ??= Math.min(2 ** 23, CACHED_KEYS_PER_PAGE * this.tables.catalog.cache.capacity)
     const slot = number % this.#slots
     const replaced = this.#keyInSlot[slot]
-    // While loading, replacing keys in the cache costs more than finding them among all keys.
-    if (replaced !== undefined && this.scratch?.isLoading) return number
     if (replaced !== undefined) this.#numbers.delete(replaced)
     this.#numbers.set(key, number)
     this.#keyInSlot[slot] = key
     this.#numberInSlot[slot] = number
     return number
   }
+}
+
+/** Two code units of a key as one number. A unit beyond the end counts as 0. */
+function pairAt(key: string, index: number): number {
+  const second = index + 1 < key.length ? key.charCodeAt(index + 1) : 0
+  return (key.charCodeAt(index) | (second << 16)) >>> 0
+}
+
+function startOf(end: number, units: number): number {
+  return end - 2 - Math.ceil(units / 2)
 }

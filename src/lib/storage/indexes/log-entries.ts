@@ -1,17 +1,14 @@
 /**
- * The entries of all key logs, in typed arrays. The layout suits many keys with short logs, a few
- * keys with very long logs, and many signers in one process. Each batch has one entry per key,
- * which links to lower entries of the same key. Keys, entries and batches are numbered from 0;
- * entries and batches in execution order.
+ * The entries of all key logs. The layout suits both many keys with short logs and a few keys with
+ * very long logs. Each batch has one entry per key, which links to lower entries of the same key.
+ * Keys, entries and batches are numbered from 0; entries and batches in execution order.
  */
+import { lastUpTo } from '../../core/ordering/tables.js'
+import type { RowGroup } from './catalog.js'
+import type { Rows } from './rows.js'
 
-import { PagedNumbers } from './paged-numbers.js'
-import { FileBackedRows } from './rows.js'
-import type { ScratchSpace } from './scratch-space.js'
-import type { SpillFile } from './spill-file.js'
-
-/** The list of keys is only read in order, so few of its pages need to stay in memory. */
-const KEY_PAGES_IN_MEMORY = 8
+/** The cached pages of entries, enough for the latest 260,000. */
+const CACHED_PAGES = 1024
 /** The fields of an entry. A key's row in `#tops` has the first two. */
 const [LINK, HEIGHT, SKIP, KEY] = [0, 1, 2, 3]
 
@@ -21,20 +18,20 @@ export class LogEntries {
    * height with the lowest set bit cleared, and its key. Skip links make the search for any height
    * logarithmic. A link to entry e is stored as e + 1, and 0 means none.
    */
-  readonly #entries: FileBackedRows
+  readonly #entries: Rows
   readonly #entry = new Uint32Array(4)
   /** For each key, a link to its highest entry, and the height of that entry. */
-  readonly #tops: FileBackedRows
+  readonly #tops: Rows
   /** The numbers of all keys that have a log, in the order in which the logs started. */
-  readonly keys: PagedNumbers
+  readonly keys: Rows
   /** For each batch, the number of the first entry after its own entries. */
-  readonly #ends = new PagedNumbers()
+  readonly #ends: Rows
 
-  /** `spill` is the file for the list of keys, and `scratch` holds rarely used rows. */
-  constructor(spill: SpillFile | undefined, scratch: ScratchSpace | undefined) {
-    this.#entries = new FileBackedRows(4, scratch, { growsWhileLoading: false })
-    this.#tops = new FileBackedRows(2, scratch)
-    this.keys = new PagedNumbers({ spill, pieces: KEY_PAGES_IN_MEMORY })
+  constructor(tables: RowGroup) {
+    this.#entries = tables.rows('entries', 4, CACHED_PAGES)
+    this.#tops = tables.hotRows('tops', 2)
+    this.keys = tables.rows('keys')
+    this.#ends = tables.rows('ends', 1, 128)
   }
 
   /** Returns the height of a key's log. */
@@ -119,7 +116,7 @@ export class LogEntries {
    * returns the number of batches.
    */
   batchOf(entry: number): number {
-    return this.#ends.lastUpTo(entry) + 1
+    return lastUpTo(this.#ends, entry) + 1
   }
 
   /** Returns the number of a batch's first entry. */

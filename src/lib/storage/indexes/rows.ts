@@ -1,152 +1,190 @@
 /**
  * A table of rows, each a fixed number of 32-bit unsigned integers that start as 0. Recently used
- * pages of rows are in memory, and the others in a temporary file that is created when it is first
- * needed. Using a row costs at most one small read and one small write.
+ * pages are in a cache that all tables of a node share, and the others in the page file.
  */
-import type { ScratchFile, ScratchSpace } from './scratch-space.js'
+import { invariant } from '../../base/errors.js'
+import { PAGE_WORDS, type PageFile } from './page-file.js'
 
-/** The numbers in one page. Pages are small, because neighbouring rows are rarely used together. */
-export const PAGE_WORDS = 128
-const PAGE_BYTES = 4 * PAGE_WORDS
+/** A place in the cache. */
+interface Frame {
+  readonly words: Uint32Array
+  owner: Rows | undefined
+  page: number
+  isChanged: boolean
+  isRecent: boolean
+}
 
-export class FileBackedRows {
-  readonly #rowsPerPage: number
-  /** The cached pages, one in each slot. */
-  #words = new Uint32Array(0)
-  readonly #slotOfPage = new Map<number, number>()
-  #pageInSlot: number[] = []
-  #isChanged: boolean[] = []
-  /** The slot that is reused next. Slots are reused in turn. */
-  #nextSlot = 0
-  #lastPage = -1
-  #lastSlot = 0
-  #file: ScratchFile | undefined
-  /** No page from this number on was ever written to the file. */
-  #pagesInFile = 0
+/** Replaces pages with the clock algorithm. Without a file, all pages stay in memory. */
+export class PageCache {
+  readonly #frames: Frame[] = []
+  readonly unused: Frame[] = []
+  #hand = 0
+
+  constructor(readonly file?: PageFile) {}
+
+  get capacity(): number {
+    return this.file?.disk.cachePages ?? Number.POSITIVE_INFINITY
+  }
+
+  takeFrame(): Frame {
+    const reused = this.unused.pop() ?? this.#evict()
+    if (reused) return reused
+    const frame = { words: new Uint32Array(PAGE_WORDS), owner: undefined, page: 0, isChanged: false, isRecent: true }
+    this.#frames.push(frame)
+    return frame
+  }
+
+  #evict(): Frame | undefined {
+    while (this.#frames.length >= this.capacity) {
+      this.#hand = (this.#hand + 1) % this.#frames.length
+      const frame = this.#frames[this.#hand] as Frame
+      if (!frame.isRecent) return frame.owner ? frame.owner.evict(frame) : frame
+      frame.isRecent = false
+    }
+    return undefined
+  }
+}
+
+export class Rows {
+  readonly #frames = new Map<number, Frame>()
+  #last: Frame | undefined
+  /** The block of the file that holds each page, or 0. Undefined once the table is released. */
+  #blocks: number[] | undefined = []
   /** One more than the highest row that was written. */
   length = 0
 
-  /**
-   * A row has `width` numbers, at most `PAGE_WORDS`. Without `scratch`, all rows stay in memory. A
-   * table that grows with the history, not with the keys, must not grow its cache while loading.
-   */
+  /** `maxPages` limits the share of the cache, for a table whose old rows are rarely used. */
   constructor(
-    private readonly width: number,
-    private readonly scratch: ScratchSpace | undefined,
-    private readonly options = { growsWhileLoading: true },
-  ) {
-    this.#rowsPerPage = Math.floor(PAGE_WORDS / width)
-  }
+    private readonly cache: PageCache,
+    readonly width: number,
+    public maxPages = Number.POSITIVE_INFINITY,
+  ) {}
 
   /** Returns one number of a row. Rows outside the table, such as −1, read as 0. */
   at(row: number, field = 0): number {
     if (row < 0 || row >= this.length) return 0
-    const start = this.#locate(row)
-    return this.#words[start + field] ?? 0
+    const index = this.width * row + field
+    return this.#frameOf(index).words[index & (PAGE_WORDS - 1)] as number
   }
 
   put(row: number, field: number, number: number): void {
-    const start = this.#locateForWriting(row)
-    this.#words[start + field] = number
-  }
-
-  /** Copies the first numbers of a row into `numbers`. */
-  read(row: number, numbers: Uint32Array): void {
-    if (row < 0 || row >= this.length) return void numbers.fill(0)
-    const start = this.#locate(row)
-    for (let i = 0; i < numbers.length; i++) numbers[i] = this.#words[start + i] ?? 0
-  }
-
-  /** Overwrites the first numbers of a row. */
-  write(row: number, numbers: Uint32Array): void {
-    const start = this.#locateForWriting(row)
-    for (let i = 0; i < numbers.length; i++) this.#words[start + i] = numbers[i] ?? 0
-  }
-
-  #locateForWriting(row: number): number {
-    const start = this.#locate(row)
-    this.#isChanged[this.#lastSlot] = true
+    const index = this.width * row + field
+    const frame = this.#frameOf(index)
+    frame.words[index & (PAGE_WORDS - 1)] = number
+    frame.isChanged = true
     if (row >= this.length) this.length = row + 1
-    return start
   }
 
-  /** Brings a row into memory, which may replace `#words`, and returns its index there. */
-  #locate(row: number): number {
-    const page = Math.floor(row / this.#rowsPerPage)
-    if (page !== this.#lastPage) {
-      this.#lastSlot = this.#slotOfPage.get(page) ?? this.#loadPage(page)
-      this.#lastPage = page
+  push(number: number): void {
+    this.put(this.length, 0, number)
+  }
+
+  /** Fills `numbers` from the start of a row on, and returns them. They may span several rows. */
+  read(row: number, numbers: Uint32Array): Uint32Array {
+    if (row < 0 || row >= this.length) return numbers.fill(0)
+    for (let i = 0, start = this.width * row; i < numbers.length; ) {
+      const { words } = this.#frameOf(start + i)
+      for (let at = (start + i) & (PAGE_WORDS - 1); at < PAGE_WORDS && i < numbers.length; )
+        numbers[i++] = words[at++] as number
     }
-    return PAGE_WORDS * this.#lastSlot + this.width * (row - page * this.#rowsPerPage)
+    return numbers
   }
 
-  #loadPage(page: number): number {
-    this.#lastPage = -1
-    const slot = this.#evict() ?? this.#addSlot()
-    this.#pageInSlot[slot] = -1
-    this.#isChanged[slot] = false
-    if (page < this.#pagesInFile) this.#file?.read(PAGE_BYTES * page, this.#bytesOf(slot, 1))
-    else this.#words.fill(0, PAGE_WORDS * slot, PAGE_WORDS * (slot + 1))
-    this.#pageInSlot[slot] = page
-    this.#slotOfPage.set(page, slot)
-    return slot
+  /** Writes `numbers` from the start of a row on. They may span several rows. */
+  write(row: number, numbers: Uint32Array): void {
+    for (let i = 0, start = this.width * row; i < numbers.length; ) {
+      const frame = this.#frameOf(start + i)
+      const { words } = frame
+      frame.isChanged = true
+      for (let at = (start + i) & (PAGE_WORDS - 1); at < PAGE_WORDS && i < numbers.length; )
+        words[at++] = numbers[i++] as number
+    }
+    this.length = Math.max(this.length, row + Math.ceil(numbers.length / this.width))
+  }
+
+  #frameOf(index: number): Frame {
+    const page = Math.floor(index / PAGE_WORDS)
+    if (this.#last?.page === page) return this.#last
+    const frame = this.#frames.get(page) ?? this.#load(page)
+    frame.isRecent = true
+    this.#last = frame
+    return frame
+  }
+
+  #load(page: number): Frame {
+    invariant(this.#blocks, 'a table is not used after it was dropped')
+    const { file } = this.cache
+    const [oldest] = file && this.#frames.size >= this.maxPages ? this.#frames.values() : []
+    const frame = (oldest && this.evict(oldest)) ?? this.cache.takeFrame()
+    while (this.#blocks.length <= page) this.#blocks.push(0)
+    const block = this.#blocks[page]
+    try {
+      if (block) file?.read(block, frame.words)
+      else frame.words.fill(0)
+    } catch (error) {
+      file?.disk.fail(error)
+    }
+    frame.owner = this
+    frame.page = page
+    frame.isChanged = false
+    this.#frames.set(page, frame)
+    return frame
   }
 
   /**
-   * Frees a slot if the cache is full. If its page cannot be written, the cache grows instead; the
-   * store reports a full or broken disk when it writes its next record.
+   * Gives up a frame. Returns undefined if its page cannot be written, and the cache then grows.
+   * The store reports a full or broken disk when it writes its next record.
    */
-  #evict(): number | undefined {
-    const { scratch } = this
-    const slots = this.#pageInSlot.length
-    if (!scratch || slots < scratch.cachedPages) return undefined
-    if (scratch.isLoading && this.options.growsWhileLoading) {
-      if (slots === scratch.cachedPages) scratch.afterLoad(() => this.#evictAll())
+  evict(frame: Frame): Frame | undefined {
+    try {
+      this.#flush(frame)
+    } catch {
       return undefined
     }
-    const slot = this.#nextSlot
-    if (this.#isChanged[slot] && !this.#save(slot, 1)) return undefined
-    this.#slotOfPage.delete(this.#pageInSlot[slot] ?? -1)
-    this.#nextSlot = (slot + 1) % slots
-    return slot
+    this.#frames.delete(frame.page)
+    this.#last = undefined
+    frame.owner = undefined
+    return frame
   }
 
-  #addSlot(): number {
-    const slot = this.#pageInSlot.length
-    if (PAGE_WORDS * slot === this.#words.length) {
-      const larger = new Uint32Array(Math.max(PAGE_WORDS, 2 * this.#words.length))
-      larger.set(this.#words)
-      this.#words = larger
+  #flush(frame: Frame): void {
+    const { file } = this.cache
+    if (!frame.isChanged || !file || !this.#blocks) return
+    this.#blocks[frame.page] = file.write(this.#blocks[frame.page] ?? 0, frame.words)
+    frame.isChanged = false
+  }
+
+  /** Adds the table to the checkpoint in progress. Returns the block and checksum of each page. */
+  capture(file: PageFile): Uint32Array {
+    for (const frame of this.#frames.values()) this.#flush(frame)
+    const blocks = this.#blocks ?? []
+    const pages = new Uint32Array(2 * blocks.length)
+    blocks.forEach((block, page) => {
+      pages[2 * page] = block
+      pages[2 * page + 1] = file.capture(block)
+    })
+    return pages
+  }
+
+  /** Gives an empty table the pages that `capture` returned. */
+  adopt(length: number, pages: Uint32Array): this {
+    this.length = length
+    for (let i = 0; i < pages.length; i += 2) {
+      this.#blocks?.push(pages[i] as number)
+      this.cache.file?.adopt(pages[i] as number, pages[i + 1] as number)
     }
-    return slot
+    return this
   }
 
-  /** Empties the cache, with one write for each run of consecutive changed pages. */
-  #evictAll(): void {
-    const pages = this.#pageInSlot
-    for (let slot = 0, count = 1; slot < pages.length; slot += count, count = 1) {
-      if (!this.#isChanged[slot]) continue
-      while (pages[slot + count] === (pages[slot] ?? 0) + count) count++
-      if (!this.#save(slot, count)) return
+  /** Frees the table's memory and disk space. */
+  release(): void {
+    for (const frame of this.#frames.values()) {
+      frame.owner = undefined
+      this.cache.unused.push(frame)
     }
-    this.#words = new Uint32Array(0)
-    this.#slotOfPage.clear()
-    this.#pageInSlot = []
-    this.#isChanged = []
-    this.#nextSlot = 0
-    this.#lastPage = -1
-  }
-
-  /** Writes `count` consecutive pages from consecutive slots, and returns whether it succeeded. */
-  #save(slot: number, count: number): boolean {
-    const page = this.#pageInSlot[slot] ?? 0
-    this.#file ??= this.scratch?.newFile()
-    if (!this.#file?.write(PAGE_BYTES * page, this.#bytesOf(slot, count))) return false
-    this.#pagesInFile = Math.max(this.#pagesInFile, page + count)
-    return true
-  }
-
-  #bytesOf(slot: number, count: number): Uint8Array {
-    return new Uint8Array(this.#words.buffer, PAGE_BYTES * slot, PAGE_BYTES * count)
+    for (const block of this.#blocks ?? []) this.cache.file?.release(block)
+    this.#frames.clear()
+    this.#last = undefined
+    this.#blocks = undefined
   }
 }
