@@ -34,7 +34,7 @@ import {
 } from '../../src/lib/core/model/write-ahead-log-records.js'
 import type { Rules } from '../../src/lib/core/rules-that-tests-can-disable.js'
 import { Signer } from '../../src/lib/core/signer.js'
-import { Pruning } from '../../src/lib/memory/record-pruning.js'
+import { PruningPolicy } from '../../src/lib/protocols/pruning/pruning-policy.js'
 import { getSigners, type SecretKeys, type SignersOptions } from '../../src/lib/simulator/signer-keys.js'
 import type { DiskSnapshot } from '../../src/lib/simulator/virtual-disk.js'
 import type { RecordReader } from '../../src/lib/storage/indexes/archive.js'
@@ -100,7 +100,7 @@ export class SmallCluster {
    * history.
    */
   readonly bases: (DiskSnapshot | undefined)[] = []
-  readonly #prunings: Pruning[] = []
+  readonly #prunings: PruningPolicy[] = []
   /** For each signer, the summaries of the batches that it has executed and not pruned. */
   readonly #outlines: ExecutedBatchSummary[][] = []
   readonly #taken: number[] = []
@@ -189,12 +189,10 @@ export class SmallCluster {
     this.signers[self] = signer
     const base = this.bases[self]
     if (base) signer.restoreSnapshot(base.history, base.journal)
-    this.#prunings[self] = new Pruning(
-      signer,
-      this.manifest.clusterId,
-      this.#options.snapshotEvery?.(self) ?? 0,
-      () => new Uint8Array(),
-    )
+    this.#prunings[self] = new PruningPolicy(signer, {
+      every: this.#options.snapshotEvery?.(self) ?? 0,
+      isReady: ({ records }) => (this.records[self]?.length ?? 0) >= records,
+    })
     this.#taken[self] = base?.records ?? 0
     const records = (this.records[self] ?? [])
       .slice(base?.records ?? 0)
@@ -230,17 +228,17 @@ export class SmallCluster {
    */
   #take(self: number, records: number): void {
     this.#taken[self] = (this.#taken[self] ?? 0) + records
-    const pruned = this.#prunings[self]?.poll(this.now, this.#taken[self], this.records[self]?.length ?? 0)
+    const pruned = this.#prunings[self]?.poll(this.now, this.#taken[self])
+    const earlier = this.bases[self]?.history ?? []
     if (pruned)
       this.bases[self] = {
         ...pruned,
-        history: [...(this.bases[self]?.history ?? []), ...(this.#outlines[self] ?? []).splice(0, pruned.batches)],
+        history: [...earlier, ...(this.#outlines[self] ?? []).splice(0, pruned.executed - earlier.length)],
       }
   }
 
   #applied(self: number, executed: ExecutedBatch): void {
     this.#outlines[self]?.push(summarizeBatch(executed))
-    this.#prunings[self]?.applied()
   }
 
   /** Stops the signer immediately. The messages that it has already sent still arrive. */

@@ -14,8 +14,8 @@ import {
   receiptsIn,
 } from '../../src/lib/core/journal/execution-history-entries.js'
 import { BLOCK, type Outcome, Outcomes } from '../../src/lib/execution/transaction-outcomes.js'
-import { freshSeed } from '../fresh-seed.js'
 import { Indexes } from '../../src/lib/storage/indexes/indexes.js'
+import { freshSeed } from '../fresh-seed.js'
 import { TinyDisk } from '../storage/indexes/tiny-disk.js'
 
 const seed = String(freshSeed())

@@ -176,20 +176,20 @@ test('a large state is written in chunks, as it was when writing began, while ot
     snapshotAfterStateSync({ records: 0, executed: 0, changes: [] }),
   )
   const [records, outlines] = [{ count: 0, chain: new Uint8Array(32) }, files.newSummaryList()]
-  await files.write('base', {
+  await files.writeBase({
     records,
     summaries: outlines,
     summaryCount: 0,
     journal,
     machine: { ...state, parts: parts() },
-    kept: null,
   })
   assert.equal([most, all], [1, 5])
-  const base = await files.read('base')
-  assert.ok(base)
+  const stored = await files.readBase()
+  assert.ok(stored)
+  const base = files.openBase(stored)
   const restored = new Append()
   restore(base, signerOf(cluster), new Executor(loaded(restored)))
-  for (const { file } of [outlines, base.summaries]) await file.close()
+  for (const list of [outlines, base.summaries]) await list.close()
   await rm(folder, { recursive: true })
   assert.equal(restored.digest(), before)
 })

@@ -136,7 +136,7 @@ test('an open store that finds damage reports it once and rejects every append',
     const outlines = store.files.newSummaryList()
     const machine = { isParted: true, parts: [], digest: null }
     await store.prune(10, { summaries: outlines, summaryCount: 0, journal: new Uint8Array(), machine })
-    await outlines.file.close()
+    await outlines.close()
   }
   const read = async (store: SignerStore) => assert.throws(() => store.recordAt(0), /record 0 .* is altered/)
   // The background verification finds it, or a read, or the verification before a compaction.
@@ -175,7 +175,7 @@ test('tables that compactions replace during a verification are not reported as 
     await store.prune(store.written - 1, base)
     await rejects(openStore(folder, identity), 'BUSY', /in use/)
   }
-  await outlines.file.close()
+  await outlines.close()
   await store.close()
   assert.equal(reported, [])
 })

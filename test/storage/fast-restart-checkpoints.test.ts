@@ -14,36 +14,25 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { concat, uint32 } from '../../src/lib/base/bytes.js'
+import { sha256 } from '../../src/lib/base/hash.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
-import type { Batch } from '../../src/lib/core/model/transaction.js'
 import { encodeRecord, recordCodec } from '../../src/lib/core/model/write-ahead-log-records.js'
-import { KeyLogs } from '../../src/lib/core/ordering/dependency-key-logs.js'
 import { Executor } from '../../src/lib/execution/executor.js'
-import {
-  FastRestartCheckpoints,
-  type FastRestartOptions,
-} from '../../src/lib/replica/checkpoints/fast-restart-checkpoints.js'
 import { MixingMachine } from '../../src/lib/simulator/order-sensitive-state-machine.js'
-import { compactMemory } from '../../src/lib/storage/indexes/indexes.js'
-import { compactKeyLogsOf } from '../../src/lib/storage/indexes/key-logs.js'
 import { openStore } from '../../src/lib/storage/leveldb-record-store.js'
 import { comparable } from '../comparable.js'
 import { SmallCluster } from '../core/small-cluster.js'
 import { loaded } from '../execution/loaded-machine.js'
 import { freshSeed } from '../fresh-seed.js'
-import { isLongRun, longTest } from '../long-run.js'
+import { isLongRun } from '../long-run.js'
 import { type Life, live } from './store-lifecycle.js'
 
 const home = mkdtempSync(join(tmpdir(), 'keeping-'))
 let folders = 0
 test.after(() => rmSync(home, { recursive: true, force: true }))
-
-setFlagsFromString('--expose-gc')
-const collectGarbage = runInNewContext('gc') as () => void
 
 const freshFolder = () => join(home, String(folders++))
 
@@ -70,7 +59,14 @@ function answers(cluster: SmallCluster, { signer: { journal }, executor }: Life)
         id,
         journal.bySequence(initiator, sequence),
         [journal.summaryOf(id)?.initiator, keys],
-        known && { isForgotten: false, ...known, batch: known.batch.bytes },
+        known && {
+          isForgotten: false,
+          vote: undefined,
+          accepted: undefined,
+          lock: undefined,
+          ...known,
+          batch: known.batch.bytes,
+        },
         txIds.map((txId) => journal.hasExecuted(txId)),
       ]
     }),
@@ -215,7 +211,7 @@ async function checkpointed(seed: number) {
   return { cluster, records, folder }
 }
 
-test('a checkpoint that is damaged, of another version or of other records is rejected in one line, and all records are replayed', async () => {
+test('a checkpoint that is damaged, of another format or of other records is rejected in one line, and all records are replayed', async () => {
   const { cluster, records, folder } = await checkpointed(FIXED_SEED)
   const expected = await replayed(cluster, folder)
   const { folder: other } = await checkpointed(FIXED_SEED + 1)
@@ -224,27 +220,35 @@ test('a checkpoint that is damaged, of another version or of other records is re
     bytes[at] = (bytes[at] ?? 0) ^ 1
     writeFileSync(join(copy, name), bytes)
   }
-  const damages: [RegExp, (copy: string) => void, string?][] = [
+  const damages: [RegExp, (copy: string) => void][] = [
     [/the file checkpoint is truncated or altered/, flip('checkpoint', 200)],
     [/the file checkpoint is truncated or altered/, (copy) => truncateSync(join(copy, 'checkpoint'), 500)],
-    ...['outlines-1', 'index'].flatMap((name): typeof damages => [
-      [new RegExp(`${name} is truncated or altered`), flip(name, 100)],
-      [new RegExp(`${name} is truncated or altered`), (copy) => truncateSync(join(copy, name), 100)],
+    ...['outlines-1', 'offsets-1'].flatMap((name): typeof damages => [
+      [new RegExp(`${name}.* is truncated or altered`), flip(name, 100)],
+      [new RegExp(`${name}.* is truncated or altered`), (copy) => truncateSync(join(copy, name), 100)],
       [new RegExp(`${name} is missing`), (copy) => rmSync(join(copy, name))],
     ]),
     [
       /does not match the stored records/,
       (copy) => cpSync(other, copy, { recursive: true, filter: (path) => !/records|head/.test(basename(path)) }),
     ],
-    [/another version/, () => {}, '2'],
+    [
+      /another format/,
+      (copy) => {
+        const content = readFileSync(join(copy, 'checkpoint')).subarray(0, -36)
+        content[content.indexOf('format') + 'format'.length] = 0
+        writeFileSync(join(copy, 'checkpoint'), concat(content, uint32(32), sha256(content)))
+      },
+    ],
+    [/the file indexes/, (copy) => rmSync(join(copy, 'indexes'))],
   ]
-  // The short run has one damage of each file, the foreign checkpoint and the other version.
-  const selected = damages.filter((_, i) => isLongRun || [0, 3, 7, 8, 9].includes(i))
-  for (const [why, damage, version = '1'] of selected) {
+  // The short run has one damage of each file, the foreign checkpoint and the other format.
+  const selected = damages.filter((_, i) => isLongRun || [0, 3, 7, 8, 9, 10].includes(i))
+  for (const [why, damage] of selected) {
     const copy = freshFolder()
     cpSync(folder, copy, { recursive: true })
     damage(copy)
-    const life = await live(cluster, copy, { version })
+    const life = await live(cluster, copy)
     assert.is(life.replayed, records.length)
     assert.is(life.said.length, 1)
     assert.match(life.said[0] ?? '', why)
@@ -252,7 +256,7 @@ test('a checkpoint that is damaged, of another version or of other records is re
     assert.equal(answers(cluster, life), expected)
     await life.end(true)
     // The signer resumes from its own checkpoint.
-    const next = await live(cluster, copy, { version })
+    const next = await live(cluster, copy)
     assert.equal([next.replayed, next.said], [0, []])
     assert.equal(answers(cluster, next), expected)
     await next.end(false)
@@ -271,7 +275,7 @@ test('a checkpoint that was being written when the process died is ignored', asy
   await first.end(true)
   const state = readFileSync(join(folder, 'checkpoint'))
   writeFileSync(join(folder, 'checkpoint.new'), state.subarray(0, 300))
-  for (const name of ['outlines-1', 'index']) appendFileSync(join(folder, name), 'half a piece')
+  for (const name of ['outlines-1', 'offsets-1']) appendFileSync(join(folder, name), 'half a piece')
   const second = await live(cluster, folder)
   assert.ok(second.replayed < 100)
   assert.equal(second.said, [])
@@ -314,7 +318,6 @@ test('a signer that has to roll back part of its order while running writes no m
   }
   await first.end(true)
   const second = await live(cluster, folder)
-  assert.ok(compactKeyLogsOf(second.signer.journal.logs).marked > 0)
   await second.take(records.slice(100, -20))
   await new Promise((resolve) => setTimeout(resolve, 300))
   await second.take(records.slice(-20))
@@ -323,32 +326,6 @@ test('a signer that has to roll back part of its order while running writes no m
   const before = readFileSync(join(folder, 'checkpoint'))
   await second.end(true)
   assert.equal(readFileSync(join(folder, 'checkpoint')), before)
-})
-
-longTest('a signer that will write no more checkpoints retains no data for them', async () => {
-  for (const why of ['let back in after a loss', 'it has ended']) {
-    const journal = {
-      hasRejoined: why === 'let back in after a loss',
-      logs: new KeyLogs('ab'.repeat(32), compactMemory().logs),
-    }
-    const options = { signer: { journal, isVerifyingLog: true }, executor: { executedBatches: 0 } }
-    const keeping = new FastRestartCheckpoints(options as unknown as FastRestartOptions)
-    const kept: WeakRef<object>[] = []
-    const apply = (count: number) => {
-      for (let i = 0; i < count; i++) {
-        // An object replaces the id, so that the test can see whether it is retained.
-        const batch = { id: {}, txIds: [] }
-        kept.push(new WeakRef(batch.id))
-        keeping.onBatchApplied(batch as unknown as Batch)
-      }
-    }
-    apply(10)
-    if (!journal.hasRejoined) await keeping.end(0)
-    apply(10)
-    await new Promise((resolve) => setTimeout(resolve, 10))
-    collectGarbage()
-    assert.is(kept.filter((id) => id.deref()).length, 0, why)
-  }
 })
 
 test.run()

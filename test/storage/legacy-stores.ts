@@ -14,7 +14,7 @@ import * as assert from 'uvu/assert'
 import { concat, toHex, utf8 } from '../../src/lib/base/bytes.js'
 import { bytes, list, object, toCbor } from '../../src/lib/base/codec.js'
 import { digestOf } from '../../src/lib/base/hash.js'
-import { MAX_BYTES } from '../../src/lib/storage/checkpoint-files.js'
+import { MAX_BYTES } from '../../src/lib/storage/checkpoint-format.js'
 import { DiskTimeoutError } from '../../src/lib/storage/disk-timeouts.js'
 import { openStore, type StoreIdentity } from '../../src/lib/storage/leveldb-record-store.js'
 import { type Database, genesisOf } from '../../src/lib/storage/record-chain.js'
@@ -85,7 +85,7 @@ async function heldNow(folder: string, identity: StoreIdentity): ReturnType<type
   const snapshot = toHex(toCbor(object({ journal: any, machine: any }), { journal: base.journal, machine }))
   const keys = await inDatabase(folder, (database) => database.keys({ gte: Uint8Array.of(PAST) }).all())
   assert.equal(keys.map(toHex), ['f1', 'ff'])
-  assert.match(readdirSync(folder).sort().join(), /^base,head,outlines-\d+,(peer-key.json,)?records$/)
+  assert.match(readdirSync(folder).sort().join(), /^base,head,offsets-\d+,outlines-\d+,(peer-key.json,)?records$/)
   return { first: store.first, records, outlines, snapshot }
 }
 

@@ -8,13 +8,10 @@ import * as assert from 'uvu/assert'
 import { encodeRecord, recordCodec } from '../../src/lib/core/model/write-ahead-log-records.js'
 import { Signer } from '../../src/lib/core/signer.js'
 import { Executor } from '../../src/lib/execution/executor.js'
-import { CheckpointManager } from '../../src/lib/replica/checkpoints/restart-replay-and-pruning.js'
+import { replayRecords } from '../../src/lib/replica/checkpoints/replay.js'
 import { MixingMachine } from '../../src/lib/simulator/order-sensitive-state-machine.js'
-import { SummaryList } from '../../src/lib/storage/checkpoint-files.js'
-import type { SignerStore } from '../../src/lib/storage/leveldb-record-store.js'
 import { FAKE, SmallCluster } from '../core/small-cluster.js'
 import { loaded } from '../execution/loaded-machine.js'
-import { newFile } from './listed-summaries.js'
 
 const NO_KEY = new Uint8Array(32)
 
@@ -46,33 +43,14 @@ for (const stands of [[], [3], [5, 2], [2, 5], [4, 9, 6]])
     const signing = { blsSecretKey: keys[1]?.bls ?? NO_KEY, linkSecretKey: keys[1]?.link ?? NO_KEY }
     const signer = new Signer({ self: 1, manifest, crypto: FAKE, ...signing, check: () => undefined })
     const [again, whole] = [new Executor(loaded(new MixingMachine())), new Executor(loaded(new MixingMachine()))]
-    let most = 0
-    const outlines = new SummaryList(1, newFile())
-    const checkpoints = new CheckpointManager(
-      {
-        signer,
-        executor: again,
-        store: {} as SignerStore,
-        keeping: { version: '1', failed: () => assert.unreachable() },
-        every: 0,
-        areTaken: () => true,
-        restored: () => {},
-        failed: assert.unreachable,
-      },
-      { checkpoint: undefined, records: [], summaries: outlines, index: undefined },
-    )
     const encoded = (cluster.records[1] ?? []).map((record) => encodeRecord(recordCodec(manifest.clusterId), record))
-    checkpoints.replay(encoded, {
-      restore: (records) => {
-        const all = [...records]
-        most = Math.max(most, all.length)
-        return signer.restore(all)
-      },
+    replayRecords(encoded, signer.journal, {
+      apply: (record) => signer.restore([record]),
+      onExecuted: (executed, isValid) => isValid && again.queue.add(executed, true),
+      onEpochStarted: () => {},
     })
     for (const executed of cluster.executed[0] ?? []) whole.execute(executed)
     assert.equal([again.executedBatches, again.machineDigest], [6 * (stands.length + 1), whole.machineDigest])
-    assert.is(most, 1)
-    assert.is(outlines.length, again.executedBatches, 'what was taken back has no outline')
   })
 
 test.run()

@@ -8,11 +8,15 @@ import { type DurableRecord, encodeRecord, recordCodec } from '../../src/lib/cor
 import { Signer } from '../../src/lib/core/signer.js'
 import { QUEUE_LIMITS } from '../../src/lib/execution/execution-queue.js'
 import { Executor } from '../../src/lib/execution/executor.js'
-import { CheckpointManager, readStartupState } from '../../src/lib/replica/checkpoints/restart-replay-and-pruning.js'
+import { openRuntime } from '../../src/lib/execution/open-runtime.js'
+import { newestName } from '../../src/lib/machines/state-machine-versions.js'
+import { Learner } from '../../src/lib/protocols/following/learner.js'
+import { Checkpointer } from '../../src/lib/replica/checkpoints/checkpointer.js'
+import { readStartupState } from '../../src/lib/replica/checkpoints/startup.js'
 import { MixingMachine } from '../../src/lib/simulator/order-sensitive-state-machine.js'
-import { IdTable } from '../../src/lib/storage/indexes/id-table.js'
 import { compactMemory } from '../../src/lib/storage/indexes/indexes.js'
 import { openStore } from '../../src/lib/storage/leveldb-record-store.js'
+import { systemClock } from '../../src/lib/system/clock.js'
 import { FAKE, type SmallCluster } from '../core/small-cluster.js'
 import { LaggingRuntime } from '../execution/lagging-runtime.js'
 import { loaded } from '../execution/loaded-machine.js'
@@ -27,22 +31,29 @@ class PartedMixing extends MixingMachine {
   }
 }
 
-/**
- * The signer prunes after each `every` batches, as if all other signers held them. With `lags`, its
- * tasks wait for `lagging.proceed`, and its execution queue has room for three batches.
- */
-export async function live(
-  cluster: SmallCluster,
-  folder: string,
-  { version = '1', work = 100, every = 0, lags = false } = {},
-) {
+export interface LifeOptions {
+  work?: number
+  /** The node prunes after this many batches, as if all other signers held them. */
+  every?: number
+  archive?: boolean
+  /** Tasks wait for `lagging.proceed`, and the execution queue has room for three batches. */
+  lags?: boolean
+  /** A built-in state machine. */
+  machine?: string
+  /** Returns the Unix time in seconds. */
+  time?: () => number
+  /** Makes the node a peer. */
+  confirm?: number
+}
+
+export async function live(cluster: SmallCluster, folder: string, options: LifeOptions = {}) {
+  const { work = 100, every = 0, archive = false, lags = false, time = () => 0, confirm } = options
   const { manifest } = cluster
   const { bls, link } = cluster.keys[0] ?? { bls: new Uint8Array(), link: new Uint8Array() }
   const store = await openStore(folder, { clusterId: manifest.clusterId, publicKey: new Uint8Array(48) })
   const said: string[] = []
   const log = pino({ level: 'warn' }, { write: (line: string) => said.push(line) })
-  const start = await readStartupState(store, every === 0, version, log)
-  const ids = new IdTable()
+  const start = await readStartupState(store, true, log)
   // No executed batch stays in memory: every incarnation reads them from the records.
   const reader = {
     get first() {
@@ -54,43 +65,36 @@ export async function live(
     recordAt: (number: number) => store.recordAt(number),
     room: { transactions: 0, bytes: 0 },
   }
-  const signer = new Signer({
-    self: 0,
-    manifest,
-    crypto: FAKE,
-    blsSecretKey: bls,
-    linkSecretKey: link,
-    check: () => undefined,
-    memory: compactMemory({ ids, spill: store.spill, records: reader }),
-  })
-  signer.isHeldByAll = () => true
+  const { indexes } = store
+  const common = { manifest, crypto: FAKE, memory: compactMemory({ indexes, records: reader }) }
+  const signer = Object.assign(
+    confirm === undefined
+      ? new Signer({ ...common, self: 0, blsSecretKey: bls, linkSecretKey: link, check: () => undefined })
+      : Object.assign(new Learner({ ...common, confirm }), { hasLostRecords: false, isVerifyingLog: false }),
+    { isHeldByAll: () => true },
+  )
+  let hasEnded = false
+  const failed = (error: unknown) => hasEnded || assert.unreachable(String((error as Error).stack))
   const machine = loaded(new PartedMixing())
   const lagging = lags ? new LaggingRuntime(machine, () => new PartedMixing()) : undefined
-  const executor = new Executor(lagging ?? machine, {
-    ids,
-    spill: store.spill,
+  const name = options.machine && newestName(options.machine)
+  const builtIn = name
+    ? await openRuntime({ name, file: undefined, folder, openValues: () => store.values.open(), log, failed })
+    : undefined
+  const executor = new Executor(builtIn ?? lagging ?? machine, {
+    indexes,
     queueLimits: { ...QUEUE_LIMITS, batches: 3 },
   })
-  let hasEnded = false
-  const failed = (error: unknown) => hasEnded || assert.unreachable(String(error))
-  const checkpoints = new CheckpointManager(
-    {
-      ...{ signer, executor, store, every, failed },
-      keeping: { version, work, failed },
-      areTaken: () => true,
-      restored: () => {},
-      idsBehind: async () => new IdTable(),
-    },
+  const clock = { ...systemClock, wallMs: () => 1000 * time() }
+  const checkpoints = new Checkpointer(
+    { node: signer, executor, store, clock, log, every, archive, work, failed, areTaken: () => true },
     start,
   )
-  checkpoints.replay(start.records, signer)
-  const write = store.files.write.bind(store.files)
-  let writing: Promise<unknown> | undefined
-  store.files.write = (...what) => {
-    const written = write(...what)
-    writing = written.catch(() => {})
-    return written
+  const replay = async (records: typeof start.records) => {
+    checkpoints.replay(records, signer, confirm === undefined)
+    if (!lags) await executor.queue.settle()
   }
+  await replay(start.records)
   let now = 0
   return {
     ...{ signer, executor, store, checkpoints, said, lagging },
@@ -98,7 +102,7 @@ export async function live(
     async take(more: readonly DurableRecord[]): Promise<void> {
       const encoded = more.map((record) => encodeRecord(recordCodec(manifest.clusterId), record))
       await store.append(encoded)
-      checkpoints.replay(encoded, signer)
+      await replay(encoded)
       now += 1000
       checkpoints.onStep(now, 0)
     },
@@ -107,8 +111,8 @@ export async function live(
       if (isClean) await checkpoints.end()
       hasEnded = true
       // A process that is killed writes nothing any more.
-      store.files.write = () => Promise.reject(new Error('killed'))
-      await writing
+      const killed = () => Promise.reject(new Error('killed'))
+      Object.assign(store.files, { writeBase: killed, writeNewest: killed, writeCandidate: killed, dropNewest: killed })
       await checkpoints.close()
       await store.close()
     },

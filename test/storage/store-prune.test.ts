@@ -12,13 +12,13 @@ import { runInNewContext } from 'node:vm'
 import { ClassicLevel } from 'classic-level'
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { SummaryList } from '../../src/lib/storage/checkpoint-files.js'
 import {
   isHanging,
   openStore,
   type SignerStore,
   type StoreIdentity,
 } from '../../src/lib/storage/leveldb-record-store.js'
+import type { SummaryList } from '../../src/lib/storage/summary-list.js'
 import { isLongRun, longTestOf } from '../long-run.js'
 import { record, rejects, text } from './store-compliance.js'
 

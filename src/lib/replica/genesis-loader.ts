@@ -14,7 +14,7 @@ import { GENESIS_FILE, requireGenesisState, restoreExportedSnapshot } from '../e
 import type { MachineRuntime } from '../execution/machine-runtime.js'
 import { openExportFile } from '../execution/state-export-file.js'
 import { isKeyedMachine } from '../machines/state-machine-versions.js'
-import type { Checkpoint, CheckpointName } from '../storage/checkpoint-files.js'
+import { BASE_FILE, type Checkpoint } from '../storage/checkpoint-files.js'
 import type { GenesisEntries } from '../storage/checkpoint-values.js'
 import type { SignerStore } from '../storage/leveldb-record-store.js'
 import { copyPrivateFile } from '../system/private-files.js'
@@ -27,17 +27,15 @@ interface GenesisConfig {
   genesisFile: string
 }
 
-const BASE: CheckpointName = 'base'
-
 /** Whether a node has neither its cluster's genesis state nor a checkpoint that replaces it. */
 export function lacksGenesisState({ manifest, store, genesisFile }: GenesisConfig): boolean {
-  const sources = [genesisFile, join(store, GENESIS_FILE), join(store, BASE)]
+  const sources = [genesisFile, join(store, GENESIS_FILE), join(store, BASE_FILE)]
   return manifest.genesisState !== undefined && !sources.some((file) => existsSync(file))
 }
 
 /** Whether a store has neither a base checkpoint nor a record. */
 export async function isEmptyStore(store: SignerStore, config: GenesisConfig): Promise<boolean> {
-  return !existsSync(join(config.store, BASE)) && (await store.pointAt(1)) === undefined
+  return !existsSync(join(config.store, BASE_FILE)) && (await store.pointAt(1)) === undefined
 }
 
 /** The error of a node that needs the genesis state and does not have it. */
@@ -80,7 +78,7 @@ export async function loadGenesisState(
   const { machine, genesisState } = config.manifest
   if (!genesisState) return
   const [file, copy] = [sourceOf(config), join(config.store, GENESIS_FILE)]
-  if (checkpoint?.kept === null) return rm(copy, { force: true })
+  if (existsSync(join(config.store, BASE_FILE))) return rm(copy, { force: true })
   if (!checkpoint && !isKeyedMachine(machine)) {
     const state = await openGenesisState(config, log)
     await state.close()

@@ -12,14 +12,14 @@ import type { Message } from '../core/model/message.js'
 import { executedBatchesIn } from '../execution/executed-transaction-log.js'
 import { Executor } from '../execution/executor.js'
 import type { MachineRuntime } from '../execution/machine-runtime.js'
-import { isKeyedMachine, isMachineFile } from '../machines/state-machine-versions.js'
 import { compactMemory } from '../storage/indexes/indexes.js'
 import { openStore, type SignerStore } from '../storage/leveldb-record-store.js'
 import { ADVICE } from '../storage/store-errors.js'
 import { openApplication } from './application.js'
+import { Checkpointer } from './checkpoints/checkpointer.js'
 import type { PruningBlocker } from './checkpoints/pruning-blockers.js'
-import { CheckpointManager, readStartupState, type StartupState } from './checkpoints/restart-replay-and-pruning.js'
 import { finishReplay, restoreHeads, restoreProgressLogger } from './checkpoints/restore-progress.js'
+import { readStartupState, type StartupState } from './checkpoints/startup.js'
 import type { DriverObserver } from './driver.js'
 import { EpochRunner } from './epoch-runner.js'
 import { genesisEntriesOf, isEmptyStore, loadGenesisState } from './genesis-loader.js'
@@ -60,7 +60,7 @@ export class Replica<R extends Role = Role> {
   readonly role: R
   readonly sinks: Sinks
   readonly results: NodeResults
-  readonly checkpoints: CheckpointManager
+  readonly checkpoints: Checkpointer
   readonly pruningReports: PruningReports
   readonly stateSync: SnapshotFetcher
   readonly epochs: EpochRunner
@@ -77,7 +77,7 @@ export class Replica<R extends Role = Role> {
    * use, `STORE_FAILED`, `NOT_FOUND` or `BAD_INPUT`.
    */
   static async open<R extends Role>(options: ReplicaOptions, role: RoleFactory<R>): Promise<Replica<R>> {
-    const { config, log, version } = options
+    const { config, log } = options
     const { isSigner } = role
     const store = await openStoreOf(options, role)
     let startup: StartupState | undefined
@@ -86,10 +86,7 @@ export class Replica<R extends Role = Role> {
     try {
       const hasState = !(role.fromSnapshot && (await isEmptyStore(store, config)))
       if (hasState) store.values.genesis = genesisEntriesOf(config, log)
-      const { machine } = config.manifest
-      const isAlwaysCapturable = !isMachineFile(machine) || isKeyedMachine(machine) || store.values.exists
-      const usesFastRestart = isSigner && role.snapshotEvery === 0 && !role.isByzantine && isAlwaysCapturable
-      startup = await readStartupState(store, usesFastRestart, version, log)
+      startup = await readStartupState(store, !role.isByzantine, log)
       const { checkpoint } = startup
       const hasReceipt = (txId: string): boolean => replica?.executor.isExecuted(txId) === true
       runtime = await openApplication({ ...options, store, isSigner, checkpoint, hasReceipt })
@@ -103,7 +100,7 @@ export class Replica<R extends Role = Role> {
       await replica?.stop()
       await runtime?.close()
       await replica?.checkpoints.close()
-      for (const list of [startup?.summaries, startup?.index]) await list?.file.close()
+      await startup?.summaries.close()
       await store.close()
       throw error
     }
@@ -228,26 +225,19 @@ export class Replica<R extends Role = Role> {
     else if (this.checkpoints.followsRetention && !this.pruningReports.areCredible) this.stateSync.cancel()
   }
 
-  #restoreCheckpoint({ snapshotEvery }: RoleSettings, startup: StartupState): CheckpointManager {
-    const { config, tables, version, log, failed } = this.options
+  #restoreCheckpoint({ snapshotEvery, isByzantine }: RoleSettings, startup: StartupState): Checkpointer {
+    const { config, clock, log, failed } = this.options
     const { role, executor, store, sinks } = this
-    return new CheckpointManager(
+    return new Checkpointer(
       {
-        ...{ signer: role, executor, store, failed },
-        keeping: {
-          version,
-          failed: (error) => log.warn({ err: error }, 'cannot write a checkpoint; the next start will take longer'),
-        },
+        ...{ node: role, executor, store, clock, log, failed },
+        // The records of a Byzantine signer may differ from its state.
+        work: isByzantine ? Number.POSITIVE_INFINITY : undefined,
         every: snapshotEvery,
         archive: config.archive,
         hasSinks: config.sinks.length > 0,
         areTaken: (executed) => role.mayPrune?.(executed) !== false && sinks.waitingFor(executed).length === 0,
         waitsFor: (executed) => this.#pruningBlockers(executed),
-        restored: restoreProgressLogger(log),
-        idsBehind: (reconfigurationId) => {
-          log.info({ batchId: reconfigurationId }, 'garbage-collecting the history before the renewed epoch')
-          return tables.idsBehind(reconfigurationId)
-        },
       },
       startup,
     )

@@ -6,13 +6,6 @@
 import { fromHex, type Id } from '../base/bytes.js'
 import { type Effect, type Event, type ExecutedBatch, hasOutcome, type Steppable } from '../core/events-and-effects.js'
 import type { EntrySummary, RestorableSummary } from '../core/journal/execution-history-entries.js'
-import type { Journal } from '../core/journal/journal.js'
-import { encodeSnapshot, snapshotAfterStateSync, summarizeBatch } from '../core/journal/snapshot.js'
-import type { JournalMemory } from '../core/journal/storage-interfaces.js'
-import type { Manifest } from '../core/model/manifest.js'
-import type { DurableRecord } from '../core/model/write-ahead-log-records.js'
-import type { CarriedArrival } from '../core/shared-signer-state.js'
-import { Signer } from '../core/signer.js'
 import {
   CompactedJournal,
   findGcHorizon,
@@ -20,7 +13,14 @@ import {
   horizonEntryOf,
   keyEntriesAtHorizon,
 } from '../core/journal/garbage-collection.js'
-import { Pruning } from '../memory/record-pruning.js'
+import type { Journal } from '../core/journal/journal.js'
+import { encodeSnapshot, snapshotAfterStateSync, summarizeBatch } from '../core/journal/snapshot.js'
+import type { JournalMemory } from '../core/journal/storage-interfaces.js'
+import type { Manifest } from '../core/model/manifest.js'
+import type { DurableRecord } from '../core/model/write-ahead-log-records.js'
+import type { CarriedArrival } from '../core/shared-signer-state.js'
+import { Signer } from '../core/signer.js'
+import { type Candidate, PruningPolicy } from '../protocols/pruning/pruning-policy.js'
 import type { RecordReader } from '../storage/indexes/archive.js'
 import type { SignerIndexes } from './map-machines-to-signer-indexes.js'
 import { ceilToResolution, type Timeline } from './virtual-clock.js'
@@ -117,7 +117,7 @@ export class Host {
   readonly #ports: HostPorts
   readonly #disk: VirtualDisk
   #signer: SimulatedSigner | undefined
-  #pruning: Pruning | undefined
+  #pruning: PruningPolicy | undefined
   /** The number of records that the signer has produced, including pruned and unwritten ones. */
   #recordCount = 0
   /** Durably executed batches, across all restarts. */
@@ -223,7 +223,7 @@ export class Host {
       throw new Error(`the stored execution history of signer ${this.index} differs from the batches that it executed`)
     this.#executed = before
     const left = this.#ports.readBack(records.slice(this.#recordCount))
-    for (const executed of signer.restore(left)) this.#applied(executed)
+    for (const executed of signer.restore(left)) this.#executed.push(executed)
     this.#recordCount += left.length
     this.#manifest = signer.journal?.manifest ?? this.#ports.manifest
     this.deliver({ type: 'start', ...this.#time })
@@ -241,12 +241,10 @@ export class Host {
     this.#signer = signer
     if (base && signer instanceof Signer)
       signer.restoreSnapshot([...(base.before ?? []), ...base.history], base.journal)
-    const { snapshotEvery } = this.#ports
-    const { clusterId } = this.#ports.manifest
-    // Snapshots hold an empty state, because only the order matters here. Other tests cover
-    // restoring real state machines.
+    const isReady = ({ records, executed }: Candidate) =>
+      this.#disk.records.length >= records && this.#executed.length >= executed
     this.#pruning =
-      signer instanceof Signer ? new Pruning(signer, clusterId, snapshotEvery, () => new Uint8Array()) : undefined
+      signer instanceof Signer ? new PruningPolicy(signer, { every: this.#ports.snapshotEvery, isReady }) : undefined
     this.#recordCount = base?.records ?? 0
     return signer
   }
@@ -309,11 +307,11 @@ export class Host {
   /** Counts the records that a step produced, then prunes and garbage-collects if that is due. */
   #pruneIfDue(records: number): void {
     this.#recordCount += records
-    const pruned = this.#pruning?.poll(this.#ports.timeline.now, this.#recordCount, this.#disk.records.length)
+    const pruned = this.#pruning?.poll(this.#ports.timeline.now, this.#recordCount)
     if (!pruned) return
     const { history = [], discardedCount = 0 } = this.#disk.base ?? {}
     const before = discardedCount + history.length
-    this.#disk.prune({ ...pruned, history: this.#executed.slice(before, before + pruned.batches).map(summarizeBatch) })
+    this.#disk.prune({ ...pruned, history: this.#executed.slice(before, pruned.executed).map(summarizeBatch) })
     this.prunings++
     const renewal =
       this.#signer instanceof Signer ? findGcHorizon(this.#signer.journal, this.#signer.journal.pruned) : undefined
@@ -330,11 +328,6 @@ export class Host {
     for (const entry of [...before, ...(this.#disk.base?.history ?? [])]) renewed.addEntry(entry)
     while (renewed.logs.count < journal.logs.count) renewed.append(journal)
     journal.garbageCollect(renewed)
-  }
-
-  #applied(executed: ExecutedBatch): void {
-    this.#executed.push(executed)
-    this.#pruning?.applied()
   }
 
   /** Crashes the signer immediately. Records that are not durable and unsent messages are lost. */
@@ -471,7 +464,7 @@ export class Host {
 
   #release(effect: Exclude<Effect, { type: 'persist' }>): void {
     if (!this.#ports.released(effect)) return this.#crashDuringStep()
-    if (effect.type === 'execute') this.#applied(effect.executed)
+    if (effect.type === 'execute') this.#executed.push(effect.executed)
     const { incarnation } = this
     this.#ports.carryOut(effect, (untimedEvent) => {
       if (this.incarnation === incarnation) this.deliver(untimedEvent)

@@ -6,7 +6,7 @@
 import { concat, equalBytes, utf8 } from '../base/bytes.js'
 import { digestOf } from '../base/hash.js'
 import type { YieldPoint } from './background-task-scheduler.js'
-import type { Checkpoint, CheckpointFiles } from './checkpoint-files.js'
+import type { CheckpointFiles, StoredBase } from './checkpoint-files.js'
 import { deleteLegacyBase, hasLegacyBase, migrateLegacyBase } from './legacy-store-migration.js'
 import { chainKey, countIn, type Database } from './record-chain.js'
 
@@ -34,7 +34,7 @@ export async function readBase(
   database: Database,
   files: CheckpointFiles,
   genesis: Uint8Array,
-): Promise<Checkpoint | undefined> {
+): Promise<StoredBase | undefined> {
   const anchor = await database.get(ANCHOR_KEY)
   const content = anchor?.subarray(0, -32)
   const isLegacy = await hasLegacyBase(database)
@@ -42,7 +42,7 @@ export async function readBase(
     throw new Error('the anchor is missing or altered')
   const isInFiles = content !== undefined && equalBytes(content, IN_FILES)
   if (content && !isInFiles) await migrateLegacyBase(database, files, content)
-  const base = await files.read('base')
+  const base = await files.readBase()
   if (!base && isInFiles) throw new Error('the file base is missing')
   if (base && anchor) await setAnchor(database, genesis)
   if (isLegacy) await deleteLegacyBase(database)

@@ -1,23 +1,31 @@
 /**
- * Reads and writes checkpoints on disk (docs/adr/0036-checkpoints-and-pruning.md). A checkpoint
- * file holds a node's state. Two growing lists are kept in separate append-only files: the
- * summaries of executed batches (`outlines-N`) and the index of stored records (`index`). The
- * checkpoint notes how many entries of each list it covers.
+ * Reads and writes the checkpoints in a store's folder (docs/adr/0036-checkpoints-and-pruning.md):
+ * `base`, which replaces the pruned records; `checkpoint`, the newest one; and `candidate-N`, which
+ * may become the base. Only the base and its summaries cannot be rebuilt.
  *
- * A checkpoint file is replaced by a rename, so after a crash either the old or the new checkpoint
- * is complete.
+ * A file is replaced by a rename, so after a crash either the old or the new one is complete.
  */
-import { existsSync, readdirSync, rmSync } from 'node:fs'
+import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs'
 import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { equalBytes } from '../base/bytes.js'
-import { bool, bytes, type Decoded, fromCbor, nullable, object, oneOf, text, toCbor, uint } from '../base/codec.js'
+import { type Codec, type Decoded, toCbor } from '../base/codec.js'
+import { MusigError } from '../base/errors.js'
 import { syncFolder } from '../system/fsync-folder.js'
 import { AppendOnlyFile } from './append-only-file.js'
+import {
+  baseCodec,
+  CHECKPOINT_FORMAT,
+  candidateCodec,
+  decodeHeader,
+  newestCodec,
+  type StateHeader,
+} from './checkpoint-format.js'
 import { WRITE_MS, withDeadline } from './disk-timeouts.js'
 import type { Head } from './head-file.js'
 import { ListFile } from './length-prefixed-list.js'
+import { SummaryList } from './summary-list.js'
 
 /**
  * A serialized state machine. `digest` is the digest expected after restoring; null skips the
@@ -28,97 +36,50 @@ export interface MachineState {
    * Absent for a whole-state machine. For a keyed one, the parts are either a point in the log of
    * the value store, or the entries themselves, as received by state sync.
    */
-  kind?: 'value-store' | 'entries'
+  kind?: 'value-store' | 'entries' | undefined
   isParted: boolean
   parts: Iterable<Uint8Array>
   digest: Uint8Array | null
   /** Completes the parts, and makes durable what they refer to. */
   beforeWrite?: () => Promise<void>
-  /** Called when the checkpoint has durably replaced the previous one. */
-  afterWrite?: () => void
 }
 
 /** The state of a node after it has processed a prefix of its records. */
-export interface Checkpoint {
+interface NodeState {
   records: Head
-  /**
-   * The list of summaries of executed batches. This checkpoint covers the first `summaryCount`
-   * summaries; the list may continue beyond them.
-   */
-  summaries: SummaryList
-  summaryCount: number
   journal: Uint8Array
   machine: MachineState
-  /**
-   * The index from each batch to its stored records. Only an archive node, which never prunes, has
-   * this index (see `fast-restart-checkpoints.ts`). Null if the records before the checkpoint are
-   * pruned.
-   */
-  kept: { version: string; index: ListFile; heads: Uint8Array } | null
 }
 
-/**
- * The two kinds of checkpoint file. A `base` replaces pruned records, so it must never be deleted.
- * A `checkpoint` only speeds up a restart and may be deleted.
- */
-export type CheckpointName = 'base' | 'checkpoint'
-
-export const MAX_BYTES = 2 ** 31
-const extentCodec = object({ count: uint(), digest: bytes(32) })
-const machineFields = { isParted: bool, digest: nullable(bytes(32)) }
-/**
- * The header of a checkpoint file. It is followed by the parts of the serialized state machine, and
- * then by a digest of everything before the digest.
- */
-const headerFields = {
-  /** The first hash of the store's record chain, which binds the checkpoint to its store. */
-  store: bytes(32),
-  records: object({ count: uint(), chain: bytes(32) }),
-  outlines: object({ number: uint(), extent: extentCodec }),
-  journal: bytes({ max: MAX_BYTES }),
-  machine: object(machineFields),
-  kept: nullable(object({ version: text(64), index: extentCodec, heads: bytes({ max: MAX_BYTES }) })),
-}
-const headerCodec = object(headerFields)
-/** The header for a keyed state machine. Releases that have no such machines cannot read it. */
-const keyedHeaderCodec = object({
-  ...headerFields,
-  machine: object({ ...machineFields, kind: oneOf(['value-store', 'entries']) }),
-})
-type Header = Decoded<typeof headerCodec> & { machine: Pick<MachineState, 'kind'> }
-
-function encodeHeader(header: Header): Uint8Array {
-  const { kind, isParted, digest } = header.machine
-  return kind
-    ? toCbor(keyedHeaderCodec, { ...header, machine: { kind, isParted, digest } })
-    : toCbor(headerCodec, header)
+/** A state with its history, which is the first `summaryCount` summaries of the list. */
+export interface Checkpoint extends NodeState {
+  summaries: SummaryList
+  summaryCount: number
 }
 
-function decodeHeader(encoded: Uint8Array, name: CheckpointName): Header {
-  try {
-    return fromCbor(keyedHeaderCodec, encoded, MAX_BYTES, name)
-  } catch {
-    return fromCbor(headerCodec, encoded, MAX_BYTES, name)
-  }
+export interface NewestCheckpoint extends Checkpoint {
+  executed: number
+  /** The first record to which the indexes may refer. */
+  firstRecord: number
+  indexes: Uint8Array
 }
 
-/**
- * A file with the summaries of executed batches. The file name contains a number, so that a
- * replacement list can be written while the current checkpoint still refers to the old list.
- */
-export class SummaryList extends ListFile {
-  constructor(
-    readonly number: number,
-    file: AppendOnlyFile,
-    maxCount?: number,
-  ) {
-    super(file, maxCount)
-  }
-}
+export type StoredCandidate = NodeState & Pick<Decoded<typeof candidateCodec>, 'executed' | 'epochStart'>
 
+/** A base whose summaries have not been read. */
+export type StoredBase = NodeState & Pick<Decoded<typeof baseCodec>, 'outlines'>
+
+export const BASE_FILE = 'base'
+const NEWEST_FILE = 'checkpoint'
+
+/** Readers throw an error that describes the damage, and writers system errors or timeouts. */
 export class CheckpointFiles {
   /** The size of the state machine in the checkpoint that was last written, in bytes. */
   machineBytes: number | undefined
+  /** Called if a summary turns out to be damaged. */
+  onDamage: (error: MusigError) => void = () => {}
+  #listOfBase: number | undefined
+  #isDamaged = false
 
   constructor(
     private readonly folder: string,
@@ -126,92 +87,108 @@ export class CheckpointFiles {
     private readonly limitMs = WRITE_MS,
   ) {}
 
-  /** Creates an empty summary list. Older lists stay until a checkpoint refers to the new list. */
+  get hasBase(): boolean {
+    return this.#listOfBase !== undefined
+  }
+
+  /** The record counts of the stored candidates, in ascending order. */
+  get candidates(): number[] {
+    return this.#numbersOf('candidate')
+  }
+
+  /** Creates an empty summary list. Older lists stay until the base refers to the new list. */
   newSummaryList(): SummaryList {
-    const number = 1 + Math.max(0, ...this.#numbers())
-    return new SummaryList(number, new AppendOnlyFile(this.#path(`outlines-${number}`), 'w+'))
+    return this.#openList(1 + Math.max(0, ...this.#numbersOf('outlines')), 'w+', 'w+')
   }
 
-  /** Creates an empty record index. */
-  newIndex(): ListFile {
-    return new ListFile(new AppendOnlyFile(this.#path('index'), 'w+'))
+  /** Also deletes all other summary lists, so the newest checkpoint must refer to this one. */
+  async writeBase({ summaries, summaryCount: count, ...state }: Checkpoint): Promise<void> {
+    await this.withTimeout(summaries.sync())
+    const outlines = { number: summaries.number, extent: { count, digest: await summaries.digestOf(count) } }
+    await this.#write(BASE_FILE, toCbor(baseCodec, { ...state, store: this.genesis, outlines, kept: null }), state)
+    this.#listOfBase = summaries.number
+    this.#dropListsExcept(summaries)
   }
 
-  /**
-   * Deletes the fast-restart checkpoint, its record index, and every list of batch summaries except
-   * the given list.
-   */
-  dropAllExcept(summaries: SummaryList): void {
-    for (const name of ['checkpoint', 'index']) rmSync(this.#path(name), { force: true })
-    this.#dropSummariesExcept(summaries)
+  /** Returns the size of the state machine in bytes. */
+  async writeNewest({ summaries, summaryCount: count, ...state }: NewestCheckpoint): Promise<number> {
+    await this.withTimeout(summaries.sync())
+    const outlines = { number: summaries.number, count }
+    const header = toCbor(newestCodec, { ...state, store: this.genesis, format: CHECKPOINT_FORMAT, outlines })
+    return this.#write(NEWEST_FILE, header, state)
   }
 
-  /** Renames an unusable checkpoint, so that it is ignored but can still be inspected. */
+  async writeCandidate(state: StoredCandidate): Promise<void> {
+    const epochStart = { ...state.epochStart, time: Math.floor(state.epochStart.time) }
+    const header = toCbor(candidateCodec, { ...state, epochStart, store: this.genesis, format: CHECKPOINT_FORMAT })
+    await this.#write(`candidate-${state.records.count}`, header, state)
+  }
+
+  async readBase(): Promise<StoredBase | undefined> {
+    if (!existsSync(this.#path(BASE_FILE))) return undefined
+    const base = await this.#read(BASE_FILE, baseCodec)
+    this.#listOfBase = base.outlines.number
+    return base
+  }
+
+  /** Verifies all summaries of the base. The newest checkpoint cannot be used afterwards. */
+  openBase({ outlines: { number, extent }, records, journal, machine }: StoredBase): Checkpoint {
+    const summaries = this.#openList(number, 'r+', 'w+')
+    if (summaries.rebuild(extent.count, extent.digest))
+      return { records, journal, machine, summaries, summaryCount: extent.count }
+    void summaries.close()
+    throw altered(`outlines-${number}`)
+  }
+
+  async readNewest(): Promise<NewestCheckpoint | undefined> {
+    if (!existsSync(this.#path(NEWEST_FILE))) return undefined
+    const { outlines, ...state } = await this.#read(NEWEST_FILE, newestCodec)
+    const summaries = this.#openList(outlines.number, 'r+', 'r+')
+    if (summaries.resume(outlines.count)) return { ...state, summaries, summaryCount: outlines.count }
+    await summaries.close()
+    throw altered(`offsets-${outlines.number} or outlines-${outlines.number}`)
+  }
+
+  readCandidate(records: number): Promise<StoredCandidate> {
+    return this.#read(`candidate-${records}`, candidateCodec)
+  }
+
+  /** Durably deletes the newest checkpoint. */
+  async dropNewest(): Promise<void> {
+    if (!existsSync(this.#path(NEWEST_FILE))) return
+    this.#drop(NEWEST_FILE)
+    await this.withTimeout(syncFolder(this.folder))
+  }
+
+  /** Renames an unusable newest checkpoint at once, so that it is ignored but can be inspected. */
   async quarantine(): Promise<void> {
-    await rename(this.#path('checkpoint'), this.#path('checkpoint.refused')).catch(() => {})
+    try {
+      renameSync(this.#path(NEWEST_FILE), this.#path(`${NEWEST_FILE}.refused`))
+      await this.withTimeout(syncFolder(this.folder))
+    } catch {}
   }
 
-  /**
-   * Writes a checkpoint durably and returns its size in bytes. Throws system errors, or
-   * `DiskTimeoutError`.
-   */
-  async write(name: CheckpointName, { summaries, summaryCount, kept, ...state }: Checkpoint): Promise<number> {
-    await state.machine.beforeWrite?.()
-    const header = encodeHeader({
-      ...state,
-      store: this.genesis,
-      outlines: { number: summaries.number, extent: await this.#synced(summaries, summaryCount) },
-      kept: kept && { ...kept, index: await this.#synced(kept.index, kept.index.length) },
-    })
-    const list = new ListFile(new AppendOnlyFile(this.#path(`${name}.new`), 'w+'))
-    try {
-      list.put(header)
-      for (const part of state.machine.parts) await yieldToEventLoop(list.put(part))
-      this.machineBytes = list.bytesFrom(1)
-      list.put(await list.digestOf(list.length))
-      await this.withTimeout(list.file.sync())
-    } finally {
-      await list.file.close()
-    }
-    // Sync the folder first, so that newly created list files are sure to survive a power loss
-    // before the checkpoint that refers to them is renamed into place.
-    await this.withTimeout(syncFolder(this.folder))
-    await this.withTimeout(rename(this.#path(`${name}.new`), this.#path(name)))
-    await this.withTimeout(syncFolder(this.folder))
-    this.#dropSummariesExcept(summaries)
-    state.machine.afterWrite?.()
-    return list.file.length
+  /** Makes the next start ignore the newest checkpoint, including one that is being written. */
+  markDamaged(): void {
+    this.#isDamaged = true
+    void this.quarantine()
   }
 
-  /**
-   * Reads a checkpoint and opens its lists, without changing any file. Returns undefined if there
-   * is no checkpoint, and throws an error that describes the damage if it is incomplete.
-   */
-  async read(name: CheckpointName): Promise<Checkpoint | undefined> {
-    if (!existsSync(this.#path(name))) return undefined
-    const opened: AppendOnlyFile[] = []
-    const open = (file: string) => {
-      if (!existsSync(this.#path(file))) throw new Error(`the file ${file} is missing`)
-      return opened[opened.push(new AppendOnlyFile(this.#path(file), 'r+')) - 1] as AppendOnlyFile
-    }
-    try {
-      const list = new ListFile(open(name))
-      const [header, ...parts] = [...list]
-      const digest = parts.pop()
-      if (!header || !digest) throw new Error(`the file ${name} is truncated or altered`)
-      await checkExtent(name, list, { count: list.length - 1, digest })
-      const { store, outlines: named, machine, kept, ...state } = decodeHeader(header, name)
-      if (!equalBytes(store, this.genesis)) throw new Error(`the file ${name} belongs to another store`)
-      const summaries = new SummaryList(named.number, open(`outlines-${named.number}`), named.extent.count)
-      await checkExtent(`outlines-${named.number}`, summaries, named.extent)
-      const index = kept && new ListFile(open('index'), kept.index.count)
-      if (index) await checkExtent('index', index, kept.index)
-      opened.length = 1
-      const found = { ...state, summaries, summaryCount: summaries.length, machine: { ...machine, parts } }
-      return { ...found, kept: kept && index && { ...kept, index } }
-    } finally {
-      for (const file of opened) await file.close()
-    }
+  dropCandidate(records: number): void {
+    this.#drop(`candidate-${records}`)
+  }
+
+  dropList({ number }: Pick<SummaryList, 'number'>): void {
+    for (const name of ['offsets', 'outlines']) this.#drop(`${name}-${number}`)
+  }
+
+  /** Deletes the candidates and lists that a starting node does not use, and unfinished files. */
+  dropAllExcept(summaries: SummaryList, candidates: readonly StoredCandidate[] = []): void {
+    for (const count of this.candidates)
+      if (!candidates.some(({ records }) => records.count === count)) this.dropCandidate(count)
+    // `index` belongs to the checkpoints of format 1.
+    for (const name of readdirSync(this.folder)) if (/^(index|candidate-\d+\.new)$/.test(name)) this.#drop(name)
+    this.#dropListsExcept(summaries)
   }
 
   /**
@@ -222,17 +199,79 @@ export class CheckpointFiles {
     return withDeadline(step, this.limitMs, 'the disk')
   }
 
-  async #synced(list: ListFile, count: number): Promise<Extent> {
-    await this.withTimeout(list.file.sync())
-    return { count, digest: await list.digestOf(count) }
+  async #write(name: string, header: Uint8Array, { machine }: NodeState): Promise<number> {
+    await machine.beforeWrite?.()
+    const list = new ListFile(new AppendOnlyFile(this.#path(`${name}.new`), 'w+'))
+    try {
+      list.put(header)
+      for (const part of machine.parts) await yieldToEventLoop(list.put(part))
+      this.machineBytes = list.bytesFrom(1)
+      list.put(await list.digestOf(list.length))
+      await this.withTimeout(list.file.sync())
+    } finally {
+      await list.file.close()
+    }
+    // Sync the folder first, so that newly created files are sure to survive a power loss before
+    // the checkpoint that refers to them is renamed into place.
+    await this.withTimeout(syncFolder(this.folder))
+    await this.withTimeout(rename(this.#path(`${name}.new`), this.#path(name)))
+    if (this.#isDamaged) await this.quarantine()
+    await this.withTimeout(syncFolder(this.folder))
+    return this.machineBytes
   }
 
-  #dropSummariesExcept({ number }: SummaryList): void {
-    for (const other of this.#numbers()) if (other !== number) rmSync(this.#path(`outlines-${other}`))
+  async #read<T extends StateHeader>(name: string, codec: Codec<T>): Promise<T & NodeState> {
+    const file = this.#open(name, 'r+')
+    try {
+      const list = new ListFile(file)
+      const expected = list.length >= 2 && (await list.digestOf(list.length - 1))
+      if (!expected || !equalBytes(expected, list.get(list.length - 1))) throw altered(name)
+      const header = decodeHeader(codec, list.get(0))
+      if (!header) throw new Error(`another version of musig wrote the file ${name}, in another format`)
+      if (!equalBytes(header.store, this.genesis)) throw new Error(`the file ${name} belongs to another store`)
+      const parts: Uint8Array[] = []
+      for (let i = 1; i < list.length - 1; i++) await yieldToEventLoop(parts.push(list.get(i)))
+      return { ...header, machine: { ...header.machine, parts } }
+    } finally {
+      await file.close()
+    }
   }
 
-  #numbers(): number[] {
-    return readdirSync(this.folder).flatMap((name) => name.match(/(?<=^outlines-)[1-9]\d{0,14}$/)?.map(Number) ?? [])
+  #openList(number: number, flags: 'r+' | 'w+', offsetFlags: 'r+' | 'w+'): SummaryList {
+    const name = `outlines-${number}`
+    const damaged = () => {
+      const advice = 'start the node again, which rebuilds what it can from its records'
+      const error = new MusigError('STORE_FAILED', `${this.#path(name)} or its offsets are damaged; ${advice}`)
+      this.onDamage(error)
+      return error
+    }
+    const file = this.#open(name, flags)
+    try {
+      return new SummaryList(number, file, this.#open(`offsets-${number}`, offsetFlags), damaged)
+    } catch (error) {
+      void file.close()
+      throw error
+    }
+  }
+
+  #open(name: string, flags: 'r+' | 'w+'): AppendOnlyFile {
+    if (flags === 'r+' && !existsSync(this.#path(name))) throw new Error(`the file ${name} is missing`)
+    return new AppendOnlyFile(this.#path(name), flags)
+  }
+
+  #dropListsExcept(kept: SummaryList): void {
+    for (const number of this.#numbersOf('outlines'))
+      if (number !== kept.number && number !== this.#listOfBase) this.dropList({ number })
+  }
+
+  #drop(name: string): void {
+    rmSync(this.#path(name), { force: true })
+  }
+
+  #numbersOf(prefix: string): number[] {
+    const pattern = new RegExp(`(?<=^${prefix}-)[1-9]\\d{0,14}$`)
+    const numbers = readdirSync(this.folder).flatMap((name) => name.match(pattern)?.map(Number) ?? [])
+    return numbers.sort((a, b) => a - b)
   }
 
   #path(name: string): string {
@@ -240,9 +279,6 @@ export class CheckpointFiles {
   }
 }
 
-type Extent = Decoded<typeof extentCodec>
-
-async function checkExtent(name: string, list: ListFile, { count, digest }: Extent): Promise<void> {
-  if (list.length < count || !equalBytes(await list.digestOf(count), digest))
-    throw new Error(`the file ${name} is truncated or altered`)
+function altered(name: string): Error {
+  return new Error(`the file ${name} is truncated or altered`)
 }

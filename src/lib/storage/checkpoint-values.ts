@@ -38,7 +38,6 @@ export function captureValuePoint(values: DurableValueStore, batches: number): M
       for (; !point; await yieldToEventLoop()) point = steps.next().value
       await values.flush()
     },
-    afterWrite: () => point && values.trim(point),
   }
 }
 
@@ -82,6 +81,13 @@ export class LazyValueStore {
     if (origin || this.#opening) await (await this.open()).startFrom(origin?.digest, origin?.groups)
     else this.#startsEmpty = true
     return true
+  }
+
+  /** Deletes the log before a written checkpoint. No earlier one can be restored afterwards. */
+  async trim({ kind, parts }: MachineState): Promise<void> {
+    if (kind !== 'value-store') return
+    const values = await this.open()
+    for (const part of parts) values.trim(JSON.parse(fromUtf8(part) ?? '') as ValuePoint)
   }
 
   async close(): Promise<void> {

@@ -10,7 +10,8 @@ import { join } from 'node:path'
 import { equalBytes } from '../base/bytes.js'
 import { bytes, fromCbor, list, object } from '../base/codec.js'
 import { digestOf, sha256 } from '../base/hash.js'
-import { type CheckpointFiles, MAX_BYTES, type MachineState } from './checkpoint-files.js'
+import type { CheckpointFiles, MachineState } from './checkpoint-files.js'
+import { MAX_BYTES } from './checkpoint-format.js'
 import { decodeHead, HEAD_BYTES, type Head } from './head-file.js'
 import { chainKey, type Database, valueIn } from './record-chain.js'
 
@@ -61,11 +62,11 @@ export async function migrateLegacyBase(database: Database, files: CheckpointFil
       chainIn(database, RETAINED_HISTORY_PREFIX, headAt(1), headAt(2)),
       chainIn(database, HISTORY_PREFIX, headAt(3), headAt(4)),
     ])
-      for await (const summary of chain) if (summaries.put(summary) % SYNC_EVERY === 0) await summaries.file.sync()
-    const state = { journal, machine: machineIn(machine), kept: null }
-    await files.write('base', { ...state, records: headAt(0), summaries, summaryCount: summaries.length })
+      for await (const summary of chain) if (summaries.put(summary) % SYNC_EVERY === 0) await summaries.sync()
+    const state = { journal, machine: machineIn(machine) }
+    await files.writeBase({ ...state, records: headAt(0), summaries, summaryCount: summaries.length })
   } finally {
-    await summaries.file.close()
+    await summaries.close()
   }
 }
 

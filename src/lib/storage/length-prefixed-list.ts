@@ -7,7 +7,7 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { uint32 } from '../base/bytes.js'
 import type { AppendOnlyFile } from './append-only-file.js'
 
-const LENGTH_BYTES = 4
+export const LENGTH_BYTES = 4
 /** The number of bytes read ahead when a file is scanned sequentially. */
 const READ_AHEAD_BYTES = 1024 * 1024
 
@@ -22,18 +22,8 @@ export class ListFile implements Iterable<Uint8Array> {
     readonly file: AppendOnlyFile,
     maxCount = Number.POSITIVE_INFINITY,
   ) {
-    const read = sequentialReader(file)
-    // Hash the values while scanning them, except the last value. In a checkpoint file, the last
-    // value is the digest of all the others.
-    for (let [at, last] = [0, read(0, 0)]; this.length < maxCount && at + LENGTH_BYTES <= file.length; ) {
-      const end = at + LENGTH_BYTES + read(at, at + LENGTH_BYTES).reduce((length, byte) => 256 * length + byte, 0)
-      if (end > file.length) break
-      this.#hash.update(last)
-      this.#hashed = at
-      last = read(at, end)
-      at = end
-      this.#starts.push(end)
-    }
+    for (const { length } of valuesIn(file, maxCount))
+      this.#starts.push(this.#startOf(this.length) + LENGTH_BYTES + length)
   }
 
   get length(): number {
@@ -77,6 +67,17 @@ export class ListFile implements Iterable<Uint8Array> {
 
   #startOf(number: number): number {
     return this.#starts[number] ?? this.file.length
+  }
+}
+
+/** Yields the complete values at the start of a file, but at most `maxCount`. */
+export function* valuesIn(file: AppendOnlyFile, maxCount: number): Iterable<Uint8Array> {
+  const read = sequentialReader(file)
+  for (let [at, count] = [LENGTH_BYTES, 0]; count < maxCount && at <= file.length; count++) {
+    const end = at + read(at - LENGTH_BYTES, at).reduce((length, byte) => 256 * length + byte, 0)
+    if (end > file.length) return
+    yield read(at, end)
+    at = end + LENGTH_BYTES
   }
 }
 

@@ -17,7 +17,7 @@ import { createSerialQueue } from '../system/serial-queue.js'
 import { AppendOnlyFile } from './append-only-file.js'
 import { runInBackground } from './background-task-scheduler.js'
 import { deleteRecords, readBase, setAnchor } from './base-checkpoint.js'
-import { type Checkpoint, CheckpointFiles } from './checkpoint-files.js'
+import { type Checkpoint, CheckpointFiles, type StoredBase } from './checkpoint-files.js'
 import { LazyValueStore } from './checkpoint-values.js'
 import { CLOSE_MS, DiskTimeoutError, WRITE_MS, waitBestEffort, withDeadline } from './disk-timeouts.js'
 import { type Head, HeadFile } from './head-file.js'
@@ -51,6 +51,7 @@ import {
   valuesPath,
   verifyIdentity,
 } from './store-folder.js'
+import type { SummaryList } from './summary-list.js'
 import { UnverifiedTables } from './unverified-tables.js'
 
 export type { StoreIdentity }
@@ -110,7 +111,7 @@ export async function openStore(
     const hasIntactLogs = await areLogsIntact(databasePath(folder))
     database = await openDatabase(folder)
     const genesis = genesisOf(identity)
-    const files = new CheckpointFiles(folder, genesis)
+    const files = new CheckpointFiles(folder, genesis, appendTimeoutMs)
     // If LevelDB's write-ahead logs are damaged, do not start from the checkpoint that speeds up
     // restarts. Without that checkpoint, every record is read and verified, which shows whether any
     // record was lost.
@@ -119,19 +120,26 @@ export async function openStore(
     const head = await verifyIdentity(folder, database, identity, advice)
     deleteLegacyFiles(folder)
     const base = await readBase(database, files, genesis).catch((error) => {
-      // System errors and timeouts do not mean that the store is damaged.
-      if (error.syscall || error.code === 'STORE_FAILED' || error instanceof DiskTimeoutError) throw error
-      if (error.code === 'LEVEL_IO_ERROR') throw storeError(`the store in ${folder} cannot be read`, error)
-      throw new MusigError('STORE_FAILED', `the base checkpoint of ${folder} is unusable: ${error.message}; ${advice}`)
+      throw error instanceof DiskTimeoutError ? error : baseError(folder, error, advice)
     })
     const found = rollbackFile === undefined ? undefined : new RollbackProtectionFile(rollbackFile, folder)
     const settings = { advice, appendTimeoutMs, onDamage, scrubPauseMs }
-    return new SignerStore({ folder, database, unverified, genesis, head, rollbackFile: found, ...settings }, base)
+    return new SignerStore(
+      { folder, database, files, unverified, genesis, head, rollbackFile: found, ...settings },
+      base,
+    )
   } catch (error) {
     await database?.close()
     if (isDamage(error)) throw damagedStoreError(folder, error, advice)
     throw error instanceof MusigError ? error : storeError(`the store in ${folder} cannot be opened`, error)
   }
+}
+
+function baseError(folder: string, error: NodeJS.ErrnoException, advice: string): Error {
+  // System errors do not mean that the store is damaged.
+  if (error.syscall || error.code === 'STORE_FAILED') return error
+  if (error.code === 'LEVEL_IO_ERROR') return storeError(`the store in ${folder} cannot be read`, error)
+  return new MusigError('STORE_FAILED', `the base checkpoint of ${folder} is unusable: ${error.message}; ${advice}`)
 }
 
 /** Whether a store failed because its disk hangs. I/O threads may then be blocked indefinitely. */
@@ -142,6 +150,7 @@ export function isHanging(error: MusigError): boolean {
 interface Opened extends Required<Omit<StoreOptions, 'rollbackFile' | 'onProgress'>> {
   folder: string
   database: Database
+  files: CheckpointFiles
   unverified: UnverifiedTables
   genesis: Uint8Array
   /** The last record that was known to be durable when the store was opened. */
@@ -150,7 +159,7 @@ interface Opened extends Required<Omit<StoreOptions, 'rollbackFile' | 'onProgres
 }
 
 /** The content of a new base checkpoint, which replaces pruned records. */
-export type NewBase = Omit<Checkpoint, 'records' | 'kept'>
+export type NewBase = Omit<Checkpoint, 'records'>
 
 /**
  * A snapshot received through state sync, to be stored as this node's checkpoint. `history` holds
@@ -165,12 +174,8 @@ export class SignerStore implements Store, RecordReader {
   readonly values: LazyValueStore
   readonly indexes: Indexes
   readonly #headFile: HeadFile
-  /**
-   * The checkpoint that replaces the pruned records. The store holds it only until `takeBase` is
-   * called. `#summaryFile` is the file with that checkpoint's batch summaries.
-   */
-  #base: Checkpoint | undefined
-  readonly #summaryFile: AppendOnlyFile | undefined
+  #base: StoredBase | undefined
+  #summariesOfBase: SummaryList | undefined
   /** The record count and chain hash just before the first record that is not pruned. */
   #start: Head
   /**
@@ -188,25 +193,38 @@ export class SignerStore implements Store, RecordReader {
 
   constructor(
     private readonly opened: Opened,
-    base: Checkpoint | undefined,
+    base: StoredBase | undefined,
   ) {
-    this.files = new CheckpointFiles(opened.folder, opened.genesis, opened.appendTimeoutMs)
+    this.files = opened.files
+    this.files.onDamage = (error) => this.onDamagedCache(error)
     this.values = new LazyValueStore(opened.folder, { failed: opened.onDamage })
     this.indexes = openIndexes(opened.folder, (error) => this.onDamagedCache(error))
     this.#headFile = new HeadFile(headPath(opened.folder), false)
     this.#base = base
-    this.#summaryFile = base?.summaries.file
     this.#start = base?.records ?? { count: 0, chain: opened.genesis }
   }
 
-  /**
-   * Returns the checkpoint that replaces the pruned records, if there is one. The store then drops
-   * its own reference, so that the checkpoint's memory can be freed.
-   */
+  /** Returns the base, if there is one, with its verified summaries. Throws `STORE_FAILED`. */
   takeBase(): Checkpoint | undefined {
-    const base = this.#base
+    try {
+      const base = this.#base && this.files.openBase(this.#base)
+      this.#summariesOfBase ??= base?.summaries
+      this.releaseBase()
+      return base
+    } catch (error) {
+      throw baseError(this.opened.folder, error as Error, this.opened.advice)
+    }
+  }
+
+  /** Frees the memory of the base. */
+  releaseBase(): void {
     this.#base = undefined
-    return base
+  }
+
+  /** Stops the store for damage in data that the next start can rebuild from the base. */
+  onDamagedCache(error: MusigError): void {
+    this.files.markDamaged()
+    this.#stopForDamage(error)
   }
 
   /**
@@ -241,7 +259,7 @@ export class SignerStore implements Store, RecordReader {
     // The database has an entry (the anchor) that says that a checkpoint file exists. A crash just
     // after the file was written may have left that entry missing. Write the entry now, because the
     // checkpoint has just been verified against the records.
-    if (this.#summaryFile) await this.files.withTimeout(setAnchor(database, genesis))
+    if (this.files.hasBase) await this.files.withTimeout(setAnchor(database, genesis))
     if (await this.#hasPrunedRecords()) this.#deletePruned()
     void this.#scrub()
     return records
@@ -397,7 +415,7 @@ export class SignerStore implements Store, RecordReader {
         // file. Sync both before pruning, so that neither points to a deleted record after a power
         // loss.
         this.#syncHeads()
-        await this.files.write('base', { ...base, records: start, kept: null })
+        await this.files.writeBase({ ...base, records: start })
         await this.files.withTimeout(setAnchor(database, genesis))
         this.#start = start
         this.#deletePruned()
@@ -414,9 +432,8 @@ export class SignerStore implements Store, RecordReader {
   async installSnapshot(records: number, { history, ...state }: StateSyncBase): Promise<void> {
     const summaries = this.files.newSummaryList()
     for (const entry of history) summaries.put(entry)
-    await this.prune(records, { ...state, summaries, summaryCount: summaries.length }).finally(() =>
-      summaries.file.close(),
-    )
+    await this.files.dropNewest()
+    await this.prune(records, { ...state, summaries, summaryCount: summaries.length }).finally(() => summaries.close())
   }
 
   async #hasPrunedRecords(): Promise<boolean> {
@@ -491,7 +508,7 @@ export class SignerStore implements Store, RecordReader {
       // remaining files and the database are still closed.
       await rm(ownerPath(folder), { force: true }).catch(() => {})
       this.indexes.close()
-      await this.#summaryFile?.close()
+      await this.#summariesOfBase?.close()
       await withDeadline(database.close(), CLOSE_MS, 'closing')
     }
   }

@@ -5,13 +5,17 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import {
+  CompactedJournal,
+  horizonEntryOf,
+  keyEntriesAtHorizon,
+} from '../../../src/lib/core/journal/garbage-collection.js'
 import { Journal } from '../../../src/lib/core/journal/journal.js'
 import { type ExecutedBatchSummary, summarizeBatch } from '../../../src/lib/core/journal/snapshot.js'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
 import { valueDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import { Signer } from '../../../src/lib/core/signer.js'
-import { CompactedJournal, horizonEntryOf, keyEntriesAtHorizon } from '../../../src/lib/core/journal/garbage-collection.js'
-import { Pruning } from '../../../src/lib/memory/record-pruning.js'
+import { PruningPolicy } from '../../../src/lib/protocols/pruning/pruning-policy.js'
 import { batchOf, FAKE, HOP_MS, SmallCluster } from '../small-cluster.js'
 import { eviction } from './eviction.js'
 
@@ -218,18 +222,17 @@ function leftOpen() {
   assert.ok(small.runUntil(() => small.signers[0]?.journal.logs.executed.length === 5))
   const journal = new Journal(small.manifest)
   const signer = { journal, hasLostRecords: false, isVerifyingLog: false, isHeldByAll: () => true }
-  const pruning = new Pruning(signer, small.manifest.clusterId, 1, () => new Uint8Array())
+  const pruning = new PruningPolicy(signer, { every: 1, isReady: () => true })
   const past: ExecutedBatchSummary[] = []
   for (const [i, record] of (small.records[0] ?? []).entries()) {
     for (const executed of journal.apply(record)) {
       past.push(summarizeBatch(executed))
-      pruning.applied()
     }
-    pruning.poll(1000 * i, i + 1, i + 1)
+    pruning.poll(1000 * i, i + 1)
   }
   assert.is(journal.abandonedBatches()[0]?.batch.id, stuck)
   const records = small.records[0]?.length ?? 0
-  for (let i = 0; i < 3; i++) pruning.poll(1000 * (records + i), records, records)
+  for (let i = 0; i < 3; i++) pruning.poll(1000 * (records + i), records)
   return { journal, past }
 }
 

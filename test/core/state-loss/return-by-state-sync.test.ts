@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert'
 import { encodeSnapshot, snapshotAfterStateSync, summarizeBatch } from '../../../src/lib/core/journal/snapshot.js'
 import { Signer } from '../../../src/lib/core/signer.js'
 import { judgeReturn, ownUnexecutedBatches } from '../../../src/lib/core/state-loss/return-by-state-sync.js'
-import { intactSnapshotOf } from '../../../src/lib/memory/record-pruning.js'
+import { intactSnapshotOf } from '../../../src/lib/protocols/pruning/pruning-policy.js'
 import { journalWhen, renewedCluster } from '../renewed-records.js'
 import { FAKE } from '../small-cluster.js'
 

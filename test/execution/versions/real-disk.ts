@@ -109,7 +109,8 @@ export class RealDisk implements Disk {
       false,
     )
     this.#checkpoint = state
-    this.#writing = this.#writing.then(() => state.beforeWrite?.()).then(() => state.afterWrite?.())
+    const values = this.#values
+    this.#writing = this.#writing.then(() => state.beforeWrite?.()).then(() => values?.trim(state))
   }
 
   async close(): Promise<void> {

@@ -6,7 +6,7 @@ import { MAX_VERSION_1_KEYS, maxVersion1KeyBytes } from '../../core/journal/lega
 import { nextRenewalAt } from '../../core/journal/next-garbage-collection-time.js'
 import { heightBytesOf } from '../../core/model/arrival-view.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
-import type { CheckpointManager } from '../../replica/checkpoints/restart-replay-and-pruning.js'
+import type { Checkpointer } from '../../replica/checkpoints/checkpointer.js'
 import { diskUsageOf } from '../../storage/store-folder.js'
 import type { LinkTransport } from '../links/transport.js'
 import type { LimitMeasure } from '../process/capacity-limit-monitor.js'
@@ -16,7 +16,7 @@ import { isLinkedToNodeWithout } from './older-nodes.js'
 
 /** The parts of a running signer whose limits are measured. */
 export interface MeasuredSigner extends MeasuredNode {
-  checkpoints: CheckpointManager
+  checkpoints: Checkpointer
   /** Returns the time that the protocol uses, in Unix milliseconds. */
   timeMs: () => number
   transport: () => Pick<LinkTransport, 'connected' | 'capabilitiesOf' | 'listPeers'>

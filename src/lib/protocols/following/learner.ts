@@ -185,6 +185,7 @@ export class Learner implements Steppable {
     const derived = this.#restored
     for (const record of records) {
       if (record.type === 'forget') {
+        this.#confirmations.beforeRebuild(derived.values())
         this.#ctx.journal = this.#ctx.journal.copyPrunedHistory()
         derived.clear()
       }
@@ -442,6 +443,7 @@ export class Learner implements Steppable {
   #resynchronize(signers: readonly number[]): void {
     this.#resyncSource = [...signers].sort((a, b) => a - b)[this.#resyncAttempts++ % signers.length]
     this.#hasDeliveredSinceResync = false
+    this.#confirmations.beforeRebuild()
     // Replace the journal before the record is written. Applying the record to the old journal
     // would read back all derived state only to discard it.
     this.#ctx.journal = this.#ctx.journal.copyPrunedHistory()

@@ -9,7 +9,6 @@ import type { ExecutedBatch } from '../../core/events-and-effects.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import type { MessageOf } from '../../core/model/message.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
-import { decodeReconfiguration } from '../../core/model/reconfiguration.js'
 import type { NodeContext } from '../../core/node-context.js'
 
 export interface ConfirmationEvents {
@@ -35,8 +34,8 @@ export class Confirmations {
   readonly #events: ConfirmationEvents
   /** Batches that the peer has ordered but not yet delivered, in local log order. */
   #waiting: ExecutedBatch[] = []
-  /** The epoch of each delivered batch that a rebuilt log could order again. */
-  #delivered = new Map<Id, number>()
+  /** While the log is rebuilt, the delivered batches that it has not ordered again yet. */
+  #delivered = new Set<Id>()
   /** For each key, the height and head of its last delivered batch. */
   #deliveredTips = new Map<string, { height: number; head: string }>()
   /** Whether a batch was delivered since the last request for log heads. */
@@ -61,14 +60,10 @@ export class Confirmations {
    * reports are not taken over, because the indexes of the signers may have changed.
    */
   takeOver(previous: Confirmations): void {
-    const { logs, epochs, pruned } = this.#ctx.journal
+    const { logs } = this.#ctx.journal
     this.#waiting = previous.#waiting
     this.#delivered = previous.#delivered
     this.#deliveredTips = previous.#deliveredTips
-    const last = epochs.reconfigurations.findLast(({ batchId }) => (logs.positionOf(batchId) ?? -1) < pruned)
-    if (!last) return
-    const firstUnpruned = decodeReconfiguration(last.transaction).epoch
-    for (const [batchId, epoch] of this.#delivered) if (epoch < firstUnpruned) this.#delivered.delete(batchId)
     for (const [key, { height }] of this.#deliveredTips)
       if (logs.acrossRestarts.isDiscarded(height)) this.#deliveredTips.delete(key)
   }
@@ -96,13 +91,13 @@ export class Confirmations {
   }
 
   /** Records that a batch is delivered, now or before a restart. */
-  markDelivered({ batch, heights }: ExecutedBatch): void {
+  markDelivered({ heights }: ExecutedBatch): void {
     for (const [key, height] of heights) this.#deliveredTips.set(key, { height, head: this.#localHead(key, height) })
-    this.#delivered.set(batch.id, batch.epoch)
   }
 
   /** Records the whole local log as delivered, because the peer's state came from a snapshot. */
   markAllDelivered(): void {
+    if (this.#needed === 0) return
     const { logs } = this.#ctx.journal
     for (const key of logs.keys()) {
       const height = logs.acrossRestarts.heightOf(key)
@@ -117,7 +112,7 @@ export class Confirmations {
    * executed.
    */
   onBatchOrdered(executed: ExecutedBatch): void {
-    if (!this.#delivered.has(executed.batch.id)) this.#waiting.push(executed)
+    if (!this.#delivered.delete(executed.batch.id)) this.#waiting.push(executed)
   }
 
   /** Delivers the batches that are confirmed, and schedules a request about the others. */
@@ -137,6 +132,13 @@ export class Confirmations {
     this.#dropDeliveredReports()
     if (this.#waiting.length > 0 && !this.#ctx.timers.has('confirm'))
       this.#scheduleRequest(this.#ctx.manifest.timing.catchUpWaitMs)
+  }
+
+  /** Remembers the delivered batches of a log that is about to be discarded. */
+  beforeRebuild(undelivered: Iterable<ExecutedBatch> = this.#waiting): void {
+    const { logs, pruned } = this.#ctx.journal
+    const ids = new Set(Array.from(undelivered, ({ batch }) => batch.id))
+    for (const batchId of logs.from(pruned)) if (!ids.has(batchId)) this.#delivered.add(batchId)
   }
 
   /**

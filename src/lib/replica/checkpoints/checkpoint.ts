@@ -14,20 +14,31 @@ import {
   type RestorableSummary,
   timeFieldsOf,
   toRestorableSummaries,
-  type UnprunedBatchRecords,
 } from '../../core/journal/execution-history-entries.js'
 import type { Journal } from '../../core/journal/journal.js'
 import type { Executor } from '../../execution/executor.js'
 import type { Outcome } from '../../execution/transaction-outcomes.js'
 import { InMemoryKeyedMachine } from '../../machines/in-memory-keyed-machine.js'
 import { isCheckpointable, type Receipt, type StateMachine } from '../../machines/state-machine.js'
-import type { Checkpoint, MachineState } from '../../storage/checkpoint-files.js'
+import type { Checkpoint, CheckpointFiles, MachineState } from '../../storage/checkpoint-files.js'
 import { captureValuePoint } from '../../storage/checkpoint-values.js'
+import { restoreIndexes } from './saved-indexes.js'
 
 /** Captures a node's committed state. `hasDigest` makes a restart check the restored state. */
 export function captureCheckpointState({ machine, executedBatches }: Executor, hasDigest: boolean): MachineState {
   if (machine.values) return captureValuePoint(machine.values, executedBatches)
   return captureMachineState(machine, hasDigest ? machine.digest() : null)
+}
+
+/**
+ * Captures the state for the newest checkpoint, or returns undefined if a user's state machine
+ * fails to. A built-in one is saved without its digest, which would dominate the cost.
+ */
+export function tryCaptureState(executor: Executor): MachineState | undefined {
+  const { machine } = executor
+  if (machine.values || !machine.offer) return captureCheckpointState(executor, false)
+  const snapshot = machine.offer()
+  return snapshot && { digest: machine.digest(), isParted: false, parts: [snapshot] }
 }
 
 /**
@@ -70,12 +81,6 @@ function receiptText(receipt: Receipt): string {
 /** Encoded batch summaries, which can be iterated in order or read by number. */
 type SummaryReader = Iterable<Uint8Array> & { get(number: number): Uint8Array }
 
-/** A batch's entry in the record index. */
-export interface IndexEntry {
-  keys: string[]
-  unprunedRecords: UnprunedBatchRecords
-}
-
 /** A signer or a peer. Both can start from a checkpoint. */
 export interface RestorableNode {
   readonly journal: Journal
@@ -84,24 +89,18 @@ export interface RestorableNode {
 
 /**
  * Restores a node from a checkpoint; call this before replaying any record. `restored` is a
- * progress callback that is called once per batch. `indexEntries`, if given, yields the dependency
- * keys and stored record numbers of each batch. Throws `STORE_FAILED` if another version of musig
- * wrote the checkpoint or the restored state has the wrong digest.
+ * progress callback that is called once per batch. Throws `STORE_FAILED` if another version of
+ * musig wrote the checkpoint or the restored state has the wrong digest.
  */
 export function restoreCheckpoint(
   { summaries, journal, machine }: Pick<Checkpoint, 'journal' | 'machine'> & { summaries: SummaryReader },
   { node, executor, restored }: { node: RestorableNode; executor: Executor; restored: () => void },
-  indexEntries?: Iterator<IndexEntry>,
 ): void {
-  // The value store of a keyed state machine has the checkpoint's state already.
-  const [whole] = machine.isParted || executor.machine.values ? [] : machine.parts
-  if (!whole && isCheckpointable(executor.machine)) executor.machine.restoreParts(machine.parts)
-  // Pass a copy, because the state machine may keep the buffer and modify it.
-  const restoring = executor.beginRestore(whole?.slice(), entriesIn(summaries))
+  restoreMachine(machine, executor)
+  const restoring = executor.beginRestore(undefined, entriesIn(summaries))
   // Decode summaries lazily: decoding all at once would multiply the peak memory use.
   function* history(): Iterable<RestorableSummary> {
-    for (const entry of toRestorableSummaries(decodeSummaries(summaries, !indexEntries))) {
-      if (indexEntries && entry.type === 'batch') Object.assign(entry, indexEntries.next().value)
+    for (const entry of toRestorableSummaries(decodeSummaries(summaries))) {
       yield entry
       restoring.entry(entry)
       restored()
@@ -115,6 +114,30 @@ export function restoreCheckpoint(
     throw new MusigError('STORE_FAILED', `${reason}; start the version that wrote it`, { cause: error })
   }
   restoring.end(node.journal.logs, computeWatermark(node.journal))
+}
+
+/** Restores a node from its newest checkpoint. If that throws, the next start uses the base. */
+export function restoreNewest(
+  { summaries, journal, machine }: Checkpoint,
+  indexes: Parameters<typeof restoreIndexes>[0],
+  { node, executor }: { node: RestorableNode; executor: Executor },
+  files: CheckpointFiles,
+): void {
+  try {
+    restoreMachine(machine, executor)
+    restoreIndexes(indexes, { node, executor }, journal, entriesIn(summaries))
+  } catch (error) {
+    files.markDamaged()
+    throw error
+  }
+}
+
+/** The value store of a keyed state machine has the checkpoint's state already. */
+function restoreMachine(machine: MachineState, executor: Executor): void {
+  const [whole] = machine.isParted || executor.machine.values ? [] : machine.parts
+  // Pass a copy, because the state machine may keep the buffer and modify it.
+  if (whole) executor.machine.restore(whole.slice())
+  else if (isCheckpointable(executor.machine)) executor.machine.restoreParts(machine.parts)
   if (machine.digest && !equalBytes(executor.machine.digest(), machine.digest))
     throw new MusigError(
       'STORE_FAILED',

@@ -3,7 +3,9 @@
  * the stored batch summaries and a fixed number of samples.
  */
 import { decodeEntry, type HistoryEntry, KEYLESS, receiptsIn } from '../../core/journal/execution-history-entries.js'
-import type { ListFile } from '../../storage/length-prefixed-list.js'
+import type { SummaryList } from '../../storage/summary-list.js'
+
+type Summaries = Pick<SummaryList, 'length' | 'get' | 'bytesFrom'>
 
 const SAMPLES = 16
 /** The bytes of a transaction apart from its receipt, and of an entry apart from its content. */
@@ -16,7 +18,7 @@ const KEYLESS_BYTES = 42
  * Estimates the size of the history. The summaries before number `horizon` are sent in their
  * garbage-collected form, with only the transactions that had not expired at the time `cutOff`.
  */
-export function estimateHistoryBytes(summaries: ListFile, horizon = 0, cutOff = 0): number {
+export function estimateHistoryBytes(summaries: Summaries, horizon = 0, cutOff = 0): number {
   const collected = estimateRange(summaries, 0, horizon, (entry, bytes) => {
     if (!('transactions' in entry)) return bytes
     const kept = transactionBytesOf(entry.transactions, cutOff)
@@ -33,7 +35,7 @@ export function estimateHistoryBytes(summaries: ListFile, horizon = 0, cutOff = 
 
 /** Scales the stored size of some summaries by the ratio of sent to stored bytes in a sample. */
 function estimateRange(
-  summaries: ListFile,
+  summaries: Summaries,
   from: number,
   to: number,
   sentBytesOf: (entry: HistoryEntry, storedBytes: number) => number,

@@ -1,4 +1,5 @@
 /** Tracks what keeps a node from pruning records that are due, and since when. */
+import type { Clock } from '../../system/clock.js'
 
 /** Something that keeps a node from pruning. */
 export interface PruningBlocker {
@@ -22,14 +23,21 @@ export class PruningBlockers {
   #nextCheckAt = 0
 
   /** `find` returns what blocks pruning at the moment. */
-  constructor(private readonly find: () => Omit<PruningBlocker, 'sinceMs'>[]) {}
+  constructor(
+    private readonly clock: Clock,
+    private readonly find: () => Omit<PruningBlocker, 'sinceMs'>[],
+  ) {}
 
   poll(now: number): void {
     if (now < this.#nextCheckAt) return
     this.#nextCheckAt = now + CHECK_MS
     this.current = this.find().map(
       ({ kind, name }) =>
-        this.current.find((known) => known.kind === kind && known.name === name) ?? { kind, name, sinceMs: Date.now() },
+        this.current.find((known) => known.kind === kind && known.name === name) ?? {
+          kind,
+          name,
+          sinceMs: this.clock.wallMs(),
+        },
     )
   }
 }

@@ -12,7 +12,7 @@ import { closingCertificateCodec } from '../../core/model/epoch-closing-certific
 import { watermarkCodec } from '../../core/model/executed-batches-watermark.js'
 import type { Executor } from '../../execution/executor.js'
 import { Outcomes } from '../../execution/transaction-outcomes.js'
-import { MAX_BYTES } from '../../storage/checkpoint-files.js'
+import { MAX_BYTES } from '../../storage/checkpoint-format.js'
 import { archivedBatchesIn } from '../../storage/indexes/archived-batches.js'
 import { Capture } from '../../storage/indexes/catalog.js'
 import { CompactExecutedIds } from '../../storage/indexes/executed-ids.js'

@@ -1,23 +1,29 @@
 /** Under retention, a node prunes whole epochs a period after they ended, and asks no signer. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { RetentionPruning } from '../../src/lib/memory/pruning-after-retention-period.js'
-import { BATCHES_PER_EPOCH, JournalWithRetention, PERIOD, renewedRecords, START } from '../core/renewed-records.js'
+import { PruningPolicy } from '../../../src/lib/protocols/pruning/pruning-policy.js'
+import { BATCHES_PER_EPOCH, JournalWithRetention, PERIOD, renewedRecords, START } from '../../core/renewed-records.js'
 
 const startOf = (epoch: number) => START + epoch * PERIOD
 
-/** A node that applies the records step by step. Its state is the number of applied batches. */
+/** A node that applies the records step by step. */
 function newNode(isReplay = false) {
   const journal = new JournalWithRetention()
-  const node = { journal, hasLostRecords: false, isVerifyingLog: false, time: START, consumed: 1000 }
+  const node = {
+    journal,
+    hasLostRecords: false,
+    isVerifyingLog: false,
+    isHeldByAll: () => false,
+    time: START,
+    consumed: 1000,
+  }
   const released: number[] = []
   let [records, applied, now] = [0, 0, 0]
-  const pruning = new RetentionPruning({
-    node,
-    captureMachine: () => applied,
-    releaseMachine: (machine) => released.push(machine),
-    areConsumed: (executed) => executed <= node.consumed,
-    clock: () => node.time,
+  const pruning = new PruningPolicy(node, {
+    every: 0,
+    onDropped: ({ executed }) => released.push(executed),
+    isReady: ({ executed }) => executed <= node.consumed,
+    time: () => node.time,
   })
   return Object.assign(node, {
     released,
@@ -26,10 +32,7 @@ function newNode(isReplay = false) {
       while (journal.manifest.epoch < epoch || applied < epoch * BATCHES_PER_EPOCH + batches) {
         const record = renewedRecords[records++]
         assert.ok(record)
-        for (const _ of journal.apply(record)) {
-          applied++
-          pruning.applied()
-        }
+        applied += journal.apply(record).length
         if (record.type !== 'epoch') continue
         node.time = Math.max(node.time, startOf(journal.manifest.epoch))
         pruning.onEpochStarted(records, isReplay)
@@ -49,9 +52,9 @@ test('an epoch is pruned and collected one period after it ended, and nothing of
   assert.is(node.poll(startOf(2) - 1), undefined)
   assert.is(node.journal.pruned, 0)
   const pruned = node.poll(startOf(2))
-  assert.equal([pruned?.batches, pruned?.machine, node.journal.pruned], Array(3).fill(BATCHES_PER_EPOCH))
+  assert.equal([pruned?.executed, node.journal.pruned], Array(2).fill(BATCHES_PER_EPOCH))
   assert.is(renewedRecords[(pruned?.records ?? 0) - 1]?.type, 'epoch')
-  assert.is(pruned?.horizon?.change, node.journal.epochs.reconfigurations[0]?.batchId)
+  assert.is(pruned?.epochStart?.horizon?.change, node.journal.epochs.reconfigurations[0]?.batchId)
   assert.is(node.poll(startOf(100)), undefined)
 })
 
@@ -60,7 +63,7 @@ test('nothing is pruned until a batch shows that a quorum has entered the next e
   node.runTo(1, 0)
   assert.is(node.poll(startOf(100)), undefined)
   node.runTo(1, 1)
-  assert.is(node.poll()?.batches, BATCHES_PER_EPOCH)
+  assert.is(node.poll()?.executed, BATCHES_PER_EPOCH)
 })
 
 for (const state of ['hasLostRecords', 'isVerifyingLog'] as const)
@@ -80,9 +83,9 @@ test('a sink holds pruning back, but later epochs neither postpone it nor pile u
   assert.is(node.poll(), undefined)
   assert.equal(node.released, [2 * BATCHES_PER_EPOCH, 3 * BATCHES_PER_EPOCH])
   node.consumed++
-  assert.is(node.poll()?.horizon?.time, startOf(1))
+  assert.is(node.poll()?.epochStart?.horizon?.time, startOf(1))
   node.consumed = 1000
-  assert.is(node.poll(startOf(5))?.machine, 4 * BATCHES_PER_EPOCH)
+  assert.is(node.poll(startOf(5))?.executed, 4 * BATCHES_PER_EPOCH)
 })
 
 test('a node that replays its records later prunes at the same time as without a restart', () => {
@@ -100,7 +103,7 @@ test('an epoch that began while the clock was far ahead is pruned a period after
   node.time = startOf(1)
   node.runTo(2)
   assert.is(node.poll(startOf(3) - 1), undefined)
-  assert.is(node.poll(startOf(3))?.batches, BATCHES_PER_EPOCH)
+  assert.is(node.poll(startOf(3))?.executed, BATCHES_PER_EPOCH)
 })
 
 test.run()

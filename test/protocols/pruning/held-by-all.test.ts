@@ -5,14 +5,14 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { toHex } from '../../src/lib/base/bytes.js'
-import { decodeSnapshot } from '../../src/lib/core/journal/snapshot.js'
-import type { Message } from '../../src/lib/core/model/message.js'
-import type { Signer } from '../../src/lib/core/signer.js'
-import { Pruning } from '../../src/lib/memory/record-pruning.js'
-import { compactKeyLogsOf } from '../../src/lib/storage/indexes/key-logs.js'
-import { SmallCluster, type SmallClusterOptions } from '../core/small-cluster.js'
-import { isLongRun, longTest } from '../long-run.js'
+import { toHex } from '../../../src/lib/base/bytes.js'
+import { decodeSnapshot } from '../../../src/lib/core/journal/snapshot.js'
+import type { Message } from '../../../src/lib/core/model/message.js'
+import type { Signer } from '../../../src/lib/core/signer.js'
+import { PruningPolicy } from '../../../src/lib/protocols/pruning/pruning-policy.js'
+import { compactKeyLogsOf } from '../../../src/lib/storage/indexes/key-logs.js'
+import { SmallCluster, type SmallClusterOptions } from '../../core/small-cluster.js'
+import { isLongRun, longTest } from '../../long-run.js'
 
 const EVERY = 5
 
@@ -205,19 +205,18 @@ longTest('after a long absence batches are pruned in portions, and no record is 
   const cluster = new SmallCluster({ n: 1 })
   const { journal } = signerOf(cluster, 0)
   const signer = { journal, hasLostRecords: false, isVerifyingLog: false, isHeldByAll: () => true }
-  const pruning = new Pruning(signer, cluster.manifest.clusterId, 2500, () => new Uint8Array())
+  const pruning = new PruningPolicy(signer, { every: 2500, isReady: () => true })
   while (journal.logs.executed.length < 2500) {
     const { length } = journal.logs.executed
     cluster.submit(0, cluster.transaction([`k${length % 3}`]))
     assert.ok(cluster.runUntil(() => journal.logs.executed.length > length))
-    pruning.applied()
   }
   const records = cluster.records[0]?.length ?? 0
   const reads = cluster.reads
   const steps = [0]
   for (let now = 0; journal.pruned < 2500; now += 250) {
-    const pruned = pruning.poll(now, records, records)
-    assert.is(pruned?.batches, journal.pruned < 2500 ? undefined : 2500)
+    const pruned = pruning.poll(now, records)
+    assert.is(pruned?.executed, journal.pruned < 2500 ? undefined : 2500)
     if (journal.pruned > (steps.at(-1) ?? 0)) steps.push(journal.pruned)
   }
   assert.equal(steps, [0, 1000, 2000, 2500])
@@ -228,21 +227,18 @@ test('an idle signer prunes after a tenth of the batches, and keeps the latest h
   const cluster = new SmallCluster({ n: 1 })
   const { journal } = signerOf(cluster, 0)
   const { clusterId } = cluster.manifest
-  const pruning = new Pruning(
+  const pruning = new PruningPolicy(
     { journal, hasLostRecords: false, isVerifyingLog: false, isHeldByAll: () => true },
-    clusterId,
-    100,
-    () => new Uint8Array(),
+    { every: 100, isReady: () => true },
   )
   for (let i = 0; i < 12; i++) {
     assert.ok(cluster.settle(cluster.propose(0, [`k${i % 3}`]).id))
-    pruning.applied()
   }
   journal.logs.hash(() => false)
   const records = cluster.records[0]?.length ?? 0
-  const looks = [0, 250, 500, 750, 1000, 1250].map((now) => pruning.poll(now, records, records))
+  const looks = [0, 250, 500, 750, 1000, 1250].map((now) => pruning.poll(now, records))
   assert.equal(
-    looks.map((pruned) => pruned?.batches),
+    looks.map((pruned) => pruned?.executed),
     [undefined, undefined, undefined, undefined, undefined, 12],
   )
   const { heads } = decodeSnapshot(clusterId, looks.at(-1)?.journal ?? new Uint8Array())

@@ -1,0 +1,384 @@
+/**
+ * Takes and restores the checkpoints of a signer or peer (docs/adr/0036-checkpoints-and-pruning.md).
+ * The *newest* checkpoint bounds the time of a restart. The pruning policy nominates *candidates*,
+ * and says when one of them becomes the *base*, which replaces the records before it.
+ */
+import type { Logger } from 'pino'
+import { MusigError } from '../../base/errors.js'
+import { findGcHorizon, type GcHorizon } from '../../core/journal/garbage-collection.js'
+import { encodeSnapshot } from '../../core/journal/snapshot.js'
+import type { Signer } from '../../core/signer.js'
+import type { Executor } from '../../execution/executor.js'
+import { isCheckpointable } from '../../machines/state-machine.js'
+import {
+  type Candidate,
+  canSnapshot,
+  intactSnapshotOf,
+  POLL_MS,
+  type PrunableNode,
+  PruningPolicy,
+} from '../../protocols/pruning/pruning-policy.js'
+import type { MachineState } from '../../storage/checkpoint-files.js'
+import type { Head } from '../../storage/head-file.js'
+import type { SignerStore } from '../../storage/leveldb-record-store.js'
+import type { StoredRecords } from '../../storage/record-chain.js'
+import { storeError } from '../../storage/store-errors.js'
+import type { SummaryList } from '../../storage/summary-list.js'
+import { type Clock, sleep } from '../../system/clock.js'
+import { createSerialQueue } from '../../system/serial-queue.js'
+import { AppliedBatches } from './applied-batches.js'
+import {
+  captureCheckpointState,
+  type RestorableNode,
+  restoreCheckpoint,
+  restoreNewest,
+  tryCaptureState,
+} from './checkpoint.js'
+import { collectGarbage } from './garbage-collector.js'
+import { estimateHistoryBytes } from './history-size.js'
+import { type PruningBlocker, PruningBlockers } from './pruning-blockers.js'
+import { replayRecords } from './replay.js'
+import { ReplayWork } from './replay-work.js'
+import { restoreProgressLogger } from './restore-progress.js'
+import { captureIndexes } from './saved-indexes.js'
+import type { StartupState } from './startup.js'
+
+/** How long a new base waits for a checkpoint that does not need the records which it replaces. */
+const CHECKPOINT_WAIT_MS = 10_000
+const RETRY_MS = 20
+
+export interface CheckpointerOptions {
+  node: PrunableNode & RestorableNode
+  executor: Executor
+  store: Pick<SignerStore, 'files' | 'indexes' | 'values' | 'first' | 'written' | 'durable' | 'pointAt' | 'prune'>
+  clock: Clock
+  log: Logger
+  /** Without retention, the number of executed batches between two prunings; 0 disables them. */
+  every: number
+  /** Whether the node keeps everything even under retention. */
+  archive?: boolean
+  /** Without retention, a node with sinks never garbage-collects: a sink may need all history. */
+  hasSinks?: boolean
+  /** The number of transactions between two checkpoints, if not the default. It may be infinite. */
+  work?: number | undefined
+  /** Whether sinks and snapshot downloads have finished with the first `executed` batches. */
+  areTaken: (executed: number) => boolean
+  /** Names the sinks and signers for which the pruning of the first `executed` batches waits. */
+  waitsFor?: (executed: number) => Omit<PruningBlocker, 'sinceMs'>[]
+  failed: (error: MusigError) => void
+}
+
+export class Checkpointer {
+  readonly #policy: PruningPolicy
+  readonly #applied: AppliedBatches
+  readonly #work: ReplayWork
+  readonly #blockers: PruningBlockers
+  /** The state machine of each candidate, once it is captured. */
+  readonly #machines = new WeakMap<Candidate, MachineState | 'stored'>()
+  /** Files are written in order, so a checkpoint is never durable before an earlier candidate. */
+  readonly #writes = createSerialQueue()
+  readonly #stopping = new AbortController()
+  /** The number of records that the node has produced, including pruned and in-flight ones. */
+  #records: number
+  /** The first record that the journal needs, and the same for the stored newest checkpoint. */
+  #firstRecord: number
+  #firstRecordOfNewest: number | undefined
+  #newest: 'idle' | 'in progress' | 'off'
+  #nextPollAt = 0
+  #pruning: Promise<void> | undefined
+  #isCollecting = false
+  /** Without retention, collected outcomes stay readable until the next garbage collection. */
+  readonly #oldLists: SummaryList[] = []
+
+  /** Restores the checkpoint, if any; call `replay` next. Throws `STORE_FAILED`. */
+  constructor(
+    private readonly options: CheckpointerOptions,
+    { checkpoint, summaries, newest }: StartupState,
+  ) {
+    const { node, executor, store, clock, log, every, archive, work, failed } = options
+    if (checkpoint && newest) restoreNewest(checkpoint, newest.indexes, options, store.files)
+    else if (checkpoint) restoreCheckpoint(checkpoint, { node, executor, restored: restoreProgressLogger(log) })
+    this.#records = checkpoint?.records.count ?? 0
+    this.#firstRecordOfNewest = newest?.firstRecord
+    this.#firstRecord = newest?.firstRecord ?? store.first
+    this.#newest = work === Number.POSITIVE_INFINITY ? 'off' : 'idle'
+    this.#applied = new AppliedBatches(summaries, node.journal.logs)
+    this.#work = new ReplayWork(work)
+    this.#work.onCheckpoint(node.journal.logs.unhashed)
+    if (!newest) this.#work.onHistoryRestored(summaries.bytesFrom(0))
+    for (const { length } of checkpoint?.machine.parts ?? []) this.#work.stateBytes += length
+    this.#blockers = new PruningBlockers(clock, () => this.#findBlockers())
+    this.#policy = new PruningPolicy(node, {
+      every,
+      time: archive ? undefined : () => clock.wallMs() / 1000,
+      isReady: (one) => this.#machines.has(one) && store.written >= one.records && options.areTaken(one.executed),
+      onNominated: (candidate) => this.#captureCandidate(candidate),
+      onDropped: ({ records }) => this.#writeOrFail(async () => store.files.dropCandidate(records)),
+    })
+    const stored = (newest?.candidates ?? []).map(({ records, executed, journal, epochStart }) => ({
+      records: records.count,
+      executed,
+      journal,
+      epochStart,
+      open: [],
+    }))
+    for (const candidate of stored) this.#machines.set(candidate, 'stored')
+    this.#policy.restore(stored)
+    executor.queue.attach({ journal: () => node.journal, failed })
+    executor.queue.onCommit((executed, outcomes) => {
+      this.#work.onBatchApplied(executed.batch)
+      this.#applied.add(executed, outcomes)
+    })
+  }
+
+  get followsRetention(): boolean {
+    return this.#policy.mode === 'retention'
+  }
+
+  /** What keeps this node from pruning records that are due. */
+  get blockers(): readonly PruningBlocker[] {
+    return this.#blockers.current
+  }
+
+  /**
+   * Replays stored records. `retracts` is false for a peer, whose rollbacks undo no batch that it
+   * has applied. The execution queue may commit the batches after this call.
+   */
+  replay(records: StoredRecords, stepped: Pick<Signer, 'restore'>, retracts = true): void {
+    const { node, executor, log } = this.options
+    const restored = restoreProgressLogger(log)
+    replayRecords(records, node.journal, {
+      apply: (record) => {
+        this.#records++
+        return stepped.restore([record])
+      },
+      onExecuted: (executed, stands) => {
+        if (stands || !retracts) executor.queue.add(executed, true)
+        restored()
+      },
+      onEpochStarted: () => this.#policy.onEpochStarted(this.#records, true),
+    })
+  }
+
+  /** Called after the journal has entered an epoch, before it applies any further record. */
+  onEpochStarted(): void {
+    this.#policy.onEpochStarted(this.#records, false)
+  }
+
+  /** Called after each event, with the number of records that the event produced. */
+  onStep(now: number, records: number): void {
+    this.#records += records
+    this.#blockers.poll(now)
+    const base = this.#pruning ? undefined : this.#policy.poll(now, this.#records)
+    if (base)
+      this.#pruning = this.#promote(base).then(() => {
+        this.#pruning = undefined
+      }, this.#fail)
+    if ((now < this.#nextPollAt && !base) || !this.#canTakeNewest) return
+    this.#nextPollAt = now + POLL_MS
+    const { node, executor } = this.options
+    const unfoldedKeys = executor.machine.values?.slicedDigest.unhashed ?? 0
+    if (this.#isNewestOutdated || this.#work.isDue(now, node.journal.logs.unhashed, unfoldedKeys)) this.#takeNewest()
+  }
+
+  get #isNewestOutdated(): boolean {
+    return this.#firstRecordOfNewest !== undefined && this.#firstRecordOfNewest < this.#firstRecord
+  }
+
+  get #canTakeNewest(): boolean {
+    const { node } = this.options
+    return this.#newest === 'idle' && canSnapshot(node) && !node.journal.closing
+  }
+
+  get #canCaptureMachine(): boolean {
+    const { executor, store } = this.options
+    if (executor.machine.values) return true
+    const prunes = this.#policy.mode !== 'never'
+    // A start with a whole-state machine gives up the value store, which the base may need.
+    if ((prunes || store.files.hasBase) && store.values.exists) return false
+    // The snapshots of a user's whole-state machine block, so only a node that prunes takes them.
+    return prunes || isCheckpointable(executor.machine)
+  }
+
+  #takeNewest(): void {
+    const { node, executor, store, log } = this.options
+    if (!this.#canCaptureMachine) return
+    const { logs, manifest } = node.journal
+    const snapshot = intactSnapshotOf(node.journal)
+    // The transactions of abandoned batches may not have been proposed again yet.
+    const open = [...new Set([...node.journal.abandonedBatches(), ...snapshot.open])]
+    const journal = encodeSnapshot(manifest.clusterId, { ...snapshot, open })
+    const capture = captureIndexes(store.indexes, node.journal)
+    const [count, firstRecord, { unhashed }] = [this.#records, this.#firstRecord, logs]
+    this.#newest = 'in progress'
+    this.#applied.whenLevelWith(logs, (isSame) => {
+      if (this.#newest === 'off') return
+      this.#newest = 'idle'
+      if (!isSame || node.journal.logs !== logs || executor.runtime.canCapture === false) return
+      this.#work.onCheckpoint(unhashed)
+      const machine = tryCaptureState(executor)
+      if (!machine) return
+      this.#newest = 'in progress'
+      this.#firstRecordOfNewest ??= firstRecord
+      const { summaries, count: executed } = this.#applied
+      const state = { journal, machine, summaries, summaryCount: summaries.length, executed, firstRecord }
+      const indexes = capture.finish(executor)
+      indexes.catch(() => {})
+      this.#writes(async () => {
+        const [saved, records] = [await indexes, await this.#durablePoint(count)]
+        if (records && firstRecord === this.#firstRecord) {
+          this.#firstRecordOfNewest = firstRecord
+          this.#work.stateBytes = await store.files.writeNewest({ ...state, records, indexes: saved })
+          capture.commit()
+          // The log of the value store must reach back to every checkpoint that may be restored.
+          if (!store.files.hasBase && !this.#pruning && this.#policy.candidates.length === 0)
+            await store.values.trim(machine)
+        }
+        if (this.#newest !== 'off') this.#newest = 'idle'
+      }).catch((error: unknown) => {
+        // It is unknown what has reached the disk, so no later checkpoint may build on it.
+        this.#newest = 'off'
+        this.#firstRecordOfNewest = -1
+        log.warn({ err: error }, 'cannot write a checkpoint; the next start will take longer')
+      })
+    })
+  }
+
+  #captureCandidate(candidate: Candidate): void {
+    const { node, executor, store } = this.options
+    const isWanted = () => this.#policy.candidates.includes(candidate)
+    this.#applied.whenLevelWith(node.journal.logs, (isSame) => {
+      if (!isSame || !isWanted() || executor.runtime.canCapture === false) return this.#policy.drop(candidate)
+      const machine = captureCheckpointState(executor, true)
+      const { epochStart, executed, journal } = candidate
+      if (!epochStart) return void this.#machines.set(candidate, machine)
+      // The start of an epoch waits for a whole period, and a restart may not pass it again.
+      this.#writeOrFail(async () => {
+        const records = isWanted() && (await this.#durablePoint(candidate.records))
+        if (!records) return
+        await store.files.writeCandidate({ records, executed, journal, machine, epochStart })
+        this.#machines.set(candidate, 'stored')
+      })
+    })
+  }
+
+  /**
+   * Makes a candidate the base. The journal has pruned its batches already. The base is written
+   * last, so that a crash at any moment leaves a newest checkpoint that can be used.
+   */
+  async #promote(candidate: Candidate): Promise<void> {
+    const { store, clock } = this.options
+    const { records, executed, journal } = candidate
+    const { signal } = this.#stopping
+    const horizon = this.#horizonOf(candidate)
+    // After a stop, a stored candidate is promoted again, so that no collection is skipped.
+    if (horizon && !(await this.#collect(horizon)) && candidate.epochStart) return
+    this.#firstRecord = Math.max(this.#firstRecord, records)
+    const end = clock.now() + CHECKPOINT_WAIT_MS
+    while (this.#isNewestOutdated && this.#newest !== 'off' && clock.now() < end && !signal.aborted)
+      await sleep(clock, RETRY_MS, signal)
+    if (signal.aborted) await this.#takeLast()
+    await this.#writes(async () => {
+      if (this.#isNewestOutdated) {
+        this.#firstRecordOfNewest = undefined
+        await store.files.dropNewest()
+        this.#work.onCheckpointDropped()
+      }
+      const held = this.#machines.get(candidate)
+      const machine = typeof held === 'object' ? held : (await store.files.readCandidate(records)).machine
+      const { summaries } = this.#applied
+      await store.prune(records, { journal, machine, summaries, summaryCount: this.#applied.summaryCountAt(executed) })
+      await store.values.trim(machine)
+      store.files.dropCandidate(records)
+    })
+  }
+
+  /** Returns the point up to which the history must be garbage-collected with a new base. */
+  #horizonOf({ epochStart, executed }: Candidate): GcHorizon | undefined {
+    const { journal } = this.options.node
+    if (!epochStart) return this.options.hasSinks ? undefined : findGcHorizon(journal, executed)
+    const { horizon } = epochStart
+    return horizon && journal.logs.positionOf(horizon.change) !== undefined ? horizon : undefined
+  }
+
+  /** Returns false if the node stops first. */
+  async #collect(horizon: GcHorizon): Promise<boolean> {
+    const { executor, clock, log } = this.options
+    const [{ signal }, { summaries }] = [this.#stopping, this.#applied]
+    log.info({ batchId: horizon.change }, 'garbage-collecting the history before the renewed epoch')
+    this.#isCollecting = true
+    while (!signal.aborted && !(await collectGarbage(horizon, this.#applied, this.options, signal)))
+      await sleep(clock, POLL_MS, signal)
+    this.#isCollecting = false
+    if (summaries === this.#applied.summaries) return false
+    const unused = this.#oldLists.splice(0)
+    if (executor.previousOutcomes) this.#oldLists.push(summaries)
+    else unused.push(summaries)
+    for (const list of unused) this.#writeOrFail(() => list.close())
+    return true
+  }
+
+  /** Waits until `count` records are durable. Returns undefined if the node stops without them. */
+  async #durablePoint(count: number): Promise<Head | undefined> {
+    const { store, clock } = this.options
+    const { signal } = this.#stopping
+    while (store.durable < count && !signal.aborted) await sleep(clock, RETRY_MS, signal)
+    return store.durable < count ? undefined : store.pointAt(count)
+  }
+
+  #writeOrFail(write: () => Promise<void>): void {
+    this.#writes(write).catch(this.#fail)
+  }
+
+  readonly #fail = (error: unknown): void =>
+    this.options.failed(error instanceof MusigError ? error : storeError('a checkpoint cannot be written', error))
+
+  #findBlockers(): Omit<PruningBlocker, 'sinceMs'>[] {
+    const { node, waitsFor } = this.options
+    const { mode, due } = this.#policy
+    if (mode === 'never') return []
+    if (node.hasLostRecords || node.isVerifyingLog) return [{ kind: 'self', name: '' }]
+    return (due && waitsFor?.(due.executed)) ?? []
+  }
+
+  /** Returns a reader of all batch summaries, or undefined during a garbage collection. */
+  followSummaries(): (() => Uint8Array | undefined) | undefined {
+    return this.#isCollecting ? undefined : this.#applied.follow()
+  }
+
+  /**
+   * Estimates the size of a state sync snapshot, in bytes: the history as it is now, and the state
+   * machine as it was at the latest checkpoint, or as it is now if it is keyed.
+   */
+  estimateSnapshotBytes(): number {
+    const { node, store, executor } = this.options
+    const { logs, epochs, epochStartPosition } = node.journal
+    const { summaries } = this.#applied
+    // A snapshot has earlier epochs in their garbage-collected form, even if this node keeps them.
+    const horizon = epochs.renewedAt > 0 ? Math.max(0, summaries.length - (logs.count - epochStartPosition)) : 0
+    const machineBytes = executor.machine.values?.snapshotBytes ?? store.files.machineBytes ?? this.#work.stateBytes
+    return estimateHistoryBytes(summaries, horizon, epochs.renewedAt) + machineBytes
+  }
+
+  /** Finishes the pending work. Call this at shutdown, after the node's last event. */
+  async end(): Promise<void> {
+    this.#stopping.abort()
+    await this.#pruning
+    await this.#takeLast()
+    this.#newest = 'off'
+  }
+
+  async #takeLast(): Promise<void> {
+    await this.#writes(() => {})
+    const isDue = this.#isNewestOutdated || this.#work.isDueAtShutdown(this.options.node.journal.logs.unhashed)
+    if (isDue && this.#canTakeNewest) this.#takeNewest()
+    await this.#writes(() => {})
+  }
+
+  /** Closes the files. Call this only when no more transaction outcomes will be read. */
+  async close(): Promise<void> {
+    this.#newest = 'off'
+    await this.end()
+    for (const list of [this.#applied.summaries, ...this.#oldLists]) await list.close()
+  }
+}
