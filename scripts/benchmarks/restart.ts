@@ -7,10 +7,12 @@
  * - for each restart of signer 4, which is killed under load: the wall time and the processor time
  *   until it is ready, and its resident memory then.
  *
- * At the end it replaces signer 3 under load. Build the project first. Ctrl-C stops all processes.
+ * At the end it replaces signer 3 under load. It needs Linux and a built project.
+ * Ctrl-C stops all processes.
  *
  *   node --import tsx scripts/benchmarks/restart.ts 100000 1000000 10000000
  */
+import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { Client, newTransaction, putPayload } from '../../src/index.js'
@@ -88,11 +90,16 @@ class Load {
 }
 
 async function usageOf(signer: number): Promise<{ mib: number; cpuMs: number }> {
-  const metrics = await (await fetch(`${cluster.folder.read().signers[signer]?.url}/metrics`)).text()
-  const metric = (name: string) => Number(new RegExp(`^${name}\\S* (\\S+)$`, 'm').exec(metrics)?.[1])
+  const pid = (await cluster.pids()).get(signer)
+  const read = (file: string) => readFileSync(`/proc/${pid}/${file}`, 'utf8')
+  // Fields 14 and 15 are the user and system time, in hundredths of a second.
+  const [user, system] = read('stat')
+    .replace(/^.*\) /, '')
+    .split(' ')
+    .slice(11)
   return {
-    mib: Math.round(metric('process_resident_memory_bytes') / 2 ** 20),
-    cpuMs: Math.round(1000 * metric('process_cpu_seconds_total')),
+    mib: Math.round(Number(/VmRSS:\s*(\d+)/.exec(read('status'))?.[1]) / 1024),
+    cpuMs: 10 * (Number(user) + Number(system)),
   }
 }
 

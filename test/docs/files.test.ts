@@ -78,7 +78,10 @@ test.after(() => (isLongRun ? cluster.end() : cluster.remove()))
 function patterns(): RegExp[] {
   const paths = [...rows.keys()].filter(
     (name) =>
-      name.includes('/') || ['head', 'outlines-N', 'checkpoint', 'index', 'base', 'owner', 'signer.pid'].includes(name),
+      name.includes('/') ||
+      ['head', 'outlines-N', 'offsets-N', 'candidate-N', 'checkpoint', 'index', 'base', 'owner', 'signer.pid'].includes(
+        name,
+      ),
   )
   const store = 'clusters/NAME/signers/I/store/'
   const whole = paths
@@ -88,7 +91,7 @@ function patterns(): RegExp[] {
     const words = path
       .replaceAll('.', '\\.')
       .replace('NAME', '[A-Za-z0-9-]+')
-      .replace('outlines-N', 'outlines-\\d+')
+      .replace(/-N$/, '-\\d+')
       .replace('manifest-E', 'manifest-\\d+')
       .replace('FILE', '[^/]+')
       .replace('/I/', '/\\d+/')
@@ -116,7 +119,7 @@ longTest('every file in the home folder of a running cluster is documented', () 
   // after a Byzantine fault, a state machine that is not built in, a genesis state, and a
   // checkpoint or base after many transactions.
   assert.equal(
-    absent.filter((pattern) => !/lock|old|evidence|machine|genesis|checkpoint|base/.test(pattern)),
+    absent.filter((pattern) => !/lock|old|evidence|machine|genesis|candidate|checkpoint|base/.test(pattern)),
     [],
     'the page has files that there are not',
   )
