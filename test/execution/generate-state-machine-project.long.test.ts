@@ -41,7 +41,7 @@ if (python) process.env['PATH'] = `${dirname(python)}:${process.env['PATH']}`
 let project: Project
 
 test.before(() => {
-  project = new Project(['typescript', '@types/node'])
+  project = new Project(['typescript', '@types/node', 'esbuild'])
 })
 
 test.after(() => {
@@ -52,6 +52,16 @@ test.after(() => {
 /** Runs `musig` in the project's folder, as it was installed there. */
 function musig(...args: string[]) {
   return project.node([join(project.installed, 'bin/run.js'), ...args], { MUSIG_HOME: join(project.folder, 'home') })
+}
+
+/** Runs `npm test` in the TypeScript project. */
+function npmTest() {
+  const PATH = `${fileURLToPath(new URL('../../node_modules/.bin', import.meta.url))}:${process.env['PATH']}`
+  return spawnSync('npm', ['test'], {
+    cwd: join(project.folder, 'counters'),
+    env: { ...process.env, PATH },
+    encoding: 'utf8',
+  })
 }
 
 async function refused(work: Promise<unknown>, code: string, message: RegExp): Promise<void> {
@@ -70,9 +80,11 @@ test('TypeScript: the project builds, passes its tests, and signers accept the r
   assert.equal(files, [
     '.gitignore',
     'README.md',
+    'build.js',
     'package.json',
     'src/machine.test.ts',
     'src/machine.ts',
+    'src/sandbox.d.ts',
     'tsconfig.json',
   ])
   assert.match(
@@ -80,28 +92,26 @@ test('TypeScript: the project builds, passes its tests, and signers accept the r
     /npm install npm test npx musig cluster up --cluster counters --machine dist\/machine.js/,
   )
   const folder = join(project.folder, 'counters')
-  const { name, scripts, devDependencies } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+  const { name, devDependencies } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
   assert.is(name, 'counters')
   assert.is(devDependencies['musig-paxos'], 'file:../node_modules/musig-paxos')
   // The compiler that these tests run is the one that a user gets.
   assert.is(devDependencies.typescript, `^${own.devDependencies.typescript}`)
-  assert.is(scripts.test, 'tsc && node --test dist/machine.test.js')
-  const built = await project.node([join('node_modules/typescript/bin/tsc'), '-p', 'counters'])
-  assert.is(built.code, 0, built.stdout + built.stderr)
-  const tested = await project.node(['--test', 'counters/dist/machine.test.js'])
-  assert.is(tested.code, 0, tested.stdout)
+  assert.is(devDependencies.esbuild, `^${own.devDependencies.esbuild}`)
+  const tested = npmTest()
+  assert.is(tested.status, 0, tested.stdout + tested.stderr)
   assert.match(tested.stdout, /^. pass 8\n. fail 0/m)
-  assert.match(await checkMachineFile(join(folder, 'dist/machine.js')), /^sha256:/)
+  assert.match(await checkMachineFile(join(folder, 'dist/machine.js')), /^sha256:.*quickjs/)
 })
 
-test('the tests of the project detect a broken state machine', async () => {
-  const file = join(project.folder, 'counters/dist/machine.js')
+test('the tests of the project detect a broken state machine', () => {
+  const file = join(project.folder, 'counters/src/machine.ts')
   const source = readFileSync(file, 'utf8')
   assert.ok(source.includes('{ counter, value }'))
   writeFileSync(file, source.replaceAll('{ counter, value }', '{ counter, value: Math.random() }'))
-  const tested = await project.node(['--test', 'counters/dist/machine.test.js'])
-  assert.is(tested.code, 1)
-  assert.match(tested.stdout, /has two receipts/)
+  const tested = npmTest()
+  assert.is(tested.status, 1)
+  assert.match(tested.stdout, /random numbers.*src\/machine\.ts:\d+/s)
 })
 
 if (!python) skipped(2, 'there is no python3 (3.9 or later)')

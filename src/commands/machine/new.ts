@@ -8,7 +8,7 @@ import { MACHINE_LANGUAGES, writeMachineProject } from '../../lib/execution/star
 export default class MachineNew extends MusigCommand {
   static override summary = 'Create a project for a keyed state machine, with example code, tests and instructions.'
   static override description =
-    'Creates the folder NAME in the current folder and never overwrites existing files. A TypeScript state machine is built into one JavaScript file; a Python state machine runs in subprocesses of each signer. The project includes the compliance tests that every state machine must pass. Its README explains how to run it, and docs/state-machines.md is the full guide.'
+    'Creates the folder NAME in the current folder and never overwrites existing files. A TypeScript state machine is bundled into one JavaScript file, which runs in the sandbox; a Python state machine runs in subprocesses of each signer. The project includes the compliance tests that every state machine must pass. Its README explains how to run it, and docs/state-machines.md is the full guide.'
   static override examples = [
     '<%= config.bin %> machine new counters',
     '<%= config.bin %> machine new counters --language python',

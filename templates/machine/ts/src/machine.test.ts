@@ -1,14 +1,15 @@
 /** Runs the compliance tests that every state machine must pass, and tests the counters. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { inMemory } from 'musig-paxos'
-import { complies, positionOf, transactionOf } from 'musig-paxos/machine-compliance'
-import * as machine from './machine.js'
+import { complies, openMachine, positionOf, transactionOf } from 'musig-paxos/machine-compliance'
+
+/** Loads the bundle into the sandbox, as a node does. */
+const make = () => openMachine('dist/machine.js')
 
 complies({
   test,
   name: 'counters',
-  make: () => inMemory(machine),
+  make,
   // Use few counters so that transactions conflict, and amounts that make some of them fail.
   sample(random) {
     const counter = random.pick(['a', 'b', 'c'])
@@ -19,8 +20,8 @@ complies({
   },
 })
 
-test('a counter can be increased and never goes below zero', () => {
-  const counters = inMemory(machine)
+test('a counter can be increased and never goes below zero', async () => {
+  const counters = await make()
   const add = (amount: number) => {
     const transaction = transactionOf({ deps: ['counter:apples'], payload: { op: 'add', counter: 'apples', amount } })
     return counters.apply(transaction, positionOf(transaction))
@@ -28,4 +29,5 @@ test('a counter can be increased and never goes below zero', () => {
   assert.deepEqual(add(3), { ok: true, result: { counter: 'apples', value: 3 } })
   assert.deepEqual(add(-4), { ok: false, reason: 'counter apples would be -1' })
   assert.equal(counters.query('counter:apples'), 3)
+  counters.close()
 })

@@ -1,10 +1,13 @@
 /**
  * A keyed state machine: counters that never go below zero. The signers keep the state.
  *
- * The code must be deterministic: no clock, random numbers, files or network, and no variable that
- * outlives a call. Import only types and Node's built-in modules, or bundle your other imports.
+ * The code runs in a sandbox, without Node's modules and globals. It may import other files and
+ * packages, which `npm run build` bundles.
  */
 import type { KeyedState, Receipt, Transaction } from 'musig-paxos'
+
+/** Raise this number, and export `migrate`, when you change the format of the stored values. */
+export const dataVersion = 1
 
 /** Returns why a transaction is invalid, or undefined. `apply` gets only valid transactions. */
 export function check(transaction: Transaction): string | undefined {
