@@ -9,6 +9,7 @@ import type {
   GroupResponse,
   TimelineResponse,
 } from '../../../src/lib/contract/batches.js'
+import type { BudgetAmounts, DryRunResponse } from '../../../src/lib/contract/dry-run.js'
 import type { DivergenceReport, MachineStatus } from '../../../src/lib/contract/machine-status.js'
 import type { PackedResults } from '../../../src/lib/contract/packed-results.js'
 import type {
@@ -108,6 +109,10 @@ export interface ResponseTypes {
   ValuesResponse: ValuesResponse
   /** The digest of a recent state. */
   StateDigest: StateDigestResponse
+  /** What a transaction would do. */
+  DryRun: DryRunResponse
+  /** An amount of each of the sandbox's budgets. */
+  BudgetAmounts: BudgetAmounts
   /**
    * Digests of recent results, which [show where nodes
    * diverge](docs/state-machines.md#detecting-divergence).

@@ -62,9 +62,13 @@ const jsonTransaction = named<unknown>('JsonTransaction', 'A transaction whose p
 
 const submitted = anyOf(transaction, jsonTransaction)
 
+export const singleSubmission = untypedComponent('SingleSubmission', 'One transaction.', {
+  transaction: [submitted, 'The transaction.'],
+})
+
 /** The body of `POST /api/transactions`. */
 export const submission = anyOf(
-  untypedComponent('SingleSubmission', 'One transaction.', { transaction: [submitted, 'The transaction.'] }),
+  singleSubmission,
   untypedComponent('ListSubmission', 'Several transactions, each of which gets its own result.', {
     transactions: [list(submitted, { maxItems: LIMITS.transactionsPerBatch }), 'The transactions.'],
   }),

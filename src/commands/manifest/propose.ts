@@ -136,7 +136,7 @@ export default class ManifestPropose extends MusigCommand {
     const progress = (line: string) => (this.jsonEnabled() ? undefined : this.note(line))
     const prepared = await this.interruptible((signal) =>
       withOperatorAccess(target, signal, (access) =>
-        prepareMachineStep(access, manifest, { ...request, signal, progress }),
+        prepareMachineStep(access, manifest, { ...request, signal, progress, warn: (line) => this.warn(line) }),
       ),
     )
     for (const line of preparationLines(prepared)) this.log(line)

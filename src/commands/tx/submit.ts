@@ -1,4 +1,5 @@
 /** `musig tx submit`: submits one transaction, or many from a file. */
+
 import { Args, Flags } from '@oclif/core'
 import { utf8 } from '../../lib/base/bytes.js'
 import { MusigError } from '../../lib/base/errors.js'
@@ -8,8 +9,9 @@ import { nameOf, readInput, readTextInput } from '../../lib/cli/read-input.js'
 import type { Cell } from '../../lib/cli/render-table.js'
 import { sendFlags, submitSettingsOf } from '../../lib/cli/transaction-flags.js'
 import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
+import { dryRunLines, exceptionLines } from '../../lib/cluster/submission/describe-dry-run.js'
 import { type SubmitOutcome, submitMany } from '../../lib/cluster/submission/submit-many.js'
-import { isAccepted, type SubmitSettings, submitOne } from '../../lib/cluster/submission/submit-one.js'
+import { dryRunOne, isAccepted, type SubmitSettings, submitOne } from '../../lib/cluster/submission/submit-one.js'
 import { exampleSubmitCommand } from '../../lib/cluster/submission/suggest-command-for-first-transaction.js'
 import { RetryFile } from '../../lib/cluster/submission/unfinished-transactions-file.js'
 import {
@@ -62,6 +64,11 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
       description: 'With --batch, save the transactions that did not succeed in this file, to submit them again.',
       helpValue: 'FILE.jsonl',
     }),
+    'dry-run': Flags.boolean({
+      description:
+        'Order nothing, and show what the transaction would do on the state of one signer: its receipt, its changes, the budget that it uses, and any exception or undeclared key. Needs a keyed state machine.',
+      exclusive: ['batch'],
+    }),
     ...sendFlags,
   }
 
@@ -94,10 +101,17 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
     // An empty argument, file or pipe is more likely a mistake than a request for no effect.
     if (sources.length > 0 && isEmptyTransaction(draft) && acceptsEmpty())
       this.warn('the payload is empty, so this transaction changes no state')
+    if (flags['dry-run']) {
+      const trial = await this.interruptible((signal) => dryRunOne({ ...sending, signal }, draft))
+      if (!trial.receipt.ok) this.markCheckFailed()
+      for (const line of dryRunLines(trial)) this.log(line)
+      return trial
+    }
     const result = await this.interruptible((signal) => submitOne({ ...sending, signal }, draft))
     if (!isAccepted(result)) this.markCheckFailed()
     this.draw((options) => transactionText(result, options))
-    if (result.status === 'rejected' && !this.jsonEnabled())
+    if (result.exception) for (const line of exceptionLines(result.exception)) this.log(line)
+    else if (result.status === 'rejected' && !this.jsonEnabled())
       this.note(`Example of a valid transaction for this cluster: ${first()}`)
     return result
   }

@@ -3,6 +3,7 @@
  * `client.ts` adds the methods whose results are verified.
  */
 
+import { toJson } from '../base/codec.js'
 import type {
   BatchResponse,
   CertificateResponse,
@@ -10,6 +11,7 @@ import type {
   GroupResponse,
   TimelineResponse,
 } from '../contract/batches.js'
+import type { DryRunResponse } from '../contract/dry-run.js'
 import type {
   LinkFault,
   ParticipationResponse,
@@ -19,6 +21,7 @@ import type {
 import type { HistoryResponse, StateDigestResponse } from '../contract/state.js'
 import type { ExportedState } from '../contract/state-export.js'
 import type { Brief, Health, NodeStatus, PeerStatusResponse, SignerStatusResponse } from '../contract/status.js'
+import { type Transaction, transactionCodec } from '../core/model/transaction.js'
 import { DEFAULT_TIMEOUT_MS, type ReadOptions } from './client-options.js'
 import { downloadState } from './download-state.js'
 import { type BatchRange, type ExportedOrder, fetchOrderFile } from './fetch-order-file.js'
@@ -130,6 +133,24 @@ export class InspectionClient {
    */
   exportOrder(range: BatchRange = {}, options: ReadOptions = {}): Promise<ExportedOrder> {
     return fetchOrderFile(this.#nodes, range, options)
+  }
+
+  /**
+   * Returns what a transaction would do on one signer's state. The signature is not sent, so the
+   * signer cannot order a signed transaction. Throws `BAD_INPUT` for a whole-state machine.
+   */
+  async dryRun(
+    transaction: Transaction,
+    { from, timeoutMs = DEFAULT_TIMEOUT_MS }: ReadOptions = {},
+  ): Promise<DryRunResponse> {
+    return (await this.#nodes.request({
+      method: 'POST',
+      path: '/api/dry-run',
+      body: { transaction: toJson(transactionCodec, { ...transaction, signature: null }) },
+      timeoutMs,
+      order: this.#nodes.order(from),
+      needs: 'dry-run',
+    })) as DryRunResponse
   }
 
   /** Returns the status of a signer. */

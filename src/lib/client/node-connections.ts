@@ -424,7 +424,9 @@ async function requireCapability(
   { name }: Endpoint,
 ): Promise<unknown> {
   const document = await response.catch((error: unknown) => {
-    if (!(error instanceof MusigError) || error.code !== 'NOT_FOUND') throw error
+    if (!(error instanceof MusigError)) throw error
+    // This is how a node refuses a POST to a route that it lacks.
+    if (error.code !== 'NOT_FOUND' && !error.message.includes('is not allowed for this path')) throw error
   })
   if (!capabilitiesOf(headers(), document ?? undefined).includes(capability)) throw new Unsupported(capability, [name])
   return response

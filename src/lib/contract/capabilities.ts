@@ -26,6 +26,7 @@ export const CAPABILITIES = {
   'subscribe-filter': 'filtering a subscription by key',
   'health-reads': 'a health check for reads',
   'unicode-15-keys': 'keys in the NFC of Unicode 15.0',
+  'dry-run': 'dry runs of transactions',
   'keyed-rules-4': 'version 4 of the rules for keyed state machines',
   'keyed-rules-5': 'version 5 of the rules for keyed state machines',
 } as const

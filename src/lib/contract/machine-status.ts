@@ -7,6 +7,22 @@ export const MACHINE_CALLS = ['check', 'apply', 'query', 'digest', 'snapshot', '
 /** The name of a state machine method. */
 export type MachineCall = (typeof MACHINE_CALLS)[number]
 
+/** What a keyed file says about its data. */
+export interface DataFormat {
+  /** Its `dataVersion`; null if it states none. */
+  version: number | null
+  /** Whether it has the function `migrate`. */
+  hasMigration: boolean
+}
+
+/** The state directly after an upgrade, which must be the same at every node. */
+export interface UpgradeResult {
+  /** The name of the state machine that took over. */
+  machine: string
+  /** The digest of the state. */
+  digest: Id
+}
+
 /** The state machine section of a signer's status. */
 export interface MachineReport {
   /** The name of the state machine that runs, without the version of its rules. */
@@ -73,6 +89,10 @@ export interface MachineStatus extends MachineReport, Partial<Halt> {
   lag?: number
   /** The number of upgrades and repairs among these batches. */
   pendingSteps?: number
+  /** What the running file says about its data. Absent unless it is a user's keyed file. */
+  data?: DataFormat
+  /** The latest upgrade that the node has executed since it started. */
+  upgrade?: UpgradeResult
   /** How the node's results differ from certified ones; null if no difference is known. */
   divergence?: DivergenceReport | null
 }

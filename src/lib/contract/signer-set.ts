@@ -36,7 +36,7 @@ export interface SignerSetResponse {
   outdatedPeers?: ConnectedPeer[]
   /** The peers that lack the capability `machine-upgrade`. */
   peersWithoutUpgrades?: ConnectedPeer[]
-  /** The peers that lack the capability `keyed-rules-4`. */
+  /** The peers that lack the capability `keyed-rules-5`. */
   peersWithOlderRules?: ConnectedPeer[]
   /**
    * Null unless the history is too large for a [version 1

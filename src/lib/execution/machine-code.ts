@@ -24,6 +24,8 @@ export interface MachineCode {
   kind: 'module' | 'program'
   /** The text of a module. A program is run from its file, so its content is empty. */
   content: Uint8Array
+  /** A rehearsal shifts the clock of a module, to find out whether its results depend on it. */
+  clockShiftMs?: number
   /** Set for a module that runs in the sandbox. */
   sandbox?: SandboxBudgets
 }

@@ -3,9 +3,12 @@
  * background, possibly out of order. The node commits batches in the order of its journal, so its
  * history, checkpoints and digests always describe a prefix of that order.
  */
+
 import type { Id } from '../base/bytes.js'
+import type { BudgetAmounts, MachineException } from '../contract/dry-run.js'
+import type { DataFormat, UpgradeResult } from '../contract/machine-status.js'
 import type { Transaction } from '../core/model/transaction.js'
-import type { KeyRange, StoredValue } from '../machines/keyed-state-machine.js'
+import type { KeyRange, StoredEntry, StoredValue } from '../machines/keyed-state-machine.js'
 import type { Position, Receipt } from '../machines/state-machine.js'
 import type { ValueChange } from '../storage/value-store.js'
 import type { LoadedMachine } from './loaded-machine.js'
@@ -58,6 +61,14 @@ export interface BatchTasks {
   defer(): () => void
 }
 
+/** What a task would do. A write without a value deletes its key. */
+export interface DryRunResult {
+  receipt: Receipt
+  writes: [key: string, value: string | null | undefined][]
+  exception?: MachineException | undefined
+  used?: BudgetAmounts | undefined
+}
+
 export interface MachineRuntime {
   /**
    * The synchronous view of the committed state. The node captures it only while no batch is
@@ -74,6 +85,8 @@ export interface MachineRuntime {
   readonly hasDefaultQueries?: boolean
   /** The number of upgrades and repairs that are ordered and not yet committed. */
   readonly pendingSteps?: number
+  readonly data?: DataFormat | undefined
+  readonly upgrade?: UpgradeResult | undefined
   /** Returns false for a transaction that was reported as fatal, if a repair has taken it on. */
   needsRepair?(txId: Id): boolean
   /**
@@ -94,6 +107,8 @@ export interface MachineRuntime {
   commit(batch: BatchTasks): void
   /** Returns for each transaction the reason to reject it from a client, or undefined. */
   check(transactions: readonly Transaction[]): Promise<(string | undefined)[]>
+  /** Runs a task on these values without any effect. A whole-state machine cannot do that. */
+  dryRun?(task: Task, entries: readonly StoredEntry[]): Promise<DryRunResult> | undefined
   /** Returns what a query path reads, or undefined if it may read any key. */
   keysOf(path: string): Promise<readonly string[] | KeyRange | undefined>
   /**

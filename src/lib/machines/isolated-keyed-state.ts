@@ -8,6 +8,11 @@ import { LIMITS } from '../core/model/protocol-limits.js'
 import type { KeyedState, StoredValue } from './keyed-state-machine.js'
 import { exceedsBytes, isStorableKey, MAX_VALUE_BYTES, MAX_WRITTEN_BYTES, toStoredText } from './stored-values.js'
 
+/** Returns the key that a receipt's reason names as undeclared, if it names one. */
+export function undeclaredKeyIn(reason: string): string | undefined {
+  return /^the transaction uses the key “(.*)”, which is not among its dependency keys$/s.exec(reason)?.[1]
+}
+
 /** The reasons in this class are in receipts, so they must never change. */
 export class IsolatedState {
   readonly writes = new Map<string, StoredValue>()

@@ -44,6 +44,8 @@ export interface KeyedStateMachine {
    * called for the paths for which `keysOf` returns keys, or for all paths without `keysOf`.
    */
   query?(path: string, values: ReadonlyMap<string, Json>): unknown
+  /** The version of the stored values' format. An upgrade calls `migrate` only if it changes. */
+  dataVersion?: number
   /** At an upgrade to this version, returns the entries that replace one entry of the old state. */
   migrate?(key: string, value: Json): Iterable<readonly [string, Json]>
   /** At an upgrade from a whole-state machine, converts its snapshot to entries. */

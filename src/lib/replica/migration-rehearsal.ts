@@ -1,51 +1,105 @@
 /** Migrates an exported state outside any node, with the code and the limits that nodes use. */
+import { mkdir } from 'node:fs/promises'
+import { join } from 'node:path'
 import { type Id, toHex } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
 import { type MachineCode, readMachineCode } from '../execution/machine-code.js'
 import { migratedEntries, type OldState } from '../execution/versions/migrate-entries.js'
+import { compareStates, type StateChanges } from '../execution/versions/state-changes.js'
 import { WholeStateRuntime } from '../execution/whole-state/whole-state-runtime.js'
+import type { StoredEntry } from '../machines/keyed-state-machine.js'
 import { isKeyedMachine } from '../machines/state-machine-versions.js'
 import { LevelValueStore } from '../storage/leveldb-value-store.js'
+import type { EntryGroups } from '../storage/value-store.js'
 
-/** The state after a migration. Only a keyed state has a number of entries. */
+/** The second run has another year, month, day, weekday, hour, minute and second. */
+const CLOCK_SHIFT_MS = (((400 * 24 + 7) * 60 + 7) * 60 + 7) * 1000
+
+/** The state after a migration. Only a keyed state has `entries` and `changes`. */
 export interface MigrationResult {
   digest: Id
   entries?: number
+  changes?: StateChanges
+  /** The duration of one run. */
+  ms: number
 }
 
 /**
- * Migrates a state to the version with this name and file. A keyed state is written to `folder`,
- * which the caller deletes. Throws `MACHINE_FAILED` or `BAD_INPUT` if the upgrade would be fatal.
+ * Migrates a state twice to the version with this name and file. Keyed states are written to
+ * `folder`, which the caller deletes. `onProgress` gets the number of entries that a run has made.
+ * Throws `MACHINE_FAILED` or `BAD_INPUT` if the upgrade would be fatal, or if the runs differ.
  */
 export async function rehearseMigration(
   { name, file }: { name: string; file: string },
   state: OldState,
   folder: string,
+  onProgress: (entries: number) => void = () => {},
 ): Promise<MigrationResult> {
   const code = await readMachineCode(name, file)
-  if (isKeyedMachine(name)) return rehearseKeyed(code, state, folder)
+  if (isKeyedMachine(name)) return rehearseKeyed(code, state, folder, onProgress)
   if (state.type === 'entries') throw new MusigError('BAD_INPUT', 'the state needs a keyed machine')
-  const runtime = await WholeStateRuntime.start(code, { failed() {}, snapshot: state.snapshot, migrates: true })
-  const digest = toHex(runtime.digest())
-  await runtime.close()
-  return { digest }
+  const first = await migrateWholeState(code, state.snapshot)
+  const second = await migrateWholeState({ ...code, clockShiftMs: CLOCK_SHIFT_MS }, state.snapshot)
+  if (first.digest !== second.digest) throw notDeterministic(`the digests ${first.digest} and ${second.digest}`)
+  return first
 }
 
-/** The entries go into a value store, which finds duplicate keys without holding them in memory. */
-async function rehearseKeyed(code: MachineCode, state: OldState, folder: string): Promise<MigrationResult> {
-  let entries = 0
-  async function* counted() {
-    for await (const group of migratedEntries(code, state)) {
-      entries += group.length
-      yield group
+async function migrateWholeState(code: MachineCode, snapshot: Uint8Array): Promise<MigrationResult> {
+  const startedAt = performance.now()
+  const runtime = await WholeStateRuntime.start(code, { failed() {}, snapshot, migrates: true })
+  const digest = toHex(runtime.digest())
+  await runtime.close()
+  return { digest, ms: Math.round(performance.now() - startedAt) }
+}
+
+/** Each state goes into a value store, which sorts its keys and finds duplicates on disk. */
+async function rehearseKeyed(
+  code: MachineCode,
+  state: OldState,
+  folder: string,
+  onProgress: (entries: number) => void,
+): Promise<MigrationResult> {
+  const stores: LevelValueStore[] = []
+
+  async function store(groups: EntryGroups) {
+    let entries = 0
+    async function* counted(): AsyncIterable<readonly StoredEntry[]> {
+      for await (const group of groups) {
+        entries += group.length
+        onProgress(entries)
+        yield group
+      }
     }
-  }
-  const values = await LevelValueStore.open(folder, { failed() {} })
-  try {
+    const [path, startedAt] = [join(folder, `state-${stores.length}`), performance.now()]
+    await mkdir(path, { recursive: true, mode: 0o700 })
+    const values = await LevelValueStore.open(path, { failed() {} })
+    stores.push(values)
     await values.startFrom()
     await values.replace(counted(), { number: 0, batchId: '00'.repeat(32) })
-    return { digest: toHex(values.digest()), entries }
-  } finally {
-    await values.close()
+    return { values, entries, digest: toHex(values.digest()), ms: Math.round(performance.now() - startedAt) }
   }
+
+  function migrate(old: LevelValueStore, clockShiftMs: number) {
+    const view = old.view()
+    const source = state.type === 'snapshot' ? state : { ...state, entries: view.entries(), bytes: old.snapshotBytes }
+    return store(migratedEntries({ ...code, clockShiftMs }, source)).finally(() => view.close())
+  }
+
+  try {
+    const { values: old } = await store(state.type === 'entries' ? state.entries : [])
+    const { values, ...first } = await migrate(old, 0)
+    const second = await migrate(old, CLOCK_SHIFT_MS)
+    if (first.digest === second.digest) return { ...first, changes: await compareStates(old, values) }
+    const [example] = (await compareStates(values, second.values)).examples
+    throw notDeterministic(`the key “${example?.key}” the values ${example?.before} and ${example?.after}`)
+  } finally {
+    await Promise.all(stores.map((values) => values.close()))
+  }
+}
+
+function notDeterministic(results: string): MusigError {
+  return new MusigError(
+    'MACHINE_FAILED',
+    `the migration is not deterministic: two runs gave ${results}. It must not use the clock, random numbers or anything else outside the state`,
+  )
 }

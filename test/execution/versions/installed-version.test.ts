@@ -52,9 +52,16 @@ test('a rehearsal gives the digest that a node reaches', async () => {
   node.add(batch(tx('ab')))
   await node.settle()
   const state = { type: 'snapshot', snapshot: node.runtime.machine.snapshot() } as const
-  const rehearsed = await rehearseMigration(await fileOf(disk, keyed(1)), state, join(disk.folder, 'rehearsal'))
+  const { digest, entries } = await rehearseMigration(
+    await fileOf(disk, keyed(1)),
+    state,
+    join(disk.folder, 'rehearsal'),
+  )
   node.add(upgrade(keyed(1)))
-  assert.equal(rehearsed, { digest: await node.assertResults(expectedResults(whole(0), node.journal)), entries: 2 })
+  assert.equal(
+    { digest, entries },
+    { digest: await node.assertResults(expectedResults(whole(0), node.journal)), entries: 2 },
+  )
   await node.stop()
 })
 

@@ -126,6 +126,10 @@ longTest('every form of submission, and its errors', async () => {
   const [{ error }] = await check<{ error: { txId: string } }>(url, 422, { body: { transaction: asJson('invalid') } })
   await check(`${url}/${error.txId}`)
   const body = { transaction: asJson(5) }
+  await check(`${cluster.urls[0]}/api/dry-run`, 200, { body })
+  await check(`${cluster.urls[0]}/api/dry-run`, 401, { body, headers: { authorization: '' } })
+  await check(`${cluster.urls[0]}/api/dry-run`, 500, { body: { transaction: asJson('fatal') } })
+  await check(`${peer}/api/dry-run`, 404, { body })
   await check(url, 400, { body: utf8('{') })
   await check(url, 401, { body, headers: { authorization: '' } })
   await check(url, 403, { body, headers: { origin: 'https://elsewhere.example' } })

@@ -3,12 +3,15 @@
  * moment, but its migration may take minutes or fail, and a repair may uncover further fatal
  * transactions.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises'
+import { toHex } from '../../base/bytes.js'
+import { getOrAdd } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
 import type { FatalTransaction } from '../../contract/machine-status.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { confirmedFatalTransactions } from './check-machine-step.js'
-import { type ClusterAccess, isVoting, surveyCluster } from './probe-signers.js'
+import { type ClusterAccess, isVoting, type Report, surveyCluster } from './probe-signers.js'
 
 const POLL_MS = 200
 /** How long the slower signers are awaited once most signers have finished. */
@@ -22,7 +25,7 @@ export interface AwaitOptions {
 /**
  * Resolves with no transactions once most of the accessible signers have executed everything before
  * the epoch of `manifest`, or with the fatal transactions at which they have halted instead. Throws
- * `TIMED_OUT`, which is not definite.
+ * `TIMED_OUT`, which is not definite, and `CHECK_FAILED` if the signers' states differ.
  */
 export async function awaitMachineStep(
   access: ClusterAccess,
@@ -41,7 +44,10 @@ export async function awaitMachineStep(
       deadline = performance.now() + STRAGGLER_MS
     }
     const isOver = signal.aborted || performance.now() > deadline
-    if (hasMajority && (isOver || done >= running)) return []
+    if (hasMajority && (isOver || done >= running)) {
+      requireAgreement(manifest, reports)
+      return []
+    }
     const fatal = confirmedFatalTransactions(manifest, { ...survey, reports })
     if (!hasMajority && fatal.length > 0) return fatal
     if (isOver)
@@ -51,6 +57,22 @@ export async function awaitMachineStep(
         { isMaybe: true },
       )
   }
+}
+
+/** Compares the states directly after the upgrade, which later transactions do not affect. */
+function requireAgreement({ signers, machine: name }: Manifest, reports: readonly Report[]): void {
+  const byDigest = new Map<string, string[]>()
+  for (const signer of signers) {
+    const machine = reports.find(({ publicKey }) => publicKey === toHex(signer.publicKey))?.machine
+    if (machine?.pendingSteps === 0 && machine.upgrade?.machine === name)
+      getOrAdd(byDigest, machine.upgrade.digest, () => []).push(signer.name)
+  }
+  if (byDigest.size <= 1) return
+  const states = [...byDigest].map(([digest, names]) => `${digest.slice(0, 12)} at ${names.join(', ')}`)
+  throw new MusigError(
+    'CHECK_FAILED',
+    `the upgrade has taken effect, but the signers report different states after it (${states.join('; ')}). The migration is not deterministic, or a signer is faulty. Do not repeat this command; see “When a migration fails” in docs/operating/application-upgrades.md`,
+  )
 }
 
 /** Returns the error for a step after which the signers have halted. */

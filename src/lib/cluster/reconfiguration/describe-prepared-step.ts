@@ -1,18 +1,30 @@
 /** Describes a prepared upgrade or repair to the operator. */
 import { shorten } from '../../base/bytes.js'
 import type { PreparedStep } from './prepare-machine-step.js'
-import type { StateSummary } from './rehearse-machine-step.js'
+import type { Rehearsal, StateSummary } from './rehearse-machine-step.js'
 
 /** Describes the fatal transactions of a step and its rehearsal, one line per item. */
 export function preparationLines({ fatal, rehearsal }: PreparedStep): string[] {
   const lines = fatal.map(({ txId, reason }) => `Transaction ${txId} is fatal: ${reason}`)
   if (!rehearsal) return lines
-  const { before, after, receipts, ms } = rehearsal
+  const { before, after, migration, receipts, ms } = rehearsal
   return [
     ...lines,
     `The rehearsal succeeded in ${ms} ms`,
-    ...(after ? [`  before: ${stateText(before)}`, `  after:  ${stateText(after)}`] : []),
+    ...(after ? [`  before: ${stateText(before)}`, `  after:  ${stateText(after)}`, ...migrationLines(migration)] : []),
     ...receipts.map(({ txId, receipt }) => `  ${txId.slice(0, 12)} gives ${shorten(JSON.stringify(receipt), 200)}`),
+  ]
+}
+
+function migrationLines(migration: Rehearsal['migration']): string[] {
+  if (!migration) return ['  no migration runs']
+  const { ms, changes } = migration
+  const runs = `  two runs of the migration agree, and one takes ${ms} ms`
+  if (!changes) return [runs]
+  return [
+    runs,
+    `  values: ${changes.changed} changed, ${changes.added} added, ${changes.removed} removed`,
+    ...changes.examples.map(({ key, before, after }) => `    ${key}: ${before ?? 'nothing'} → ${after ?? 'nothing'}`),
   ]
 }
 

@@ -3,11 +3,13 @@
  * signer and returns the result. The client handles waiting and failover. `submit-many.ts` submits
  * many transactions concurrently.
  */
+
 import { randomBytes } from 'node:crypto'
 import { MusigError } from '../../base/errors.js'
 import type { LockedKey, Passphrase } from '../../base/passphrase.js'
 import type { SubmitOptions } from '../../client/client.js'
 import type { ClientResult } from '../../client/verify-results.js'
+import type { DryRunResponse, MachineException } from '../../contract/dry-run.js'
 import { defaultExpiry } from '../../core/model/retention.js'
 import { signTransaction, type Transaction, transactionId } from '../../core/model/transaction.js'
 import { nodeEd25519 } from '../../crypto/ed25519.js'
@@ -19,8 +21,10 @@ import {
   type VerifySettings,
   withCluster,
 } from '../open-cluster-client.js'
+import { isRemoteCluster } from '../remote-cluster.js'
 import { clusterClientKey, namedClientKey } from './client-key.js'
 import { findCurrentMachine } from './find-current-machine.js'
+import { findException, readDryRun } from './find-exception.js'
 import { exampleSubmitCommand } from './suggest-command-for-first-transaction.js'
 
 /** The user-supplied part of a transaction: dependency keys and payload. */
@@ -52,13 +56,26 @@ export function submitOne(
   settings: SubmitSettings,
   content: TransactionInput,
   machine?: string,
-): Promise<ClientResult> {
+): Promise<ClientResult & { exception?: MachineException }> {
   return withCluster(settings, async (connection) => {
     const { manifest, folder } = connection
     const mismatch = machine === undefined ? undefined : findMismatch(machine, manifest.machine, folder)
     if (mismatch && !isMachineFile(await findCurrentMachine(connection))) throw mismatch
     const make = await createTransactionSigner(connection, settings)
-    return submitSigned(connection, make(content), settings)
+    const transaction = make(content)
+    const result = await submitSigned(connection, transaction, settings)
+    if (isAccepted(result) || isRemoteCluster(folder.read())) return result
+    const exception = await findException(connection.client, transaction, result)
+    return { ...result, ...(exception && { exception }) }
+  })
+}
+
+/** Asks one signer what a transaction would do. */
+export function dryRunOne(settings: SubmitSettings, content: TransactionInput): Promise<DryRunResponse> {
+  const { to, timeoutMs } = settings
+  return withCluster(settings, async (connection) => {
+    const make = await createTransactionSigner(connection, settings)
+    return readDryRun(connection.client, make(content), { from: to === 'any' ? undefined : to, timeoutMs })
   })
 }
 

@@ -12,6 +12,7 @@ import { type PackedTransactions, packTransactions, unpackTransactions } from '.
 /** One call of the state machine. */
 export type Call =
   | { type: 'apply'; transaction: Transaction; position: Position }
+  | { type: 'dryRun'; transaction: Transaction; position: Position; entries: readonly StoredEntry[] }
   | { type: 'check'; transaction: Transaction }
   | { type: 'keysOf'; path: string }
   | { type: 'query'; path: string; entries: readonly StoredEntry[] }
@@ -23,7 +24,7 @@ export type ApplyResult = [receipt: Receipt, writes: [key: string, value: string
 export interface CallGroup {
   /** For each call, its type and then its arguments. */
   fields: unknown[]
-  /** The transactions of the calls `apply` and `check`, in order. */
+  /** The transactions of the calls that have one, in order. */
   transactions: PackedTransactions
 }
 
@@ -49,6 +50,13 @@ export class CallGroupBuilder {
     this.#addTransaction(transaction)
   }
 
+  /** A dry run has values of its own, so that no other call sees its writes. */
+  addDryRun({ transaction, position }: Task, entries: readonly StoredEntry[]): void {
+    this.#fields.push('dryRun', position)
+    this.#addEntries(entries)
+    this.#addTransaction(transaction)
+  }
+
   addCheck(transaction: Transaction): void {
     this.#fields.push('check')
     this.#addTransaction(transaction)
@@ -59,7 +67,12 @@ export class CallGroupBuilder {
   }
 
   addQuery(path: string, entries: readonly StoredEntry[]): void {
-    this.#fields.push('query', path, entries)
+    this.#fields.push('query', path)
+    this.#addEntries(entries)
+  }
+
+  #addEntries(entries: readonly StoredEntry[]): void {
+    this.#fields.push(entries)
     for (const [key, value] of entries) this.size += key.length + value.length
   }
 
@@ -89,6 +102,7 @@ export function readCallGroup(group: CallGroup): { calls: Call[]; values: Map<st
     else {
       const transaction = transactions[transactionIndex++] as Transaction
       if (type === 'check') calls.push({ type, transaction })
+      else if (type === 'dryRun') calls.push({ type, transaction, position: next(), entries: next() })
       else {
         const heights = new Map<string, number>()
         const position: Position = { txId: next(), batchId: next(), index: next(), heights }

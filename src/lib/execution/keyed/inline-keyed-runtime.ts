@@ -6,7 +6,7 @@ import { performance } from 'node:perf_hooks'
 import type { KeyedApplication, QueryReads } from '../../machines/keyed-application.js'
 import type { DurableValueStore } from '../../storage/value-store.js'
 import type { Lease } from '../../system/byte-budget.js'
-import type { BatchTasks } from '../machine-runtime.js'
+import type { BatchTasks, DryRunResult, Task } from '../machine-runtime.js'
 import type { MachineMonitor } from '../state-machine-monitor.js'
 import { committedKeyedMachine } from './committed-keyed-machine.js'
 import { KeyedRuntime } from './keyed-runtime.js'
@@ -74,6 +74,14 @@ export class InlineKeyedRuntime extends KeyedRuntime {
   /** Rejects nothing, because the protocol core calls a built-in `check` itself. */
   async check(): Promise<undefined[]> {
     return []
+  }
+
+  /** Reads the present values itself, because it also needs keys that no transaction declares. */
+  async dryRun({ transaction, position }: Task): Promise<DryRunResult> {
+    const reason = this.application.objection?.(transaction)
+    if (reason !== undefined) return { receipt: { ok: false, reason }, writes: [] }
+    const { receipt, writes } = this.application.apply(transaction, position, this.state.get)
+    return { receipt, writes: [...writes] }
   }
 
   async keysOf(path: string): Promise<QueryReads> {

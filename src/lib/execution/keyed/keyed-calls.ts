@@ -1,11 +1,15 @@
 /** The calls that a machine thread offers for a keyed state machine. They run in that thread. */
+
 import { MusigError, unreachable } from '../../base/errors.js'
+import type { DataFormat } from '../../contract/machine-status.js'
 import type { KeyedResult, StoredEntry, StoredValue } from '../../machines/keyed-state-machine.js'
+import { PORTABLE_RULES } from '../../machines/state-machine-versions.js'
 import { messageOf } from '../../machines/untrusted-calls.js'
 import type { MachineHost } from '../threads/machine-host.js'
 import { type ApplyResult, type Call, type CallGroup, type QueryResult, readCallGroup } from './call-group.js'
+import { type DryRunnable, loadWithDryRuns } from './dry-run.js'
 import { GroupProgress } from './group-progress.js'
-import { type KeyedFunctions, keyedFunctionsOf, type OptionalFunction } from './keyed-functions.js'
+import type { KeyedFunctions, OptionalFunction } from './keyed-functions.js'
 
 /** A migration returns its entries in parts of about this many characters. */
 const MIGRATED_PART_SIZE = 1024 * 1024
@@ -13,6 +17,7 @@ const MIGRATED_PART_SIZE = 1024 * 1024
 export interface KeyedCalls {
   /** Returns the optional functions that the state machine has. */
   describe(): OptionalFunction[]
+  dataFormat(): DataFormat
   /**
    * Runs calls in order, and publishes each result in the thread's `GroupProgress`. If a
    * result does not fit there, it is returned as JSON, and the remaining calls do not run.
@@ -25,11 +30,13 @@ export interface KeyedCalls {
 }
 
 export async function createKeyedCalls(host: MachineHost): Promise<KeyedCalls> {
-  const functions = await keyedFunctionsOf(host)
+  const functions = await loadWithDryRuns(host)
   const progress = new GroupProgress(host.callMemory)
+  const version = readDataVersion(functions.dataVersion, host.version)
   let migration: AsyncIterator<StoredEntry[]> | undefined
   return {
     describe: () => functions.provided,
+    dataFormat: () => ({ version, hasMigration: functions.provided.includes('migrate') }),
     run: (group) => runGroup(host, functions, group, progress),
     beginMigration(source) {
       migration = migrate(host, functions, source)
@@ -38,9 +45,16 @@ export async function createKeyedCalls(host: MachineHost): Promise<KeyedCalls> {
   }
 }
 
+/** Under earlier rules, a file may use the name for anything. */
+function readDataVersion(stated: unknown, rules: number): number | null {
+  if (typeof stated === 'number' && Number.isSafeInteger(stated) && stated > 0) return stated
+  if (stated === undefined || rules < PORTABLE_RULES) return null
+  throw new TypeError(`its dataVersion must be a whole number from 1, not the ${typeof stated} ${messageOf(stated)}`)
+}
+
 async function runGroup(
   host: MachineHost,
-  functions: KeyedFunctions,
+  functions: DryRunnable,
   group: CallGroup,
   progress: GroupProgress,
 ): Promise<string | undefined> {
@@ -48,7 +62,7 @@ async function runGroup(
   const read = (key: string) => values.get(key)
   for (const [index, call] of calls.entries()) {
     if (!progress.begin(index)) break
-    host.begin(call.type, index)
+    host.begin(call.type === 'dryRun' ? 'apply' : call.type, index)
     const startedAt = performance.now()
     const pending = startCall(functions, call, read)
     // A module's functions are synchronous, and need not pay for a promise.
@@ -60,10 +74,12 @@ async function runGroup(
   return undefined
 }
 
-function startCall(functions: KeyedFunctions, call: Call, read: (key: string) => StoredValue): unknown {
+function startCall(functions: DryRunnable, call: Call, read: (key: string) => StoredValue): unknown {
   switch (call.type) {
     case 'apply':
       return functions.apply(call.transaction, call.position, read)
+    case 'dryRun':
+      return functions.dryRun(call, call.entries)
     case 'check':
       return functions.check(call.transaction)
     case 'keysOf':
@@ -120,7 +136,8 @@ async function* migrate(
       }
     } catch (error) {
       const where = isSnapshot ? call : `${call} of the key “${input[0]}”`
-      throw new MusigError('MACHINE_FAILED', `the state machine ${host.file} failed in ${where}: ${messageOf(error)}`)
+      const cause = [messageOf(error), ...host.locate(error).slice(0, 1)].join(', at ')
+      throw new MusigError('MACHINE_FAILED', `the state machine ${host.file} failed in ${where}: ${cause}`)
     }
   }
   if (part.length > 0) yield part

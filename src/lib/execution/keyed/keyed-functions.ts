@@ -38,6 +38,7 @@ type Eventually<T> = T | Promise<T>
 export interface KeyedFunctions {
   /** The optional functions that the state machine has. */
   provided: OptionalFunction[]
+  dataVersion: unknown
   /** In the sandbox: the smallest budgets that allow what the latest call did. */
   usage?(): SandboxBudgets
   check(transaction: Transaction): Eventually<string | undefined>
@@ -57,7 +58,9 @@ export async function keyedFunctionsOf(host: MachineHost): Promise<KeyedFunction
   if (host.code.kind === 'sandbox')
     return { ...moduleFunctions(host.code.exports, host.version, onFailure), usage: host.code.usage.bind(host.code) }
   const { program } = host.code
-  return new ProgramFunctions(program, readDescription(await program.call('describe', {})), onFailure)
+  const description = await program.call('describe', {})
+  const fields = isObject(description) ? description : {}
+  return new ProgramFunctions(program, readDescription(fields), fields.dataVersion, onFailure)
 }
 
 function moduleFunctions(
@@ -71,6 +74,7 @@ function moduleFunctions(
   const application = guardKeyedMachine(exports as unknown as KeyedStateMachine, onFailure, version >= CALLS_TO_JSON)
   return {
     provided,
+    dataVersion: exports.dataVersion,
     check: application.check,
     apply: application.apply,
     keysOf: application.keysOf,
@@ -80,8 +84,7 @@ function moduleFunctions(
   }
 }
 
-function readDescription(description: unknown): OptionalFunction[] {
-  const fields = isObject(description) ? description : {}
+function readDescription(fields: Record<string, unknown>): OptionalFunction[] {
   const names = fields.functions ?? []
   if (fields.interface !== 'keyed') throw new TypeError('its response to describe lacks "interface": "keyed"')
   if (!Array.isArray(names) || !names.every((name) => name === 'apply' || OPTIONAL_FUNCTIONS.includes(name)))
@@ -94,6 +97,7 @@ class ProgramFunctions implements KeyedFunctions {
   constructor(
     private readonly program: Program,
     readonly provided: OptionalFunction[],
+    readonly dataVersion: unknown,
     private readonly onFailure: FailureListener,
   ) {}
 

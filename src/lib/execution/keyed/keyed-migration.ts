@@ -2,13 +2,21 @@
  * Runs the migration of a keyed state machine in a thread of its own. The entries that it yields
  * are valid and canonical, but they are not sorted, and a key may appear more than once.
  */
+
 import { MusigError } from '../../base/errors.js'
+import type { DataFormat } from '../../contract/machine-status.js'
 import type { StoredEntry } from '../../machines/keyed-state-machine.js'
 import type { MachineCode } from '../machine-code.js'
 import { MachineThread, type MachineThreadOptions } from '../threads/machine-thread.js'
 import type { KeyedCalls } from './keyed-calls.js'
 
 type EntryGroups = AsyncIterable<readonly StoredEntry[]>
+
+/** Throws `BAD_INPUT` or `MACHINE_FAILED` if the code does not load. */
+export function readDataFormat(code: MachineCode): Promise<DataFormat> {
+  const thread = new MachineThread<KeyedCalls>(code, 'keyed')
+  return thread.call('dataFormat').finally(() => thread.close())
+}
 
 /**
  * Passes each entry through `migrate`, or yields it unchanged if the code has no such function.

@@ -2,6 +2,7 @@
 
 import { availableParallelism } from 'node:os'
 import type { Id } from '../../base/bytes.js'
+import type { DataFormat } from '../../contract/machine-status.js'
 import type { Transaction } from '../../core/model/transaction.js'
 import { defaultKeysOf, startDefaultQuery } from '../../machines/default-keyed-queries.js'
 import { MAX_QUERY_READ_BYTES, unpagedKeysOf } from '../../machines/guard-keyed-machine.js'
@@ -11,7 +12,7 @@ import { DEFAULT_MACHINE_WORKERS } from '../../machines/worker-counts.js'
 import type { DurableValueStore } from '../../storage/value-store.js'
 import type { Lease } from '../../system/byte-budget.js'
 import type { MachineCode } from '../machine-code.js'
-import type { BatchTasks, RepairableRuntime } from '../machine-runtime.js'
+import type { BatchTasks, DryRunResult, RepairableRuntime, Task } from '../machine-runtime.js'
 import type { MachineLog, MachineMonitor } from '../state-machine-monitor.js'
 import type { MachineLimits } from '../threads/thread-protocol.js'
 import { answerIn, type CallGroupBuilder } from './call-group.js'
@@ -32,7 +33,7 @@ export interface PooledRuntimeOptions {
   limits?: Partial<MachineLimits & { uncommittedBytes: number }> | undefined
 }
 
-/** A call of `check`, `keysOf` or `query`. */
+/** A call of `check`, `keysOf` or `query`, or a dry run. */
 class ReadJob extends Job {
   readonly isRead = true
 
@@ -77,9 +78,8 @@ export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntim
     return this.pool.size
   }
 
-  /** Whether the code has the function `migrate`. */
-  get migrates(): boolean {
-    return this.pool.provides('migrate')
+  get data(): DataFormat {
+    return this.pool.data
   }
 
   protected run(batch: BatchTasks): void {
@@ -102,6 +102,10 @@ export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntim
         return 'the state machine fails on it'
       })
     return Promise.all(transactions.map(checkOne))
+  }
+
+  dryRun(task: Task, entries: readonly StoredEntry[]): Promise<DryRunResult> {
+    return this.#call((group) => group.addDryRun(task, entries))
   }
 
   async keysOf(path: string): Promise<QueryReads> {

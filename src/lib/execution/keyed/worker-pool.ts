@@ -3,8 +3,10 @@
  * one worker, starts more only while jobs wait behind busy ones, and stops those that it no longer
  * needs. A job is fatal only if it has ended a worker, and then also a new worker on its own.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusigError } from '../../base/errors.js'
+import type { DataFormat } from '../../contract/machine-status.js'
 import { type MachineCode, readMachineCode } from '../machine-code.js'
 import { MachineThread, type MachineThreadOptions } from '../threads/machine-thread.js'
 import { groupOfOne, type Job, type JobGroup, JobQueue } from './job-queue.js'
@@ -28,6 +30,7 @@ interface LoadedThread {
   code: MachineCode
   thread: MachineThread<KeyedCalls>
   provided: readonly OptionalFunction[]
+  data: DataFormat
 }
 
 export class WorkerPool {
@@ -57,6 +60,10 @@ export class WorkerPool {
   /** The number of workers that are running. */
   get size(): number {
     return this.#workers.length
+  }
+
+  get data(): DataFormat {
+    return this.#loaded.data
   }
 
   provides(name: OptionalFunction): boolean {
@@ -186,7 +193,7 @@ export class WorkerPool {
 async function load(code: MachineCode, options: MachineThreadOptions): Promise<LoadedThread> {
   const thread = new MachineThread<KeyedCalls>(code, 'keyed', options)
   try {
-    return { code, thread, provided: await thread.call('describe') }
+    return { code, thread, provided: await thread.call('describe'), data: await thread.call('dataFormat') }
   } catch (error) {
     thread.close()
     throw error

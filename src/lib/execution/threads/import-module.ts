@@ -11,10 +11,21 @@ import type { MachineOutput } from './machine-output.js'
  * Imports a module from its content, as a data URL. This guarantees that the code that runs matches
  * the digest, and that it can import only Node's built-in modules.
  */
-export function importModule({ file, content }: MachineCode): Promise<Record<string, unknown>> {
+export function importModule({ file, content, clockShiftMs }: MachineCode): Promise<Record<string, unknown>> {
+  if (clockShiftMs) shiftClock(clockShiftMs)
   const named = Buffer.concat([content, Buffer.from(`\n//# sourceURL=${encodeURI(resolve(file))}?${threadId}\n`)])
   const url = `data:text/javascript;base64,${named.toString('base64')}`
   return import(url)
+}
+
+function shiftClock(shiftMs: number): void {
+  const { now } = Date
+  Date.now = () => now() + shiftMs
+  globalThis.Date = new Proxy(Date, {
+    apply: () => String(new Date()),
+    construct: (target, args, derived) => Reflect.construct(target, args.length > 0 ? args : [Date.now()], derived),
+  })
+  Date.prototype.constructor = Date
 }
 
 /** Sends everything that this thread writes to stdout and stderr to `output` instead. */

@@ -2,6 +2,7 @@
  * The running version of a node's application. It loads later versions from the machine files in
  * the node's store, and hands the state over to them.
  */
+
 import { invariant, MusigError, shellWord } from '../../base/errors.js'
 import { isKeyedMachine, parseMachineName } from '../../machines/state-machine-versions.js'
 import { captureSnapshotOf } from '../../machines/table.js'
@@ -14,6 +15,7 @@ import { findMachineFile } from '../machine-files.js'
 import type { MachineRuntime, RepairableRuntime } from '../machine-runtime.js'
 import { openRuntime, type RuntimeOptions } from '../open-runtime.js'
 import { WholeStateRuntime } from '../whole-state/whole-state-runtime.js'
+import { runsMigration } from './data-version.js'
 import { migratedEntries, type OldState } from './migrate-entries.js'
 import type { RunningVersion, StepPosition } from './running-version.js'
 
@@ -86,7 +88,10 @@ export class InstalledVersion implements RunningVersion {
           snapshot: await this.#snapshot(),
           migrates,
         })
-    const changesValues = next instanceof PooledKeyedRuntime && migrates && (next.migrates || !this.#isKeyed)
+    const changesValues =
+      next instanceof PooledKeyedRuntime &&
+      migrates &&
+      (runsMigration(this.runtime.data, next.data, name) || !this.#isKeyed)
     try {
       this.#closing.signal.throwIfAborted()
       if (changesValues && !next.values.replay(step.number, step.batchId)) await this.#migrate(code, next.values, step)

@@ -3,10 +3,19 @@
  * (protocol/upgrades.md, *Execution*). It passes batches straight to the running version, and keeps
  * them back while a step before them has not taken effect.
  */
-import type { Id } from '../../base/bytes.js'
+
+import { type Id, toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
+import type { DataFormat, UpgradeResult } from '../../contract/machine-status.js'
 import type { Transaction } from '../../core/model/transaction.js'
-import { type BatchTasks, type MachineRuntime, type Task, UNKNOWN_DIGEST } from '../machine-runtime.js'
+import type { StoredEntry } from '../../machines/keyed-state-machine.js'
+import {
+  type BatchTasks,
+  type DryRunResult,
+  type MachineRuntime,
+  type Task,
+  UNKNOWN_DIGEST,
+} from '../machine-runtime.js'
 import { ChangeSignal } from './change-signal.js'
 import { type PendingStep, PendingSteps } from './pending-steps.js'
 import type { RunningVersion } from './running-version.js'
@@ -31,6 +40,7 @@ interface Stall {
 export const FILE_POLL_MS = 1000
 
 export class VersionedRuntime implements MachineRuntime {
+  upgrade: UpgradeResult | undefined
   readonly #steps = new PendingSteps()
   /**
    * The batches that the running version has not started yet, each with the end of its deferral.
@@ -65,6 +75,10 @@ export class VersionedRuntime implements MachineRuntime {
 
   get hasDefaultQueries(): boolean {
     return this.version.runtime.hasDefaultQueries === true
+  }
+
+  get data(): DataFormat | undefined {
+    return this.version.runtime.data
   }
 
   get pendingSteps(): number {
@@ -122,6 +136,7 @@ export class VersionedRuntime implements MachineRuntime {
     if (batch !== this.#migrated) this.version.runtime.commit(batch)
     this.#steps.onCommitted(batch.number)
     this.#committed = batch.number + 1
+    if (batch.number === this.#replacedAt) this.upgrade = { machine: this.name, digest: toHex(this.digest()) }
     if (this.#waiting[0]?.batch.number === this.#committed) this.#changes.notify()
   }
 
@@ -268,6 +283,10 @@ export class VersionedRuntime implements MachineRuntime {
       if (runtime === this.version.runtime) throw error
       return this.check(transactions)
     }
+  }
+
+  dryRun(task: Task, entries: readonly StoredEntry[]): Promise<DryRunResult> | undefined {
+    return this.version.runtime.dryRun?.(task, entries)
   }
 
   /** While a step is pending, the path may come to read other keys. */

@@ -51,6 +51,8 @@ export function nodeStatusOf(
       ...executor.queue.halt,
       lag: executor.queue.lag,
       pendingSteps: executor.runtime.pendingSteps ?? 0,
+      ...(executor.runtime.data && { data: executor.runtime.data }),
+      ...(executor.runtime.upgrade && { upgrade: executor.runtime.upgrade }),
       divergence: state.results.divergence.report ?? null,
     },
     machineFiles: state.machineFiles(),

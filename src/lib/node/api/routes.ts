@@ -3,7 +3,9 @@
  * the handlers that need more than a line, and `scripts/generators/openapi/` describes parameters
  * and responses. Requests are authenticated before they are routed.
  */
+
 import { manifestToJson } from '../../core/model/manifest.js'
+import { serveDryRun } from './dry-run.js'
 import { participationResponse } from './participation-statistics.js'
 import { HttpError, READ_METHODS } from './request-validation.js'
 import { batchResponse, certificateResponse, machineHistoryResponse } from './response-builders.js'
@@ -66,6 +68,14 @@ export const ROUTES: readonly Route[] = [
     summary: 'Get a transaction, optionally waiting for its execution.',
     handler: json(showTransaction),
     servesResults: true,
+  },
+  {
+    method: 'POST',
+    path: '/api/dry-run',
+    summary: 'Show what a transaction would do, without ordering it.',
+    handler: json(serveDryRun),
+    servesResults: true,
+    needsCurrentState: true,
   },
   {
     method: 'GET',

@@ -1,0 +1,24 @@
+/** Describes a dry run and an exception to a developer. */
+import { shorten } from '../../base/bytes.js'
+import type { DryRunResponse, MachineException } from '../../contract/dry-run.js'
+import { describeBudgets } from '../../machines/sandbox-budgets.js'
+
+/** `--json` has the whole values. */
+const VALUE_CHARACTERS = 200
+
+export function dryRunLines({ receipt, changes, undeclaredKey, exception, budget }: DryRunResponse): string[] {
+  const show = (value: unknown) => shorten(JSON.stringify(value ?? undefined) ?? 'nothing', VALUE_CHARACTERS)
+  return [
+    'Dry run on the state of one signer; nothing was ordered or verified.',
+    receipt.ok ? `Succeeds with ${show(receipt.result)}` : `Fails: ${receipt.reason}`,
+    ...(undeclaredKey === null ? [] : [`Undeclared key: ${undeclaredKey} (add it to --deps)`]),
+    ...(exception ? exceptionLines(exception) : []),
+    changes.length === 0 ? 'Changes: none' : 'Changes:',
+    ...changes.map(({ key, before, after }) => `  ${key}: ${show(before)} → ${show(after)}`),
+    ...(budget ? [`Used:   ${describeBudgets(budget.used)}`, `Budget: ${describeBudgets(budget.limit)}`] : []),
+  ]
+}
+
+export function exceptionLines({ message, frames }: MachineException): string[] {
+  return [`Exception: ${message}`, ...frames.map((frame) => `    at ${frame}`)]
+}

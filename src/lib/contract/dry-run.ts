@@ -1,0 +1,52 @@
+/** The response to POST /api/dry-run. */
+import type { Receipt } from '../machines/state-machine.js'
+
+/** An error that the state machine threw. */
+export interface MachineException {
+  /** The error's message. */
+  message: string
+  /** The innermost frames in the application, with the positions of its inline source map. */
+  frames: string[]
+}
+
+/** An amount of each of the sandbox's budgets. */
+export interface BudgetAmounts {
+  /** The engine's work. */
+  steps: number
+  /**
+   * The heap.
+   * @schema number
+   */
+  memoryMiB: number
+  /**
+   * The stack.
+   * @schema number
+   */
+  stackKiB: number
+}
+
+/** What a transaction would do on the state of one signer. Nothing in it is proved. */
+export interface DryRunResponse {
+  /** The receipt. A reason from `check` appears as a failure. */
+  receipt: Receipt
+  /** The values that would change. */
+  changes: {
+    /** The key. */
+    key: string
+    /** The present value, or null. */
+    before: unknown
+    /** The new value, or null. */
+    after: unknown
+  }[]
+  /** The first key that the transaction used without declaring it. */
+  undeclaredKey: string | null
+  /** What the state machine threw. */
+  exception: MachineException | null
+  /** Null outside the sandbox. */
+  budget: {
+    /** What `apply` used, or `check` if it gave a reason. */
+    used: BudgetAmounts
+    /** What one call may use. */
+    limit: BudgetAmounts
+  } | null
+}

@@ -1,0 +1,80 @@
+/** Shows what a transaction would do, without ordering it (api.md, *Dry runs*). */
+import { rejectValue } from '../../base/codec.js'
+import { invariant, MusigError } from '../../base/errors.js'
+import type { DryRunResponse } from '../../contract/dry-run.js'
+import { isReconfiguration } from '../../core/model/dependency-keys.js'
+import { type Transaction, transactionId } from '../../core/model/transaction.js'
+import { MachineEnded } from '../../execution/threads/machine-thread.js'
+import { undeclaredKeyIn } from '../../machines/isolated-keyed-state.js'
+import { type Position, withTimeMs } from '../../machines/state-machine.js'
+import { parseMachineName } from '../../machines/state-machine-versions.js'
+import { readJsonTransaction } from './read-json-transactions.js'
+import { readBody } from './request-validation.js'
+import { awaitConsistency, type RequestContext } from './route-handlers.js'
+import { HeldValues, readStartedState } from './serve-values.js'
+
+/**
+ * Returns undefined at a peer. The signature is not checked, because a client must not send one:
+ * a Byzantine signer could order a signed transaction.
+ */
+export async function serveDryRun(context: RequestContext): Promise<DryRunResponse | undefined> {
+  const { node, request, lease } = context
+  if (!node.writes.authorize) return undefined
+  node.writes.authorize(request)
+  const body = await readBody(request)
+  if (typeof body !== 'object' || body === null || !('transaction' in body))
+    rejectValue('body', '“transaction” is missing')
+  const transaction = readJsonTransaction(body.transaction)
+  if (isReconfiguration(transaction.deps)) throw new MusigError('BAD_INPUT', 'a reconfiguration has no dry run')
+  if (!node.state.executor.machine.values)
+    throw new MusigError(
+      'BAD_INPUT',
+      'a dry run needs a keyed state machine, but this cluster runs a whole-state machine',
+    )
+  const held = new HeldValues(lease)
+  try {
+    held.add(transaction.payload.length)
+    return await run(context, transaction, held)
+  } catch (error) {
+    if (!(error instanceof MachineEnded)) throw error
+    throw new MusigError('MACHINE_FAILED', `the dry run has no receipt: ${error.publicMessage}`, { isMaybe: false })
+  } finally {
+    held.release()
+  }
+}
+
+async function run(context: RequestContext, transaction: Transaction, held: HeldValues): Promise<DryRunResponse> {
+  const { executor, manifest } = context.node.state
+  const { deadline } = await awaitConsistency(context, transaction.deps)
+  const { values } = await readStartedState(context.node, transaction.deps, deadline, held)
+  const { name = manifest.machine, pendingSteps } = executor.runtime
+  if (pendingSteps) throw new MusigError('BUSY', 'this signer is changing its state machine; try again later')
+  const before = new Map(values.flatMap(({ key, text }) => (text === null ? [] : [[key, text]])))
+  const result = await executor.runtime.dryRun?.({ transaction, position: nextPosition(context, transaction) }, [
+    ...before,
+  ])
+  invariant(result, 'a keyed runtime has dry runs')
+  const { receipt, writes, exception = null, used } = result
+  const limit = parseMachineName(name).sandbox
+  return {
+    receipt,
+    changes: writes
+      .filter(([key, after]) => (after ?? undefined) !== before.get(key))
+      .map(([key, after]) => ({
+        key,
+        before: JSON.parse(before.get(key) ?? 'null'),
+        after: JSON.parse(after ?? 'null'),
+      })),
+    undeclaredKey: receipt.ok ? null : (undeclaredKeyIn(receipt.reason) ?? null),
+    exception,
+    budget: used && limit ? { used, limit } : null,
+  }
+}
+
+/** Returns the position of the transaction if it were alone in the next batch. */
+function nextPosition({ node, reads }: RequestContext, transaction: Transaction): Position {
+  const { manifest, journal } = node.state
+  const heights = new Map(transaction.deps.map((key) => [key, journal.logs.heightOf(key) + 1]))
+  const position = { txId: transactionId(manifest.clusterId, transaction), batchId: '00'.repeat(32), index: 0, heights }
+  return withTimeMs(position, manifest.timeBoundMs === undefined ? undefined : reads.timeMs())
+}

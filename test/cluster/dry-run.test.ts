@@ -1,0 +1,58 @@
+/** A dry run explains a transaction without ordering it, and an exception names its source line. */
+import { transformSync } from 'esbuild'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import type { DryRunResponse } from '../../src/lib/contract/dry-run.js'
+import { SourceLines } from '../../src/lib/execution/threads/source-lines.js'
+import { jsonOf } from '../commands/musig.js'
+import { withCounters } from './reconfiguration/counter-cluster.js'
+import { bench } from './reconfiguration-fixture.js'
+
+const SOURCE = `interface Unused {
+  field: number
+}
+export function apply({ payload }, state) {
+  const key: string = new TextDecoder().decode(payload) || 'a'
+  if (key === 'bug') throw new Error('no such thing')
+  state.set(key, (state.get(key) ?? 0) + 1)
+  return { ok: true, result: state.get(key) }
+}`
+
+test.after(() => bench.remove())
+
+test('a dry run shows changes, budget, undeclared key and exception, and leaves no trace', () =>
+  withCounters('dry', async (cluster) => {
+    const banner = "import 'musig:sandbox';"
+    const { code } = transformSync(SOURCE, { loader: 'ts', sourcefile: '../src/app.ts', sourcemap: 'inline', banner })
+    await cluster.musig('cluster', 'up', '-n', '1', '--machine', bench.file('app.mjs', code))
+    await cluster.count('a')
+    const submit = (...args: string[]) => bench.musig(['tx', 'submit', ...args, '--deps', 'a', '--cluster', 'dry'])
+    const { changes, budget } = jsonOf(await submit('a', '--dry-run', '--json')) as unknown as DryRunResponse
+    assert.equal(changes, [{ key: 'a', before: 1, after: 2 }])
+    assert.ok(budget && budget.used.steps > 0 && budget.used.steps < budget.limit.steps)
+    const undeclared = await submit('b', '--dry-run')
+    assert.is(undeclared.code, 1)
+    assert.match(undeclared.stdout, 'Undeclared key: b ')
+    const exception = 'Exception: no such thing\n    at apply (src/app.ts:6:'
+    assert.match((await submit('bug', '--dry-run')).stdout, exception)
+    const { transactions, machine } = await cluster.client.briefStatus()
+    assert.equal([transactions, machine.failures, await cluster.client.query('a')], [1, {}, 1])
+    assert.match((await submit('bug')).stdout, exception)
+  }))
+
+test('a malformed source map leaves the positions of the bundle', () => {
+  const error = Object.assign(new Error(), { stack: 'Error\n    at f (application.js:2:3)\n    at g (sandbox.js:1:1)' })
+  const maps = [
+    '',
+    '{',
+    'null',
+    '{"sections":[]}',
+    ...['AAAA', 'g', '!;,', ''].map((text) => `{"sources":[7],"mappings":"${text}"}`),
+  ]
+  for (const map of maps) {
+    const content = Buffer.from(`//# sourceMappingURL=data:application/json;base64,${btoa(map)}`)
+    assert.equal(new SourceLines({ file: '/store/app.js', content }).framesOf(error), ['f (app.js:2:3)'], map)
+  }
+})
+
+test.run()
