@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url'
 import { bitmapOf } from '../../src/lib/base/bitmap.js'
 import { compareBytes, concat, fromHex, type Id, toHex, utf8 } from '../../src/lib/base/bytes.js'
 import { type Codec, fromCbor, toCbor, toJson } from '../../src/lib/base/codec.js'
-import { sha256 } from '../../src/lib/base/hash.js'
+import { sha256, sha256Id } from '../../src/lib/base/hash.js'
 import { finishSteps } from '../../src/lib/base/interruptible-computation.js'
 import type { Crypto } from '../../src/lib/bls/backend.js'
 import { type MultiSignature, mergeMultiSignatures, singleSignature } from '../../src/lib/bls/multi-signature.js'
@@ -20,7 +20,6 @@ import {
   encodeEntry,
   entryOf,
   fullHistoryEntries,
-  HistoryDigest,
   type HistoryEntry,
 } from '../../src/lib/core/journal/execution-history-entries.js'
 import { treeOf } from '../../src/lib/core/model/aggregation-tree.js'
@@ -76,7 +75,8 @@ import { countedViews, type VoteSet, voteSetOf } from '../../src/lib/core/model/
 import { fastValue, slowValue, tallyOf, type Value, valueCodec } from '../../src/lib/core/model/vote-tally.js'
 import { KeyLogs } from '../../src/lib/core/ordering/dependency-key-logs.js'
 import { type DecidedBatch, rankedOrder } from '../../src/lib/core/ordering/ranked-pairs.js'
-import { framed } from '../../src/lib/protocols/state-sync/snapshot-parser.js'
+import { framed } from '../../src/lib/protocols/state-sync/frames.js'
+import { HistoryDigest } from '../../src/lib/protocols/state-sync/history-digest.js'
 import { fairOrderVectors } from './fair-order-vectors.js'
 import { priorityVectors } from './priority-vectors.js'
 import { changeVectors, closingVectors, evidenceVectors, handshakeVectors } from './rare-message-vectors.js'
@@ -693,6 +693,17 @@ export function protocolVectors(crypto: Crypto) {
       },
     ],
     part: [{ type: 'part', snapshot: toHex(state.digest), at: 0, bytes: past.body }],
+    'blocks-request': [{ type: 'blocks-request', snapshot: toHex(state.digest), at: 0, wanted: [0] }],
+    blocks: [
+      {
+        type: 'blocks',
+        snapshot: toHex(state.digest),
+        at: 0,
+        listed: [{ hash: sha256Id(past.body), length: past.body.length }],
+        contents: [],
+      },
+      { type: 'blocks', snapshot: toHex(state.digest), at: 0, listed: [], contents: [past.body] },
+    ],
     'renewal-approval': [
       { type: 'renewal-approval', epoch: 0, time: 1_800_000_000, signature: closing.certificate.signature },
     ],

@@ -147,6 +147,7 @@ export class SmallCluster {
       timing,
       window,
       timeBoundMs,
+      ...(options.retentionSeconds && { retentionSeconds: options.retentionSeconds }),
       ...(order && { order }),
       ...(priority && { priority }),
     })

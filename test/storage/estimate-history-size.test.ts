@@ -8,7 +8,7 @@ import {
   retainedHistoryEntries,
   rowsOf,
 } from '../../src/lib/core/journal/execution-history-entries.js'
-import { framed } from '../../src/lib/protocols/state-sync/snapshot-parser.js'
+import { framed } from '../../src/lib/protocols/state-sync/frames.js'
 import { estimateHistoryBytes } from '../../src/lib/replica/checkpoints/history-size.js'
 import { ListFile } from '../../src/lib/storage/length-prefixed-list.js'
 import { newFile } from './listed-summaries.js'

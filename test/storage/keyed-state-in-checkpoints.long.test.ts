@@ -223,15 +223,18 @@ pruning('a rollback undoes the writes of the discarded batches, which are then e
   assert.is(cluster.calls - calls, 2)
 })
 
-pruning('a peer starts from a snapshot, and rebuilds lost values from it', async ({ cluster }) => {
-  for (const losesValues of [false, true, false]) {
-    const peer = await startPeer(cluster.files, 'peer', { machineFile: cluster.machineFile, fromSnapshot: true })
-    await cluster.agree(peer)
-    await cluster.submit(KEYS)
-    await cluster.agree(peer).finally(peer.stop)
-    if (losesValues) rmSync(join(cluster.files.folder, 'peer', 'values'), { recursive: true })
-  }
-})
+pruning(
+  'a peer starts from a snapshot, restarts from it, and returns after it has lost its store',
+  async ({ cluster }) => {
+    for (const losesStore of [false, true, false]) {
+      const peer = await startPeer(cluster.files, 'peer', { machineFile: cluster.machineFile, fromSnapshot: true })
+      await cluster.agree(peer)
+      await cluster.submit(KEYS)
+      await cluster.agree(peer).finally(peer.stop)
+      if (losesStore) rmSync(join(cluster.files.folder, 'peer'), { recursive: true })
+    }
+  },
+)
 
 pruning('a signer that lost its values is told to remove its store, and returns by state sync', async ({ cluster }) => {
   await cluster.down(3)

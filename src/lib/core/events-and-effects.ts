@@ -128,19 +128,6 @@ export type Effect =
    * records. No effect follows this one. `transactions` are those still queued for a batch.
    */
   | { type: 'next-epoch'; transactions: readonly Transaction[] }
-  /**
-   * State sync has finished: this node has downloaded a signer's snapshot, including the
-   * application state, and other signers have confirmed the snapshot. This is the last effect that
-   * the core emits. `executed` is the number of batches that the snapshot covers, `past` is the
-   * encoded execution history, and `changes` lists the reconfigurations in that history.
-   */
-  | {
-      type: 'begin'
-      executed: number
-      past: readonly Uint8Array[]
-      changes: readonly { batchId: Id; transaction: Transaction }[]
-      confirmedBy: readonly number[]
-    }
   /** Reports suspicious behaviour of a signer for which there is no proof. */
   | { type: 'suspect'; signer: number; kind: SuspicionKind; reason: string; batchId: Id | null }
 

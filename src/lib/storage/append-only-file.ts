@@ -22,6 +22,8 @@ const SHORT_WRITE = 'only a part of the data was written; the disk is probably f
 
 export class AppendOnlyFile {
   length: number
+  /** Called if a full buffer cannot be written. For a large file that is never synced. */
+  onOverflow: ((error: unknown) => void) | undefined
   #file: number
   #onDisk: number
   /** The appended bytes that have not yet been written to the disk. */
@@ -85,7 +87,9 @@ export class AppendOnlyFile {
     this.#lastSyncWriteLength = this.length
     try {
       this.#wroteUpTo(this.#onDisk + fs.writevSync(this.#file, this.#buffered, this.#onDisk))
-    } catch {}
+    } catch (error) {
+      this.onOverflow?.(error)
+    }
   }
 
   #wroteUpTo(end: number): void {

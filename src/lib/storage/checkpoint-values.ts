@@ -102,7 +102,7 @@ function entriesOfSnapshot({ kind, digest, parts }: MachineState): GenesisEntrie
   return { digest: toHex(digest), groups: () => inGroups(decodeEntries(parts)) }
 }
 
-function* inGroups(entries: Iterable<StoredEntry>): Iterable<StoredEntry[]> {
+export function* inGroups(entries: Iterable<StoredEntry>): Iterable<StoredEntry[]> {
   let group: StoredEntry[] = []
   let length = 0
   for (const entry of entries) {

@@ -14,19 +14,18 @@ import { equalBytes } from '../base/bytes.js'
 import { invariant, MusigError } from '../base/errors.js'
 import { digestOf } from '../base/hash.js'
 import { createSerialQueue } from '../system/serial-queue.js'
-import { AppendOnlyFile } from './append-only-file.js'
 import { runInBackground } from './background-task-scheduler.js'
 import { deleteRecords, readBase, setAnchor } from './base-checkpoint.js'
 import { type Checkpoint, CheckpointFiles, type StoredBase } from './checkpoint-files.js'
 import { LazyValueStore } from './checkpoint-values.js'
 import { CLOSE_MS, DiskTimeoutError, WRITE_MS, waitBestEffort, withDeadline } from './disk-timeouts.js'
 import { type Head, HeadFile } from './head-file.js'
+import { adoptIncomingValues } from './incoming-values.js'
 import { openIndexes } from './index-file.js'
 import type { RecordReader } from './indexes/archive.js'
 import type { Indexes } from './indexes/indexes.js'
 import type { Store } from './interfaces.js'
 import { deleteLegacyFiles } from './legacy-store-migration.js'
-import { ListFile } from './length-prefixed-list.js'
 import { areLogsIntact, liveTables, verifyDatabase } from './leveldb-verification.js'
 import {
   chainKey,
@@ -122,6 +121,7 @@ export async function openStore(
     const base = await readBase(database, files, genesis).catch((error) => {
       throw error instanceof DiskTimeoutError ? error : baseError(folder, error, advice)
     })
+    await adoptIncomingValues(folder, base?.machine)
     const found = rollbackFile === undefined ? undefined : new RollbackProtectionFile(rollbackFile, folder)
     const settings = { advice, appendTimeoutMs, onDamage, scrubPauseMs }
     return new SignerStore(
@@ -225,13 +225,6 @@ export class SignerStore implements Store, RecordReader {
   onDamagedCache(error: MusigError): void {
     this.files.markDamaged()
     this.#stopForDamage(error)
-  }
-
-  /**
-   * Creates another temporary file for data that does not fit into memory. The caller closes it.
-   */
-  newSpill(): ListFile {
-    return new ListFile(AppendOnlyFile.anonymous(this.opened.folder))
   }
 
   async load(): Promise<Uint8Array[]> {

@@ -10,7 +10,8 @@ import type { Message, MessageOf } from '../../../src/lib/core/model/message.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { stateDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import { Executor } from '../../../src/lib/execution/executor.js'
-import { SnapshotParser } from '../../../src/lib/protocols/state-sync/snapshot-parser.js'
+import { BlockCache } from '../../../src/lib/protocols/state-sync/blocks.js'
+import { Download } from '../../../src/lib/protocols/state-sync/download.js'
 import { SNAPSHOT_REFUSAL } from '../../../src/lib/protocols/state-sync/snapshot-refusal.js'
 import { summarizeBatch } from '../../../src/lib/replica/checkpoints/checkpoint.js'
 import { SnapshotServer } from '../../../src/lib/replica/snapshots/snapshot-server.js'
@@ -60,9 +61,8 @@ class Serving {
     this.executor.queue.onCommit((executed, outcomes) =>
       this.outlines.all.push(encodeEntry(summarizeBatch(executed, outcomes))),
     )
-    const { manifest, keys } = this.cluster
+    const { keys } = this.cluster
     this.snapshots = new SnapshotServer({
-      manifest,
       signer: this.signer,
       isLeftBehind: () => this.isLeftBehind,
       executor: this.executor,
@@ -70,14 +70,16 @@ class Serving {
       linkSecretKey: keys[0]?.link ?? new Uint8Array(),
       send: (peer, message) => this.sent.push({ peer, message }),
       warn: (what) => this.warnings.push(what),
-      later: (work, ms) => {
-        const alarm = { at: this.now + ms, work }
-        this.#alarms.push(alarm)
-        return () => {
-          this.#alarms = this.#alarms.filter((other) => other !== alarm)
-        }
+      clock: {
+        setTimer: (ms, work) => {
+          const alarm = { at: this.now + ms, work }
+          this.#alarms.push(alarm)
+          return () => {
+            this.#alarms = this.#alarms.filter((other) => other !== alarm)
+          }
+        },
+        now: () => this.now,
       },
-      now: () => this.now,
       newFile,
       follow: () => this.outlines.follow(),
     })
@@ -115,7 +117,7 @@ class Serving {
 
   /** Requests a snapshot and returns the offer. */
   offer(peer = ALICE): MessageOf<'snapshot'> {
-    this.snapshots.onRequest(peer, { type: 'snapshot-request' })
+    this.snapshots.onRequest(peer, { type: 'lasting-snapshot-request' })
     this.pass(1000)
     const [offer] = this.take('snapshot')
     assert.ok(offer)
@@ -125,16 +127,14 @@ class Serving {
   /**
    * Fetches all chunks of a snapshot as a peer does. Returns undefined if the snapshot is not kept.
    */
-  fetch(offer: MessageOf<'snapshot'>): SnapshotParser | undefined {
-    const { manifest } = this.cluster
-    const snapshot = Buffer.from(stateDigest(manifest, offer)).toString('hex')
-    const body = new SnapshotParser(manifest.clusterId, offer)
-    while (!body.isComplete) {
-      this.snapshots.onRequest(ALICE, { type: 'part-request', snapshot, at: body.at })
+  fetch(offer: MessageOf<'snapshot'>): Download | undefined {
+    const body = new Download(this.cluster.manifest, offer, new BlockCache(), newFile)
+    while (!body.parser.isComplete) {
+      this.snapshots.onRequest(ALICE, body.request)
       const [part] = this.take('part')
       assert.ok(part)
       if (part.message.bytes.length === 0) return undefined
-      body.addPart(part.message.bytes)
+      body.receive(part.message)
     }
     return body
   }
@@ -144,7 +144,7 @@ test('a statement covers what the state machine has applied, even if the core is
   const serving = new Serving()
   serving.execute(6)
   assert.ok(serving.cluster.settle(serving.cluster.propose(0, ['a']).id))
-  serving.snapshots.onRequest(ALICE, { type: 'state-request', from: 2 })
+  serving.snapshots.onRequest(ALICE, { type: 'lasting-state-request', from: 2 })
   serving.pass(0)
   const [answer] = serving.take('state')
   assert.ok(answer)
@@ -164,7 +164,8 @@ test('one statement serves all waiting peers, and the next one comes after a pau
   const serving = new Serving()
   serving.execute(3)
   const { digests } = serving.machine
-  for (const peer of [ALICE, BOB, CAROL, ALICE]) serving.snapshots.onRequest(peer, { type: 'state-request', from: 0 })
+  for (const peer of [ALICE, BOB, CAROL, ALICE])
+    serving.snapshots.onRequest(peer, { type: 'lasting-state-request', from: 0 })
   serving.pass(0)
   assert.equal(
     serving.take('state').map(({ peer }) => peer),
@@ -172,7 +173,7 @@ test('one statement serves all waiting peers, and the next one comes after a pau
   )
   assert.is(serving.machine.digests, digests + 1)
   // Nothing was executed since, so no work is needed.
-  serving.snapshots.onRequest(BOB, { type: 'state-request', from: 0 })
+  serving.snapshots.onRequest(BOB, { type: 'lasting-state-request', from: 0 })
   serving.pass(0)
   assert.is(serving.take('state').length, 1)
   assert.is(serving.machine.digests, digests + 1)
@@ -187,11 +188,11 @@ test('slow work is followed by a pause nine times as long', () => {
     serving.now += 100
     return digest()
   }
-  serving.snapshots.onRequest(ALICE, { type: 'state-request', from: 0 })
+  serving.snapshots.onRequest(ALICE, { type: 'lasting-state-request', from: 0 })
   serving.pass(100)
   assert.is(serving.take('state').length, 1)
   serving.execute(1)
-  serving.snapshots.onRequest(ALICE, { type: 'state-request', from: 0 })
+  serving.snapshots.onRequest(ALICE, { type: 'lasting-state-request', from: 0 })
   serving.pass(890)
   assert.is(serving.take('state').length, 0)
   serving.pass(20)
@@ -210,7 +211,7 @@ test('the execution history is processed in slices of ten milliseconds, with equ
     if (outline) serving.now += outlines < 10 ? 5 : 4
     return outline
   }
-  serving.snapshots.onRequest(ALICE, { type: 'state-request', from: 0 })
+  serving.snapshots.onRequest(ALICE, { type: 'lasting-state-request', from: 0 })
   serving.pass(0)
   for (let slice = 1; slice < 5; slice++) {
     assert.equal([outlines, serving.sent.length], [2 * slice, 0])
@@ -233,17 +234,17 @@ test('a slow order digest is computed in slices, and the response describes the 
     for (let step = 0; step < 10; step++, yield) serving.now += 5
     return yield* orderDigestAfter(count)
   }
-  serving.snapshots.onRequest(ALICE, { type: 'snapshot-request' })
+  serving.snapshots.onRequest(ALICE, { type: 'lasting-snapshot-request' })
   serving.pass(0)
   assert.equal([serving.sent.length, serving.snapshots.pruningLimit], [0, 3])
   serving.execute(2, ['a', 'b'])
-  serving.snapshots.onRequest(BOB, { type: 'state-request', from: 0 })
+  serving.snapshots.onRequest(BOB, { type: 'lasting-state-request', from: 0 })
   serving.pass(400)
   assert.is(serving.sent.length, 1, 'a later request waits for the pause')
   const { message: offer } = serving.take('snapshot')[0] ?? {}
   assert.ok(offer)
   assert.equal([offer.executed, offer.orderDigest, offer.machineDigest], expected)
-  assert.equal(serving.fetch(offer)?.takeMachine(), state)
+  assert.equal(serving.fetch(offer)?.readState(), state)
   serving.pass(400)
   assert.is(serving.take('state')[0]?.message.executed, 5)
 })
@@ -256,15 +257,15 @@ test('the chunks of a snapshot match the offer, also if a chunk ends inside an e
   const body = serving.fetch(offer)
   assert.ok(body)
   assert.ok(offer.pastBytes > 0 && offer.pastBytes < LIMITS.partBytes)
-  const state = body.takeMachine()
+  const state = body.readState()
   assert.is(state.length, offer.machineBytes)
   assert.equal(state, serving.machine.snapshot())
   assert.equal(
-    body.encoded.map(decodeEntry).map((entry) => (entry.type === 'batch' ? entry.id : '')),
+    [...body.history].map(decodeEntry).map((entry) => (entry.type === 'batch' ? entry.id : '')),
     serving.journal.logs.executed,
   )
-  assert.is(body.digest.digest(), offer.pastDigest)
-  const [entry] = body.encoded.map(decodeEntry)
+  assert.is(body.history.digest.digest(), offer.pastDigest)
+  const [entry] = [...body.history].map(decodeEntry)
   assert.ok(entry?.type === 'batch')
   assert.equal([entry.isFast, entry.keys, entry.transactions.receipts], [null, ['a', 'b'], '{"ok":true,"result":2}'])
 })
@@ -282,8 +283,8 @@ test('at most two snapshots are kept, the newest is offered while it is fresh, a
   serving.pass(MINUTE_MS)
   assert.is(serving.offer(CAROL).executed, 4)
   assert.is(serving.machine.snapshots, 2)
-  assert.is(serving.fetch(first)?.encoded.length, 3)
-  assert.is(serving.fetch(second)?.encoded.length, 4)
+  assert.is([...(serving.fetch(first)?.history ?? [])].length, 3)
+  assert.is([...(serving.fetch(second)?.history ?? [])].length, 4)
 })
 
 test('an unused snapshot expires after five minutes and a used one after fifteen; until then later batches are retained', () => {
@@ -305,6 +306,20 @@ test('an unused snapshot expires after five minutes and a used one after fifteen
   assert.is(serving.fetch(used), undefined)
 })
 
+test('a snapshot outlasts its epoch only while it is in use', () => {
+  const serving = new Serving()
+  serving.execute(3)
+  const offer = serving.offer()
+  Object.defineProperty(serving.journal, 'manifest', { value: { ...serving.journal.manifest, epoch: 1 } })
+  for (let i = 0; i < 10; i++) {
+    serving.pass(5000)
+    assert.ok(serving.fetch(offer))
+  }
+  assert.is(serving.snapshots.pruningLimit, 3)
+  serving.pass(12_000)
+  assert.equal([serving.fetch(offer), serving.snapshots.pruningLimit], [undefined, Number.POSITIVE_INFINITY])
+})
+
 test('a request for a nonexistent chunk gets no response, and a chunk of a discarded snapshot is empty', () => {
   const serving = new Serving()
   serving.execute(2)
@@ -322,12 +337,12 @@ test('a signer that may have to roll back its log refuses snapshots, and makes n
     const serving = new Serving()
     serving.execute(2)
     serving.signer[silent] = true
-    serving.snapshots.onRequest(ALICE, { type: 'state-request', from: 0 })
-    serving.snapshots.onRequest(ALICE, { type: 'snapshot-request' })
+    serving.snapshots.onRequest(ALICE, { type: 'lasting-state-request', from: 0 })
+    serving.snapshots.onRequest(ALICE, { type: 'lasting-snapshot-request' })
     serving.pass(MINUTE_MS)
     assert.equal(serving.sent, [{ peer: ALICE, message: SNAPSHOT_REFUSAL }])
     serving.signer[silent] = false
-    serving.snapshots.onRequest(ALICE, { type: 'snapshot-request' })
+    serving.snapshots.onRequest(ALICE, { type: 'lasting-snapshot-request' })
     serving.pass(MINUTE_MS)
     assert.is(serving.take('snapshot').length, 1)
   }
@@ -347,7 +362,7 @@ test('a state machine that fails to produce a snapshot does not stop its signer'
   serving.machine.snapshot = () => {
     throw new Error('no room')
   }
-  serving.snapshots.onRequest(ALICE, { type: 'snapshot-request' })
+  serving.snapshots.onRequest(ALICE, { type: 'lasting-snapshot-request' })
   serving.pass(2 * MINUTE_MS)
   assert.equal(
     [serving.sent, serving.warnings],
@@ -360,7 +375,7 @@ test('no statement is made for a state machine without a digest', () => {
   serving.execute(2)
   serving.machine.digest = () => new Uint8Array(32)
   serving.machine.watch.failed('digest', new Error('none'), null)
-  serving.snapshots.onRequest(ALICE, { type: 'state-request', from: 0 })
+  serving.snapshots.onRequest(ALICE, { type: 'lasting-state-request', from: 0 })
   serving.pass(2 * MINUTE_MS)
   assert.equal(
     [serving.sent, serving.warnings],
@@ -371,7 +386,7 @@ test('no statement is made for a state machine without a digest', () => {
 test('the snapshot server does no work after it stops', () => {
   const serving = new Serving()
   serving.execute(2)
-  serving.snapshots.onRequest(ALICE, { type: 'state-request', from: 0 })
+  serving.snapshots.onRequest(ALICE, { type: 'lasting-state-request', from: 0 })
   serving.snapshots.stop()
   serving.pass(60 * MINUTE_MS)
   assert.is(serving.sent.length, 0)
@@ -380,7 +395,7 @@ test('the snapshot server does no work after it stops', () => {
 test('while execution lags, a snapshot is taken directly after a commit', async () => {
   const serving = new Serving(true)
   serving.execute(3)
-  serving.snapshots.onRequest(ALICE, { type: 'snapshot-request' })
+  serving.snapshots.onRequest(ALICE, { type: 'lasting-snapshot-request' })
   serving.pass(1000)
   assert.equal([serving.sent, serving.machine.snapshots], [[], 0])
   const [first] = serving.lagging.started
@@ -398,8 +413,8 @@ test('a halted signer makes statements, but takes no snapshot', async () => {
   serving.execute(2)
   serving.lagging.proceed(() => 'fatal')
   await serving.executor.queue.settle()
-  serving.snapshots.onRequest(ALICE, { type: 'snapshot-request' })
-  serving.snapshots.onRequest(BOB, { type: 'state-request', from: 0 })
+  serving.snapshots.onRequest(ALICE, { type: 'lasting-snapshot-request' })
+  serving.snapshots.onRequest(BOB, { type: 'lasting-state-request', from: 0 })
   serving.pass(1000)
   assert.equal(
     serving.sent.map(({ peer, message }) => [peer, message.type]),
@@ -415,7 +430,7 @@ test('nothing is served before execution has reached the journal’s epoch, or w
   let epochStart = 1
   Object.defineProperty(serving.journal, 'epochStartPosition', { get: () => epochStart })
   serving.execute(1)
-  serving.snapshots.onRequest(BOB, { type: 'state-request', from: 0 })
+  serving.snapshots.onRequest(BOB, { type: 'lasting-state-request', from: 0 })
   serving.pass(1000)
   epochStart = 0
   serving.lagging.canCapture = false
@@ -430,7 +445,7 @@ test('a runtime that can be captured only at a commit is served then', async () 
   const serving = new Serving(true)
   serving.execute(1)
   serving.lagging.canCapture = false
-  serving.snapshots.onRequest(BOB, { type: 'state-request', from: 0 })
+  serving.snapshots.onRequest(BOB, { type: 'lasting-state-request', from: 0 })
   serving.pass(1000)
   serving.lagging.canCapture = true
   serving.lagging.proceed(() => 'run')

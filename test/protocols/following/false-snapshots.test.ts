@@ -8,19 +8,15 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { fromHex, toHex, utf8 } from '../../../src/lib/base/bytes.js'
 import { statementDigest } from '../../../src/lib/base/hash.js'
-import {
-  decodeEntry,
-  encodeEntry,
-  HistoryDigest,
-  type HistoryEntry,
-} from '../../../src/lib/core/journal/execution-history-entries.js'
+import { decodeEntry, encodeEntry, type HistoryEntry } from '../../../src/lib/core/journal/execution-history-entries.js'
 import type { Message, MessageOf } from '../../../src/lib/core/model/message.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { type StateStatement, stateDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import type { Transaction } from '../../../src/lib/core/model/transaction.js'
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
 import type { Position, Receipt } from '../../../src/lib/machines/state-machine.js'
-import { framed } from '../../../src/lib/protocols/state-sync/snapshot-parser.js'
+import { framed } from '../../../src/lib/protocols/state-sync/frames.js'
+import { HistoryDigest } from '../../../src/lib/protocols/state-sync/history-digest.js'
 import { MixingMachine } from '../../../src/lib/simulator/order-sensitive-state-machine.js'
 import { FAKE, SmallCluster } from '../../core/small-cluster.js'
 import { longTest } from '../../long-run.js'
@@ -275,7 +271,6 @@ test('a snapshot whose body differs from its statement is rejected: state, recei
       }),
       /more than 8 batches/,
     ],
-    [(entries) => ({ entries: [...entries.slice(1), entries[1] as HistoryEntry] }), /twice/],
     [
       (entries) => ({ entries: [...entries, { type: 'keyless', txId: OTHER, place: null, expiry: 0, receipt: '{}' }] }),
       /its history does not match/,
@@ -292,6 +287,8 @@ test('a snapshot whose body differs from its statement is rejected: state, recei
     [(entries) => ({ entries, rest: new Uint8Array(2) }), /ends within an entry/],
   ]
   for (const [lie, words] of lies) suspects(lyingBody(cluster, lie), words)
+  const repeated = (entries: HistoryEntry[]) => ({ entries: [...entries.slice(1), entries[1] as HistoryEntry] })
+  suspects(lyingBody(cluster, repeated, true), /twice/)
 })
 
 const untrue: Record<string, Parameters<typeof withBody>[1]> = {
@@ -351,10 +348,8 @@ test('a peer believes more Byzantine signers than are tolerated, as the fault bo
   assert.not.equal(beside.nextLife().executor.machineDigest, beside.digestsOf(0).machineDigest)
 })
 
-longTest('a peer abandons a signer that announces too much data, sends parts of a wrong size, or stops sending', () => {
+longTest('a peer abandons a signer that sends parts of a wrong size, or stops sending', () => {
   const cluster = withBatches()
-  const tooLong = bending(cluster, 'snapshot', (message) => ({ ...message, machineBytes: LIMITS.snapshotBytes }))
-  suspects(begins(cluster, { bend: tooLong }), /more than 1073741824 bytes/)
   for (const bytes of [new Uint8Array(1), new Uint8Array(LIMITS.partBytes)])
     suspects(
       begins(cluster, { bend: bending(cluster, 'part', (message) => ({ ...message, bytes })) }),

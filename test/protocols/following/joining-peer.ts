@@ -2,7 +2,6 @@
  * A peer that runs state sync against a small cluster, in the cluster's virtual time. The signers
  * have state machines and respond to the peer, and tests can modify their responses.
  */
-import { pino } from 'pino'
 import type { Id } from '../../../src/lib/base/bytes.js'
 import type { Event, ExecutedBatch } from '../../../src/lib/core/events-and-effects.js'
 import {
@@ -16,19 +15,21 @@ import {
 import { Executor } from '../../../src/lib/execution/executor.js'
 import type { StateMachine } from '../../../src/lib/machines/state-machine.js'
 import { Learner } from '../../../src/lib/protocols/following/learner.js'
-import type { StateSyncOptions } from '../../../src/lib/protocols/state-sync/state-sync.js'
-import { restoreCheckpoint } from '../../../src/lib/replica/checkpoints/checkpoint.js'
+import { BlockCache } from '../../../src/lib/protocols/state-sync/blocks.js'
+import { StateSync, type StateSyncOptions } from '../../../src/lib/protocols/state-sync/state-sync.js'
+import { captureMachineState, restoreCheckpoint } from '../../../src/lib/replica/checkpoints/checkpoint.js'
 import { SnapshotServer } from '../../../src/lib/replica/snapshots/snapshot-server.js'
-import { StateSyncRunner } from '../../../src/lib/replica/snapshots/state-sync-runner.js'
+import { SnapshotTrial } from '../../../src/lib/replica/snapshots/snapshot-trial.js'
 import { MixingMachine } from '../../../src/lib/simulator/order-sensitive-state-machine.js'
 import type { StateSyncBase } from '../../../src/lib/storage/leveldb-record-store.js'
 import { FAKE, type SmallCluster } from '../../core/small-cluster.js'
 import { loaded } from '../../execution/loaded-machine.js'
-import { ListedOutlines, newFile } from '../../storage/listed-summaries.js'
+import { ListedOutlines } from '../../storage/listed-summaries.js'
+import { newFile } from '../state-sync/memory-file.js'
 
 const STEP_MS = 5
 
-export interface BesideOptions extends Pick<StateSyncOptions, 'links' | 'onNewManifest'> {
+export interface BesideOptions extends Partial<Pick<StateSyncOptions, 'links' | 'onNewManifest'>> {
   /** Modifies a signer's message to the peer. Returning undefined drops the message. */
   bend?: (from: number, message: Message) => Message | undefined
   /** Returns the state machine of a signer, if it differs from the default. */
@@ -60,7 +61,7 @@ export class BeginningBeside {
   readonly #options: BesideOptions
   readonly #peer: number
   readonly #served: Served[]
-  readonly #beginning: StateSyncRunner
+  readonly beginning: StateSync
   readonly #codec
   #alarms: { at: number; work: () => void }[] = []
   #toPeer: { from: number; message: Message }[] = []
@@ -72,21 +73,16 @@ export class BeginningBeside {
     this.#peer = cluster.manifest.n
     this.#codec = messageCodec(cluster.manifest.clusterId)
     this.#served = cluster.signers.map((_, signer) => this.#serve(signer))
-    this.#beginning = new StateSyncRunner({
+    this.beginning = new StateSync({
+      links: cluster.signers[0]?.journal.manifest ?? cluster.manifest,
+      onNewManifest: () => {},
+      first: 0,
       ...options,
       manifest: cluster.manifest,
       crypto: FAKE,
-      machine: loaded(new MixingMachine()),
-      confirm: options.confirm ?? 0,
-      first: options.first ?? 0,
-      persistSnapshot: async (begun) => {
-        this.base = begun(0)
-      },
-      log: pino({ level: 'silent' }),
-      done: () => {},
-      failed: (error) => {
-        throw error
-      },
+      cache: new BlockCache(),
+      newFile,
+      openTrial: this.#openTrial,
     })
     this.#read = cluster.sent.length
     this.#step({ type: 'start', now: cluster.now })
@@ -94,8 +90,21 @@ export class BeginningBeside {
       this.#step({ type: 'connected', now: cluster.now, signer })
   }
 
-  get beginning(): StateSyncRunner['steppable'] {
-    return this.#beginning.steppable
+  readonly #openTrial: StateSyncOptions['openTrial'] = (download, chain) => {
+    const executor = new Executor(loaded(new MixingMachine()))
+    const learner = new Learner({ manifest: this.#cluster.manifest, crypto: FAKE, confirm: this.#options.confirm ?? 0 })
+    const failed = (error: Error) => {
+      throw error
+    }
+    const trial = new SnapshotTrial(download, chain, { learner, executor, newFile, failed, persist: () => {} })
+    const confirm = () => {
+      this.base = trial.result(captureMachineState(executor.machine)).makeBase(0)
+    }
+    return { trial, error: undefined, confirm, discard: () => trial.close() }
+  }
+
+  setLink(signer: number, type: 'connected' | 'disconnected'): void {
+    this.#step({ type, now: this.#cluster.now, signer })
   }
 
   #serve(signer: number): Served {
@@ -103,12 +112,6 @@ export class BeginningBeside {
     const executor = new Executor(loaded(this.#options.machineOf?.(signer) ?? new MixingMachine()))
     const [cluster, outlines] = [this.#cluster, new ListedOutlines()]
     const snapshots = new SnapshotServer({
-      manifest: {
-        clusterId: this.#cluster.manifest.clusterId,
-        get epoch() {
-          return cluster.signers[signer]?.journal.manifest.epoch ?? 0
-        },
-      },
       signer: {
         get journal() {
           const { journal } = cluster.signers[signer] ?? {}
@@ -125,14 +128,16 @@ export class BeginningBeside {
       warn: (what) => {
         throw new Error(what)
       },
-      later: (work, ms) => {
-        const alarm = { at: this.#cluster.now + ms + (this.#options.lateMs?.(signer) ?? 0), work }
-        this.#alarms.push(alarm)
-        return () => {
-          this.#alarms = this.#alarms.filter((other) => other !== alarm)
-        }
+      clock: {
+        setTimer: (ms, work) => {
+          const alarm = { at: this.#cluster.now + ms + (this.#options.lateMs?.(signer) ?? 0), work }
+          this.#alarms.push(alarm)
+          return () => {
+            this.#alarms = this.#alarms.filter((other) => other !== alarm)
+          }
+        },
+        now: () => this.#cluster.now,
       },
-      now: () => this.#cluster.now,
       newFile,
       follow: () => outlines.follow(),
     })
@@ -151,7 +156,6 @@ export class BeginningBeside {
 
   #step(event: Event): void {
     const effects = this.beginning.step(event)
-    this.#beginning.stepped(effects)
     for (const effect of effects) {
       if (effect.type === 'suspect') this.suspected.push(effect)
       if (effect.type !== 'send') continue

@@ -6,15 +6,11 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { concat, type Id, toHex } from '../../../src/lib/base/bytes.js'
-import {
-  decodeEntry,
-  encodeEntry,
-  HistoryDigest,
-  type HistoryEntry,
-} from '../../../src/lib/core/journal/execution-history-entries.js'
+import { decodeEntry, encodeEntry, type HistoryEntry } from '../../../src/lib/core/journal/execution-history-entries.js'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
 import { stateDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
-import { framed } from '../../../src/lib/protocols/state-sync/snapshot-parser.js'
+import { framed } from '../../../src/lib/protocols/state-sync/frames.js'
+import { HistoryDigest } from '../../../src/lib/protocols/state-sync/history-digest.js'
 import { change } from '../../core/membership/eviction.js'
 import { FAKE, SmallCluster } from '../../core/small-cluster.js'
 import { BeginningBeside, type BesideOptions } from './joining-peer.js'
@@ -169,12 +165,10 @@ test('state sync gives a peer the correct state, whatever a signer claims about 
 test('a history that ends before its reconfiguration is rejected, and does not stop the node', () => {
   const made = renewed()
   const executed = made.cluster.executed[0]?.length ?? 0
-  const bendHistory = withPast(made.cluster, made.cluster.manifest, (entries) =>
+  const bend = withPast(made.cluster, made.next, (entries) =>
     entries.filter(isOf('renewal')).map((entry) => ({ ...entry, executed: executed + 1 })),
   )
-  const beside = begins(made.cluster, (from, message) =>
-    from === LIAR && message.type === 'changes' ? { ...message, changes: [] } : bendHistory(from, message),
-  )
+  const beside = begins(made.cluster, bend)
   assert.match(beside.suspected[0]?.reason ?? '', /a renewal without its change/)
   isTrue(beside, made)
 })

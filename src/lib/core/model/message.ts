@@ -146,6 +146,12 @@ const peerRequests = {
    * snapshot by the digest of the statement that the signer signed about it.
    */
   'part-request': object({ snapshot: id, at: uint() }),
+  /** Requests the blocks of a part that have these indexes, or without indexes their list. */
+  'blocks-request': object({
+    snapshot: id,
+    at: uint(),
+    wanted: list(uint(LIMITS.blocksPerPart), LIMITS.blocksPerPart),
+  }),
 }
 
 /** A signer's signed statement about its state. */
@@ -346,11 +352,18 @@ function variants(clusterId: Id) {
      */
     snapshot: object({
       ...stateCodec,
-      pastBytes: uint(LIMITS.snapshotBytes),
-      machineBytes: uint(LIMITS.snapshotBytes),
+      pastBytes: uint(),
+      machineBytes: uint(),
     }),
     /** One part of a snapshot. `bytes` is empty if the sender no longer keeps the snapshot. */
     part: object({ snapshot: id, at: uint(), bytes: bytes({ max: LIMITS.partBytes }) }),
+    /** The list of all blocks of a part, or the contents of the wanted ones. */
+    blocks: object({
+      snapshot: id,
+      at: uint(),
+      listed: list(object({ hash: id, length: uint(LIMITS.partBytes) }), LIMITS.blocksPerPart),
+      contents: list(bytes({ max: LIMITS.partBytes }), LIMITS.blocksPerPart),
+    }),
   }
 }
 
@@ -376,11 +389,16 @@ export const peerRequestCodec = tagged(peerRequests)
  * to the state machine.
  */
 export type SnapshotRequest = MessageOf<
-  'state-request' | 'snapshot-request' | 'lasting-state-request' | 'lasting-snapshot-request' | 'part-request'
+  | 'state-request'
+  | 'snapshot-request'
+  | 'lasting-state-request'
+  | 'lasting-snapshot-request'
+  | 'part-request'
+  | 'blocks-request'
 >
 
 export function isSnapshotRequest(message: Message): message is SnapshotRequest {
-  return /^(?:lasting-)?(?:state|snapshot)-request$|^part-request$/.test(message.type)
+  return /^(?:lasting-)?(?:state|snapshot)-request$|^(?:part|blocks)-request$/.test(message.type)
 }
 
 /** Returns the id of the batch that a message refers to, or undefined if there is none. */

@@ -143,12 +143,11 @@ export const LIMITS = {
   changesTold: 4096,
   /** Maximum number of batch ids in one STATE message. */
   idsPerState: 8192,
-  /**
-   * Maximum size of a state sync snapshot (execution history plus application state) and of one of
-   * its parts, in bytes.
-   */
+  /** Maximum size of a whole-state machine's state in a snapshot, and of a part of a snapshot. */
   snapshotBytes: 1024 * 1024 * 1024,
   partBytes: 1024 * 1024,
+  /** Maximum number of blocks into which a part is split when a download resumes. */
+  blocksPerPart: 128,
   /**
    * Maximum total size in bytes of the batches that a peer (a non-voting node) buffers while it
    * waits for earlier batches that they depend on.

@@ -57,12 +57,14 @@ export class ReconfigurationChain {
    * Pairs each reconfiguration with the batch that ordered it. Throws `BAD_ENCODING` if the
    * snapshot's history contains different reconfigurations.
    */
-  matchWithHistory(history: readonly EntrySummary[]): ExecutedReconfiguration[] {
+  matchWithHistory(history: Iterable<EntrySummary>): ExecutedReconfiguration[] {
     const { clusterId, epoch } = this.#first
     const claimed = this.#transactions.map((transaction) => transactionId(clusterId, transaction))
     const batchOf = new Map(claimed.map((txId) => [txId, '']))
     const inHistory: Id[] = []
+    let isRenewed = false
     for (const one of history) {
+      isRenewed ||= one.type === 'renewal'
       if ((one.type !== 'batch' && one.type !== 'before') || one.transactions.txIds.length !== ID_BYTES) continue
       const txId = toHex(one.transactions.txIds)
       if (batchOf.has(txId)) batchOf.set(txId, one.id)
@@ -70,7 +72,6 @@ export class ReconfigurationChain {
     }
     // Reconfigurations never expire, so garbage collection keeps the earlier ones, although only
     // the ids of their batches remain.
-    const isRenewed = history.some(({ type }) => type === 'renewal')
     const isComplete = isRenewed
       ? inHistory.at(-1) === (claimed.at(-1) ?? inHistory.at(-1))
       : `${inHistory.slice(epoch)}` === `${claimed}`

@@ -1,47 +1,25 @@
 /**
- * Parses a snapshot while a node downloads it. The body consists of the execution history entries,
- * each prefixed by its length (4 bytes, big-endian), followed by the state of the state machine. A
- * part is rejected as soon as it contradicts the announced sizes. `state-sync.ts` verifies that
- * the content is correct.
+ * Checks each part of a snapshot as it arrives (protocol/peers.md, SNAP-15). The body consists
+ * of the entries of the execution history, followed by the state of the state machine.
  */
-import { compareText, concat, type Id } from '../../base/bytes.js'
+import { compareText, fromUtf8 } from '../../base/bytes.js'
 import { rejectValue } from '../../base/codec.js'
-import {
-  decodeEntry,
-  HistoryDigest,
-  type HistoryEntry,
-  MAX_HISTORY_ENTRY_BYTES,
-} from '../../core/journal/execution-history-entries.js'
+import { decodeEntry, type HistoryEntry } from '../../core/journal/execution-history-entries.js'
+import type { MessageOf } from '../../core/model/message.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { HEAD_BYTES } from '../../core/ordering/storage-for-dependency-key-logs.js'
+import { FrameReader } from './frames.js'
+import { sizeOf } from './offered-sizes.js'
+import type { SnapshotHistory } from './snapshot-history.js'
 
-const PREFIX_BYTES = 4
 const ERROR_PATH = 'snapshot'
 
-/** The sizes that the providing signer announced for its snapshot. */
-export interface AnnouncedSizes {
-  executed: number
-  pastBytes: number
-  machineBytes: number
-}
-
-/** Prefixes a history entry with its length. */
-export function framed(entry: Uint8Array): Uint8Array {
-  const frame = new Uint8Array(PREFIX_BYTES + entry.length)
-  new DataView(frame.buffer).setUint32(0, entry.length)
-  frame.set(entry, PREFIX_BYTES)
-  return frame
-}
+/** Returns why a keyed state cannot have this entry, or undefined if it can. */
+export type EntryValidator = (key: string, value: string) => string | undefined
 
 export class SnapshotParser {
-  readonly #announced: AnnouncedSizes
-  /**
-   * The history entries, kept in encoded form because decoded entries take several times the
-   * memory.
-   */
-  readonly encoded: Uint8Array[] = []
-  readonly digest: HistoryDigest
-  readonly #batches = new Set<Id>()
+  readonly #frames = new FrameReader()
+  #batches = 0
   /**
    * The last key seen in the entries that list key heights. Keys must arrive in ascending order.
    */
@@ -52,21 +30,23 @@ export class SnapshotParser {
    */
   #isRenewed = false
   #renewal: (HistoryEntry & { type: 'renewal' }) | undefined
-  /** The bytes of an entry that has not arrived completely. */
-  #partialEntry: Uint8Array = new Uint8Array()
-  #machine: Uint8Array[] = []
+  /** The last key of a keyed state, and whether its value is still to come. */
+  #stateKey = ''
+  #awaitsValue = false
   #at = 0
 
-  /** Throws `BAD_ENCODING` if the announced snapshot exceeds the size limit. */
-  constructor(clusterId: Id, announced: AnnouncedSizes) {
-    const { pastBytes: historyBytes, machineBytes } = announced
-    if (historyBytes + machineBytes > LIMITS.snapshotBytes)
-      rejectValue(ERROR_PATH, `more than ${LIMITS.snapshotBytes} bytes`)
-    // An empty history has no parts, so `addPart` would never notice this mismatch.
-    if (historyBytes === 0 && announced.executed > 0)
-      rejectValue(ERROR_PATH, `${announced.executed} batches but an empty history`)
-    this.#announced = announced
-    this.digest = new HistoryDigest(clusterId)
+  /** The parser appends the entries to `history`. Only a keyed state has `validateEntry`. */
+  constructor(
+    private readonly offer: MessageOf<'snapshot'>,
+    private readonly history: SnapshotHistory,
+    private readonly validateEntry?: EntryValidator,
+  ) {}
+
+  /** Checks what needs no part. Throws `BAD_ENCODING`. */
+  start(): void {
+    if (!this.validateEntry && this.offer.machineBytes > LIMITS.snapshotBytes)
+      rejectValue(ERROR_PATH, `a state of more than ${LIMITS.snapshotBytes} bytes`)
+    if (this.offer.pastBytes === 0) this.#readHistory(new Uint8Array())
   }
 
   /** The number of bytes received so far, which is the offset of the next part. */
@@ -75,21 +55,11 @@ export class SnapshotParser {
   }
 
   get bytes(): number {
-    return this.#announced.pastBytes + this.#announced.machineBytes
+    return sizeOf(this.offer)
   }
 
   get isComplete(): boolean {
     return this.#at === this.bytes
-  }
-
-  /**
-   * Returns the serialized state of the state machine and releases its parts. Call it once the
-   * snapshot is complete.
-   */
-  takeMachine(): Uint8Array {
-    const parts = this.#machine
-    this.#machine = []
-    return concat(...parts)
   }
 
   /** Adds the next part of the snapshot. Throws `BAD_ENCODING` if the part is invalid. */
@@ -98,36 +68,40 @@ export class SnapshotParser {
     // the download indefinitely.
     if (part.length !== Math.min(LIMITS.partBytes, this.bytes - this.#at))
       rejectValue(ERROR_PATH, `a part of ${part.length} bytes`)
-    const historyBytes = Math.max(0, Math.min(part.length, this.#announced.pastBytes - this.#at))
+    const historyBytes = Math.max(0, Math.min(part.length, this.offer.pastBytes - this.#at))
     this.#at += part.length
-    if (historyBytes > 0) this.#readEntries(part.subarray(0, historyBytes))
-    if (historyBytes < part.length) this.#machine.push(part.slice(historyBytes))
-    if (this.#at < this.#announced.pastBytes) return
-    if (this.#partialEntry.length > 0) rejectValue(ERROR_PATH, 'a history that ends within an entry')
-    if (this.#isRenewed && this.#batches.size === 0) rejectValue(ERROR_PATH, 'a renewal without its change')
-    if (this.#executed !== this.#announced.executed)
-      rejectValue(ERROR_PATH, `${this.#executed} batches, not ${this.#announced.executed}`)
+    if (historyBytes > 0) this.#readHistory(part.subarray(0, historyBytes))
+    if (historyBytes < part.length && this.validateEntry) this.#readKeyedState(part.subarray(historyBytes))
+  }
+
+  #readHistory(piece: Uint8Array): void {
+    for (const entry of this.#frames.read(piece)) this.#addEntry(entry)
+    if (this.#at < this.offer.pastBytes) return
+    if (this.#frames.isWithinFrame) rejectValue(ERROR_PATH, 'a history that ends within an entry')
+    if (this.#isRenewed && this.#batches === 0) rejectValue(ERROR_PATH, 'a renewal without its change')
+    if (this.#executed !== this.offer.executed)
+      rejectValue(ERROR_PATH, `${this.#executed} batches, not ${this.offer.executed}`)
+    if (this.history.digest.digest() !== this.offer.pastDigest)
+      rejectValue(ERROR_PATH, 'its history does not match its digest')
   }
 
   /** The number of executed batches that the entries received so far account for. */
   get #executed(): number {
-    return this.#batches.size + (this.#renewal ? this.#renewal.executed - 1 : 0)
+    return this.#batches + (this.#renewal ? this.#renewal.executed - 1 : 0)
   }
 
-  #readEntries(part: Uint8Array): void {
-    const bytes = this.#partialEntry.length > 0 ? concat(this.#partialEntry, part) : part
-    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-    let from = 0
-    while (bytes.length - from >= PREFIX_BYTES) {
-      const length = view.getUint32(from)
-      if (length > MAX_HISTORY_ENTRY_BYTES) rejectValue(ERROR_PATH, `an entry of ${length} bytes`)
-      const end = from + PREFIX_BYTES + length
-      if (end > bytes.length) break
-      // The entry is copied, so that it does not keep the whole part in memory.
-      this.#addEntry(bytes.slice(from + PREFIX_BYTES, end))
-      from = end
+  #readKeyedState(piece: Uint8Array): void {
+    for (const frame of this.#frames.read(piece)) {
+      const text = fromUtf8(frame) ?? rejectValue(ERROR_PATH, 'a text that is not UTF-8')
+      if (this.#awaitsValue) {
+        const problem = this.validateEntry?.(this.#stateKey, text)
+        if (problem !== undefined) rejectValue(ERROR_PATH, problem)
+      } else if (compareText(this.#stateKey, text) < 0) this.#stateKey = text
+      else rejectValue(ERROR_PATH, 'keys that do not ascend')
+      this.#awaitsValue = !this.#awaitsValue
     }
-    this.#partialEntry = bytes.slice(from)
+    if (this.isComplete && (this.#awaitsValue || this.#frames.isWithinFrame))
+      rejectValue(ERROR_PATH, 'a state that ends within an entry')
   }
 
   #addEntry(encoded: Uint8Array): void {
@@ -136,21 +110,17 @@ export class SnapshotParser {
       rejectValue(ERROR_PATH, 'an index that no batch has')
     if (entry.type === 'batch') {
       if (entry.isFast !== null) rejectValue(ERROR_PATH, 'a batch with a path')
-      if (this.#batches.has(entry.id)) rejectValue(ERROR_PATH, `batch ${entry.id} twice`)
-      if (this.#executed === this.#announced.executed)
-        rejectValue(ERROR_PATH, `more than ${this.#announced.executed} batches`)
-      if (this.#isRenewed && this.#batches.size === 0 && entry.id !== this.#renewal?.change)
+      if (this.#executed === this.offer.executed) rejectValue(ERROR_PATH, `more than ${this.offer.executed} batches`)
+      if (this.#isRenewed && this.#batches === 0 && entry.id !== this.#renewal?.change)
         rejectValue(ERROR_PATH, 'a renewal without its change')
-      this.#batches.add(entry.id)
+      this.#batches++
     } else if (entry.type !== 'keyless') this.#addHorizonEntry(entry)
     else if (entry.place !== null) rejectValue(ERROR_PATH, 'a transaction without keys that has a place')
-    this.digest.add(encoded)
-    this.encoded.push(encoded)
+    this.history.append(encoded)
   }
 
   #addHorizonEntry(entry: HistoryEntry & { type: 'keys' | 'restart' | 'renewal' | 'before' }): void {
-    if (this.#renewal || this.#batches.size > 0)
-      rejectValue(ERROR_PATH, `an entry of kind “${entry.type}” behind batches`)
+    if (this.#renewal || this.#batches > 0) rejectValue(ERROR_PATH, `an entry of kind “${entry.type}” behind batches`)
     this.#isRenewed = true
     if (entry.type === 'renewal') this.#renewal = entry
     if (entry.type !== 'keys') return

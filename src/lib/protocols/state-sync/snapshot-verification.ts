@@ -1,6 +1,6 @@
 /**
  * Verifies a snapshot that a node has downloaded but does not trust yet. The node executes the
- * batches after the snapshot, in memory only, and compares its state with signed state digests,
+ * batches after the snapshot on a trial, and compares the trial's state with signed state digests,
  * until more signers than can be Byzantine have confirmed it.
  *
  * Signers under load are rarely at the same point of the order. Each signer therefore reports its
@@ -8,26 +8,27 @@
  * the signer had executed, holds back all others, and compares digests.
  */
 import type { Id } from '../../base/bytes.js'
-import type { ExecutedBatch } from '../../core/events-and-effects.js'
-import type { HistoryDigest } from '../../core/journal/execution-history-entries.js'
+import type { Effect, Event, ExecutedBatch } from '../../core/events-and-effects.js'
+import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import type { MessageOf } from '../../core/model/message.js'
 import { type StateStatement, stateDigest } from '../../core/model/signed-statement-digests.js'
 import type { NodeContext } from '../../core/node-context.js'
-import type { CapturedHeights } from '../../core/ordering/read-key-logs-across-epochs.js'
 import type { Learner } from '../following/learner.js'
-import type { VerificationMachine } from './verifying-machine.js'
+
+/** A downloaded snapshot that runs apart from the node's own state, and that no reader sees. */
+export interface Trial {
+  readonly learner: Pick<Learner, 'journal' | 'beyondReach' | 'distrusted' | 'reportedCounts' | 'wakeAt'>
+  /** Passes an event to the learner. Returns its effects, except for records. */
+  step(event: Event): Effect[]
+  /** Queues a batch that the learner has ordered. */
+  execute(executed: ExecutedBatch): void
+  /** Returns the digests after all queued batches, or undefined while some are being executed. */
+  digests(): StateStatement | undefined
+}
 
 export interface SnapshotVerificationOptions {
   ctx: NodeContext
-  /** The learner that orders the batches after the snapshot. */
-  learner: Pick<Learner, 'journal' | 'beyondReach'>
-  trialMachine: VerificationMachine
-  /**
-   * The running digest of the snapshot's history entries, and whether they are only the retained
-   * history.
-   */
-  digest: HistoryDigest
-  usesRetainedHistory: boolean
+  trial: Trial
   /** How many batches the snapshot contains. */
   executed: number
   /** The signer that made the snapshot. */
@@ -42,6 +43,8 @@ export interface SnapshotVerificationOptions {
   confirmed: (signers: readonly number[]) => void
   /** Called when the snapshot cannot be verified. */
   failed: (reason: string) => void
+  /** Called when all signers have pruned the batches after the snapshot. */
+  outdated: () => void
 }
 
 /**
@@ -55,7 +58,7 @@ interface Target {
    * The signer's signed state digests at that point. Undefined if the signer had executed more
    * batches than it could list, so that this target is only an intermediate step.
    */
-  statement: StateStatement | undefined
+  statement: (StateStatement & { signature: Uint8Array }) | undefined
 }
 
 /**
@@ -75,10 +78,11 @@ const TARGET_MS = 30_000
  */
 const MIN_RETRY_MS = 500
 const MAX_RETRY_MS = 8_000
-/**
- * Verification fails after this long without progress, provided that enough signers are reachable.
- */
-const STALL_MS = 180_000
+/** How often the node checks whether the trial has executed up to a target, in milliseconds. */
+const POLL_MS = 10
+/** The memory for batches that are held back, and what a transaction adds to its own size. */
+const MAX_HELD_BYTES = 64 * 1024 * 1024
+const TRANSACTION_OVERHEAD_BYTES = 512
 
 export class SnapshotVerification {
   readonly #options: SnapshotVerificationOptions
@@ -96,24 +100,17 @@ export class SnapshotVerification {
   #heldKeys = new Set<string>()
   /** Batches that were applied since the snapshot. */
   readonly #applied = new Set<Id>()
-  /** The heights in the snapshot, and the heights of the keys that have changed since. */
-  readonly #snapshotHeights: CapturedHeights
-  readonly #heights = new Map<string, number>()
-  /** The encoded history entries of the batches applied since the snapshot. */
-  readonly entries: Uint8Array[] = []
+  #heldBytes = 0
   #target: Target | undefined
   #retryMs = MIN_RETRY_MS
   #isFinished = false
 
   constructor(options: SnapshotVerificationOptions) {
-    const { logs } = options.learner.journal
     this.#options = options
-    this.#snapshotHeights = logs.captureHeights()
     this.#verdictsBySigner.confirmed.add(options.provider)
   }
 
   start(): void {
-    this.#watchForStall()
     this.#decide()
     this.advance()
   }
@@ -135,7 +132,7 @@ export class SnapshotVerification {
   /** Stops the verification without a result. */
   stop(): void {
     this.#isFinished = true
-    for (const name of ['trial', 'target', 'again']) this.#options.ctx.timers.clear(name)
+    for (const name of ['target', 'again']) this.#options.ctx.timers.clear(name)
   }
 
   /**
@@ -144,9 +141,31 @@ export class SnapshotVerification {
    */
   onBatchOrdered(executed: ExecutedBatch): void {
     if (this.#isFinished) return
-    if (this.#target?.missing.has(executed.batch.id)) this.#tryApply(executed)
+    const endsEpoch = isReconfiguration(executed.batch.keys)
+    if (!endsEpoch && this.#target?.missing.has(executed.batch.id)) this.#tryApply(executed)
     else this.#hold(executed)
+    // Statements of an epoch that has ended are useless, so nothing is held back for them.
+    if (endsEpoch || this.#heldBytes > MAX_HELD_BYTES) this.#applyAllHeld()
     this.advance()
+  }
+
+  #applyAllHeld(): void {
+    this.#finishTarget(() => {})
+    if (!this.#isFinished) for (const executed of this.#takeHeld()) this.#apply(executed)
+    this.#retryMs = MIN_RETRY_MS
+  }
+
+  #takeHeld(): ExecutedBatch[] {
+    const held = [...this.#held.values()]
+    this.#held.clear()
+    this.#heldKeys = new Set()
+    this.#heldBytes = 0
+    return held
+  }
+
+  /** Whether so many signers are reachable that they could confirm the snapshot. */
+  get hasEnoughSigners(): boolean {
+    return new Set([...this.#options.signers(), ...this.confirmed]).size >= this.#options.needed
   }
 
   disconnected(signer: number): void {
@@ -156,13 +175,7 @@ export class SnapshotVerification {
 
   /** Handles a signer's signed statement of its state digests. */
   onState(from: number, message: MessageOf<'state'>): void {
-    const { ctx, linkKeyOf } = this.#options
     if (this.#isFinished || !this.#requestedAt.delete(from)) return
-    const { manifest, crypto } = ctx
-    if (!crypto.ed25519.verify(linkKeyOf(from), stateDigest(manifest, message), message.signature)) {
-      this.#verdictsBySigner.unsound.add(from)
-      return ctx.suspect(from, 'a statement of its state that it did not sign')
-    }
     this.#responses.set(from, message)
     this.advance()
   }
@@ -178,42 +191,24 @@ export class SnapshotVerification {
     if (this.#isFinished || this.#target || timers.has('again')) return
     this.#requestStates()
     timers.set('again', now + this.#retryMs, () => {
-      if (this.#options.learner.beyondReach !== undefined)
-        return this.#fail('all signers have pruned the batches after it')
+      if (this.#options.trial.learner.beyondReach !== undefined) return this.#options.outdated()
       this.#retryMs = Math.min(2 * this.#retryMs, MAX_RETRY_MS)
       this.advance()
     })
   }
 
-  #watchForStall(): void {
-    const { ctx, needed, signers } = this.#options
-    const [executed, verdicts] = [this.executed, this.#verdicts]
-    ctx.timers.set('trial', ctx.now + STALL_MS, () => {
-      const askable = [...signers()].filter((signer) => !this.#verdictsBySigner.confirmed.has(signer)).length
-      const isStalled = this.executed === executed && this.#verdicts === verdicts
-      if (isStalled && this.#verdictsBySigner.confirmed.size + askable >= needed)
-        this.#fail('too few signers confirm it')
-      else this.#watchForStall()
-    })
-  }
-
-  get #verdicts(): number {
-    return this.#verdictsBySigner.confirmed.size + this.#verdictsBySigner.contradicted.size
-  }
-
   #isApplied(batchId: Id): boolean {
-    return this.#applied.has(batchId) || this.#options.learner.journal.prunedBatchOf(batchId) !== undefined
+    return this.#applied.has(batchId) || this.#options.trial.learner.journal.prunedBatchOf(batchId) !== undefined
   }
 
   #requestStates(): void {
-    const { ctx, signers, usesRetainedHistory } = this.#options
-    const type = usesRetainedHistory ? 'lasting-state-request' : 'state-request'
+    const { ctx, signers } = this.#options
     const { confirmed, contradicted, unsound } = this.#verdictsBySigner
     for (const signer of signers()) {
       if (confirmed.has(signer) || contradicted.has(signer) || unsound.has(signer)) continue
       if (ctx.now - (this.#requestedAt.get(signer) ?? Number.NEGATIVE_INFINITY) < RESPONSE_TIMEOUT_MS) continue
       this.#requestedAt.set(signer, ctx.now)
-      ctx.send(signer, { type, from: Math.max(0, this.executed - LOOKBACK_BATCHES) })
+      ctx.send(signer, { type: 'lasting-state-request', from: Math.max(0, this.executed - LOOKBACK_BATCHES) })
     }
   }
 
@@ -226,6 +221,8 @@ export class SnapshotVerification {
     const responses = [...this.#responses].sort(([, a], [, b]) => a.executed - b.executed)
     for (const [signer, { from, ids, ...statement }] of responses) {
       this.#responses.delete(signer)
+      // The list starts later than requested if the signer is in a later epoch.
+      if (from > this.executed) continue
       const missing = new Set(ids.filter((batchId) => !this.#isApplied(batchId)))
       // If the counts add up, the signer has executed every batch that this node has applied.
       if (this.executed + missing.size === statement.executed) return { signer, missing, statement }
@@ -242,10 +239,7 @@ export class SnapshotVerification {
       this.#target = undefined
       this.advance()
     })
-    const held = [...this.#held.values()]
-    this.#held.clear()
-    this.#heldKeys = new Set()
-    for (const executed of held) {
+    for (const executed of this.#takeHeld()) {
       if (this.#target?.missing.has(executed.batch.id)) this.#tryApply(executed)
       else this.#hold(executed)
     }
@@ -253,47 +247,51 @@ export class SnapshotVerification {
   }
 
   #hold(executed: ExecutedBatch): void {
-    const { id, keys } = executed.batch
+    const { id, keys, bytes, txIds } = executed.batch
+    this.#heldBytes += bytes.length + TRANSACTION_OVERHEAD_BYTES * txIds.length
     this.#held.set(id, executed)
     for (const key of keys) this.#heldKeys.add(key)
   }
 
   #tryApply(executed: ExecutedBatch): void {
-    const { batch, heights } = executed
+    const { batch } = executed
     if (batch.keys.some((key) => this.#heldKeys.has(key))) {
       // The signer skipped an earlier batch on one of these keys, which an honest signer never
       // does.
       this.#hold(executed)
       return this.#finishTarget((signer) => this.#verdictsBySigner.contradicted.add(signer))
     }
-    for (const entry of this.#options.trialMachine.execute(executed, this.#options.usesRetainedHistory)) {
-      this.#options.digest.add(entry)
-      this.entries.push(entry)
-    }
-    this.#applied.add(batch.id)
-    for (const [key, height] of heights) this.#heights.set(key, height)
+    this.#apply(executed)
     this.#target?.missing.delete(batch.id)
     this.#compareAtTarget()
   }
 
-  /** Compares the state digests once the node has reached the target signer's point. */
-  #compareAtTarget(): void {
-    if (!this.#target || this.#target.missing.size > 0) return
-    const { statement } = this.#target
-    this.#retryMs = MIN_RETRY_MS
-    this.#finishTarget((signer) => {
-      if (statement) this.#verdictsBySigner[this.#matchesState(statement) ? 'confirmed' : 'contradicted'].add(signer)
-    })
+  #apply(executed: ExecutedBatch): void {
+    this.#options.trial.execute(executed)
+    this.#applied.add(executed.batch.id)
   }
 
-  #matchesState({ orderDigest, machineDigest, pastDigest: historyDigest }: StateStatement): boolean {
-    const { learner, trialMachine, digest } = this.#options
-    return (
-      learner.journal.logs.orderDigestAt((key) => this.#heights.get(key) ?? this.#snapshotHeights.heightOf(key)) ===
-        orderDigest &&
-      trialMachine.machineDigest() === machineDigest &&
-      digest.digest() === historyDigest
-    )
+  /** Compares the state digests once the trial has reached the target signer's point. */
+  #compareAtTarget(): void {
+    if (!this.#target || this.#target.missing.size > 0) return
+    const { ctx, trial, linkKeyOf } = this.#options
+    const { signer, statement } = this.#target
+    const { journal } = trial.learner
+    const { confirmed, contradicted, unsound } = this.#verdictsBySigner
+    this.#retryMs = MIN_RETRY_MS
+    if (!statement || this.executed < journal.epochStartPosition) return this.#finishTarget(() => {})
+    // The signature covers the epoch, which only the point of the statement reveals.
+    const signed = stateDigest(journal.manifest, statement)
+    if (!ctx.crypto.ed25519.verify(linkKeyOf(signer), signed, statement.signature)) {
+      ctx.suspect(signer, 'a statement of its state that it did not sign')
+      return this.#finishTarget(() => unsound.add(signer))
+    }
+    const own = trial.digests()
+    if (own) return this.#finishTarget(() => (isSameState(own, statement) ? confirmed : contradicted).add(signer))
+    ctx.timers.set('target', ctx.now + POLL_MS, () => {
+      this.#compareAtTarget()
+      this.advance()
+    })
   }
 
   #finishTarget(verdict: (signer: number) => void): void {
@@ -324,4 +322,8 @@ export class SnapshotVerification {
     this.stop()
     this.#options.failed(reason)
   }
+}
+
+function isSameState(own: StateStatement, other: StateStatement): boolean {
+  return (['orderDigest', 'machineDigest', 'pastDigest'] as const).every((digest) => own[digest] === other[digest])
 }

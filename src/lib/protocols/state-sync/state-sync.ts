@@ -1,56 +1,63 @@
 /**
- * State sync (protocol/peers.md): a peer, or a signer that lost its store, starts from a snapshot
- * instead of the first batch. The node requests a snapshot from one signer after another, downloads
- * it in parts, checks its digests, and executes later batches on it until more signers than can be
- * Byzantine confirm the resulting state. Nothing is written to disk before that.
- *
- * This file chooses the providing signer and drives the phases.
- * `chain-verification.ts` verifies the earlier epochs, `snapshot-parser.ts` parses
- * the parts, and `snapshot-verification.ts` verifies the state.
+ * State sync (protocol/peers.md): a node starts from a snapshot instead of the first batch.
+ * The signers take turns as its source. The node downloads the source's snapshot, loads it into a
+ * trial, and executes later batches on that until more signers than can be Byzantine confirm the
+ * resulting state. This file chooses the source and drives these phases.
  */
-import { equalBytes, type Id, shorten, toHex } from '../../base/bytes.js'
-import { rejectValue } from '../../base/codec.js'
+import { shorten, toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import type { Effect, Event, Steppable } from '../../core/events-and-effects.js'
-import { decodeSummaries, toRestorableSummaries } from '../../core/journal/execution-history-entries.js'
-import type { Journal } from '../../core/journal/journal.js'
-import { encodeSnapshot, snapshotAfterStateSync } from '../../core/journal/snapshot.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { Message, MessageOf } from '../../core/model/message.js'
+import { LIMITS } from '../../core/model/protocol-limits.js'
 import { stateDigest } from '../../core/model/signed-statement-digests.js'
 import { NodeContext } from '../../core/node-context.js'
 import { ReconfigurationChain } from '../following/chain-verification.js'
-import { Learner, type LearnerOptions } from '../following/learner.js'
-import { SnapshotParser } from './snapshot-parser.js'
+import type { LearnerOptions } from '../following/learner.js'
+import type { BlockCache } from './blocks.js'
+import { Download } from './download.js'
+import type { TemporaryFile } from './frames.js'
+import { isCredibleSize, sizeOf } from './offered-sizes.js'
+import type { EntryValidator } from './snapshot-parser.js'
 import { SNAPSHOT_REFUSAL } from './snapshot-refusal.js'
-import { SnapshotVerification } from './snapshot-verification.js'
-import type { VerificationMachine } from './verifying-machine.js'
+import { SnapshotVerification, type Trial } from './snapshot-verification.js'
 
-export interface StateSyncOptions extends LearnerOptions {
-  trialMachine: VerificationMachine
-  /** The signer to try first, so that not all peers download from the same signer. */
-  first?: number
-  /** The manifest that assigns signer indexes to links. Defaults to the genesis manifest. */
-  links?: Manifest
-  /**
-   * Called when a signer proves a later manifest for which the links must be opened again.
-   */
-  onNewManifest?: (manifest: Manifest, signer: number) => void
+/** A trial that is being opened or is running in the background. */
+export interface TrialHandle {
+  /** Set once the snapshot is loaded and matches the digests that its source signed. */
+  readonly trial: Trial | undefined
+  /** Set if loading or executing has failed. */
+  readonly error: Error | undefined
+  /** Called at most once, when the trial's present state can be trusted. */
+  confirm(signers: readonly number[]): void
+  /** Called instead of `confirm`. */
+  discard(): void
 }
 
-type Phase =
-  | { type: 'choosing' }
-  | { type: 'asking'; signer: number; chain: ReconfigurationChain }
-  | {
-      type: 'fetching'
-      signer: number
-      chain: ReconfigurationChain
-      offer: MessageOf<'snapshot'>
-      snapshot: Id
-      body: SnapshotParser
-    }
-  | { type: 'rehearsing'; signer: number; learner: Learner; trial: SnapshotVerification }
-  | { type: 'over' }
+export interface StateSyncOptions extends Pick<LearnerOptions, 'manifest' | 'crypto' | 'confirm'> {
+  /** The signer to try first, so that not all nodes download from the same signer. */
+  first: number
+  /** The manifest that assigns signer indexes to links. */
+  links: Manifest
+  /** Called when a signer proves a later manifest for which the links must be opened again. */
+  onNewManifest: (manifest: Manifest, signer: number) => void
+  /** Given if the state machine of `links` is keyed. */
+  validateEntry?: EntryValidator | undefined
+  cache: BlockCache
+  newFile: () => TemporaryFile
+  openTrial: (download: Download, chain: ReconfigurationChain) => TrialHandle
+}
+
+/** One signer's turn as the source. The optional fields are set one after another. */
+interface Turn {
+  signer: number
+  startedAt: number
+  chain?: ReconfigurationChain
+  offer?: MessageOf<'snapshot'>
+  download?: Download
+  handle?: TrialHandle
+  verification?: SnapshotVerification
+}
 
 /**
  * The progress of state sync. The node chooses a signer, requests a snapshot (`asking`), downloads
@@ -73,13 +80,21 @@ export interface StateSyncProgress {
 
 /** How long the node waits for links to come up before it chooses a signer, in milliseconds. */
 const CONNECT_WAIT_MS = 500
-/**
- * Timeouts in milliseconds for a signer to make a snapshot, to send one part, and to send all
- * parts.
- */
+/** Timeouts for a source to make its offer, to send one part, and to restore its link. */
 const OFFER_MS = 90_000
 const PART_MS = 30_000
+const RECONNECT_MS = 5_000
+/** Signers of release 0.2.0 ignore a request for blocks, so the node then requests the part. */
+const BLOCKS_MS = 3_000
+/** The timeout for a whole download, and what each of its parts adds to that. */
 const FETCH_MS = 600_000
+const FETCH_MS_PER_PART = 1_000
+/** Verification may take this long, plus a multiple of the time that the turn has taken. */
+const VERIFY_MS = 180_000
+const CATCH_UP_FACTOR = 4
+/** The interval of repeated requests: for the sizes of other offers, and to keep a snapshot. */
+const REPEAT_MS = 2_000
+const POLL_MS = 20
 /** How long the node avoids a signer whose snapshot failed, in milliseconds. */
 const RETRY_SIGNER_MS = 60_000
 /** How long the node avoids a signer that has refused to make a snapshot, in milliseconds. */
@@ -87,310 +102,268 @@ const RETRY_REFUSED_MS = 2_000
 
 export class StateSync implements Steppable {
   readonly #ctx: NodeContext
-  readonly #options: StateSyncOptions
-  /** An empty journal, because the node exposes no state before the snapshot is confirmed. */
-  readonly journal: Journal
-  readonly #linked = new Set<number>()
+  readonly linked = new Set<number>()
+  /** A node without a confirmed state is neither behind nor left behind. */
+  readonly furthest = undefined
+  readonly beyondReach = undefined
   /** For each signer, the time until which the node does not ask it again. */
   readonly #avoidedUntil = new Map<number, number>()
-  #turn: number
-  /**
-   * Whether the node requests only the retained history rather than the whole history. Signers of
-   * older versions ignore that request, so after a timeout the node tries the other form.
-   */
-  #wantsRetainedHistory = true
-  #phase: Phase = { type: 'choosing' }
+  /** The size of the latest offer of each signer. */
+  readonly #sizes = new Map<number, number>()
+  #lastSource: number
+  #turn: Turn | undefined
+  #isOver = false
 
-  constructor(options: StateSyncOptions) {
-    this.#options = options
-    this.#ctx = new NodeContext(options)
-    this.journal = this.#ctx.journal
-    this.#turn = (options.first ?? 0) - 1
+  constructor(private readonly options: StateSyncOptions) {
+    this.#ctx = new NodeContext({ manifest: options.links, crypto: options.crypto })
+    this.#lastSource = options.first - 1
   }
 
   /** How many signers must confirm a snapshot. */
   get needed(): number {
-    return Math.max(this.#ctx.byzantineBound + 1, this.#options.confirm ?? 0)
-  }
-
-  get linked(): ReadonlySet<number> {
-    return this.#linked
+    return Math.max(this.#ctx.byzantineBound + 1, this.options.confirm ?? 0)
   }
 
   get distrusted(): ReadonlySet<number> {
-    return this.#learner?.distrusted ?? new Set()
+    return this.#turn?.handle?.trial?.learner.distrusted ?? new Set()
   }
 
   get reportedCounts(): ReadonlyMap<number, number> {
-    return this.#learner?.reportedCounts ?? new Map()
-  }
-
-  /** Always undefined, because none of the node's state is confirmed yet. */
-  get furthest(): undefined {
-    return undefined
-  }
-
-  /** Always undefined, because the node can try a newer snapshot if batches are pruned. */
-  get beyondReach(): undefined {
-    return undefined
+    return this.#turn?.handle?.trial?.learner.reportedCounts ?? new Map()
   }
 
   get progress(): StateSyncProgress {
-    const phase = this.#phase
-    const body = phase.type === 'fetching' ? phase.body : undefined
+    const { signer = null, download, handle, verification } = this.#turn ?? {}
+    const phase = handle ? 'rehearsing' : download ? 'fetching' : signer === null ? 'choosing' : 'asking'
     return {
-      phase: phase.type,
-      signer: 'signer' in phase ? phase.signer : null,
-      bytes: body?.at ?? 0,
-      ofBytes: body?.bytes ?? 0,
-      confirmed: phase.type === 'rehearsing' ? phase.trial.confirmed.length : 0,
+      phase: this.#isOver ? 'over' : phase,
+      signer,
+      bytes: download?.parser.at ?? 0,
+      ofBytes: download?.parser.bytes ?? 0,
+      confirmed: verification?.confirmed.length ?? 0,
       needed: this.needed,
     }
   }
 
   get wakeAt(): number | undefined {
-    if (this.#phase.type === 'over') return undefined
-    const wakes = [this.#ctx.timers.next, this.#learner?.wakeAt].filter((at) => at !== undefined)
-    return wakes.length > 0 ? Math.min(...wakes) : undefined
-  }
-
-  get #hasRetention(): boolean {
-    const { manifest, links = manifest } = this.#options
-    return links.retentionSeconds !== undefined
-  }
-
-  get #learner(): Learner | undefined {
-    return this.#phase.type === 'rehearsing' ? this.#phase.learner : undefined
+    const wakes = [this.#ctx.timers.next, this.#turn?.handle?.trial?.learner.wakeAt].filter((at) => at !== undefined)
+    return wakes.length > 0 && !this.#isOver ? Math.min(...wakes) : undefined
   }
 
   step(event: Event): Effect[] {
-    if (this.#phase.type === 'over') return []
+    if (this.#isOver) return []
     this.#ctx.now = Math.max(this.#ctx.now, event.now)
-    this.#ctx.timers.run(this.#ctx.now)
     if (event.type === 'start') this.#wait('choose', CONNECT_WAIT_MS, () => {})
-    if (event.type === 'connected') this.#linked.add(event.signer)
-    if (event.type === 'disconnected') this.#linked.delete(event.signer)
-    const learner = this.#learner
-    if (event.type === 'message') this.#receive(event.from, event.message)
-    // A learner that was created in this step has already been told about all links.
-    if (learner && learner === this.#learner) this.#follow(learner, event)
-    if (event.type === 'disconnected') this.#onDisconnected(event.signer)
-    if (this.#phase.type === 'choosing' && !this.#ctx.timers.has('choose')) this.#choose()
+    if (event.type === 'connected') this.linked.add(event.signer)
+    if (event.type === 'disconnected') this.linked.delete(event.signer)
+    try {
+      if (this.#turn) this.#handle(this.#turn, event)
+      this.#ctx.timers.run(this.#ctx.now)
+    } catch (error) {
+      this.#onError(error as Error)
+    }
+    if (!this.#turn && !this.#isOver && !this.#ctx.timers.has('choose')) this.#choose()
     return this.#ctx.takeEffects()
   }
 
-  #receive(from: number, message: Message): void {
-    const phase = this.#phase
-    switch (message.type) {
-      case 'changes':
-        return phase.type === 'asking' && phase.signer === from ? this.#onReconfigurations(phase, message) : undefined
-      case 'snapshot':
-        return phase.type === 'asking' && phase.signer === from ? this.#onSnapshot(phase, message) : undefined
-      case 'part':
-        if (phase.type === 'asking' && phase.signer === from && message.snapshot === SNAPSHOT_REFUSAL.snapshot)
-          return this.#onRefusal(from)
-        return phase.type === 'fetching' && phase.signer === from && message.snapshot === phase.snapshot
-          ? this.#onPart(phase, message)
-          : undefined
-      case 'state':
-        return phase.type === 'rehearsing' ? phase.trial.onState(from, message) : undefined
-      default:
-        return undefined
+  /** Discards a snapshot that is not confirmed. Its blocks stay in the cache. */
+  stop(): void {
+    this.#giveUp()
+    this.#isOver = true
+  }
+
+  #handle(turn: Turn, event: Event): void {
+    if (turn.handle?.error) throw turn.handle.error
+    if (event.type === 'message') this.#receive(turn, event.from, event.message)
+    if (event.type === 'disconnected') turn.verification?.disconnected(event.signer)
+    if (turn.handle) return this.#follow(turn, event)
+    if ((event.type !== 'connected' && event.type !== 'disconnected') || event.signer !== turn.signer) return
+    // Every signer closes its links at the end of an epoch, so a lost link is routine.
+    if (event.type === 'disconnected') this.#wait('part', RECONNECT_MS, () => this.#giveUp(0))
+    else if (turn.download) this.#fetch(turn, turn.download)
+    else this.#ask(turn)
+  }
+
+  #receive(turn: Turn, from: number, message: Message): void {
+    const { signer, chain, download, handle } = turn
+    if (message.type === 'state') return turn.verification?.onState(from, message)
+    if (message.type === 'snapshot') {
+      this.#sizes.set(from, sizeOf(message))
+      if (from === signer && chain && !download) turn.offer = message
+      return this.#considerOffer(turn)
     }
+    if (from !== signer || handle) return
+    if (message.type === 'changes' && !chain) return this.#onReconfigurations(turn, message)
+    if (message.type !== 'part' && message.type !== 'blocks') return
+    if (message.snapshot !== (download ?? SNAPSHOT_REFUSAL).snapshot) return
+    if (!download || (message.type === 'part' && message.bytes.length === 0)) return this.#giveUp(RETRY_REFUSED_MS)
+    if (download.receive(message)) this.#fetch(turn, download)
   }
 
   #choose(): void {
-    const candidates = [...this.#linked].filter(
-      (signer) => this.#ctx.now >= (this.#avoidedUntil.get(signer) ?? Number.NEGATIVE_INFINITY),
-    )
+    const { now } = this.#ctx
+    const candidates = [...this.linked].filter((signer) => now >= (this.#avoidedUntil.get(signer) ?? now))
     candidates.sort((a, b) => a - b)
-    const signer = candidates.find((candidate) => candidate > this.#turn) ?? candidates[0]
+    const signer = candidates.find((candidate) => candidate > this.#lastSource) ?? candidates[0]
     if (signer === undefined) return this.#wait('choose', CONNECT_WAIT_MS, () => {})
-    this.#turn = signer
-    this.#phase = { type: 'asking', signer, chain: new ReconfigurationChain(this.#options.manifest) }
-    this.#ctx.send(signer, { type: 'changes-request' })
-    this.#ctx.send(signer, { type: this.#wantsRetainedHistory ? 'lasting-snapshot-request' : 'snapshot-request' })
-    this.#wait('offer', OFFER_MS, () => {
-      // All signers of a cluster with a retention period offer the retained history, and no other.
-      if (!this.#hasRetention) this.#wantsRetainedHistory = !this.#wantsRetainedHistory
-      this.#giveUp(signer)
-    })
+    this.#lastSource = signer
+    this.#wait('phase', OFFER_MS, () => this.#giveUp())
+    this.#ask({ signer, startedAt: now })
   }
 
-  #onRefusal(signer: number): void {
-    // Every release that refuses also knows the retained history.
-    this.#wantsRetainedHistory = true
-    this.#giveUp(signer, RETRY_REFUSED_MS)
+  #ask({ signer, startedAt }: Turn): void {
+    this.#turn = { signer, startedAt }
+    for (const name of ['part', 'repeat']) this.#ctx.timers.clear(name)
+    this.#ctx.send(signer, { type: 'changes-request' })
+    this.#ctx.send(signer, { type: 'lasting-snapshot-request' })
   }
 
   #wait(name: string, ms: number, onTimeout: () => void): void {
     this.#ctx.timers.set(name, this.#ctx.now + ms, onTimeout)
   }
 
-  #onReconfigurations({ signer, chain }: Phase & { type: 'asking' }, message: MessageOf<'changes'>): void {
-    const { manifest, links = manifest, onNewManifest } = this.#options
-    this.#rejectIfMalformed(signer, () => {
-      chain.verify(this.#ctx.crypto, message)
-      if (servesLinks(links, chain.manifest)) return
-      // A signer could otherwise keep this node from ever finishing, by reporting two epochs in
-      // turn.
-      if (chain.manifest.epoch <= links.epoch) return this.#giveUp(signer)
-      onNewManifest?.(chain.manifest, signer)
+  #repeat(send: () => void): void {
+    send()
+    this.#wait('repeat', REPEAT_MS, () => this.#repeat(send))
+  }
+
+  #onReconfigurations(turn: Turn, message: MessageOf<'changes'>): void {
+    turn.chain = new ReconfigurationChain(this.options.manifest)
+    turn.chain.verify(this.#ctx.crypto, message)
+    this.#requireLinksOf(turn, turn.chain.manifest)
+  }
+
+  /** Ends the turn unless the links lead to exactly the signers of this manifest. */
+  #requireLinksOf({ signer }: Turn, manifest: Manifest): void {
+    const { links, onNewManifest } = this.options
+    if (servesLinks(links, manifest)) return
+    // A signer could otherwise keep this node from ever finishing, by reporting two epochs in turn.
+    if (manifest.epoch <= links.epoch) return this.#giveUp()
+    this.stop()
+    onNewManifest(manifest, signer)
+  }
+
+  #linkKeyOf(signer: number): Uint8Array {
+    return this.options.links.signers[signer]?.linkKey ?? new Uint8Array()
+  }
+
+  /** Starts the download once the source has made an offer of a credible size. */
+  #considerOffer(turn: Turn): void {
+    const { signer, chain, offer } = turn
+    if (!chain || !offer || turn.download) return
+    if (!this.#ctx.crypto.ed25519.verify(this.#linkKeyOf(signer), stateDigest(chain.manifest, offer), offer.signature))
+      return this.#reject('a snapshot that it did not sign')
+    if (!isCredibleSize(sizeOf(offer), this.#sizes.values(), this.#ctx.byzantineBound)) return this.#requestSizes()
+    this.#ctx.timers.clear('repeat')
+    const { cache, newFile, validateEntry } = this.options
+    turn.download = new Download(chain.manifest, offer, cache, newFile, validateEntry)
+    turn.download.parser.start()
+    this.#wait('phase', FETCH_MS + (FETCH_MS_PER_PART * sizeOf(offer)) / LIMITS.partBytes, () => this.#giveUp())
+    this.#fetch(turn, turn.download)
+  }
+
+  #requestSizes(): void {
+    const unheard = () => [...this.linked].filter((signer) => !this.#sizes.has(signer))
+    if (unheard().length === 0) return this.#giveUp(RETRY_REFUSED_MS)
+    if (this.#ctx.timers.has('repeat')) return
+    this.#repeat(() => {
+      for (const signer of unheard()) this.#ctx.send(signer, { type: 'lasting-snapshot-request' })
     })
   }
 
-  /**
-   * Returns a signer's link key if the signer belongs to this manifest's epoch, and empty bytes
-   * otherwise.
-   */
-  #linkKeyIn({ signers }: Manifest, signer: number): Uint8Array {
-    const { manifest, links = manifest } = this.#options
-    const own = links.signers[signer]?.linkKey ?? new Uint8Array()
-    return signers.some(({ linkKey }) => equalBytes(linkKey, own)) ? own : new Uint8Array()
-  }
-
-  #onSnapshot({ signer, chain }: Phase & { type: 'asking' }, offer: MessageOf<'snapshot'>): void {
-    const { crypto, timers } = this.#ctx
-    const { manifest } = chain
-    timers.clear('offer')
-    const digest = stateDigest(manifest, offer)
-    if (!crypto.ed25519.verify(this.#linkKeyIn(manifest, signer), digest, offer.signature))
-      return this.#reject(signer, 'a snapshot that it did not sign')
-    this.#rejectIfMalformed(signer, () => {
-      const phase = {
-        type: 'fetching' as const,
-        signer,
-        chain,
-        offer,
-        snapshot: toHex(digest),
-        body: new SnapshotParser(manifest.clusterId, offer),
-      }
-      this.#phase = phase
-      this.#wait('fetch', FETCH_MS, () => this.#giveUp(signer))
-      this.#fetch(phase)
+  #fetch(turn: Turn, download: Download): void {
+    if (download.parser.isComplete) return this.#load(turn, download)
+    this.#ctx.send(turn.signer, download.request)
+    if (!download.usesBlocks) return this.#wait('part', PART_MS, () => this.#giveUp())
+    this.#wait('part', BLOCKS_MS, () => {
+      download.usesBlocks = false
+      this.#fetch(turn, download)
     })
   }
 
-  #fetch(phase: Phase & { type: 'fetching' }): void {
-    const { signer, snapshot, body } = phase
-    if (body.isComplete) return this.#startVerification(phase)
-    this.#ctx.send(signer, { type: 'part-request', snapshot, at: body.at })
-    this.#wait('part', PART_MS, () => this.#giveUp(signer))
-  }
-
-  #onPart(phase: Phase & { type: 'fetching' }, { at, bytes }: MessageOf<'part'>): void {
-    const { signer, body } = phase
-    if (at !== body.at) return
-    // An empty part: the signer has deleted the snapshot.
-    if (bytes.length === 0) return this.#giveUp(signer)
-    this.#rejectIfMalformed(signer, () => {
-      body.addPart(bytes)
-      this.#fetch(phase)
-    })
-  }
-
-  /** Checks the digests of a completely downloaded snapshot, then starts its verification. */
-  #startVerification({ signer, chain, offer, body }: Phase & { type: 'fetching' }): void {
+  #load(turn: Turn, download: Download): void {
     this.#stopWaiting()
-    const { executed } = offer
-    const { trialMachine } = this.#options
-    if (body.digest.digest() !== offer.pastDigest) rejectValue('snapshot', 'its history does not match its digest')
-    const learner = new Learner(this.#options)
-    const summaries = [...decodeSummaries(body.encoded)]
-    const begun = snapshotAfterStateSync({ records: 0, executed, changes: chain.matchWithHistory(summaries) })
-    learner.restoreSnapshot(toRestorableSummaries(summaries), encodeSnapshot(chain.manifest.clusterId, begun))
-    if (learner.journal.logs.orderDigest !== offer.orderDigest)
-      rejectValue('snapshot', 'its order does not match its digest')
-    loadSnapshot(trialMachine, body, learner)
-    if (trialMachine.machineDigest() !== offer.machineDigest)
-      rejectValue('snapshot', 'its state does not match its digest')
-    // Use the learner's journal, so that the fault bounds are those of the snapshot's epoch.
-    this.#ctx.journal = learner.journal
-    const linkKeyOf = (other: number) => this.#linkKeyIn(chain.manifest, other)
-    const trial = new SnapshotVerification({
-      ctx: this.#ctx,
-      learner,
-      trialMachine,
-      digest: body.digest,
-      usesRetainedHistory: this.#wantsRetainedHistory,
-      executed,
-      provider: signer,
-      needed: this.needed,
-      linkKeyOf,
-      signers: () => [...this.#linked].filter((other) => !learner.distrusted.has(other) && linkKeyOf(other).length > 0),
-      confirmed: (confirmedBy) => {
-        this.#phase = { type: 'over' }
-        this.#ctx.effect({
-          type: 'begin',
-          executed: trial.executed,
-          past: [...body.encoded, ...trial.entries],
-          changes: learner.journal.epochs.reconfigurations,
-          confirmedBy,
-        })
+    this.options.cache.clear()
+    // The source prunes no batch after a snapshot that is in use.
+    this.#repeat(() => this.#ctx.send(turn.signer, download.request))
+    const handle = this.options.openTrial(download, turn.chain as ReconfigurationChain)
+    turn.handle = handle
+    const poll = (): void => {
+      if (handle.trial) this.#verify(turn, handle.trial, download.offer.executed)
+      else this.#wait('phase', POLL_MS, poll)
+    }
+    poll()
+  }
+
+  #verify(turn: Turn, trial: Trial, executed: number): void {
+    const { now } = this.#ctx
+    const verification = new SnapshotVerification({
+      ...{ ctx: this.#ctx, trial, executed, provider: turn.signer, needed: this.needed },
+      linkKeyOf: (signer) => this.#linkKeyOf(signer),
+      signers: () => [...this.linked].filter((signer) => !trial.learner.distrusted.has(signer)),
+      confirmed: (signers) => {
+        this.#stopWaiting()
+        this.#turn = undefined
+        this.#isOver = true
+        turn.handle?.confirm(signers)
       },
-      failed: (reason) => this.#reject(signer, `a snapshot that could not be verified: ${reason}`),
+      failed: (reason) => this.#reject(`a snapshot that could not be verified: ${reason}`),
+      outdated: () => this.#giveUp(RETRY_REFUSED_MS),
     })
-    this.#phase = { type: 'rehearsing', signer, learner, trial }
-    this.#follow(learner, { type: 'start', now: this.#ctx.now })
-    for (const other of this.#linked) this.#follow(learner, { type: 'connected', now: this.#ctx.now, signer: other })
-    trial.start()
+    turn.verification = verification
+    const expire = (): void => (verification.hasEnoughSigners ? this.#giveUp() : this.#wait('phase', VERIFY_MS, expire))
+    this.#wait('phase', VERIFY_MS + CATCH_UP_FACTOR * (now - turn.startedAt), expire)
+    this.#startLearner(turn)
+    verification.start()
   }
 
-  /**
-   * Passes an event to the learner that follows the signers during verification. Batches that it
-   * orders go to the verification; its records are dropped.
-   */
-  #follow(learner: Learner, event: Event): void {
-    for (const effect of learner.step(event)) {
-      const phase = this.#phase
-      if (phase.type !== 'rehearsing' || phase.learner !== learner) return
-      if (effect.type === 'execute') phase.trial.onBatchOrdered(effect.executed)
-      else if (effect.type !== 'persist') this.#ctx.effect(effect)
-      else if (effect.record.type === 'forget')
-        this.#reject(phase.signer, 'a snapshot that could not be verified: the batches after it were rolled back')
+  #startLearner(turn: Turn): void {
+    const { now } = this.#ctx
+    this.#follow(turn, { type: 'start', now })
+    for (const signer of this.linked) this.#follow(turn, { type: 'connected', now, signer })
+  }
+
+  /** Passes an event to the trial's learner, and the batches that it orders to the verification. */
+  #follow(turn: Turn, event: Event): void {
+    const trial = turn.handle?.trial
+    if (this.#turn !== turn || !trial || !turn.verification) return
+    const effects = trial.step(event)
+    if (effects.some(({ type }) => type === 'next-epoch')) this.#requireLinksOf(turn, trial.learner.journal.manifest)
+    for (const effect of effects) {
+      if (this.#turn !== turn) return
+      if (effect.type === 'execute') turn.verification.onBatchOrdered(effect.executed)
+      else if (effect.type === 'next-epoch') this.#startLearner(turn)
+      else this.#ctx.effect(effect)
     }
   }
 
-  #onDisconnected(signer: number): void {
-    const phase = this.#phase
-    if (phase.type === 'rehearsing') phase.trial.disconnected(signer)
-    else if ('signer' in phase && phase.signer === signer) {
-      this.#giveUp(signer)
-      // Every signer closes its links at the end of an epoch, which under retention is routine.
-      if (this.#hasRetention) this.#avoidedUntil.delete(signer)
-    }
+  /** A false snapshot can break any assumption of the code that runs it, which ends a turn. */
+  #onError(error: Error): void {
+    const code = error instanceof MusigError ? error.code : undefined
+    if (!this.#turn || code === 'STORE_FAILED' || (!this.#turn.handle && code !== 'BAD_ENCODING')) throw error
+    this.#reject(`an invalid snapshot (${shorten(error.message, 200)})`)
   }
 
-  /**
-   * Processes data from a signer. If the data is malformed, suspects the signer and tries the next
-   * one.
-   */
-  #rejectIfMalformed(signer: number, what: () => void): void {
-    try {
-      what()
-    } catch (error) {
-      if (!(error instanceof MusigError) || error.code !== 'BAD_ENCODING') throw error
-      this.#reject(signer, `an invalid snapshot (${error.message})`)
-    }
+  #reject(reason: string): void {
+    if (this.#turn) this.#ctx.suspect(this.#turn.signer, reason)
+    this.#giveUp(RETRY_SIGNER_MS, false)
   }
 
-  #reject(signer: number, reason: string): void {
-    this.#ctx.suspect(signer, reason)
-    this.#giveUp(signer)
-  }
-
-  /** Abandons the current snapshot and tries the next signer. */
-  #giveUp(signer: number, avoidMs = RETRY_SIGNER_MS): void {
+  /** Ends the current turn, so that the next signer becomes the source. */
+  #giveUp(avoidMs = RETRY_SIGNER_MS, keepsBlocks = true): void {
+    if (!this.#turn) return
+    const { signer, download, handle, verification } = this.#turn
+    this.#turn = undefined
     this.#stopWaiting()
-    if (this.#phase.type === 'rehearsing') this.#phase.trial.stop()
+    verification?.stop()
+    handle?.discard()
+    download?.history.close()
+    download?.close(keepsBlocks)
     this.#avoidedUntil.set(signer, this.#ctx.now + avoidMs)
-    this.#ctx.journal = this.journal
-    this.#phase = { type: 'choosing' }
-    this.#choose()
   }
 
   #stopWaiting(): void {
-    for (const name of ['choose', 'offer', 'part', 'fetch']) this.#ctx.timers.clear(name)
+    for (const name of ['phase', 'part', 'repeat']) this.#ctx.timers.clear(name)
   }
 }
 
@@ -405,19 +378,4 @@ function servesLinks(links: Manifest, current: Manifest): boolean {
   const keysOf = ({ signers }: Manifest) =>
     signers.map(({ publicKey, linkKey }) => toHex(publicKey) + toHex(linkKey)).join()
   return keysOf(links) === keysOf(current)
-}
-
-/**
- * Loads a snapshot into the verification's state machine. Any error of the state machine becomes
- * `BAD_ENCODING`.
- */
-function loadSnapshot(trialMachine: VerificationMachine, body: SnapshotParser, { journal: { logs } }: Learner): void {
-  try {
-    trialMachine.restore(body.encoded, body.takeMachine(), logs)
-  } catch (error) {
-    rejectValue(
-      'snapshot',
-      `the state machine cannot read it: ${shorten(error instanceof Error ? error.message : String(error), 100)}`,
-    )
-  }
 }

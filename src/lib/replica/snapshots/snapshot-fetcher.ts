@@ -7,13 +7,19 @@ import type { MusigError } from '../../base/errors.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
 import type { SnapshotFacts } from '../../core/state-loss/return-by-state-sync.js'
-import { loadMachine } from '../../execution/state-machine-loader.js'
-import type { StateSync, StateSyncProgress } from '../../protocols/state-sync/state-sync.js'
+import { isKeyedMachine } from '../../machines/state-machine-versions.js'
+import { validateStoredEntry } from '../../machines/stored-values.js'
+import { BlockCache } from '../../protocols/state-sync/blocks.js'
+import { StateSync, type StateSyncProgress } from '../../protocols/state-sync/state-sync.js'
+import { AppendOnlyFile } from '../../storage/append-only-file.js'
+import { DISK_ADVICE, storeError } from '../../storage/store-errors.js'
 import type { CancelTimer } from '../../system/clock.js'
-import { awaitVersionFile, hasVersionFile, requireVersionFile } from '../application.js'
+import { limitHeapGrowth } from '../../system/heap-growth.js'
+import { awaitVersionFile, hasVersionFile } from '../application.js'
 import { Driver, type DriverObserver } from '../driver.js'
 import type { Links, ReplicaOptions, RoleSettings } from '../options.js'
-import { type SnapshotBaseFactory, StateSyncRunner } from './state-sync-runner.js'
+import type { TrialResult } from './snapshot-trial.js'
+import { TrialHost } from './trial-host.js'
 
 export interface SnapshotFetcherOptions
   extends Pick<ReplicaOptions, 'config' | 'clock' | 'network' | 'crypto' | 'log' | 'failed'>,
@@ -27,13 +33,11 @@ export interface SnapshotFetcherOptions
 }
 
 /** A snapshot that enough signers have confirmed. */
-export interface ConfirmedSnapshot extends SnapshotFacts {
-  makeBase: SnapshotBaseFactory
-}
+export type ConfirmedSnapshot = SnapshotFacts & Pick<TrialResult, 'makeBase' | 'release'>
 
 /** The components of one attempt to fetch and verify a snapshot. */
 interface Attempt {
-  beginning: StateSyncRunner
+  protocol: StateSync
   driver: Driver
   transport: Links
 }
@@ -53,6 +57,18 @@ export const INITIAL_PROGRESS: StateSyncProgress = {
   needed: 0,
 }
 
+/** The interval between warnings that no snapshot is confirmed yet. */
+const REMIND_MS = 60_000
+/** From this size of a snapshot on, the data that passes through the heap dominates the memory. */
+const LARGE_BYTES = 64 * 1024 * 1024
+
+const PHASE_MESSAGES = {
+  choosing: 'no reachable signer offers a snapshot',
+  asking: 'requesting a snapshot',
+  fetching: 'downloading a snapshot',
+  rehearsing: 'verifying the snapshot against the state that the signers report',
+} as const
+
 export class SnapshotFetcher {
   /** They observe the steps of every attempt. */
   readonly observers: DriverObserver[] = []
@@ -68,6 +84,9 @@ export class SnapshotFetcher {
   /** Ends the wait for the file on which the next attempt is to verify a snapshot. */
   #cancelFileWait: (() => void) | undefined
   #isStopped = false
+  readonly #cache = new BlockCache()
+  #trial: TrialHost | undefined
+  #logged = { step: '', at: 0 }
 
   constructor(options: SnapshotFetcherOptions) {
     this.#options = options
@@ -76,7 +95,7 @@ export class SnapshotFetcher {
 
   /** The protocol of the current attempt, from which a peer's status is built. */
   get attempt(): StateSync | undefined {
-    return this.#attempt?.beginning.steppable
+    return this.#attempt?.protocol
   }
 
   get #latestManifest(): Manifest {
@@ -85,7 +104,7 @@ export class SnapshotFetcher {
 
   /** The progress of the state sync, or undefined while the node needs no snapshot. */
   get progress(): StateSyncProgress | undefined {
-    return this.#attempt?.beginning.steppable.progress ?? (this.#timer && INITIAL_PROGRESS)
+    return this.#attempt?.protocol.progress ?? (this.#timer && INITIAL_PROGRESS)
   }
 
   /**
@@ -129,29 +148,30 @@ export class SnapshotFetcher {
   }
 
   async #stopAttempt(): Promise<void> {
-    const { driver, transport, beginning } = this.#attempt ?? {}
+    const { driver, transport, protocol } = this.#attempt ?? {}
     this.#attempt = undefined
     this.#cancelFileWait?.()
     await driver?.stop()
     await transport?.stop()
-    beginning?.close()
+    protocol?.stop()
+    await this.#trial?.settled
+    this.#trial = undefined
+    if (this.#isStopped || !this.#timer) this.#cache.clear()
   }
 
   async #startAttempt(): Promise<void> {
     const { config, clock, network, crypto, log, failed, confirmed, publicKey, confirm = 0 } = this.#options
     const { manifest } = config
     const links = this.#latestManifest
-    const machine = await loadMachine(links.machine, await requireVersionFile(config, links.machine), {
-      log,
-      failed: (error) => {
-        log.error({ err: error }, 'the state machine failed on a snapshot; requesting one from another signer')
-        this.#restartAttempt()
-      },
-    })
     await network.refresh()
     const transport = network.temporaryLinks(links)
-    const beginning = new StateSyncRunner({
-      ...{ manifest, links, crypto, confirm, machine, log, failed },
+    const newFile = (): AppendOnlyFile => this.#newFile()
+    // The snapshot's epoch has the signers of `links`, or this attempt would have been restarted.
+    const onConfirmed = ({ rootSigners, ...result }: TrialResult): void =>
+      confirmed({ ...result, hasOwnBatch: rootSigners.has(signerIndexOf(links, publicKey)) })
+    const protocol = new StateSync({
+      ...{ manifest, links, crypto, confirm, newFile, cache: this.#cache },
+      validateEntry: isKeyedMachine(links.machine) ? validateStoredEntry : undefined,
       first: this.#first++ % links.n,
       onNewManifest: (present, signer) => {
         // Retry with the same signer, because other signers may report a different manifest.
@@ -159,27 +179,42 @@ export class SnapshotFetcher {
         this.#reported = present
         this.#restartAttempt()
       },
-      persistSnapshot: async (makeBase, { epoch, rootSigners }) => {
-        // The snapshot's epoch has the signers of `links`, or this attempt would have been
-        // restarted.
-        const hasOwnBatch = rootSigners.has(signerIndexOf(links, publicKey))
-        confirmed({ makeBase, epoch, hasOwnBatch })
+      openTrial: (download, chain) => {
+        const options = { config, crypto, log, failed, confirm, newFile, confirmed: onConfirmed }
+        this.#trial = new TrialHost(download, chain, this.#trial, options)
+        return this.#trial
       },
-      done: () => {},
     })
     const driver = new Driver({
-      steppable: beginning.steppable,
+      steppable: protocol,
       clusterId: manifest.clusterId,
       store: { append: async () => {} },
       transport,
       clock,
       executed: () => {},
-      // The attempt's view of the signer set is outdated when the epoch ends.
-      onEpochEnd: () => this.#restartAttempt(),
       failed,
-      observers: [{ recordStep: (_, effects) => beginning.stepped(effects) }, ...this.observers],
+      observers: [{ recordStep: () => this.#onProgress(protocol.progress) }, ...this.observers],
     })
-    this.#attempt = { beginning, driver, transport }
+    this.#attempt = { protocol, driver, transport }
     await driver.start()
+  }
+
+  #newFile(): AppendOnlyFile {
+    const { config, failed } = this.#options
+    const file = AppendOnlyFile.anonymous(config.store)
+    file.onOverflow = (error) =>
+      failed(storeError(`a snapshot cannot be written to ${config.store}; ${DISK_ADVICE}`, error))
+    return file
+  }
+
+  #onProgress({ phase, ...progress }: StateSyncProgress): void {
+    const { log, clock } = this.#options
+    const step = `${phase} ${progress.signer}`
+    if (phase === 'over') return
+    if (progress.ofBytes > LARGE_BYTES) limitHeapGrowth()
+    if (step !== this.#logged.step) log.info(progress, PHASE_MESSAGES[phase])
+    else if (clock.now() - this.#logged.at < REMIND_MS) return
+    else log.warn(progress, `no snapshot is confirmed yet: ${PHASE_MESSAGES[phase]}`)
+    this.#logged = { step, at: clock.now() }
   }
 }

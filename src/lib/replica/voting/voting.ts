@@ -332,12 +332,6 @@ export class Voting implements Role {
     const { replica } = this
     const { config, crypto, clock, log } = replica.options
     return new SnapshotServer({
-      manifest: {
-        clusterId: config.manifest.clusterId,
-        get epoch() {
-          return replica.journal.manifest.epoch
-        },
-      },
       signer: this,
       isLeftBehind: () => this.needsSnapshot,
       executor: replica.executor,
@@ -347,8 +341,7 @@ export class Voting implements Role {
       warn: (what) => log.warn(what),
       newFile: () => AppendOnlyFile.anonymous(config.store),
       follow: () => replica.checkpoints.followSummaries(),
-      later: (work, ms) => clock.setTimer(ms, work, true),
-      now: () => clock.now(),
+      clock,
     })
   }
 }
