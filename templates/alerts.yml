@@ -115,22 +115,6 @@ groups:
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: a new node must verify a chain of {{ $value | humanize }} reconfigurations"
           description: beyond the limit, no node can join or recover from a snapshot; this count never decreases, so plan to move the application to a new cluster
-      - alert: MusigVersion1Keys
-        expr: musig_limit_used{limit="version-1-keys"} >= musig_limit_warning_threshold{limit="version-1-keys"}
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: a reconfiguration that nodes of an earlier release can follow must list {{ $value | humanize }} keys"
-          description: beyond the limit, no signer can be evicted or admitted; upgrade all signers and peers, which removes the limit
-      - alert: MusigVersion1KeylessBatches
-        expr: musig_limit_used{limit="version-1-keyless-batches"} >= musig_limit_warning_threshold{limit="version-1-keyless-batches"}
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: a reconfiguration that nodes of an earlier release can follow must list {{ $value | humanize }} batches without keys"
-          description: beyond the limit, no signer can be evicted or admitted; upgrade all signers and peers, which removes the limit
       - alert: MusigDiskFillsSoon
         expr: musig_limit_max{limit="disk-space"} - musig_limit_used{limit="disk-space"} and predict_linear(musig_limit_used{limit="disk-space"}[6h], 2 * 86400) > musig_limit_max{limit="disk-space"} and musig_limit_used{limit="disk-space"} offset 1h
         for: 1h

@@ -36,7 +36,6 @@ test('a small signer reports its usage, also after a restart, and has no warning
     ]
     for (const limit of counts) assert.is(await used(limit), DOCUMENTS, limit)
     assert.ok((await used('unbounded-store')) > DOCUMENTS * DOCUMENT_BYTES)
-    assert.is(await used('version-1-keys'), -1, 'no node of an earlier release is linked')
     // The disk of the machine that runs the tests may be full.
     assert.equal(
       warningsOf(await limits(), Date.now()).filter(({ name }) => name !== 'disk-space'),

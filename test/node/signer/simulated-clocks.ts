@@ -62,7 +62,6 @@ export class SimulatedClocks {
     return new ClockExchange({
       manifest: () => this.manifest,
       self: () => self,
-      understands: () => true,
       send: (to, message) => {
         this.sent++
         this.#inFlight.push({ at: this.now + this.delayMs(self, to), from: self, to, message })

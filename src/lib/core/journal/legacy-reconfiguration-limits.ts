@@ -7,10 +7,10 @@ import { LIMITS } from '../model/protocol-limits.js'
 import type { Journal } from './journal.js'
 
 /** The most keys that may have a history. */
-export const MAX_VERSION_1_KEYS = LIMITS.keysPerChange / 2
+const MAX_VERSION_1_KEYS = LIMITS.keysPerChange / 2
 
 /** Returns the most bytes that the heights of all keys may take, with `n` signers. */
-export function maxVersion1KeyBytes(n: number): number {
+function maxVersion1KeyBytes(n: number): number {
   return Math.min(LIMITS.changeViewBytes / 2, Math.floor(LIMITS.keysBeforeChange / n))
 }
 

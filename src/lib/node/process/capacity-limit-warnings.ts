@@ -33,9 +33,6 @@ const SET_RETENTION = 'musig manifest propose --retention 1d, or in a local clus
 const SHORTEN_HISTORY =
   'give the cluster a retention period, or a shorter one; on an archive node, turn pruning on or start again from a snapshot'
 const NEW_CLUSTER = 'this count never decreases, so plan to move the application to a new cluster'
-const UPGRADE =
-  'beyond the limit, no signer can be evicted or admitted; upgrade all signers and peers, which removes the limit'
-
 /** The rule for each limit, by the name under which nodes report it. Names are public. */
 export const LIMIT_RULES = {
   'disk-space': {
@@ -128,19 +125,6 @@ export const LIMIT_RULES = {
     warnAt: fraction(0.8),
     describe: (used) => `a new node must verify a chain of ${used} reconfigurations`,
     advice: `beyond the limit, no node can join or recover from a snapshot; ${NEW_CLUSTER}`,
-  },
-  'version-1-keys': {
-    unit: 'count',
-    warnAt: fraction(0.8),
-    describe: (used) => `a reconfiguration that nodes of an earlier release can follow must list ${used} keys`,
-    advice: UPGRADE,
-  },
-  'version-1-keyless-batches': {
-    unit: 'count',
-    warnAt: fraction(0.8),
-    describe: (used) =>
-      `a reconfiguration that nodes of an earlier release can follow must list ${used} batches without keys`,
-    advice: UPGRADE,
   },
 } satisfies Record<string, LimitRule>
 

@@ -2,28 +2,21 @@
 
 import type { LimitUsage } from '../../contract/status.js'
 import type { Journal } from '../../core/journal/journal.js'
-import { MAX_VERSION_1_KEYS, maxVersion1KeyBytes } from '../../core/journal/legacy-reconfiguration-limits.js'
 import { nextRenewalAt } from '../../core/journal/next-garbage-collection-time.js'
-import { heightBytesOf } from '../../core/model/arrival-view.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { Checkpointer } from '../../replica/checkpoints/checkpointer.js'
 import { diskUsageOf } from '../../storage/store-folder.js'
-import type { LinkTransport } from '../links/transport.js'
 import type { LimitMeasure } from '../process/capacity-limit-monitor.js'
 import { usageOf } from '../process/capacity-limit-warnings.js'
 import { diskSpaceOf, type MeasuredNode, nodeLimitMeasures } from '../process/measure-node-capacity-limits.js'
-import { isLinkedToNodeWithout } from './older-nodes.js'
 
 /** The parts of a running signer whose limits are measured. */
 export interface MeasuredSigner extends MeasuredNode {
   checkpoints: Checkpointer
   /** Returns the time that the protocol uses, in Unix milliseconds. */
   timeMs: () => number
-  transport: () => Pick<LinkTransport, 'connected' | 'capabilitiesOf' | 'listPeers'>
 }
 
-/** The number of keys from which the mean size of a key is estimated. */
-const SAMPLED_KEYS = 64
 /** A garbage-collection epoch is overdue after this part of the retention period, or this time. */
 const OVERDUE_FRACTION = 0.25
 const MIN_OVERDUE_SECONDS = 10
@@ -32,7 +25,7 @@ const CLOCK_SLACK_SECONDS = 10
 
 /** Returns the measures that apply to a signer. */
 export function signerLimitMeasures(signer: MeasuredSigner): LimitMeasure[] {
-  const { folder, journal, checkpoints, transport } = signer
+  const { folder, journal, checkpoints } = signer
   return [
     ...nodeLimitMeasures(signer),
     () => [usageOf('snapshot-size', checkpoints.estimateSnapshotBytes(), LIMITS.snapshotBytes)],
@@ -43,7 +36,6 @@ export function signerLimitMeasures(signer: MeasuredSigner): LimitMeasure[] {
     },
     overdueEpochMeasure(journal),
     () => [timeAhead(journal(), signer.timeMs())],
-    () => (isLinkedToNodeWithout('reconfiguration-v2', transport()) ? version1Limits(journal()) : []),
   ]
 }
 
@@ -68,17 +60,4 @@ function overdueEpochMeasure(journal: () => Journal): LimitMeasure {
 function timeAhead({ epochs, logs, manifest }: Journal, timeMs: number): LimitUsage {
   const aheadMs = Math.max(1000 * epochs.renewedAt, logs.latestTimeMs) - timeMs
   return usageOf('time-ahead', aheadMs / 1000, (manifest.timeBoundMs ?? 0) / 1000 + CLOCK_SLACK_SECONDS)
-}
-
-/** Measures the limits of version 1 reconfigurations (protocol/epochs.md). */
-function version1Limits(journal: Journal): LimitUsage[] {
-  const { store } = journal.logs
-  const samples = Math.min(SAMPLED_KEYS, store.size)
-  const positions = Array.from({ length: samples }, (_, i) => Math.floor((i * store.size) / samples))
-  const meanBytes = samples === 0 ? 1 : heightBytesOf(positions.flatMap((at) => store.keys(at, at + 1))) / samples
-  const maxKeys = Math.min(MAX_VERSION_1_KEYS, maxVersion1KeyBytes(journal.manifest.n) / meanBytes)
-  return [
-    usageOf('version-1-keys', store.size, maxKeys),
-    usageOf('version-1-keyless-batches', journal.keyless().length, LIMITS.keylessBeforeChange),
-  ]
 }

@@ -24,8 +24,6 @@ const DEFAULT_TOLERANCE_MS = 10_000
 export interface ClockExchangeOptions {
   manifest: () => Pick<Manifest, 'n' | 'quorum' | 'timeBoundMs'>
   self: () => number
-  /** Whether a connected signer understands clock messages. */
-  understands: (signer: number) => boolean
   send: (to: number, message: Message) => void
   log: Pick<Logger, 'info' | 'warn'>
   clock: Clock
@@ -33,7 +31,7 @@ export interface ClockExchangeOptions {
 
 export class ClockExchange implements DriverObserver {
   readonly #time: ClusterTime
-  /** The connected signers that understand clock messages, in the order of their next turn. */
+  /** The connected signers, in the order of their next turn. */
   readonly #signers = new Set<number>()
   #cancelCheck: CancelTimer | undefined
   #isSkewLogged = false
@@ -79,7 +77,7 @@ export class ClockExchange implements DriverObserver {
 
   recordStep(event: Event): void {
     if (event.type === 'message') this.#onMessage(event.from, event.message)
-    else if (event.type === 'connected' && this.options.understands(event.signer)) {
+    else if (event.type === 'connected') {
       this.#signers.add(event.signer)
       this.#request(event.signer, false)
     } else if (event.type === 'disconnected') {

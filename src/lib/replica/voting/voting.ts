@@ -66,7 +66,6 @@ export class Voting implements Role {
     this.clusterTime = new ClockExchange({
       manifest: () => this.journal.manifest,
       self: () => this.#signer.self,
-      understands: (signer) => replica.capabilitiesOf(signer)?.includes('cluster-time') === true,
       send: (to, message) => replica.send(to, message),
       clock,
       log,
