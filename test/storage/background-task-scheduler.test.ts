@@ -1,17 +1,19 @@
 /** Background work runs one task at a time, and never delays shutdown. */
+
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { runInBackground } from '../../src/lib/storage/background-task-scheduler.js'
+import { systemClock } from '../../src/lib/system/clock.js'
 
 const never = new AbortController().signal
 
 test('tasks take turns; a task that must stop runs at once without pauses, and the next task does not start earlier', async () => {
   const told: string[] = []
   let end = () => {}
-  const first = runInBackground(never, () => new Promise((resolve) => (end = resolve)))
+  const first = runInBackground(systemClock, never, () => new Promise((resolve) => (end = resolve)))
   const stopping = new AbortController()
-  const second = runInBackground(stopping.signal, async (breath) => assert.is(breath(), undefined))
-  const third = runInBackground(never, async () => void told.push('third'))
+  const second = runInBackground(systemClock, stopping.signal, async (breath) => assert.is(breath(), undefined))
+  const third = runInBackground(systemClock, never, async () => void told.push('third'))
   stopping.abort()
   await second
   await new Promise((resolve) => setImmediate(resolve))
@@ -22,15 +24,15 @@ test('tasks take turns; a task that must stop runs at once without pauses, and t
 })
 
 test('work that fails gives its turn to the next', async () => {
-  const failing = runInBackground(never, () => Promise.reject(new Error('no room')))
-  const next = runInBackground(never, async () => {})
+  const failing = runInBackground(systemClock, never, () => Promise.reject(new Error('no room')))
+  const next = runInBackground(systemClock, never, async () => {})
   assert.match(await failing.then(String, String), /no room/)
   await next
 })
 
 test('between two pauses the work goes on', async () => {
   let pauses = 0
-  await runInBackground(never, async (breath) => {
+  await runInBackground(systemClock, never, async (breath) => {
     for (const end = performance.now() + 100; performance.now() < end; ) {
       const pause = breath()
       if (pause) pauses++

@@ -3,7 +3,7 @@
  * each receipt to waiting clients as soon as it exists, and commits batches strictly in the order
  * of the journal. A batch is first *ordered*, then *started*, and then *committed*.
  */
-import { performance } from 'node:perf_hooks'
+
 import type { Id } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
 import type { Halt } from '../contract/machine-status.js'
@@ -13,6 +13,7 @@ import { isReconfiguration } from '../core/model/dependency-keys.js'
 import { ExecutedWatermark } from '../core/model/executed-batches-watermark.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import type { Batch } from '../core/model/transaction.js'
+import { type CancelTimer, type Clock, systemClock } from '../system/clock.js'
 import { ExecutionBacklog } from './execution-backlog.js'
 import type { MachineRuntime } from './machine-runtime.js'
 import type { PendingTransactions } from './pending-transactions.js'
@@ -54,6 +55,8 @@ interface QueueHost {
 }
 
 export class ExecutionQueue {
+  /** A replica sets its own clock before it adds a batch. */
+  clock: Clock = systemClock
   readonly #started: StartedBatch[] = []
   readonly #backlog = new ExecutionBacklog()
   readonly #load = { transactions: 0, bytes: 0 }
@@ -73,8 +76,8 @@ export class ExecutionQueue {
   #starting: StartedBatch | undefined
   /** Whether a call of `#advance` is running or scheduled. */
   #willAdvance = false
-  /** Runs while the queue yields, or waits to read a batch again. */
-  #timer: NodeJS.Timeout | undefined
+  /** Ends the timer by which the queue yields, or waits to read a batch again. */
+  #cancelTimer: CancelTimer | undefined
   /** Whether the journal lacked the oldest batch of the backlog at the last attempt. */
   #lacksBatch = false
   #isCommitting = false
@@ -207,11 +210,11 @@ export class ExecutionQueue {
     if (condition() || this.#isStopped) return condition()
     return new Promise((resolve) => {
       const end = () => {
-        clearTimeout(timer)
+        cancel?.()
         unsubscribe()
         resolve(condition())
       }
-      const timer = limitMs === undefined ? undefined : setTimeout(end, limitMs)
+      const cancel = limitMs === undefined ? undefined : this.clock.setTimer(limitMs, end)
       const unsubscribe = this.onProgress(() => (condition() || this.#isStopped) && end())
     })
   }
@@ -237,8 +240,8 @@ export class ExecutionQueue {
     this.#changed.clear()
     this.#willAdvance = wasScheduled
     if (delayMs !== undefined) {
-      clearTimeout(this.#timer)
-      this.#timer = setTimeout(() => this.#scheduleAdvance(), delayMs)
+      this.#cancelTimer?.()
+      this.#cancelTimer = this.clock.setTimer(delayMs, () => this.#scheduleAdvance())
     }
     this.#notifyProgress()
   }
@@ -249,7 +252,7 @@ export class ExecutionQueue {
       const [oldest] = this.#started
       const canStart = this.#backlog.size > 0 && this.#hasRoom
       if (!oldest?.isComplete && !canStart) return undefined
-      const now = performance.now()
+      const now = this.clock.now()
       end ??= now + SLICE_MS
       if (now > end) return 0
       if (oldest?.isComplete) this.#commit(oldest, now)
@@ -326,7 +329,7 @@ export class ExecutionQueue {
 
   /** Makes the new outcomes of an uncommitted batch visible, and wakes their clients. */
   #publish(started: StartedBatch): void {
-    const now = performance.now()
+    const now = this.clock.now()
     for (const [txId, outcome] of started.takeNewOutcomes()) {
       this.earlyOutcomes.set(txId, outcome)
       const tracked = this.target.waiting.markExecuted(txId)

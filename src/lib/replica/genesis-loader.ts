@@ -3,8 +3,6 @@
  * state is the beginning of the node's history, so the store keeps a copy until it is pruned.
  */
 
-import { existsSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { invariant, MusigError } from '../base/errors.js'
@@ -17,6 +15,7 @@ import { isKeyedMachine } from '../machines/state-machine-versions.js'
 import { BASE_FILE, type Checkpoint } from '../storage/checkpoint-files.js'
 import type { GenesisEntries } from '../storage/checkpoint-values.js'
 import type { SignerStore } from '../storage/leveldb-record-store.js'
+import { existsSync, rm } from '../system/disk.js'
 import { copyPrivateFile } from '../system/private-files.js'
 import { restoreProgressLogger } from './checkpoints/restore-progress.js'
 

@@ -43,6 +43,8 @@ export interface ReplicaOptions {
   version: string
   /** The verified manifest of an epoch that is known to have begun. */
   laterEpoch?: Manifest | undefined
+  /** The number of transactions between two checkpoints, if not the default. */
+  checkpointWork?: number | undefined
   /** These replace the store and the choice of the runtime, in tests. */
   openStore?: typeof openStore | undefined
   openRuntime?: typeof openRuntime | undefined

@@ -120,6 +120,7 @@ export class Replica<R extends Role = Role> {
     this.replayedRecords = startup.records.length
     this.memory = compactMemory({ indexes, records: role.isByzantine ? undefined : store })
     this.executor = new Executor(runtime, { batches, indexes })
+    this.executor.queue.clock = options.clock
     this.role = role.create(this)
     this.sinks = new Sinks(config, this.executor, log)
     this.results = this.#newResults()
@@ -232,7 +233,7 @@ export class Replica<R extends Role = Role> {
       {
         ...{ node: role, executor, store, clock, log, failed },
         // The records of a Byzantine signer may differ from its state.
-        work: isByzantine ? Number.POSITIVE_INFINITY : undefined,
+        work: isByzantine ? Number.POSITIVE_INFINITY : this.options.checkpointWork,
         every: snapshotEvery,
         archive: config.archive,
         hasSinks: config.sinks.length > 0,

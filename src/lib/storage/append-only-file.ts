@@ -3,10 +3,11 @@
  * because bytes stay in memory until they have been written. A full or broken disk is reported
  * later, by `sync` or when the store writes its next record.
  */
-import fs from 'node:fs'
+
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { invariant } from '../base/errors.js'
+import { type Disk, diskOf, rmSync } from '../system/disk.js'
 import { createSerialQueue } from '../system/serial-queue.js'
 import { waitBestEffort } from './disk-timeouts.js'
 import { DISK_ADVICE, withStoreError } from './store-errors.js'
@@ -24,6 +25,7 @@ export class AppendOnlyFile {
   length: number
   /** Called if a full buffer cannot be written. For a large file that is never synced. */
   onOverflow: ((error: unknown) => void) | undefined
+  readonly #fs: Disk['fs']
   #file: number
   #onDisk: number
   /** The appended bytes that have not yet been written to the disk. */
@@ -41,8 +43,9 @@ export class AppendOnlyFile {
     private readonly path: string,
     flags: 'w+' | 'r+',
   ) {
-    this.#file = withStoreError(`${path} cannot be opened; ${DISK_ADVICE}`, () => fs.openSync(path, flags, 0o600))
-    this.length = this.#onDisk = fs.fstatSync(this.#file).size
+    this.#fs = diskOf(path).fs
+    this.#file = withStoreError(`${path} cannot be opened; ${DISK_ADVICE}`, () => this.#fs.openSync(path, flags, 0o600))
+    this.length = this.#onDisk = this.#fs.fstatSync(this.#file).size
   }
 
   /**
@@ -52,7 +55,7 @@ export class AppendOnlyFile {
    */
   static anonymous(folder: string): AppendOnlyFile {
     const file = new AppendOnlyFile(join(folder, 'spill'), 'w+')
-    fs.rmSync(join(folder, 'spill'))
+    rmSync(join(folder, 'spill'))
     return file
   }
 
@@ -63,7 +66,7 @@ export class AppendOnlyFile {
   truncate(length: number): void {
     this.length = this.#onDisk = length
     try {
-      fs.ftruncateSync(this.#file, length)
+      this.#fs.ftruncateSync(this.#file, length)
     } catch {}
   }
 
@@ -80,13 +83,13 @@ export class AppendOnlyFile {
   async #write(): Promise<void> {
     this.#isWriting = false
     const at = this.#onDisk
-    this.#wroteUpTo(at + (await promisify(fs.writev)(this.#file, [...this.#buffered], at)).bytesWritten)
+    this.#wroteUpTo(at + (await promisify(this.#fs.writev)(this.#file, [...this.#buffered], at)).bytesWritten)
   }
 
   #writeNow(): void {
     this.#lastSyncWriteLength = this.length
     try {
-      this.#wroteUpTo(this.#onDisk + fs.writevSync(this.#file, this.#buffered, this.#onDisk))
+      this.#wroteUpTo(this.#onDisk + this.#fs.writevSync(this.#file, this.#buffered, this.#onDisk))
     } catch (error) {
       this.onOverflow?.(error)
     }
@@ -107,7 +110,7 @@ export class AppendOnlyFile {
     const stored = Math.max(0, Math.min(to, this.#onDisk) - from)
     invariant(to <= this.length, 'a read stays within the appended bytes')
     withStoreError(`${this.path} cannot be read; ${DISK_ADVICE}`, () => {
-      if (fs.readSync(this.#file, bytes, 0, stored, from) < stored) throw new Error('the file is truncated')
+      if (this.#fs.readSync(this.#file, bytes, 0, stored, from) < stored) throw new Error('the file is truncated')
     })
     let at = this.#onDisk
     for (const piece of at < to ? this.#buffered : []) {
@@ -124,7 +127,7 @@ export class AppendOnlyFile {
     return this.#enqueue(async () => {
       await this.#write()
       if (this.#onDisk < length) throw Object.assign(new Error(SHORT_WRITE), { syscall: 'writev' })
-      await promisify(fs.fdatasync)(this.#file)
+      await promisify(this.#fs.fdatasync)(this.#file)
     })
   }
 
@@ -134,7 +137,7 @@ export class AppendOnlyFile {
       const file = this.#file
       // Clear the descriptor, because the system reuses its number for the next opened file.
       this.#file = -1
-      if (file >= 0) await promisify(fs.close)(file)
+      if (file >= 0) await promisify(this.#fs.close)(file)
     })
     return waitBestEffort(closed)
   }

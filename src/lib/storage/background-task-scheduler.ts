@@ -2,8 +2,7 @@
  * Schedules long background tasks that nothing waits for. Only one task per process runs at a time.
  * It works in short slices and pauses between them; the busier the process, the longer the pause.
  */
-import { performance } from 'node:perf_hooks'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { type Clock, sleep } from '../system/clock.js'
 
 const WORK_MS = 5
 const PAUSE_MS = { min: 15, max: 60 }
@@ -20,19 +19,27 @@ const STARVATION_MS = 30_000
  */
 export type YieldPoint = () => Promise<void> | undefined
 
-/** Resolves when all previously queued tasks have finished. */
-let previousWork: Promise<unknown> = Promise.resolve()
+/** Resolves when all queued tasks have finished. Each simulated process has its own clock. */
+const queues = new WeakMap<Clock, Promise<unknown>>()
 
 /**
  * Runs a background task after the earlier ones. Once `stop` is signalled, the task starts
  * immediately and never pauses, because a process that shuts down must finish its essential work.
  */
-export function runInBackground(stop: AbortSignal, work: (yieldPoint: YieldPoint) => Promise<void>): Promise<void> {
-  const queuedAt = performance.now()
+export function runInBackground(
+  clock: Clock,
+  stop: AbortSignal,
+  work: (yieldPoint: YieldPoint) => Promise<void>,
+): Promise<void> {
+  const previousWork = queues.get(clock) ?? Promise.resolve()
+  const queuedAt = clock.now()
   const done = endOrStop(previousWork, stop).then(() =>
-    work(newYieldPoint(stop, shareAfter(performance.now() - queuedAt))),
+    work(newYieldPoint(clock, stop, shareAfter(clock.now() - queuedAt))),
   )
-  previousWork = Promise.allSettled([previousWork, done]).then(() => {})
+  queues.set(
+    clock,
+    Promise.allSettled([previousWork, done]).then(() => {}),
+  )
   return done
 }
 
@@ -41,15 +48,15 @@ function shareAfter(waitedMs: number): number {
   return Math.min(1, 0.5 + waitedMs / (2 * STARVATION_MS))
 }
 
-function newYieldPoint(stop: AbortSignal, share: number): YieldPoint {
+function newYieldPoint(clock: Clock, stop: AbortSignal, share: number): YieldPoint {
   let until = 0
   let pauseMs = PAUSE_MS.min
   return () => {
-    if (stop.aborted || performance.now() < until) return undefined
-    const used = performance.eventLoopUtilization()
-    return sleep(pauseMs).then(() => {
-      pauseMs = pauseForUtilization(performance.eventLoopUtilization(used).utilization, share)
-      until = performance.now() + WORK_MS
+    if (stop.aborted || clock.now() < until) return undefined
+    const utilization = clock.measureUtilization?.()
+    return sleep(clock, pauseMs).then(() => {
+      pauseMs = pauseForUtilization(utilization?.() ?? 0, share)
+      until = clock.now() + WORK_MS
     })
   }
 }

@@ -3,10 +3,12 @@
  * the background, in one atomic group with all other writes of the same moment. Every record starts
  * with a hash, which is verified whenever the record is read from the disk.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
+
 import { ClassicLevel, type IteratorOptions } from 'classic-level'
 import { compareText } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
+import { type CancelTimer, sleep } from '../system/clock.js'
+import { diskOf } from '../system/disk.js'
 import { createSerialQueue } from '../system/serial-queue.js'
 import { CLOSE_MS, WRITE_MS, withDeadline } from './disk-timeouts.js'
 import { DamagedFile, verifyDatabase } from './leveldb-verification.js'
@@ -67,7 +69,7 @@ export class BufferedDatabase {
   #writingBytes = 0
   /** The write that will take the pending records, once it has been requested. */
   #nextWrite: Promise<void> | undefined
-  #timer: NodeJS.Timeout | undefined
+  #cancelDelay: CancelTimer | undefined
   readonly #writes = createSerialQueue()
   #failure: MusigError | undefined
   readonly #closing = new AbortController()
@@ -88,7 +90,9 @@ export class BufferedDatabase {
       const isVerified = await verifyFirstTables(path)
       // Compression is off, because the verification cannot read compressed tables.
       const sizes = { maxOpenFiles: OPEN_FILES, maxFileSize: TABLE_BYTES, cacheSize: 1024 * 1024 }
-      level = new ClassicLevel(path, { compression: false, ...sizes })
+      level =
+        diskOf(path).newDatabase?.<ClassicLevel>(path, 'utf8') ??
+        new ClassicLevel(path, { compression: false, ...sizes })
       await level.open()
       const database = new BufferedDatabase(level, options)
       await database.#readHead()
@@ -164,7 +168,12 @@ export class BufferedDatabase {
     if (this.#nextWrite) return
     // A failed write is reported through `failed`.
     if (this.#pendingBytes >= GROUP_BYTES) this.flush().catch(() => {})
-    else this.#timer ??= setTimeout(() => this.flush().catch(() => {}), GROUP_DELAY_MS).unref()
+    else
+      this.#cancelDelay ??= diskOf(this.level.location).clock.setTimer(
+        GROUP_DELAY_MS,
+        () => this.flush().catch(() => {}),
+        true,
+      )
   }
 
   /**
@@ -172,8 +181,8 @@ export class BufferedDatabase {
    * synchronous code, so writes that are made together are atomic. Throws `STORE_FAILED`.
    */
   flush(): Promise<void> {
-    clearTimeout(this.#timer)
-    this.#timer = undefined
+    this.#cancelDelay?.()
+    this.#cancelDelay = undefined
     this.#nextWrite ??= this.#writes(() => this.#writeGroup())
     return this.#nextWrite
   }
@@ -258,7 +267,8 @@ export class BufferedDatabase {
   async #scrub(isVerified: boolean): Promise<void> {
     const { signal } = this.#closing
     let pauseMs = isVerified ? SCRUB_PAUSE_MS.later : SCRUB_PAUSE_MS.first
-    const pause = () => sleep(pauseMs, undefined, { signal, ref: false })
+    const pause = () =>
+      sleep(diskOf(this.level.location).clock, pauseMs, signal, true).then(() => signal.throwIfAborted())
     while (!signal.aborted && !this.#failure)
       try {
         await pause()

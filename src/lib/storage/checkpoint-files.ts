@@ -5,13 +5,13 @@
  *
  * A file is replaced by a rename, so after a crash either the old or the new one is complete.
  */
-import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs'
-import { rename } from 'node:fs/promises'
+
 import { join } from 'node:path'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { equalBytes } from '../base/bytes.js'
 import { type Codec, type Decoded, toCbor } from '../base/codec.js'
 import { MusigError } from '../base/errors.js'
+import { existsSync, readdirSync, rename, renameSync, rmSync } from '../system/disk.js'
 import { syncFolder } from '../system/fsync-folder.js'
 import { AppendOnlyFile } from './append-only-file.js'
 import {

@@ -2,12 +2,13 @@
  * Connects checkpoints and the value store. The checkpoint of a keyed state machine holds no
  * values, but a point in the value store's log. At startup, the value store is moved to that point.
  */
-import { existsSync } from 'node:fs'
+
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { fromUtf8, type Id, toHex, utf8 } from '../base/bytes.js'
 import { invariant } from '../base/errors.js'
 import type { StoredEntry } from '../machines/keyed-state-machine.js'
 import { decodeEntries } from '../machines/keyed-state-snapshot.js'
+import { existsSync } from '../system/disk.js'
 import type { DatabaseOptions } from './buffered-database.js'
 import type { MachineState } from './checkpoint-files.js'
 import { LevelValueStore } from './leveldb-value-store.js'

@@ -3,10 +3,11 @@
  * by itself whether it has replaced a lost one. The mark is a file inside the store's folder, so it
  * is lost with the store, and a starting signer never creates it.
  */
-import { existsSync } from 'node:fs'
+
 import { chmod, lchown, mkdir, readdir, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { MusigError } from '../base/errors.js'
+import { existsSync } from '../system/disk.js'
 import { writePrivateFile } from '../system/private-files.js'
 import { storeError } from './store-errors.js'
 import { makeFolder } from './store-folder.js'

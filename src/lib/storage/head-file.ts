@@ -3,10 +3,11 @@
  * the last one. It is kept outside the database, because a database that has lost its last records
  * looks like a database that never had them.
  */
-import { closeSync, fsyncSync, openSync, renameSync, statSync, writeSync } from 'node:fs'
+
 import { dirname } from 'node:path'
 import { equalBytes, utf8 } from '../base/bytes.js'
 import { digestOf } from '../base/hash.js'
+import { type Disk, diskOf, renameSync, statSync } from '../system/disk.js'
 import { syncFolderBlocking } from '../system/fsync-folder.js'
 import { readLimitedSync } from '../system/size-limited-read.js'
 import { withStoreError } from './store-errors.js'
@@ -65,12 +66,14 @@ export function replaceHead(path: string, head: Head): void {
 
 /** The head file, open for writing. */
 export class HeadFile {
+  readonly #fs: Disk['fs']
   readonly #file: number
   #slot: number
 
   /** Opens or creates the head file. An existing file is unchanged until the first `write`. */
   constructor(path: string, create: boolean) {
-    this.#file = openSync(path, create ? 'w' : 'r+', 0o600)
+    this.#fs = diskOf(path).fs
+    this.#file = this.#fs.openSync(path, create ? 'w' : 'r+', 0o600)
     // The file has two slots that are written alternately. Start with the slot that has the lower
     // record count, because the record that it points to may already have been pruned.
     this.#slot = create ? 0 : (latestIn(readLimitedSync(path))?.slot ?? -1) + 1
@@ -82,16 +85,16 @@ export class HeadFile {
    * still a valid lower bound. If only the process crashes, the write is not lost.
    */
   write(head: Head): void {
-    writeSync(this.#file, encodeSlot(head), 0, SLOT_BYTES, SLOT_OFFSETS[this.#slot % 2])
+    this.#fs.writeSync(this.#file, encodeSlot(head), 0, SLOT_BYTES, SLOT_OFFSETS[this.#slot % 2])
     this.#slot++
   }
 
   sync(): void {
-    fsyncSync(this.#file)
+    this.#fs.fsyncSync(this.#file)
   }
 
   close(): void {
-    closeSync(this.#file)
+    this.#fs.closeSync(this.#file)
   }
 }
 

@@ -3,10 +3,11 @@
  * confirmed one is named after its point, and replaces the node's values when the store is opened
  * with a base checkpoint of that point. Writing that checkpoint thus installs both at once.
  */
-import { readdir, rename, rm } from 'node:fs/promises'
+
 import { join } from 'node:path'
 import { concat } from '../base/bytes.js'
 import { sha256Id } from '../base/hash.js'
+import { readdir, rename, rm } from '../system/disk.js'
 import { syncFolder } from '../system/fsync-folder.js'
 import type { MachineState } from './checkpoint-files.js'
 import { valuesPath } from './store-folder.js'

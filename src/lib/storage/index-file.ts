@@ -1,9 +1,10 @@
 /** The file that holds the pages of a node's indexes. It is created by the first write. */
+
 import { randomFillSync } from 'node:crypto'
-import fs from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { MusigError } from '../base/errors.js'
+import { type Disk, diskOf } from '../system/disk.js'
 import { Indexes } from './indexes/indexes.js'
 import type { PageDisk } from './indexes/page-file.js'
 import { DISK_ADVICE, storeError } from './store-errors.js'
@@ -21,6 +22,7 @@ export function openIndexes(folder: string, onDamage?: (error: MusigError) => vo
 }
 
 class IndexFile implements PageDisk {
+  readonly #fs: Disk['fs']
   #descriptor: number | undefined
   #isClosed = false
 
@@ -28,6 +30,7 @@ class IndexFile implements PageDisk {
     private readonly path: string,
     private readonly onDamage?: (error: MusigError) => void,
   ) {
+    this.#fs = diskOf(path).fs
     openFiles++
   }
 
@@ -37,23 +40,23 @@ class IndexFile implements PageDisk {
 
   #open(): number {
     if (this.#isClosed) throw new Error('the file is closed')
-    this.#descriptor ??= fs.openSync(this.path, fs.constants.O_RDWR | fs.constants.O_CREAT, 0o600)
+    this.#descriptor ??= this.#fs.openSync(this.path, this.#fs.constants.O_RDWR | this.#fs.constants.O_CREAT, 0o600)
     return this.#descriptor
   }
 
   read(position: number, words: Uint32Array): void {
-    if (fs.readSync(this.#open(), words, 0, words.byteLength, position) < words.byteLength)
+    if (this.#fs.readSync(this.#open(), words, 0, words.byteLength, position) < words.byteLength)
       throw new Error('the file is too short')
   }
 
   write(position: number, words: Uint32Array): void {
     for (let done = 0; done < words.byteLength; )
-      done += fs.writeSync(this.#open(), words, done, words.byteLength - done, position + done)
+      done += this.#fs.writeSync(this.#open(), words, done, words.byteLength - done, position + done)
   }
 
   async sync(length: number): Promise<void> {
-    fs.ftruncateSync(this.#open(), length)
-    await promisify(fs.fdatasync)(this.#open())
+    this.#fs.ftruncateSync(this.#open(), length)
+    await promisify(this.#fs.fdatasync)(this.#open())
   }
 
   fail(cause: unknown): never {
@@ -66,6 +69,6 @@ class IndexFile implements PageDisk {
     if (this.#isClosed) return
     this.#isClosed = true
     openFiles--
-    if (this.#descriptor !== undefined) fs.closeSync(this.#descriptor)
+    if (this.#descriptor !== undefined) this.#fs.closeSync(this.#descriptor)
   }
 }

@@ -5,11 +5,12 @@
  * old copy. A complete checkpoint therefore exists at all times, and the next start resumes an
  * interrupted migration.
  */
-import { rmSync } from 'node:fs'
+
 import { join } from 'node:path'
 import { equalBytes } from '../base/bytes.js'
 import { bytes, fromCbor, list, object } from '../base/codec.js'
 import { digestOf, sha256 } from '../base/hash.js'
+import { rmSync } from '../system/disk.js'
 import type { CheckpointFiles, MachineState } from './checkpoint-files.js'
 import { MAX_BYTES } from './checkpoint-format.js'
 import { decodeHead, HEAD_BYTES, type Head } from './head-file.js'

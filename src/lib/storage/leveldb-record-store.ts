@@ -7,12 +7,12 @@
  * The hash chain detects damage and partial rollbacks. It uses no secret, so it does not stop an
  * attacker who rewrites the whole store.
  */
-import { writeFileSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
-import { setTimeout as sleep } from 'node:timers/promises'
+
 import { equalBytes } from '../base/bytes.js'
 import { invariant, MusigError } from '../base/errors.js'
 import { digestOf } from '../base/hash.js'
+import { sleep } from '../system/clock.js'
+import { diskOf, rm, writeFileSync } from '../system/disk.js'
 import { createSerialQueue } from '../system/serial-queue.js'
 import { runInBackground } from './background-task-scheduler.js'
 import { deleteRecords, readBase, setAnchor } from './base-checkpoint.js'
@@ -439,7 +439,7 @@ export class SignerStore implements Store, RecordReader {
   #deletePruned(): void {
     const { first } = this
     const work = () =>
-      runInBackground(this.#closing.signal, async (yieldPoint) => {
+      runInBackground(diskOf(this.opened.folder).clock, this.#closing.signal, async (yieldPoint) => {
         // Deleting triggers a compaction, which would copy damaged data and give it a valid
         // checksum, or abort the process.
         await this.#verifyTables(yieldPoint)
@@ -453,7 +453,8 @@ export class SignerStore implements Store, RecordReader {
    * damage before LevelDB reads the damaged data.
    */
   async #scrub(): Promise<void> {
-    const pause = () => sleep(this.opened.scrubPauseMs, undefined, { signal: this.#closing.signal, ref: false })
+    const [{ clock }, { signal }] = [diskOf(this.opened.folder), this.#closing]
+    const pause = () => sleep(clock, this.opened.scrubPauseMs, signal, true).then(() => signal.throwIfAborted())
     while (!this.#stopReason)
       await pause()
         .then(() => this.#verifyTables(pause))

@@ -4,9 +4,9 @@
  * returns corrupt data from a damaged table or aborts the process. The checks here only read, and
  * may run while the database is open in this or another process.
  */
-import { readFileSync, statSync } from 'node:fs'
-import { readdir, readFile, stat } from 'node:fs/promises'
+
 import { join } from 'node:path'
+import { readdir, readFile, readFileSync, stat, statSync } from '../system/disk.js'
 import { systemCode } from '../system/private-files.js'
 import { FormatError, type LiveFiles, type LiveTable, liveFilesOf, readLog, verifyTable } from './leveldb-format.js'
 

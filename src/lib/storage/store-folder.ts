@@ -2,11 +2,12 @@
  * Creates and locks a store's folder, and binds it to one signer of one cluster.
  * `leveldb-record-store.ts` manages the records in the folder's database.
  */
-import { existsSync, mkdirSync, readdirSync, statSync } from 'node:fs'
+
 import { dirname, join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { concat, equalBytes, fromHex } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
+import { diskOf, existsSync, mkdirSync, readdirSync, statSync } from '../system/disk.js'
 import { syncFolder } from '../system/fsync-folder.js'
 import { readLimitedSync } from '../system/size-limited-read.js'
 import { type Head, readHead, replaceHead } from './head-file.js'
@@ -38,7 +39,8 @@ export async function openDatabase(folder: string): Promise<Database> {
   // Compression is off because signatures and hashes do not shrink. Open files are limited because
   // LevelDB maps them into memory, and its default of a thousand would map all of a large store.
   const options = { keyEncoding: 'view', valueEncoding: 'view', compression: false, maxOpenFiles: OPEN_FILES } as const
-  const database: Database = new ClassicLevel(databasePath(folder), options)
+  const path = databasePath(folder)
+  const database: Database = diskOf(path).newDatabase?.(path, 'view') ?? new ClassicLevel(path, options)
   try {
     await database.open()
     return database

@@ -17,6 +17,8 @@ export interface Clock {
   setTimer(delayMs: number, fire: () => void, isBackground?: boolean): CancelTimer
   /** Resolves in a later turn of the event loop, after pending input has been handled. */
   nextTurn(): Promise<void>
+  /** Returns a function that gives the busy fraction of the thread's time since this call. */
+  measureUtilization?(): () => number
 }
 
 /** The longest delay that Node's timers support; a timer with a longer delay fires immediately. */
@@ -31,6 +33,10 @@ export const systemClock: Clock = {
     return () => clearTimeout(timer)
   },
   nextTurn: () => nextTurn(),
+  measureUtilization() {
+    const before = performance.eventLoopUtilization()
+    return () => performance.eventLoopUtilization(before).utilization
+  },
 }
 
 /** Resolves after `delayMs`, or as soon as `stop` is signalled. */

@@ -2,7 +2,9 @@
  * Reads whole files up to a size limit. The limit applies to the bytes that are read, so it also
  * holds for pipes, devices and growing files, whose size is not known in advance.
  */
-import { closeSync, createReadStream, openSync, readSync } from 'node:fs'
+
+import { createReadStream } from 'node:fs'
+import { diskOf } from './disk.js'
 
 /** The default size limit for a file, in bytes. */
 export const MAX_FILE_BYTES = 64 * 1024 * 1024
@@ -22,6 +24,7 @@ export async function readLimited(path: string, maxBytes = MAX_FILE_BYTES): Prom
 
 /** The blocking form of `readLimited`. */
 export function readLimitedSync(path: string, maxBytes = MAX_FILE_BYTES): Buffer {
+  const { closeSync, openSync, readSync } = diskOf(path).fs
   const descriptor = openSync(path, 'r')
   try {
     const chunks: Buffer[] = []

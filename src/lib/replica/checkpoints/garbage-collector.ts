@@ -43,7 +43,7 @@ export async function collectGarbage(
   if (logs.count < applied.count) return false
   const retained = store.files.newSummaryList()
   const steps = collectInSteps(horizon, applied, retained, parts)
-  await runInBackground(stop, async (yieldPoint) => {
+  await runInBackground(clock, stop, async (yieldPoint) => {
     while (!stop.aborted && node.journal.logs === logs) {
       const { done, value } = steps.next()
       if (done) return

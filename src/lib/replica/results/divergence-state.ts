@@ -3,7 +3,6 @@
  * same wrong state, so a file in the store keeps the node diverged until its operator removes it.
  */
 
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { fromJson, id, nullable, object, text } from '../../base/codec.js'
@@ -11,6 +10,7 @@ import { MusigError, reasonOf, shellWord } from '../../base/errors.js'
 import type { DivergenceReport } from '../../contract/machine-status.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { Divergence } from '../../protocols/results/result-host.js'
+import { existsSync } from '../../system/disk.js'
 import { writePrivateFile } from '../../system/private-files.js'
 import { createSerialQueue } from '../../system/serial-queue.js'
 import { readLimitedSync } from '../../system/size-limited-read.js'

@@ -2,7 +2,6 @@
  * Runs the result protocol in a signer or peer (protocol/results.md): connects it to the links, the
  * signing thread and the executor, replaces it in each epoch, and keeps the node's divergence.
  */
-import { performance } from 'node:perf_hooks'
 import type { Logger } from 'pino'
 import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
@@ -185,11 +184,11 @@ export class NodeResults implements DriverObserver {
   #nextEpoch(): Promise<void> {
     return new Promise((resolve) => {
       const wake = () => {
-        clearTimeout(timer)
+        cancel()
         this.#epochWaiters.delete(wake)
         resolve()
       }
-      const timer = setTimeout(wake, this.#isStopped ? 0 : NEXT_EPOCH_MS)
+      const cancel = this.options.clock.setTimer(this.#isStopped ? 0 : NEXT_EPOCH_MS, wake)
       this.#epochWaiters.add(wake)
     })
   }
@@ -201,7 +200,7 @@ export class NodeResults implements DriverObserver {
   #audit({ batch }: ExecutedBatch): void {
     const { signer } = this.options
     if (this.#isStopped || this.divergence.report || (signer && batch.initiator !== signer.self())) return
-    const now = performance.now()
+    const now = this.options.clock.now()
     const isWithinRate = this.#auditedUntil <= now + 1000
     if (isWithinRate) {
       this.#auditedUntil = Math.max(now, this.#auditedUntil) + (1000 * batch.txIds.length) / AUDIT_RATE
@@ -228,11 +227,8 @@ export class NodeResults implements DriverObserver {
         else done(bls.verify(parts, signature))
       },
       send: (to, message) => send(Number(to), message),
-      now: () => performance.now(),
-      setTimer: (delayMs, ring) => {
-        const timer = setTimeout(() => this.#guard(ring), delayMs)
-        return () => clearTimeout(timer)
-      },
+      now: () => this.options.clock.now(),
+      setTimer: (delayMs, ring) => this.options.clock.setTimer(delayMs, () => this.#guard(ring)),
       onDiverged: (divergence) => this.divergence.record(divergence),
     }
   }

@@ -180,7 +180,7 @@ export class SnapshotFetcher {
         this.#restartAttempt()
       },
       openTrial: (download, chain) => {
-        const options = { config, crypto, log, failed, confirm, newFile, confirmed: onConfirmed }
+        const options = { config, clock, crypto, log, failed, confirm, newFile, confirmed: onConfirmed }
         this.#trial = new TrialHost(download, chain, this.#trial, options)
         return this.#trial
       },

@@ -25,7 +25,7 @@ import { captureCheckpointState } from '../checkpoints/checkpoint.js'
 import type { ReplicaOptions } from '../options.js'
 import { SnapshotTrial, type TrialResult } from './snapshot-trial.js'
 
-export interface TrialHostOptions extends Pick<ReplicaOptions, 'config' | 'crypto' | 'log' | 'failed'> {
+export interface TrialHostOptions extends Pick<ReplicaOptions, 'config' | 'clock' | 'crypto' | 'log' | 'failed'> {
   confirm: number
   newFile: () => AppendOnlyFile
   /** Called once the confirmed state is ready to be installed. */
@@ -91,6 +91,7 @@ export class TrialHost implements TrialHandle {
     const indexes = this.#indexes
     const records = { first: 0, durable: 0, recordAt: (number: number) => this.#records.get(number) }
     this.#executor = new Executor(runtime, { indexes })
+    this.#executor.queue.clock = this.options.clock
     return new SnapshotTrial(this.download, chain, {
       learner: new Learner({ manifest, crypto, confirm, memory: compactMemory({ indexes, records }) }),
       executor: this.#executor,

@@ -1,0 +1,200 @@
+/**
+ * The part of `node:fs` that a store uses, in memory. It knows which contents and which names were
+ * synced, so a power loss can take away the rest.
+ */
+import { constants } from 'node:fs'
+import { basename, dirname, relative } from 'node:path'
+import { callbackify } from 'node:util'
+import type { SeededRandom } from '../../../src/lib/base/prng.js'
+import type { Clock } from '../../../src/lib/system/clock.js'
+import type { Disk } from '../../../src/lib/system/disk.js'
+import { type Rows, VirtualLevel } from './virtual-level.js'
+
+class File {
+  /** This is the same buffer as `content` until the next write. */
+  synced: Buffer
+
+  constructor(public content: Buffer = Buffer.alloc(0)) {
+    this.synced = content
+  }
+
+  sync(): void {
+    this.synced = this.content
+  }
+
+  write(bytes: Uint8Array, position: number): number {
+    const size = Math.max(this.content.length, position + bytes.length)
+    if (size > this.content.length || this.content === this.synced) this.resize(size)
+    this.content.set(bytes, position)
+    return bytes.length
+  }
+
+  resize(size: number): void {
+    this.content = Buffer.concat([this.content, Buffer.alloc(0)], size)
+  }
+
+  afterCrash(losesUnsynced: () => boolean): File {
+    return new File(Buffer.from(losesUnsynced() ? this.synced : this.content))
+  }
+}
+
+export class Folder {
+  synced: Map<string, File | Folder>
+
+  /** `rows` are the content of the database in this folder. */
+  constructor(
+    readonly entries = new Map<string, File | Folder>(),
+    readonly rows: Rows = new Map(),
+  ) {
+    this.synced = new Map(entries)
+  }
+
+  sync(): void {
+    this.synced = new Map(this.entries)
+  }
+
+  /** Returns a copy. `losesUnsynced` is asked once for each file and each folder. */
+  afterCrash(losesUnsynced: () => boolean): Folder {
+    const entries = [...(losesUnsynced() ? this.synced : this.entries)]
+    return new Folder(new Map(entries.map(([name, one]) => [name, one.afterCrash(losesUnsynced)])), new Map(this.rows))
+  }
+}
+
+const MAX_DELAY_MS = 4
+
+export class VirtualDisk implements Disk {
+  readonly fs = this.#newFs() as unknown as Disk['fs']
+  /** Called before a file is renamed, removed or synced in the background. */
+  onStep: (() => void) | undefined
+  readonly #open = new Map<number, { item: File | Folder; position: number }>()
+  #descriptors = 0
+
+  constructor(
+    private readonly mountPoint: string,
+    readonly root: Folder,
+    readonly clock: Clock,
+    private readonly random: SeededRandom,
+  ) {}
+
+  newDatabase<Database>(path: string, encoding: 'view' | 'utf8'): Database {
+    this.#makeFolder(path)
+    const later = <T>(operation: () => T) => this.#later(operation)
+    return new VirtualLevel(path, this.#folder(path).rows, encoding === 'view', later) as Database
+  }
+
+  #newFs() {
+    const blocking = {
+      existsSync: (path: string) => this.#find(path) !== undefined,
+      statSync: (path: string) => statusOf(this.#find(path)),
+      mkdirSync: (path: string) => this.#makeFolder(path),
+      readdirSync: (path: string) => [...this.#folder(path).entries.keys()].sort(),
+      rmSync: (path: string, { force = false } = {}) => (force && !this.#find(path) ? undefined : this.#unlink(path)),
+      renameSync: (from: string, to: string) => this.#link(to, this.#unlink(from)),
+      writeFileSync: (path: string, text: string) => this.#link(path, new File()).write(Buffer.from(text), 0),
+      openSync: (path: string, flags: string) => this.#openPath(path, flags),
+      closeSync: (descriptor: number) => this.#open.delete(descriptor),
+      fsyncSync: (descriptor: number) => this.#opened(descriptor).item.sync(),
+      fstatSync: (descriptor: number) => statusOf(this.#file(descriptor)),
+      ftruncateSync: (descriptor: number, size = 0) => this.#file(descriptor).resize(size),
+      writevSync: (descriptor: number, pieces: Uint8Array[], position: number) =>
+        this.#file(descriptor).write(Buffer.concat(pieces), position),
+      writeSync: (descriptor: number, bytes: Uint8Array, offset: number, length: number, position: number) =>
+        this.#file(descriptor).write(new Uint8Array(bytes.buffer, bytes.byteOffset + offset, length), position),
+      readSync: (descriptor: number, into: Uint8Array, offset = 0, length = into.length, position?: number) => {
+        const opened = this.#opened(descriptor)
+        const start = position ?? opened.position
+        const bytes = this.#file(descriptor).content.subarray(start, start + length)
+        new Uint8Array(into.buffer, into.byteOffset + offset).set(bytes)
+        opened.position = start + bytes.length
+        return bytes.length
+      },
+    }
+    const step = (operation: () => unknown) =>
+      this.#later(() => {
+        this.onStep?.()
+        operation()
+      })
+    const sync = (descriptor: number) => step(() => blocking.fsyncSync(descriptor))
+    const close = async (descriptor: number) => blocking.closeSync(descriptor)
+    return {
+      ...blocking,
+      constants,
+      close: callbackify(close),
+      fdatasync: callbackify(sync),
+      writev: callbackify((descriptor: number, pieces: Uint8Array[], position: number) =>
+        this.#later(() => ({ bytesWritten: blocking.writevSync(descriptor, pieces, position) })),
+      ),
+      promises: {
+        readdir: (path: string) => this.#later(() => blocking.readdirSync(path)),
+        rename: (from: string, to: string) => step(() => blocking.renameSync(from, to)),
+        rm: (path: string, options?: object) => step(() => blocking.rmSync(path, options)),
+        open: async (path: string, flags: string) => {
+          const descriptor = this.#openPath(path, flags)
+          return { sync: () => sync(descriptor), close: () => close(descriptor) }
+        },
+      },
+    }
+  }
+
+  async #later<T>(operation: () => T): Promise<T> {
+    await new Promise<void>((resolve) => this.clock.setTimer(this.random.fraction() * MAX_DELAY_MS, resolve))
+    return operation()
+  }
+
+  #find(path: string): File | Folder | undefined {
+    let item: File | Folder | undefined = this.root
+    for (const name of relative(this.mountPoint, path).split('/').filter(Boolean))
+      item = item instanceof Folder ? item.entries.get(name) : undefined
+    return item
+  }
+
+  #folder(path: string): Folder {
+    const item = this.#find(path)
+    return item instanceof Folder ? item : fail('ENOENT', path)
+  }
+
+  /** A new folder is durable at once, as on journalling file systems after a sync inside it. */
+  #makeFolder(path: string): string | undefined {
+    if (this.#find(path)) return undefined
+    const outermost = this.#makeFolder(dirname(path)) ?? path
+    this.#folder(dirname(path)).synced.set(basename(path), this.#link(path, new Folder()))
+    return outermost
+  }
+
+  #link<Item extends File | Folder>(path: string, item: Item): Item {
+    this.#folder(dirname(path)).entries.set(basename(path), item)
+    return item
+  }
+
+  #unlink(path: string): File | Folder {
+    const item = this.#find(path) ?? fail('ENOENT', path)
+    this.#folder(dirname(path)).entries.delete(basename(path))
+    return item
+  }
+
+  #openPath(path: string, flags: string | number): number {
+    const truncates = String(flags).startsWith('w')
+    const creates = truncates || (Number(flags) & constants.O_CREAT) !== 0
+    const item = this.#find(path) ?? (creates ? this.#link(path, new File()) : fail('ENOENT', path))
+    if (truncates && item instanceof File) item.resize(0)
+    this.#open.set(++this.#descriptors, { item, position: 0 })
+    return this.#descriptors
+  }
+
+  #opened(descriptor: number): { item: File | Folder; position: number } {
+    return this.#open.get(descriptor) ?? fail('EBADF', descriptor)
+  }
+
+  #file(descriptor: number): File {
+    const { item } = this.#opened(descriptor)
+    return item instanceof File ? item : fail('EISDIR', descriptor)
+  }
+}
+
+function statusOf(item: File | Folder | undefined) {
+  return item && { size: item instanceof File ? item.content.length : 0, isFile: () => item instanceof File }
+}
+
+function fail(code: string, subject: string | number): never {
+  throw Object.assign(new Error(`${code}: ${subject}`), { code, syscall: 'virtual' })
+}
