@@ -261,7 +261,7 @@ export class Replica<R extends Role = Role> {
       folder: config.store,
       bls: crypto.bls,
       isLogVerified: () => this.role.isLogVerified,
-      capabilitiesOf: (signer) => this.capabilitiesOf(signer),
+      isConnected: (signer) => this.capabilitiesOf(signer) !== undefined,
       send: (to, message) => this.send(to, message),
     })
   }

@@ -31,8 +31,8 @@ export interface NodeResultsOptions {
   signer?: { self: () => number; secretKey: Uint8Array; signing: Signing | undefined }
   /** Whether the node has verified its log, and as a signer, votes. */
   isLogVerified: () => boolean
-  /** Returns the capabilities of a connected signer of the current epoch, or undefined. */
-  capabilitiesOf: (signer: number) => readonly string[] | undefined
+  /** Whether a signer of the current epoch is connected. */
+  isConnected: (signer: number) => boolean
   /** Sends a message on a link. Links from the number of signers on belong to peers. */
   send: (to: number, message: ResultMessage) => void
   log: Logger
@@ -48,7 +48,7 @@ const AUDIT_RATE = 1_000
 
 const UNPROVED: Record<CertifyFailure, string> = {
   'not-retained': 'this node or too many signers no longer have these results',
-  'too-few-signers': 'too few signers confirmed these results in time; some may be down or run an earlier release',
+  'too-few-signers': 'too few signers confirmed these results in time; some may be down',
   busy: 'too many proofs are being requested from this node',
   diverged: 'this node has diverged',
   closed: 'this node is stopping or changing epochs',
@@ -210,14 +210,14 @@ export class NodeResults implements DriverObserver {
   }
 
   #newHost(): ResultHost {
-    const { bls, link, signer, isLogVerified, capabilitiesOf, send } = this.options
+    const { bls, link, signer, isLogVerified, isConnected, send } = this.options
     return {
       bls,
       link,
       subtreeOf: (subject) => this.#noteAwaited(this.#subjects.subtreeOf(subject)),
       summaryOf: (subject) => this.#noteAwaited(this.#subjects.summaryOf(subject)),
       isLogVerified: () => !this.divergence.report && isLogVerified(),
-      isConnected: (other) => capabilitiesOf(other)?.includes('result-proofs') === true,
+      isConnected,
       sign: (digest, done) => {
         if (signer?.signing) signer.signing.sign(digest, (signature) => this.#guard(() => done(signature)))
         else if (signer) done(bls.sign(signer.secretKey, digest))
