@@ -36,6 +36,7 @@ export interface LifeOptions {
   /** The node prunes after this many batches, as if all other signers held them. */
   every?: number
   archive?: boolean
+  areTaken?: () => boolean
   /** Tasks wait for `lagging.proceed`, and the execution queue has room for three batches. */
   lags?: boolean
   /** A built-in state machine. */
@@ -87,7 +88,18 @@ export async function live(cluster: SmallCluster, folder: string, options: LifeO
   })
   const clock = { ...systemClock, wallMs: () => 1000 * time() }
   const checkpoints = new Checkpointer(
-    { node: signer, executor, store, clock, log, every, archive, work, failed, areTaken: () => true },
+    {
+      node: signer,
+      executor,
+      store,
+      clock,
+      log,
+      every,
+      archive,
+      work,
+      failed,
+      areTaken: options.areTaken ?? (() => true),
+    },
     start,
   )
   const replay = async (records: typeof start.records) => {

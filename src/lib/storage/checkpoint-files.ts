@@ -78,6 +78,8 @@ export class CheckpointFiles {
   machineBytes: number | undefined
   /** Called if a summary turns out to be damaged. */
   onDamage: (error: MusigError) => void = () => {}
+  /** The journal’s snapshot in the base that was read at the start. */
+  journalOfBase: Uint8Array | undefined
   #listOfBase: number | undefined
   #isDamaged = false
 
@@ -128,6 +130,7 @@ export class CheckpointFiles {
     if (!existsSync(this.#path(BASE_FILE))) return undefined
     const base = await this.#read(BASE_FILE, baseCodec)
     this.#listOfBase = base.outlines.number
+    this.journalOfBase = base.journal
     return base
   }
 

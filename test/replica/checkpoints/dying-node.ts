@@ -5,9 +5,10 @@
  */
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
-import { basename } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { basename, join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
+import { isReconfiguration } from '../../../src/lib/core/model/dependency-keys.js'
+import { LazyValueStore } from '../../../src/lib/storage/checkpoint-values.js'
 import { History, PERIOD, START } from './epochs.js'
 
 const [folder = '', every, epochs, list = '[]'] = process.argv.slice(2)
@@ -54,11 +55,23 @@ ClassicLevel.prototype.clear = async function (this: ClassicLevel, range: object
 }
 syncBuiltinESMExports()
 
-const life = await history.open(folder, { every: Number(every) })
+const { trim } = LazyValueStore.prototype
+LazyValueStore.prototype.trim = async function (this: LazyValueStore, machine) {
+  await trim.call(this, machine)
+  await (await this.open()).flush()
+  if (life.store.files.hasBase) reach('trimmed', 'values')
+}
+
+const areTaken = () => fs.existsSync(join(folder, 'checkpoint'))
+const life = await history.open(folder, { every: Number(every), areTaken })
 durable = () => life.store.durable
-await history.feed(life, history.records, async () => {
-  do await sleep(10)
-  while (!life.checkpoints.followSummaries())
-})
-await history.prune(life)
+// Each epoch is pruned before the next one begins, so that a restart repeats the unfinished steps.
+const epochEnds = history.records.flatMap((record, at) =>
+  record.type === 'batch' && isReconfiguration(record.batch.keys) ? at : [],
+)
+for (const end of [...epochEnds.slice(2), history.records.length].filter((at) => at >= life.store.written)) {
+  const records = history.records.slice(0, end)
+  await history.feed(life, records)
+  await history.prune(life, records)
+}
 await life.end(true)

@@ -51,8 +51,8 @@ export class History {
   }
 
   /** Feeds a node the records that it lacks, a few at a time. */
-  async feed(life: Life, records = this.records, afterEach: () => unknown = () => sleep(1)): Promise<void> {
-    for (const { store } = life; store.written < records.length; await afterEach())
+  async feed(life: Life, records = this.records): Promise<void> {
+    for (const { store } = life; store.written < records.length; await sleep(1))
       await life.take(records.slice(store.written, store.written + 4))
   }
 

@@ -11,7 +11,7 @@ import { bundled } from '../../bundled-scripts.js'
 import { History } from './epochs.js'
 
 const NODE = await bundled(new URL('dying-node.ts', import.meta.url))
-const EPOCHS = 8
+const EPOCHS = 10
 const home = mkdtempSync(join(tmpdir(), 'checkpoint-kill-'))
 test.after(() => rmSync(home, { recursive: true, force: true }))
 
@@ -19,17 +19,18 @@ const writing = (file: string) => ['created', 'wrote', 'renamed'].map((action) =
 const STEPS = [
   ...['checkpoint.new', 'checkpoint.new in a collection', 'base.new'].flatMap(writing),
   ...['outlines', 'offsets'].flatMap((file) => [`created ${file}`, `wrote ${file}`, `deleted ${file}`]),
-  ...['wrote indexes', 'cleared records', 'cleared values'],
+  ...['wrote indexes', 'cleared records', 'trimmed values'],
 ]
 
 for (const [policy, every, steps] of [
   ['retention', 0, [...STEPS, ...writing('candidate.new'), 'deleted candidate']],
-  ['--snapshot-every', 3, STEPS],
+  // Both policies write a file in the same way, so this one omits the steps before a rename.
+  ['--snapshot-every', 3, STEPS.filter((step) => !/^wrote|^created .*new/.test(step))],
 ] as const)
   test(`a signer with ${policy} that is killed at each step answers like one that never was`, async () => {
     const history = new History(EPOCHS, every === 0)
     const [folder, copy, reference] = [join(home, `${every}`), join(home, 'copy'), join(home, `${every}-reference`)]
-    const killedAt: string[] = []
+    const killedAt = STEPS.filter((step) => !steps.includes(step))
     for (let [isDone, hadCheckpoint] = [false, false]; !isDone; ) {
       const args = [NODE, folder, String(every), String(EPOCHS), JSON.stringify(killedAt)]
       const { status, signal, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })

@@ -98,8 +98,10 @@ export class PruningPolicy {
     this.#nominate({ ...journal.snapshot(), open: [], isIntact: true }, { records, epochStart })
   }
 
-  /** Takes back the candidates that were stored before a restart, oldest first. */
-  restore(candidates: readonly Candidate[]): void {
+  /** Takes back the stored candidates, oldest first. The base covers `executedInBase` batches. */
+  restore(candidates: readonly Candidate[], executedInBase: number): void {
+    // The node stopped between pruning its journal and writing the base.
+    if (this.node.journal.pruned > executedInBase) this.#dueAt = 0
     let latest = this.options.time?.() ?? 0
     for (const { epochStart } of [...candidates].reverse())
       if (epochStart) latest = epochStart.time = Math.min(latest, epochStart.time)

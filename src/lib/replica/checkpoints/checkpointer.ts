@@ -1,12 +1,12 @@
 /**
- * Takes and restores the checkpoints of a signer or peer (docs/adr/0036-checkpoints-and-pruning.md).
+ * Takes and restores the checkpoints of a node (docs/adr/0036-checkpoints-and-pruning.md).
  * The *newest* checkpoint bounds the time of a restart. The pruning policy nominates *candidates*,
  * and says when one of them becomes the *base*, which replaces the records before it.
  */
 import type { Logger } from 'pino'
 import { MusigError } from '../../base/errors.js'
 import { findGcHorizon, type GcHorizon } from '../../core/journal/garbage-collection.js'
-import { encodeSnapshot } from '../../core/journal/snapshot.js'
+import { decodeSnapshot, encodeSnapshot } from '../../core/journal/snapshot.js'
 import type { Signer } from '../../core/signer.js'
 import type { Executor } from '../../execution/executor.js'
 import { isCheckpointable } from '../../machines/state-machine.js'
@@ -123,7 +123,8 @@ export class Checkpointer {
       open: [],
     }))
     for (const candidate of stored) this.#machines.set(candidate, 'stored')
-    this.#policy.restore(stored)
+    const base = store.files.journalOfBase
+    if (newest) this.#policy.restore(stored, base ? decodeSnapshot(node.journal.manifest.clusterId, base).executed : 0)
     executor.queue.attach({ journal: () => node.journal, failed })
     executor.queue.onCommit((executed, outcomes) => {
       this.#work.onBatchApplied(executed.batch)
