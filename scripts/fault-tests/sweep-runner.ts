@@ -38,7 +38,7 @@ function faultTraitsOf(
     'the synchrony guard': scenario.deltaMs > 0,
     'Byzantine signers': scenario.liars > 0,
     'evidence against a Byzantine signer': accusations.length > 0,
-    crashes: scenario.crashes + scenario.restarts > 0,
+    crashes: scenario.crashes + scenario.restarts > 0 || faults.some((fault) => fault.endsWith('is killed')),
     'partitions or cut links': scenario.partitions + scenario.cuts > 0,
     'lost messages': scenario.loss > 0,
     'lost records': scenario.losses > 0,
@@ -60,7 +60,7 @@ function increment(counts: Record<string, number>, names: readonly string[]): vo
 function runSeed(sweep: Sweep, seed: number, { priority, without, trace }: SweepOptions, summary: SweepSummary): void {
   const planned = sweep.runOf(seed)
   const histories: History[] = []
-  const { verdict, violations, unknown, command, faults } = simulate(
+  const { verdict, violations, unknown, command, faults } = (sweep.simulate ?? simulate)(
     { ...planned.scenario, priority },
     {
       countBytes: false,

@@ -4,7 +4,10 @@ import { promisedPairsOf } from '../../src/lib/simulator/fair-order-checker.js'
 import type { History } from '../../src/lib/simulator/history-of-simulated-run.js'
 import { isFence } from '../../src/lib/simulator/reference-ordering.js'
 import type { Scenario } from '../../src/lib/simulator/scenario.js'
+import type { RunOptions } from '../../src/lib/simulator/simulate.js'
 import { fairOrderRun } from './fair-order-scenarios.js'
+import { type SweptRun, simulateGeneral } from './general/core-cluster.js'
+import { variationOf } from './general/variation.js'
 import { orderingScenario } from './ordering-scenarios.js'
 import { reconfigurationRun } from './reconfiguration-scenarios.js'
 import { resultRun } from './result-scenarios.js'
@@ -20,6 +23,8 @@ export interface PlannedRun {
 export interface Sweep {
   description: string
   runOf(seed: number): PlannedRun
+  /** Replaces the simulator's `simulate`. */
+  simulate?(scenario: Scenario, options: RunOptions): SweptRun
   /** What the sweep counts, in the plural. A run with a count of 0 is inconclusive. */
   goal: string
   /** Returns the run's count, and its traits. The summary counts the runs that have each trait. */
@@ -105,6 +110,14 @@ const results: Sweep = {
   }),
 }
 
+const general: Sweep = {
+  description: 'Varied features and thresholds, an adversarial scheduler, and only a quorum healed',
+  runOf: (seed) => ({ scenario: variationOf(seed).scenario, rules: {} }),
+  simulate: simulateGeneral,
+  goal: 'executed batches',
+  evaluate: (_, history) => ({ count: executedBatches(history).size }),
+}
+
 /** All sweeps, by the name that `npm run sweep` takes. */
 export const SWEEPS: Readonly<Record<string, Sweep>> = {
   crashes: orderingSweep('none', 'Crashes, state loss and network faults'),
@@ -114,4 +127,5 @@ export const SWEEPS: Readonly<Record<string, Sweep>> = {
   time,
   'fair-order': fairOrder,
   results,
+  general,
 }

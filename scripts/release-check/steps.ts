@@ -134,6 +134,9 @@ export async function listSteps(inputs: StepInputs): Promise<Step[]> {
   return [
     ...CHAOS_RUNS.map((flags) => chaosStep(flags, inputs)),
     ...files.map((file) => testStep(file, inputs)),
-    ...Object.keys(SWEEPS).flatMap((sweep) => firstSeeds.map((first) => sweepStep(sweep, first, sweepInputs))),
+    // A general run costs as much as four others.
+    ...Object.keys(SWEEPS).flatMap((sweep) =>
+      firstSeeds.slice(0, sweep === 'general' ? 1 : undefined).map((first) => sweepStep(sweep, first, sweepInputs)),
+    ),
   ]
 }

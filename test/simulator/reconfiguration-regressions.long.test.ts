@@ -56,4 +56,10 @@ test('the order checker lacked the priority of a batch that was durable as soon 
   assert.equal([verdict, violations], ['ok', []])
 })
 
+test('a simulated new signer took a snapshot of its own epoch, which a real one discards', () => {
+  const { scenario, rules } = reconfigurationRun(192)
+  const { verdict, violations } = simulate({ ...scenario, priority: 'epoch' }, { countBytes: false, rules })
+  assert.equal([verdict, violations], ['ok', []])
+})
+
 test.run()

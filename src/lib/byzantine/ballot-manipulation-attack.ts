@@ -4,7 +4,7 @@
  * they had accepted. `split-order-attack.ts` starts these ballots and uses their certificates.
  */
 import { bitmapOf } from '../base/bitmap.js'
-import { toHex } from '../base/bytes.js'
+import { type Id, toHex } from '../base/bytes.js'
 import { jointSignature } from '../bls/multi-signature.js'
 import type { ArrivalView } from '../core/model/arrival-view.js'
 import { type Certificate, type Order, signOrder } from '../core/model/certificate.js'
@@ -21,7 +21,7 @@ import type { Batch } from '../core/model/transaction.js'
 import { promiseSetOf } from '../core/recovery/aggregate-promises-into-proof.js'
 import { SignerContext } from '../core/shared-signer-state.js'
 import { valueFromPromises } from '../core/voting/derive-value-from-votes.js'
-import { type AttackContext, signedVote } from './byzantine-signer.js'
+import { type Attacker, signedVote } from './byzantine-signer.js'
 
 /**
  * The decision that the attackers want: `batch` ordered after `other`, or without it as a
@@ -39,14 +39,14 @@ type Shares = ReadonlyMap<number, Uint8Array>
 export class RiggedBallot {
   readonly number: number
   readonly aim: DesiredDecision
-  readonly #coordinator: AttackContext
-  readonly #attackers: readonly AttackContext[]
+  readonly #coordinator: Attacker
+  readonly #attackers: readonly Attacker[]
   readonly #promises = new Map<number, SignedPromise>()
   readonly #accepts = new Map<number, Uint8Array>()
   #order: Order | undefined
 
   /** `attackers` are all colluding signers, including the coordinator of this ballot. */
-  constructor(aim: DesiredDecision, number: number, coordinator: AttackContext, attackers: readonly AttackContext[]) {
+  constructor(aim: DesiredDecision, number: number, coordinator: Attacker, attackers: readonly Attacker[]) {
     this.aim = aim
     this.number = number
     this.#coordinator = coordinator
@@ -94,7 +94,8 @@ export class RiggedBallot {
       return undefined
     const pending = first.view.pending.filter((named) => named !== other.id)
     const view = { ...first.view, pending: isBehind ? [...pending, other.id].sort() : pending }
-    for (const attacker of this.#attackers) promises.set(attacker.self, this.#promiseOf(attacker, view))
+    for (const attacker of this.#attackers)
+      promises.set(attacker.self, blankPromise(attacker, batch.id, this.number, view))
     const ctx = new SignerContext({ ...this.#coordinator, check: () => undefined })
     const set = promiseSetOf(ctx, batch.id, this.number, promises, null)
     if (!set) return undefined
@@ -110,22 +111,6 @@ export class RiggedBallot {
     }
     this.#order = signOrder(crypto, manifest, linkSecretKey, content)
     return { type: 'order', order: this.#order }
-  }
-
-  #promiseOf(attacker: AttackContext, view: ArrivalView): SignedPromise {
-    const { manifest, crypto, blsSecretKey } = attacker
-    const { batch } = this.aim
-    const statement = { voteDigest: toHex(voteDigest(manifest, batch.id, view)), accepted: null, blockers: [] }
-    const signature = crypto.bls.sign(blsSecretKey, promiseDigest(manifest, batch.id, this.number, statement))
-    return {
-      ...statement,
-      view,
-      voteSignature: signedVote(attacker, batch.id, view),
-      value: null,
-      backings: [],
-      certificate: null,
-      signature,
-    }
   }
 
   /**
@@ -164,5 +149,21 @@ export class RiggedBallot {
         signature: new Uint8Array(96),
       }
     )
+  }
+}
+
+/** Signs a promise with this vote that reports no accept and no blocker. */
+export function blankPromise(attacker: Attacker, batchId: Id, ballot: number, view: ArrivalView): SignedPromise {
+  const { manifest, crypto, blsSecretKey } = attacker
+  const statement = { voteDigest: toHex(voteDigest(manifest, batchId, view)), accepted: null, blockers: [] }
+  const signature = crypto.bls.sign(blsSecretKey, promiseDigest(manifest, batchId, ballot, statement))
+  return {
+    ...statement,
+    view,
+    voteSignature: signedVote(attacker, batchId, view),
+    value: null,
+    backings: [],
+    certificate: null,
+    signature,
   }
 }

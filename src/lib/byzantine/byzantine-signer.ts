@@ -48,6 +48,9 @@ export interface AttackContext {
   propose(batch: Batch, now: number): Effect[]
 }
 
+/** What it takes to sign as a Byzantine signer. */
+export type Attacker = Pick<AttackContext, 'self' | 'manifest' | 'crypto' | 'blsSecretKey' | 'linkSecretKey'>
+
 /** The number of batches of each kind that the flood attack proposes in an epoch. */
 export interface FloodSize {
   newKeys: number
@@ -106,11 +109,7 @@ export function withoutAccusations(effects: readonly Effect[]): Effect[] {
 }
 
 /** Signs a vote for an arbitrary arrival view with the Byzantine signer's key. */
-export function signedVote(
-  { manifest, crypto, blsSecretKey }: AttackContext,
-  batchId: Id,
-  view: ArrivalView,
-): Uint8Array {
+export function signedVote({ manifest, crypto, blsSecretKey }: Attacker, batchId: Id, view: ArrivalView): Uint8Array {
   return crypto.bls.sign(blsSecretKey, voteDigest(manifest, batchId, view))
 }
 

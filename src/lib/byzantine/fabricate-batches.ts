@@ -11,7 +11,7 @@ import { isReconfiguration } from '../core/model/dependency-keys.js'
 import { encodeReports, reportsOf } from '../core/model/fair-order.js'
 import { latestExpiry } from '../core/model/retention.js'
 import { type Batch, encodedReportsOf, makeBatch, type Transaction } from '../core/model/transaction.js'
-import type { AttackContext } from './byzantine-signer.js'
+import type { AttackContext, Attacker } from './byzantine-signer.js'
 
 const SEARCHED_BATCHES = 8
 
@@ -72,7 +72,7 @@ export function repeatedBatch(tools: AttackContext, batch: Batch, sequence: numb
 
 /** Signs a batch of a cluster with fair order. */
 export function batchWithReports(
-  { crypto, manifest, linkSecretKey, self }: AttackContext,
+  { crypto, manifest, linkSecretKey, self }: Attacker,
   { transactions, reports, timeMs }: { transactions: Transaction[]; reports: readonly ArrivalReport[]; timeMs: number },
   sequence: number,
 ): Batch {

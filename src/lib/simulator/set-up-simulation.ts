@@ -35,7 +35,7 @@ import {
   withImpliedTimeBound,
 } from './scenario.js'
 import { getSigners, type Signers } from './signer-keys.js'
-import { type RunObserver, START_UNIX_SECONDS, World } from './simulated-cluster.js'
+import { type RunObserver, START_UNIX_SECONDS, World, type WorldOptions } from './simulated-cluster.js'
 import type { SimulatedSigner, StartingState } from './simulated-machine-running-a-signer.js'
 import { planReconfigurations } from './simulated-reconfigurations.js'
 import { planWorkload } from './workload.js'
@@ -64,6 +64,9 @@ export interface RunOptions {
   floodSize?: FloodSize
   /** Faults to inject in addition to those planned from the seed. */
   faults?: readonly Fault[]
+  /** The operators' steps, in place of those planned from the seed. */
+  reconfigurations?: WorldOptions['reconfigurations']
+  delayMs?: WorldOptions['delayMs']
   /** How long the simulation continues after all work is complete. Default: 100 ms. */
   settleMs?: number
   /** Creates a signer. Default: the core's `Signer`. */
@@ -80,6 +83,7 @@ export interface Run {
   readonly world: World
   readonly crypto: Crypto
   readonly manifest: Manifest
+  readonly keys: Signers['keys']
   /**
    * The scenario, in which state losses and `RunOptions.faults` are counted as restarts, because
    * the liveness check depends on whether any signer restarts.
@@ -124,7 +128,9 @@ export function startRun(settings: Scenario, options: RunOptions = {}): Run {
     crypto,
     plan,
     faults,
-    reconfigurations: planReconfigurations(scenario, new SeededRandom(`changes/${scenario.seed}`), byzantineSigners),
+    reconfigurations:
+      options.reconfigurations ??
+      planReconfigurations(scenario, new SeededRandom(`changes/${scenario.seed}`), byzantineSigners),
     make: (self, counted, start) => makeSigner(scenario, options, signers, { self, crypto: counted, ...start }, group),
     memory: options.memory ?? plainMemory,
     byzantineSigners,
@@ -135,6 +141,7 @@ export function startRun(settings: Scenario, options: RunOptions = {}): Run {
     countBytes: options.countBytes !== false,
     trace: options.trace,
     viewer: options.viewer,
+    delayMs: options.delayMs,
   })
   const overMs = faultsEndMs(scenario, faults)
   world.timeline.at(overMs, () => world.endMessageLoss())
@@ -144,6 +151,7 @@ export function startRun(settings: Scenario, options: RunOptions = {}): Run {
     world,
     crypto,
     manifest,
+    keys: signers.keys,
     scenario: whole,
     faults,
     byzantineSigners,

@@ -77,6 +77,8 @@ export interface WorldOptions {
   spy: { recorded(signer: number, record: DurableRecord): void; sent(from: number, message: Message): void } | undefined
   trace: ((line: TraceLine) => void) | undefined
   viewer: RunObserver | undefined
+  /** Chooses each message's delay in place of the scenario. Undefined drops the message. */
+  delayMs: ((from: number, to: number, message: Message) => number | undefined) | undefined
 }
 
 /** A message in flight between two hosts. Times are in virtual milliseconds. */
@@ -148,7 +150,7 @@ export class World {
   readonly #hops: Map<Id, number>[]
   readonly #executedTxs: Set<Id>[]
   readonly faultInjector: FaultInjector
-  readonly #operators: Operators
+  readonly operators: Operators
   /** The result protocol, if the scenario turns it on. */
   readonly results: SimulatedResults | undefined
   readonly signerIndexes: SignerIndexes
@@ -187,7 +189,7 @@ export class World {
     this.results = scenario.results ? this.#makeResults() : undefined
     this.clients = this.#makeClients(plan)
     this.faultInjector.plan(options.faults)
-    this.#operators = this.#makeOperators(options.reconfigurations)
+    this.operators = this.#makeOperators(options.reconfigurations)
   }
 
   /**
@@ -195,7 +197,7 @@ export class World {
    * honest node has caught up.
    */
   get isDone(): boolean {
-    return this.clients.isDone && this.#operators.isDone && this.laggingNodes().length === 0
+    return this.clients.isDone && this.operators.isDone && this.laggingNodes().length === 0
   }
 
   /**
@@ -249,7 +251,7 @@ export class World {
 
   /** Descriptions of the reconfigurations that are not complete yet. */
   get outstandingReconfigurations(): string[] {
-    return this.#operators.outstanding
+    return this.operators.outstanding
   }
 
   /** Descriptions of the faults that have started or ended so far. */
@@ -571,7 +573,7 @@ export class World {
     this.timeline.after(STATE_SYNC_MS, () => {
       this.#syncing.delete(signer)
       const other = this.hosts[signer]?.needsStateSync === true ? this.#findSnapshotSource() : undefined
-      if (!other) return
+      if (!other || this.hosts[signer]?.discardsSnapshotOf(other)) return
       // State sync also discards the signer's remaining records.
       this.recorder.lost(signer, [])
       this.faultInjector.syncStateFrom(signer, other)
@@ -633,7 +635,8 @@ export class World {
       this.messages.set(batchId, (this.messages.get(batchId) ?? 0) + 1)
     if (!this.faultInjector.reaches(from, to)) return
     const hops = batchId === undefined ? 0 : (this.#hops[from]?.get(batchId) ?? 0) + 1
-    this.#network.send(from, to, { message, hops }, bytes)
+    const delayMs = this.#options.delayMs?.(from, to, message)
+    if (delayMs !== undefined || !this.#options.delayMs) this.#network.send(from, to, { message, hops }, bytes, delayMs)
   }
 
   /** Returns a host's signer index in the manifest of the host's own epoch. */

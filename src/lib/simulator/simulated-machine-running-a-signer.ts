@@ -254,6 +254,11 @@ export class Host {
     return this.#signer instanceof Signer && this.#signer.needsSnapshot
   }
 
+  /** A signer with intact records takes no snapshot of its own epoch (LOSS-25). */
+  discardsSnapshotOf({ manifest }: Host): boolean {
+    return this.#signer instanceof Signer && !this.#signer.hasLostRecords && manifest.epoch <= this.#manifest.epoch
+  }
+
   /** Whether the signer would currently respond to a request to confirm a snapshot. */
   get canAttestState(): boolean {
     if (!(this.#signer instanceof Signer)) return false

@@ -80,19 +80,21 @@ export interface OperatorPorts {
 
 export class Operators {
   readonly #ports: OperatorPorts
-  readonly #open: Set<PlannedReconfiguration>
+  readonly #open = new Set<PlannedReconfiguration>()
   /** For each planned garbage-collection epoch, the epoch in which it was last attempted. */
   readonly #renewing = new Map<PlannedReconfiguration, number>()
 
   constructor(ports: OperatorPorts, plan: readonly PlannedReconfiguration[]) {
     this.#ports = ports
-    this.#open = new Set(plan)
-    for (const reconfiguration of plan) {
-      ports.timeline.at(reconfiguration.atMs, () => {
-        if (reconfiguration.newHost !== undefined) ports.join(reconfiguration.newHost)
-        this.#try(reconfiguration)
-      })
-    }
+    for (const reconfiguration of plan) this.add(reconfiguration)
+  }
+
+  add(reconfiguration: PlannedReconfiguration): void {
+    this.#open.add(reconfiguration)
+    this.#ports.timeline.at(reconfiguration.atMs, () => {
+      if (reconfiguration.newHost !== undefined) this.#ports.join(reconfiguration.newHost)
+      this.#try(reconfiguration)
+    })
   }
 
   /** Whether all planned reconfigurations are complete. */

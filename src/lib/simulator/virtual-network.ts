@@ -82,9 +82,9 @@ export class Network<Packet> {
 
   /**
    * Sends a packet of `bytes` bytes. The packet queues on the uplink, and then either arrives after
-   * a sampled delay or is lost.
+   * a sampled delay, or `delayMs` if that is given, or is lost.
    */
-  send(from: number, to: number, packet: Packet, bytes = 0): void {
+  send(from: number, to: number, packet: Packet, bytes = 0, delayMs?: number): void {
     const link = this.#link(from, to)
     const leavesAt = this.#leavesAt(from, bytes)
     const { loss, duplicate } = link.settings
@@ -94,7 +94,7 @@ export class Network<Packet> {
     }
     const transmit = () => {
       const { generation } = link
-      const arrivesAt = this.#scheduleDelivery(link, leavesAt, () => this.#arrive(from, to, packet))
+      const arrivesAt = this.#scheduleDelivery(link, leavesAt, () => this.#arrive(from, to, packet), delayMs)
       this.#onSent?.({ from, to, leavesAt, arrivesAt, isLost: () => link.generation !== generation }, packet)
     }
     transmit()
@@ -145,9 +145,9 @@ export class Network<Packet> {
   }
 
   /** Schedules the delivery of a message, and returns its arrival time. */
-  #scheduleDelivery(link: Link, leavesAt: number, arrive: () => void): number {
+  #scheduleDelivery(link: Link, leavesAt: number, arrive: () => void, delayMs?: number): number {
     const { delay, extraMs, reorder } = link.settings
-    const due = leavesAt + drawMs(delay, this.#random) + extraMs
+    const due = leavesAt + (delayMs ?? drawMs(delay, this.#random)) + extraMs
     const at = reorder ? due : Math.max(due, link.lastAt)
     link.lastAt = Math.max(link.lastAt, at)
     const { generation } = link

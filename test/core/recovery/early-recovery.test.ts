@@ -2,9 +2,9 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
+import { THRESHOLDS } from '../../../src/lib/core/model/thresholds.js'
 import { makeBatch } from '../../../src/lib/core/model/transaction.js'
 import { MAX_RECOVERIES } from '../../../src/lib/core/recovery/early-recovery.js'
-import { RECOVERY_WINDOW } from '../../../src/lib/core/recovery/recovery-window.js'
 import { FAKE, HOP_MS, SmallCluster } from '../small-cluster.js'
 
 const ROOT = 4
@@ -81,7 +81,7 @@ test('a root signer is distrusted for one period, which its short waits do not r
   assert.ok(blockedMs('c') > trustedMs / 2)
 })
 
-const PILE = Array.from({ length: RECOVERY_WINDOW + 4 }, (_, i) => `k${i}`)
+const PILE = Array.from({ length: THRESHOLDS.recoveryWindow + 4 }, (_, i) => `k${i}`)
 
 test('ordinary timeouts recover a window of batches, and each commit makes room', () => {
   const cluster = withAbandonedBatches(PILE)
@@ -92,12 +92,12 @@ test('ordinary timeouts recover a window of batches, and each commit makes room'
 test('a window of batches that cannot be decided holds up the others only for a while', () => {
   const cluster = withAbandonedBatches(PILE, 1, false)
   const { recoveryTimeoutMs } = cluster.manifest.timing
-  const stuck = [...(cluster.signers[0]?.journal.undecided ?? [])].slice(0, RECOVERY_WINDOW)
+  const stuck = [...(cluster.signers[0]?.journal.undecided ?? [])].slice(0, THRESHOLDS.recoveryWindow)
   cluster.delay = ({ message }) => (message.type === 'prepare' && stuck.includes(message.batchId) ? undefined : HOP_MS)
   cluster.run(1.5 * recoveryTimeoutMs)
-  assert.is(countRecoveries(cluster), RECOVERY_WINDOW)
+  assert.is(countRecoveries(cluster), THRESHOLDS.recoveryWindow)
   cluster.run(recoveryTimeoutMs)
-  assert.is(cluster.orderAt(0).length, PILE.length - RECOVERY_WINDOW)
+  assert.is(cluster.orderAt(0).length, PILE.length - THRESHOLDS.recoveryWindow)
 })
 
 test.run()

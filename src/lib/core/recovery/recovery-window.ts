@@ -4,10 +4,8 @@
  * choose the same ones. The window also moves on by itself, because they may not.
  */
 import type { Id } from '../../base/bytes.js'
+import { THRESHOLDS } from '../model/thresholds.js'
 import type { SignerContext } from '../shared-signer-state.js'
-
-/** An honest root signer has at most this many undecided batches when it crashes. */
-export const RECOVERY_WINDOW = 32
 
 export class RecoveryWindow {
   /** The undecided batches. The first ones are the window. */
@@ -47,7 +45,7 @@ export class RecoveryWindow {
 
   #window(): Id[] {
     const window: Id[] = []
-    for (const batchId of this.#line) if (window.push(batchId) === RECOVERY_WINDOW) break
+    for (const batchId of this.#line) if (window.push(batchId) === THRESHOLDS.recoveryWindow) break
     return window
   }
 

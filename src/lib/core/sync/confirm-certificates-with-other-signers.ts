@@ -9,13 +9,9 @@ import { dropOldest, getOrAdd, inChunks } from '../../base/collections.js'
 import { type Certificate, certificateDigest } from '../model/certificate.js'
 import type { MessageOf } from '../model/message.js'
 import { LIMITS } from '../model/protocol-limits.js'
+import { THRESHOLDS } from '../model/thresholds.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
-/**
- * The minimum number of missing batches for which this signer asks other signers to attest to the
- * certificates. For fewer batches, verifying the certificates locally is just as fast.
- */
-const MIN_BATCHES = 16
 /**
  * The maximum number of open attestation queries, and separately of certificates whose verification
  * is deferred. Dropping a certificate is safe, because the certificate is fetched again with its
@@ -53,7 +49,7 @@ export class CertificateAttestations {
     const others = manifest.signers.flatMap((_, signer) =>
       signer === self || this.#unresponsive.has(signer) ? [] : signer,
     )
-    if (ids.length < MIN_BATCHES || others.length <= witnessBound) return
+    if (ids.length < THRESHOLDS.attestedBatches || others.length <= witnessBound) return
     for (const part of inChunks(ids, LIMITS.idsPerFetch)) {
       for (const batchId of part) {
         const deferred = this.#deferredCertificates.get(batchId)

@@ -12,6 +12,7 @@ import type { Id } from '../../base/bytes.js'
 import type { Manifest } from '../model/manifest.js'
 import type { MessageOf } from '../model/message.js'
 import { LIMITS, MAX_BATCH_BYTES } from '../model/protocol-limits.js'
+import { THRESHOLDS } from '../model/thresholds.js'
 import type { NodeContext } from '../node-context.js'
 import type { LogSyncUpcalls } from '../shared-signer-state.js'
 import { LogPages, MAX_PAGES_PER_RESPONSE } from './serve-log-pages.js'
@@ -32,16 +33,10 @@ function idsPerFetchOf({ order }: Manifest): number {
 }
 
 /**
- * Limits on the batches that were requested and have not arrived: their total size, estimated from
- * earlier batches, and their number.
+ * The maximum size of the batches that were requested and have not arrived, as estimated from
+ * earlier batches.
  */
 const MAX_BYTES_IN_FLIGHT = 4 * 1024 * 1024
-const MAX_BATCHES_IN_FLIGHT = 256
-/**
- * The number of missing batches at which a node counts as far behind. By the time it has fetched
- * them, the cluster will have executed many more.
- */
-const FAR_BEHIND_THRESHOLD = 64
 /**
  * The maximum number of log pages from other signers that are buffered while this node is busy
  * fetching batches from one signer's log.
@@ -245,7 +240,7 @@ export class LogSync implements LogSyncUpcalls {
       return this.ctx.suspect(from, 'a log that lists batches twice')
     }
     const last = next >= executed
-    this.#isFarBehind = !last || lacked >= FAR_BEHIND_THRESHOLD
+    this.#isFarBehind = !last || lacked >= THRESHOLDS.farBehind
     if (lacked > 0) return this.#extendScan({ signer: from, ids, missing, last, initiallyMissing: lacked })
     this.#cursors.set(from, next)
     if (last) this.#fullyScanned.add(from)
@@ -311,7 +306,7 @@ export class LogSync implements LogSyncUpcalls {
     if (this.#sizeSample.count === 0) for (const batchId of logs.from(logs.count - idsPerFetch)) this.#measure(batchId)
     const { count, bytes } = this.#sizeSample
     const fitting = count === 0 ? 0 : Math.floor((MAX_BYTES_IN_FLIGHT * count) / bytes)
-    const limit = Math.min(MAX_BATCHES_IN_FLIGHT, Math.max(idsPerFetch, fitting))
+    const limit = Math.max(idsPerFetch, Math.min(THRESHOLDS.batchesInFlight, fitting))
     while (unrequested.length > 0 && requested.size + idsPerFetch <= limit) {
       const ids = unrequested.splice(0, idsPerFetch).filter((batchId) => missing.has(batchId))
       for (const batchId of ids) requested.add(batchId)
@@ -328,7 +323,8 @@ export class LogSync implements LogSyncUpcalls {
 
   /** Requests further pages once few batches of the current pages are still missing. */
   #prefetchPages(scan: LogScan): void {
-    if (!this.#isFarBehind || scan.missing.size > MAX_BATCHES_IN_FLIGHT || this.#awaitedSigners.has(scan.signer)) return
+    if (!this.#isFarBehind || scan.missing.size > THRESHOLDS.batchesInFlight || this.#awaitedSigners.has(scan.signer))
+      return
     this.#advance(scan)
     this.compareWith(scan.signer)
   }
@@ -356,7 +352,7 @@ export class LogSync implements LogSyncUpcalls {
   #penalizeIfSlow({ signer, begunAt = this.ctx.now, initiallyMissing: lacked }: LogScan, minMs = 0): void {
     const { now, connected, manifest } = this.ctx
     const tookMs = now - begunAt
-    if (connected.size > 1 && tookMs > manifest.timing.hopTimeoutMs * Math.max(1, lacked / MAX_BATCHES_IN_FLIGHT))
+    if (connected.size > 1 && tookMs > manifest.timing.hopTimeoutMs * Math.max(1, lacked / THRESHOLDS.batchesInFlight))
       this.#ignoredUntil.set(signer, now + Math.max(minMs, connected.size * tookMs))
   }
 
@@ -407,7 +403,7 @@ export class LogSync implements LogSyncUpcalls {
       this.#isFarBehind = false
       // Fetching this many batches took a while, so the signer's log has probably grown in the
       // meantime. Compare the logs again.
-      if (scan.initiallyMissing >= FAR_BEHIND_THRESHOLD) this.compareWith(scan.signer)
+      if (scan.initiallyMissing >= THRESHOLDS.farBehind) this.compareWith(scan.signer)
       this.#processDeferredPages()
     } else if (this.ctx.now < (this.#ignoredUntil.get(scan.signer) ?? 0)) this.compareWithNext()
     else this.compareWith(scan.signer)

@@ -1,0 +1,71 @@
+/**
+ * What the general sweep needs of a simulated cluster. The scheduler, the faults, the attacks and
+ * the checks use nothing else, so they can drive any kind of node. Nodes are named by their host
+ * numbers, which do not change with the epoch.
+ */
+import type { Attacker } from '../../../src/lib/byzantine/byzantine-signer.js'
+import type { Journal } from '../../../src/lib/core/journal/journal.js'
+import type { Manifest } from '../../../src/lib/core/model/manifest.js'
+import type { Message } from '../../../src/lib/core/model/message.js'
+import type { DurableRecord } from '../../../src/lib/core/model/write-ahead-log-records.js'
+import type { Violation } from '../../../src/lib/simulator/history-of-simulated-run.js'
+import type { Timeline } from '../../../src/lib/simulator/virtual-clock.js'
+
+/** An observer is called in the middle of a node's step, so it must schedule what it does. */
+export interface Observer {
+  onDurable?(host: number, record: DurableRecord): void
+  onSent?(from: number, to: number, message: Message): void
+}
+
+export interface Cluster {
+  readonly timeline: Timeline
+  readonly observers: Set<Observer>
+  readonly byzantine: ReadonlySet<number>
+  /** The manifest of the latest epoch that any node has reached. */
+  readonly manifest: Manifest
+  readonly unixMs: number
+  /** Returns the hosts of an epoch's signers, in the order of its manifest. */
+  hostsOf(manifest: Manifest): number[]
+  keysOf(host: number, manifest: Manifest): Attacker
+  /** Returns undefined while the node is down. */
+  journalOf(host: number): Journal | undefined
+  /** Whether an honest signer runs, and has verified its log. */
+  isVoting(host: number): boolean
+  kill(host: number): void
+  start(host: number): void
+  /** Cuts these links, and restores all others. */
+  cut(links: readonly [number, number][]): void
+  /** Delivers a message of a Byzantine signer at once. */
+  inject(from: number, to: number, message: Message): void
+  /** Adds a client that submits a transaction until it is executed. */
+  submit(host: number, keys: string[]): void
+  /** Adds an operator who repeats a step until it succeeds. `host` is the signer that leaves. */
+  reconfigure(type: 'admit' | 'evict' | 'replace' | 'renew', host: number): void
+  /** Describes the operators' steps and clients' transactions that a running honest node lacks. */
+  pending(): string[]
+  report(violation: Violation): void
+}
+
+/** Something that happens over time. It yields the milliseconds for which it waits. */
+export type Script<Result = void> = Generator<number, Result>
+
+export function spawn({ timeline }: Cluster, script: Script): void {
+  const resume = (): void => {
+    const { done, value } = script.next()
+    if (!done) timeline.after(value, resume)
+  }
+  timeline.after(0, resume)
+}
+
+/** Waits for a condition, and returns whether it came true in time. */
+export function* until(holds: () => unknown, limitMs: number, stepMs = 5): Script<boolean> {
+  for (let leftMs = limitMs; !holds(); leftMs -= stepMs) {
+    if (leftMs <= 0) return false
+    yield stepMs
+  }
+  return true
+}
+
+export function honestHosts(cluster: Cluster, manifest = cluster.manifest): number[] {
+  return cluster.hostsOf(manifest).filter((host) => !cluster.byzantine.has(host))
+}

@@ -1,0 +1,198 @@
+/** Runs the general sweep on the simulator's hosts, which run the core of a signer or peer. */
+
+import type { Id } from '../../../src/lib/base/bytes.js'
+import { present } from '../../../src/lib/base/errors.js'
+import type { Attacker } from '../../../src/lib/byzantine/byzantine-signer.js'
+import type { Journal } from '../../../src/lib/core/journal/journal.js'
+import type { Manifest } from '../../../src/lib/core/model/manifest.js'
+import type { Message } from '../../../src/lib/core/model/message.js'
+import { transactionId } from '../../../src/lib/core/model/transaction.js'
+import { chooseByzantineSigners } from '../../../src/lib/simulator/choose-byzantine-signers.js'
+import type { History, Violation } from '../../../src/lib/simulator/history-of-simulated-run.js'
+import { findViolations } from '../../../src/lib/simulator/invariant-checkers.js'
+import { shortId } from '../../../src/lib/simulator/queries-on-simulation-history.js'
+import type { Scenario } from '../../../src/lib/simulator/scenario.js'
+import {
+  collectAccusations,
+  historyOf,
+  type Run,
+  type RunOptions,
+  startRun,
+} from '../../../src/lib/simulator/set-up-simulation.js'
+import type { RunResult } from '../../../src/lib/simulator/simulate.js'
+import { START_UNIX_SECONDS, type World } from '../../../src/lib/simulator/simulated-cluster.js'
+import type { Timeline } from '../../../src/lib/simulator/virtual-clock.js'
+import { compactMemory } from '../../../src/lib/storage/indexes/indexes.js'
+import { type Cluster, honestHosts, type Observer, type Script, spawn } from './cluster.js'
+import { course } from './course.js'
+import { Dice } from './dice.js'
+import { Scheduler } from './scheduler.js'
+import { type Variation, variationOf, withThresholds } from './variation.js'
+
+export type SweptRun = Pick<RunResult, 'verdict' | 'violations' | 'unknown' | 'command' | 'faults'>
+
+class CoreCluster implements Cluster {
+  readonly observers = new Set<Observer>()
+  readonly violations: Violation[] = []
+  readonly byzantine: ReadonlySet<number>
+  readonly timeline: Timeline
+  readonly world: World
+  readonly #run: Run
+  readonly #dice: Dice
+  #nextHost: number
+
+  constructor(
+    private readonly variation: Variation,
+    scheduler: Scheduler,
+    options: RunOptions,
+  ) {
+    const { scenario, timing } = variation
+    this.byzantine = chooseByzantineSigners(scenario).byzantineSigners
+    this.#dice = new Dice(`transactions/${scenario.seed}`)
+    this.#nextHost = scenario.n
+    this.#run = startRun(scenario, {
+      ...options,
+      timing,
+      memory: compactMemory,
+      reconfigurations: [],
+      delayMs: (from, to, message) => scheduler.delayMs(this.byzantine.has(from), to, message),
+      wrap: (signer, host) => {
+        // Otherwise a Byzantine signer would take the forged signatures for a loss of its records.
+        if (this.byzantine.has(host)) signer.journal?.apply({ type: 'rejoin' })
+        return signer
+      },
+      viewer: {
+        sent: () => undefined,
+        onEffect: (host, effect) => {
+          for (const observer of this.observers)
+            if (effect.type === 'persist') observer.onDurable?.(host, effect.record)
+            else if (effect.type === 'send') observer.onSent?.(host, effect.to, effect.message)
+        },
+      },
+    })
+    this.world = this.#run.world
+    this.timeline = this.world.timeline
+  }
+
+  get manifest(): Manifest {
+    return this.world.latest()
+  }
+
+  get unixMs(): number {
+    return 1000 * START_UNIX_SECONDS + Math.floor(this.timeline.now)
+  }
+
+  hostsOf(manifest: Manifest): number[] {
+    return manifest.signers.map((_, signer) => this.world.signerIndexes.hostOf(manifest, signer))
+  }
+
+  keysOf(host: number, manifest: Manifest): Attacker {
+    const { bls, link } = present(this.#run.keys[host], 'the key of a host')
+    const self = this.world.signerIndexes.indexIn(manifest, host)
+    return { self, manifest, crypto: this.#run.crypto, blsSecretKey: bls, linkSecretKey: link }
+  }
+
+  journalOf(host: number): Journal | undefined {
+    return this.world.hosts[host]?.journal
+  }
+
+  isVoting(host: number): boolean {
+    return this.world.hosts[host]?.isVoting === true
+  }
+
+  kill(host: number): void {
+    this.world.faultInjector.kill(host)
+  }
+
+  start(host: number): void {
+    this.world.faultInjector.revive(host)
+  }
+
+  cut(links: readonly [number, number][]): void {
+    this.world.faultInjector.heal()
+    this.world.faultInjector.sever(links)
+  }
+
+  inject(from: number, to: number, message: Message): void {
+    const { clients, hosts } = this.world
+    if (message.type === 'have')
+      for (const txId of message.batch.txIds)
+        if (!clients.transactions.has(txId)) clients.track(txId, message.batch.keys)
+    hosts[to]?.deliver({ type: 'message', from, message })
+  }
+
+  submit(signer: number, deps: string[]): void {
+    const [payload, nonce] = [this.#dice.bytes(24), this.#dice.bytes(16)]
+    const transaction = { deps, payload, client: null, nonce, expiry: null, signature: null }
+    const txId = transactionId(this.manifest.clusterId, transaction)
+    this.world.clients.add({ transaction, txId, atMs: this.timeline.now, after: null, signer })
+  }
+
+  reconfigure(type: Parameters<Cluster['reconfigure']>[0], leaving: number): void {
+    const joins = (type === 'admit' || type === 'replace') && { newHost: this.#nextHost++ }
+    const host = joins && type === 'admit' ? joins.newHost : leaving
+    this.world.operators.add({ type, host, ...joins, atMs: this.timeline.now })
+  }
+
+  pending(): string[] {
+    const { clients, recorder, operators, hosts } = this.world
+    const open = [
+      ...operators.outstanding.map((step) => `the operators cannot ${step}`),
+      ...clients.unsettled.map(({ txId }) => `transaction ${shortId(txId)} has no response`),
+    ]
+    if (open.length > 0) return open
+    const nodes = [...honestHosts(this), ...[...hosts.keys()].slice(this.#run.keys.length)].filter(
+      (host) => hosts[host]?.isUp,
+    )
+    const applied = nodes.map((host) => new Set(recorder.signers[host]?.executed.flatMap((one) => one.applied)))
+    // The attackers never stop proposing, so only the clients' transactions are awaited.
+    const isAwaited = (txId: Id) => clients.transactions.get(txId)?.acknowledgedAt !== undefined
+    const awaited = [...new Set(applied.flatMap((txIds) => [...txIds]))].filter(isAwaited)
+    return nodes.flatMap((host, i) =>
+      awaited.every((txId) => applied[i]?.has(txId)) ? [] : `node ${host} stays behind`,
+    )
+  }
+
+  report({ id, text }: Violation): void {
+    this.violations.push({ id, text: `at ${Math.round(this.timeline.now)} ms: ${text}` })
+  }
+
+  history(): History {
+    const history = historyOf(this.#run)
+    const { isSynchronous, isLive } = this.variation
+    // Beyond f_a, the log of a signer that has not verified it since a crash may be wrong.
+    const signers = history.signers.filter(({ signer }) => !isSynchronous || this.isVoting(signer))
+    // The course checks progress, and the attacks cause any number of messages.
+    const unchecked = { pending: [], messages: new Map() }
+    return { ...history, ...unchecked, signers, isProgressRequired: isLive, accusations: collectAccusations(this.#run) }
+  }
+}
+
+export function simulateGeneral(scenario: Scenario, options: RunOptions): SweptRun {
+  const variation = { ...variationOf(scenario.seed), scenario }
+  return withThresholds(variation, () => {
+    const scheduler = new Scheduler(variation)
+    const cluster = new CoreCluster(variation, scheduler, options)
+    let isOver = false
+    function* whole(): Script {
+      yield* course(cluster, variation, scheduler)
+      isOver = true
+    }
+    spawn(cluster, whole())
+    try {
+      while (!isOver && cluster.violations.length === 0) cluster.timeline.step()
+    } catch (error) {
+      cluster.report({ id: 'BUG', text: String(error instanceof Error ? error.stack : error) })
+    }
+    const history = cluster.history()
+    options.history?.(history)
+    const violations = [...cluster.violations, ...findViolations(history)]
+    return {
+      verdict: violations.length === 0 ? 'ok' : violations.every(({ id }) => id === 'L1') ? 'stuck' : 'unsafe',
+      violations,
+      unknown: [],
+      faults: cluster.world.fired,
+      command: `npm run sweep -- general --first ${scenario.seed} --seeds 1 --priority ${scenario.priority}`,
+    }
+  })
+}

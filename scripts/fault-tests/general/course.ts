@@ -1,0 +1,59 @@
+/**
+ * The course of a run. Clients, operators, faults and attacks first act together. Then only a
+ * quorum is healed, and must serve while the other signers stay dead or keep attacking.
+ */
+import { Adversary } from './adversary.js'
+import { type Cluster, honestHosts, type Script, spawn, until } from './cluster.js'
+import { Contest } from './contest.js'
+import { Dice } from './dice.js'
+import { Faults } from './faults.js'
+import { Monitor } from './monitor.js'
+import type { Scheduler } from './scheduler.js'
+import type { Variation } from './variation.js'
+
+/** The time for each step of the liveness check, in recovery timeouts. Backoff reaches 16. */
+const BOUND_TIMEOUTS = 40
+const HOT_KEY = 'hot:0'
+
+export function* course(cluster: Cluster, variation: Variation, scheduler: Scheduler): Script {
+  const { scenario, faultsMs, step } = variation
+  const { timeline } = cluster
+  const diceFor = (purpose: string) => new Dice(`${purpose}/${scenario.seed}`)
+  const dice = diceFor('course')
+  const faults = new Faults(cluster, variation, diceFor('crashes'))
+  const adversary = new Adversary(cluster, diceFor('adversary'))
+  cluster.observers.add(new Monitor(cluster)).add(adversary)
+  const anySigner = () => dice.pick(cluster.hostsOf(cluster.manifest))
+  for (let i = 0; i < variation.transactions; i++) {
+    const keys = dice.pick([[HOT_KEY], [HOT_KEY], [HOT_KEY, 'hot:1'], ['hot:1'], [`own:${i}`], []])
+    timeline.after(dice.upTo(faultsMs - 1), () => cluster.submit(anySigner(), keys))
+  }
+  if (step) timeline.after(dice.upTo(faultsMs - 1), () => cluster.reconfigure(step, anySigner()))
+  for (let i = 0; i < variation.crashes; i++) spawn(cluster, faults.crashAtTransition())
+  for (let i = 0; i < variation.partitions; i++) spawn(cluster, faults.partition())
+  // Under retention, the first epoch ends at once.
+  yield variation.isLive ? 1000 : 2500
+  if (variation.hasEndlessChain) spawn(cluster, adversary.endlessChain(HOT_KEY))
+  if (variation.isLive && scenario.order !== 'fair' && dice.chance(0.5)) spawn(cluster, adversary.replay())
+  for (let i = 0; i < variation.contests && adversary.forger; i++)
+    yield* new Contest(adversary.forger, faults).run(scheduler)
+  yield Math.max(0, faultsMs - timeline.now)
+  scheduler.heal()
+  const dead = faults.end()
+  if (variation.isLive) yield* checkLiveness(cluster, dead, dice)
+}
+
+function* checkLiveness(cluster: Cluster, dead: readonly number[], dice: Dice): Script {
+  function* serves(when: string): Script<boolean> {
+    cluster.submit(dice.pick(honestHosts(cluster).filter((host) => !dead.includes(host))), [HOT_KEY])
+    const boundMs = BOUND_TIMEOUTS * cluster.manifest.timing.recoveryTimeoutMs
+    if (yield* until(() => cluster.pending().length === 0, boundMs, 200)) return true
+    for (const text of cluster.pending()) cluster.report({ id: 'L1', text: `${when}, ${text}` })
+    return false
+  }
+  if (!(yield* serves('after the faults'))) return
+  const missing = cluster.hostsOf(cluster.manifest).filter((host) => dead.includes(host) || cluster.byzantine.has(host))
+  if (missing.length === 0) return
+  cluster.reconfigure('replace', dice.pick(missing))
+  if (yield* serves('during the replacement')) yield* serves('after the replacement')
+}

@@ -1,0 +1,88 @@
+/** Crashes honest signers at the transitions of their life cycle, and cuts links. */
+import type { Message } from '../../../src/lib/core/model/message.js'
+import type { DurableRecord } from '../../../src/lib/core/model/write-ahead-log-records.js'
+import { type Cluster, honestHosts, type Observer, type Script, until } from './cluster.js'
+import type { Dice } from './dice.js'
+import { DELTA_MS, type Variation } from './variation.js'
+
+/** The records and messages that mark a transition. */
+const TRANSITIONS: readonly (DurableRecord | Message)['type'][] = [
+  ...(['batch', 'vote', 'promise', 'accept', 'lock', 'certificate'] as const),
+  ...(['executed', 'closed', 'finals', 'epoch', 'logs-request', 'renewal-approval'] as const),
+]
+
+export class Faults {
+  /** For each crashed signer, the earliest time at which it counts as correct again. */
+  readonly #faultyUntil = new Map<number, number>()
+  #isOver = false
+
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly variation: Variation,
+    private readonly dice: Dice,
+  ) {}
+
+  /** Crashes a signer if the bound on faults allows it, and returns whether it did. */
+  crash(host: number): boolean {
+    if (this.#isOver || !this.cluster.journalOf(host) || !this.mayCrash(host)) return false
+    this.#faultyUntil.set(host, Number.POSITIVE_INFINITY)
+    this.cluster.kill(host)
+    return true
+  }
+
+  mayCrash(host: number): boolean {
+    const { cluster } = this
+    const isFaulty = (other: number) =>
+      !cluster.isVoting(other) || cluster.timeline.now < (this.#faultyUntil.get(other) ?? 0)
+    const suspects = this.variation.isSynchronous ? honestHosts(cluster) : [...this.#faultyUntil.keys()]
+    return suspects.filter((other) => other !== host && isFaulty(other)).length < this.variation.maxDown
+  }
+
+  restart(host: number): void {
+    if (this.#isOver || this.cluster.journalOf(host)) return
+    this.#faultyUntil.set(host, this.cluster.timeline.now + 2 * DELTA_MS)
+    this.cluster.start(host)
+  }
+
+  /** Waits for a transition, and crashes the signer that makes it, sometimes with all others. */
+  *crashAtTransition(): Script {
+    const { cluster, dice, variation } = this
+    yield dice.upTo(variation.faultsMs) * dice.fraction()
+    const aim = dice.pick(TRANSITIONS)
+    let victims: number[] = []
+    const notice = (host: number, { type }: { type: string }): void => {
+      if (type !== aim || !honestHosts(cluster).includes(host) || dice.chance(0.5)) return
+      cluster.observers.delete(observer)
+      cluster.timeline.after(0, () => {
+        victims = [host, ...(dice.chance(0.2) ? honestHosts(cluster) : [])].filter((one) => this.crash(one))
+      })
+    }
+    const observer: Observer = { onDurable: notice, onSent: (from, _, message) => notice(from, message) }
+    cluster.observers.add(observer)
+    yield* until(() => victims.length > 0 || this.#isOver, Number.POSITIVE_INFINITY)
+    cluster.observers.delete(observer)
+    for (const host of victims)
+      cluster.timeline.after(dice.pick([1, 200, 2000, variation.faultsMs]), () => this.restart(host))
+  }
+
+  *partition(): Script {
+    const { cluster, dice, variation } = this
+    yield dice.upTo(variation.faultsMs - 1)
+    const hosts = dice.shuffled(cluster.hostsOf(cluster.manifest))
+    const side = hosts.splice(0, 1 + dice.upTo(2))
+    cluster.cut(side.flatMap((a) => hosts.map((b): [number, number] => [a, b])))
+    yield dice.upTo(variation.faultsMs / 2)
+    cluster.cut([])
+  }
+
+  /** Heals only a quorum, and returns the other honest signers, which are dead from now on. */
+  end(): number[] {
+    const { cluster, dice, variation } = this
+    const dead = dice.shuffled(honestHosts(cluster)).slice(0, variation.dead)
+    cluster.cut([])
+    for (const host of this.#faultyUntil.keys()) if (!dead.includes(host)) this.restart(host)
+    for (const host of dead) cluster.kill(host)
+    this.#isOver = true
+    return dead
+  }
+}

@@ -1,0 +1,133 @@
+/**
+ * Builds what the Byzantine signers of an epoch can sign together. They see every statement that
+ * an honest signer records, but get no other signature of it.
+ */
+import { type Id, toHex } from '../../../src/lib/base/bytes.js'
+import { getOrAdd } from '../../../src/lib/base/collections.js'
+import { present } from '../../../src/lib/base/errors.js'
+import { jointSignature, mergeMultiSignatures, singleSignature } from '../../../src/lib/bls/multi-signature.js'
+import { type Attacker, signedVote } from '../../../src/lib/byzantine/byzantine-signer.js'
+import type { ArrivalView } from '../../../src/lib/core/model/arrival-view.js'
+import { timestampAt } from '../../../src/lib/core/model/batch-time.js'
+import type { Certificate, Order } from '../../../src/lib/core/model/certificate.js'
+import type { Manifest } from '../../../src/lib/core/model/manifest.js'
+import type { Message } from '../../../src/lib/core/model/message.js'
+import { latestExpiry } from '../../../src/lib/core/model/retention.js'
+import { acceptDigest, valueDigest, voteDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
+import { type Batch, makeBatch, type Transaction } from '../../../src/lib/core/model/transaction.js'
+import { type VoteSet, voteSetOf } from '../../../src/lib/core/model/vote-set.js'
+import type { DurableRecord } from '../../../src/lib/core/model/write-ahead-log-records.js'
+import { type Cluster, honestHosts, type Observer } from './cluster.js'
+import type { Dice } from './dice.js'
+
+export class Forger implements Observer {
+  readonly liars: number[]
+  readonly honest: number[]
+  readonly #views = new Map<Id, Map<number, ArrivalView>>()
+  /** The honest signers of each statement other than a vote, by its digest. */
+  readonly #signers = new Map<Id, Set<number>>()
+
+  constructor(
+    readonly cluster: Cluster,
+    readonly manifest: Manifest,
+    readonly dice: Dice,
+  ) {
+    this.liars = cluster.hostsOf(manifest).filter((host) => cluster.byzantine.has(host))
+    this.honest = honestHosts(cluster, manifest)
+  }
+
+  onDurable(host: number, record: DurableRecord): void {
+    if (!this.honest.includes(host)) return
+    if (record.type === 'vote') this.viewsOf(record.batchId).set(host, record.view)
+    if (record.type === 'accept') this.onSigned(host, this.#digestOf(record.order))
+  }
+
+  onSigned(host: number, digest: Uint8Array): void {
+    getOrAdd(this.#signers, toHex(digest), () => new Set()).add(host)
+  }
+
+  viewsOf(batchId: Id): Map<number, ArrivalView> {
+    return getOrAdd(this.#views, batchId, () => new Map())
+  }
+
+  keysOf(host: number): Attacker {
+    return this.cluster.keysOf(host, this.manifest)
+  }
+
+  hostOf(signer: number): number {
+    return present(this.cluster.hostsOf(this.manifest)[signer], 'the host of a signer')
+  }
+
+  send(message: Message, receivers: readonly number[], from = this.dice.pick(this.liars)): void {
+    for (const to of receivers) this.cluster.inject(from, to, message)
+  }
+
+  supply(batch: Batch, receivers: readonly number[]): void {
+    this.send({ type: 'have', batch, certificate: null }, receivers, this.hostOf(batch.initiator))
+  }
+
+  /** Under retention the transaction expires at once, so that its id is soon discarded. */
+  transaction(keys: string[]): Transaction {
+    const { retentionSeconds } = this.manifest
+    const renewedAt = Math.max(...this.liars.map((host) => this.cluster.journalOf(host)?.epochs.renewedAt ?? 0))
+    const now = Math.ceil(this.cluster.unixMs / 1000)
+    const expiry = retentionSeconds === undefined ? null : Math.min(now, latestExpiry(retentionSeconds, renewedAt))
+    return {
+      deps: keys.sort(),
+      payload: new Uint8Array(),
+      client: null,
+      nonce: this.dice.bytes(16),
+      expiry,
+      signature: null,
+    }
+  }
+
+  batch(transaction: Transaction): Batch {
+    const { manifest, cluster } = this
+    const { self, crypto, linkSecretKey } = this.keysOf(this.dice.pick(this.liars))
+    const sequence = Math.min(...this.honest.map((host) => cluster.journalOf(host)?.nextSequence(self) ?? 0))
+    const header = { epoch: manifest.epoch, initiator: self, sequence, ...timestampAt(manifest, cluster.unixMs) }
+    return makeBatch(crypto.ed25519, manifest.clusterId, linkSecretKey, { ...header, transactions: [transaction] })
+  }
+
+  /** Returns `count` votes: random honest ones, and Byzantine ones that alter an honest view. */
+  votes(batchId: Id, count: number, alter = (view: ArrivalView) => view): VoteSet | undefined {
+    const { manifest, liars } = this
+    const honest = this.dice.shuffled(this.viewsOf(batchId)).slice(0, count - liars.length)
+    const [first] = honest
+    if (!first || honest.length + liars.length < count) return undefined
+    const own = alter(first[1])
+    const views = new Map<Id, ArrivalView>()
+    const shares = [...honest, ...liars.map((host) => [host, own] as const)].map(([host, view]) => {
+      const [keys, digest] = [this.keysOf(host), voteDigest(manifest, batchId, view)]
+      views.set(toHex(digest), view)
+      return singleSignature(manifest.n, keys.self, digest, signedVote(keys, batchId, view))
+    })
+    const merged = mergeMultiSignatures(this.keysOf(first[0]).crypto.bls, shares)
+    return merged && voteSetOf(merged, views)
+  }
+
+  /** Returns exactly `count` signatures of a statement, if enough honest signers have signed it. */
+  signatures(digest: Uint8Array, count: number): ReturnType<typeof jointSignature> {
+    const hosts = [...this.liars, ...(this.#signers.get(toHex(digest)) ?? [])]
+    if (hosts.length < count) return undefined
+    const all = hosts.slice(0, count).map((host) => this.keysOf(host))
+    const { bls } = present(all[0], 'a signer').crypto
+    return jointSignature(
+      bls,
+      this.manifest.n,
+      digest,
+      new Map(all.map((one) => [one.self, bls.sign(one.blsSecretKey, digest)])),
+    )
+  }
+
+  slowCertificate(order: Order, count = this.manifest.quorum): Certificate | undefined {
+    const { epoch, batchId, ballot, value } = order
+    const joint = this.signatures(this.#digestOf(order), count)
+    return joint && { type: 'slow', epoch, batchId, ballot, value, ...joint }
+  }
+
+  #digestOf({ batchId, ballot, value }: Order): Uint8Array {
+    return acceptDigest(this.manifest, batchId, ballot, valueDigest(this.manifest.clusterId, value))
+  }
+}

@@ -1,0 +1,106 @@
+/** Derives from a seed the cluster of a run: its size, features, timers, thresholds and faults. */
+import type { Timing } from '../../../src/lib/core/model/manifest.js'
+import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
+import { THRESHOLDS } from '../../../src/lib/core/model/thresholds.js'
+import type { Scenario } from '../../../src/lib/simulator/scenario.js'
+import { SWEEP_SCENARIO } from '../../../src/lib/simulator/seed-sweep.js'
+import { lowestBounds } from '../reconfiguration-scenarios.js'
+import { Dice } from './dice.js'
+
+/** Δ in runs with the synchrony guard. The other runs have delays of the same scale. */
+export const DELTA_MS = 50
+
+export interface Variation {
+  /** The features and the Byzantine signers. The scenario plans no transactions and no crashes. */
+  scenario: Scenario
+  timing: Partial<Timing>
+  limits: Partial<Record<keyof typeof LIMITS, number>>
+  thresholds: Partial<Record<keyof typeof THRESHOLDS, number>>
+  /** Whether more than f_a signers are Byzantine, so that safety depends on Δ. */
+  isSynchronous: boolean
+  /** How many honest signers may be down at once, and how many of them stay down. */
+  maxDown: number
+  dead: number
+  /** Whether a quorum is honest, so that the run must make progress. */
+  isLive: boolean
+  faultsMs: number
+  transactions: number
+  crashes: number
+  partitions: number
+  contests: number
+  hasEndlessChain: boolean
+  step: 'admit' | 'evict' | 'replace' | 'renew' | undefined
+}
+
+export function variationOf(seed: number): Variation {
+  const dice = new Dice(`variation/${seed}`)
+  const n = dice.pick([5, 5, 5, 5, 6, 6, 6, 6, 6, 6, 7, dice.pick([7, 9])])
+  const deltaMs = dice.chance(0.7) ? DELTA_MS : 0
+  const isLive = deltaMs === 0 || dice.chance(0.5)
+  const step = isLive
+    ? dice.pick([undefined, 'admit', 'replace', 'renew', n > 5 ? 'evict' : undefined] as const)
+    : undefined
+  const bounds = lowestBounds(n - Number(step === 'evict'), n + Number(step === 'admit'))
+  const liars = isLive
+    ? Math.min(deltaMs > 0 ? bounds.sync : bounds.async, dice.pick([0, 1, bounds.crashes]))
+    : Math.max(bounds.crashes + 1, bounds.sync - dice.pick([0, 1, 1]))
+  const isSynchronous = liars > bounds.async
+  const isFair = isLive && dice.chance(0.2)
+  const prunes = dice.chance(0.7)
+  const hopTimeoutMs = dice.pick([400, 1000])
+  const strategies = isFair ? ['any', 'unfair-root', 'unfair-root'] : ['any', 'obstruct-closing', 'twin']
+  const shrunk = (choices: Record<string, number[]>) =>
+    Object.fromEntries(
+      Object.entries(choices).flatMap(([name, values]) => (dice.chance(0.5) ? [[name, dice.pick(values)]] : [])),
+    )
+  return {
+    scenario: {
+      ...SWEEP_SCENARIO,
+      ...{ seed, n, deltaMs, liars, txs: 0, delay: '1' },
+      // The operators need spare keys for their step and for the final replacement.
+      replaces: isLive ? 2 : 0,
+      // Towards signers, `mislead-peers` follows the protocol, and leaves the attacks to the sweep.
+      lie: isLive && dice.chance(isFair ? 0.8 : 0.4) ? dice.pick(strategies) : 'mislead-peers',
+      order: isFair ? 'fair' : 'default',
+      timeBoundMs: dice.chance(0.7) ? 10_000 : 0,
+      retentionSeconds: dice.chance(0.7) ? (isLive ? dice.pick([4, 8]) : 3600) : 0,
+      snapshotEvery: prunes ? dice.pick([2, 8]) : 0,
+      peers: !prunes && isLive ? 1 : 0,
+      confirm: deltaMs > 0 ? bounds.sync + 1 : 0,
+      topology: dice.pick(['tree', 'star']),
+      disk: dice.pick(['0', '1']),
+      signing: dice.pick(['0', '0', '0-1']),
+      bytes: dice.chance(0.1),
+    },
+    timing: { hopTimeoutMs, recoveryTimeoutMs: 5 * hopTimeoutMs, reachBackMs: dice.pick([20, 1000]) },
+    limits: {
+      ...shrunk({ idsPerPage: [4, 16], idsPerFetch: [2, 8], witnessedBatches: [2, 8] }),
+      ...(dice.chance(0.5) && { heightsBack: dice.pick([3, 8]), reachBackPerKey: 1 }),
+    },
+    thresholds: shrunk({ attestedBatches: [1, 3], batchesInFlight: [2, 8], farBehind: [2, 6], recoveryWindow: [2, 4] }),
+    isSynchronous,
+    maxDown: isSynchronous ? bounds.sync - liars : dice.pick([1, 2, n]),
+    dead: Math.max(0, bounds.crashes - liars),
+    isLive,
+    faultsMs: isLive ? dice.pick([2000, 6000, 12_000]) : 1000,
+    transactions: isLive ? dice.pick([8, 16, 40]) : 2,
+    crashes: isLive ? dice.pick([0, 1, 3, 6]) : 0,
+    partitions: isSynchronous ? 0 : dice.pick([0, 0, 2]),
+    contests: liars === 0 || isFair ? 0 : isLive ? dice.upTo(3) : 10,
+    hasEndlessChain: isLive && liars > 0 && !isFair && dice.chance(0.25),
+    step,
+  }
+}
+
+/** Runs a function with the variation's limits and thresholds in place of the real ones. */
+export function withThresholds<T>({ limits, thresholds }: Variation, run: () => T): T {
+  const [realLimits, realThresholds] = [{ ...LIMITS }, { ...THRESHOLDS }]
+  Object.assign(LIMITS, limits)
+  Object.assign(THRESHOLDS, thresholds)
+  try {
+    return run()
+  } finally {
+    Object.assign(LIMITS, realLimits)
+    Object.assign(THRESHOLDS, realThresholds)
+  }
+}

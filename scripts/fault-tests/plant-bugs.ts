@@ -1,0 +1,68 @@
+/**
+ * Plants the bugs of `bugs.ts` whose name contains one of the words, and reports how many seeds a
+ * sweep needs to find each. Exits with 1 if it misses one, or if a seed fails without any bug.
+ *
+ *   npm run sweep:bugs -- [WORD…] [--sweep general] [--seeds 200] [--first SEED]
+ *
+ * Each seed first runs with all remaining bugs together. A bug counts as found only if the seed
+ * also fails with that bug alone, and passes without it.
+ */
+import { SEED_VARIABLE } from '../test-runner/seed.mjs'
+import { BUGS } from './bugs.js'
+import { loadSweep, parseMeasurement } from './sweep-bundle.js'
+
+const { words, sweep, first, seeds } = parseMeasurement()
+const bugs = BUGS.filter(([name]) => words.length === 0 || words.some((word) => name.includes(word)))
+if (bugs.length === 0) throw new Error(`no bug in bugs.ts has “${words.join('” or “')}” in its name`)
+const missed = new Set(bugs.map(([name]) => name))
+let active: readonly string[] = []
+/** How often each active bug has changed a value in this run. */
+const effects = new Map<string, number>()
+
+function planted(name: string, right: unknown, wrong: unknown): unknown {
+  if (right === wrong || !active.includes(name)) return right
+  effects.set(name, (effects.get(name) ?? 0) + 1)
+  return wrong
+}
+
+Object.assign(globalThis, { planted })
+const unplanted = new Set(bugs)
+const bundle = await loadSweep(sweep, (path, source) =>
+  bugs.reduce((text, bug) => {
+    const [name, file, right, wrong] = bug
+    if (file !== path || !text.includes(right)) return text
+    unplanted.delete(bug)
+    return text.replaceAll(right, () => `planted(${JSON.stringify(name)}, ${right}, ${wrong})`)
+  }, source),
+)
+if (unplanted.size > 0)
+  throw new Error(
+    `cannot plant “${[...unplanted].map(([name]) => name).join('”, “')}”; correct its expression in bugs.ts`,
+  )
+
+function failureWith(names: readonly string[], seed: number): string | undefined {
+  active = names
+  effects.clear()
+  return bundle.run(seed)?.violations[0]
+}
+
+for (let seed = first; seed < first + seeds && missed.size > 0; seed++) {
+  if (failureWith([...missed], seed) === undefined) continue
+  // A bug that has many effects in every run is the least likely cause.
+  const suspects = [...effects].sort(([, a], [, b]) => a - b)
+  const real = failureWith([], seed)
+  if (real !== undefined) {
+    console.log(`${SEED_VARIABLE}=${seed} fails without a planted bug: ${real}`)
+    process.exitCode = 1
+    continue
+  }
+  for (const [name] of suspects) {
+    const failure = failureWith([name], seed)
+    if (failure === undefined) continue
+    console.log(`found by run ${seed - first + 1}: ${name} (${SEED_VARIABLE}=${seed}, ${failure})`)
+    missed.delete(name)
+    break
+  }
+}
+for (const name of missed) console.log(`missed by ${seeds} runs from ${SEED_VARIABLE}=${first}: ${name}`)
+if (missed.size > 0) process.exitCode = 1

@@ -1,0 +1,14 @@
+/**
+ * Thresholds that a signer may choose by itself. The protocol is correct with any of them, so the
+ * simulator's general sweep lowers them until a short run crosses them.
+ */
+export const THRESHOLDS = {
+  /** From this many missing batches on, other signers are asked to vouch for their certificates. */
+  attestedBatches: 16,
+  /** The maximum number of batches that log synchronization has requested and not received. */
+  batchesInFlight: 256,
+  /** A node that lacks this many batches of another signer's log is far behind. */
+  farBehind: 64,
+  /** The size of the recovery window. It holds all undecided batches of an honest root signer. */
+  recoveryWindow: 32,
+} as const

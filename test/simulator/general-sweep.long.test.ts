@@ -1,0 +1,40 @@
+// runs in CI
+// time limit: 400 s
+/** A short general sweep. Add each seed that finds a bug to it. */
+import { readFileSync } from 'node:fs'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { BUGS } from '../../scripts/fault-tests/bugs.js'
+import { simulateGeneral } from '../../scripts/fault-tests/general/core-cluster.js'
+import { variationOf } from '../../scripts/fault-tests/general/variation.js'
+import type { RunOptions } from '../../src/lib/simulator/simulate.js'
+import { freshSeed } from '../fresh-seed.js'
+
+const run = (seed: number, options?: RunOptions) =>
+  simulateGeneral(variationOf(seed).scenario, { countBytes: false, ...options })
+const seeds = (count: number, first = 1) => Array.from({ length: count }, (_, i) => first + i)
+
+test('no run is unsafe or stuck', () => {
+  for (const { violations, command } of seeds(8, freshSeed()).map((seed) => run(seed)))
+    assert.equal(violations, [], command)
+})
+
+test('a seed gives the same run again', () => {
+  const [one, other] = [0, 1].map(() => {
+    const steps: string[] = []
+    run(11, { trace: ({ at, signer, what }) => steps.push(`${at} ${signer} ${what}`) })
+    return steps.join()
+  })
+  assert.ok(one && one === other)
+})
+
+test('the contests break a guard that does not wait', () => {
+  const contested = seeds(40).filter((seed) => !variationOf(seed).isLive)
+  assert.ok(contested.some((seed) => run(seed, { rules: { noticeWait: false } }).verdict === 'unsafe'))
+})
+
+test('every listed bug can still be planted', () => {
+  for (const [name, file, right] of BUGS) assert.ok(readFileSync(`src/lib/${file}`, 'utf8').includes(right), name)
+})
+
+test.run()
