@@ -16,11 +16,9 @@ const [COUNT, DEPTH, FIRST_SLOT] = [0, 1, 2]
 const SLOTS = (PAGE_WORDS - FIRST_SLOT) / 2
 const MAX_ENTRIES = 400
 const FILTER_WORDS = 64
-const EMPTY = new Uint32Array(PAGE_WORDS)
+const EMPTY_FILTER = new Uint32Array(FILTER_WORDS)
 /** A transaction is looked up several times on its way, so its bucket should stay that long. */
 const CACHED_OLD_BUCKETS = 256
-
-type Entry = [fingerprint: number, number: number]
 
 export class HashIndex {
   readonly #recent: Level
@@ -45,15 +43,22 @@ export class HashIndex {
   }
 
   add(fingerprint: number, number: number): void {
-    const [recent, old] = [this.#recent, this.#old]
-    const bucket = recent.bucketOf(fingerprint)
-    if (recent.isFull(bucket) && recent.buckets.length >= this.share * this.tables.catalog.cache.capacity) {
-      const entries = recent.empty(bucket)
-      // Each bucket of the second level is then visited once.
-      const order = new Float64Array(entries.map(([moved], i) => SLOTS * old.bucketOf(moved) + i)).sort()
-      for (const rank of order) old.add(...(entries[rank % SLOTS] as Entry))
+    const recent = this.#recent
+    while (!recent.tryAdd(fingerprint, number)) {
+      if (recent.buckets.length < this.share * this.tables.catalog.cache.capacity) recent.split(fingerprint)
+      else this.#moveDown(recent.empty(recent.bucketOf(fingerprint)))
     }
-    recent.add(fingerprint, number)
+  }
+
+  /** Adds the entries of a full bucket to the second level, visiting each bucket there once. */
+  #moveDown(page: Uint32Array): void {
+    const [old, order] = [this.#old, new Float64Array(MAX_ENTRIES)]
+    for (let slot = FIRST_SLOT, i = 0; slot < PAGE_WORDS; slot += 2)
+      if (page[slot + 1] !== 0) order[i++] = PAGE_WORDS * old.bucketOf(page[slot] as number) + slot
+    for (const rank of order.sort()) {
+      const slot = rank & (PAGE_WORDS - 1)
+      while (!old.tryAdd((page[slot] as number) | 0, page[slot + 1] as number)) old.split(page[slot] as number)
+    }
   }
 }
 
@@ -70,55 +75,57 @@ class Level {
     return this.directory.at(fingerprint & (this.directory.length - 1))
   }
 
-  isFull(bucket: number): boolean {
-    return this.buckets.at(bucket, COUNT) >= MAX_ENTRIES
-  }
-
   find(fingerprint: number, matches: (number: number) => boolean): number {
     const { buckets, filters } = this
     const bucket = this.bucketOf(fingerprint)
     const mixed = mix(fingerprint)
     if (filters && (~filters.at(bucket, mixed % FILTER_WORDS) & filterBitsOf(mixed)) !== 0) return 0
-    for (let slot = FIRST_SLOT + 2 * (mixed % SLOTS); ; slot = slotAfter(slot)) {
-      const number = buckets.at(bucket, slot + 1)
-      if (number === 0 || (buckets.at(bucket, slot) === fingerprint && matches(number))) return number
+    let page = buckets.view(bucket)
+    for (let slot = FIRST_SLOT + 2 * (mixed % SLOTS); page[slot + 1] !== 0; slot = slotAfter(slot)) {
+      if (page[slot] !== fingerprint >>> 0) continue
+      const number = page[slot + 1] as number
+      if (matches(number)) return number
+      page = buckets.view(bucket)
     }
+    return 0
   }
 
-  add(fingerprint: number, number: number): void {
+  /** Returns false if the fingerprint's bucket is full. */
+  tryAdd(fingerprint: number, number: number): boolean {
     const { buckets, filters } = this
-    let bucket = this.bucketOf(fingerprint)
-    for (; this.isFull(bucket); bucket = this.bucketOf(fingerprint)) this.#split(bucket, fingerprint)
+    const bucket = this.bucketOf(fingerprint)
+    const page = buckets.view(bucket, true)
+    if (page[COUNT] === MAX_ENTRIES) return false
     const mixed = mix(fingerprint)
     let slot = FIRST_SLOT + 2 * (mixed % SLOTS)
-    while (buckets.at(bucket, slot + 1) !== 0) slot = slotAfter(slot)
-    buckets.put(bucket, slot, fingerprint)
-    buckets.put(bucket, slot + 1, number)
-    buckets.put(bucket, COUNT, buckets.at(bucket, COUNT) + 1)
+    while (page[slot + 1] !== 0) slot = slotAfter(slot)
+    page[slot] = fingerprint
+    page[slot + 1] = number
+    page[COUNT] = (page[COUNT] as number) + 1
     filters?.put(bucket, mixed % FILTER_WORDS, filters.at(bucket, mixed % FILTER_WORDS) | filterBitsOf(mixed))
+    return true
   }
 
-  /** Removes and returns the entries of a bucket. */
-  empty(bucket: number): Entry[] {
-    const { buckets, filters } = this
-    const [depth, entries] = [buckets.at(bucket, DEPTH), [] as Entry[]]
-    for (let slot = FIRST_SLOT; slot < PAGE_WORDS; slot += 2)
-      if (buckets.at(bucket, slot + 1) !== 0) entries.push([buckets.at(bucket, slot), buckets.at(bucket, slot + 1)])
-    buckets.write(bucket, EMPTY)
-    buckets.put(bucket, DEPTH, depth)
-    filters?.write(bucket, EMPTY.subarray(0, FILTER_WORDS))
-    return entries
+  /** Removes the entries of a bucket, and returns a copy of the bucket as it was. */
+  empty(bucket: number): Uint32Array {
+    const before = this.buckets.view(bucket).slice()
+    this.buckets.view(bucket, true).fill(0, FIRST_SLOT)[COUNT] = 0
+    this.filters?.write(bucket, EMPTY_FILTER)
+    return before
   }
 
   /** Divides the entries of a fingerprint's bucket between it and a new bucket by one more bit. */
-  #split(bucket: number, fingerprint: number): void {
+  split(fingerprint: number): void {
+    const bucket = this.bucketOf(fingerprint)
     const { buckets, directory } = this
     const [added, depth] = [buckets.length, buckets.at(bucket, DEPTH)]
     const bit = 2 ** depth
     if (bit >= directory.length) directory.write(bit, directory.read(0, new Uint32Array(bit)))
-    for (let i = bit + (fingerprint % bit); i < directory.length; i += 2 * bit) directory.put(i, 0, added)
+    for (let i = bit + (fingerprint & (bit - 1)); i < directory.length; i += 2 * bit) directory.put(i, 0, added)
     for (const half of [bucket, added]) buckets.put(half, DEPTH, depth + 1)
-    for (const entry of this.empty(bucket)) this.add(...entry)
+    const page = this.empty(bucket)
+    for (let slot = FIRST_SLOT; slot < PAGE_WORDS; slot += 2)
+      if (page[slot + 1] !== 0) this.tryAdd((page[slot] as number) | 0, page[slot + 1] as number)
   }
 }
 

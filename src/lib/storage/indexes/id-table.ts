@@ -117,7 +117,7 @@ export class IdTable {
     let hash = this.#secret
     for (let i = 0; i < ID_WORDS; i++) hash = Math.imul(hash ^ (hash >>> 15) ^ (words[i] as number), 0x9e3779b1)
     hash = Math.imul(hash ^ (hash >>> 15), 0x85ebca6b)
-    return (hash ^ (hash >>> 16)) >>> 0
+    return hash ^ (hash >>> 16)
   }
 
   readonly #matches = (after: number): boolean => {

@@ -102,6 +102,14 @@ export class Rows {
     this.length = Math.max(this.length, row + Math.ceil(numbers.length / this.width))
   }
 
+  /** Returns a row that fills a page. It is valid only until any table is used again. */
+  view(row: number, willChange = false): Uint32Array {
+    const frame = this.#frameOf(PAGE_WORDS * row)
+    frame.isChanged ||= willChange
+    if (willChange && row >= this.length) this.length = row + 1
+    return frame.words
+  }
+
   #frameOf(index: number): Frame {
     const page = Math.floor(index / PAGE_WORDS)
     if (this.#last?.page === page) return this.#last
