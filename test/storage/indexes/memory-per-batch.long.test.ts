@@ -30,7 +30,10 @@ function recordsOf(number: number): DurableRecord[] {
   const body = { epoch: 0, initiator: number % 5, sequence: Math.floor(number / 5), time: 0, transactions }
   const batch = makeBatch(FAKE.ed25519, clusterId, cluster.keys[number % 5]?.link ?? new Uint8Array(), body)
   assert.ok(certificate)
-  return [{ type: 'batch', batch }, { type: 'certificate', certificate: { ...certificate, batchId: batch.id } }]
+  return [
+    { type: 'batch', batch },
+    { type: 'certificate', certificate: { ...certificate, batchId: batch.id } },
+  ]
 }
 
 test('memory stays flat from 20,000 batches on', async () => {
@@ -49,7 +52,9 @@ test('memory stays flat from 20,000 batches on', async () => {
       await sleep(200)
       const [all, heap] = [heldMb(), process.memoryUsage().heapUsed / 2 ** 20]
       const file = statSync(join(folder, 'indexes')).size / 2 ** 20
-      console.log(`${logs.count} batches: heap ${heap.toFixed(1)}, with buffers ${all.toFixed(1)}, file ${file.toFixed(0)} MiB`)
+      console.log(
+        `${logs.count} batches: heap ${heap.toFixed(1)}, with buffers ${all.toFixed(1)}, file ${file.toFixed(0)} MiB`,
+      )
       samples.push({ heap, all })
     }
     assert.is(life.executor.executedTransactions, BATCHES)

@@ -3,12 +3,14 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
+import type { ExecutedBatch } from '../../../src/lib/core/events-and-effects.js'
+import type { HistoryEntry } from '../../../src/lib/core/journal/execution-history-entries.js'
 import { Journal } from '../../../src/lib/core/journal/journal.js'
 import { decodeSnapshot, encodeSnapshot } from '../../../src/lib/core/journal/snapshot.js'
+import { EPOCH_KEY } from '../../../src/lib/core/model/dependency-keys.js'
 import { ExecutedWatermark } from '../../../src/lib/core/model/executed-batches-watermark.js'
 import { type DurableRecord, encodeRecord, recordCodec } from '../../../src/lib/core/model/write-ahead-log-records.js'
 import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
-import { EPOCH_KEY } from '../../../src/lib/core/model/dependency-keys.js'
 import { EpochOrderDigest } from '../../../src/lib/core/ordering/epoch-order-digest.js'
 import { Executor } from '../../../src/lib/execution/executor.js'
 import { summarizeBatch } from '../../../src/lib/replica/checkpoints/checkpoint.js'
@@ -18,8 +20,6 @@ import { MixingMachine } from '../../../src/lib/simulator/order-sensitive-state-
 import { Capture } from '../../../src/lib/storage/indexes/catalog.js'
 import { compactMemory, Indexes } from '../../../src/lib/storage/indexes/indexes.js'
 import type { TableGroup } from '../../../src/lib/storage/indexes/table-group.js'
-import type { ExecutedBatch } from '../../../src/lib/core/events-and-effects.js'
-import type { HistoryEntry } from '../../../src/lib/core/journal/execution-history-entries.js'
 import { loaded } from '../../execution/loaded-machine.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { batchOn, manifest, slow, value } from '../../protocols/following/lone-learner.js'
@@ -34,7 +34,10 @@ const KEYS = ['a', 'b', 'c']
 function recordsOn(...keys: string[]): [DurableRecord, DurableRecord] {
   const { batch, certificate } = slow(batchOn(...keys), value([]))
   assert.ok(certificate)
-  return [{ type: 'batch', batch }, { type: 'certificate', certificate }]
+  return [
+    { type: 'batch', batch },
+    { type: 'certificate', certificate },
+  ]
 }
 
 function nodeOn(all: readonly DurableRecord[], indexes?: Indexes) {
@@ -69,7 +72,14 @@ function describe({ journal, executor }: ReturnType<typeof nodeOn>): object {
   const batches = journal.logs.executed.map((id, position) => {
     const { batch, promised, committed } = journal.get(id) ?? {}
     const isExecuted = batch?.txIds.map((txId) => journal.hasExecuted(txId))
-    return [batch?.sequence, promised, committed?.value, isExecuted, journal.prunedBatchOf(id), executor.appliedAt(position)]
+    return [
+      batch?.sequence,
+      promised,
+      committed?.value,
+      isExecuted,
+      journal.prunedBatchOf(id),
+      executor.appliedAt(position),
+    ]
   })
   return {
     ...{ batches, logs: describeLogs(journal.logs), set: journal.executedSet, reached: executor.reached },
@@ -95,7 +105,10 @@ test('the journal and the executor continue from a checkpoint, whatever they did
     await plain.apply(plain.order(all.slice(at, at + 25)))
     const ordered = node.order(all.slice(at, at + 25))
     for (const { journal } of [plain, node]) journal.prune(Math.floor(at / 10))
-    const [snapshot, capture] = [encodeSnapshot(clusterId, node.journal.snapshot()), captureIndexes(indexes, node.journal)]
+    const [snapshot, capture] = [
+      encodeSnapshot(clusterId, node.journal.snapshot()),
+      captureIndexes(indexes, node.journal),
+    ]
     const later = node.order(all.slice(at + 25, at + 50))
     await node.apply(ordered)
     const directory = await capture.finish(node.executor)
@@ -144,7 +157,12 @@ test('a rebuild changes nothing for a peer that applies batches late and in anot
   await node.apply([1, 0, 2, 4, 5, 7].flatMap((position) => ordered[position] ?? []))
   const before = describe(node)
   for (let i = 0; i < 3; i++) {
-    const rebuild = new IndexRebuild(indexes, node.journal, node.executor, (number) => node.history[number] as HistoryEntry)
+    const rebuild = new IndexRebuild(
+      indexes,
+      node.journal,
+      node.executor,
+      (number) => node.history[number] as HistoryEntry,
+    )
     for (const entry of node.history) rebuild.add(entry)
     rebuild.finish(i === 0)
     assert.equal(describe(node), before)

@@ -172,7 +172,6 @@ export class Learner implements Steppable {
   restoreSnapshot(history: Iterable<RestorableSummary>, snapshot: Uint8Array): void {
     const { journal, manifest } = this.#ctx
     journal.restore(history, decodeSnapshot(manifest.clusterId, snapshot))
-    this.#confirmations.markAllDelivered()
   }
 
   /**

@@ -5,11 +5,13 @@
  */
 
 import { type Id, toHex } from '../../base/bytes.js'
+import { getOrAdd } from '../../base/collections.js'
 import type { ExecutedBatch } from '../../core/events-and-effects.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import type { MessageOf } from '../../core/model/message.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { NodeContext } from '../../core/node-context.js'
+import type { LogSegment } from '../../core/ordering/key-log-segment.js'
 
 export interface ConfirmationEvents {
   /** Returns the signers from which the peer may request log heads. */
@@ -36,8 +38,11 @@ export class Confirmations {
   #waiting: ExecutedBatch[] = []
   /** While the log is rebuilt, the delivered batches that it has not ordered again yet. */
   #delivered = new Set<Id>()
-  /** For each key, the height and head of its last delivered batch. */
-  #deliveredTips = new Map<string, { height: number; head: string }>()
+  /**
+   * The height of the last delivered batch, for each key whose log may end elsewhere: the keys of
+   * waiting batches, and those of a discarded log, for which the head is kept as well.
+   */
+  #deliveredTips = new Map<string, { height: number; head?: string }>()
   /** Whether a batch was delivered since the last request for log heads. */
   #hasProgressed = false
   /** For each key and signer, the height up to which the signer's log matches the local log. */
@@ -79,30 +84,21 @@ export class Confirmations {
 
   /** The height up to which the batches of a key are delivered. */
   heightOf(key: string): number {
-    const [oldest] = this.#waiting
-    const offset = oldest ? this.#offsetOf(oldest) : this.#ctx.journal.logs.acrossRestarts.offset
-    return Math.max(offset, this.#deliveredTips.get(key)?.height ?? 0)
+    const { offset, store } = this.#segmentOf(this.#waiting[0])
+    return Math.max(offset, this.#deliveredTips.get(key)?.height ?? offset + store.heightOf(key))
   }
 
-  /** Returns the height at which the key logs last restarted before a batch, or 0. */
-  #offsetOf({ batch }: ExecutedBatch): number {
+  /** Returns the segment of the key logs that holds a batch, or else the last one. */
+  #segmentOf(executed: ExecutedBatch | undefined): LogSegment {
     const { logs } = this.#ctx.journal
-    return logs.segmentAt(logs.positionOf(batch.id) ?? logs.count).offset
+    return logs.segmentAt((executed && logs.positionOf(executed.batch.id)) ?? logs.count)
   }
 
   /** Records that a batch is delivered, now or before a restart. */
   markDelivered({ heights }: ExecutedBatch): void {
-    for (const [key, height] of heights) this.#deliveredTips.set(key, { height, head: this.#localHead(key, height) })
-  }
-
-  /** Records the whole local log as delivered, because the peer's state came from a snapshot. */
-  markAllDelivered(): void {
-    if (this.#needed === 0) return
-    const { logs } = this.#ctx.journal
-    for (const key of logs.keys()) {
-      const height = logs.acrossRestarts.heightOf(key)
-      this.#deliveredTips.set(key, { height, head: this.#localHead(key, height) })
-    }
+    for (const [key, height] of heights)
+      if (height === this.#ctx.journal.logs.acrossRestarts.heightOf(key)) this.#deliveredTips.delete(key)
+      else this.#deliveredTips.set(key, { height })
   }
 
   /**
@@ -112,7 +108,11 @@ export class Confirmations {
    * executed.
    */
   onBatchOrdered(executed: ExecutedBatch): void {
-    if (!this.#delivered.delete(executed.batch.id)) this.#waiting.push(executed)
+    if (this.#delivered.delete(executed.batch.id)) return
+    this.#waiting.push(executed)
+    for (const [key, height] of executed.heights)
+      if (!this.#deliveredTips.has(key))
+        this.#deliveredTips.set(key, { height: Math.min(height - 1, this.heightOf(key)) })
   }
 
   /** Delivers the batches that are confirmed, and schedules a request about the others. */
@@ -138,7 +138,12 @@ export class Confirmations {
   beforeRebuild(undelivered: Iterable<ExecutedBatch> = this.#waiting): void {
     const { logs, pruned } = this.#ctx.journal
     const ids = new Set(Array.from(undelivered, ({ batch }) => batch.id))
-    for (const batchId of logs.from(pruned)) if (!ids.has(batchId)) this.#delivered.add(batchId)
+    for (const batchId of logs.from(pruned).reverse()) {
+      if (ids.has(batchId)) continue
+      this.#delivered.add(batchId)
+      for (const [key, height] of logs.heightsOf(batchId) ?? []) getOrAdd(this.#deliveredTips, key, () => ({ height }))
+    }
+    for (const [key, tip] of this.#deliveredTips) tip.head ??= this.#localHead(key, tip.height)
   }
 
   /**
@@ -201,12 +206,12 @@ export class Confirmations {
   }
 
   #isConfirmed(executed: ExecutedBatch): boolean {
-    const offset = this.#offsetOf(executed)
+    const offset = this.#segmentOf(executed).offset
     for (const [key, height] of executed.heights) {
       const end = this.#deliveredTips.get(key)
       if (Math.max(offset, end?.height ?? 0) !== height - 1) return false
       // A tip at or below the offset is from logs that have closed, and may be garbage-collected.
-      if (end && end.height > offset && end.head !== this.#localHead(key, end.height)) return false
+      if (end?.head && end.height > offset && end.head !== this.#localHead(key, end.height)) return false
       let count = 0
       for (const reported of this.#matchingReports.get(key)?.values() ?? []) if (reported >= height) count++
       if (count < this.#needed) return false

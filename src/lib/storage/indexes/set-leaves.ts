@@ -5,7 +5,7 @@ import type { RowGroup } from './catalog.js'
 import { ID_WORDS, readId, writeId } from './id-table.js'
 import type { Rows } from './rows.js'
 
-/** A leaf's row holds its digest, its number of ids, and where they start in units of `MIN_ROOM`. */
+/** Each leaf has its digest, its number of ids, and where they start in units of `MIN_ROOM`. */
 const [COUNT, START] = [ID_WORDS, ID_WORDS + 1]
 /** The room of a leaf starts with this many ids, and doubles whenever it is full. */
 const MIN_ROOM = 4

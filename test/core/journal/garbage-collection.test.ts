@@ -4,20 +4,24 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { toHex } from '../../src/lib/base/bytes.js'
-import { SeededRandom } from '../../src/lib/base/prng.js'
-import { IdsInMap, recordExecution } from '../../src/lib/core/journal/executed-transactions.js'
-import { isViewTooOld } from '../../src/lib/core/model/arrival-view.js'
-import { type Certificate, certifiedValue } from '../../src/lib/core/model/certificate.js'
-import { EPOCH_KEY } from '../../src/lib/core/model/dependency-keys.js'
-import type { Batch } from '../../src/lib/core/model/transaction.js'
-import { tallyOf } from '../../src/lib/core/model/vote-tally.js'
-import { KeyLogs } from '../../src/lib/core/ordering/dependency-key-logs.js'
-import { CompactedJournal, horizonEntryOf, keyEntriesAtHorizon } from '../../src/lib/core/journal/garbage-collection.js'
-import { compactMemory } from '../../src/lib/storage/indexes/indexes.js'
-import { SmallCluster } from '../core/small-cluster.js'
-import { freshSeed } from '../fresh-seed.js'
-import { heldMb } from '../held-memory.js'
+import { toHex } from '../../../src/lib/base/bytes.js'
+import { SeededRandom } from '../../../src/lib/base/prng.js'
+import { IdsInMap, recordExecution } from '../../../src/lib/core/journal/executed-transactions.js'
+import {
+  CompactedJournal,
+  horizonEntryOf,
+  keyEntriesAtHorizon,
+} from '../../../src/lib/core/journal/garbage-collection.js'
+import { isViewTooOld } from '../../../src/lib/core/model/arrival-view.js'
+import { type Certificate, certifiedValue } from '../../../src/lib/core/model/certificate.js'
+import { EPOCH_KEY } from '../../../src/lib/core/model/dependency-keys.js'
+import type { Batch } from '../../../src/lib/core/model/transaction.js'
+import { tallyOf } from '../../../src/lib/core/model/vote-tally.js'
+import { KeyLogs } from '../../../src/lib/core/ordering/dependency-key-logs.js'
+import { compactMemory } from '../../../src/lib/storage/indexes/indexes.js'
+import { freshSeed } from '../../fresh-seed.js'
+import { heldMb } from '../../held-memory.js'
+import { SmallCluster } from '../small-cluster.js'
 
 const CLUSTER = 'cd'.repeat(32)
 const KEYS = Array.from({ length: 30 }, (_, i) => `k${i}`)
