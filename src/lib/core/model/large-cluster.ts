@@ -6,7 +6,7 @@
  */
 const MAX_SMALL_CLUSTER_SIGNERS = 16
 
-/** Whether a cluster is large (protocol/ballot-0.md, *Terms*). */
+/** Whether a cluster is large (protocol/recovery.md, *Large clusters*). */
 export function isLargeCluster({ n }: { n: number }): boolean {
   return n > MAX_SMALL_CLUSTER_SIGNERS
 }
