@@ -2,7 +2,9 @@
  * The package's exports for tests of new state machines: the compliance tests, and a function that
  * loads a machine from its file as a signer does.
  */
+
 import { startBlockingKeyedMachine } from './lib/execution/keyed/blocking-keyed-machine.js'
+import { openInSharedSandbox } from './lib/execution/keyed/shared-sandbox.js'
 import type { LoadedMachine } from './lib/execution/loaded-machine.js'
 import { machineFileName, readMachineCode } from './lib/execution/machine-code.js'
 import { loadMachine, newMachineName } from './lib/execution/state-machine-loader.js'
@@ -31,5 +33,6 @@ export async function openMachine(file: string): Promise<LoadedMachine> {
   const name = names.get(digest) ?? (await newMachineName(file))
   names.set(digest, name)
   if (!isKeyedMachine(name)) return loadMachine(name, file)
-  return startBlockingKeyedMachine(await readMachineCode(name, file), { throwsErrors: true })
+  const code = await readMachineCode(name, file)
+  return code.sandbox ? openInSharedSandbox(code) : startBlockingKeyedMachine(code, { throwsErrors: true })
 }

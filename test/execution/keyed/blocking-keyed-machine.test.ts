@@ -1,4 +1,5 @@
 /** A keyed file behind the synchronous interface, as tests and state sync use it. */
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,6 +9,7 @@ import { loadMachine, machineFileName } from '../../../src/lib/execution/state-m
 import { digestOfEntries } from '../../../src/lib/machines/keyed-state-digest.js'
 import type { StateMachine } from '../../../src/lib/machines/state-machine.js'
 import { openMachine, positionOf, transactionOf } from '../../../src/state-machine-compliance-tests.js'
+import { codeOf } from './runtime-bench.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'musig-blocking-keyed-'))
 const file = join(folder, 'machine.mjs')
@@ -45,6 +47,22 @@ test('loadMachine gives the receipts of a node instead', async () => {
   const machine = await loadMachine(`${await machineFileName(file)}/keyed`, file)
   assert.equal(put(machine, 'b', '{'), { ok: false, reason: 'the state machine failed' })
   machine.close()
+})
+
+test('sandboxed instances have states of their own, and outlive each other', async () => {
+  const adding = (amount: number) =>
+    codeOf(`import 'musig:sandbox'
+    export const apply = (_, state) => (state.set('a', (state.get('a') ?? 0) + ${amount}), { ok: true })`)
+  const [one, ten] = [(await adding(1)).file, (await adding(10)).file]
+  const machines = [await openMachine(one), await openMachine(one), await openMachine(ten)]
+  const transaction = transactionOf({ deps: ['a'], payload: '' })
+  const values = machines.map((machine) => {
+    machine.apply(transaction, positionOf(transaction))
+    const value = machine.query('a')
+    machine.close()
+    return value
+  })
+  assert.equal(values, [1, 1, 10])
 })
 
 test.run()
