@@ -9,7 +9,7 @@ import { loadMachine, machineFileName } from '../../../src/lib/execution/state-m
 import { digestOfEntries } from '../../../src/lib/machines/keyed-state-digest.js'
 import type { StateMachine } from '../../../src/lib/machines/state-machine.js'
 import { openMachine, positionOf, transactionOf } from '../../../src/state-machine-compliance-tests.js'
-import { codeOf } from './runtime-bench.js'
+import { newFolder } from './runtime-bench.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'musig-blocking-keyed-'))
 const file = join(folder, 'machine.mjs')
@@ -50,10 +50,13 @@ test('loadMachine gives the receipts of a node instead', async () => {
 })
 
 test('sandboxed instances have states of their own, and outlive each other', async () => {
-  const adding = (amount: number) =>
-    codeOf(`import 'musig:sandbox'
-    export const apply = (_, state) => (state.set('a', (state.get('a') ?? 0) + ${amount}), { ok: true })`)
-  const [one, ten] = [(await adding(1)).file, (await adding(10)).file]
+  const adding = (amount: number) => {
+    const path = join(newFolder(), 'machine.mjs')
+    const apply = `(_, state) => (state.set('a', (state.get('a') ?? 0) + ${amount}), { ok: true })`
+    writeFileSync(path, `import 'musig:sandbox'\nexport const apply = ${apply}`)
+    return path
+  }
+  const [one, ten] = [adding(1), adding(10)]
   const machines = [await openMachine(one), await openMachine(one), await openMachine(ten)]
   const transaction = transactionOf({ deps: ['a'], payload: '' })
   const values = machines.map((machine) => {
