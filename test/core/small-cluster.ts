@@ -9,6 +9,7 @@ import { utf8 } from '../../src/lib/base/bytes.js'
 import type { Crypto } from '../../src/lib/bls/backend.js'
 import { fake, fakeEd25519 } from '../../src/lib/bls/fake-signatures.js'
 import type { Effect, Event, ExecutedBatch } from '../../src/lib/core/events-and-effects.js'
+import type { EarlyRenewalPolicy } from '../../src/lib/core/journal/next-garbage-collection-time.js'
 import {
   type ExecutedBatchSummary,
   encodeSnapshot,
@@ -64,6 +65,7 @@ export interface SmallClusterOptions extends Partial<SignersOptions> {
   check?: (transaction: Transaction) => string | undefined
   /** An additional admission check that a signer applies to client transactions. */
   objection?: (signer: number, transaction: Transaction) => string | undefined
+  earlyRenewal?: (signer: number) => EarlyRenewalPolicy | undefined
   /** Overrides that disable protocol rules at the signers. */
   rules?: Partial<Rules>
   /** The maximum number of transactions that a signer packs into one batch. */
@@ -182,6 +184,7 @@ export class SmallCluster {
       linkSecretKey: link,
       check,
       objection: (transaction) => objection?.(self, transaction),
+      earlyRenewal: this.#options.earlyRenewal?.(self),
       rules,
       ...(batchSize !== undefined && { batchSize }),
       memory: compactMemory({ records: this.#readerOf(self) }),

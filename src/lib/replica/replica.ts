@@ -152,6 +152,7 @@ export class Replica<R extends Role = Role> {
     this.executor.queue.stop()
     if (wasStarted && this.hasState) await this.checkpoints.end()
     if (this.#confirmedSnapshot) await this.role.installSnapshot(this.#confirmedSnapshot)
+    this.#confirmedSnapshot?.release()
   }
 
   /** Releases the state machine and the store. Nothing can be read afterwards. */

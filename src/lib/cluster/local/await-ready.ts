@@ -6,7 +6,14 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Client } from '../../client/client.js'
 import type { Brief, SignerStatusResponse } from '../../contract/status.js'
 import { activeSigners, type ClusterFolder, type ClusterRecord, type SignerRecord } from '../cluster-folder.js'
-import { processGroups, restoreProgress, STALL_MS, startFailure, statusOf } from './launch-signers.js'
+import {
+  processGroups,
+  restoreProgress,
+  STALL_MS,
+  startFailure,
+  stateSyncAllowanceMs,
+  statusOf,
+} from './launch-signers.js'
 import { type StartedProcess, unpausedProcesses } from './process-control.js'
 import { isReachable, readFaults } from './saved-network-faults.js'
 
@@ -50,6 +57,7 @@ interface StartedSigner {
   executed?: number
   /** The number of batches that the signer has executed while it was joining the signer set. */
   followed: number
+  allowanceMs: number
   commits: boolean
 }
 
@@ -79,7 +87,7 @@ export async function awaitReady(
   let [maxLinks, fewestSettling] = [0, Number.POSITIVE_INFINITY]
   const isOver = () =>
     (lacking(all).length === 0 || performance.now() >= Math.max(linkedAt, grownAt + pollMs) + MESH_MS) &&
-    (settling().length === 0 || (linkedAt < Number.POSITIVE_INFINITY && unsettled.hasExpired))
+    (settling().length === 0 || (linkedAt < Number.POSITIVE_INFINITY && unsettled.hasExpired()))
   try {
     while (!isOver()) {
       signal.throwIfAborted()
@@ -93,8 +101,8 @@ export async function awaitReady(
       const followed = signers.reduce((sum, one) => sum + one.followed, 0)
       stalled.observe(`${maxLinks} ${followed} ${restoreProgress(folder, unresponsive)}`)
       const [late] = lacking(quorum)
-      if (late && stalled.hasExpired) {
-        const what = `is not ready, and has made no progress for ${stallMs / 1000} s`
+      if (late && stalled.hasExpired(late.allowanceMs)) {
+        const what = `is not ready, and has made no progress for ${stallMs / 1000 + Math.round(late.allowanceMs / 1000)} s`
         throw startFailure(folder, late.signer.index, what, late.signer.log, late.process.logBegin)
       }
       if (!late) linkedAt = Math.min(linkedAt, performance.now())
@@ -124,8 +132,8 @@ class StallTimer {
     this.#state = state
   }
 
-  get hasExpired(): boolean {
-    return performance.now() > this.#since + this.#ms
+  hasExpired(extraMs = 0): boolean {
+    return performance.now() > this.#since + this.#ms + extraMs
   }
 }
 
@@ -145,7 +153,7 @@ async function signersOf(
   return started.flatMap((process) =>
     (groups.get(process.name) ?? []).map((signer) => {
       const reachable = running.filter((other) => isReachable(faults, signer.index, other.index)).length
-      return { signer, process, reachable, links: 0, isResponding: false, followed: 0, commits: false }
+      return { signer, process, reachable, links: 0, isResponding: false, followed: 0, allowanceMs: 0, commits: false }
     }),
   )
 }
@@ -163,6 +171,7 @@ async function pollSigner(client: Client, record: ClusterRecord, started: Starte
   const status = await statusOf(client, started.signer)
   started.isResponding = status !== undefined
   if (!status) return
+  started.allowanceMs = Math.max(started.allowanceMs, stateSyncAllowanceMs(status.beginning))
   started.executed ??= status.executed
   if (status.health === 'joining') started.followed = status.executed
   started.links = isReadyInLaterEpoch(status, record) ? started.reachable : status.connected.length + 1

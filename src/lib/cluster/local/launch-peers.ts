@@ -11,7 +11,14 @@ import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { PeerConfig } from '../../node/peer/peer-config.js'
 import { type ClusterFolder, type ClusterRecord, nodeArgument, type PeerRecord } from '../cluster-folder.js'
 import { readPeerStatus } from '../status/validate-status-responses.js'
-import { launchProcess, restoreProgress, STALL_MS, STATUS_TIMEOUT_MS, startFailure } from './launch-signers.js'
+import {
+  launchProcess,
+  restoreProgress,
+  STALL_MS,
+  STATUS_TIMEOUT_MS,
+  startFailure,
+  stateSyncAllowanceMs,
+} from './launch-signers.js'
 import { type StartedProcess, unpausedProcesses } from './process-control.js'
 
 const POLL_MS = 50
@@ -132,6 +139,7 @@ export async function awaitPeersCaughtUp(
   })
   const executed = new Map<PeerRecord, number>()
   let restoring = ''
+  let allowanceMs = 0
   let deadline = performance.now() + STALL_MS
   try {
     while (waiting.size > 0) {
@@ -141,6 +149,7 @@ export async function awaitPeersCaughtUp(
         if (process?.ended)
           throw startFailure(folder, { peer: peer.index }, 'exited during startup', peer.log, process.logBegin)
         const status = await peerStatusOf(client, record, peer)
+        allowanceMs = Math.max(allowanceMs, stateSyncAllowanceMs(status?.beginning))
         if (status)
           executed.set(peer, status.executed + (status.beginning?.bytes ?? 0) + (status.beginning?.confirmed ?? 0))
         if (status && (isCaughtUp(status) || !hasRunningSigner)) waiting.delete(peer)
@@ -154,11 +163,11 @@ export async function awaitPeersCaughtUp(
         deadline = performance.now() + STALL_MS
       restoring = restored
       const [[late, process] = []] = waiting
-      if (late && performance.now() > deadline)
+      if (late && performance.now() > deadline + allowanceMs)
         throw startFailure(
           folder,
           { peer: late.index },
-          `has not caught up with the signers, and has made no progress for ${STALL_MS / 1000} s`,
+          `has not caught up with the signers, and has made no progress for ${Math.round((STALL_MS + allowanceMs) / 1000)} s`,
           late.log,
           process?.logBegin,
         )

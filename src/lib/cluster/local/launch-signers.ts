@@ -234,3 +234,11 @@ function configOf(
         : { snapshotEvery: record.snapshotEvery }),
   }
 }
+
+/**
+ * How much longer a node in state sync may show no progress: the signers first prepare the
+ * snapshot, and the node loads it after the download.
+ */
+export function stateSyncAllowanceMs(progress: { ofBytes: number } | null | undefined): number {
+  return progress ? 2 * STALL_MS + (1000 * progress.ofBytes) / 2 ** 20 : 0
+}

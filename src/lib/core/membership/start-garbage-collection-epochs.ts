@@ -6,7 +6,7 @@
  */
 import { bitmapOf } from '../../base/bitmap.js'
 import type { BatchProposer } from '../batching/batch-proposer.js'
-import { nextRenewalAt } from '../journal/next-garbage-collection-time.js'
+import { EARLY_CUT_OFF_SLACK_SECONDS, earlyCutOff, nextRenewalAt } from '../journal/next-garbage-collection-time.js'
 import { CLOCK_PROBATION_MS } from '../model/clock-jumps.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
 import { validateSignatures } from '../model/manifest.js'
@@ -52,15 +52,17 @@ export class AutomaticRenewal {
     this.#startedAt ??= now
     timers.set('renewal', now + timing.hopTimeoutMs, () => this.poll())
     if (this.#attempt && now >= this.#attempt.until) this.#attempt = undefined
-    if (!this.#isDue(retentionSeconds) || connected.size + 1 < quorum) {
+    const early = this.ctx.options.earlyRenewal?.isWanted() ? this.#earlyCutOff : undefined
+    if ((early === undefined && !this.#isDue(retentionSeconds)) || connected.size + 1 < quorum) {
       this.#dueSince = undefined
       return
     }
     this.#dueSince ??= now
     // A signer with waiting clients does not wait for its turn, because other signers may be idle.
-    const ahead = this.proposer.awaitsRenewal ? 0 : [...connected].filter((other) => this.#isAhead(other)).length
+    const isUrgent = early !== undefined || this.proposer.awaitsRenewal
+    const ahead = isUrgent ? 0 : [...connected].filter((other) => this.#isAhead(other)).length
     if (now < Math.max(this.#yieldsUntil, this.#dueSince + ahead * this.#turnMs)) return
-    const time = cutOffAt(retentionSeconds, this.ctx.time)
+    const time = early ?? cutOffAt(retentionSeconds, this.ctx.time)
     this.#attempt ??= { time, until: now + this.#turnMs, responded: new Set(), approvals: new Map() }
     const request = { type: 'renewal-request', epoch: manifest.epoch, time: this.#attempt.time } as const
     for (const signer of [this.ctx.self, ...connected])
@@ -75,8 +77,10 @@ export class AutomaticRenewal {
   /** Approves a cut-off time if this signer's own clock allows it. */
   onRequest(from: number, { epoch, time }: MessageOf<'renewal-request'>): void {
     const { manifest, isNonVoting, self, now } = this.ctx
-    if (epoch !== manifest.epoch || isNonVoting || !this.#isAcceptable(time)) return
+    const isEarly = !this.#isAcceptable(time)
+    if (epoch !== manifest.epoch || isNonVoting || (isEarly && !this.#isAcceptableEarly(time))) return
     if (!this.ctx.passesRateLimit('renewal', from, manifest.timing.hopTimeoutMs / 2)) return
+    if (isEarly && !this.ctx.options.earlyRenewal?.isUseful(time)) return
     this.ctx.send(from, { type: 'renewal-approval', epoch, time, signature: this.ctx.sign(this.#digestOf(time)) })
     // Of two signers that ask at the same time, only the one whose turn comes first continues.
     if (from === self || (this.#attempt && !this.#isAhead(from))) return
@@ -148,6 +152,22 @@ export class AutomaticRenewal {
       (cutOff <= own + margin || !rules.cutOffPassed) &&
       (cutOff >= own - margin || !rules.cutOffRecent) &&
       (cutOff >= journal.epochs.renewedAt + retentionSeconds || !rules.cutOffsApart)
+    )
+  }
+
+  get #earlyCutOff(): number | undefined {
+    const { journal, time, isNonVoting, isClockOnProbation } = this.ctx
+    return isNonVoting || isClockOnProbation || this.#isReconfiguring ? undefined : earlyCutOff(journal, time)
+  }
+
+  #isAcceptableEarly(cutOff: number): boolean {
+    const { manifest, journal, options } = this.ctx
+    const own = options.earlyRenewal && this.#earlyCutOff
+    if (own === undefined || manifest.retentionSeconds === undefined) return false
+    const margin = clockMarginSeconds(manifest.retentionSeconds)
+    return (
+      cutOff <= own + EARLY_CUT_OFF_SLACK_SECONDS &&
+      cutOff >= Math.max(own - margin / 2, journal.epochs.renewedAt + margin)
     )
   }
 

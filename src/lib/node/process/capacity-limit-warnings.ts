@@ -54,7 +54,7 @@ export const LIMIT_RULES = {
     warnAt: fraction(0.7),
     describe: (used) => `a snapshot for state sync would have about ${used}`,
     advice:
-      'beyond the limit, no node can join or recover from a snapshot; give the cluster a retention period or a shorter one, and keep an archive signer if the state itself is that large',
+      'beyond the limit, no node can join or recover from a snapshot; upgrade to a keyed state machine, which has no such limit, or keep an archive signer',
   },
   'pruning-blocked': {
     unit: 'seconds',

@@ -28,7 +28,7 @@ export function signerLimitMeasures(signer: MeasuredSigner): LimitMeasure[] {
   const { folder, journal, checkpoints } = signer
   return [
     ...nodeLimitMeasures(signer),
-    () => [usageOf('snapshot-size', checkpoints.estimateSnapshotBytes(), LIMITS.snapshotBytes)],
+    () => [usageOf('snapshot-size', checkpoints.wholeStateBytes, LIMITS.snapshotBytes)],
     () => {
       if (journal().manifest.retentionSeconds !== undefined) return []
       const bytes = diskUsageOf(folder)

@@ -64,6 +64,7 @@ export async function startWithoutGenesisState(options: RunningSignerOptions): P
         if (records > 0) await store.append([loss])
         const own = records === 0 && !snapshot.hasOwnBatch ? { open: [], isIntact: true as const } : undefined
         await store.installSnapshot(records, snapshot.makeBase(records, own))
+        snapshot.release()
       }
       await store.close()
     },

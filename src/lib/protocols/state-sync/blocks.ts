@@ -16,6 +16,8 @@ const BYTE_HASHES = Int32Array.from({ length: 256 }, (_, byte) =>
 
 /** The index covers at least this many bytes on either side of the current offset. */
 const REACH_BYTES = 1024 * LIMITS.partBytes
+/** How much further back the same data may lie in a later snapshot. */
+const SHIFT_FACTOR = 1.125
 const PARTS_INDEXED_PER_STEP = 8
 
 export function splitIntoBlocks(part: Uint8Array): Uint8Array[] {
@@ -39,8 +41,9 @@ export class BlockCache {
   /** For the latest three stretches of `REACH_BYTES`, the offsets by the start of a hash. */
   #offsets: Map<number, number>[] = []
 
-  get isEmpty(): boolean {
-    return this.#file === undefined
+  /** Whether a part at this offset is likely to have blocks that are here. */
+  covers(at: number): boolean {
+    return this.#file !== undefined && at < SHIFT_FACTOR * this.#file.length
   }
 
   /** Takes over the file of a download that has ended. */

@@ -33,7 +33,7 @@ export class Download {
     this.snapshot = toHex(stateDigest(manifest, offer))
     this.history = new SnapshotHistory(manifest.clusterId, newFile)
     this.parser = new SnapshotParser(offer, this.history, validateEntry)
-    this.usesBlocks = !cache.isEmpty
+    this.usesBlocks = cache.covers(0)
     this.#file = newFile()
   }
 
@@ -46,7 +46,7 @@ export class Download {
 
   /** Returns whether the response advanced the download. Throws `BAD_ENCODING`. */
   receive(response: MessageOf<'part' | 'blocks'>): boolean {
-    if (response.type === 'blocks') this.usesBlocks = !this.cache.isEmpty
+    if (response.type === 'blocks') this.usesBlocks = this.cache.covers(this.parser.at)
     if (response.at !== this.parser.at) return false
     if (response.type === 'part') this.#addPart(response.bytes)
     else if (!this.#blocks) this.#findBlocks(response.listed)
@@ -75,6 +75,7 @@ export class Download {
     this.#blocks = undefined
     this.parser.addPart(part)
     this.#file.append(part)
+    this.usesBlocks &&= this.cache.covers(this.parser.at)
   }
 
   /** Reads the state of a whole-state machine. */

@@ -347,18 +347,21 @@ export class Checkpointer {
     return this.#isCollecting ? undefined : this.#applied.follow()
   }
 
-  /**
-   * Estimates the size of a state sync snapshot, in bytes: the history as it is now, and the state
-   * machine as it was at the latest checkpoint, or as it is now if it is keyed.
-   */
-  estimateSnapshotBytes(): number {
-    const { node, store, executor } = this.options
+  /** The size of a whole-state machine at the latest checkpoint, or 0 for a keyed one. */
+  get wholeStateBytes(): number {
+    const { store, executor } = this.options
+    return executor.machine.values ? 0 : (store.files.machineBytes ?? this.#work.stateBytes)
+  }
+
+  /** Estimates the history of a snapshot now, or after a renewal with this cut-off time. */
+  estimateHistoryBytes(cutOff?: number): number {
+    const { node } = this.options
     const { logs, epochs, epochStartPosition } = node.journal
     const { summaries } = this.#applied
+    if (cutOff !== undefined) return estimateHistoryBytes(summaries, summaries.length, cutOff)
     // A snapshot has earlier epochs in their garbage-collected form, even if this node keeps them.
     const horizon = epochs.renewedAt > 0 ? Math.max(0, summaries.length - (logs.count - epochStartPosition)) : 0
-    const machineBytes = executor.machine.values?.snapshotBytes ?? store.files.machineBytes ?? this.#work.stateBytes
-    return estimateHistoryBytes(summaries, horizon, epochs.renewedAt) + machineBytes
+    return estimateHistoryBytes(summaries, horizon, epochs.renewedAt)
   }
 
   /** Finishes the pending work. Call this at shutdown, after the node's last event. */

@@ -28,6 +28,8 @@ export interface SnapshotServerOptions extends SnapshotCacheOptions {
   signer: Pick<Signer, 'journal' | 'hasLostRecords' | 'isVerifyingLog'>
   /** Whether the signer needs a snapshot itself, so that its own state is outdated. */
   isLeftBehind?: () => boolean
+  /** Called for a request for a snapshot. Returns whether a renewal is to come first. */
+  renewsFirst?: () => boolean
   executor: Executor
   ed25519: Ed25519
   linkSecretKey: Uint8Array
@@ -93,7 +95,7 @@ export class SnapshotServer {
         if (this.#stateRequests.size < LIMITS.peers) this.#stateRequests.set(peer, request.from)
         return this.#scheduleWork()
       case 'lasting-snapshot-request':
-        if (this.#isUnableToServe) return this.options.send(peer, SNAPSHOT_REFUSAL)
+        if (this.#isUnableToServe || this.options.renewsFirst?.()) return this.options.send(peer, SNAPSHOT_REFUSAL)
         this.#snapshotRequests.set(peer, { at: this.#now, epoch: this.#epoch })
         return this.#scheduleWork()
       case 'part-request':

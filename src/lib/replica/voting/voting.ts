@@ -20,6 +20,7 @@ import type { Reply } from '../driver.js'
 import type { PassiveState } from '../life-cycle.js'
 import type { Replica, RoleFactory } from '../replica.js'
 import type { EpochParts, Role } from '../role.js'
+import { EarlyRenewal } from '../snapshots/early-renewal.js'
 import { type ConfirmedSnapshot, INITIAL_PROGRESS } from '../snapshots/snapshot-fetcher.js'
 import { SnapshotServer } from '../snapshots/snapshot-server.js'
 import { ClockExchange } from './clock-exchange.js'
@@ -47,6 +48,11 @@ export class Voting implements Role {
   /** Receives the replies to the transactions that were carried over into a new epoch. */
   onCarriedOver: ((reply: Reply) => void) | undefined
   readonly #snapshotServer: SnapshotServer
+  readonly #earlyRenewal = new EarlyRenewal({
+    signer: this,
+    now: () => this.replica.options.clock.now(),
+    historyBytes: (cutOff) => this.replica.checkpoints.estimateHistoryBytes(cutOff),
+  })
   #signer: Signer
   #stepped: SteppedSigner
   /** Runs instead of the signer while the current epoch is known to have ended. */
@@ -312,6 +318,7 @@ export class Voting implements Role {
       linkSecretKey: key.linkSecretKey,
       check: (transaction, batch) => this.#checkingMachine?.check(transaction, batch),
       objection: (transaction) => this.#checkingMachine?.objection?.(transaction) ?? objection?.(transaction),
+      earlyRenewal: this.#earlyRenewal,
       isFirstStore: isFirstStore(config.store),
       hasSigningThread: signing !== undefined && !corrupt,
     }
@@ -332,6 +339,7 @@ export class Voting implements Role {
     const { config, crypto, clock, log } = replica.options
     return new SnapshotServer({
       signer: this,
+      renewsFirst: () => this.#earlyRenewal.onSnapshotRequest(),
       isLeftBehind: () => this.needsSnapshot,
       executor: replica.executor,
       ed25519: crypto.ed25519,
