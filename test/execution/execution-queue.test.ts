@@ -18,6 +18,7 @@ import { ReadConsistency } from '../../src/lib/node/api/read-consistency.js'
 import { finishReplay } from '../../src/lib/replica/checkpoints/restore-progress.js'
 import { SmallCluster } from '../core/small-cluster.js'
 import { freshSeed } from '../fresh-seed.js'
+import { executeNow } from './execute-now.js'
 import { LaggingRuntime, type Verdict } from './lagging-runtime.js'
 import { loaded } from './loaded-machine.js'
 
@@ -83,7 +84,7 @@ test('a receipt reaches its client before the batch commits, even in the batch o
 
 test('any order of receipts and any limit give the history of serial execution', async () => {
   const serial = new Executor(loaded(new Append()))
-  const expected = executed.map((batch) => [serial.execute(batch), serial.machineDigest, serial.reached])
+  const expected = executed.map((batch) => [executeNow(serial, batch), serial.machineDigest, serial.reached])
   const seed = freshSeed()
   const random = new SeededRandom(seed)
   for (let run = 0; run < 15; run++) {
@@ -145,7 +146,7 @@ test('reads wait for batches to start, and subscriptions for them to commit', as
   const reads = new ReadConsistency(executor, async () => true)
   const tokenAfter = (count: number) => {
     const other = new Executor(loaded(new Append()))
-    for (const batch of executed.slice(0, count)) other.execute(batch)
+    for (const batch of executed.slice(0, count)) executeNow(other, batch)
     return formatWatermark(other.reached as NonNullable<Executor['reached']>)
   }
   for (const batch of executed.slice(0, 2)) queue.add(batch)

@@ -27,6 +27,7 @@ import { errorResponse, REACHED_HEADER } from '../../src/lib/node/api/request-va
 import { sendJson } from '../../src/lib/node/api/send-json.js'
 import { SubscriptionServer, type SubscriptionServerOptions } from '../../src/lib/node/api/subscription-server.js'
 import { Revocations } from '../../src/lib/node/api/token-revocation.js'
+import { executeNow } from '../execution/execute-now.js'
 import { testManifest } from '../manifest.js'
 
 const crypto = loadCrypto()
@@ -128,7 +129,7 @@ export async function honestNode(
         signers: Uint8Array.of(1),
         signature: new Uint8Array(96),
       }
-      for (const executed of journal.apply({ type: 'certificate', certificate })) executor.execute(executed)
+      for (const executed of journal.apply({ type: 'certificate', certificate })) executeNow(executor, executed)
     }
   }
   execute(...batches)

@@ -25,6 +25,7 @@ import { MixingMachine } from '../../src/lib/simulator/order-sensitive-state-mac
 import { openStore } from '../../src/lib/storage/leveldb-record-store.js'
 import { comparable } from '../comparable.js'
 import { SmallCluster } from '../core/small-cluster.js'
+import { executeNow } from '../execution/execute-now.js'
 import { loaded } from '../execution/loaded-machine.js'
 import { freshSeed } from '../fresh-seed.js'
 import { isLongRun } from '../long-run.js'
@@ -159,7 +160,7 @@ for (const every of isLongRun ? [0, 4] : [4])
     const records = cluster.records[0] ?? []
     const [folder, random] = [freshFolder(), new SeededRandom(FIXED_SEED)]
     const expected = new Executor(loaded(new MixingMachine()))
-    for (const executed of cluster.executed[0] ?? []) expected.execute(executed)
+    for (const executed of cluster.executed[0] ?? []) executeNow(expected, executed)
     let [at, longestBacklog, wrongCaptures] = [0, 0, 0]
     for (let life = 0; at < records.length; life++) {
       const running = await live(cluster, folder, { every, lags: true })

@@ -7,13 +7,14 @@ import { encodeEntry } from '../../src/lib/core/journal/execution-history-entrie
 import type { Executor } from '../../src/lib/execution/executor.js'
 import { summarizeBatch } from '../../src/lib/replica/checkpoints/checkpoint.js'
 import { AppendOnlyFile } from '../../src/lib/storage/append-only-file.js'
+import { executeNow } from '../execution/execute-now.js'
 
 export class ListedOutlines {
   constructor(readonly all: Uint8Array[] = []) {}
 
   /** Applies a batch, and lists its summary. */
   execute(executor: Executor, executed: ExecutedBatch): void {
-    this.all.push(encodeEntry(summarizeBatch(executed, executor.execute(executed))))
+    this.all.push(encodeEntry(summarizeBatch(executed, executeNow(executor, executed))))
   }
 
   follow(): () => Uint8Array | undefined {

@@ -11,6 +11,7 @@ import { Executor } from '../../src/lib/execution/executor.js'
 import { replayRecords } from '../../src/lib/replica/checkpoints/replay.js'
 import { MixingMachine } from '../../src/lib/simulator/order-sensitive-state-machine.js'
 import { FAKE, SmallCluster } from '../core/small-cluster.js'
+import { executeNow } from '../execution/execute-now.js'
 import { loaded } from '../execution/loaded-machine.js'
 
 const NO_KEY = new Uint8Array(32)
@@ -49,7 +50,7 @@ for (const stands of [[], [3], [5, 2], [2, 5], [4, 9, 6]])
       onExecuted: (executed, isValid) => isValid && again.queue.add(executed, true),
       onEpochStarted: () => {},
     })
-    for (const executed of cluster.executed[0] ?? []) whole.execute(executed)
+    for (const executed of cluster.executed[0] ?? []) executeNow(whole, executed)
     assert.equal([again.executedBatches, again.machineDigest], [6 * (stands.length + 1), whole.machineDigest])
   })
 

@@ -5,9 +5,8 @@
  * the outcomes. After a restart, they are rebuilt from the records or restored with the snapshot.
  */
 import { fromHex, type Id, toHex } from '../base/bytes.js'
-import { invariant } from '../base/errors.js'
 import { ID_DIGITS } from '../base/normalize-user-input.js'
-import { type ExecutedBatch, hasOutcome } from '../core/events-and-effects.js'
+import { hasOutcome } from '../core/events-and-effects.js'
 import type { EntrySummary, HistoryEntry } from '../core/journal/execution-history-entries.js'
 import { ExecutedWatermark } from '../core/model/executed-batches-watermark.js'
 import type { KeyLogs } from '../core/ordering/dependency-key-logs.js'
@@ -19,7 +18,7 @@ import { ExecutionQueue, type QUEUE_LIMITS, watermarkAfter } from './execution-q
 import type { LoadedMachine } from './loaded-machine.js'
 import type { MachineRuntime } from './machine-runtime.js'
 import { PendingTransactions } from './pending-transactions.js'
-import { StartedBatch } from './started-batch.js'
+import type { StartedBatch } from './started-batch.js'
 import { SynchronousRuntime } from './synchronous-runtime.js'
 import { type Outcome, Outcomes } from './transaction-outcomes.js'
 import { notifyWaiters, type TrackedTransaction } from './waiting-clients.js'
@@ -131,20 +130,6 @@ export class Executor {
     this.#outcomes = outcomes
     this.#heights = new AppliedHeights(outcomes.tables.generation.newGroup(), heights)
     this.#digest = undefined
-  }
-
-  /**
-   * Executes and commits a batch at once, without the queue, and returns the outcomes of its
-   * transactions, excluding duplicates. The runtime must be synchronous. `now` is undefined for
-   * batches that are replayed from stored records.
-   */
-  execute(executed: ExecutedBatch, now?: number): Outcome[] {
-    const started = new StartedBatch(executed, this.executedBatches, now === undefined)
-    this.prepare(started)
-    this.runtime.start(started)
-    invariant(started.isComplete, 'a synchronous runtime gives all receipts of a batch at once')
-    this.runtime.commit(started)
-    return this.commit(started, now ?? 0)
   }
 
   /** The state digest, or an empty text if a keyed state has too many changes to hash right now. */

@@ -17,6 +17,7 @@ import { MachineHistory } from '../../../src/lib/execution/state-digest-history.
 import { MachineMonitor } from '../../../src/lib/execution/state-machine-monitor.js'
 import { SynchronousRuntime } from '../../../src/lib/execution/synchronous-runtime.js'
 import type { Receipt } from '../../../src/lib/machines/state-machine.js'
+import { executeNow } from '../../execution/execute-now.js'
 import { takeBack } from '../../node/signer/rollback-fixture.js'
 import { batchOf, CLUSTER_ID, history, reordered, transaction } from '../../replica/sinks/history.js'
 
@@ -94,7 +95,7 @@ class Node {
     for (const batch of batches) {
       this.logs.append(batch.id, batch.keys)
       const heights = this.logs.heightsOf(batch.id) ?? new Map()
-      this.executor.execute({ batch, heights, skipped: new Map() } as never, replayed ? undefined : 0)
+      executeNow(this.executor, { batch, heights, skipped: new Map() } as never, replayed ? undefined : 0)
     }
     return this
   }

@@ -25,6 +25,7 @@ import {
 import { healthOf, type SignerStatusSource } from '../../../src/lib/node/api/signer-status.js'
 import { StatusDigests } from '../../../src/lib/node/api/status-digests.js'
 import { compactMemory } from '../../../src/lib/storage/indexes/indexes.js'
+import { executeNow } from '../../execution/execute-now.js'
 import { testManifest } from '../../manifest.js'
 import { until } from '../../until.js'
 import { putDocument } from '../cluster-fixture.js'
@@ -107,7 +108,7 @@ function setUp() {
       signers: Uint8Array.of(0b1111),
       signature: new Uint8Array(96),
     }
-    for (const executed of journal.apply({ type: 'certificate', certificate })) executor.execute(executed, 0)
+    for (const executed of journal.apply({ type: 'certificate', certificate })) executeNow(executor, executed, 0)
   }
   const txId = (batch: Batch) =>
     batch.transactions.map((transaction) => transactionId(manifest.clusterId, transaction))[0] ?? ''
@@ -129,7 +130,7 @@ test('the two state digests are consistent: neither includes a batch that is exe
     : []
   const during = await digests.read(false)
   assert.equal(during, { ...before, executedDigest: null })
-  if (executed) subject.executor.execute(executed)
+  if (executed) executeNow(subject.executor, executed)
   const after = await digests.read(false)
   assert.is(after.orderDigest, subject.journal.logs.orderDigest)
   assert.is.not(after.orderDigest, before.orderDigest)

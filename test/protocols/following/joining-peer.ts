@@ -23,6 +23,7 @@ import { SnapshotTrial } from '../../../src/lib/replica/snapshots/snapshot-trial
 import { MixingMachine } from '../../../src/lib/simulator/order-sensitive-state-machine.js'
 import type { StateSyncBase } from '../../../src/lib/storage/leveldb-record-store.js'
 import { FAKE, type SmallCluster } from '../../core/small-cluster.js'
+import { executeNow } from '../../execution/execute-now.js'
 import { loaded } from '../../execution/loaded-machine.js'
 import { ListedOutlines } from '../../storage/listed-summaries.js'
 import { newFile } from '../state-sync/memory-file.js'
@@ -242,7 +243,7 @@ export class BeginningBeside {
     for (const { batch, certificate } of later) {
       if (learner.journal.isDecided(batch.id)) continue
       for (const record of [{ type: 'batch', batch } as const, { type: 'certificate', certificate } as const])
-        for (const executed of learner.restore([record])) executor.execute(executed)
+        for (const executed of learner.restore([record])) executeNow(executor, executed)
     }
     return { executor, learner }
   }

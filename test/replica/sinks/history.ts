@@ -13,6 +13,7 @@ import type { ExecutedBatches, ExecutedLog } from '../../../src/lib/execution/ex
 import { Executor } from '../../../src/lib/execution/executor.js'
 import type { LoadedMachine } from '../../../src/lib/execution/loaded-machine.js'
 import { MachineMonitor } from '../../../src/lib/execution/state-machine-monitor.js'
+import { executeNow } from '../../execution/execute-now.js'
 import { takeBack } from '../../node/signer/rollback-fixture.js'
 
 const crypto = loadCrypto()
@@ -127,7 +128,7 @@ export class TestNode {
         signature: new Uint8Array(96),
       }
       this.#bodies.set(batch.id, { batch, certificate })
-      this.executor.execute({ batch, heights, certificate, value, skipped })
+      executeNow(this.executor, { batch, heights, certificate, value, skipped })
     }
     return this
   }

@@ -1,5 +1,5 @@
 /**
- * Runs a keyed module or program for tests and for the verification of snapshots. The code runs in
+ * Runs a keyed module or program for tests and for the verification of exports. The code runs in
  * a machine thread, but the values are in memory and each method blocks until the thread answers.
  */
 import { InMemoryKeyedMachine } from '../../machines/in-memory-keyed-machine.js'
