@@ -26,7 +26,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: a snapshot for state sync would have about {{ $value | humanize1024 }}B"
-          description: beyond the limit, no node can join or recover from a snapshot; give the cluster a retention period or a shorter one, and keep an archive signer if the state itself is that large
+          description: beyond the limit, no node can join or recover from a snapshot; upgrade to a keyed state machine, which has no such limit, or keep an archive signer
       - alert: MusigPruningBlocked
         expr: musig_limit_used{limit="pruning-blocked"} >= musig_limit_warning_threshold{limit="pruning-blocked"}
         for: 5m

@@ -1,5 +1,5 @@
 /**
- * Serves state sync (protocol/state-sync.md): signs statements about this signer's state, and
+ * Serves state sync (protocol/peers.md): signs statements about this signer's state, and
  * offers snapshots, whose parts `snapshot-cache.ts` sends.
  *
  * The work runs in time slices with pauses, and one statement serves all waiting peers. A statement
