@@ -25,6 +25,7 @@ for (let seed = Number(values.first), left = Number(values.seeds); left > 0; see
       (cluster) => withFaults(cluster, Number(values.faults)),
       Number(values.log),
     )
+    console.log(`seed ${seed}: ${JSON.stringify(counts)}`)
     for (const [name, count] of Object.entries(counts)) totals[name] = (totals[name] ?? 0) + count
   } catch (error) {
     failed.push(seed)

@@ -165,7 +165,7 @@ export class Cluster implements World {
   }
 
   #submit(transaction: Transaction): void {
-    const { replica } = this.random.pick([...this.signers, this.spare].filter(({ isUp }) => isUp)) ?? {}
+    const { replica } = this.random.pick([...this.signers, this.spare])
     if (replica && !replica.role.passiveState) replica.role.submit([transaction]).catch(() => {})
   }
 
