@@ -50,6 +50,12 @@ test('a manifest for distant signers has longer timeouts, and an address for eac
   for (const { name } of manifest.signers) assert.match(shown.stdout, new RegExp(` ${name} `))
 })
 
+test('four signers get the advice to use six', async () => {
+  const { code, stderr } = await create(...far, '--out', join(bench.home, 'advice'))
+  assert.is(code, 0)
+  assert.match(stderr, /use at least six signers/)
+})
+
 test('a manifest has a priority unless it has no time bound', async () => {
   const out = (name: string) => ['--out', join(bench.home, name)]
   const line = /^Coordinators and ties follow a priority list/m

@@ -30,7 +30,6 @@ export const PROVOKE_SECONDS = { untilEvidence: 120, withoutEvidence: 10 } as co
 const CHECK_MS = 500
 const NONCE_BYTES = 16
 
-/** The options of `provoke`. */
 export interface ProvokeOptions extends ClusterLocation {
   /** The time limit; by default one of `PROVOKE_SECONDS`. */
   seconds: number | undefined

@@ -13,7 +13,6 @@ export interface Step {
   when?: boolean
 }
 
-/** The options of `runSteps`. */
 export interface ProgressOptions {
   /** Whether nothing is shown, because a script reads the output. */
   silent: boolean

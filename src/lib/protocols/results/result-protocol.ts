@@ -18,7 +18,6 @@ import type { CertifyCallback, CertifyFailure, Divergence, NodeAddress, ResultHo
 import { ALL_RESULT_RULES, type ResultRules } from './result-rules.js'
 import { leavesJob, shareJob } from './share-responder.js'
 
-/** The settings of a `ResultProtocol`. */
 export interface ResultProtocolOptions {
   host: ResultHost
   manifest: Manifest
