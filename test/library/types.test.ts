@@ -160,16 +160,23 @@ longTest('the tarball contains no sources', async () => {
   ])
   assert.is(
     stdout.trim(),
-    'CHANGELOG.md,CONTRIBUTING.md,LICENSE,README.md,SECURITY.md,bin,dist,docs,examples,oclif.manifest.json,openapi.json,package.json,scripts,spec,templates',
+    'CHANGELOG.md,CONTRIBUTING.md,LICENSE,README.md,SECURITY.md,bin,dist,docs,examples,oclif.manifest.json,openapi.json,package.json,scripts,spec,templates,test',
   )
 })
 
-test('the package contains every file that its README, changelog and security policy link to', () => {
-  for (const page of ['README.md', 'CHANGELOG.md', 'SECURITY.md']) {
+test('the package contains every file that its README, changelog, security policy and pages for implementers link to', () => {
+  for (const page of [
+    'README.md',
+    'CHANGELOG.md',
+    'SECURITY.md',
+    'docs/protocol.md',
+    'docs/signing.md',
+    'docs/reference/proof-verifier.md',
+  ]) {
     const text = readFileSync(join(project.installed, page), 'utf8')
     const files = [...text.matchAll(/\]\((?![a-z]+:)([^)#\s]+)/g)].map(([, file = '']) => file)
     assert.ok(files.length > 0, page)
-    const missing = files.filter((file) => !existsSync(join(project.installed, file)))
+    const missing = files.filter((file) => !existsSync(join(project.installed, page, '..', file)))
     assert.equal(missing, [], page)
   }
 })

@@ -1,5 +1,5 @@
 """Results and values, the facts that they state, and proofs of these facts
-(docs/protocol/results.md, and *Proof files* in docs/reference/files.md)."""
+(docs/reference/proof-verifier.md)."""
 from __future__ import annotations
 
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-/** Tests the verification of proof files (reference/files.md, *Proof files*). */
+/** Tests the verification of proof files (reference/proof-verifier.md). */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8Length } from '../../../src/lib/base/bytes.js'

@@ -1,6 +1,6 @@
 /**
  * Defines the proof file, which proves a receipt or the values of keys to anyone who has the
- * genesis manifest (reference/files.md, *Proof files*). A signature covers every field.
+ * genesis manifest (reference/proof-verifier.md). A signature covers every field.
  */
 import type { Id } from '../../base/bytes.js'
 import {

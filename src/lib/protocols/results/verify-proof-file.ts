@@ -1,4 +1,4 @@
-/** Verifies a proof file against the genesis manifest (reference/files.md, *Proof files*). */
+/** Verifies a proof file against the genesis manifest (reference/proof-verifier.md). */
 import { setBitsOf } from '../../base/bitmap.js'
 import { fromHex, type Id } from '../../base/bytes.js'
 import { canonicalJson, type Json } from '../../base/canonical-json.js'
