@@ -34,6 +34,7 @@ export interface ApplicationOptions {
   isSigner: boolean
   openRuntime?: VersionOptions['openRuntime']
   hasReceipt: (txId: Id) => boolean
+  onListedExecuted?: () => void
   log: Logger
   failed: (error: MusigError) => void
 }
@@ -51,6 +52,7 @@ export async function openApplication(options: ApplicationOptions): Promise<Vers
   })
   return new VersionedRuntime(version, {
     hasReceipt,
+    onListedExecuted: options.onListedExecuted,
     onSwitched: ({ type, machine }, ms) => log.info({ machine, ms: Math.round(ms) }, `the ${type} has taken effect`),
     failed: (error) =>
       failed(error instanceof MusigError ? error : new MusigError('INTERNAL', String(error), { cause: error })),

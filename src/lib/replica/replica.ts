@@ -89,7 +89,11 @@ export class Replica<R extends Role = Role> {
       startup = await readStartupState(store, !role.isByzantine, log)
       const { checkpoint } = startup
       const hasReceipt = (txId: string): boolean => replica?.executor.isExecuted(txId) === true
-      runtime = await openApplication({ ...options, store, isSigner, checkpoint, hasReceipt })
+      // The newest checkpoint may include the transaction, and the base is unlikely to.
+      const onListedExecuted = () => {
+        if (store.files.hasBase || store.files.candidates.length > 0) void store.files.quarantine()
+      }
+      runtime = await openApplication({ ...options, store, isSigner, checkpoint, hasReceipt, onListedExecuted })
       if (hasState) await loadGenesisState(config, runtime, checkpoint, log)
       replica = new Replica(options, role, { store, startup, runtime, hasState })
       await replica.#replay(startup, isSigner)

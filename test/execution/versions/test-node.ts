@@ -32,6 +32,7 @@ export class TestNode {
   /** Whether the node crashes after a commit. It then does nothing until `restart`. */
   crashes = () => false
   hasCrashed = false
+  needsBase = false
   queue!: ExecutionQueue
   runtime!: VersionedRuntime
   #version!: RunningVersion
@@ -57,7 +58,14 @@ export class TestNode {
       this.#error ??= error
     }
     const hasReceipt = (txId: string) => committed.has(txId) || queue.earlyOutcomes.has(txId)
-    const runtime = new VersionedRuntime(this.#version, { hasReceipt, onSwitched() {}, failed })
+    const runtime = new VersionedRuntime(this.#version, {
+      hasReceipt,
+      onSwitched() {},
+      onListedExecuted: () => {
+        this.needsBase = true
+      },
+      failed,
+    })
     const target: ConstructorParameters<typeof ExecutionQueue>[0] & { executedBatches: number } = {
       ...{ runtime, executedBatches: this.#checkpoint, reached: undefined },
       waiting: new PendingTransactions(hasReceipt),

@@ -102,7 +102,7 @@ test('a node that has executed a listed transaction halts, and follows the other
   disk.isLucky = true
   const step = repair(v(1), flaky)
   await add(batch(flaky), upgrade(v(2)), step)
-  assert.equal([versionsOf(flaky), node.fatal], [[0], [step.id]])
+  assert.equal([versionsOf(flaky), node.fatal, node.needsBase], [[0], [step.id], true])
   assert.match(
     node.queue.halt.fatal[0]?.reason ?? '',
     `lists the transaction ${flaky.id}, which this node has executed`,

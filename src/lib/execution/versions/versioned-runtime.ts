@@ -25,6 +25,8 @@ export interface VersionedRuntimeOptions {
   hasReceipt(txId: Id): boolean
   /** Called when a step has taken effect, before its batch commits. */
   onSwitched(step: Pick<PendingStep, 'type' | 'machine'>, durationMs: number): void
+  /** Called if the next start should execute a transaction again, because a repair lists it. */
+  onListedExecuted?: (() => void) | undefined
   /** Called with a failure of the node itself, such as a full disk. */
   failed(error: unknown): void
 }
@@ -255,6 +257,7 @@ export class VersionedRuntime implements MachineRuntime {
       const step = this.#steps.withId(txId)
       return step ? step.number <= this.#steps.running : this.options.hasReceipt(txId)
     })
+    if (executed) this.options.onListedExecuted?.()
     return (
       executed &&
       `the repair lists the transaction ${executed}, which this node has executed; if the other nodes go on, restart this one, and if it halts here again, replace its store`
