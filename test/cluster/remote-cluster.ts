@@ -1,6 +1,6 @@
 /**
  * Test fixture: a cluster of seven operators, each with its own host and signer in one of three
- * regions. It is created and reconfigured with the commands of docs/operating.md, and used from an
+ * regions. It is created and reconfigured with the commands of docs/operating/, and used from an
  * eighth host. Operators exchange only the files that these commands write.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
