@@ -29,7 +29,6 @@ const MESH_MS = 1_000
  */
 const SETTLE_MS = 10_000
 
-/** The options of `awaitReady`. */
 export interface ReadyOptions {
   started: readonly StartedProcess[]
   quorum: number

@@ -106,7 +106,6 @@ export async function launchPeers(
   await folder.write(record)
 }
 
-/** The options of `awaitPeersCaughtUp`. */
 export interface CatchUpOptions {
   started: readonly StartedProcess[]
   signal: AbortSignal
