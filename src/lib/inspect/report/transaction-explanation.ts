@@ -75,7 +75,9 @@ export function explainPosition(facts: ExplanationFacts): Explanation {
   const at = (holds: (signer: SignerProgress | null | undefined) => boolean) =>
     signers.flatMap((signer, i) => (holds(signer) ? [numberOf(facts, i)] : []))
   const unresponsive = at((signer) => signer === null)
-  const ballot = facts.ballot ?? Math.max(0, ...signers.map((signer) => signer?.promised ?? 0))
+  const reported = facts.ballot === null ? signers.map((signer) => signer?.promised ?? 0) : [facts.ballot]
+  // A Byzantine signer may report any number.
+  const ballot = Math.max(0, ...reported.filter(Number.isSafeInteger))
   const notVoted = at((signer) => signer === undefined || signer?.voted === false)
   const notAccepted = at((signer) => signer === undefined || (signer !== null && (signer.accepted ?? -1) < ballot))
   const batch = batchId === null || initiator === null ? null : { id: batchId, initiator }
