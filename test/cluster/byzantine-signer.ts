@@ -44,7 +44,7 @@ function lied(
         ? { ...message, bytes: message.bytes.map((byte, i) => (i === message.bytes.length - 1 ? byte ^ 1 : byte)) }
         : message
     case 'long':
-      return message.type === 'snapshot' ? { ...message, machineBytes: LIMITS.snapshotBytes } : message
+      return message.type === 'snapshot' ? { ...message, machineBytes: LIMITS.snapshotBytes + 1 } : message
     case 'short':
       return message.type === 'part' ? { ...message, bytes: message.bytes.slice(1) } : message
     default:

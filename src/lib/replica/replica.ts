@@ -155,8 +155,10 @@ export class Replica<R extends Role = Role> {
     if (wasStarted) await this.executor.queue.settle(STOP_GRACE_MS)
     this.executor.queue.stop()
     if (wasStarted && this.hasState) await this.checkpoints.end()
-    if (this.#confirmedSnapshot) await this.role.installSnapshot(this.#confirmedSnapshot)
-    this.#confirmedSnapshot?.release()
+    if (!this.#confirmedSnapshot) return
+    await this.role.installSnapshot(this.#confirmedSnapshot)
+    this.#confirmedSnapshot.release()
+    this.options.log.info('starting from a snapshot that enough signers have confirmed')
   }
 
   /** Releases the state machine and the store. Nothing can be read afterwards. */

@@ -188,18 +188,29 @@ test('a large snapshot is downloaded only if more signers than can be Byzantine 
   assert.equal([isDownloaded(2), isDownloaded(3)], [false, true])
 })
 
-function newParser(machineBytes: number, isKeyed = true): SnapshotParser {
+function newParser(machineBytes: number): SnapshotParser {
   const history = new SnapshotHistory(ID, newFile)
   const statement = { executed: 0, orderDigest: ID, machineDigest: ID, pastDigest: history.digest.digest() }
   const offer = { type: 'snapshot', ...statement, signature: new Uint8Array(), pastBytes: 0, machineBytes } as const
-  const parser = new SnapshotParser(offer, history, isKeyed ? validateStoredEntry : undefined)
+  const parser = new SnapshotParser(offer, history, validateStoredEntry)
   parser.start()
   return parser
 }
 
 test('only the state of a whole-state machine is limited to 1 GiB', () => {
-  newParser(2 ** 40)
-  assert.throws(() => newParser(LIMITS.snapshotBytes + 1, false), /more than 1073741824 bytes/)
+  const bend: BesideOptions['bend'] = (_, message) =>
+    message.type === 'part'
+      ? undefined
+      : message.type === 'snapshot'
+        ? { ...message, machineBytes: LIMITS.snapshotBytes + 1 }
+        : message
+  const [whole, keyed] = [undefined, validateStoredEntry].map((validateEntry) => {
+    const peer = new BeginningBeside(newCluster(), { bend, validateEntry })
+    peer.run(2000)
+    return peer
+  })
+  assert.match(whole?.suspected[0]?.reason ?? '', /more than 1073741824 bytes/)
+  assert.equal([keyed?.beginning.progress.phase, keyed?.suspected], ['fetching', []])
 })
 
 test('a keyed state that no transactions could have written is rejected on arrival', () => {

@@ -44,8 +44,6 @@ export class SnapshotParser {
 
   /** Checks what needs no part. Throws `BAD_ENCODING`. */
   start(): void {
-    if (!this.validateEntry && this.offer.machineBytes > LIMITS.snapshotBytes)
-      rejectValue(ERROR_PATH, `a state of more than ${LIMITS.snapshotBytes} bytes`)
     if (this.offer.pastBytes === 0) this.#readHistory(new Uint8Array())
   }
 

@@ -253,6 +253,8 @@ export class StateSync implements Steppable {
     if (!chain || !offer || turn.download) return
     if (!this.#ctx.crypto.ed25519.verify(this.#linkKeyOf(signer), stateDigest(chain.manifest, offer), offer.signature))
       return this.#reject('a snapshot that it did not sign')
+    if (!this.options.validateEntry && offer.machineBytes > LIMITS.snapshotBytes)
+      return this.#reject(`a snapshot with a state of more than ${LIMITS.snapshotBytes} bytes`)
     if (!isCredibleSize(sizeOf(offer), this.#sizes.values(), this.#ctx.byzantineBound)) return this.#requestSizes()
     this.#ctx.timers.clear('repeat')
     const { cache, newFile, validateEntry } = this.options

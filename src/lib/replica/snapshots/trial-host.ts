@@ -118,7 +118,7 @@ export class TrialHost implements TrialHandle {
       if (kind === 'value-store') await sealIncomingValues(config.store, machine)
       log.info(
         { executed: executor.executedBatches, confirmedBy, bytes: parser.bytes, reusedBytes },
-        'starting from a snapshot that enough signers have confirmed',
+        'enough signers have confirmed the snapshot',
       )
       confirmed(result)
     })
