@@ -1,5 +1,5 @@
 /** Builds the OpenAPI document from the route table and the descriptions of its routes. */
-import { API_LIMITS } from '../../../src/lib/contract/api-constants.js'
+import { API_LIMITS, PARTS_TYPE } from '../../../src/lib/contract/api-constants.js'
 import { ROUTES, type Route } from '../../../src/lib/node/api/routes.js'
 import { packageVersion } from '../../../src/lib/system/package-folder.js'
 import { CLIENT_OPERATIONS } from './client-operations.js'
@@ -7,6 +7,7 @@ import { CLUSTER_OPERATIONS } from './cluster-operations.js'
 import { errorResponse } from './error-schemas.js'
 import { json, type Operation, type Response } from './operation.js'
 import { count, type JsonSchema, NAMED_SCHEMAS, text } from './schema.js'
+import { exportLine } from './state-schemas.js'
 
 const INTRODUCTION = `The API of every signer and peer of a musig cluster. [docs/api.md](docs/api.md) is the guide; links are relative to the folder of the package.
 
@@ -29,6 +30,7 @@ export const HEADERS: Record<string, { description: string; schema: JsonSchema; 
     schema: text,
   },
   'Musig-Fair-Order': { description: 'Only in a cluster with fair order, as in `n=5, quorum=4`.', schema: text },
+  'Musig-Cursor': { description: 'With a state export: the cursor of the exported state.', schema: text },
   'WWW-Authenticate': { description: 'With the status 401: `Bearer`.', schema: text, required: true },
   Allow: { description: 'With the status 405: the methods that the node accepts.', schema: text, required: true },
   'Retry-After': { description: 'With the status 429: the seconds to wait.', schema: count, required: true },
@@ -89,6 +91,7 @@ function responseObject(status: string, { description, content }: Response): obj
     'Musig-Capabilities',
     content?.['application/json'] && 'Musig-Reached',
     content && 'Musig-Fair-Order',
+    content?.[PARTS_TYPE] === exportLine && 'Musig-Cursor',
     HEADER_OF_STATUS[status],
   ]
   const headers = names.flatMap((name) => (name ? [[name, { $ref: `#/components/headers/${name}` }]] : []))
