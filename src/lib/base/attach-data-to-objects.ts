@@ -7,7 +7,7 @@
 /**
  * Returns the given object from its constructor, so that a subclass can add private fields to it.
  */
-class Given {
+export class Given {
   constructor(given: object) {
     // biome-ignore lint/correctness/noConstructorReturn: that is all it is for.
     return given

@@ -3,9 +3,11 @@
  * order. Outcomes are grouped into blocks, of which only the latest stay in memory. Outcomes that
  * were restored from history entries are read from those entries again.
  */
+
 import type { Id } from '../base/bytes.js'
 import { invariant } from '../base/errors.js'
 import { parseJson } from '../base/json-depth.js'
+import { stringifyReceipts } from '../base/receipt-text.js'
 import { type EntrySummary, type HistoryEntry, KEYLESS, receiptsIn } from '../core/journal/execution-history-entries.js'
 import { lastUpTo, type Numbers } from '../core/ordering/tables.js'
 import type { Receipt } from '../machines/state-machine.js'
@@ -54,7 +56,7 @@ class Block {
   }
 
   encode(): Uint32Array {
-    const [start, receipts] = [ROW_BYTES * this.size, JSON.stringify(this.receipts)]
+    const [start, receipts] = [ROW_BYTES * this.size, stringifyReceipts(this.receipts)]
     const words = new Uint32Array(Math.ceil((start + Buffer.byteLength(receipts)) / 4))
     // Spaces fill the last word.
     const bytes = Buffer.from(words.buffer).fill(' ', words.byteLength - 4)

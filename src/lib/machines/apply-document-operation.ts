@@ -2,6 +2,7 @@
  * Executes an operation of the document store and returns its receipt. All versions of the store
  * share these rules.
  */
+import { ReceiptText } from '../base/receipt-text.js'
 import { applyChange, type DocumentChange, type Entry, entryAt, showExpiry } from './apply-document-change.js'
 import { DISCARDED } from './discard-deleted-documents.js'
 import type { Receipt } from './state-machine.js'
@@ -30,7 +31,13 @@ export function applyDocumentOperation(
   const entry = applyChangeIn(documents, operation, entryAt(documents.get(id), time), time)
   if (typeof entry === 'string') return { ok: false, reason: entry }
   documents.set(id, entry)
-  return { ok: true, result: receiptEntry(id, entry, hasMilliseconds) }
+  if (typeof entry.expires === 'number') return { ok: true, result: receiptEntry(id, entry, hasMilliseconds) }
+  const { version } = entry
+  // An id has no character that needs an escape.
+  return ReceiptText.attach<Receipt>(
+    { ok: true, result: { id, version } },
+    `{"ok":true,"result":{"id":"${id}","version":${version}}}`,
+  )
 }
 
 function applyAll(

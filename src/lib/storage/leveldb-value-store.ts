@@ -26,6 +26,7 @@ import {
   type LoggedBatch,
   logKey,
   recordOf,
+  stringifyLoggedBatch,
   textIn,
   undoKey,
   valuePrefix,
@@ -180,7 +181,7 @@ export class LevelValueStore implements DurableValueStore {
 
   #append(number: number, batch: LoggedBatch, changed?: Partial<Head>): void {
     invariant(number === (this.#head.next ?? number), `batch ${number} is committed instead of ${this.#head.next}`)
-    this.#putText(logKey(this.#head.log, number), JSON.stringify(batch))
+    this.#putText(logKey(this.#head.log, number), stringifyLoggedBatch(batch))
     this.#advance(number, batch)
     const { next, chain, bytes } = this.#at
     if (bytes > LARGE_STATE_BYTES) limitHeapGrowth()

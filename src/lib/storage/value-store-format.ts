@@ -5,7 +5,9 @@
  * one complete set of values or one log of batches. Its number is never used again, so a set of
  * values can be built, adopted and deleted without touching another.
  */
+
 import type { Id } from '../base/bytes.js'
+import { stringifyReceipts } from '../base/receipt-text.js'
 import { valueHash } from '../machines/keyed-state-digest.js'
 import type { Receipt } from '../machines/state-machine.js'
 import type { ValuePoint } from './value-store.js'
@@ -44,6 +46,10 @@ export interface LoggedBatch {
   growth: number
   /** The lattice hash of the new values, if the batch replaced all values. */
   sum?: string
+}
+
+export function stringifyLoggedBatch({ batchId, chain, receipts, ...others }: LoggedBatch): string {
+  return `{"batchId":"${batchId}","chain":"${chain}","receipts":${stringifyReceipts(receipts)},${JSON.stringify(others).slice(1)}`
 }
 
 /** The start of the head's key, which sorts after all generations. */

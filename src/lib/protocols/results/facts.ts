@@ -2,10 +2,12 @@
  * Defines facts, the results of execution that are equal at all honest nodes, and their leaf hashes
  * (protocol/results.md, *Facts*).
  */
+
 import type { Id } from '../../base/bytes.js'
 import { canonicalJson, type Json, quoteJson } from '../../base/canonical-json.js'
 import { unreachable } from '../../base/errors.js'
 import { sha256OfText } from '../../base/hash.js'
+import { ReceiptText } from '../../base/receipt-text.js'
 
 /** States that a batch was executed. */
 export interface BatchFact {
@@ -113,7 +115,8 @@ export function leafHashes(facts: readonly Fact[]): Id[] {
 function reusingLastText(): (value: unknown) => string {
   let last: { value: unknown; text: string } | undefined
   return (value) => {
-    if (!last || last.value !== value) last = { value, text: canonicalJson(value as Json) }
+    if (!last || last.value !== value)
+      last = { value, text: ReceiptText.attachedTo(value) ?? canonicalJson(value as Json) }
     return last.text
   }
 }

@@ -2,8 +2,10 @@
  * Restores a signer or peer from a checkpoint at startup, and builds the content of a checkpoint: a
  * summary of each executed batch, and the state of the journal and of the state machine.
  */
+
 import { equalBytes, type Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
+import { stringifyReceipt } from '../../base/receipt-text.js'
 import type { ExecutedBatch } from '../../core/events-and-effects.js'
 import { computeWatermark } from '../../core/journal/compute-executed-watermark.js'
 import {
@@ -74,7 +76,7 @@ let last: { receipt: Receipt; text: string } | undefined
  * only when the history is sent to other nodes.
  */
 function receiptText(receipt: Receipt): string {
-  if (last?.receipt !== receipt) last = { receipt, text: JSON.stringify(receipt) }
+  if (last?.receipt !== receipt) last = { receipt, text: stringifyReceipt(receipt) }
   return last.text
 }
 
