@@ -306,6 +306,26 @@ test('an unused snapshot expires after five minutes and a used one after fifteen
   assert.is(serving.fetch(used), undefined)
 })
 
+test('requests for parts of an unknown snapshot do not prevent pruning', () => {
+  const serving = new Serving()
+  serving.execute(3)
+  serving.offer()
+  for (let i = 0; i < 7; i++) {
+    serving.snapshots.onRequest(ALICE, { type: 'part-request', snapshot: 'ab'.repeat(32), at: 0 })
+    serving.pass(MINUTE_MS)
+  }
+  assert.is(serving.snapshots.pruningLimit, Number.POSITIVE_INFINITY)
+})
+
+test('a request that arrives while the signer stops creates no snapshot', () => {
+  const serving = new Serving()
+  serving.execute(3)
+  serving.snapshots.stop()
+  serving.snapshots.onRequest(ALICE, { type: 'lasting-snapshot-request' })
+  serving.pass(1000)
+  assert.equal([serving.machine.snapshots, serving.sent.length], [0, 0])
+})
+
 test('a snapshot outlasts its epoch only while it is in use', () => {
   const serving = new Serving()
   serving.execute(3)

@@ -99,7 +99,8 @@ export class SnapshotFetcher {
   }
 
   get #latestManifest(): Manifest {
-    return this.#reported ?? this.#options.sources()
+    const known = this.#options.sources()
+    return this.#reported && this.#reported.epoch > known.epoch ? this.#reported : known
   }
 
   /** The progress of the state sync, or undefined while the node needs no snapshot. */

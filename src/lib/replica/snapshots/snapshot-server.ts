@@ -80,7 +80,9 @@ export class SnapshotServer {
   #captured: ServedState | undefined
   #notBefore = 0
   #failedUntil = 0
-  #lastRequestAt = 0
+  /** When the encoder was last used. It limits pruning, so other requests must not keep it. */
+  #encoderUsedAt = 0
+  #isStopped = false
   #cancelWork: CancelTimer | undefined
   #cancelCleanup: CancelTimer | undefined
 
@@ -89,7 +91,7 @@ export class SnapshotServer {
   }
 
   onRequest(peer: number, request: SnapshotRequest): void {
-    this.#lastRequestAt = this.#now
+    if (this.#isStopped) return
     switch (request.type) {
       case 'lasting-state-request':
         if (this.#stateRequests.size < LIMITS.peers) this.#stateRequests.set(peer, request.from)
@@ -120,6 +122,7 @@ export class SnapshotServer {
   }
 
   stop(): void {
+    this.#isStopped = true
     this.#cancelWork?.()
     this.#cancelCleanup?.()
     this.#dropEncoder()
@@ -226,6 +229,7 @@ export class SnapshotServer {
       if (!next) return this.#scheduleWorkAfter(RETRY_MS)
       this.#encoder = new HistoryEncoder(signer.journal, next, newFile)
     }
+    this.#encoderUsedAt = this.#now
     this.#scheduleCleanup()
     this.#respond(this.#encoder)
   }
@@ -345,7 +349,7 @@ export class SnapshotServer {
       this.#cancelCleanup = undefined
       this.#cache.expire(this.#epoch)
       const isEmpty = !Number.isFinite(this.#cache.oldest)
-      const isIdle = isEmpty && !this.#hasRequests && this.#now - this.#lastRequestAt >= IDLE_MS
+      const isIdle = isEmpty && !this.#hasRequests && this.#now - this.#encoderUsedAt >= IDLE_MS
       if (isIdle || this.#encoder?.epoch !== this.#epoch) this.#dropEncoder()
       if (this.#encoder || !isEmpty) this.#scheduleCleanup()
     }
