@@ -52,6 +52,17 @@ test('keys with the same fingerprint stay apart, and do not collide under anothe
     assert.is(new Set(pair.map((key) => fingerprintOf(key, another))).size, 2)
 })
 
+test('keys are found after their records have outgrown 32-bit offsets', () => {
+  const { keys: table, shared } = new Indexes(new TinyDisk(8)).newGroup().generation
+  const keys = Array.from({ length: 600 }, (_, i) => keyOf(i))
+  table.of(keys.slice(0, 300))
+  // The record of the next key ends at 2^32 − 1.
+  shared.group('keys').hotRows('records').length = 2 ** 32 - 3 - Math.ceil(keyOf(300).length / 2)
+  table.of(keys.slice(300))
+  for (const [number, key] of keys.entries())
+    assert.equal([table.get(key), table.keyOf(599 - number)], [number, keys[599 - number]])
+})
+
 test('key logs on a disk equal plain ones', () => {
   const [random, disk] = [new SeededRandom(seed), new TinyDisk(16)]
   const [plain, cold] = [new KeyLogs(CLUSTER), new KeyLogs(CLUSTER, compactMemory({ indexes: new Indexes(disk) }).logs)]

@@ -6,10 +6,12 @@
 import type { RowGroup } from './catalog.js'
 import { fingerprintOf } from './fingerprint.js'
 import { HashIndex } from './hash-index.js'
-import type { Rows } from './rows.js'
+import { type Rows, WideNumbers } from './rows.js'
 
 /** How many keys are kept as text for each page of the cache. */
 const CACHED_KEYS_PER_PAGE = 16
+/** The index holds positive 32-bit numbers, so the ends of records wrap around after this one. */
+const MAX_INDEXED_END = 2 ** 32 - 1
 
 /** The results of `heightsIn`. The signers of a process share their batches and votes. */
 const heightLists = new WeakMap<ReadonlyMap<string, number>, { keys: readonly string[]; heights: Uint32Array }>()
@@ -31,7 +33,7 @@ export class KeyTable {
    */
   readonly #records: Rows
   /** The end of each key's record, by the key's number and by its fingerprint. */
-  readonly #ends: Rows
+  readonly #ends: WideNumbers
   readonly #index: HashIndex
   readonly #secret: Uint32Array
   /** The recently used keys. A key's slot is its number modulo `#slots`. */
@@ -43,7 +45,7 @@ export class KeyTable {
 
   constructor(private readonly tables: RowGroup) {
     this.#records = tables.hotRows('records')
-    this.#ends = tables.hotRows('ends')
+    this.#ends = new WideNumbers(tables.hotRows('ends', 2))
     this.#index = new HashIndex(tables, 1 / 8)
     this.#secret = Uint32Array.from(tables.state([...tables.catalog.secret]))
   }
@@ -85,8 +87,23 @@ export class KeyTable {
   }
 
   #find(key: string, fingerprint: number): number | undefined {
-    const end = this.#index.find(fingerprint, (end) => this.#isRecordOf(key, end))
+    let end = 0
+    this.#index.find(fingerprint, (indexed) => {
+      end = this.#endOf(key, indexed)
+      return end !== 0
+    })
     return end === 0 ? undefined : this.#cache(key, this.#records.at(end - 1))
+  }
+
+  /** Returns the end of the key's record if an entry of the index stands for it, or else 0. */
+  #endOf(key: string, indexed: number): number {
+    const { length } = this.#records
+    for (let end = indexed; end <= length; end += MAX_INDEXED_END) {
+      if (!this.#isRecordOf(key, end)) continue
+      // The text of another key may look like a record.
+      if (length <= MAX_INDEXED_END || this.#ends.at(this.#records.at(end - 1)) === end) return end
+    }
+    return 0
   }
 
   #isRecordOf(key: string, end: number): boolean {
@@ -101,8 +118,8 @@ export class KeyTable {
     for (let i = 0; i < key.length; i += 2) records.push(pairAt(key, i))
     records.push(key.length)
     records.push(number)
-    this.#ends.push(records.length)
-    this.#index.add(fingerprint, records.length)
+    this.#ends.put(number, records.length)
+    this.#index.add(fingerprint, records.length % MAX_INDEXED_END || MAX_INDEXED_END)
     return this.#cache(key, number)
   }
 

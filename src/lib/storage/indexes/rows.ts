@@ -196,3 +196,21 @@ export class Rows {
     this.#blocks = undefined
   }
 }
+
+/** Numbers of up to 53 bits, in two words each. */
+export class WideNumbers {
+  constructor(private readonly rows: Rows) {}
+
+  get length(): number {
+    return this.rows.length
+  }
+
+  at(index: number): number {
+    return this.rows.at(index, 0) + 2 ** 32 * this.rows.at(index, 1)
+  }
+
+  put(index: number, number: number): void {
+    this.rows.put(index, 0, number >>> 0)
+    this.rows.put(index, 1, Math.floor(number / 2 ** 32))
+  }
+}

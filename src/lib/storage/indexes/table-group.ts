@@ -5,7 +5,7 @@ import { RowGroup } from './catalog.js'
 import { BatchIds, IdTable } from './id-table.js'
 import { CompactKeyLogs } from './key-logs.js'
 import { KeyTable } from './key-table.js'
-import type { Rows } from './rows.js'
+import { WideNumbers } from './rows.js'
 import { StoredLeaves } from './set-leaves.js'
 
 /**
@@ -57,23 +57,5 @@ export class TableGroup extends RowGroup implements Tables {
 
   logs(chain: Chain): CompactKeyLogs {
     return new CompactKeyLogs(chain, this.generation.keys, this.group('logs'))
-  }
-}
-
-/** Numbers of up to 53 bits, in two words each. */
-class WideNumbers implements Numbers {
-  constructor(private readonly rows: Rows) {}
-
-  get length(): number {
-    return this.rows.length
-  }
-
-  at(index: number): number {
-    return this.rows.at(index, 0) + 2 ** 32 * this.rows.at(index, 1)
-  }
-
-  put(index: number, number: number): void {
-    this.rows.put(index, 0, number >>> 0)
-    this.rows.put(index, 1, Math.floor(number / 2 ** 32))
   }
 }
