@@ -42,4 +42,22 @@ test('between two pauses the work goes on', async () => {
   assert.ok(pauses > 0 && pauses < 20, `${pauses} pauses`)
 })
 
+test('a task that is behind lets other events run, but does not sleep', async () => {
+  const seen = { now: 0, turns: 0, sleeps: 0 }
+  const clock: typeof systemClock = {
+    ...systemClock,
+    now: () => seen.now,
+    nextTurn: async () => void seen.turns++,
+    setTimer(_, fire) {
+      seen.sleeps++
+      return systemClock.setTimer(0, fire)
+    },
+  }
+  await runInBackground(clock, never, async (yieldPoint) => {
+    for (; seen.now < 100; seen.now++) await yieldPoint(true)
+    await yieldPoint(false)
+  })
+  assert.equal(seen, { now: 100, turns: 5, sleeps: 1 })
+})
+
 test.run()

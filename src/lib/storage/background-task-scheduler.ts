@@ -5,6 +5,7 @@
 import { type Clock, sleep } from '../system/clock.js'
 
 const WORK_MS = 5
+const WORK_MS_WHEN_BEHIND = 20
 const PAUSE_MS = { min: 15, max: 60 }
 /**
  * A background task normally uses only part of the process's idle time. A task that has waited this
@@ -15,9 +16,10 @@ const STARVATION_MS = 30_000
 
 /**
  * A function that a background task awaits between two steps. It returns immediately while the
- * task's time slice lasts, and otherwise pauses the task.
+ * task's time slice lasts, and otherwise pauses the task. A task that `isBehind` the node's load
+ * pauses only for one turn of the event loop.
  */
-export type YieldPoint = () => Promise<void> | undefined
+export type YieldPoint = (isBehind?: boolean) => Promise<void> | undefined
 
 /** Resolves when all queued tasks have finished. Each simulated process has its own clock. */
 const queues = new WeakMap<Clock, Promise<unknown>>()
@@ -49,14 +51,18 @@ function shareAfter(waitedMs: number): number {
 }
 
 function newYieldPoint(clock: Clock, stop: AbortSignal, share: number): YieldPoint {
-  let until = 0
+  let startedAt = Number.NEGATIVE_INFINITY
   let pauseMs = PAUSE_MS.min
-  return () => {
-    if (stop.aborted || clock.now() < until) return undefined
+  return (isBehind) => {
+    if (stop.aborted || clock.now() < startedAt + (isBehind ? WORK_MS_WHEN_BEHIND : WORK_MS)) return undefined
+    if (isBehind)
+      return clock.nextTurn().then(() => {
+        startedAt = clock.now()
+      })
     const utilization = clock.measureUtilization?.()
     return sleep(clock, pauseMs).then(() => {
       pauseMs = pauseForUtilization(utilization?.() ?? 0, share)
-      until = clock.now() + WORK_MS
+      startedAt = clock.now()
     })
   }
 }

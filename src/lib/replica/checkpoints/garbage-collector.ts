@@ -23,6 +23,11 @@ import { retainedEntryFilter } from './retained-history.js'
 
 /** How long one step computes log hashes, and the pause while the collector waits. */
 const STEP_MS = 5
+/**
+ * The least progress for each batch that the node applies meanwhile. A collection takes up to seven
+ * steps for each batch of a period, and must end within a period even if the node is never idle.
+ */
+const STEPS_PER_BATCH = 8
 
 interface CollectedNode {
   node: { readonly journal: Journal }
@@ -44,10 +49,11 @@ export async function collectGarbage(
   const retained = store.files.newSummaryList()
   const steps = collectInSteps(horizon, applied, retained, parts)
   await runInBackground(clock, stop, async (yieldPoint) => {
-    while (!stop.aborted && node.journal.logs === logs) {
+    const { count } = applied
+    for (let taken = 1; !stop.aborted && node.journal.logs === logs; taken++) {
       const { done, value } = steps.next()
       if (done) return
-      await (value === 'wait' ? sleep(clock, STEP_MS) : yieldPoint())
+      await (value === 'wait' ? sleep(clock, STEP_MS) : yieldPoint(taken < STEPS_PER_BATCH * (applied.count - count)))
     }
   })
   if (applied.summaries === retained) return true
