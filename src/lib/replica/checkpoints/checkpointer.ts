@@ -230,6 +230,7 @@ export class Checkpointer {
         if (records && firstRecord === this.#firstRecord) {
           this.#firstRecordOfNewest = firstRecord
           this.#work.stateBytes = await store.files.writeNewest({ ...state, records, indexes: saved })
+          this.#work.directoryBytes = saved.length
           capture.commit()
           // The log of the value store must reach back to every checkpoint that may be restored.
           if (!store.files.hasBase && !this.#pruning && this.#policy.candidates.length === 0)

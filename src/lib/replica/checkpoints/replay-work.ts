@@ -10,7 +10,7 @@ const MAX_WORK = 20_000
 const MAX_WORK_AFTER_SHUTDOWN = 1_000
 const WORK_PER_BATCH = 20
 /** Each of these costs about one unit of work. */
-const PER_UNIT = { replayedBytes: 4096, writtenStateBytes: 30, logHashes: 20 }
+const PER_UNIT = { replayedBytes: 4096, writtenStateBytes: 30, directoryBytes: 512, logHashes: 20 }
 /**
  * A checkpoint folds every changed key into the digest of a keyed state machine. A busy node waits
  * for this much more work per key, so that repeated writes to a key are folded only once.
@@ -20,6 +20,8 @@ const WORK_PER_UNFOLDED_KEY = 2
 export class ReplayWork {
   /** The size of the state machine in the latest checkpoint. A large state is saved less often. */
   stateBytes = 0
+  /** The same for the directory of the indexes, which every checkpoint writes whole. */
+  directoryBytes = 0
   #work = 0
   #lastPoll = { work: 0, quietFrom: 0 }
   /** The hashes that the key logs of the newest checkpoint lack. */
@@ -48,7 +50,11 @@ export class ReplayWork {
   /** `unhashed` counts the hashes that the key logs lack now. */
   isDue(now: number, unhashed: number, unfoldedKeys: number): boolean {
     if (this.#work !== this.#lastPoll.work) this.#lastPoll = { work: this.#work, quietFrom: now + QUIET_MS }
-    const limit = Math.max(this.limit, this.stateBytes / PER_UNIT.writtenStateBytes)
+    const limit = Math.max(
+      this.limit,
+      this.stateBytes / PER_UNIT.writtenStateBytes,
+      this.directoryBytes / PER_UNIT.directoryBytes,
+    )
     const busyLimit = limit + WORK_PER_UNFOLDED_KEY * Math.min(MAX_WORK, unfoldedKeys)
     return this.#total(unhashed) >= (now < this.#lastPoll.quietFrom ? busyLimit : limit * IDLE_FRACTION)
   }
