@@ -19,12 +19,15 @@ export class MachineOutput {
   write(text: string): void {
     const lines = (this.#line + text).split('\n')
     this.#line = (lines.pop() ?? '').slice(0, MAX_CHARACTERS)
+    // The sandbox charges only a few steps for a short line, so this loop must stay cheap.
+    const now = performance.now()
     for (const line of lines) {
       const words = line.trimEnd().slice(0, MAX_CHARACTERS)
       if (words === '') continue
-      if (!NATIVE_FRAME.test(words)) this.#recent = [...this.#recent.slice(1 - LAST_LINES), words.trim()]
-      this.#forwardWithinLimit(words)
+      if (!NATIVE_FRAME.test(words)) this.#recent.push(words.trim())
+      this.#forwardWithinLimit(words, now)
     }
+    this.#recent = this.#recent.slice(-LAST_LINES)
   }
 
   /** Ends an unfinished line. */
@@ -38,8 +41,7 @@ export class MachineOutput {
     return this.#recent.findLast((line) => /error|exception|panic/i.test(line)) ?? this.#recent.at(-1)
   }
 
-  #forwardWithinLimit(line: string): void {
-    const now = performance.now()
+  #forwardWithinLimit(line: string, now: number): void {
     const { dropped } = this.#window
     if (now - this.#window.since > WINDOW_MS) {
       this.#window = { since: now, lines: 0, dropped: 0 }
