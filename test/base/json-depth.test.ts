@@ -47,4 +47,14 @@ test('deep YAML is rejected with its line, in every style', () => {
   assert.is(depthOf(parseFields(`a: ${nested(63)}`, 'a.yaml')[0]?.value), 63)
 })
 
+test('field names with escapes are read exactly, whatever was parsed before', () => {
+  for (const name of ['\\', '\n', '"', 'x\\', 'x\t', '\\n', '\nz', '\\u', '\0z', '":{']) {
+    const value = { a: [-1.5e30, true, null, {}, [[]], '],"\\'], [name]: { ['__proto__']: 1, [name]: '' } }
+    for (const indent of [0, 1])
+      assert.is(JSON.stringify(parseJson(JSON.stringify(value, null, indent))), JSON.stringify(value))
+  }
+  assert.is(JSON.stringify(parseJson('{"a":1,"b":2,"\\u0061" :3E+0}')), '{"a":3,"b":2}')
+  assert.throws(() => parseJson('{"\\n":1,}'))
+})
+
 test.run()

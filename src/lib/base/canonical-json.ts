@@ -1,4 +1,5 @@
 /** Canonical JSON (RFC 8785): equal values are always serialized to the same text. */
+import { parseExactly } from './json-depth.js'
 
 /** A JSON value. */
 export type Json = null | boolean | number | string | Json[] | { [key: string]: Json }
@@ -9,7 +10,7 @@ export function canonicalJson(value: Json): string {
   if (plain !== undefined) return plain
   // Parsing the output of JSON.stringify drops what JSON cannot hold, such as undefined fields.
   const text = JSON.stringify(value)
-  return isSorted(value) ? text : sortedText(JSON.parse(text) as Json)
+  return isSorted(value) ? text : sortedText(parseExactly(text) as Json)
 }
 
 /** Deeper values, and therefore cyclic ones, are left to `JSON.stringify`. */

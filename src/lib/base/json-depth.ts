@@ -1,5 +1,5 @@
 /**
- * Limits the nesting of JSON from outside before it is parsed. `JSON.parse` accepts any depth, and
+ * Parses JSON from outside, and limits its nesting first. `JSON.parse` accepts any depth, and
  * needs about a hundred bytes of memory for each level.
  */
 
@@ -25,7 +25,36 @@ export function findExcessiveNesting(text: string, maxDepth: number): number | u
 export function parseJson(text: string): ReturnType<typeof JSON.parse> {
   if (findExcessiveNesting(text, MAX_DOCUMENT_DEPTH) !== undefined)
     throw new SyntaxError(`the JSON is nested more than ${MAX_DOCUMENT_DEPTH} deep`)
-  return JSON.parse(text)
+  return parseExactly(text)
+}
+
+/**
+ * Use this in place of `JSON.parse` for an application's data. Node 24 can mistake a field name
+ * with an escape for one that it has parsed before: after `{"a":0,"\\":0}`, it returns the same
+ * fields for `{"a":0,"\n":0}`. A text with such a name is therefore assembled here.
+ */
+export function parseExactly(text: string): ReturnType<typeof JSON.parse> {
+  const value = JSON.parse(text)
+  if (!text.includes('\\') || !/\\.[^"\\]*"\s*:/.test(text)) return value
+  const tokens = /[[\]{}"]|[\w.+-]+/g
+  const items: unknown[] = []
+  const starts: number[] = []
+  for (let match = tokens.exec(text); match; match = tokens.exec(text)) {
+    const [token] = match
+    if (token === '"') tokens.lastIndex = endOfString(text, match.index) + 1
+    if (token === '[' || token === '{') starts.push(items.length)
+    else if (token === ']' || token === '}') {
+      const parts = items.splice(starts.pop() ?? 0)
+      items.push(token === ']' ? parts : objectOf(parts))
+    } else items.push(JSON.parse(text.slice(match.index, tokens.lastIndex)))
+  }
+  return items[0]
+}
+
+function objectOf(namesAndValues: unknown[]): object {
+  const entries = []
+  for (let at = 0; at < namesAndValues.length; at += 2) entries.push(namesAndValues.slice(at, at + 2))
+  return Object.fromEntries(entries)
 }
 
 /** Returns the offset of the quote that closes a string, or the length of the text if none does. */

@@ -6,6 +6,7 @@ import { canonicalJson, type Json } from '../base/canonical-json.js'
 import { getOrAdd } from '../base/collections.js'
 import { MusigError } from '../base/errors.js'
 import { sha256OfText } from '../base/hash.js'
+import { parseExactly } from '../base/json-depth.js'
 import { Unsupported } from '../contract/capabilities.js'
 
 /**
@@ -90,7 +91,7 @@ export async function readMajorityValue<Endpoint, Value>(
   if (found) {
     onAgreed?.(found.signers)
     // The text is parsed again, because JSON such as `1e999` matches another value.
-    return found.text === undefined ? (undefined as Value) : JSON.parse(found.text)
+    return found.text === undefined ? (undefined as Value) : parseExactly(found.text)
   }
   const otherFailure = last instanceof Error ? ` (another signer failed: ${last.message})` : ''
   if (failed <= toleratedFailures)

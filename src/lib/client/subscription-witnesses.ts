@@ -3,6 +3,7 @@
  * *Verified subscriptions*). Other signers send the same stream, for as long as they are needed.
  */
 import type { Id } from '../base/bytes.js'
+import { parseExactly } from '../base/json-depth.js'
 import type { Cursor } from '../contract/cursor.js'
 import { parseWatermark } from '../contract/session-token.js'
 import type { Endpoint } from './endpoints.js'
@@ -63,7 +64,7 @@ export class Witnesses {
       if (count(own) >= missing) return { type: 'confirmed', value: result.receipt }
       if (isKeyless) {
         const agreed = replies.find((reply) => count(reply) >= needed)
-        if (agreed !== undefined) return { type: 'confirmed', value: JSON.parse(agreed).receipt }
+        if (agreed !== undefined) return { type: 'confirmed', value: parseExactly(agreed).receipt }
         const hasAll = isLast || replies.length === this.#others().length
         return hasAll && replies.length >= missing ? { type: 'confirmed', value: undefined } : undefined
       }

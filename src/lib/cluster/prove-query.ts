@@ -1,5 +1,6 @@
 /** Reads a path of the state machine together with a proof file of the keys that it reads. */
 import { MusigError } from '../base/errors.js'
+import { parseExactly } from '../base/json-depth.js'
 import { excerpt } from '../base/normalize-user-input.js'
 import type { NodeRef } from '../client/client.js'
 import { keyedBuiltIn } from '../machines/built-in-machines.js'
@@ -65,5 +66,5 @@ async function proveKeys(
   })
   const hasEntries = entries.length > 0
   if (builtIn) return { file, hasEntries, value: readEntries(builtIn.startQuery(path, Date.now()), entries) }
-  return { file, hasEntries, value: entries[0] && JSON.parse(entries[0][1]) }
+  return { file, hasEntries, value: entries[0] && parseExactly(entries[0][1]) }
 }

@@ -6,6 +6,7 @@ import { utf8, utf8Length } from '../base/bytes.js'
 import { canonicalJson, type Json } from '../base/canonical-json.js'
 import { type Codec, checked, nullable, object, rejectValue, text, uint } from '../base/codec.js'
 import { MusigError, unreachable } from '../base/errors.js'
+import { parseExactly } from '../base/json-depth.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import { readJson } from './deterministic-json.js'
 import { mergePatch } from './json-merge-patch.js'
@@ -118,7 +119,7 @@ function nextText(change: Exclude<DocumentChange, { op: 'expect' }>, text: strin
     case 'put':
       return canonicalJson(change.document)
     case 'patch':
-      return canonicalJson(mergePatch(text === null ? undefined : JSON.parse(text), change.patch))
+      return canonicalJson(mergePatch(text === null ? undefined : parseExactly(text), change.patch))
     case 'delete':
       return null
     default:

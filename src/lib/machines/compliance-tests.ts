@@ -5,6 +5,7 @@
  * logic.
  */
 import { fromUtf8, toHex, utf8 } from '../base/bytes.js'
+import { parseExactly } from '../base/json-depth.js'
 import type { SeededRandom } from '../base/prng.js'
 import type { Transaction } from '../core/model/transaction.js'
 import {
@@ -219,7 +220,7 @@ async function queries(harness: ComplianceHarness): Promise<void> {
   const before = digestOf(machine)
   for (const path of [...STRANGE_PATHS, ...steps.flatMap(({ transaction }) => transaction.deps)]) {
     const value = machine.query(path)
-    const copy: unknown = value === undefined ? undefined : JSON.parse(JSON.stringify(value) ?? 'null')
+    const copy: unknown = value === undefined ? undefined : parseExactly(JSON.stringify(value) ?? 'null')
     ensure(isEqual(copy, value), `the query ${jsonOf(path.slice(0, 40))} returns a value that is not plain JSON`)
   }
   ensure(digestOf(machine) === before, 'a query changes the state')

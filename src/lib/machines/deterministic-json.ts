@@ -6,6 +6,7 @@ import { fromUtf8 } from '../base/bytes.js'
 import type { Json } from '../base/canonical-json.js'
 import { type Ambiguity, findAmbiguity, MAX_JSON_DEPTH, survivesParsing } from '../base/detect-ambiguous-json.js'
 import { MusigError } from '../base/errors.js'
+import { parseExactly } from '../base/json-depth.js'
 
 export type { Json }
 
@@ -25,7 +26,7 @@ export function readJson(json: Uint8Array | string, accepts: (number: string) =>
   const text = typeof json === 'string' ? json : (fromUtf8(json) ?? '')
   let value: Json
   try {
-    value = JSON.parse(text)
+    value = parseExactly(text)
   } catch {
     // The engine's message is not used, because it differs between engines and this reason goes
     // into receipts.

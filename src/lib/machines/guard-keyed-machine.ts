@@ -6,6 +6,7 @@
 import { type Id, shorten, utf8Length } from '../base/bytes.js'
 import type { Json } from '../base/canonical-json.js'
 import { MusigError } from '../base/errors.js'
+import { parseExactly } from '../base/json-depth.js'
 import type { Transaction } from '../core/model/transaction.js'
 import { defaultKeysOf, startDefaultQuery } from './default-keyed-queries.js'
 import { IsolatedState } from './isolated-keyed-state.js'
@@ -74,7 +75,7 @@ export function guardKeyedMachine(
     },
     startQuery: (path) => startQuery(machine, path, report),
     ...(migrate && {
-      migrate: (key, value) => [...toEntries(migrate.call(machine, key, JSON.parse(value)), callsToJson)],
+      migrate: (key, value) => [...toEntries(migrate.call(machine, key, parseExactly(value)), callsToJson)],
     }),
     ...(migrateSnapshot && {
       migrateSnapshot: (snapshot) => toEntries(migrateSnapshot.call(machine, snapshot), callsToJson),
@@ -171,7 +172,7 @@ function startQuery(machine: KeyedStateMachine, path: string, report: FailureLis
   let bytes = 0
   return {
     add(key, value) {
-      values.set(key, JSON.parse(value))
+      values.set(key, parseExactly(value))
       bytes += utf8Length(value)
       return bytes <= MAX_QUERY_READ_BYTES
     },

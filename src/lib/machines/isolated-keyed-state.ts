@@ -4,6 +4,7 @@
  */
 import { shorten, utf8Length } from '../base/bytes.js'
 import type { Json } from '../base/canonical-json.js'
+import { parseExactly } from '../base/json-depth.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import type { KeyedState, StoredValue } from './keyed-state-machine.js'
 import { exceedsBytes, isStorableKey, MAX_VALUE_BYTES, MAX_WRITTEN_BYTES, toStoredText } from './stored-values.js'
@@ -41,7 +42,7 @@ export class IsolatedState {
   #get(key: string): Json | undefined {
     this.#requireDeclared(key)
     const text = this.writes.has(key) ? this.writes.get(key) : this.read(key)
-    return text === undefined ? undefined : JSON.parse(text)
+    return text === undefined ? undefined : parseExactly(text)
   }
 
   #set(key: string, value: Json): void {

@@ -8,6 +8,7 @@ import { fromUtf8 } from '../base/bytes.js'
 import { type Codec, list, nullable, type ObjectCodec, object, oneOf, rejectValue, uint } from '../base/codec.js'
 import { isJson } from '../base/detect-ambiguous-json.js'
 import { MusigError } from '../base/errors.js'
+import { parseExactly } from '../base/json-depth.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import type { Transaction } from '../core/model/transaction.js'
 import { type DocumentChange, type Entry, entryCodecV1, expiringEntryCodec } from './apply-document-change.js'
@@ -135,7 +136,7 @@ function checkGuards(fields: object): object {
 export function checkAdmission(transaction: Transaction): string | undefined {
   const text = fromUtf8(transaction.payload) ?? ''
   // Most payloads contain no null and need not be parsed again.
-  const ignored = text.includes('null') && isJson(text) ? findIgnoredGuard(JSON.parse(text)) : undefined
+  const ignored = text.includes('null') && isJson(text) ? findIgnoredGuard(parseExactly(text)) : undefined
   return checkExactNumbers(transaction) ?? ignored
 }
 

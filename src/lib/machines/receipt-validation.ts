@@ -4,6 +4,7 @@
  */
 import { shorten, utf8Length } from '../base/bytes.js'
 import { rejectValue } from '../base/codec.js'
+import { parseExactly } from '../base/json-depth.js'
 import type { Receipt } from './state-machine.js'
 
 /** The maximum size of a receipt as JSON, in bytes. */
@@ -37,7 +38,7 @@ export function jsonCopy(
   if (text === undefined) return undefined
   if (text.length > maxBytes || (text.length * 3 > maxBytes && utf8Length(text) > maxBytes))
     rejectValue(path, `more than ${maxBytes} bytes of JSON`)
-  const copy: unknown = JSON.parse(text)
+  const copy: unknown = parseExactly(text)
   // Each level of nesting takes at least two characters, so short texts need no depth check.
   if (text.length > 2 * MAX_DEPTH && isTooDeep(copy)) rejectValue(path, `JSON nested more than ${MAX_DEPTH} deep`)
   return copy

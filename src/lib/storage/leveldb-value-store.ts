@@ -9,6 +9,7 @@ import { fromHex, type Id, shorten, toHex } from '../base/bytes.js'
 import { invariant, MusigError } from '../base/errors.js'
 import { nextChainHead } from '../base/hash.js'
 import type { Steps } from '../base/interruptible-computation.js'
+import { parseExactly } from '../base/json-depth.js'
 import { KeyedStateDigest, valueHash } from '../machines/keyed-state-digest.js'
 import type { StoredValue } from '../machines/keyed-state-machine.js'
 import { ENTRY_OVERHEAD_BYTES } from '../machines/keyed-state-snapshot.js'
@@ -274,7 +275,7 @@ export class LevelValueStore implements DurableValueStore {
   #logged(number: number | null): LoggedBatch | undefined {
     const { log, first, next } = this.#head
     if (number === null || number < (first ?? 0) || number >= (next ?? 0)) return undefined
-    return JSON.parse(this.#getText(logKey(log, number))) as LoggedBatch
+    return parseExactly(this.#getText(logKey(log, number))) as LoggedBatch
   }
 
   #getText(key: string): string {

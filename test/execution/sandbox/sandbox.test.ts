@@ -172,6 +172,14 @@ test('no byte of memory outlives a call', () => {
   }
 })
 
+test('a field name with an escape does not depend on earlier calls', () => {
+  for (const name of ['\\', '\n', '"']) {
+    const text = JSON.stringify({ '': 0, [name]: 1 })
+    const { receipt, writes } = apply(`state.set('a', ${text}); state.get('a')`)
+    assert.equal([JSON.stringify(receipt), writes], [`{"ok":true,"result":${text}}`, [['a', text]]])
+  }
+})
+
 test('a stray write that erases a mark is undone as well', () => {
   const memory = Buffer.alloc(1024 * 1024)
   const image = new MemoryImage(memory)

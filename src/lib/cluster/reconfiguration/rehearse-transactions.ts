@@ -4,6 +4,7 @@
  * ones.
  */
 import { invariant } from '../../base/errors.js'
+import { parseExactly } from '../../base/json-depth.js'
 import type { StateContent } from '../../contract/state-export.js'
 import { type ApplyResult, CallGroupBuilder } from '../../execution/keyed/call-group.js'
 import { GroupProgress } from '../../execution/keyed/group-progress.js'
@@ -60,7 +61,7 @@ async function onEntries(
       group.addApply(task, (key) => values.get(key))
       progress.reset()
       const unpublished = await thread.call('run', group.build())
-      const result: unknown = unpublished === undefined ? progress.takeResults()[0] : JSON.parse(unpublished)
+      const result: unknown = unpublished === undefined ? progress.takeResults()[0] : parseExactly(unpublished)
       invariant(result, 'a call that ends has a result')
       const [receipt, writes] = result as ApplyResult
       for (const [key, value] of writes) values.set(key, value ?? undefined)

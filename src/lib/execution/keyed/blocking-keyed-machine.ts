@@ -2,6 +2,8 @@
  * Runs a keyed module or program for tests and for the verification of exports. The code runs in
  * a machine thread, but the values are in memory and each method blocks until the thread answers.
  */
+
+import { parseExactly } from '../../base/json-depth.js'
 import { InMemoryKeyedMachine } from '../../machines/in-memory-keyed-machine.js'
 import type { KeyedApplication, QueryReads } from '../../machines/keyed-application.js'
 import type { StoredEntry } from '../../machines/keyed-state-machine.js'
@@ -42,7 +44,7 @@ export async function startBlockingKeyedMachine(
     progress.reset()
     const unpublished = thread.callBlocking('run', group.build())
     if (errors.length > 0) throw errors.splice(0)[0]
-    return unpublished === undefined ? progress.takeResults()[0] : JSON.parse(unpublished)
+    return unpublished === undefined ? progress.takeResults()[0] : parseExactly(unpublished)
   })
   return Object.assign(new InMemoryKeyedMachine(application), { watch, close: () => thread.close() })
 }

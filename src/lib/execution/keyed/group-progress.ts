@@ -3,6 +3,7 @@
  * read the results so far, and take back the calls that have not begun, while the worker is blocked
  * in a slow call or after it has died.
  */
+import { parseExactly } from '../../base/json-depth.js'
 
 const CELL = { begun: 0, writtenBytes: 1 }
 const HEADER_BYTES = 8
@@ -54,6 +55,6 @@ export class GroupProgress {
   takeResults(): unknown[] {
     const [start, end] = [this.#readBytes, Atomics.load(this.#cells, CELL.writtenBytes)]
     this.#readBytes = end
-    return start === end ? [] : JSON.parse(`[${this.#results.toString('utf8', start, end - 1)}]`)
+    return start === end ? [] : parseExactly(`[${this.#results.toString('utf8', start, end - 1)}]`)
   }
 }

@@ -6,6 +6,7 @@
 import { toHex } from '../../base/bytes.js'
 import type { Json } from '../../base/canonical-json.js'
 import { toJson } from '../../base/codec.js'
+import { parseExactly } from '../../base/json-depth.js'
 import { type Transaction, transactionCodec } from '../../core/model/transaction.js'
 import { type FailureListener, guardKeyedMachine } from '../../machines/guard-keyed-machine.js'
 import { failedResult, type QueryReads, readEntries } from '../../machines/keyed-application.js'
@@ -111,7 +112,7 @@ class ProgramFunctions implements KeyedFunctions {
     if (reason !== undefined) return failedResult(reason)
     const values = transaction.deps.flatMap((key) => {
       const value = read(key)
-      return value === undefined ? [] : [[key, JSON.parse(value)]]
+      return value === undefined ? [] : [[key, parseExactly(value)]]
     })
     const response = await this.#call('apply', {
       transaction: toJson(transactionCodec, transaction),
@@ -141,7 +142,7 @@ class ProgramFunctions implements KeyedFunctions {
   }
 
   async migrate(key: string, value: string): Promise<StoredEntry[] | undefined> {
-    const migrate = await this.#callIfProvided('migrate', () => ({ key, value: JSON.parse(value) }))
+    const migrate = await this.#callIfProvided('migrate', () => ({ key, value: parseExactly(value) }))
     return this.#guard({ migrate }).migrate?.(key, value)
   }
 

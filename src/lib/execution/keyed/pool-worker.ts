@@ -2,6 +2,8 @@
  * One worker of a pool: sends a group of jobs to a machine thread and collects the results. If the
  * group turns out to be slow, the jobs that have not begun go back to the queue for other workers.
  */
+
+import { parseExactly } from '../../base/json-depth.js'
 import type { MachineThread } from '../threads/machine-thread.js'
 import { GroupProgress } from './group-progress.js'
 import type { Job, JobGroup, JobQueue } from './job-queue.js'
@@ -60,7 +62,7 @@ export class PoolWorker {
     clearTimeout(this.#timer)
     if (outcome instanceof Error) this.thread.close()
     this.#collect()
-    if (typeof outcome === 'string') this.#finishNext(JSON.parse(outcome))
+    if (typeof outcome === 'string') this.#finishNext(parseExactly(outcome))
     const unfinished = this.#jobs.slice(this.#finished)
     this.#jobs = []
     this.idleSince = performance.now()

@@ -5,6 +5,7 @@
 import { shorten } from '../../base/bytes.js'
 import type { Json } from '../../base/canonical-json.js'
 import { invariant } from '../../base/errors.js'
+import { parseExactly } from '../../base/json-depth.js'
 import type { Transaction } from '../../core/model/transaction.js'
 import type { KeyedState } from '../../machines/keyed-state-machine.js'
 import type { SandboxBudgets } from '../../machines/sandbox-budgets.js'
@@ -163,7 +164,7 @@ function receiptIn(outcome: Value): unknown {
 function parse(text: Value): unknown {
   if (typeof text === 'number') return text
   try {
-    return typeof text === 'string' ? JSON.parse(text) : undefined
+    return typeof text === 'string' ? parseExactly(text) : undefined
   } catch (error) {
     if (error instanceof SyntaxError) trap('the engine returned invalid JSON')
     throw error

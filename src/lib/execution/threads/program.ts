@@ -4,6 +4,7 @@
  */
 import { shorten } from '../../base/bytes.js'
 import { findChangedNumber } from '../../base/detect-ambiguous-json.js'
+import { parseExactly } from '../../base/json-depth.js'
 import { isTooDeep } from '../../machines/receipt-validation.js'
 import type { MachineCode } from '../machine-code.js'
 import type { MachineOutput } from './machine-output.js'
@@ -68,7 +69,7 @@ export class Program {
   #parse(call: StepCall, id: number, line: string): { value: unknown; error: unknown } {
     let read: unknown
     try {
-      read = JSON.parse(line)
+      read = parseExactly(line)
     } catch {
       this.rejectResponse(call, `not JSON: “${shorten(line, 80)}”`)
     }

@@ -7,6 +7,7 @@
 import { toHex } from '../../base/bytes.js'
 import { fromJson } from '../../base/codec.js'
 import { MusigError } from '../../base/errors.js'
+import { parseExactly } from '../../base/json-depth.js'
 import { cut } from '../../base/terminal-width.js'
 import { transactionCodec } from '../../core/model/transaction.js'
 import type { ArrivalTimes } from '../arrivals/arrival-times.js'
@@ -117,7 +118,7 @@ export function summarizePayload({ deps, payload }: TransactionContent): string 
 
 function valuesIn(payload: string): unknown[] {
   try {
-    const json: unknown = JSON.parse(payload)
+    const json: unknown = parseExactly(payload)
     if (typeof json === 'object' && json !== null)
       return Object.values(json).filter((value) => typeof value === 'string' || typeof value === 'number')
   } catch {

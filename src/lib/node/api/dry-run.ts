@@ -1,6 +1,7 @@
 /** Shows what a transaction would do, without ordering it (api.md, *Dry runs*). */
 import { rejectValue } from '../../base/codec.js'
 import { invariant, MusigError } from '../../base/errors.js'
+import { parseExactly } from '../../base/json-depth.js'
 import type { DryRunResponse } from '../../contract/dry-run.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import { type Transaction, transactionId } from '../../core/model/transaction.js'
@@ -62,8 +63,8 @@ async function run(context: RequestContext, transaction: Transaction, held: Held
       .filter(([key, after]) => (after ?? undefined) !== before.get(key))
       .map(([key, after]) => ({
         key,
-        before: JSON.parse(before.get(key) ?? 'null'),
-        after: JSON.parse(after ?? 'null'),
+        before: parseExactly(before.get(key) ?? 'null'),
+        after: parseExactly(after ?? 'null'),
       })),
     undeclaredKey: receipt.ok ? null : (undeclaredKeyIn(receipt.reason) ?? null),
     exception,
