@@ -4,10 +4,14 @@ import * as assert from 'uvu/assert'
 import { type Id, toHex, utf8 } from '../../../src/lib/base/bytes.js'
 import { sha256Id } from '../../../src/lib/base/hash.js'
 import { finishSteps } from '../../../src/lib/base/interruptible-computation.js'
+import {
+  CompactedJournal,
+  horizonEntryOf,
+  keyEntriesAtHorizon,
+} from '../../../src/lib/core/journal/garbage-collection.js'
 import { type JournalMemory, PLAIN_MEMORY } from '../../../src/lib/core/journal/storage-interfaces.js'
 import { FENCE_KEYS } from '../../../src/lib/core/model/dependency-keys.js'
 import { KeyLogs, type RestartRule } from '../../../src/lib/core/ordering/dependency-key-logs.js'
-import { CompactedJournal, horizonEntryOf, keyEntriesAtHorizon } from '../../../src/lib/core/journal/garbage-collection.js'
 import { compactMemory } from '../../../src/lib/storage/indexes/indexes.js'
 
 const CLUSTER = 'ab'.repeat(32)

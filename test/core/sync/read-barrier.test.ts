@@ -5,9 +5,13 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import {
+  CompactedJournal,
+  horizonEntryOf,
+  keyEntriesAtHorizon,
+} from '../../../src/lib/core/journal/garbage-collection.js'
 import type { Message } from '../../../src/lib/core/model/message.js'
 import type { ReconfigurationStep } from '../../../src/lib/core/model/reconfiguration.js'
-import { CompactedJournal, horizonEntryOf, keyEntriesAtHorizon } from '../../../src/lib/core/journal/garbage-collection.js'
 import { change } from '../membership/eviction.js'
 import { HOP_MS, type Sent, SmallCluster } from '../small-cluster.js'
 

@@ -7,8 +7,8 @@
 import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { type HistoryEntry, retainedHistoryEntries, rowsOf } from '../../core/journal/execution-history-entries.js'
-import type { Journal } from '../../core/journal/journal.js'
 import { type GcHorizon, horizonEntryOf, keyEntriesInSteps } from '../../core/journal/garbage-collection.js'
+import type { Journal } from '../../core/journal/journal.js'
 
 /**
  * Converts a history entry to any number of entries. The result may be long to compute, so it also
