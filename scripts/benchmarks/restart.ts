@@ -118,6 +118,18 @@ async function measure(load: Load, size: number): Promise<void> {
   }
 }
 
+/** `cluster replace` returns while the new signer is still fetching the history. */
+async function awaitNewSigner(): Promise<void> {
+  const asker = new Client({ clusterFile: cluster.folder.file, verify: false })
+  const from = cluster.folder.read().signers.length - 1
+  try {
+    while ((await asker.briefStatus({ from }).catch(() => undefined))?.health !== 'ready')
+      await sleep(1000, undefined, { signal: interruption.signal })
+  } finally {
+    asker.close()
+  }
+}
+
 const stop = () => interruption.abort()
 process.once('SIGINT', stop).once('SIGTERM', stop)
 let client: Client | undefined
@@ -128,7 +140,7 @@ try {
   for (const size of sizes) await measure(load, size)
   if (!values['no-replace']) {
     const before = load.sent
-    await load.during(cluster.replace(REPLACED))
+    await load.during(cluster.replace(REPLACED).then(awaitNewSigner))
     print(`signer ${REPLACED} is replaced, while ${load.sent - before} transactions were executed`)
   }
   await cluster.status()
