@@ -4,6 +4,8 @@ import * as assert from 'uvu/assert'
 import { participationResponse } from '../../../src/lib/node/api/participation-statistics.js'
 import type { NodeState } from '../../../src/lib/node/api/response-builders.js'
 
+const logsOf = (ids: string[]) => ({ count: ids.length, from: (start: number) => ids.slice(Math.max(0, start)) })
+
 test('only the latest 32 batches are examined, because each may need a disk read of a mebibyte or more', () => {
   const asked: string[] = []
   const executed = Array.from({ length: 1000 }, (_, i) => `batch ${i}`)
@@ -14,7 +16,7 @@ test('only the latest 32 batches are examined, because each may need a disk read
   }
   const subject = {
     manifest: { signers: [1, 2, 3] },
-    journal: { logs: { executed }, manifest: { epoch: 0 }, get },
+    journal: { logs: logsOf(executed), manifest: { epoch: 0 }, get },
     timeline: { all: () => [] },
   }
   const { decisions, signers } = participationResponse(subject as unknown as NodeState)
@@ -40,7 +42,7 @@ test('a batch is contested unless a quorum voted the same arrival view', () => {
     (certificate) => {
       const subject = {
         manifest: { signers: [0, 1, 2, 3, 4], quorum: 4 },
-        journal: { logs: { executed: ['batch'] }, manifest: { epoch: 0 }, get: () => ({ committed: { certificate } }) },
+        journal: { logs: logsOf(['batch']), manifest: { epoch: 0 }, get: () => ({ committed: { certificate } }) },
         timeline: { all: () => [] },
       }
       return participationResponse(subject as unknown as NodeState).contested
