@@ -51,6 +51,7 @@ export function guardKeyedMachine(
   machine: KeyedStateMachine,
   onFailure: FailureListener,
   callsToJson = true,
+  maxReceiptBytes?: number,
 ): KeyedApplication {
   const { migrate, migrateSnapshot } = machine
   const report: FailureListener = (call, error, txId) => {
@@ -62,7 +63,8 @@ export function guardKeyedMachine(
     apply(transaction, position, read) {
       const reason = check(machine, transaction, report)
       if (reason !== undefined) return failedResult(reason)
-      return apply(machine, transaction, position, new IsolatedState(transaction.deps, read, callsToJson), report)
+      const state = new IsolatedState(transaction.deps, read, callsToJson)
+      return apply(machine, transaction, position, state, report, maxReceiptBytes)
     },
     keysOf(path) {
       if (machine.query && !machine.keysOf) return unpagedKeysOf(path)
@@ -102,11 +104,12 @@ function apply(
   { batchId, index, heights, txId, timeMs }: Position,
   state: IsolatedState,
   report: FailureListener,
+  maxReceiptBytes: number | undefined,
 ): KeyedResult {
   const position = withTimeMs({ batchId, index, heights: heightsOf(transaction.deps, heights), txId }, timeMs)
   try {
     const given = machine.apply(copyTransaction(transaction), state.access, position)
-    const receipt = readReceipt(requireSynchronous(given))
+    const receipt = readReceipt(requireSynchronous(given), maxReceiptBytes)
     const reason = state.violation() ?? (receipt.ok ? undefined : receipt.reason)
     // The writes are copied, because the application may keep the state and use it later.
     return reason === undefined ? { receipt, writes: new Map(state.writes) } : failedResult(reason)

@@ -9,6 +9,8 @@ import type { Receipt } from './state-machine.js'
 
 /** The maximum size of a receipt as JSON, in bytes. */
 export const MAX_RECEIPT_BYTES = 1024 * 1024
+/** A node keeps up to 4,096 receipts in one text, and sandboxed code must not overflow it. */
+export const MAX_SANDBOXED_RECEIPT_BYTES = 64 * 1024
 
 /** The maximum length of a failed transaction's reason, in characters. */
 export const MAX_REASON = 1000
@@ -58,8 +60,8 @@ function isDeeper(value: unknown, depth: number): boolean {
  * Validates and copies the receipt that a state machine returned. Throws `BAD_ENCODING` with the
  * reason if it is malformed.
  */
-export function readReceipt(given: unknown): Receipt {
-  const copy = jsonCopy(given, 'receipt', MAX_RECEIPT_BYTES)
+export function readReceipt(given: unknown, maxBytes = MAX_RECEIPT_BYTES): Receipt {
+  const copy = jsonCopy(given, 'receipt', maxBytes)
   if (typeof copy !== 'object' || copy === null || Array.isArray(copy))
     rejectValue('receipt', 'neither {ok: true, result} nor {ok: false, reason}')
   const { ok, result = null, reason } = copy as { ok?: unknown; result?: unknown; reason?: unknown }

@@ -2,10 +2,12 @@ import { createHash } from 'node:crypto'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { utf8 } from '../../../src/lib/base/bytes.js'
+import { keyedFunctionsOf } from '../../../src/lib/execution/keyed/keyed-functions.js'
 import { DIRTY_MAP, MemoryImage } from '../../../src/lib/execution/sandbox/memory-image.js'
 import { PRELUDE } from '../../../src/lib/execution/sandbox/prelude.js'
 import { meteredBuild } from '../../../src/lib/execution/sandbox/quickjs-build.js'
 import { Sandbox } from '../../../src/lib/execution/sandbox/sandbox.js'
+import type { MachineHost } from '../../../src/lib/execution/threads/machine-host.js'
 import { guardKeyedMachine } from '../../../src/lib/machines/guard-keyed-machine.js'
 import { type KeyedApplication, readEntries } from '../../../src/lib/machines/keyed-application.js'
 import type { KeyedStateMachine } from '../../../src/lib/machines/keyed-state-machine.js'
@@ -255,6 +257,15 @@ test('the engine quickjs1 never changes', () => {
     [meteredBuild(), PRELUDE, JSON.stringify(costs)].map(digestOf).join(' '),
     '915da263e9cf9ed734a738456f8d9c98 c3444aa4d7f7e71ac66c7ea02c3bd40c 73b324dbeecf67bdaf379d21828a8556',
   )
+})
+
+test('a receipt of more than 64 KiB fails its transaction', async () => {
+  const host = { code: sandbox, version: 5, begin() {}, failed() {} }
+  const functions = (await keyedFunctionsOf(host as unknown as MachineHost)) as unknown as KeyedApplication
+  const isOk = (length: number) =>
+    functions.apply(transactionOf(`'x'.repeat(${length})`), TIMED, () => undefined).receipt.ok
+  const room = 65_536 - '{"ok":true,"result":""}'.length
+  assert.equal([isOk(room), isOk(room + 1)], [true, false])
 })
 
 test.run()

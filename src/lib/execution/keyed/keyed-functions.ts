@@ -17,6 +17,7 @@ import type {
   StoredEntry,
   StoredValue,
 } from '../../machines/keyed-state-machine.js'
+import { MAX_SANDBOXED_RECEIPT_BYTES } from '../../machines/receipt-validation.js'
 import type { SandboxBudgets } from '../../machines/sandbox-budgets.js'
 import type { Position, Receipt } from '../../machines/state-machine.js'
 import { CALLS_TO_JSON } from '../../machines/state-machine-versions.js'
@@ -57,7 +58,10 @@ export async function keyedFunctionsOf(host: MachineHost): Promise<KeyedFunction
   host.begin('describe')
   if (host.code.kind === 'module') return moduleFunctions(host.code.exports, host.version, onFailure)
   if (host.code.kind === 'sandbox')
-    return { ...moduleFunctions(host.code.exports, host.version, onFailure), usage: host.code.usage.bind(host.code) }
+    return {
+      ...moduleFunctions(host.code.exports, host.version, onFailure, MAX_SANDBOXED_RECEIPT_BYTES),
+      usage: host.code.usage.bind(host.code),
+    }
   const { program } = host.code
   const description = await program.call('describe', {})
   const fields = isObject(description) ? description : {}
@@ -68,11 +72,17 @@ function moduleFunctions(
   exports: Record<string, unknown>,
   version: number,
   onFailure: FailureListener,
+  maxReceiptBytes?: number,
 ): KeyedFunctions {
   const provided = OPTIONAL_FUNCTIONS.filter((name) => exports[name] !== undefined)
   const invalid = ['apply', ...provided].find((name) => typeof exports[name] !== 'function')
   if (invalid) throw new TypeError(`its export “${invalid}” is not a function`)
-  const application = guardKeyedMachine(exports as unknown as KeyedStateMachine, onFailure, version >= CALLS_TO_JSON)
+  const application = guardKeyedMachine(
+    exports as unknown as KeyedStateMachine,
+    onFailure,
+    version >= CALLS_TO_JSON,
+    maxReceiptBytes,
+  )
   return {
     provided,
     dataVersion: exports.dataVersion,
