@@ -118,7 +118,7 @@ export class NodeResults implements DriverObserver {
   }
 
   /**
-   * Asks for the shares of an own batch as soon as it is decided (RESULT-15), so that the signers
+   * Asks for the shares of its own batch once that is decided (RESULT-15), so that the signers
    * execute it at the same time and not one after the other.
    */
   willExecute({ batch }: ExecutedBatch): void {
