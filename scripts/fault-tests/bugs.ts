@@ -2,9 +2,9 @@
 
 /**
  * A bug replaces an expression in a file of `src/lib`. Neither expression may have side effects.
- * Rows with the same name are one bug.
+ * Rows with the same name are one bug. `sweep` should find it, and is `general` by default.
  */
-export type Bug = [name: string, file: string, right: string, wrong: string]
+export type Bug = [name: string, file: string, right: string, wrong: string, sweep?: string]
 
 export const BUGS: readonly Bug[] = [
   ['inclusion at c votes instead of c + 1', 'core/model/ordering-score.ts', 'inc > inclusion', 'inc >= inclusion'],

@@ -12,8 +12,10 @@ import { BUGS } from './bugs.js'
 import { loadSweep, parseMeasurement } from './sweep-bundle.js'
 
 const { words, sweep, first, seeds } = parseMeasurement()
-const bugs = BUGS.filter(([name]) => words.length === 0 || words.some((word) => name.includes(word)))
-if (bugs.length === 0) throw new Error(`no bug in bugs.ts has “${words.join('” or “')}” in its name`)
+const bugs = BUGS.filter(([name, , , , finder = 'general']) =>
+  words.length === 0 ? finder === sweep : words.some((word) => name.includes(word)),
+)
+if (bugs.length === 0) throw new Error(`no bug in bugs.ts matches “${words.join('” or “') || sweep}”`)
 const missed = new Set(bugs.map(([name]) => name))
 let active: readonly string[] = []
 /** How often each active bug has changed a value in this run. */
@@ -40,29 +42,37 @@ if (unplanted.size > 0)
     `cannot plant “${[...unplanted].map(([name]) => name).join('”, “')}”; correct its expression in bugs.ts`,
   )
 
-function failureWith(names: readonly string[], seed: number): string | undefined {
+async function failureWith(names: readonly string[], seed: number): Promise<string | undefined> {
   active = names
   effects.clear()
-  return bundle.run(seed)?.violations[0]
+  return (await bundle.run(seed))?.violations[0]
+}
+
+function timeSoFar(): string {
+  const { user, system } = process.cpuUsage()
+  return `${Math.round((user + system) / 1e6)} s of processor time`
 }
 
 for (let seed = first; seed < first + seeds && missed.size > 0; seed++) {
-  if (failureWith([...missed], seed) === undefined) continue
+  if ((await failureWith([...missed], seed)) === undefined) continue
   // A bug that has many effects in every run is the least likely cause.
   const suspects = [...effects].sort(([, a], [, b]) => a - b)
-  const real = failureWith([], seed)
+  const real = await failureWith([], seed)
   if (real !== undefined) {
     console.log(`${SEED_VARIABLE}=${seed} fails without a planted bug: ${real}`)
     process.exitCode = 1
     continue
   }
   for (const [name] of suspects) {
-    const failure = failureWith([name], seed)
+    const failure = await failureWith([name], seed)
     if (failure === undefined) continue
-    console.log(`found by run ${seed - first + 1}: ${name} (${SEED_VARIABLE}=${seed}, ${failure})`)
+    console.log(
+      `found by run ${seed - first + 1}, after ${timeSoFar()}: ${name} (${SEED_VARIABLE}=${seed}, ${failure})`,
+    )
     missed.delete(name)
     break
   }
 }
-for (const name of missed) console.log(`missed by ${seeds} runs from ${SEED_VARIABLE}=${first}: ${name}`)
+for (const name of missed)
+  console.log(`missed by ${seeds} runs from ${SEED_VARIABLE}=${first}, in ${timeSoFar()}: ${name}`)
 if (missed.size > 0) process.exitCode = 1

@@ -14,7 +14,7 @@ export interface SweepBundle {
   code: string
   sourceMap: string
   /** Runs one seed, and returns its failure if it has one. */
-  run(seed: number): SweepSummary['failures'][number] | undefined
+  run(seed: number): Promise<SweepSummary['failures'][number] | undefined>
 }
 
 /** `rewrite` receives each source file of `src/lib`, with its path in that folder. */
@@ -58,7 +58,7 @@ export async function loadSweep(
       url,
       code,
       sourceMap,
-      run: (first) => loaded.runSweep(sweep, { first, seeds: 1, priority: 'epoch' }).failures[0],
+      run: async (first) => (await loaded.runSweep(sweep, { first, seeds: 1, priority: 'epoch' })).failures[0],
     }
   } finally {
     await rm(folder, { recursive: true })

@@ -2,7 +2,7 @@
  * Runs a range of seeds of a simulator sweep (docs/simulator.md), and prints a summary. Exits with
  * 1 if a run was unsafe or stuck, and with 2 on a usage error. The seeds are fresh by default.
  *
- *   npm run sweep -- NAME [--seeds 100] [--first SEED] [--priority id] [--json]
+ *   npm run sweep -- NAME… [--seeds 100 | --minutes 60] [--first SEED] [--priority id] [--json]
  *   npm run sweep -- NAME --without RULE                 stops at the first run that needs the rule
  *   npm run sweep -- NAME --first 42 --seeds 1 --trace   lists every step of one run
  */
@@ -13,19 +13,20 @@ import { formatTraceLine, type TraceLine } from '../../src/lib/simulator/format-
 import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import { SWEEP_SCENARIO } from '../../src/lib/simulator/seed-sweep.js'
 import { chosenSeed, SEED_VARIABLE } from '../test-runner/seed.mjs'
-import { runSweep, type SweepOptions, type SweepSummary } from './sweep-runner.js'
-import { SWEEPS, type Sweep } from './sweeps.js'
+import { runSweep, type Sweep, type SweepOptions, type SweepSummary } from './sweep-runner.js'
+import { SWEEPS } from './sweeps.js'
 
 const RULES = Object.keys({ ...ALL_RULES, ...ALL_RESULT_RULES })
 /** How many runs pass between two progress lines. */
 const PROGRESS_RUNS = 100
 
-function parseCommandLine(): { sweep: Sweep; options: SweepOptions; json: boolean } {
+function parseCommandLine(): { name: string; sweep: Sweep; options: SweepOptions; json: boolean } {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
       first: { type: 'string', default: String(chosenSeed()) },
-      seeds: { type: 'string', default: '100' },
+      seeds: { type: 'string' },
+      minutes: { type: 'string' },
       priority: { type: 'string', default: SWEEP_SCENARIO.priority },
       without: { type: 'string' },
       trace: { type: 'boolean', default: false },
@@ -35,9 +36,13 @@ function parseCommandLine(): { sweep: Sweep; options: SweepOptions; json: boolea
   const name = positionals.join(' ')
   const sweep = Object.hasOwn(SWEEPS, name) ? SWEEPS[name] : undefined
   if (!sweep) throw new Error(`“${name}” is not a sweep; choose one of ${Object.keys(SWEEPS).join(', ')}`)
-  const [first, seeds] = [Number(values.first), Number(values.seeds)]
+  const minutes = Number(values.minutes ?? Number.POSITIVE_INFINITY)
+  if (!(minutes > 0)) throw new Error(`--minutes ${values.minutes} must be a positive number`)
+  const [first, seeds] = [Number(values.first), Number(values.seeds ?? (values.minutes ? 2 ** 32 : 100))]
   if (!Number.isSafeInteger(first) || !Number.isSafeInteger(seeds) || first < 0 || seeds < 1)
-    throw new Error(`--first ${values.first} and --seeds ${values.seeds} must be whole numbers, with at least one seed`)
+    throw new Error(
+      `--first ${values.first} and --seeds ${values.seeds ?? seeds} must be whole numbers, with at least one seed`,
+    )
   const { without, json } = values
   if (without !== undefined && !RULES.includes(without))
     throw new Error(`“${without}” is not a rule; choose one of ${RULES.join(', ')}`)
@@ -45,9 +50,10 @@ function parseCommandLine(): { sweep: Sweep; options: SweepOptions; json: boolea
   const priority = values.priority as Scenario['priority']
   const trace = (line: TraceLine): void => console.log(formatTraceLine(line))
   return {
+    name,
     sweep,
     json,
-    options: { first, seeds, priority, ...(without && { without }), ...(values.trace && { trace }) },
+    options: { first, seeds, minutes, priority, ...(without && { without }), ...(values.trace && { trace }) },
   }
 }
 
@@ -61,25 +67,29 @@ function printCounts(heading: string, counts: Record<string, number>): void {
   for (const [name, count] of sorted) console.log(`${String(count).padStart(8)}  ${name}`)
 }
 
-function main(): number {
-  const { sweep, options, json } = parseCommandLine()
+async function main(): Promise<number> {
+  const { name, sweep, options, json } = parseCommandLine()
   let runs = 0
-  const summary = runSweep(sweep, options, (partial) => {
-    if (++runs % PROGRESS_RUNS === 0 && runs < options.seeds) console.error(formatVerdicts(partial))
+  const summary = await runSweep(sweep, options, (partial) => {
+    const failure = partial.failures.at(-1)
+    if (!json && failure?.seed === options.first + runs) {
+      const { seed, verdict, violations, command = `npm run sweep -- ${name} --first ${seed} --seeds 1` } = failure
+      console.log([`${SEED_VARIABLE}=${seed}: ${verdict}, ${command}`, ...violations].join('\n  '))
+    }
+    if (++runs % PROGRESS_RUNS === 0 && runs < options.seeds) console.error(`${name}: ${formatVerdicts(partial)}`)
   })
   if (json) console.log(JSON.stringify(summary))
   else {
-    console.log(`From seed ${options.first}, ${formatVerdicts(summary)}`)
+    console.log(`${name}: from seed ${options.first}, ${formatVerdicts(summary)}`)
+    printCounts('All runs together contain:', summary.totals)
     printCounts(`The conclusive runs have ${summary.count} ${sweep.goal}. Runs with:`, summary.traits)
     printCounts('Reasons for inconclusive runs:', summary.reasons)
-    for (const { seed, verdict, command, violations } of summary.failures)
-      console.log([`${SEED_VARIABLE}=${seed}: ${verdict}, ${command}`, ...violations].join('\n  '))
   }
   return summary.failures.length > 0 ? 1 : 0
 }
 
 try {
-  process.exitCode = main()
+  process.exitCode = await main()
 } catch (error) {
   console.error(error instanceof Error ? error.message : error)
   process.exitCode = 2

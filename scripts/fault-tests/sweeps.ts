@@ -1,35 +1,16 @@
 /** Defines the large simulator sweeps: the run of each seed, and what a run must reach to count. */
-import type { Rules } from '../../src/lib/core/rules-that-tests-can-disable.js'
 import { promisedPairsOf } from '../../src/lib/simulator/fair-order-checker.js'
 import type { History } from '../../src/lib/simulator/history-of-simulated-run.js'
 import { isFence } from '../../src/lib/simulator/reference-ordering.js'
-import type { Scenario } from '../../src/lib/simulator/scenario.js'
-import type { RunOptions } from '../../src/lib/simulator/simulate.js'
+import { coreSweep, type SweepPlan } from './core-sweep.js'
 import { fairOrderRun } from './fair-order-scenarios.js'
-import { type SweptRun, simulateGeneral } from './general/core-cluster.js'
+import { simulateGeneral } from './general/core-cluster.js'
 import { variationOf } from './general/variation.js'
 import { orderingScenario } from './ordering-scenarios.js'
 import { reconfigurationRun } from './reconfiguration-scenarios.js'
 import { resultRun } from './result-scenarios.js'
+import type { Sweep } from './sweep-runner.js'
 import { timeRun } from './time-scenarios.js'
-
-/** The settings of one run of a sweep. */
-export interface PlannedRun {
-  scenario: Scenario
-  rules: Partial<Rules>
-}
-
-/** One kind of simulated run, with a different mix of faults for each seed. */
-export interface Sweep {
-  description: string
-  runOf(seed: number): PlannedRun
-  /** Replaces the simulator's `simulate`. */
-  simulate?(scenario: Scenario, options: RunOptions): SweptRun
-  /** What the sweep counts, in the plural. A run with a count of 0 is inconclusive. */
-  goal: string
-  /** Returns the run's count, and its traits. The summary counts the runs that have each trait. */
-  evaluate(run: PlannedRun, history: History): { count: number; traits?: Record<string, boolean> }
-}
 
 function executedBatches({ signers }: History): Set<string> {
   return new Set(signers.flatMap(({ executed }) => executed.map(({ batchId }) => batchId)))
@@ -40,15 +21,15 @@ function hasUntimelyBatch({ signers }: History): boolean {
 }
 
 function orderingSweep(bound: Parameters<typeof orderingScenario>[0], description: string): Sweep {
-  return {
+  return coreSweep({
     description,
     runOf: (seed) => ({ scenario: orderingScenario(bound, seed), rules: {} }),
     goal: 'executed batches',
     evaluate: (_, history) => ({ count: executedBatches(history).size }),
-  }
+  })
 }
 
-const reconfiguration: Sweep = {
+const reconfiguration: SweepPlan = {
   description: 'Reconfigurations with faults and Byzantine signers',
   runOf: reconfigurationRun,
   goal: 'reconfigurations',
@@ -72,7 +53,7 @@ const reconfiguration: Sweep = {
   },
 }
 
-const time: Sweep = {
+const time: SweepPlan = {
   description: 'A time bound with wrong clocks and false timestamps',
   runOf: timeRun,
   goal: 'executed batches',
@@ -82,7 +63,7 @@ const time: Sweep = {
   }),
 }
 
-const fairOrder: Sweep = {
+const fairOrder: SweepPlan = {
   description: 'Fair order with faults and attacks on the arrival reports',
   runOf: fairOrderRun,
   goal: 'promised pairs',
@@ -100,7 +81,7 @@ const fairOrder: Sweep = {
   },
 }
 
-const results: Sweep = {
+const results: SweepPlan = {
   description: 'Result certificates with faults and false results',
   runOf: resultRun,
   goal: 'verified proofs',
@@ -110,7 +91,7 @@ const results: Sweep = {
   }),
 }
 
-const general: Sweep = {
+const general: SweepPlan = {
   description: 'Varied features and thresholds, an adversarial scheduler, and only a quorum healed',
   runOf: (seed) => ({ scenario: variationOf(seed).scenario, rules: {} }),
   simulate: simulateGeneral,
@@ -123,9 +104,9 @@ export const SWEEPS: Readonly<Record<string, Sweep>> = {
   crashes: orderingSweep('none', 'Crashes, state loss and network faults'),
   byzantine: orderingSweep('async', 'f_a Byzantine signers in any network'),
   guard: orderingSweep('sync', 'f_s faulty signers with the synchrony guard'),
-  reconfiguration,
-  time,
-  'fair-order': fairOrder,
-  results,
-  general,
+  reconfiguration: coreSweep(reconfiguration),
+  time: coreSweep(time),
+  'fair-order': coreSweep(fairOrder),
+  results: coreSweep(results),
+  general: coreSweep(general),
 }

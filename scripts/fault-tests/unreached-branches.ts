@@ -27,7 +27,7 @@ const { url, code, sourceMap, run } = await loadSweep(sweep, (path, source) => {
   return source
 })
 for (let seed = first; seed < first + seeds; seed++) {
-  const failure = run(seed)
+  const failure = await run(seed)
   if (!failure) continue
   console.log(`${SEED_VARIABLE}=${seed} fails: ${failure.violations[0]}`)
   process.exitCode = 1

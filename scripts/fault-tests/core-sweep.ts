@@ -1,0 +1,80 @@
+/** Makes a sweep from scenarios for the simulator of the core. */
+import type { Rules } from '../../src/lib/core/rules-that-tests-can-disable.js'
+import type { History } from '../../src/lib/simulator/history-of-simulated-run.js'
+import type { Scenario } from '../../src/lib/simulator/scenario.js'
+import { type RunOptions, simulate } from '../../src/lib/simulator/simulate.js'
+import type { SweptRun } from './general/core-cluster.js'
+import type { Outcome, Sweep, SweepOptions } from './sweep-runner.js'
+
+interface PlannedRun {
+  scenario: Scenario
+  rules: Partial<Rules>
+}
+
+export interface SweepPlan extends Omit<Sweep, 'run'> {
+  runOf(seed: number): PlannedRun
+  /** Replaces the simulator's `simulate`. */
+  simulate?(scenario: Scenario, options: RunOptions): SweptRun
+  evaluate(run: PlannedRun, history: History): Pick<Outcome, 'count' | 'traits'>
+}
+
+export function coreSweep(plan: SweepPlan): Sweep & SweepPlan {
+  return { ...plan, run: (seed, options) => runSeed(plan, seed, options) }
+}
+
+function runSeed(plan: SweepPlan, seed: number, { priority, without, trace }: SweepOptions): Outcome {
+  const planned = plan.runOf(seed)
+  const histories: History[] = []
+  const { verdict, violations, unknown, command, faults } = (plan.simulate ?? simulate)(
+    { ...planned.scenario, priority },
+    {
+      countBytes: false,
+      rules: { ...planned.rules, ...(without && { [without]: false }) },
+      history: (history) => histories.push(history),
+      ...(trace && { trace }),
+    },
+  )
+  const history = histories[0] as History
+  const { count, traits } = plan.evaluate(planned, history)
+  const countFaults = (ending: string) => faults.filter((fault) => fault.endsWith(ending)).length
+  return {
+    verdict,
+    command,
+    count,
+    violations: violations.map(({ id, text }) => `${id} ${text}`),
+    reasons: unknown,
+    traits: { ...faultTraitsOf(planned.scenario, history, faults), ...traits },
+    totals: {
+      transactions: new Set(history.signers.flatMap(({ executed }) => executed.flatMap(({ applied }) => applied))).size,
+      epochs: history.sizes.size,
+      restarts: countFaults('comes back'),
+      'state syncs': countFaults('begins from a snapshot'),
+    },
+  }
+}
+
+/** Returns the traits that describe the size, the faults and the settings of a run. */
+function faultTraitsOf(
+  scenario: Scenario,
+  { isProgressRequired, accusations, sizes }: History,
+  faults: readonly string[],
+): Record<string, boolean> {
+  return {
+    'more than 8 signers': scenario.n > 8,
+    'the synchrony guard': scenario.deltaMs > 0,
+    'Byzantine signers': scenario.liars > 0,
+    'evidence against a Byzantine signer': accusations.length > 0,
+    crashes: scenario.crashes + scenario.restarts > 0 || faults.some((fault) => fault.endsWith('is killed')),
+    'partitions or cut links': scenario.partitions + scenario.cuts > 0,
+    'lost messages': scenario.loss > 0,
+    'lost records': scenario.losses > 0,
+    'wrong or jumping clocks': scenario.wrongClocks + scenario.jumps > 0,
+    'a reconfiguration': sizes.size > 1,
+    pruning: scenario.snapshotEvery > 0,
+    retention: scenario.retentionSeconds > 0,
+    'state sync': faults.some((fault) => fault.endsWith('begins from a snapshot')),
+    'a rollback': faults.some((fault) => fault.endsWith('starts over')),
+    'a peer': scenario.peers > 0,
+    'required progress': isProgressRequired,
+  }
+}

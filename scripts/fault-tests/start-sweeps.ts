@@ -1,0 +1,20 @@
+/** Runs `sweep.ts` for each name before the flags, each in its own process. A bundle is faster. */
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { execaNode } from 'execa'
+import { bundle } from '../build/bundle.mjs'
+import { root } from '../build/ready.mjs'
+
+const flags = process.argv.slice(2)
+const names = flags.splice(
+  0,
+  [...flags, '-'].findIndex((word) => word.startsWith('-')),
+)
+const file = join(root, `node_modules/.cache/sweep-${process.pid}.mjs`)
+await bundle('scripts/fault-tests/sweep.ts', file)
+const commands = names.length > 0 ? names.map((name) => [name, ...flags]) : [flags]
+const results = await Promise.all(
+  commands.map((words) => execaNode(file, words, { stdio: 'inherit', nodeOptions: [], ipc: false, reject: false })),
+)
+await rm(file)
+process.exitCode = Math.max(...results.map(({ exitCode = 1 }) => exitCode))
