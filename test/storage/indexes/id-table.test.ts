@@ -35,6 +35,26 @@ test('ids are numbered in order of arrival, and an absent id rarely needs the di
   assert.ok(disk.reads < 300, `${disk.reads} reads`)
 })
 
+test('the filters of nearly full buckets pass fewer than 3 % of the absent entries', () => {
+  const disk = new TinyDisk(64)
+  const index = new HashIndex(new Indexes(disk).newGroup(), 1 / 16)
+  for (let i = 1; i <= 48_000; i++) index.add(random.uint32(), i)
+  disk.reads = 0
+  for (let i = 0; i < 10_000; i++) index.find(random.uint32(), () => false)
+  assert.ok(disk.reads < 300, `${disk.reads} reads`)
+})
+
+test('entries stay findable when the second filters are abandoned', () => {
+  const tables = new Indexes(new TinyDisk(64)).newGroup()
+  const index = new HashIndex(tables, 1 / 16)
+  const fingerprints = Array.from({ length: 20_000 }, () => random.uint32())
+  for (const [i, fingerprint] of fingerprints.entries()) {
+    if (i === 5000) tables.rows('old').length = 32_760
+    index.add(fingerprint, i + 1)
+  }
+  assert.ok(fingerprints.every((fingerprint, i) => index.find(fingerprint, (number) => number === i + 1) > 0))
+})
+
 test('entries with the same fingerprint stay apart on both levels', () => {
   const index = new HashIndex(new Indexes(new TinyDisk(16)).newGroup(), 1 / 8)
   const fingerprints = [0, 2 ** 32 - 1, ...Array.from({ length: 998 }, () => random.uint32())]

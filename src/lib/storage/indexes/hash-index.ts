@@ -1,8 +1,8 @@
 /**
  * Maps 32-bit fingerprints to positive numbers, in two levels. New entries go to the first level,
  * which is small enough to stay in the cache. When one of its buckets is full, its entries move to
- * the second level together, so that one write serves many entries. A Bloom filter for each bucket
- * of the second level answers most searches for absent entries without reading the bucket.
+ * the second level together, so that one write serves many entries. Bloom filters for each bucket
+ * of the second level answer most searches for absent entries without reading the bucket.
  */
 import type { RowGroup } from './catalog.js'
 import { PAGE_WORDS } from './page-file.js'
@@ -17,6 +17,11 @@ const SLOTS = (PAGE_WORDS - FIRST_SLOT) / 2
 const MAX_ENTRIES = 400
 const FILTER_WORDS = 64
 const EMPTY_FILTER = new Uint32Array(FILTER_WORDS)
+/**
+ * A full bucket's filter passes a tenth of the absent entries, so a second one follows it. With
+ * more buckets than this, the first filters need the cache, and the second ones are abandoned.
+ */
+const MAX_BUCKETS_WITH_TWO_FILTERS = 32_768
 /** A transaction is looked up several times on its way, so its bucket should stay that long. */
 const CACHED_OLD_BUCKETS = 256
 
@@ -33,7 +38,7 @@ export class HashIndex {
     this.#old = new Level(
       tables.hotRows('old-directory'),
       tables.rows('old', PAGE_WORDS, CACHED_OLD_BUCKETS),
-      tables.hotRows('filters', FILTER_WORDS),
+      ['filters', 'second-filters'].map((name) => tables.hotRows(name, FILTER_WORDS)),
     )
   }
 
@@ -52,9 +57,10 @@ export class HashIndex {
 
   /** Adds the entries of a full bucket to the second level, visiting each bucket there once. */
   #moveDown(page: Uint32Array): void {
-    const [old, order] = [this.#old, new Float64Array(MAX_ENTRIES)]
+    const [old, order] = [this.#old, new Uint32Array(MAX_ENTRIES)]
+    // The ranks may overflow, which affects only the order.
     for (let slot = FIRST_SLOT, i = 0; slot < PAGE_WORDS; slot += 2)
-      if (page[slot + 1] !== 0) order[i++] = PAGE_WORDS * old.bucketOf(page[slot] as number) + slot
+      if (page[slot + 1] !== 0) order[i++] = PAGE_WORDS * old.bucketOf((page[slot] as number) | 0) + slot
     for (const rank of order.sort()) {
       const slot = rank & (PAGE_WORDS - 1)
       while (!old.tryAdd((page[slot] as number) | 0, page[slot + 1] as number)) old.split(page[slot] as number)
@@ -68,8 +74,12 @@ class Level {
   constructor(
     private readonly directory: Rows,
     readonly buckets: Rows,
-    private readonly filters?: Rows,
+    private readonly filters: Rows[] = [],
   ) {}
+
+  #filtersInUse(): number {
+    return Math.min(this.filters.length, this.buckets.length > MAX_BUCKETS_WITH_TWO_FILTERS ? 1 : 2)
+  }
 
   bucketOf(fingerprint: number): number {
     return this.directory.at(fingerprint & (this.directory.length - 1))
@@ -79,7 +89,8 @@ class Level {
     const { buckets, filters } = this
     const bucket = this.bucketOf(fingerprint)
     const mixed = mix(fingerprint)
-    if (filters && (~filters.at(bucket, mixed % FILTER_WORDS) & filterBitsOf(mixed)) !== 0) return 0
+    for (let i = 0, hash = mixed; i < this.#filtersInUse(); i++, hash = mix(hash))
+      if ((~(filters[i] as Rows).at(bucket, hash & (FILTER_WORDS - 1)) & filterBitsOf(hash)) !== 0) return 0
     let page = buckets.view(bucket)
     for (let slot = FIRST_SLOT + 2 * (mixed % SLOTS); page[slot + 1] !== 0; slot = slotAfter(slot)) {
       if (page[slot] !== fingerprint >>> 0) continue
@@ -102,7 +113,8 @@ class Level {
     page[slot] = fingerprint
     page[slot + 1] = number
     page[COUNT] = (page[COUNT] as number) + 1
-    filters?.put(bucket, mixed % FILTER_WORDS, filters.at(bucket, mixed % FILTER_WORDS) | filterBitsOf(mixed))
+    for (let i = 0, hash = mixed; i < this.#filtersInUse(); i++, hash = mix(hash))
+      filters[i]?.setBits(bucket, hash & (FILTER_WORDS - 1), filterBitsOf(hash))
     return true
   }
 
@@ -110,7 +122,7 @@ class Level {
   empty(bucket: number): Uint32Array {
     const before = this.buckets.view(bucket).slice()
     this.buckets.view(bucket, true).fill(0, FIRST_SLOT)[COUNT] = 0
-    this.filters?.write(bucket, EMPTY_FILTER)
+    for (let i = 0; i < this.#filtersInUse(); i++) this.filters[i]?.write(bucket, EMPTY_FILTER)
     return before
   }
 

@@ -46,8 +46,9 @@ export class PageCache {
 }
 
 export class Rows {
-  readonly #frames = new Map<number, Frame>()
-  #last: Frame | undefined
+  /** The cached pages in the order in which they were loaded, and by their numbers. */
+  readonly #frames = new Set<Frame>()
+  readonly #frameOfPage: (Frame | undefined)[] = []
   /** The block of the file that holds each page, or 0. Undefined once the table is released. */
   #blocks: number[] | undefined = []
   /** One more than the highest row that was written. */
@@ -73,6 +74,10 @@ export class Rows {
     frame.words[index & (PAGE_WORDS - 1)] = number
     frame.isChanged = true
     if (row >= this.length) this.length = row + 1
+  }
+
+  setBits(row: number, field: number, bits: number): void {
+    this.put(row, field, this.at(row, field) | bits)
   }
 
   push(number: number): void {
@@ -112,10 +117,8 @@ export class Rows {
 
   #frameOf(index: number): Frame {
     const page = Math.floor(index / PAGE_WORDS)
-    if (this.#last?.page === page) return this.#last
-    const frame = this.#frames.get(page) ?? this.#load(page)
+    const frame = this.#frameOfPage[page] ?? this.#load(page)
     frame.isRecent = true
-    this.#last = frame
     return frame
   }
 
@@ -135,7 +138,9 @@ export class Rows {
     frame.owner = this
     frame.page = page
     frame.isChanged = false
-    this.#frames.set(page, frame)
+    while (this.#frameOfPage.length < page) this.#frameOfPage.push(undefined)
+    this.#frameOfPage[page] = frame
+    this.#frames.add(frame)
     return frame
   }
 
@@ -149,8 +154,8 @@ export class Rows {
     } catch {
       return undefined
     }
-    this.#frames.delete(frame.page)
-    this.#last = undefined
+    this.#frames.delete(frame)
+    this.#frameOfPage[frame.page] = undefined
     frame.owner = undefined
     return frame
   }
@@ -192,7 +197,7 @@ export class Rows {
     }
     for (const block of this.#blocks ?? []) this.cache.file?.release(block)
     this.#frames.clear()
-    this.#last = undefined
+    this.#frameOfPage.length = 0
     this.#blocks = undefined
   }
 }
