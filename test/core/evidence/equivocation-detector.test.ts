@@ -310,6 +310,22 @@ test('a signer that is ignored for sending invalid statements is still proved fa
   assert.equal(guilty, [[0]])
 })
 
+test('a repeated order is kept once, and a forged copy does not hide the genuine one', () => {
+  const a = liars.batch(0, ['k'])
+  const votes = liars.votes(a.id, [[0, view()]])
+  const [one, other] = [liars.orderHalf(a, value([]), votes), liars.orderHalf(a, value([ID]), votes)]
+  const notice = (order: typeof one): [number, Message] => [
+    1,
+    { type: 'notice', batchId: a.id, ballot: 0, heights: new Map(), round: { type: 'order', ...order } },
+  ]
+  for (const forgery of [{ signature: other.signature }, { proofDigest: ID }]) {
+    // More copies than the cache keeps of one statement.
+    const copies = Array.from({ length: 20 }, () => notice({ ...one, ...forgery }))
+    const { guilty } = told([[0, { type: 'have', batch: a, certificate: null }], ...copies, notice(one), notice(other)])
+    assert.equal(guilty, [[0]])
+  }
+})
+
 test('signed statements in notices, nacks, promises and other signers’ orders also count as evidence', () => {
   const a = liars.batch(0, ['k'])
   const have: Message = { type: 'have', batch: a, certificate: null }

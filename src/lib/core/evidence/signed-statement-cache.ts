@@ -5,10 +5,10 @@
  * stored outside the cache, so eviction never loses evidence.
  */
 import { includesAll, overlaps, unionOf } from '../../base/bitmap.js'
-import type { Id } from '../../base/bytes.js'
+import { equalBytes, type Id } from '../../base/bytes.js'
 import type { SignedStatement } from '../model/evidence-gossip-messages.js'
 import { LIMITS } from '../model/protocol-limits.js'
-import type { Statement } from './statement-parsing.js'
+import { orderName, type Statement } from './statement-parsing.js'
 
 /**
  * One observed copy of a statement: `part` carries its signatures, `from` is the sender, and
@@ -96,6 +96,18 @@ export class ObservationCache {
     this.#unknownBatches.add(batchId)
     this.#evictToLimits()
     return observed
+  }
+
+  /** Whether the cache holds this ORDER with the same signature, and has not found it invalid. */
+  hasOrder({ batchId, ballot, order }: Extract<SignedStatement, { type: 'order' }>): boolean {
+    const copies = this.get(batchId)?.statements.get(orderName(ballot, order.valueDigest))?.held ?? []
+    return copies.some(
+      ({ part, isValid }) =>
+        isValid !== false &&
+        part.type === 'order' &&
+        part.order.proofDigest === order.proofDigest &&
+        equalBytes(part.order.signature, order.signature),
+    )
   }
 
   /** Adds an observed copy of a statement. Returns whether it was stored. */

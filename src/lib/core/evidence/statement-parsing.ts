@@ -19,6 +19,10 @@ export type Statement = { name: string; signers: Uint8Array } & (
   | { type: 'promise'; ballot: number; accepted: PromiseStatement['accepted'] }
 )
 
+export function orderName(ballot: number, valueDigest: Id): string {
+  return `order ${ballot} ${valueDigest}`
+}
+
 /**
  * Yields the individual statements that a signature or multi-signature covers. Yields nothing if
  * the signer bitmaps are malformed. Also yields nothing for an ORDER message whose batch has not
@@ -58,7 +62,7 @@ export function* statementsIn(ctx: SignerContext, part: SignedStatement): Genera
       const batch = journal.summaryOf(batchId)
       if (!batch) return
       const signers = bitmapOf(manifest.n, [ctx.coordinatorOf(batch, ballot)])
-      yield { type: 'order', name: `order ${ballot} ${valueDigest}`, signers, ballot, valueDigest }
+      yield { type: 'order', name: orderName(ballot, valueDigest), signers, ballot, valueDigest }
     }
   }
 }

@@ -40,6 +40,7 @@ export class GuardMessages implements NoticeUpcalls {
   #pendingInquiries = new Map<Id, number>()
   /** For each signer, the batches for which it was sent the voiding batches on the current link. */
   readonly #warned = new Map<number, WeakSet<KnownBatch>>()
+  readonly #certificateMessages = new WeakMap<Certificate, MessageOf<'certificate'>>()
 
   constructor(
     private readonly ctx: SignerContext,
@@ -100,13 +101,14 @@ export class GuardMessages implements NoticeUpcalls {
     const noticed = this.guard.recordNotice(notice)
     if (noticed.sightedAt.has(ballot)) return
     noticed.sightedAt.set(ballot, this.ctx.now)
+    const have = { type: 'have', batch, certificate: null } as const
     for (let signer = 0; signer < this.ctx.manifest.n; signer++) {
       if (signer === this.ctx.self) continue
       // Send the batch before the NOTICE to each signer that may not have the batch. The recipient
       // needs the batch's dependency keys to report conflicting batches, and has no time to fetch
       // the batch within the message delay bound Δ.
       const holds = signer === batch.initiator || holders.some((signers) => hasBit(signers, signer))
-      if (!holds) this.ctx.send(signer, { type: 'have', batch, certificate: null })
+      if (!holds) this.ctx.send(signer, have)
       this.ctx.send(signer, notice)
     }
   }
@@ -136,7 +138,7 @@ export class GuardMessages implements NoticeUpcalls {
     if (!this.ctx.rules.noticeAnswered) return
     this.sendCertificate(from, known)
     for (const certificate of this.#conflictingFinals(known, notice.heights))
-      this.ctx.send(from, { type: 'certificate', certificate })
+      this.ctx.send(from, this.#messageWith(certificate))
   }
 
   /**
@@ -193,9 +195,16 @@ export class GuardMessages implements NoticeUpcalls {
   sendCertificate(to: number, known: KnownBatch): void {
     const held = known.committed ?? known.lock
     if (!held || to === this.ctx.self) return
-    this.ctx.send(to, { type: 'certificate', certificate: held.certificate })
+    this.ctx.send(to, this.#messageWith(held.certificate))
     const items = this.#finalsOf(known)
     if (items.length > 0 && this.ctx.isGuarded) this.ctx.send(to, { type: 'finals', items })
+  }
+
+  /** Every late signer gets the same message object, so that it is encoded only once. */
+  #messageWith(certificate: Certificate): MessageOf<'certificate'> {
+    const message = this.#certificateMessages.get(certificate) ?? { type: 'certificate', certificate }
+    this.#certificateMessages.set(certificate, message)
+    return message
   }
 
   /**
@@ -283,7 +292,7 @@ export class GuardMessages implements NoticeUpcalls {
     for (const known of noticed) {
       const held = known.committed ?? known.lock
       if (held && rankOf(held.certificate) + 1 > (ranks.get(known.batch.id) ?? 0))
-        this.ctx.send(from, { type: 'certificate', certificate: held.certificate })
+        this.ctx.send(from, this.#messageWith(held.certificate))
       finals.push(...this.#finalsOf(known))
     }
     for (const notice of this.#noticesAgainst(noticed, ranks)) this.#resendNotice(from, notice)
