@@ -43,7 +43,7 @@ await main(async () => {
   if (!(Number(values.minutes) > 0)) throw new Error(`--minutes ${values.minutes} is not a positive number`)
   const endsAt = Date.now() + Number(values.minutes) * 60_000
   const commit = git('rev-parse', '--short=8', 'HEAD')
-  const steps = await listSteps(new StepInputs(committedTree()))
+  const { steps, omitted } = await listSteps(new StepInputs(committedTree()))
   const selected = steps.filter(({ name }) => words.length === 0 || words.some((word) => name.includes(word)))
   if (selected.length === 0) throw new Error(`no step matches ${words.join(' or ')}; --list shows their names`)
   const results = new StepResults(join(root, RESULTS))
@@ -58,8 +58,8 @@ await main(async () => {
   await runSteps(selected, results, { commit, machine, retry: values.retry, isTimeUp, print: console.log })
 
   const { version } = JSON.parse(read('package.json')) as { version: string }
-  writeFileSync(join(root, PAGE), formatResultsPage(steps, results, version))
-  console.log(`wrote ${PAGE}`)
+  writeFileSync(join(root, PAGE), formatResultsPage(steps, results, version, omitted))
+  console.log(`wrote ${PAGE}; the steps have taken ${results.wallMinutes(steps)} minutes`)
   const failed = selected.filter((step) => results.stateOf(step) === 'failed')
   const pending = selected.filter((step) => results.stateOf(step) === 'pending').length
   for (const { name } of failed) console.log(`failed: ${name}`)

@@ -3,6 +3,10 @@ import { SWEEPS } from '../fault-tests/sweeps.js'
 import type { Section, Step, StepResult } from './step.js'
 import type { StepResults } from './step-results.js'
 
+/** The longest that a whole check should take on two cores. */
+const TARGET_MINUTES = 120
+const SLOWEST_SHOWN = 10
+
 /** The latest results of the steps that share a row. */
 type Row = readonly StepResult[]
 
@@ -53,9 +57,9 @@ function chaosTable(rows: ReadonlyMap<string, Row>): string {
   const lines = [...rows].map(([name, row]) => [
     `\`${name}\``,
     row.some(({ inconclusive }) => inconclusive) ? 'inconclusive' : row.some(({ failed }) => failed) ? 'failed' : 'ok',
-    ...['faults', 'sent', 'executed'].map((name) => figure(row, name)),
+    ...['faults', 'epochs', 'sent', 'executed'].map((name) => figure(row, name)),
   ])
-  return table(['Command', 'Verdict', 'Faults', 'Transfers submitted', 'Confirmed as executed'], 2, lines)
+  return table(['Command', 'Verdict', 'Faults', 'Epochs', 'Transfers submitted', 'Confirmed as executed'], 2, lines)
 }
 
 function list(heading: string, items: readonly string[]): string {
@@ -63,7 +67,12 @@ function list(heading: string, items: readonly string[]): string {
 }
 
 /** Returns the page. It leaves out the rows whose steps have not run. */
-export function formatResultsPage(steps: readonly Step[], results: StepResults, version: string): string {
+export function formatResultsPage(
+  steps: readonly Step[],
+  results: StepResults,
+  version: string,
+  omitted: readonly string[],
+): string {
   const latestOf = (some: readonly Step[]): Row => some.flatMap((step) => results.of(step).slice(-1))
   const rowsOf = (section: Section): Map<string, Row> => {
     const own = steps.filter((step) => step.section === section && results.stateOf(step) !== 'pending')
@@ -75,17 +84,27 @@ export function formatResultsPage(steps: readonly Step[], results: StepResults, 
   const names = (some: readonly Step[]): string[] => some.map(({ name }) => `\`${name}\``)
   const verdict = failed.length > 0 ? 'failed' : all.length < steps.length ? 'is incomplete' : 'passed'
   const commits = distinct(all.map(({ commit }) => commit))
+  const minutes = results.wallMinutes(steps)
+  const slowest = [...all]
+    .sort((a, b) => b.seconds - a.seconds)
+    .slice(0, SLOWEST_SHOWN)
+    .map(({ name, seconds }) => [`\`${name}\``, format(seconds)])
+  const swept = [...rowsOf('sweeps').values()].flat()
+  const totals = ['transactions', 'epochs', 'restarts', 'state syncs'].map((name) => `${figure(swept, name)} ${name}`)
+  const notRun = omitted.map((name) => `\`${name}\``)
   return `# Results of the release check
 
 \`npm run release-check\` generated this page for version ${version}. **The check ${verdict}:** ${all.length - failed.length} of ${steps.length} steps passed, ${retried.length} of them only after an earlier failure with the same inputs. [Contributing](../../CONTRIBUTING.md#releases) says how to repeat the check.
 
-The steps ran on ${distinct(all.map(({ machine }) => machine)).join(' and ')}, several at a time. Their durations add up to ${format(Math.round(sum(all, ({ seconds }) => seconds) / 60))} minutes. ${commits.length === 1 ? `They ran at commit ${commits[0]}.` : `They ran at the commits ${commits.join(', ')}. No file that can affect a step has changed since that step ran.`}
+The steps ran on ${distinct(all.map(({ machine }) => machine)).join(' and ')}, several at a time. They took ${format(minutes)} minutes${minutes > TARGET_MINUTES ? `, **more than the target of ${TARGET_MINUTES}**` : ''}, and their durations add up to ${format(Math.round(sum(all, ({ seconds }) => seconds) / 60))} minutes. ${commits.length === 1 ? `They ran at commit ${commits[0]}.` : `They ran at the commits ${commits.join(', ')}. No file that can affect a step has changed since that step ran.`}
 ${list('These steps failed:', names(failed))}${list('These steps passed only after an earlier failure:', names(retried))}
 ## Simulator sweeps
 
 Each [sweep](../simulator.md#sweeps) runs consecutive seeds that depend on the simulated code, and \`npm run release-check -- --list\` shows the commands that repeat it. A run is *inconclusive* if it violated nothing, but a planned fault never occurred or the run did not reach what the last column counts. An inconclusive run is not evidence of correctness. Progress is required only if a quorum of honest signers is running at the end; the other runs test only safety.
 
 ${sweepTable(rowsOf('sweeps'))}
+
+Totals of all runs: ${totals.join(', ')}.
 
 ## Formal models
 
@@ -113,6 +132,12 @@ ${testTable('File', rowsOf('documentation'))}
 
 ## Other long tests
 
+The long tests that run in CI are not repeated here.
+
 ${testTable('Folder', rowsOf('tests'))}
-${list('Tests were skipped for these reasons:', distinct(all.flatMap(({ skipReasons }) => skipReasons)).sort())}`
+${list('Tests were skipped for these reasons:', distinct(all.flatMap(({ skipReasons }) => skipReasons)).sort())}${list('These slow files did not run, because the check takes one from each group of similar files:', notRun)}
+## Slowest steps
+
+${table(['Step', 'Seconds'], 1, slowest)}
+`
 }

@@ -23,10 +23,10 @@ export async function runSteps(steps: readonly Step[], results: StepResults, opt
   let finished = steps.length - due.length
   await runInLanes(due, async (step, priority) => {
     if (isTimeUp()) return
-    const started = Date.now()
+    const startedMs = Date.now()
     const { output, ...findings } = await step.run(priority)
-    const seconds = Math.round((Date.now() - started) / 1000)
-    results.add({ name: step.name, inputs: step.inputs, commit, machine, seconds, ...findings })
+    const seconds = Math.round((Date.now() - startedMs) / 1000)
+    results.add({ name: step.name, inputs: step.inputs, commit, machine, startedMs, seconds, ...findings })
     const counts = (['passed', 'failed', 'inconclusive', 'skipped'] as const)
       .filter((kind) => findings[kind] > 0)
       .map((kind) => `${findings[kind]} ${kind}`)

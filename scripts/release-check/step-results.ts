@@ -33,6 +33,18 @@ export class StepResults {
     return this.#results.filter((result) => result.name === name && result.inputs === inputs)
   }
 
+  /** The time in which at least one of these steps ran, including their failed runs. */
+  wallMinutes(steps: readonly Step[]): number {
+    const runs = steps.flatMap((step) => this.of(step)).sort((a, b) => a.startedMs - b.startedMs)
+    let [totalMs, countedToMs] = [0, 0]
+    for (const { startedMs, seconds } of runs) {
+      const endMs = Math.max(countedToMs, startedMs + 1000 * seconds)
+      totalMs += endMs - Math.max(countedToMs, startedMs)
+      countedToMs = endMs
+    }
+    return Math.ceil(totalMs / 60_000)
+  }
+
   stateOf(step: Step): 'pending' | 'passed' | 'failed' {
     const latest = this.of(step).at(-1)
     return !latest ? 'pending' : latest.failed > 0 ? 'failed' : 'passed'

@@ -40,6 +40,8 @@ export interface StepResult extends Findings {
   commit: string
   /** The Node version, system and processors. */
   machine: string
+  /** The Unix time at which the step started. */
+  startedMs: number
   seconds: number
 }
 

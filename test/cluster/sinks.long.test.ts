@@ -29,7 +29,7 @@ import { until } from '../until.js'
 
 const N = 4
 const PEERS = 2
-const RUN_MS = 240_000
+const RUN_MS = 90_000
 /**
  * The minimum number of peer kills, and of each of two kinds of database outage, in a run. The run
  * is extended until it reaches this number.

@@ -2,10 +2,8 @@
 /** A flood beyond both limits of version 1 prevents a version 1 eviction, but not a fence. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { reconfigurationRun } from '../../scripts/fault-tests/reconfiguration-scenarios.js'
 import { FULL_FLOOD } from '../../src/lib/byzantine/flood-attack.js'
 import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
-import { simulate } from '../../src/lib/simulator/simulate.js'
 import { evictAttacker } from './attacks-on-eviction.js'
 
 /** With this seed, the operators act when the flood has passed the limits. */
@@ -24,13 +22,6 @@ test('the keys of the same flood prevent a version 1 eviction', () => {
   const floodSize = { ...FULL_FLOOD, keyless: 0, whileClosing: 0 }
   const { verdict, sizes } = evictAttacker({ ...LATE_EVICTION, reconfigurationVersion: '1' }, { floodSize })
   assert.equal([verdict, sizes], ['stuck', [6]])
-})
-
-test('the first 100 seeds of the reconfiguration sweep break no invariant', () => {
-  for (let seed = 1; seed <= 100; seed++) {
-    const { scenario, rules } = reconfigurationRun(seed)
-    assert.equal(simulate(scenario, { countBytes: false, rules }).violations, [], `seed ${seed}`)
-  }
 })
 
 test.run()

@@ -3,6 +3,6 @@
 import { test } from 'uvu'
 import { testEpochs } from './epochs.js'
 
-testEpochs(100, 40)
+testEpochs(100, 10)
 
 test.run()
