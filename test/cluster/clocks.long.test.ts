@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { SeededRandom } from '../../src/lib/base/prng.js'
 import type { Client } from '../../src/lib/client/client.js'
 import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.js'
 import type { FaultsData } from '../../src/lib/inspect/faults/merge-fault-reports.js'
@@ -15,6 +16,7 @@ import { newTransaction } from '../../src/lib/library/transactions.js'
 import type { DocumentChange } from '../../src/lib/machines/apply-document-change.js'
 import { allPayload } from '../../src/lib/machines/json-document-store.js'
 import { LiveCluster } from '../commands/live-cluster.js'
+import { freshSeed } from '../fresh-seed.js'
 import { until } from '../until.js'
 
 const YEAR_MS = 365 * 86_400_000
@@ -101,13 +103,14 @@ test('while a clock jumps, no two clients hold a lock at once by the lock rule',
   let jumps = 0
   const jumping = setInterval(() => setError(errors[jumps++ % errors.length] ?? 0), 700)
   const leases: { to: number; from: number; until: number }[] = []
+  const random = new SeededRandom(freshSeed())
   const contend = async (to: number) => {
     while (leases.filter((lease) => lease.to === to).length < 2) {
       const submittedAt = performance.now()
       const receipt = await submit({ op: 'create', id: 'lock', document: to, seconds: LEASE_SECONDS }, to)
       const heldUntil = submittedAt + 1000 * LEASE_SECONDS - 2 * BOUND_MS - MARGIN_MS
       if (receipt?.ok) leases.push({ to, from: performance.now(), until: heldUntil })
-      await sleep(100 * Math.random())
+      await sleep(random.upTo(100))
     }
   }
   await Promise.all([0, 1, WRONG].map(contend)).finally(() => clearInterval(jumping))

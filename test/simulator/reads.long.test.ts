@@ -1,8 +1,5 @@
 // time limit: 1800 s
-/**
- * Linearizable reads in random runs (reads-runs.ts), with many fresh seeds. `MUSIG_TEST_SEED` repeats
- * them.
- */
+/** Linearizable reads in random runs (reads-runs.ts), with many seeds. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { freshSeed } from '../fresh-seed.js'

@@ -1,4 +1,4 @@
-/** Linearizable reads in random runs (reads-runs.ts), with one fresh seed of one kind. */
+/** Linearizable reads in random runs (reads-runs.ts), with one seed of one kind. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { freshSeed } from '../fresh-seed.js'

@@ -10,6 +10,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { SeededRandom } from '../../src/lib/base/prng.js'
+import { freshSeed } from '../fresh-seed.js'
 
 const KILLS = 18
 const WRITER = fileURLToPath(new URL('value-store-writer.ts', import.meta.url))
@@ -37,9 +39,10 @@ function runWriter(folder: string, start: number, killAfterMs: number, limit = '
 }
 
 test('after every kill the store has a prefix of the batches, at least up to its checkpoint', async () => {
+  const random = new SeededRandom(freshSeed())
   let durable = 0
   for (let start = 0; start < KILLS; start++) {
-    const run = await runWriter('killed', start, 1500 * Math.random())
+    const run = await runWriter('killed', start, random.upTo(1500))
     assert.is(run.code, null, run.output)
     assert.ok(run.verified >= durable, run.output)
     durable = Math.max(durable, run.durable)
