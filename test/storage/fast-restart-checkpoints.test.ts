@@ -212,20 +212,35 @@ async function checkpointed(seed: number) {
   return { cluster, records, folder }
 }
 
+/** Returns a function that flips a bit in a store's file. A negative `at` counts from the end. */
+const flip = (name: string, at: number) => (folder: string) => {
+  const bytes = readFileSync(join(folder, name))
+  bytes.subarray(at)[0] = (bytes.at(at) ?? 0) ^ 1
+  writeFileSync(join(folder, name), bytes)
+}
+
+for (const name of ['outlines-1', 'offsets-1'])
+  test(`damage in an old part of ${name} is found when it is read, and the next start repairs it`, async () => {
+    const { cluster, records, folder } = await checkpointed(FIXED_SEED)
+    const expected = await replayed(cluster, folder)
+    flip(name, 8)(folder)
+    const life = await live(cluster, folder)
+    assert.throws(() => life.checkpoints.followSummaries()?.(), /outlines-1 or its offsets are damaged/)
+    await life.end(false)
+    const next = await live(cluster, folder)
+    assert.equal([next.replayed, answers(cluster, next)], [records.length, expected])
+    await next.end(false)
+  })
+
 test('a checkpoint that is damaged, of another format or of other records is rejected in one line, and all records are replayed', async () => {
   const { cluster, records, folder } = await checkpointed(FIXED_SEED)
   const expected = await replayed(cluster, folder)
   const { folder: other } = await checkpointed(FIXED_SEED + 1)
-  const flip = (name: string, at: number) => (copy: string) => {
-    const bytes = readFileSync(join(copy, name))
-    bytes[at] = (bytes[at] ?? 0) ^ 1
-    writeFileSync(join(copy, name), bytes)
-  }
   const damages: [RegExp, (copy: string) => void][] = [
     [/the file checkpoint is truncated or altered/, flip('checkpoint', 200)],
     [/the file checkpoint is truncated or altered/, (copy) => truncateSync(join(copy, 'checkpoint'), 500)],
     ...['outlines-1', 'offsets-1'].flatMap((name): typeof damages => [
-      [new RegExp(`${name}.* is truncated or altered`), flip(name, 100)],
+      [new RegExp(`${name}.* is truncated or altered`), flip(name, -1)],
       [new RegExp(`${name}.* is truncated or altered`), (copy) => truncateSync(join(copy, name), 100)],
       [new RegExp(`${name} is missing`), (copy) => rmSync(join(copy, name))],
     ]),
