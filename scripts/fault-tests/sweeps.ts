@@ -2,6 +2,7 @@
 import { promisedPairsOf } from '../../src/lib/simulator/fair-order-checker.js'
 import type { History } from '../../src/lib/simulator/history-of-simulated-run.js'
 import { isFence } from '../../src/lib/simulator/reference-ordering.js'
+import { replicaSweep } from '../../test/replica/simulation/run.js'
 import { coreSweep, type SweepPlan } from './core-sweep.js'
 import { fairOrderRun } from './fair-order-scenarios.js'
 import { simulateGeneral } from './general/core-cluster.js'
@@ -109,4 +110,5 @@ export const SWEEPS: Readonly<Record<string, Sweep>> = {
   'fair-order': coreSweep(fairOrder),
   results: coreSweep(results),
   general: coreSweep(general),
+  replicas: replicaSweep,
 }

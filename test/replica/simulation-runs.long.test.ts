@@ -3,35 +3,35 @@
 /** Longer runs of real replicas on a virtual disk, clock and network. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import type { Client } from './simulation/client.js'
 import type { Cluster } from './simulation/cluster.js'
-import { simulateReplicas, withFaults } from './simulation/run.js'
+import { simulateReplicas } from './simulation/run.js'
+import { variationOf } from './simulation/variation.js'
 
-test('after faults, four signers replace a dead one, and all nodes converge', async () => {
-  await simulateReplicas(1, (cluster) => withFaults(cluster, 1))
-})
-
-async function readAcrossEpochs(cluster: Cluster): Promise<void> {
-  const { signers, counts, time } = cluster
-  const peers = cluster.peers.slice(0, 2)
-  for (const host of [...signers, ...peers]) host.start()
-  // This document is not written again until its log has been garbage-collected.
-  await cluster.write('rare')
+async function readAcrossEpochs(cluster: Cluster, client: Client): Promise<void> {
+  const { peers, dice, members } = cluster
+  const write = (key: string) => client.write(dice.pick(members), [client.newWrite([key])])
+  await cluster.sleep(500)
+  // This key is not written again until its log has been garbage-collected.
+  assert.ok(await write('rare'))
   const readers = peers.map(async (peer) => {
-    for (; counts.epochs <= 10; await time.sleep(300))
-      assert.type(await cluster.read(peer, 'busy'), 'number', `${peer.name} does not answer`)
+    for (; cluster.manifest.epoch <= 10; await cluster.sleep(300))
+      assert.ok(await client.read(peer, 'hot', true), `${peer.name} does not answer`)
   })
-  for (const reader of readers) reader.catch(cluster.fail)
-  for (; counts.epochs <= 10; await time.sleep(500)) await cluster.write('busy')
-  await Promise.all([...readers, cluster.write('rare')])
+  for (const reader of readers) cluster.spawn(reader)
+  for (; cluster.manifest.epoch <= 10; await cluster.sleep(500)) await write('hot')
+  await Promise.all([...readers, write('rare')])
   for (const peer of peers) {
-    assert.is(await cluster.read(peer, 'rare'), 2)
+    assert.ok(await client.read(peer, 'rare', true))
     assert.ok(peer.replica?.journal.logs.first, `${peer.name} has collected no garbage`)
   }
-  assert.is(counts.starts, signers.length + peers.length, 'a node has restarted')
 }
 
 test('no node restarts in ten epochs, and peers answer every read', async () => {
-  await simulateReplicas(1, readAcrossEpochs)
+  const variation = { ...variationOf(1), attack: undefined, retentionSeconds: 3, peers: 2, stallShare: 0 }
+  const { violations, totals } = await simulateReplicas(variation, { course: readAcrossEpochs })
+  assert.equal(violations, [])
+  assert.is(totals?.restarts, 0)
 })
 
 test.run()

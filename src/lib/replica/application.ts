@@ -10,6 +10,7 @@ import { isMachineStep } from '../core/model/state-machine-steps.js'
 import { machineFileName } from '../execution/machine-code.js'
 import { findMachineFile } from '../execution/machine-files.js'
 import { describeMissingFile, InstalledVersion, type VersionOptions } from '../execution/versions/installed-version.js'
+import type { RunningVersion } from '../execution/versions/running-version.js'
 import { FILE_POLL_MS, VersionedRuntime } from '../execution/versions/versioned-runtime.js'
 import { parseMachineName } from '../machines/state-machine-versions.js'
 import type { Checkpoint } from '../storage/checkpoint-files.js'
@@ -25,6 +26,8 @@ export interface ApplicationConfig {
   machineFile: string | undefined
   store: string
   machineWorkers?: number | undefined
+  /** Starts any version without a file, in a simulation. */
+  openVersion?: (options: Omit<VersionOptions, 'file'>) => Promise<RunningVersion>
 }
 
 export interface ApplicationOptions {
@@ -43,13 +46,8 @@ export interface ApplicationOptions {
 export async function openApplication(options: ApplicationOptions): Promise<VersionedRuntime> {
   const { config, store, checkpoint, isSigner, hasReceipt, openRuntime, log, failed } = options
   const name = machineAt(config.manifest, checkpoint)
-  const file = await requireVersionFile(config, name)
-  const version = await InstalledVersion.open({
-    ...{ name, file, isSigner, openRuntime, log, failed },
-    folder: config.store,
-    workers: config.machineWorkers,
-    openValues: () => store.values.open(),
-  })
+  const openValues = () => store.values.open()
+  const version = await openVersion(config, { name, isSigner, openRuntime, openValues, log, failed })
   return new VersionedRuntime(version, {
     hasReceipt,
     onListedExecuted: options.onListedExecuted,
@@ -57,6 +55,16 @@ export async function openApplication(options: ApplicationOptions): Promise<Vers
     failed: (error) =>
       failed(error instanceof MusigError ? error : new MusigError('INTERNAL', String(error), { cause: error })),
   })
+}
+
+/** Starts one version of the application. Throws like `openApplication`. */
+export async function openVersion(
+  config: ApplicationConfig,
+  version: Omit<VersionOptions, 'file' | 'folder' | 'workers'>,
+): Promise<RunningVersion> {
+  const options = { ...version, folder: config.store, workers: config.machineWorkers }
+  if (config.openVersion) return config.openVersion(options)
+  return InstalledVersion.open({ ...options, file: await requireVersionFile(config, version.name) })
 }
 
 /**
@@ -78,7 +86,7 @@ function machineAt({ clusterId, machine }: Manifest, checkpoint: ApplicationOpti
  * Returns the file of a version, or undefined if it is built in. Throws `NOT_FOUND` if the file of
  * a later version is missing.
  */
-export async function requireVersionFile(config: ApplicationConfig, name: string): Promise<string | undefined> {
+async function requireVersionFile(config: ApplicationConfig, name: string): Promise<string | undefined> {
   const { manifest, machineFile, store } = config
   const isFirst = name === manifest.machine
   // An operator may have overwritten the configured file with a later version.
@@ -90,8 +98,9 @@ export async function requireVersionFile(config: ApplicationConfig, name: string
 }
 
 /** Whether the node has the file of a version. It has that of the first one since its start. */
-export async function hasVersionFile({ manifest, store }: ApplicationConfig, name: string): Promise<boolean> {
-  return name === manifest.machine || (await findMachineFile(store, name)) !== undefined
+export async function hasVersionFile(config: ApplicationConfig, name: string): Promise<boolean> {
+  if (name === config.manifest.machine || config.openVersion) return true
+  return (await findMachineFile(config.store, name)) !== undefined
 }
 
 /**

@@ -9,16 +9,10 @@ import { promisify } from 'node:util'
 import { invariant } from '../base/errors.js'
 import { type Disk, diskOf, rmSync } from '../system/disk.js'
 import { createSerialQueue } from '../system/serial-queue.js'
+import { BUFFER_SIZES } from './buffer-sizes.js'
 import { waitBestEffort } from './disk-timeouts.js'
 import { DISK_ADVICE, withStoreError } from './store-errors.js'
 
-/** A background write starts once this many bytes are buffered. */
-const WRITE_THRESHOLD_BYTES = 64 * 1024
-/**
- * Once this many bytes are buffered, they are written synchronously. Background writes alone would
- * not limit the buffer, because restoring a store can block the event loop for seconds.
- */
-const MAX_BUFFERED_BYTES = 4 * 1024 * 1024
 const SHORT_WRITE = 'only a part of the data was written; the disk is probably full'
 
 export class AppendOnlyFile {
@@ -74,8 +68,9 @@ export class AppendOnlyFile {
   append(bytes: Uint8Array): void {
     this.#buffered.push(bytes)
     this.length += bytes.length
-    if (this.length - Math.max(this.#onDisk, this.#lastSyncWriteLength) >= MAX_BUFFERED_BYTES) return this.#writeNow()
-    if (this.length - this.#onDisk < WRITE_THRESHOLD_BYTES || this.#isWriting) return
+    if (this.length - Math.max(this.#onDisk, this.#lastSyncWriteLength) >= BUFFER_SIZES.blockingWrite)
+      return this.#writeNow()
+    if (this.length - this.#onDisk < BUFFER_SIZES.backgroundWrite || this.#isWriting) return
     this.#isWriting = true
     this.#enqueue(() => this.#write()).catch(() => {})
   }

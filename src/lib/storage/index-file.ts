@@ -10,7 +10,7 @@ import type { PageDisk } from './indexes/page-file.js'
 import { DISK_ADVICE, storeError } from './store-errors.js'
 
 /** The pages that a node caches: 32 MiB, and less if its process runs more than five nodes. */
-const CACHE_PAGES = { max: 8192, min: 512, ofProcess: 5 * 8192 }
+export const CACHE_PAGES = { max: 8192, min: 512, ofProcess: 5 * 8192 }
 let openFiles = 0
 
 /**

@@ -7,6 +7,7 @@ import type { ClassicLevel } from 'classic-level'
 import { concatTransient, equalBytes, fromHex, type Id, utf8 } from '../base/bytes.js'
 import { invariant } from '../base/errors.js'
 import { digestOf, sha256 } from '../base/hash.js'
+import { BUFFER_SIZES } from './buffer-sizes.js'
 import type { Head } from './head-file.js'
 
 /** The cluster and signer that a store belongs to. They never change after its creation. */
@@ -29,11 +30,6 @@ const CHAIN_BYTES = 32
 const END = Uint8Array.of(0xf0)
 /** The number of records fetched from the database in one read. */
 const PAGE = 1000
-/**
- * At startup, up to this many bytes of verified records are kept in memory for the replay. The
- * remaining records are read from the database a second time.
- */
-const MAX_CACHED_BYTES = 128 * 1024 * 1024
 
 /** Returns the first hash of the chain, which differs for each signer of each cluster. */
 export function genesisOf({ clusterId, publicKey }: StoreIdentity): Uint8Array {
@@ -113,7 +109,7 @@ export async function readChain(
         chain = sha256(stored)
         if (!equalBytes(chain, storedHash)) onBroken(count, 'is altered or out of order')
         bytes += stored.length
-        if (bytes <= MAX_CACHED_BYTES) cached.push(valueIn(stored))
+        if (bytes <= BUFFER_SIZES.startupRecords) cached.push(valueIn(stored))
         onPoint({ count: ++count, chain })
       }
     }

@@ -1,9 +1,8 @@
 /** Caches the recently used keys of the value store, so that a read or a write costs one lookup. */
 import type { Id } from '../base/bytes.js'
 import type { StoredValue } from '../machines/keyed-state-machine.js'
+import { BUFFER_SIZES } from './buffer-sizes.js'
 
-/** The cache has two halves of this size. When the newer is full, the older is dropped. */
-const HALF_BYTES = 5 * 1024 * 1024
 /** Roughly the memory that an entry takes in addition to its key and value. */
 const OVERHEAD_BYTES = 192
 
@@ -23,7 +22,7 @@ export class ValueCache {
   constructor(private readonly read: (key: string) => CachedValue) {}
 
   get(key: string): CachedValue {
-    if (this.#newerBytes > HALF_BYTES) this.#startHalf(this.#newer)
+    if (this.#newerBytes > BUFFER_SIZES.valueCacheHalf) this.#startHalf(this.#newer)
     const recent = this.#newer.get(key)
     if (recent) return recent
     const entry = this.#older.get(key) ?? this.read(key)

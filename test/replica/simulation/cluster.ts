@@ -1,206 +1,165 @@
-/**
- * Five signers and three peers as real replicas in virtual time, with the keyed document store and
- * retention. It checks agreement on every commit, and the freshness of every read.
- */
-import { createHash } from 'node:crypto'
-import * as assert from 'uvu/assert'
-import type { Id } from '../../../src/lib/base/bytes.js'
-import { getOrAdd } from '../../../src/lib/base/collections.js'
-import { SeededRandom } from '../../../src/lib/base/prng.js'
-import { type Manifest, makeManifest, signerEntry } from '../../../src/lib/core/model/manifest.js'
-import { approve, makeReconfigurationTransaction, signerIndexOf } from '../../../src/lib/core/model/reconfiguration.js'
-import { type Transaction, transactionId } from '../../../src/lib/core/model/transaction.js'
-import { putPayload } from '../../../src/lib/machines/json-document-store.js'
+/** The signers and peers of one run, as real replicas in virtual time. */
+import { Dice } from '../../../scripts/fault-tests/general/dice.js'
+import { makeByzantine } from '../../../src/lib/byzantine/attack-catalog.js'
+import { type Manifest, makeManifest } from '../../../src/lib/core/model/manifest.js'
+import type { Message } from '../../../src/lib/core/model/message.js'
+import { signerIndexOf } from '../../../src/lib/core/model/reconfiguration.js'
 import { following } from '../../../src/lib/replica/following.js'
-import type { Replica } from '../../../src/lib/replica/replica.js'
+import type { VotingOptions } from '../../../src/lib/replica/voting/options.js'
 import { type Voting, voting } from '../../../src/lib/replica/voting/voting.js'
+import type { TraceLine } from '../../../src/lib/simulator/format-event-trace.js'
 import { getSigners, type SecretKeys } from '../../../src/lib/simulator/signer-keys.js'
 import { FIRST_STORE_FILE } from '../../../src/lib/storage/first-store.js'
+import type { Signing } from '../../../src/lib/storage/interfaces.js'
 import { mkdirSync, writeFileSync } from '../../../src/lib/system/disk.js'
-import { FAKE } from '../../core/small-cluster.js'
-import { Host, type World } from './host.js'
+import { syncFolderBlocking } from '../../../src/lib/system/fsync-folder.js'
+import { machineName } from './application.js'
+import { History } from './history.js'
+import { FAKE, Host, type Identity, type World } from './host.js'
+import type { Variation } from './variation.js'
 import { VirtualNetwork } from './virtual-network.js'
 import { VirtualTime } from './virtual-time.js'
 
-const N = 5
-const LIFETIME_SECONDS = 55
-const RETRY_MS = 1_000
-const READ_LIMIT_MS = 5_000
+const SPARE_SIGNERS = 2
 const POLL_MS = 100
 
 export class Cluster implements World {
   readonly time = new VirtualTime()
-  readonly random: SeededRandom
+  readonly history = new History()
+  readonly dice: Dice
   readonly network: VirtualNetwork
-  readonly manifest: Manifest
+  readonly genesis: Manifest
+  /** The manifest of the latest epoch that an honest node has reached. */
+  manifest: Manifest
+  /** The signers of the genesis manifest, followed by the spare ones. */
   readonly signers: Host<Voting>[]
-  /** A signer that is not in the genesis manifest. */
-  readonly spare: Host<Voting>
-  readonly peers: [plain: Host, confirming: Host, fromSnapshot: Host]
-  readonly counts = { transactions: 0, reads: 0, epochs: 0, starts: 0, stateSyncs: 0 }
-  readonly lines: string[] = []
-  /** For each document, the number of writes that some node has executed. */
-  readonly versions = new Map<string, number>()
+  readonly keys: SecretKeys[]
+  readonly peers: Host[]
+  readonly totals = { 'state syncs': 0, 'verified receipts': 0, 'verified reads': 0, 'refused forgeries': 0 }
+  /** What has happened in this run, for the summary of a sweep. */
+  readonly traits: Record<string, boolean> = {}
+  /** The documented exceptions to liveness that this run has met. */
+  readonly exceptions: string[] = []
+  readonly watchers = new Set<(host: Host, moment: string) => void>()
   /** Rejects at the first failure of a replica or of a check. */
   readonly failure: Promise<never>
   fail: (error: unknown) => void = () => {}
-  readonly #keys: SecretKeys[]
-  /** What the first node reported for each position in a key's log, and for each transaction. */
-  readonly #agreed = new Map<string, string>()
-  readonly #unexecuted = new Map<Id, string>()
-  readonly #trace = createHash('sha256')
+  isOver = false
 
-  constructor(seed: number | string) {
-    const random = new SeededRandom(`replicas/${seed}`)
+  constructor(
+    readonly variation: Variation,
+    private readonly trace?: (line: TraceLine) => void,
+  ) {
+    const { seed, n, deltaMs, fanout, retentionSeconds, timeBoundMs, hopTimeoutMs, isFair, attack } = variation
     const { manifest, keys } = getSigners(FAKE, {
-      ...{ n: N, spare: 1, tolerance: '1/2', regions: [], timing: {}, timeBoundMs: 10_000, priority: 'epoch' },
-      deltaMs: random.pick([0, 100, 100]),
-      fanout: random.pick([2, 4]),
-      retentionSeconds: random.pick([2, 3, 5]),
+      ...{ n, deltaMs, fanout, retentionSeconds, timeBoundMs, order: isFair ? 'fair' : 'default' },
+      ...{ spare: SPARE_SIGNERS, tolerance: '1/2', regions: [], priority: 'epoch' },
+      timing: { hopTimeoutMs, recoveryTimeoutMs: 5 * hopTimeoutMs },
     })
-    this.random = random
-    this.#keys = keys
-    this.manifest = makeManifest({ ...manifest, machine: 'documents/6' })
-    this.network = new VirtualNetwork(this.time, random, random.pick([1, 10, 30]), (frame) =>
-      this.#trace.update(`${this.time.now}`).update(frame),
-    )
-    this.signers = manifest.signers.map((_, index) => this.#newSigner(index))
-    this.spare = this.#newSigner(N)
-    this.peers = [
-      this.#newPeer('plain', 0, false),
-      this.#newPeer('confirming', 3, false),
-      this.#newPeer('late', 0, true),
-    ]
+    this.dice = new Dice(`cluster/${seed}`)
+    this.keys = keys
+    this.manifest = this.genesis = makeManifest({ ...manifest, machine: machineName(0) })
+    this.network = new VirtualNetwork(this.time, variation, this.genesis.clusterId, trace)
+    const byzantine = attack && this.dice.upTo(n - 1)
+    this.signers = keys.map((secrets, index) => this.#newSigner(secrets, index, index === byzantine))
+    this.peers = Array.from({ length: variation.peers }, (_, index) => this.#newPeer(index))
     this.failure = new Promise((_, reject) => {
       this.fail = reject
     })
   }
 
   get hosts(): Host[] {
-    return [...this.signers, this.spare, ...this.peers]
+    return [...this.signers, ...this.peers]
   }
 
-  /** A digest of every frame and every commit so far, with their times. */
-  get trace(): string {
-    return this.#trace.copy().digest('hex')
+  /** The signers of the latest epoch. */
+  get members(): Host<Voting>[] {
+    return this.signers.filter(({ identity }) => signerIndexOf(this.manifest, identity.publicKey) >= 0)
   }
 
-  #keyOf(index: number) {
-    const { bls, link } = this.#keys[index] as SecretKeys
-    return { publicKey: FAKE.bls.publicKey(bls), secretKey: bls, linkSecretKey: link }
+  get honestMembers(): Host<Voting>[] {
+    return this.members.filter(({ identity }) => !identity.isByzantine)
   }
 
-  #newSigner(index: number): Host<Voting> {
-    const own = { key: this.#keyOf(index), self: index < N ? index : -1, acceptLostHistory: false }
-    return new Host(`signer ${index}`, this, (config) => {
-      mkdirSync(config.store)
-      writeFileSync(`${config.store}/${FIRST_STORE_FILE}`, '')
+  #newSigner({ bls, link }: SecretKeys, index: number, isByzantine: boolean): Host<Voting> {
+    const { n, batchSize, snapshotEvery, hasSigningThread } = this.variation
+    const key = { publicKey: FAKE.bls.publicKey(bls), secretKey: bls, linkSecretKey: link }
+    const own = { key, batchSize, snapshotEvery, self: index < n ? index : -1 }
+    const corrupt = isByzantine ? this.#newAttack() : undefined
+    const signing = hasSigningThread ? this.#newSigningThread(bls) : undefined
+    const roleOf: Identity<Voting>['roleOf'] = ({ config }, { starts, acceptsLoss: acceptLostHistory }) => {
+      if (starts === 0) {
+        mkdirSync(config.store)
+        writeFileSync(`${config.store}/${FIRST_STORE_FILE}`, '')
+        syncFolderBlocking(config.store)
+      }
       return voting({
-        config: { ...config, ...own, history: `${config.store}.history`, batchSize: 100, snapshotEvery: 0 },
+        config: { ...config, ...own, acceptLostHistory, history: `${config.store}.history` },
+        corrupt,
+        signing,
       })
-    })
+    }
+    return new Host({ name: `signer ${index}`, publicKey: key.publicKey, isSigner: true, isByzantine, roleOf }, this)
   }
 
-  #newPeer(name: string, confirm: number, fromSnapshot: boolean): Host {
-    const options = { publicKey: this.random.bytes(32), confirm, fromSnapshot, firstSource: this.random.upTo(N - 1) }
-    return new Host(`${name} peer`, this, () => following(options))
+  #newAttack(): VotingOptions['corrupt'] {
+    const { attack: strategy, seed } = this.variation
+    const shared = { random: new Dice(`attack/${seed}`), sentMessages: [] as Message[], twinsKeepSigning: true }
+    const misleadsPeers = shared.random.chance(0.5)
+    return strategy && ((signer, options) => makeByzantine(signer, options, { ...shared, strategy, misleadsPeers }))
   }
 
-  log({ name }: Pick<Host, 'name'>, line: string): void {
-    this.lines.push(`${Math.round(this.time.now)} ${name}: ${line}`)
-    if (line.includes('starting from a snapshot that')) this.counts.stateSyncs++
+  #newSigningThread(secretKey: Uint8Array): Signing {
+    return {
+      sign: (message, done) => this.time.after(1, () => done(FAKE.bls.sign(secretKey, message))),
+      verify: (parts, signature, done) => this.time.after(1, () => done(FAKE.bls.verify(parts, signature))),
+    }
   }
 
-  onOpened(host: Host, replica: Replica): void {
-    const { executor, role } = replica
-    this.counts.starts++
-    this.log(host, `opened with ${executor.executedBatches} batches and ${replica.replayedRecords} records`)
-    assert.not(role.hasLostRecords, `${host.name} has lost records`)
-    executor.queue.onCommit(({ batch, heights }, outcomes) => {
-      if (host.replica !== replica) return
-      this.#trace.update(`${this.time.now} ${host.name} ${batch.id}`)
-      this.counts.epochs = Math.max(this.counts.epochs, batch.epoch)
-      for (const [key, height] of heights) this.#agree(`the batch at height ${height} of ${key}`, batch.id)
-      for (const { index, receipt } of outcomes) this.#onExecuted(batch.txIds[index ?? 0] as Id, receipt)
-    })
+  #newPeer(index: number): Host {
+    const { dice, genesis } = this
+    const publicKey = dice.bytes(32)
+    const confirm = (index + this.variation.seed) % 2 === 0 ? 0 : genesis.syncByzantineBound + 1
+    const roleOf = (_: unknown, { starts }: Host) =>
+      following({
+        publicKey,
+        confirm,
+        fromSnapshot: starts > 0 && dice.chance(0.5),
+        firstSource: dice.upTo(genesis.n - 1),
+      })
+    return new Host({ name: `peer ${index}`, publicKey, isSigner: false, isByzantine: false, roleOf }, this)
   }
 
-  #onExecuted(txId: Id, receipt: { ok: boolean }): void {
-    this.#agree(`the receipt of ${txId}`, JSON.stringify(receipt))
-    const name = this.#unexecuted.get(txId)
-    this.#unexecuted.delete(txId)
-    if (name === undefined || !receipt.ok) return
-    this.versions.set(name, (this.versions.get(name) ?? 0) + 1)
-    this.counts.transactions++
+  log({ name }: Pick<Host, 'name'>, text: string, fields?: object): void {
+    this.trace?.({ at: this.time.now, signer: null, what: `${name}: ${text}`, data: fields })
+    if (text.startsWith('starting from a snapshot')) this.totals['state syncs']++
   }
 
-  #agree(subject: string, found: string): void {
-    const first = getOrAdd(this.#agreed, subject, () => found)
-    assert.is(found, first, `${subject} is ${found}, but was ${first} on another node`)
+  onMoment(host: Host, moment: string): void {
+    const manifest = moment === 'epoch' && host.replica?.journal.manifest
+    if (manifest) this.history.onManifest(manifest)
+    if (manifest && manifest.epoch > this.manifest.epoch) this.manifest = manifest
+    for (const watcher of this.watchers) watcher(host, moment)
+  }
+
+  readonly onAccused: World['onAccused'] = (host, { evidence }) => {
+    this.traits['evidence against a Byzantine signer'] = true
+    if (!this.variation.attack) this.fail(new Error(`${host.name} accuses an honest signer`, { cause: evidence }))
+  }
+
+  /** Runs a task beside the course of the run. */
+  spawn(task: Promise<unknown>): void {
+    task.catch(this.fail)
+  }
+
+  /** Never resolves once the run is over, which ends every task. */
+  sleep(delayMs: number): Promise<void> {
+    return new Promise((resolve) => this.time.after(delayMs, () => this.isOver || resolve()))
   }
 
   /** Resolves with whether a condition became true within `limitMs`. */
   async within(limitMs: number, holds: () => boolean): Promise<boolean> {
-    for (const end = this.time.now + limitMs; !holds() && this.time.now < end; ) await this.time.sleep(POLL_MS)
+    for (const end = this.time.now + limitMs; !holds() && this.time.now < end; ) await this.sleep(POLL_MS)
     return holds()
-  }
-
-  /** Submits a write to one signer after another. Resolves with false if it expires. */
-  async write(name: string): Promise<boolean> {
-    const expiry = Math.floor(this.time.newClock().wallMs() / 1000) + LIFETIME_SECONDS
-    const transaction = {
-      ...putPayload(name, expiry),
-      client: null,
-      nonce: this.random.bytes(16),
-      expiry,
-      signature: null,
-    }
-    const txId = transactionId(this.manifest.clusterId, transaction)
-    this.#unexecuted.set(txId, name)
-    for (let leftMs = 1000 * LIFETIME_SECONDS; leftMs > 0; leftMs -= RETRY_MS) {
-      this.#submit(transaction)
-      if (await this.within(RETRY_MS, () => !this.#unexecuted.has(txId))) return true
-    }
-    return false
-  }
-
-  #submit(transaction: Transaction): void {
-    const { replica } = this.random.pick([...this.signers, this.spare])
-    if (replica && !replica.role.passiveState) replica.role.submit([transaction]).catch(() => {})
-  }
-
-  /** Reads the version of a document after a read barrier. Undefined if the host cannot. */
-  async read(host: Host, name: string): Promise<number | undefined> {
-    const [{ replica }, least] = [host, this.versions.get(name) ?? 0]
-    if (!replica || !(await replica.readBarrier(putPayload(name, 0).deps, READ_LIMIT_MS))) return undefined
-    const found = await replica.executor.runtime.query(`doc:${name}`).catch((error: unknown) => {
-      if (replica.state !== 'stopped') throw error
-    })
-    if (host.replica !== replica || replica.state === 'stopped') return undefined
-    const version = (found as { version: number } | undefined)?.version ?? 0
-    assert.ok(version >= least, `${host.name} read version ${version} of ${name} after version ${least}`)
-    this.counts.reads++
-    return version
-  }
-
-  /** Has a quorum approve that the spare signer replaces another. Resolves with whether it did. */
-  async replace(index: number, limitMs: number): Promise<boolean> {
-    const { publicKey, secretKey, linkSecretKey } = this.#keyOf(N)
-    const signer = signerEntry(FAKE, secretKey, linkSecretKey, 'spare')
-    const step = { type: 'replace' as const, publicKey: this.#keyOf(index).publicKey, signer }
-    for (let leftMs = limitMs; leftMs > 0; leftMs -= RETRY_MS) {
-      const manifests = this.signers.flatMap(({ replica }) => replica?.journal.manifest ?? [])
-      const [manifest = this.manifest] = manifests.sort((a, b) => b.epoch - a.epoch)
-      if (signerIndexOf(manifest, publicKey) >= 0) return true
-      const approvers = [...this.signers.keys()].filter((other) => other !== index)
-      const approvals = new Map(
-        approvers.map((i) => [i, approve(FAKE.bls, manifest, step, this.#keyOf(i).secretKey, 2)]),
-      )
-      this.#submit(
-        makeReconfigurationTransaction(FAKE, manifest, step, approvals, new Uint8Array(16), 2) as Transaction,
-      )
-      await this.time.sleep(RETRY_MS)
-    }
-    return false
   }
 }

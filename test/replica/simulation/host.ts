@@ -1,102 +1,194 @@
 /** A simulated machine that runs one real replica, and that can crash and start again. */
-import { pino } from 'pino'
-import type { SeededRandom } from '../../../src/lib/base/prng.js'
+import assert from 'node:assert/strict'
+import type { Logger } from 'pino'
+import { Dice } from '../../../scripts/fault-tests/general/dice.js'
+import type { Crypto } from '../../../src/lib/bls/backend.js'
+import { fake, fakeEd25519 } from '../../../src/lib/bls/fake-signatures.js'
+import type { Effect } from '../../../src/lib/core/events-and-effects.js'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
 import { type Incarnation, NodeSupervisor } from '../../../src/lib/node/process/node-supervisor.js'
-import type { ReplicaConfig, ReplicaOptions } from '../../../src/lib/replica/options.js'
+import type { ReplicaState } from '../../../src/lib/replica/life-cycle.js'
+import type { ReplicaOptions } from '../../../src/lib/replica/options.js'
 import { Replica, type RoleFactory } from '../../../src/lib/replica/replica.js'
 import type { Role } from '../../../src/lib/replica/role.js'
 import { mount } from '../../../src/lib/system/disk.js'
-import { FAKE } from '../../core/small-cluster.js'
-import { Folder, VirtualDisk } from './virtual-disk.js'
-import type { VirtualNetwork } from './virtual-network.js'
+import { InlineVersion } from './application.js'
+import { Durability } from './durability.js'
+import type { History } from './history.js'
+import { VirtualDisk } from './virtual-disk.js'
+import { Folder } from './virtual-files.js'
+import type { Plug, VirtualNetwork } from './virtual-network.js'
 import type { VirtualTime } from './virtual-time.js'
+
+export const FAKE: Crypto = { bls: fake, ed25519: fakeEd25519 }
 
 /** What the hosts of one run share. */
 export interface World {
-  manifest: Manifest
+  genesis: Manifest
   time: VirtualTime
   network: VirtualNetwork
-  random: SeededRandom
-  /** Called before a replica starts. It counts only while `host.replica` is this replica. */
-  onOpened(host: Host, replica: Replica): void
-  log(host: Host, line: string): void
+  history: History
+  dice: Dice
+  /** Reports what an honest host does, such as `send vote`. The host may be crashed at once. */
+  onMoment(host: Host, moment: string): void
+  onAccused(host: Host, effect: Extract<Effect, { type: 'accuse' }>): void
+  log(host: Host, text: string, fields?: object): void
   fail(error: unknown): void
 }
 
+export interface Identity<R extends Role> {
+  name: string
+  publicKey: Uint8Array
+  isSigner: boolean
+  isByzantine: boolean
+  roleOf(options: ReplicaOptions, host: Host): RoleFactory<R>
+}
+
 const MAX_SKEW_MS = 300
+/** A replica survives what these warnings report, but no crash may cause it. */
+const FORBIDDEN_WARNINGS = /is unusable|cannot write|cannot create|diverge/
 let mounts = 0
 
 export class Host<R extends Role = Role> {
   /** The replica, while it runs. */
   replica: Replica<R> | undefined
+  /** Whether the store was deleted, and the signer has not recovered yet. */
+  hasLostStore = false
+  /** Whether the next start has `--accept-lost-history`. */
+  acceptsLoss = false
+  hasVoted = false
+  /** What the process has discovered about the current signers. */
+  laterEpoch: Manifest | undefined
+  starts = 0
   #content = new Folder()
-  #process: { disk: VirtualDisk; supervisor: NodeSupervisor; unplug(): void; unmount(): void } | undefined
+  #process: { supervisor: NodeSupervisor; network: Plug; unmount(): void } | undefined
   readonly #endings: Promise<unknown>[] = []
+  readonly #durability: Durability
+  readonly #dice: Dice
 
   constructor(
-    readonly name: string,
+    readonly identity: Identity<R>,
     private readonly world: World,
-    private readonly roleOf: (config: ReplicaConfig) => RoleFactory<R>,
-  ) {}
+  ) {
+    this.#durability = new Durability(identity.name, world.genesis.clusterId)
+    this.#dice = new Dice(`${world.dice.uint32()}`)
+  }
+
+  get name(): string {
+    return this.identity.name
+  }
 
   get isUp(): boolean {
     return this.#process !== undefined
   }
 
   start(): void {
-    const { world } = this
-    const { manifest, time, random } = world
+    if (this.isUp) return
+    const { world, identity } = this
     const folder = `/virtual/${mounts++}`
-    const clock = time.newClock(random.upTo(MAX_SKEW_MS))
-    const disk = new VirtualDisk(folder, this.#content, clock, random)
+    const clock = world.time.newClock(this.#dice.upTo(MAX_SKEW_MS))
+    const disk = new VirtualDisk(folder, this.#content, clock, this.#dice)
     const unmount = mount(folder, disk)
-    const config = {
-      manifest,
-      store: `${folder}/store`,
-      machineFile: undefined,
-      genesisFile: '',
-      archive: false,
-      sinks: [],
+    const isAlive = () => this.#process?.unmount === unmount
+    const isChecked = () => isAlive() && !identity.isByzantine
+    disk.onStep = (operation) => isChecked() && world.onMoment(this, `disk ${operation}`)
+    const network = world.network.plugIn(identity, (message, sender) => {
+      if (!isChecked()) return
+      this.#durability.onSent(message, sender)
+      world.onMoment(this, `send ${message.type}`)
+    })
+    const failed = (cause: unknown) => {
+      if (isChecked()) world.fail(new Error(`${this.name} has failed: ${cause}`, { cause }))
+      else if (isAlive()) this.crash(false)
     }
-    const role = this.roleOf(config)
-    const network = world.network.plugIn(role.publicKey, role.isSigner)
-    const isAlive = () => this.#process?.disk === disk
-    const failed = (cause: unknown) => isAlive() && world.fail(new Error(`${this.name} has failed`, { cause }))
-    const log = pino({ base: null, timestamp: false }, { write: (line) => isAlive() && world.log(this, line.trim()) })
+    const config = {
+      ...{ manifest: world.genesis, store: `${folder}/store`, openVersion: InlineVersion.open },
+      ...{ machineFile: undefined, genesisFile: '', archive: false, sinks: [] },
+    }
+    const checkpointWork = this.#dice.pick([20, 200, undefined])
     const options = {
       config,
       clock,
       network,
-      crypto: FAKE,
-      log,
-      version: '0',
       failed,
-      checkpointWork: random.pick([20, 200, undefined]),
+      checkpointWork,
+      crypto: FAKE,
+      version: '0',
+      log: this.#newLog(isChecked),
     }
     const supervisor = new NodeSupervisor({
-      start: ({ startsOver: restart }) => this.#open({ ...options, restart }, role, isAlive),
+      start: ({ startsOver: restart }) => this.#open({ ...options, restart, laterEpoch: this.laterEpoch }, isAlive),
       failed,
     })
     supervisor.started.catch(failed)
-    this.#process = { disk, supervisor, unplug: network.unplug, unmount }
+    this.#process = { supervisor, network, unmount }
   }
 
-  async #open(options: ReplicaOptions, role: RoleFactory<R>, isAlive: () => boolean): Promise<Incarnation> {
-    const replica = await Replica.open(options, role)
+  #newLog(isChecked: () => boolean): Logger {
+    const write = (first: string | object, text = String(first)) => {
+      if (!isChecked()) return
+      this.world.log(this, text, typeof first === 'object' ? first : undefined)
+      if (FORBIDDEN_WARNINGS.test(text)) this.world.fail(new Error(`${this.name}: ${text}`, { cause: first }))
+    }
+    return { debug: () => {}, info: write, warn: write, error: write } as unknown as Logger
+  }
+
+  async #open(options: ReplicaOptions, isAlive: () => boolean): Promise<Incarnation> {
+    const isChecked = () => isAlive() && !this.identity.isByzantine
+    const role = this.identity.roleOf(options, this)
+    this.starts++
+    const create = (opening: Replica): R => {
+      // A batch may be executed for the first time during the replay.
+      opening.executor.queue.onCommit((batch, outcomes) => isChecked() && this.world.history.onCommit(batch, outcomes))
+      return role.create(opening)
+    }
+    const replica = await Replica.open(options, { ...role, create })
+    if (isChecked()) this.#watch(replica)
     if (isAlive()) {
       this.replica = replica
-      this.world.onOpened(this, replica)
+      this.acceptsLoss = false
     }
     await replica.start()
     return {
       removePidFile: () => {},
       stop: async () => {
         await replica.stop()
-        if (this.replica === replica) this.replica = undefined
+        if (this.replica === replica) this.#releaseReplica()
         await replica.close()
       },
     }
+  }
+
+  #watch(replica: Replica): void {
+    const { world } = this
+    let state: ReplicaState | undefined
+    this.#durability.onOpened(replica)
+    replica.observe({
+      recordStep: (event, effects) => {
+        if (this.replica !== replica) return
+        this.#durability.onStep(event, effects)
+        for (const effect of effects) if (effect.type === 'accuse') world.onAccused(this, effect)
+        if (event.type === 'start') world.onMoment(this, 'epoch')
+        if (state === replica.state || this.replica !== replica) return
+        state = replica.state
+        if (!replica.role.hasLostRecords) this.hasLostStore = false
+        else assert.ok(this.hasLostStore || !this.hasVoted, `${this.name} reports a loss of records`)
+        world.log(this, `is ${state}`)
+        world.onMoment(this, `state ${state}`)
+      },
+      appended: (count) => {
+        if (this.replica !== replica) return
+        for (const { type } of this.#durability.onAppended(count)) {
+          this.hasVoted ||= type === 'vote'
+          world.onMoment(this, `record ${type}`)
+        }
+      },
+    })
+  }
+
+  #releaseReplica(): void {
+    if (this.replica) this.#durability.onEnded(this.replica)
+    this.replica = undefined
   }
 
   /**
@@ -106,15 +198,22 @@ export class Host<R extends Role = Role> {
   crash(losesPower: boolean): void {
     const dead = this.#process
     if (!dead) return
-    this.#process = this.replica = dead.disk.onStep = undefined
-    this.#content = this.#content.afterCrash(() => losesPower && this.world.random.upTo(2) > 0)
-    dead.unplug()
+    this.world.log(this, losesPower ? 'LOSES POWER' : 'ENDS')
+    this.#releaseReplica()
+    this.#process = this.laterEpoch = undefined
+    this.#content = losesPower ? this.#content.afterPowerLoss(() => this.#dice.chance(0.7)) : this.#content.copy()
+    dead.network.unplug(losesPower)
     this.#endings.push(Promise.allSettled([dead.supervisor.end()]).then(dead.unmount))
   }
 
-  /** Crashes in the middle of writing a checkpoint, pruning, or installing a snapshot. */
-  crashAtDiskStep(steps: number, losesPower: boolean): void {
-    if (this.#process) this.#process.disk.onStep = () => steps-- === 0 && this.crash(losesPower)
+  /** Deletes the store. The operator knows that, and accepts the loss at the next start. */
+  loseStore(): void {
+    this.crash(false)
+    this.world.log(this, 'LOSES ITS STORE')
+    this.#content.entries.delete('store')
+    this.#content.sync()
+    this.#durability.onStoreLost()
+    this.hasLostStore = this.acceptsLoss = true
   }
 
   /** Stops cleanly, and waits until all earlier processes have wound down. */

@@ -3,69 +3,20 @@
  * synced, so a power loss can take away the rest.
  */
 import { constants } from 'node:fs'
-import { basename, dirname, relative } from 'node:path'
+import { basename, dirname } from 'node:path'
 import { callbackify } from 'node:util'
 import type { SeededRandom } from '../../../src/lib/base/prng.js'
 import type { Clock } from '../../../src/lib/system/clock.js'
 import type { Disk } from '../../../src/lib/system/disk.js'
-import { type Rows, VirtualLevel } from './virtual-level.js'
-
-class File {
-  /** This is the same buffer as `content` until the next write. */
-  synced: Buffer
-
-  constructor(public content: Buffer = Buffer.alloc(0)) {
-    this.synced = content
-  }
-
-  sync(): void {
-    this.synced = this.content
-  }
-
-  write(bytes: Uint8Array, position: number): number {
-    const size = Math.max(this.content.length, position + bytes.length)
-    if (size > this.content.length || this.content === this.synced) this.resize(size)
-    this.content.set(bytes, position)
-    return bytes.length
-  }
-
-  resize(size: number): void {
-    this.content = Buffer.concat([this.content, Buffer.alloc(0)], size)
-  }
-
-  afterCrash(losesUnsynced: () => boolean): File {
-    return new File(Buffer.from(losesUnsynced() ? this.synced : this.content))
-  }
-}
-
-export class Folder {
-  synced: Map<string, File | Folder>
-
-  /** `rows` are the content of the database in this folder. */
-  constructor(
-    readonly entries = new Map<string, File | Folder>(),
-    readonly rows: Rows = new Map(),
-  ) {
-    this.synced = new Map(entries)
-  }
-
-  sync(): void {
-    this.synced = new Map(this.entries)
-  }
-
-  /** Returns a copy. `losesUnsynced` is asked once for each file and each folder. */
-  afterCrash(losesUnsynced: () => boolean): Folder {
-    const entries = [...(losesUnsynced() ? this.synced : this.entries)]
-    return new Folder(new Map(entries.map(([name, one]) => [name, one.afterCrash(losesUnsynced)])), new Map(this.rows))
-  }
-}
+import { File, Folder } from './virtual-files.js'
+import { VirtualLevel } from './virtual-level.js'
 
 const MAX_DELAY_MS = 4
 
 export class VirtualDisk implements Disk {
   readonly fs = this.#newFs() as unknown as Disk['fs']
-  /** Called before a file is renamed, removed or synced in the background. */
-  onStep: (() => void) | undefined
+  /** Called before and after each change that runs in the background. */
+  onStep: ((operation: string) => void) | undefined
   readonly #open = new Map<number, { item: File | Folder; position: number }>()
   #descriptors = 0
 
@@ -79,7 +30,9 @@ export class VirtualDisk implements Disk {
   newDatabase<Database>(path: string, encoding: 'view' | 'utf8'): Database {
     this.#makeFolder(path)
     const later = <T>(operation: () => T) => this.#later(operation)
-    return new VirtualLevel(path, this.#folder(path).rows, encoding === 'view', later) as Database
+    return new VirtualLevel(path, this.#folder(path).rows, encoding === 'view', later, (write) =>
+      this.#step('write', write),
+    ) as Database
   }
 
   #newFs() {
@@ -103,18 +56,12 @@ export class VirtualDisk implements Disk {
       readSync: (descriptor: number, into: Uint8Array, offset = 0, length = into.length, position?: number) => {
         const opened = this.#opened(descriptor)
         const start = position ?? opened.position
-        const bytes = this.#file(descriptor).content.subarray(start, start + length)
-        new Uint8Array(into.buffer, into.byteOffset + offset).set(bytes)
-        opened.position = start + bytes.length
-        return bytes.length
+        const count = this.#file(descriptor).read(new Uint8Array(into.buffer, into.byteOffset + offset, length), start)
+        opened.position = start + count
+        return count
       },
     }
-    const step = (operation: () => unknown) =>
-      this.#later(() => {
-        this.onStep?.()
-        operation()
-      })
-    const sync = (descriptor: number) => step(() => blocking.fsyncSync(descriptor))
+    const sync = (descriptor: number) => this.#step('sync', () => blocking.fsyncSync(descriptor))
     const close = async (descriptor: number) => blocking.closeSync(descriptor)
     return {
       ...blocking,
@@ -126,14 +73,22 @@ export class VirtualDisk implements Disk {
       ),
       promises: {
         readdir: (path: string) => this.#later(() => blocking.readdirSync(path)),
-        rename: (from: string, to: string) => step(() => blocking.renameSync(from, to)),
-        rm: (path: string, options?: object) => step(() => blocking.rmSync(path, options)),
+        rename: (from: string, to: string) => this.#step('rename', () => blocking.renameSync(from, to)),
+        rm: (path: string, options?: object) => this.#step('remove', () => blocking.rmSync(path, options)),
         open: async (path: string, flags: string) => {
           const descriptor = this.#openPath(path, flags)
           return { sync: () => sync(descriptor), close: () => close(descriptor) }
         },
       },
     }
+  }
+
+  #step(name: string, operation: () => unknown): Promise<void> {
+    return this.#later(() => {
+      this.onStep?.(name)
+      operation()
+      this.onStep?.(name)
+    })
   }
 
   async #later<T>(operation: () => T): Promise<T> {
@@ -143,7 +98,7 @@ export class VirtualDisk implements Disk {
 
   #find(path: string): File | Folder | undefined {
     let item: File | Folder | undefined = this.root
-    for (const name of relative(this.mountPoint, path).split('/').filter(Boolean))
+    for (const name of path.slice(this.mountPoint.length).split('/').filter(Boolean))
       item = item instanceof Folder ? item.entries.get(name) : undefined
     return item
   }
@@ -192,7 +147,7 @@ export class VirtualDisk implements Disk {
 }
 
 function statusOf(item: File | Folder | undefined) {
-  return item && { size: item instanceof File ? item.content.length : 0, isFile: () => item instanceof File }
+  return item && { size: item instanceof File ? item.size : 0, isFile: () => item instanceof File }
 }
 
 function fail(code: string, subject: string | number): never {

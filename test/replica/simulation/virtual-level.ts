@@ -1,7 +1,28 @@
-/** The part of LevelDB that the stores use, in memory. A write is atomic, and durable once done. */
+/** The part of LevelDB that the stores use, in memory. A write is atomic. */
 
 /** Keys and values as Latin-1 text, which sorts like the bytes. */
-export type Rows = Map<string, string>
+export class Rows extends Map<string, string> {
+  /** The earlier values of the keys that have changed since the last synced write. */
+  readonly #synced: Changes = new Map()
+
+  write(changes: Changes, sync = false): void {
+    for (const [key, value] of changes) {
+      if (!this.#synced.has(key)) this.#synced.set(key, this.get(key))
+      if (value === undefined) this.delete(key)
+      else this.set(key, value)
+    }
+    if (sync) this.#synced.clear()
+  }
+
+  copy(losesUnsynced: boolean): Rows {
+    const copy = new Rows(this)
+    if (losesUnsynced) copy.write(this.#synced, true)
+    return copy
+  }
+}
+
+type Changes = Map<string, string | undefined>
+type WriteOptions = { sync?: boolean }
 type Data = string | Uint8Array
 
 interface Range {
@@ -16,12 +37,13 @@ interface Range {
 const encode = (data: Data): string => Buffer.from(data as Uint8Array).toString('latin1')
 
 export class VirtualLevel {
-  /** `later` runs an operation after the delay of the disk. */
+  /** `later` runs an operation after the delay of the disk, and `change` does so for a write. */
   constructor(
     readonly location: string,
     private readonly rows: Rows,
     private readonly isBinary: boolean,
     private readonly later: <T>(operation: () => T) => Promise<T>,
+    private readonly change: (write: () => void) => Promise<void>,
   ) {}
 
   readonly open = () => this.later(() => {})
@@ -29,10 +51,11 @@ export class VirtualLevel {
   readonly compactRange = this.open
   readonly approximateSize = async () => 0
   readonly get = (key: Data) => this.later(() => this.getSync(key))
-  readonly put = (key: Data, value: Data) => this.later(() => this.rows.set(encode(key), encode(value)))
-  readonly del = (key: Data) => this.later(() => this.rows.delete(encode(key)))
-  readonly clear = (range: Range) => this.later(() => this.#select(range).map(([key]) => this.rows.delete(key)))
-  readonly snapshot = () => ({ rows: new Map(this.rows), close: async () => {} })
+  readonly put = (key: Data, value: Data, options?: WriteOptions) =>
+    this.#write(new Map([[encode(key), encode(value)]]), options)
+  readonly del = (key: Data, options?: WriteOptions) => this.#write(new Map([[encode(key), undefined]]), options)
+  readonly clear = (range: Range) => this.#write(new Map(this.#select(range).map(([key]) => [key, undefined])))
+  readonly snapshot = () => ({ rows: this.rows.copy(false), close: async () => {} })
   readonly keys = (range: Range) => this.#iterate(this.#select(range).map(([key]) => this.#decode(key)))
   readonly iterator = (range: Range) => this.#iterate(this.#select(range).map((row) => row.map(this.#decode, this)))
 
@@ -47,11 +70,12 @@ export class VirtualLevel {
       put: (key: Data, value: Data) => changes.set(encode(key), encode(value)),
       del: (key: Data) => changes.set(encode(key), undefined),
       close: async () => {},
-      write: () =>
-        this.later(() => {
-          for (const [key, value] of changes) value === undefined ? this.rows.delete(key) : this.rows.set(key, value)
-        }),
+      write: (options?: WriteOptions) => this.#write(changes, options),
     }
+  }
+
+  #write(changes: Changes, options?: WriteOptions): Promise<void> {
+    return this.change(() => this.rows.write(changes, options?.sync))
   }
 
   #decode(stored: string): Data {

@@ -1,14 +1,30 @@
 /**
  * The links between simulated replicas. As with real links, two signers connect if each is in the
  * other's manifest, frames arrive in order, and a signer numbers its peers after the signers.
+ * In each phase of a batch, some nodes hear at once and the others after almost Δ.
  */
-import type { SeededRandom } from '../../../src/lib/base/prng.js'
+import { Dice } from '../../../scripts/fault-tests/general/dice.js'
+import type { Id } from '../../../src/lib/base/bytes.js'
+import { getOrAdd } from '../../../src/lib/base/collections.js'
 import { OWN_CAPABILITIES } from '../../../src/lib/contract/capabilities.js'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
+import { batchIdOf, decodeMessage, type Message, messageCodec } from '../../../src/lib/core/model/message.js'
 import { signerIndexOf } from '../../../src/lib/core/model/reconfiguration.js'
 import type { Links, Network } from '../../../src/lib/replica/options.js'
+import type { TraceLine } from '../../../src/lib/simulator/format-event-trace.js'
+import type { Sender } from '../../../src/lib/simulator/persist-before-send-checker.js'
 import type { TransportHandlers } from '../../../src/lib/storage/interfaces.js'
+import { DELTA_MS, type Variation } from './variation.js'
 import type { VirtualTime } from './virtual-time.js'
+
+interface Node {
+  name: string
+  publicKey: Uint8Array
+  isSigner: boolean
+}
+
+/** The network of one process. An abrupt end loses the frames in flight, and is noticed late. */
+export type Plug = Network & { unplug(isAbrupt: boolean): void }
 
 /** One direction of a connection. */
 interface Wire {
@@ -16,11 +32,12 @@ interface Wire {
   /** The number by which the receiver knows the sender. */
   as: number
   busyUntil: number
+  isBroken?: true
 }
 
 /** The links of one node for one manifest. */
 interface Endpoint {
-  publicKey: Uint8Array
+  node: Node
   isSigner: boolean
   manifest: Manifest
   handlers: TransportHandlers
@@ -28,55 +45,92 @@ interface Endpoint {
   nextPeer: number
 }
 
-/** The messages that open a link. */
-const HANDSHAKE_HOPS = 4
+const AT_ONCE_MS = 0.5
+/** Δ also covers the disk writes and signatures that a message waits for. */
+const LATE_MS = DELTA_MS - 10
+const MAX_STALL_MS = 3_000
+const REDIAL_MS = 250
 
 export class VirtualNetwork {
+  /** The share of frames that hold up their link for much longer than Δ. */
+  stallShare: number
   readonly #open = new Set<Endpoint>()
+  readonly #dice: Dice
+  readonly #codec: ReturnType<typeof messageCodec>
+  readonly #delays = new Map<string, number>()
+  #latest: { frame: Uint8Array; message: Message | undefined } | undefined
+  #side: readonly Node[] = []
 
   constructor(
     private readonly time: VirtualTime,
-    private readonly random: SeededRandom,
-    private readonly maxDelayMs: number,
-    private readonly onFrame: (frame: Uint8Array) => void,
-  ) {}
+    private readonly variation: Variation,
+    clusterId: Id,
+    private readonly trace?: (line: TraceLine) => void,
+  ) {
+    this.stallShare = variation.stallShare
+    this.#dice = new Dice(`network/${variation.seed}`)
+    this.#codec = messageCodec(clusterId)
+  }
 
-  /** Returns the network of one run of a node. `unplug` cuts it off permanently. */
-  plugIn(publicKey: Uint8Array, isSigner: boolean): Network & { unplug(): void } {
+  plugIn(node: Node, onSend: (message: Message, sender: Sender) => void): Plug {
     const started = new Set<Endpoint>()
     let isPlugged = true
     const newLinks = (manifest: Manifest, isOwn: boolean, isIdle: boolean): Links => {
+      const sender = { epoch: manifest.epoch, signerIndex: signerIndexOf(manifest, node.publicKey) }
       let own: Endpoint | undefined
       return {
         start: async (handlers) => {
           if (isIdle || !isPlugged) return
-          own = { publicKey, isSigner: isSigner && isOwn, manifest, handlers, wires: new Map(), nextPeer: manifest.n }
+          own = { node, isSigner: node.isSigner && isOwn, manifest, handlers, wires: new Map(), nextPeer: manifest.n }
           started.add(own)
           for (const other of this.#open) this.#dial(own, other)
           this.#open.add(own)
         },
-        send: (to, frame) => this.#send(own?.wires.get(to), frame),
+        send: (to, frame) => {
+          const wire = own?.wires.get(to)
+          if (!wire) return
+          const message = this.#decode(frame)
+          this.trace?.({ at: this.time.now, signer: null, what: `${node.name} to ${wire.to.node.name}`, data: message })
+          this.#send(wire, frame, message)
+          if (message) onSend(message, sender)
+        },
         capabilitiesOf: (signer) => (own?.wires.has(signer) ? OWN_CAPABILITIES : undefined),
-        stop: async () => own && this.#close(own),
+        stop: async () => own && this.#close(own, false),
       }
     }
     return {
       refresh: async () => {},
       ownLinks: (manifest, isIdle) => newLinks(manifest, true, isIdle),
       temporaryLinks: (manifest) => newLinks(manifest, false, false),
-      unplug: () => {
+      unplug: (isAbrupt) => {
         isPlugged = false
-        for (const endpoint of started) this.#close(endpoint)
+        for (const endpoint of started) this.#close(endpoint, isAbrupt)
       },
     }
   }
 
-  #dial(a: Endpoint, b: Endpoint): void {
-    if (a.publicKey === b.publicKey || !(a.isSigner || b.isSigner)) return
-    this.time.after(HANDSHAKE_HOPS * this.#delay(), () => {
+  /** Separates these nodes from all others, and ends any earlier partition. */
+  partition(side: readonly Node[]): void {
+    this.#side = side
+    for (const endpoint of this.#open)
+      for (const wire of endpoint.wires.values()) {
+        if (wire.isBroken || !this.#open.has(wire.to) || !this.isCut(endpoint.node, wire.to.node)) continue
+        this.#hangUp(wire, true)
+        if (side.includes(endpoint.node)) this.#dial(endpoint, wire.to)
+      }
+  }
+
+  isCut(a: Node, b: Node): boolean {
+    return this.#side.includes(a) !== this.#side.includes(b)
+  }
+
+  #dial(a: Endpoint, b: Endpoint, delayMs = 1 + this.#dice.upTo(DELTA_MS)): void {
+    if (a.node === b.node || !(a.isSigner || b.isSigner)) return
+    this.time.after(delayMs, () => {
       if (!this.#open.has(a) || !this.#open.has(b)) return
       const [atA, atB] = [numberAt(a, b), numberAt(b, a)]
       if (atA < 0 || atB < 0) return
+      if (this.isCut(a.node, b.node)) return this.#dial(a, b, REDIAL_MS)
       // One side has not noticed yet that the previous connection is closed.
       if (a.wires.has(atA) || b.wires.has(atB)) return this.#dial(a, b)
       a.wires.set(atA, { to: b, as: atB, busyUntil: 0 })
@@ -86,37 +140,53 @@ export class VirtualNetwork {
     })
   }
 
-  #send(wire: Wire | undefined, frame: Uint8Array): void {
-    if (!wire) return
-    const [{ handlers, manifest }, copy] = [wire.to, Uint8Array.from(frame)]
-    this.#carry(wire, () => {
-      this.onFrame(copy)
+  /** Decodes a broadcast only once. A Byzantine signer's frame may hold no message. */
+  #decode(frame: Uint8Array): Message | undefined {
+    if (this.#latest?.frame === frame) return this.#latest.message
+    this.#latest = { frame, message: undefined }
+    try {
+      this.#latest.message = decodeMessage(this.#codec, frame)
+    } catch {}
+    return this.#latest.message
+  }
+
+  #send(wire: Wire, frame: Uint8Array, message: Message | undefined): void {
+    const [{ handlers, manifest, node }, copy] = [wire.to, new Uint8Array(frame)]
+    this.#carry(wire, this.#delayOf(message, node), () => {
+      if (wire.isBroken) return
       if (wire.as < manifest.n || !handlers.peers) return handlers.message(wire.as, copy)
       for (const steps = handlers.peers.serve(wire.as, copy); !steps.next().done; );
     })
   }
 
-  #close(endpoint: Endpoint): void {
+  #delayOf(message: Message | undefined, { name }: Node): number {
+    if (this.#dice.chance(this.stallShare)) return this.#dice.upTo(MAX_STALL_MS)
+    const draw = () => (this.#dice.chance(this.variation.lateShare) ? LATE_MS : AT_ONCE_MS)
+    const batchId = message && batchIdOf(message)
+    return batchId ? getOrAdd(this.#delays, `${batchId} ${message.type} ${name}`, draw) : draw()
+  }
+
+  #close(endpoint: Endpoint, isAbrupt: boolean): void {
     this.#open.delete(endpoint)
-    for (const wire of endpoint.wires.values())
-      this.#carry(wire, () => {
-        wire.to.wires.delete(wire.as)
-        wire.to.handlers.disconnected(wire.as)
-      })
+    for (const wire of endpoint.wires.values()) if (!wire.isBroken) this.#hangUp(wire, isAbrupt)
     endpoint.wires.clear()
   }
 
-  #carry(wire: Wire, arrive: () => void): void {
-    wire.busyUntil = Math.max(wire.busyUntil, this.time.now + this.#delay())
-    this.time.at(wire.busyUntil, () => this.#open.has(wire.to) && arrive())
+  #hangUp(wire: Wire, isAbrupt: boolean): void {
+    if (isAbrupt) wire.isBroken = true
+    this.#carry(wire, isAbrupt ? this.#dice.pick([LATE_MS, 1_000]) : AT_ONCE_MS, () => {
+      wire.to.wires.delete(wire.as)
+      wire.to.handlers.disconnected(wire.as)
+    })
   }
 
-  #delay(): number {
-    return 0.1 + this.random.fraction() * this.maxDelayMs
+  #carry(wire: Wire, delayMs: number, arrive: () => void): void {
+    wire.busyUntil = Math.max(wire.busyUntil, this.time.now + delayMs)
+    this.time.at(wire.busyUntil, () => this.#open.has(wire.to) && arrive())
   }
 }
 
 /** Returns the number of a new link from `other` at `own`, or −1 if `own` refuses it. */
 function numberAt(own: Endpoint, other: Endpoint): number {
-  return other.isSigner ? signerIndexOf(own.manifest, other.publicKey) : own.nextPeer++
+  return other.isSigner ? signerIndexOf(own.manifest, other.node.publicKey) : own.nextPeer++
 }

@@ -9,6 +9,13 @@ export const THRESHOLDS = {
   batchesInFlight: 256,
   /** A node that lacks this many batches of another signer's log is far behind. */
   farBehind: 64,
+  /**
+   * Log verification checks the batches that another signer lacks again, in quadratic time. From
+   * this many on, it first waits for other signers (RESTART-17).
+   */
+  manyMissingBatches: 256,
+  /** From this many on, it compares with that signer only once the signer has caught up further. */
+  maxMissingBatches: 64 * 1024,
   /** The size of the recovery window. It holds all undecided batches of an honest root signer. */
   recoveryWindow: 32,
 } as const

@@ -6,7 +6,6 @@ import { MusigError } from '../../base/errors.js'
 import { encodeRecord, recordCodec } from '../../core/model/write-ahead-log-records.js'
 import { Executor } from '../../execution/executor.js'
 import type { MachineRuntime } from '../../execution/machine-runtime.js'
-import { openRuntime } from '../../execution/open-runtime.js'
 import { isKeyedMachine } from '../../machines/state-machine-versions.js'
 import type { ReconfigurationChain } from '../../protocols/following/chain-verification.js'
 import { Learner } from '../../protocols/following/learner.js'
@@ -20,7 +19,7 @@ import { compactMemory, type Indexes } from '../../storage/indexes/indexes.js'
 import { ListFile } from '../../storage/length-prefixed-list.js'
 import { DISK_ADVICE, storeError } from '../../storage/store-errors.js'
 import { makeFolder } from '../../storage/store-folder.js'
-import { requireVersionFile } from '../application.js'
+import { openVersion } from '../application.js'
 import { captureCheckpointState } from '../checkpoints/checkpoint.js'
 import type { ReplicaOptions } from '../options.js'
 import { SnapshotTrial, type TrialResult } from './snapshot-trial.js'
@@ -68,12 +67,7 @@ export class TrialHost implements TrialHandle {
     await previous
     await makeFolder(incomingPath(config.store))
     if (isKeyedMachine(name)) await (await openValues()).startFrom(this.download.snapshot, () => this.#entryGroups())
-    this.#runtime = await openRuntime({
-      ...{ name, openValues, log, failed: this.#fail },
-      file: await requireVersionFile(config, name),
-      folder: config.store,
-      workers: config.machineWorkers,
-    })
+    this.#runtime = (await openVersion(config, { name, openValues, log, failed: this.#fail })).runtime
     if (!this.#isDiscarded) this.trial = this.#newTrial(chain, this.#runtime)
   }
 

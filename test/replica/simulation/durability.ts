@@ -1,0 +1,57 @@
+/** Checks that one honest node forgets nothing that it has sent, stored or executed. */
+import assert from 'node:assert/strict'
+import type { Id } from '../../../src/lib/base/bytes.js'
+import type { Effect, Event } from '../../../src/lib/core/events-and-effects.js'
+import type { Message } from '../../../src/lib/core/model/message.js'
+import type { DurableRecord } from '../../../src/lib/core/model/write-ahead-log-records.js'
+import type { Replica } from '../../../src/lib/replica/replica.js'
+import { type Sender, WriteAheadChecker } from '../../../src/lib/simulator/persist-before-send-checker.js'
+
+export class Durability {
+  /** Undefined after a lost store, because other signers then return the node's statements. */
+  #statements: WriteAheadChecker | undefined
+  #unwritten: DurableRecord[] = []
+  #acknowledged = { records: 0, batches: 0 }
+
+  constructor(
+    private readonly name: string,
+    clusterId: Id,
+  ) {
+    this.#statements = new WriteAheadChecker(clusterId)
+  }
+
+  onStep(event: Event, effects: readonly Effect[]): void {
+    // The last records of the previous driver may have reached the disk without an acknowledgement.
+    if (event.type === 'start') this.onAppended(this.#unwritten.length)
+    for (const effect of effects) if (effect.type === 'persist') this.#unwritten.push(effect.record)
+  }
+
+  onAppended(count: number): DurableRecord[] {
+    const records = this.#unwritten.splice(0, count)
+    for (const record of records) this.#statements?.onDurable(record)
+    return records
+  }
+
+  onSent(message: Message, sender: Sender): void {
+    const [early] = this.#statements?.findUndurableStatements(message, sender, Number.POSITIVE_INFINITY) ?? []
+    if (early) assert.fail(`${this.name} sent its ${early} in a ${message.type} before that was durable`)
+  }
+
+  onEnded({ store, executor }: Replica): void {
+    this.#acknowledged = { records: store.durable, batches: executor.executedBatches }
+  }
+
+  onStoreLost(): void {
+    this.#statements = undefined
+    this.#acknowledged = { records: 0, batches: 0 }
+  }
+
+  onOpened({ store, journal }: Replica): void {
+    const { records, batches } = this.#acknowledged
+    assert.ok(store.durable >= records, `${this.name} has ${store.durable} of its ${records} durable records`)
+    assert.ok(
+      journal.logs.count >= batches,
+      `${this.name} has ${journal.logs.count} of its ${batches} executed batches`,
+    )
+  }
+}

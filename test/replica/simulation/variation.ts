@@ -1,0 +1,81 @@
+/** Derives from a seed the cluster of a run: its size, features, timers and thresholds. */
+import { Dice } from '../../../scripts/fault-tests/general/dice.js'
+import { fakeEd25519 } from '../../../src/lib/bls/fake-signatures.js'
+import { FAIR_ORDER_ATTACKS, RANDOM_ATTACKS, type SoloAttackName } from '../../../src/lib/byzantine/attack-catalog.js'
+import { platform } from '../../../src/lib/client/platform/node.js'
+import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
+import { THRESHOLDS } from '../../../src/lib/core/model/thresholds.js'
+import { RECENT_CHANGES } from '../../../src/lib/replica/results/values-by-height.js'
+import { BUFFER_SIZES } from '../../../src/lib/storage/buffer-sizes.js'
+import { CACHE_PAGES } from '../../../src/lib/storage/index-file.js'
+
+/** Δ in runs with the synchrony guard. The other runs have delays of the same scale. */
+export const DELTA_MS = 50
+
+const OTHER_ATTACKS: SoloAttackName[] = ['mislead-peers', 'replay-any', 'obstruct-closing', 'false-time', 'twin']
+
+export type Variation = ReturnType<typeof variationOf>
+
+export function variationOf(seed: number) {
+  const dice = new Dice(`replicas/${seed}`)
+  const isFair = dice.chance(0.15)
+  const attacks = dice.pick<readonly SoloAttackName[]>([RANDOM_ATTACKS, isFair ? FAIR_ORDER_ATTACKS : OTHER_ATTACKS])
+  const attack = dice.chance(0.2) ? dice.pick(attacks) : undefined
+  const retentionSeconds = dice.pick([2, 2, 2, 3, 3, 4, 3600, 3600, 0])
+  const snapshotEvery = retentionSeconds === 0 ? dice.pick([0, 4, 4]) : 0
+  const shrink = <T extends object>(table: T, choices: { [Name in keyof T]?: number[] }): [object, object] => {
+    const chosen = Object.entries(choices as Record<string, number[]>).filter(() => dice.chance(0.6))
+    return [table, Object.fromEntries(chosen.map(([name, values]) => [name, dice.pick(values)]))]
+  }
+  const [pages, missingBatches] = [dice.pick([16, 256]), dice.pick([2, 4, THRESHOLDS.maxMissingBatches])]
+  return {
+    ...{ seed, isFair, attack, retentionSeconds, snapshotEvery },
+    // From six signers on, one may be Byzantine in any network.
+    n: dice.chance(0.04) ? dice.pick([7, 9]) : attack || dice.chance(0.1) ? 6 : 5,
+    deltaMs: dice.chance(0.8) ? DELTA_MS : 0,
+    timeBoundMs: dice.chance(0.8) ? 10_000 : 0,
+    fanout: dice.pick([2, 8]),
+    hopTimeoutMs: dice.pick([400, 400, 1000]),
+    batchSize: dice.pick([2, 100]),
+    hasSigningThread: dice.chance(0.5),
+    // Without retention, a peer that is left behind needs its operator.
+    peers: snapshotEvery > 0 ? 0 : dice.pick([0, 1, 1]),
+    rounds: dice.pick([1, 1, 2, 3]),
+    /** The share of phases that a node hears late, and the share of frames that stall a link. */
+    lateShare: dice.pick([0, 0.2, 0.5, 1]),
+    stallShare: dice.pick([0, 0, 0.002]),
+    /** Tables of the product, each with the entries that this run replaces. */
+    overrides: [
+      shrink(LIMITS, { idsPerPage: [4, 16], idsPerFetch: [2, 8], partBytes: [1024, 4096] }),
+      [LIMITS, dice.chance(0.7) ? { heightsBack: dice.pick([3, 6]), reachBackPerKey: 1 } : {}],
+      shrink(THRESHOLDS, {
+        attestedBatches: [1, 3],
+        batchesInFlight: [2, 8],
+        farBehind: [2, 6],
+        recoveryWindow: [2, 4],
+      }),
+      [
+        THRESHOLDS,
+        { maxMissingBatches: missingBatches, manyMissingBatches: Math.min(missingBatches, dice.pick([2, 256])) },
+      ],
+      shrink(BUFFER_SIZES, {
+        valueCacheHalf: [400],
+        startupRecords: [2000],
+        backgroundWrite: [200],
+        blockingWrite: [1000],
+      }),
+      shrink(RECENT_CHANGES, { batches: [2, 8] }),
+      [CACHE_PAGES, { min: pages, max: pages }],
+      [platform, { nativeEd25519: fakeEd25519 }],
+    ] as [table: object, entries: object][],
+  }
+}
+
+/** Applies the overrides, and returns a function that undoes this. */
+export function applyOverrides({ overrides }: Variation): () => void {
+  const originals = overrides.map(([table]) => [table, { ...table }] as const)
+  for (const [table, entries] of overrides) Object.assign(table, entries)
+  return () => {
+    for (const [table, original] of originals) Object.assign(table, original)
+  }
+}
