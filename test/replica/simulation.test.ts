@@ -7,7 +7,7 @@ import { variationOf } from './simulation/variation.js'
 
 async function tracedRun() {
   const lines: string[] = []
-  const outcome = await simulateReplicas(variationOf(1), { trace: (line) => lines.push(formatTraceLine(line)) })
+  const outcome = await simulateReplicas(variationOf(4), { trace: (line) => lines.push(formatTraceLine(line)) })
   return { outcome, lines }
 }
 

@@ -47,7 +47,6 @@ export interface Identity<R extends Role> {
 const MAX_SKEW_MS = 300
 /** A replica survives what these warnings report, but no crash may cause it. */
 const FORBIDDEN_WARNINGS = /is unusable|cannot write|cannot create|diverge/
-let mounts = 0
 
 export class Host<R extends Role = Role> {
   /** The replica, while it runs. */
@@ -85,7 +84,7 @@ export class Host<R extends Role = Role> {
   start(): void {
     if (this.isUp) return
     const { world, identity } = this
-    const folder = `/virtual/${mounts++}`
+    const folder = `/virtual/${this.name}/${this.#endings.length}`
     const clock = world.time.newClock(this.#dice.upTo(MAX_SKEW_MS))
     const disk = new VirtualDisk(folder, this.#content, clock, this.#dice)
     const unmount = mount(folder, disk)
@@ -127,7 +126,8 @@ export class Host<R extends Role = Role> {
   #newLog(isChecked: () => boolean): Logger {
     const write = (first: string | object, text = String(first)) => {
       if (!isChecked()) return
-      this.world.log(this, text, typeof first === 'object' ? first : undefined)
+      // The field `ms` holds real time.
+      this.world.log(this, text, typeof first === 'object' ? { ...first, ms: undefined } : undefined)
       if (FORBIDDEN_WARNINGS.test(text)) this.world.fail(new Error(`${this.name}: ${text}`, { cause: first }))
     }
     return { debug: () => {}, info: write, warn: write, error: write } as unknown as Logger

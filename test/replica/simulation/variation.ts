@@ -33,7 +33,7 @@ export function variationOf(seed: number) {
     // From six signers on, one may be Byzantine in any network.
     n: dice.chance(0.04) ? dice.pick([7, 9]) : attack || dice.chance(0.1) ? 6 : 5,
     deltaMs: dice.chance(0.8) ? DELTA_MS : 0,
-    timeBoundMs: dice.chance(0.8) ? 10_000 : 0,
+    timeBoundMs: dice.chance(0.8) || isFair ? 10_000 : 0,
     fanout: dice.pick([2, 8]),
     hopTimeoutMs: dice.pick([400, 400, 1000]),
     batchSize: dice.pick([2, 100]),
