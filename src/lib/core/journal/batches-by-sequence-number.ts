@@ -2,40 +2,125 @@
  * Indexes batches by epoch, root signer and sequence number. It records which batch arrived first
  * with each number, and which number each root signer is expected to use next.
  */
-import type { Id } from '../../base/bytes.js'
+import { type Id, utf8 } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
-import type { ExecutedWatermark } from '../model/executed-batches-watermark.js'
+import { sha256Id } from '../../base/hash.js'
+import { type ExecutedWatermark, isWithin } from '../model/executed-batches-watermark.js'
 import type { Batch } from '../model/transaction.js'
-import type { Numbers, Tables } from '../ordering/tables.js'
+import type { IdList, Numbers, Tables } from '../ordering/tables.js'
 
-/**
- * The largest gap in a signer's batch sequence numbers that a list in `#lists` may span. A
- * batch that follows a larger gap is kept in `#first` instead, so that a signer cannot
- * waste memory by skipping numbers.
- */
+/** The largest gap in a signer's sequence numbers that a list spans. */
 const MAX_SEQUENCE_GAP = 1024
+/** An honest signer needs one list, and another one after each loss of its records. */
+const MAX_LISTS = 8
 
 type SequencedBatch = Pick<Batch, 'epoch' | 'initiator' | 'sequence'>
+
+/** Where a batch has its execution position plus 1, or 0 if it is not executed. */
+interface Place {
+  list: Numbers
+  index: number
+}
+
+interface Scattered {
+  hashes: IdList
+  sequences: Numbers
+  list: Numbers
+}
+
+/**
+ * The execution positions of one root signer's batches in one epoch. Each run of sequence numbers
+ * has a list. Numbers that fit into no list are found by their hashes, so they take no memory.
+ */
+class Positions {
+  readonly #lists = new Map<number, Numbers>()
+  #scatteredTables: Scattered | undefined
+
+  /** `starts` holds the first sequence number of each list, in ascending order. */
+  constructor(
+    private readonly tables: Tables,
+    private readonly starts: number[],
+  ) {}
+
+  #listAt(start: number): Numbers {
+    return getOrAdd(this.#lists, start, () => this.tables.numbers(`${start}`))
+  }
+
+  get #scattered(): Scattered | undefined {
+    const { tables, starts } = this
+    if (starts.length === MAX_LISTS)
+      this.#scatteredTables ??= {
+        hashes: tables.ids(),
+        sequences: tables.numbers('sequences'),
+        list: tables.numbers('scattered'),
+      }
+    return this.#scatteredTables
+  }
+
+  find(sequence: number): Place | undefined {
+    const scattered = this.#scattered
+    const index = scattered?.hashes.get(hashOf(sequence))
+    if (scattered && index !== undefined) return { list: scattered.list, index }
+    const start = this.starts.findLast((start) => start <= sequence)
+    if (start === undefined) return undefined
+    const list = this.#listAt(start)
+    return sequence - start > list.length + MAX_SEQUENCE_GAP ? undefined : { list, index: sequence - start }
+  }
+
+  /** Creates the place for a number that has none. */
+  add(sequence: number): Place {
+    if (this.#scattered) {
+      const { hashes, sequences, list } = this.#scattered
+      sequences.put(hashes.size, sequence)
+      hashes.push(hashOf(sequence))
+      return { list, index: hashes.size - 1 }
+    }
+    // Batches with slightly lower numbers may be executed later.
+    const start = Math.max(0, sequence - MAX_SEQUENCE_GAP)
+    this.starts.push(start)
+    this.starts.sort((a, b) => a - b)
+    return { list: this.#listAt(start), index: sequence - start }
+  }
+
+  /** Yields the positions of the numbers that the bounds of a watermark exclude. */
+  *outside(bounds: readonly number[]): Iterable<number> {
+    for (const start of this.starts) {
+      const list = this.#listAt(start)
+      for (let i = 0; i < bounds.length; i += 2) {
+        const end = Math.min(list.length, (bounds[i + 1] ?? Number.POSITIVE_INFINITY) - start)
+        for (let at = Math.max(0, (bounds[i] ?? 0) - start); at < end; at++) if (list.at(at) > 0) yield list.at(at) - 1
+      }
+    }
+    if (!this.#scattered) return
+    const { sequences, list } = this.#scattered
+    for (let at = 0; at < list.length; at++)
+      if (!isWithin(bounds, sequences.at(at)) && list.at(at) > 0) yield list.at(at) - 1
+  }
+}
 
 export class SequenceIndex {
   /** The next expected sequence number, by epoch and root signer. */
   readonly #next = new Map<string, number>()
   /** The ids of unexecuted batches, by epoch, root signer and sequence number. */
   readonly #first: Record<string, Id>
-  /**
-   * By epoch and root signer, a list with an element for each sequence number from the one in
-   * `#starts` on: the batch's execution position plus 1, or 0 if it is not executed.
-   */
-  readonly #lists = new Map<string, Numbers>()
-  readonly #starts: Record<string, number>
+  /** The positions of executed batches and the starts of their lists, by epoch and root signer. */
+  readonly #positions = new Map<string, Positions>()
+  readonly #starts: Record<string, number[]>
 
   constructor(private readonly tables: Tables) {
     this.#first = tables.group('first').state({})
     this.#starts = tables.group('starts').state({})
   }
 
-  #listOf(key: string): Numbers {
-    return getOrAdd(this.#lists, key, () => this.tables.group(key).numbers('positions'))
+  #positionsOf(key: string): Positions {
+    const starts = this.#starts[key] ?? []
+    this.#starts[key] = starts
+    return getOrAdd(this.#positions, key, () => new Positions(this.tables.group(key), starts))
+  }
+
+  #placeOf({ epoch, initiator, sequence }: SequencedBatch): Place | undefined {
+    const key = `${epoch}/${initiator}`
+    return this.#starts[key] && this.#positionsOf(key).find(sequence)
   }
 
   /** Returns one more than the highest sequence number received from a root signer. */
@@ -48,10 +133,8 @@ export class SequenceIndex {
    * executed, otherwise its id.
    */
   first(numbered: SequencedBatch): Id | number | undefined {
-    const { epoch, initiator, sequence } = numbered
-    const key = `${epoch}/${initiator}`
-    const start = this.#starts[key]
-    const after = start === undefined ? 0 : this.#listOf(key).at(sequence - start)
+    const place = this.#placeOf(numbered)
+    const after = place ? place.list.at(place.index) : 0
     return after > 0 ? after - 1 : this.#first[mapKeyOf(numbered)]
   }
 
@@ -61,14 +144,10 @@ export class SequenceIndex {
    * other batch as its id.
    */
   *outside(reached: ExecutedWatermark): Iterable<Id | number> {
-    for (const [key, start] of Object.entries(this.#starts)) {
+    for (const key of Object.keys(this.#starts)) {
       const [epoch = 0, initiator = 0] = key.split('/').map(Number)
       if (epoch < reached.epoch) continue
-      const [list, bounds] = [this.#listOf(key), epoch === reached.epoch ? reached.boundsOf(initiator) : [0]]
-      for (let i = 0; i < bounds.length; i += 2) {
-        const end = Math.min(list.length, (bounds[i + 1] ?? Number.POSITIVE_INFINITY) - start)
-        for (let at = Math.max(0, (bounds[i] ?? 0) - start); at < end; at++) if (list.at(at) > 0) yield list.at(at) - 1
-      }
+      yield* this.#positionsOf(key).outside(epoch === reached.epoch ? reached.boundsOf(initiator) : [0])
     }
     for (const [key, batchId] of Object.entries(this.#first)) {
       const [epoch = 0, initiator = 0, sequence = 0] = key.split('/').map(Number)
@@ -91,20 +170,15 @@ export class SequenceIndex {
   markExecuted(batch: SequencedBatch & Pick<Batch, 'id'>, position: number): void {
     const { epoch, initiator, sequence } = batch
     if (this.#first[mapKeyOf(batch)] !== batch.id) return
-    const key = `${epoch}/${initiator}`
-    // A node that starts from a snapshot sees high numbers first.
-    this.#starts[key] ??= Math.max(0, sequence - MAX_SEQUENCE_GAP)
-    const [list, index] = [this.#listOf(key), sequence - this.#starts[key]]
-    if (index < 0 || index > list.length + MAX_SEQUENCE_GAP) return
-    list.put(index, position + 1)
     delete this.#first[mapKeyOf(batch)]
+    const { list, index } = this.#placeOf(batch) ?? this.#positionsOf(`${epoch}/${initiator}`).add(sequence)
+    list.put(index, position + 1)
   }
 
   /** Marks a batch as unexecuted again after a rollback. */
   markRolledBack(batch: SequencedBatch & Pick<Batch, 'id'>): void {
-    const { epoch, initiator, sequence } = batch
-    const key = `${epoch}/${initiator}`
-    if (typeof this.first(batch) === 'number') this.#listOf(key).put(sequence - (this.#starts[key] ?? 0), 0)
+    const place = this.#placeOf(batch)
+    if (place?.list.at(place.index)) place.list.put(place.index, 0)
     this.markArrived(batch)
   }
 
@@ -119,7 +193,7 @@ export class SequenceIndex {
     for (const key of Object.keys(this.#first).filter(isOld)) delete this.#first[key]
     for (const key of [...this.#next.keys()].filter(isOld)) {
       this.#next.delete(key)
-      this.#lists.delete(key)
+      this.#positions.delete(key)
       delete this.#starts[key]
       this.tables.group(key).drop()
     }
@@ -134,6 +208,10 @@ export class SequenceIndex {
   restore(used: readonly { place: string; next: number }[]): void {
     for (const { place: key, next } of used) this.#next.set(key, next)
   }
+}
+
+function hashOf(sequence: number): Id {
+  return sha256Id(utf8(`${sequence}`))
 }
 
 function mapKeyOf({ epoch, initiator, sequence }: SequencedBatch): string {

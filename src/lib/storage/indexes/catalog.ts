@@ -13,7 +13,7 @@ import { type PageCache, Rows } from './rows.js'
  * The version of the layout of all tables and states. Raise it with any change to one of them: a
  * node then rebuilds its indexes once. It is stored in the machine's byte order, as pages are.
  */
-const FORMAT = 3
+const FORMAT = 4
 /** A start checks this many pages of each table. The others are checked when they are read. */
 const PAGES_CHECKED_AT_START = 64
 /** The cached pages of a table that is mostly used near its end. */
