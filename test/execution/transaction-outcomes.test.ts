@@ -122,4 +122,18 @@ test('outcomes kept in memory match the reference', () => compare(new Indexes(),
 
 test('outcomes kept on a disk match the reference', () => compare(new Indexes(new TinyDisk(32)), 3 * BLOCK + 7))
 
+test('large receipts do not accumulate in one text', () => {
+  const [disk, random] = [new TinyDisk(16), new SeededRandom(seed)]
+  const tables = new Indexes(disk).newGroup()
+  const outcomes = new Outcomes(tables)
+  const txIds = Array.from({ length: 20 }, () => toHex(random.bytes(32)))
+  const receiptOf = (txId: string) => ({ ok: true as const, result: txId.repeat(16_000) })
+  for (const txId of txIds) {
+    outcomes.beginBatch(txId)
+    outcomes.add(tables.generation.ids.add(txId), { batchId: txId, index: 0, receipt: receiptOf(txId) })
+  }
+  assert.is(tables.rows('block-ranges').length, 4)
+  for (const txId of txIds) assert.equal(outcomes.get(txId)?.receipt, receiptOf(txId))
+})
+
 test.run()

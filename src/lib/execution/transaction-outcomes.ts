@@ -7,7 +7,7 @@
 import type { Id } from '../base/bytes.js'
 import { invariant } from '../base/errors.js'
 import { parseJson } from '../base/json-depth.js'
-import { stringifyReceipts } from '../base/receipt-text.js'
+import { stringifyReceipt } from '../base/receipt-text.js'
 import { type EntrySummary, type HistoryEntry, KEYLESS, receiptsIn } from '../core/journal/execution-history-entries.js'
 import { lastUpTo, type Numbers } from '../core/ordering/tables.js'
 import type { Receipt } from '../machines/state-machine.js'
@@ -35,6 +35,8 @@ export interface Outcome {
 
 /** The most transactions in a block. A checkpoint ends a block early. */
 export const BLOCK = 4096
+/** A block also ends once its receipts have this many characters, because they form one text. */
+const BLOCK_CHARACTERS = 4 * 1024 * 1024
 /**
  * Byte offsets in the row of a transaction: its latency, the number of its batch, its index, and
  * the number of its receipt. In an encoded block, the receipts follow the rows as a JSON array.
@@ -42,6 +44,9 @@ export const BLOCK = 4096
 const [LATENCY, BATCH, INDEX, RECEIPT, ROW_BYTES] = [0, 8, 12, 14, 16]
 
 class Block {
+  /** The added receipts as JSON, each preceded by a comma. */
+  #text = ''
+
   /** `first` is the first transaction's position. Identical consecutive receipts are kept once. */
   constructor(
     readonly first: number,
@@ -56,7 +61,7 @@ class Block {
   }
 
   encode(): Uint32Array {
-    const [start, receipts] = [ROW_BYTES * this.size, stringifyReceipts(this.receipts)]
+    const [start, receipts] = [ROW_BYTES * this.size, `[${this.#text.slice(1)}]`]
     const words = new Uint32Array(Math.ceil((start + Buffer.byteLength(receipts)) / 4))
     // Spaces fill the last word.
     const bytes = Buffer.from(words.buffer).fill(' ', words.byteLength - 4)
@@ -65,13 +70,20 @@ class Block {
     return words
   }
 
+  get isFull(): boolean {
+    return this.size === BLOCK || this.#text.length >= BLOCK_CHARACTERS
+  }
+
   has(position: number): boolean {
     return position >= this.first && position < this.first + this.size
   }
 
   add({ receipt, index, isKeyless, latencyMs }: Outcome, batch: number): void {
     const row = ROW_BYTES * this.size++
-    if (this.receipts.at(-1) !== receipt) this.receipts.push(receipt)
+    if (this.receipts.at(-1) !== receipt) {
+      this.receipts.push(receipt)
+      this.#text += `,${stringifyReceipt(receipt)}`
+    }
     this.rows.setFloat64(row + LATENCY, latencyMs ?? Number.NaN)
     this.rows.setUint32(row + BATCH, batch)
     this.rows.setUint16(row + INDEX, (index ?? 0) + (isKeyless ? KEYLESS : 0))
@@ -195,7 +207,7 @@ export class Outcomes {
     this.#latest ??= new Block(this.size)
     this.#latest.add(outcome, this.batchCount - 1)
     this.#appendToOrder(number)
-    if (this.#latest.size === BLOCK) this.endBlock()
+    if (this.#latest.isFull) this.endBlock()
   }
 
   /** Moves the latest outcomes to the tables. */

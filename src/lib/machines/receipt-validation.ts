@@ -9,7 +9,7 @@ import type { Receipt } from './state-machine.js'
 
 /** The maximum size of a receipt as JSON, in bytes. */
 export const MAX_RECEIPT_BYTES = 1024 * 1024
-/** A node keeps up to 4,096 receipts in one text, and sandboxed code must not overflow it. */
+/** A node keeps the receipts of a batch in one text, and sandboxed code must not overflow it. */
 export const MAX_SANDBOXED_RECEIPT_BYTES = 64 * 1024
 
 /** The maximum length of a failed transaction's reason, in characters. */
