@@ -104,6 +104,7 @@ test('each deployment gets the genesis state of its manifest', async () => {
   const objects = parseAllDocuments(textOf('kubernetes', 'signers.yaml')).map((document) => document.toJS())
   const signers = objects.find(({ kind }) => kind === 'StatefulSet')
   assert.equal(kubernetesFaults(signers), [])
+  assert.is(signers.spec.template.spec.shareProcessNamespace, true)
   const { containers, initContainers } = signers.spec.template.spec
   const [, path = ''] = /--genesis=(\S+)/.exec(containers[0].args.join(' ')) ?? []
   assert.match(initContainers[0].command.at(-1), `[ -e ${path} ]`)
