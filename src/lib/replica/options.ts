@@ -14,6 +14,8 @@ import type { SinkSpec } from './sinks/sink-flag-parser.js'
 export interface Links extends Transport {
   /** Returns the capabilities of a signer, or undefined if there is no link to it. */
   capabilitiesOf(signer: number): readonly string[] | undefined
+  /** Returns the key of the node behind a peer's link, even if the link has a temporary key. */
+  ownerOf?(peer: number): string | undefined
 }
 
 export interface Network {

@@ -1,6 +1,8 @@
 /** The second section of a snapshot that a signer serves: the state of its state machine. */
 import { concat } from '../../base/bytes.js'
+import { dropOldest, getOrAdd } from '../../base/collections.js'
 import { invariant } from '../../base/errors.js'
+import { LIMITS } from '../../core/model/protocol-limits.js'
 import { encodeEntries } from '../../machines/keyed-state-snapshot.js'
 import type { TemporaryFile } from '../../protocols/state-sync/frames.js'
 import type { DurableValueStore, ValueView } from '../../storage/value-store.js'
@@ -12,6 +14,9 @@ export interface ServedState {
   close: TemporaryFile['close']
 }
 
+/** The current and the next range of two downloads. */
+const CACHED_RANGES = 4
+
 /** Encodes a keyed state on demand from a view of the value store, so it needs no copy. */
 export class ServedValues implements ServedState {
   readonly length: number
@@ -21,6 +26,7 @@ export class ServedValues implements ServedState {
    * and the offset after that key's value. A range must start at one of these ends.
    */
   readonly #bookmarks = new Map([[0, { after: '', offset: 0 }]])
+  readonly #ranges = new Map<string, Promise<Uint8Array>>()
 
   /** The state has the committed values at this call. */
   constructor(values: DurableValueStore) {
@@ -28,9 +34,21 @@ export class ServedValues implements ServedState {
     this.length = values.snapshotBytes
   }
 
+  /** Also starts to read the next part, which takes a busy signer many turns of its event loop. */
   async slice(from: number, to: number): Promise<Uint8Array> {
+    const bytes = await this.#cached(from, to)
+    if (bytes && to < this.length) this.#cached(to, Math.min(this.length, to + LIMITS.partBytes))?.catch(() => {})
+    return bytes ?? new Uint8Array()
+  }
+
+  #cached(from: number, to: number): Promise<Uint8Array> | undefined {
     const start = this.#bookmarks.get(from)
-    if (!start) return new Uint8Array()
+    const range = start && getOrAdd(this.#ranges, `${from}-${to}`, () => this.#read(start, from, to))
+    dropOldest(this.#ranges, CACHED_RANGES)
+    return range
+  }
+
+  async #read(start: { after: string; offset: number }, from: number, to: number): Promise<Uint8Array> {
     const pieces: Uint8Array[] = []
     let [bookmark, offset] = [start, start.offset]
     for await (const group of this.#view.entries({ prefix: '', after: start.after })) {

@@ -1,5 +1,6 @@
 /** Keeps the snapshots that a signer has offered, and sends their parts (SNAP-11, SNAP-23). */
 import { concat, type Id } from '../../base/bytes.js'
+import { dropOldest } from '../../base/collections.js'
 import { sha256Id } from '../../base/hash.js'
 import type { Message, MessageOf } from '../../core/model/message.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
@@ -12,6 +13,8 @@ import type { ServedState } from './served-state.js'
 export interface SnapshotCacheOptions {
   clock: Pick<Clock, 'now' | 'setTimer'>
   send: (peer: number, message: Message) => void
+  /** Returns the key of the node behind a link. By default, each link counts as a node. */
+  ownerOf?: (peer: number) => Id | undefined
   /** Logs a warning for the operator. */
   warn: (what: string) => void
 }
@@ -43,6 +46,8 @@ export class SnapshotCache {
   readonly #snapshots = new Map<Id, CachedSnapshot>()
   /** The latest request of each peer that waits. One request is served at a time. */
   readonly #requests = new Map<number, PartRequest>()
+  /** The snapshot that each node has requested last, with the most recent node at the end. */
+  readonly #latestOfNode = new Map<Id | number, Id>()
   #isBusy = false
   #cancelPause: CancelTimer | undefined
 
@@ -81,7 +86,10 @@ export class SnapshotCache {
   expire(currentEpoch: number): void {
     const now = this.options.clock.now()
     let earlier = 0
-    for (const [name, { offer, epoch, madeAt, usedAt }] of this.#snapshots) {
+    // A node claims only one snapshot, so it cannot keep another node's out of the cache.
+    const claimed = new Set(this.#latestOfNode.values())
+    const ranked = [...this.#snapshots].sort(([a], [b]) => Number(claimed.has(b)) - Number(claimed.has(a)))
+    for (const [name, { offer, epoch, madeAt, usedAt }] of ranked) {
       const isOld = now - usedAt >= IDLE_MS || now - madeAt >= scaled(MAX_AGE_MS, sizeOf(offer))
       const isUnused = now - usedAt >= scaled(LEASE_MS, offer.pastBytes)
       if (isOld || (epoch !== currentEpoch && (isUnused || ++earlier > MAX_SNAPSHOTS))) this.#delete(name)
@@ -103,6 +111,9 @@ export class SnapshotCache {
   }
 
   onRequest(peer: number, request: PartRequest): void {
+    const node = this.options.ownerOf?.(peer) ?? peer
+    this.#latestOfNode.delete(node)
+    dropOldest(this.#latestOfNode.set(node, request.snapshot), LIMITS.peers)
     if (this.#requests.size < LIMITS.peers) this.#requests.set(peer, request)
     if (!this.#isBusy) void this.#serveNext()
   }
