@@ -12,6 +12,7 @@ import { makeBatch, type Transaction } from '../../src/lib/core/model/transactio
 import type { DurableRecord } from '../../src/lib/core/model/write-ahead-log-records.js'
 import { Driver, type DriverObserver } from '../../src/lib/replica/driver.js'
 import type { Signing } from '../../src/lib/storage/interfaces.js'
+import { systemClock } from '../../src/lib/system/clock.js'
 import { until } from '../until.js'
 import { HeldStore, RecordingTransport } from './memory-ports.js'
 
@@ -113,6 +114,24 @@ test('outputs after a record wait until it is durable, earlier outputs leave at 
   await turn()
   assert.equal(sent(), ['1:1', '1:2', '0:3'])
   assert.equal(executed, [7])
+})
+
+test('a long run of executed batches lets the event loop turn, and keeps its order', async () => {
+  const executed: unknown[] = []
+  const turns: number[] = []
+  const numbers = [1, 2, 3, 4, 5]
+  const driver = new Driver({
+    steppable: { wakeAt: undefined, step: () => numbers.map(execute) },
+    clusterId: CLUSTER,
+    store: new HeldStore(),
+    transport: new RecordingTransport(),
+    executed: ({ value }) => executed.push(value),
+    failed: (error) => executed.push(error),
+    clock: { ...systemClock, now: () => 30 * executed.length, nextTurn: async () => void turns.push(executed.length) },
+  })
+  await driver.start()
+  await driver.stop()
+  assert.equal([executed, turns], [numbers, [0, 2, 4]])
 })
 
 test('all events of one turn share one append', async () => {

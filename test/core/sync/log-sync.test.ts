@@ -5,7 +5,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Message, MessageOf } from '../../../src/lib/core/model/message.js'
-import { Alone, batchOn, chained, fast, idsOf, manifest } from '../../protocols/following/lone-learner.js'
+import { Alone, batchOf, batchOn, chained, fast, idsOf, manifest } from '../../protocols/following/lone-learner.js'
 import { HOP_MS, SmallCluster } from '../small-cluster.js'
 
 const { timing } = manifest
@@ -54,6 +54,16 @@ test('a page’s batches are fetched in portions: few at first, then as many as 
   // Each batch is requested once, in log order.
   assert.equal(all, ids)
   assert.equal(alone.executed, ids)
+})
+
+test('a node that is far behind requests 16 full batches at a time, after storing the earlier ones', () => {
+  const full = batchOf(1024, ['k'])
+  const alone = new Alone({ linked: [0] })
+  alone.tell(0, page(0, [full.id, ...log(100).ids], 1000))
+  alone.pass(1)
+  for (const have of chained(full)) alone.tell(0, have)
+  assert.not.ok(alone.effects.some((one) => one.type === 'send' && one.message.type === 'fetch' && one.isPassedOn))
+  assert.is(asked(alone).length, 16)
 })
 
 test('further pages arrive while the batches of the first page are fetched, and their batches are requested without a pause', () => {

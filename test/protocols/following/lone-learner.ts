@@ -43,6 +43,10 @@ export const DISTRUST_MS = 60_000
 let made = 0
 /** A batch of signer 0 on these keys. */
 export function batchOn(...keys: string[]): Batch {
+  return batchOf(1, keys)
+}
+
+export function batchOf(length: number, keys: string[]): Batch {
   const sequence = made++
   const transaction = {
     deps: [...keys].sort(),
@@ -52,7 +56,11 @@ export function batchOn(...keys: string[]): Batch {
     expiry: null,
     signature: null,
   }
-  const body = { epoch: 0, initiator: 0, sequence, time: 0, transactions: [transaction] }
+  const transactions = Array.from({ length }, (_, i) => ({
+    ...transaction,
+    payload: new Uint8Array(i > 0 ? [i >> 8, i] : []),
+  }))
+  const body = { epoch: 0, initiator: 0, sequence, time: 0, transactions }
   return makeBatch(FAKE.ed25519, clusterId, secrets[0]?.link ?? new Uint8Array(), body)
 }
 
