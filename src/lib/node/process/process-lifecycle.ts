@@ -8,6 +8,7 @@ import { MusigError } from '../../base/errors.js'
 import { plainJson } from '../../base/sanitize-output.js'
 import { type LoadedCrypto, loadCrypto } from '../../crypto/load-crypto.js'
 import { isHanging } from '../../storage/leveldb-record-store.js'
+import { delayOptimization } from '../../system/compiler-budget.js'
 import { forceExit } from '../../system/force-exit.js'
 import { packageVersion } from '../../system/package-folder.js'
 import type { NodeSupervisor } from './node-supervisor.js'
@@ -61,6 +62,7 @@ export async function runNodes(
       'BAD_INPUT',
       `“${bls}” is not a BLS implementation that a node can use; give --bls blst or --bls noble`,
     )
+  delayOptimization()
   const out = pino.destination({ fd: 1, sync: true, maxLength: MAX_BUFFERED_LOG_BYTES })
   // A full log disk must not stop the node. Buffered lines are written when there is space again.
   out.on('error', () => {})
