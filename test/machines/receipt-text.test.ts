@@ -4,6 +4,7 @@ import { canonicalJson, type Json } from '../../src/lib/base/canonical-json.js'
 import { ReceiptText } from '../../src/lib/base/receipt-text.js'
 import { putPayload } from '../../src/lib/machines/json-document-store.js'
 import { timedDocuments } from '../../src/lib/machines/keyed-documents.js'
+import { applyLedgerOperation, transferPayload } from '../../src/lib/machines/ledger.js'
 import { stringifyLoggedBatch } from '../../src/lib/storage/value-store-format.js'
 
 const id = 'ab'.repeat(32)
@@ -15,7 +16,7 @@ const { receipt } = timedDocuments.apply(
 
 test('the text that is attached to a receipt is its JSON, and canonical', () => {
   assert.is(ReceiptText.attachedTo(receipt), JSON.stringify(receipt))
-  assert.is(ReceiptText.attachedTo(receipt), canonicalJson(receipt as Json))
+  assert.is(ReceiptText.canonicalOf(receipt), canonicalJson(receipt as Json))
 })
 
 test('attached texts do not change the log of the value store', () => {
@@ -24,6 +25,21 @@ test('attached texts do not change the log of the value store', () => {
     const batch = { batchId: id, chain: id, receipts, changes: [], undoRecords: 0, growth: 1 }
     assert.is(stringifyLoggedBatch(batch), JSON.stringify(batch))
   }
+})
+
+test('the texts of a transfer are right for names in any order, and for names that are numbers', () => {
+  const client = new Uint8Array(32)
+  const account = () => ({ owner: client, balance: 5 })
+  const names = ['a', 'B', '-', '7', '10', '007', '__proto__']
+  for (const from of names)
+    for (const to of names.filter((name) => name !== from)) {
+      const transaction = { ...transferPayload(from, to, 1), client, nonce: client, expiry: null, signature: null }
+      const receipt = applyLedgerOperation({ get: account, change: account, set() {} }, transaction)
+      const expected = /^\d/.test(to)
+        ? [undefined, undefined]
+        : [JSON.stringify(receipt), canonicalJson(receipt as Json)]
+      assert.equal([ReceiptText.attachedTo(receipt), ReceiptText.canonicalOf(receipt)], expected, `${from} to ${to}`)
+    }
 })
 
 test.run()

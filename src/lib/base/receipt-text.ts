@@ -6,11 +6,18 @@ import { Given } from './attach-data-to-objects.js'
 
 export class ReceiptText extends Given {
   #text = ''
+  #canonical = ''
 
-  /** `text` must be both the result of `JSON.stringify` and canonical. */
-  static attach<R extends object>(receipt: R, text: string): R {
-    new ReceiptText(receipt).#text = text
+  /** `text` must be the result of `JSON.stringify`. */
+  static attach<R extends object>(receipt: R, text: string, canonical = text): R {
+    const attached = new ReceiptText(receipt)
+    attached.#text = text
+    attached.#canonical = canonical
     return receipt
+  }
+
+  static canonicalOf(receipt: unknown): string | undefined {
+    return typeof receipt === 'object' && receipt !== null && #text in receipt ? receipt.#canonical : undefined
   }
 
   static attachedTo(receipt: unknown): string | undefined {

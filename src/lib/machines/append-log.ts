@@ -7,6 +7,7 @@
 import type { Id } from '../base/bytes.js'
 import { id, object, text, uint } from '../base/codec.js'
 import { nextChainHead } from '../base/hash.js'
+import { ReceiptText } from '../base/receipt-text.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import type { Transaction } from '../core/model/transaction.js'
 import { EMPTY_RECEIPT, isEmptyTransaction } from './no-op-transaction.js'
@@ -25,7 +26,7 @@ interface Link {
 }
 
 /** The number of batches whose hash chain links are cached. */
-const RECENT = 16
+const RECENT = 4
 /**
  * Cache of recently computed hash chain links, by batch and index. Signers that share a process
  * need the same heads shortly after one another.
@@ -61,7 +62,7 @@ function receiptOf(count: number): Receipt {
   const known = sharedReceipts[count % MAX_SHARED_RECEIPTS]
   if (known?.count === count) return known.receipt
   const receipt = { ok: true, result: { counts: [count] } } as const
-  sharedReceipts[count % MAX_SHARED_RECEIPTS] = { count, receipt }
+  sharedReceipts[count % MAX_SHARED_RECEIPTS] = { count, receipt: ReceiptText.attach(receipt, JSON.stringify(receipt)) }
   return receipt
 }
 

@@ -35,12 +35,15 @@ function createKeyedDocuments(hasMilliseconds: boolean): KeyedApplication {
       const parsed = readDocumentOperation(transaction)
       if (typeof parsed === 'string') return failedResult(parsed)
       const writes = new Map<string, string>()
+      // A lone key is that of the document. Maps have hashed it already, unlike a new text.
+      const { deps } = transaction
+      const keyOf = (id: string) => (deps.length === 1 && id !== DISCARDED ? (deps[0] as string) : documentKey(id))
       const documents: DocumentEntries = {
         get(id) {
-          const stored = read(documentKey(id))
+          const stored = read(keyOf(id))
           return stored === undefined ? undefined : decodeEntry(stored)
         },
-        set: (id, entry) => writes.set(documentKey(id), encodeEntry(entry)),
+        set: (id, entry) => writes.set(keyOf(id), encodeEntry(entry)),
       }
       const seconds = hasMilliseconds ? timeMs / 1000 : time
       return { receipt: applyDocumentOperation(documents, parsed.operation, seconds, hasMilliseconds), writes }

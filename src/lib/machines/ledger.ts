@@ -6,6 +6,7 @@
  */
 import { equalBytes, toHex } from '../base/bytes.js'
 import { bytes, checked, type Decoded, object, oneOf, rejectValue, uint } from '../base/codec.js'
+import { ReceiptText } from '../base/receipt-text.js'
 import type { Transaction } from '../core/model/transaction.js'
 import { EMPTY_RECEIPT, isEmptyTransaction } from './no-op-transaction.js'
 import {
@@ -203,9 +204,18 @@ function transfer(
     return { ok: false, reason: `account ${to} cannot hold that much` }
   source.balance -= amount
   target.balance += amount
+  return transferReceipt(from, source, to, target)
+}
+
+function transferReceipt(from: string, source: Account, to: string, target: Account): Receipt {
   // It starts as a dictionary, because V8 would create hidden classes for each new pair of names.
   const balances: Record<string, number> = Object.create(null)
   balances[from] = source.balance
   balances[to] = target.balance
-  return { ok: true, result: { balances: Object.setPrototypeOf(balances, Object.prototype) } }
+  const receipt: Receipt = { ok: true, result: { balances: Object.setPrototypeOf(balances, Object.prototype) } }
+  // JavaScript moves a name that is an array index to the front. No name needs an escape.
+  if (/^\d+$/.test(to)) return receipt
+  const [first, second] = [`"${from}":${source.balance}`, `"${to}":${target.balance}`]
+  const text = `{"ok":true,"result":{"balances":{${first},${second}}}}`
+  return ReceiptText.attach(receipt, text, from < to ? text : `{"ok":true,"result":{"balances":{${second},${first}}}}`)
 }
