@@ -19,6 +19,8 @@ export function cachingCodec<T extends object>(codec: Codec<T>, maxEntries: numb
    * would let a sender cause too much work.
    */
   const known = new Map<Id, T>()
+  /** The value that was decoded last. It is usually the next one too, and then needs no hash. */
+  let latest: { value: T; bytes: Uint8Array } | undefined
   return {
     ...codec,
     write(value, to) {
@@ -26,6 +28,7 @@ export function cachingCodec<T extends object>(codec: Codec<T>, maxEntries: numb
       to.raw(bytes)
     },
     read(from) {
+      if (latest && from.isLongNext(latest.bytes)) return latest.value
       const { at } = from
       const item = from.item()
       const digest = sha256Id(item)
@@ -34,11 +37,13 @@ export function cachingCodec<T extends object>(codec: Codec<T>, maxEntries: numb
       from.rewind(at)
       const value = codec.read(from)
       // The bytes are copied, because they may be part of a large message that should be freed.
-      bytesOf.set(value, Uint8Array.from(item))
+      const bytes = Uint8Array.from(item)
+      bytesOf.set(value, bytes)
       if (item.length > maxBytes) return value
       const [oldest] = known.size >= maxEntries ? known.keys() : []
       if (oldest !== undefined) known.delete(oldest)
       known.set(digest, value)
+      latest = { value, bytes }
       return value
     },
   }

@@ -6,6 +6,7 @@
  * decides which transactions share a request. With fair order, `copy-sender.ts` sends each request
  * to the other signers first.
  */
+import { renewIfEmpty } from '../base/collections.js'
 import { MusigError } from '../base/errors.js'
 import { type PackedResults, unpackResults } from '../contract/packed-results.js'
 import { isReconfiguration } from '../core/model/dependency-keys.js'
@@ -117,7 +118,7 @@ export class TransactionSender {
     timer?: NodeJS.Timeout | undefined
     busy?: { until: number; freeAt: number; error: MusigError } | undefined
   }[] = []
-  readonly #pending = new Set<PendingTransaction>()
+  #pending = new Set<PendingTransaction>()
   /** The moving average of the response latency, in milliseconds. */
   #averageLatencyMs = 0
   #isClosed = false
@@ -179,6 +180,7 @@ export class TransactionSender {
   protected cancel(pending: PendingTransaction): void {
     pending.isDone = true
     this.#pending.delete(pending)
+    this.#pending = renewIfEmpty(this.#pending)
   }
 
   /** Ends every pending transaction with an error. The transactions may still be executed. */

@@ -4,6 +4,7 @@
  */
 
 import type { Id } from '../base/bytes.js'
+import { renewIfEmpty } from '../base/collections.js'
 import type { ArrivalPool } from '../core/fair/arrival-pool.js'
 import { isReconfiguration } from '../core/model/dependency-keys.js'
 import type { Batch } from '../core/model/transaction.js'
@@ -19,7 +20,7 @@ export class PendingTransactions {
    * The received but unexecuted batches, with their transactions. A transaction may be in several
    * batches. `lookup` is built on first use.
    */
-  readonly #batches = new Map<Id, { txIds: readonly Id[]; since: number; lookup?: ReadonlySet<Id> }>()
+  #batches = new Map<Id, { txIds: readonly Id[]; since: number; lookup?: ReadonlySet<Id> }>()
   readonly #waiters = new TransactionWaiters()
   readonly #rejected = new Map<Id, string>()
   /** When a reconfiguration last stopped being pending, by the clock of `performance.now()`. */
@@ -51,6 +52,7 @@ export class PendingTransactions {
    */
   onBatchRemoved({ id, txIds, keys }: Batch, reason?: string): void {
     this.#batches.delete(id)
+    this.#batches = renewIfEmpty(this.#batches)
     if (isReconfiguration(keys)) this.reconfiguredAt = performance.now()
     if (reason !== undefined) for (const txId of txIds) if (!this.#isExecuted(txId)) this.reject(txId, reason)
   }

@@ -11,10 +11,12 @@ export class SynchronousRuntime implements MachineRuntime {
 
   start(batch: BatchTasks): void {
     const { machine } = this
+    let startedAt = performance.now()
     for (const task of batch.tasks) {
-      const startedAt = performance.now()
       const receipt = machine.apply(task.transaction, task.position)
-      machine.watch.applied(task.position.txId, performance.now() - startedAt)
+      const appliedAt = performance.now()
+      machine.watch.applied(task.position.txId, appliedAt - startedAt)
+      startedAt = appliedAt
       batch.onReceipt(task, receipt)
     }
     if (batch.collectsGarbageBefore !== undefined) machine.collectGarbage?.(batch.collectsGarbageBefore)

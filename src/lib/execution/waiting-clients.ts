@@ -3,6 +3,7 @@
  * wakes the waiting clients. `executor.ts` decides when a transaction is executed.
  */
 import type { Id } from '../base/bytes.js'
+import { renewIfEmpty } from '../base/collections.js'
 
 /** One caller that waits for a set of transactions. */
 interface Waiter {
@@ -32,7 +33,7 @@ export class TransactionWaiters {
    * Submitted and waited-for transactions share one map, because every executed transaction must be
    * looked up.
    */
-  readonly #transactions = new Map<Id, TrackedTransaction>()
+  #transactions = new Map<Id, TrackedTransaction>()
   /** The number of transactions submitted to this node, and the number that have waiters. */
   #submittedCount = 0
   #waitedForCount = 0
@@ -100,9 +101,11 @@ export class TransactionWaiters {
 
   /** Stops tracking a finished transaction and returns it. Pass the result to `notifyWaiters`. */
   take(txId: Id): TrackedTransaction | undefined {
-    const tracked = this.#transactions.get(txId)
+    // Most signers track nothing, and even a lookup in an empty map hashes the id.
+    const tracked = this.#transactions.size > 0 && this.#transactions.get(txId)
     if (!tracked) return undefined
     this.#transactions.delete(txId)
+    this.#transactions = renewIfEmpty(this.#transactions)
     if (tracked.submittedAt !== undefined) this.#submittedCount--
     if (tracked.waiters.length > 0) this.#waitedForCount--
     return tracked

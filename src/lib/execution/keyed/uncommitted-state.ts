@@ -2,6 +2,7 @@
  * The state of a keyed state machine after all finished tasks: the committed values in the store,
  * and above them the receipts and writes of the batches that have started but not committed.
  */
+import { renewIfEmpty } from '../../base/collections.js'
 import { invariant } from '../../base/errors.js'
 import type { StoredValue } from '../../machines/keyed-state-machine.js'
 import type { Receipt } from '../../machines/state-machine.js'
@@ -22,9 +23,11 @@ export class UncommittedState {
   /** The approximate size of all uncommitted writes. */
   bytes = 0
   /** The batches that have run or are running, oldest first. */
-  readonly #open = new Map<BatchTasks, OpenBatch>()
+  #open = new Map<BatchTasks, OpenBatch>()
   /** The batch with the latest write to each key. */
-  readonly #writers = new Map<string, OpenBatch>()
+  #writers = new Map<string, OpenBatch>()
+  /** The only open batch, as is usual. Its writes need no entries in `#writers`. */
+  #only: OpenBatch | undefined
 
   constructor(readonly store: ValueStore) {}
 
@@ -37,6 +40,8 @@ export class UncommittedState {
     const stored = this.#open.size === 0 ? this.store.replay(number, batchId) : undefined
     if (!stored) {
       const open: OpenBatch = { batchId, number, receipts: new Array(tasks.length), writes: new Map(), bytes: 0 }
+      if (this.#only) for (const key of this.#only.writes.keys()) this.#writers.set(key, this.#only)
+      this.#only = this.#open.size === 0 ? open : undefined
       this.#open.set(batch, open)
       batch.values = open
       return open
@@ -57,13 +62,13 @@ export class UncommittedState {
   }
 
   readonly get = (key: string): StoredValue => {
-    const writer = this.#writers.get(key)
-    return writer ? writer.writes.get(key) : this.store.get(key)
+    const writer = this.#only ?? this.#writers.get(key)
+    return writer?.writes.has(key) ? writer.writes.get(key) : this.store.get(key)
   }
 
   /** The keys whose values may differ from those in the store. */
   writtenKeys(): Iterable<string> {
-    return this.#writers.keys()
+    return (this.#only?.writes ?? this.#writers).keys()
   }
 
   /** The writes to one key must be made in the order of their transactions. */
@@ -74,7 +79,7 @@ export class UncommittedState {
     open.bytes += growth
     this.bytes += growth
     writes.set(key, value)
-    this.#writers.set(key, open)
+    if (!this.#only) this.#writers.set(key, open)
   }
 
   /** Moves the effect of the oldest batch to the store, unless the store had it already. */
@@ -83,9 +88,11 @@ export class UncommittedState {
     if (!open) return
     invariant(this.isOldest(open), 'batches commit in the order in which they started')
     open.changes = this.store.commit(open)
+    this.#only = undefined
     this.#open.delete(batch)
+    this.#open = renewIfEmpty(this.#open)
     this.bytes -= open.bytes
-    if (this.#open.size === 0) this.#writers.clear()
+    if (this.#open.size === 0) this.#writers = new Map()
     else for (const key of open.writes.keys()) if (this.#writers.get(key) === open) this.#writers.delete(key)
   }
 }

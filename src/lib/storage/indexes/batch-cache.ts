@@ -17,7 +17,7 @@ export interface CacheCapacity {
   bytes: number
 }
 
-const DEFAULT_CAPACITY: CacheCapacity = { transactions: 4096, bytes: 4 * 1024 * 1024 }
+const DEFAULT_CAPACITY: CacheCapacity = { transactions: 2048, bytes: 4 * 1024 * 1024 }
 const OVERHEAD_BYTES = 4096
 
 export class BatchCache {

@@ -106,7 +106,8 @@ export class CompactKeyLogs implements LogStore {
     const [numbers, known] = [this.table.of(keys), heightsIn(heights, keys)]
     const found = new Set<number>()
     let batch = -1
-    for (const [i, key] of numbers.entries()) {
+    for (let i = 0; i < numbers.length; i++) {
+      const key = numbers[i] as number
       const top = this.#entries.topHeightOf(key)
       if (top <= (known[i] ?? 0)) continue
       for (let height = Math.max(known[i] ?? 0, this.#heads.firstHeightOf(key)) + 1; height <= top; height++) {
@@ -123,7 +124,7 @@ export class CompactKeyLogs implements LogStore {
 
   heightsOf(batch: number): ReadonlyMap<string, number> {
     const heights = new Map<string, number>()
-    for (let entry = this.#entries.beginOf(batch); entry < this.#entries.endOf(batch); entry++)
+    for (let entry = this.#entries.beginOf(batch), end = this.#entries.endOf(batch); entry < end; entry++)
       heights.set(this.table.keyOf(this.#entries.keyOf(entry)), this.#entries.heightOf(entry))
     return heights
   }
