@@ -12,6 +12,7 @@ import { sha256 } from '../../src/lib/base/hash.js'
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import { AppendOnlyFile } from '../../src/lib/storage/append-only-file.js'
 import { ListFile } from '../../src/lib/storage/length-prefixed-list.js'
+import { diskOf, mount } from '../../src/lib/system/disk.js'
 import { freshSeed } from '../fresh-seed.js'
 
 const PIECE = 64 * 1024
@@ -163,6 +164,19 @@ test('unnamed files are distinct, and a closed file does not write into the next
   for (const [i, list] of lists.entries()) assertHolds(list, [pieceOf(i)])
   for (const { file } of lists) await file.close()
   assert.not.ok(fs.existsSync(join(folder, 'spill')))
+})
+
+test('a file whose sync has failed never counts as durable again', async () => {
+  const errors = [new Error('EIO')]
+  const fdatasync = (_: number, done: fs.NoParamCallback) => done(errors.pop() ?? null)
+  const unmount = mount(folder, { ...diskOf(folder), fs: { ...fs, fdatasync } as typeof fs })
+  const file = new AppendOnlyFile(path, 'w+')
+  unmount()
+  for (const number of [1, 2]) {
+    file.append(pieceOf(number))
+    assert.is(await file.sync().catch(({ message }: Error) => message), 'EIO')
+  }
+  await file.close()
 })
 
 test.run()

@@ -30,6 +30,11 @@ export class AppendOnlyFile {
    * disk is full, this value prevents another attempt on every append.
    */
   #lastSyncWriteLength = 0
+  /**
+   * The latest `fdatasync`. If one fails, the system may drop the data and report success the next
+   * time, so all later ones fail too.
+   */
+  #synced: Promise<void> | undefined
   readonly #enqueue = createSerialQueue()
 
   /** The flag `w+` creates an empty file, and `r+` opens an existing one. Throws `STORE_FAILED`. */
@@ -122,7 +127,9 @@ export class AppendOnlyFile {
     return this.#enqueue(async () => {
       await this.#write()
       if (this.#onDisk < length) throw Object.assign(new Error(SHORT_WRITE), { syscall: 'writev' })
-      await promisify(this.#fs.fdatasync)(this.#file)
+      await this.#synced
+      this.#synced = promisify(this.#fs.fdatasync)(this.#file)
+      await this.#synced
     })
   }
 
