@@ -7,7 +7,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { Client } from '../../src/lib/client/client.js'
+import { LOCAL_TIMING } from '../../src/lib/core/model/manifest.js'
 import type { RunningSigner } from '../../src/lib/node/signer/running-signer.js'
+import { SmallCluster } from '../core/small-cluster.js'
 import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from './cluster-fixture.js'
 import { startSigner } from './signers-fixture.js'
 
@@ -35,7 +37,9 @@ test.before(async () => {
     hashes++
     return hash(...args)
   }) as typeof hash
-  files = await clusterFiles(N, 'work-counts', undefined, 0, { machine: 'documents/5' })
+  // A busy machine starts the signers far apart, and their log comparisons would leave no gap.
+  const timing = { ...LOCAL_TIMING, syncIntervalMs: 3_600_000 }
+  files = await clusterFiles(N, 'work-counts', undefined, 0, { machine: 'documents/5', timing })
   signers = await Promise.all(files.addresses.map((_, index) => startSigner(files, index)))
   client = new Client({ addresses: files.addresses, manifest: files.manifest, token: TOKEN })
   // A counter with labels appears with its first event.
@@ -88,6 +92,15 @@ test('a transaction costs the signers and the client at most 17 hashes in all', 
   assertAtMost({ hashes: 17 * 100 }, () => write(100)))
 
 test('idle signers send nothing between their periodic checks', () =>
-  assertAtMost({ messages: 0, signatures: 0, fsyncs: 0 }, () => sleep(500)))
+  assertAtMost({ messages: 0, signatures: 0, fsyncs: 0 }, () => sleep(1200)))
+
+test('in virtual time, the periodic checks cost an idle signer one message a second', () => {
+  const cluster = new SmallCluster({ n: N, timing: LOCAL_TIMING })
+  const countSent = () => cluster.done.filter(({ effect }) => effect.type === 'send').length
+  cluster.run(2500)
+  const before = countSent()
+  cluster.run(10_000)
+  assert.is(countSent() - before, 10 * N)
+})
 
 test.run()
