@@ -28,14 +28,17 @@ try {
 }
 
 // The build bundles oclif with the commands, because one file loads much faster than many.
-const oclif = new URL('../dist/oclif.js', import.meta.url)
+// `tx submit` has a smaller bundle, which cannot print help.
+const argv = process.argv.slice(2)
+const isSubmit = argv[0] === 'tx' && argv[1] === 'submit' && !argv.includes('--help') && !argv.includes('-h')
+const oclif = new URL(isSubmit ? '../dist/tx-submit.js' : '../dist/oclif.js', import.meta.url)
 if (existsSync(oclif)) {
-  /** @type {{ default: typeof import('@oclif/core') }} */
+  /** @type {{ default: Pick<typeof import('@oclif/core'), 'handle' | 'run' | 'settings'> }} */
   const { default: core } = await import(oclif.href)
   // The compiled commands are used whatever NODE_ENV is.
   core.settings.enableAutoTranspile = false
   try {
-    await core.run(process.argv.slice(2), import.meta.url)
+    await core.run(argv, import.meta.url)
   } catch (error) {
     // oclif exits at once, which would lose output that a slow reader of a pipe has not consumed yet.
     await new Promise((taken) => process.stdout.write('', taken))

@@ -1,7 +1,7 @@
 /**
- * Becomes dist/oclif.js. It runs the bundle of all commands with V8's code cache, which Node 20
- * offers only for scripts. The cache lies beside the bundle, so only those who can replace the code
- * can replace the cache. A read-only installation compiles the bundle each time.
+ * Becomes dist/oclif.js and dist/tx-submit.js. It runs a bundle of commands with V8's code cache,
+ * which Node 20 offers only for scripts. The cache lies beside the bundle, so only those who can
+ * replace the code can replace the cache. A read-only installation compiles the bundle each time.
  */
 import { createRequire } from 'node:module'
 
@@ -13,7 +13,7 @@ const { Script } = require('node:vm')
 
 /** The build inserts the bundle's digest, because V8 compares only the length of the source. */
 const digest = 'BUNDLE_DIGEST'
-const filename = fileURLToPath(new URL('commands.cjs', import.meta.url))
+const filename = fileURLToPath(new URL('BUNDLE_NAME', import.meta.url))
 /** A cache holds the functions that one run has used, so frequent commands have their own. */
 const command = /^(tx submit|query|cluster status)\b/.exec(process.argv.slice(2, 4).join(' '))?.[0] ?? 'other'
 const cacheFile = `${filename}.${[digest, process.version, process.arch, ...command.split(' ')].join('-')}.cache`

@@ -121,6 +121,7 @@ export function inputsDigest() {
     'scripts/build/build.mjs',
     'scripts/build/bundle.mjs',
     'scripts/build/command-loader.mjs',
+    'scripts/build/tx-submit-entry.mjs',
   ].map((file) => join(root, file))
   for (const file of [...files, ...filesUnder(join(root, 'src'))])
     hash.update(file.slice(root.length)).update('\0').update(readFileSync(file)).update('\0')

@@ -14,6 +14,7 @@ import { type SubmitOutcome, submitMany } from '../../lib/cluster/submission/sub
 import { dryRunOne, isAccepted, type SubmitSettings, submitOne } from '../../lib/cluster/submission/submit-one.js'
 import { exampleSubmitCommand } from '../../lib/cluster/submission/suggest-command-for-first-transaction.js'
 import { RetryFile } from '../../lib/cluster/submission/unfinished-transactions-file.js'
+import { preferOpenssl } from '../../lib/crypto/ed25519.js'
 import {
   NARROW,
   TRANSACTION_COLUMNS,
@@ -101,6 +102,7 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
     // An empty argument, file or pipe is more likely a mistake than a request for no effect.
     if (sources.length > 0 && isEmptyTransaction(draft) && acceptsEmpty())
       this.warn('the payload is empty, so this transaction changes no state')
+    preferOpenssl()
     if (flags['dry-run']) {
       const trial = await this.interruptible((signal) => dryRunOne({ ...sending, signal }, draft))
       if (!trial.receipt.ok) this.markCheckFailed()

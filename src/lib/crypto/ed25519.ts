@@ -64,6 +64,11 @@ function implementation(): Ed25519 {
   return loaded
 }
 
+/** For a process with only a few signatures, which OpenSSL handles before libsodium has loaded. */
+export function preferOpenssl(): void {
+  loaded ??= opensslEd25519
+}
+
 /** Native Ed25519. It accepts and rejects exactly the same inputs as `nobleEd25519`. */
 export const nodeEd25519: Ed25519 = {
   publicKey: (seed) => implementation().publicKey(seed),

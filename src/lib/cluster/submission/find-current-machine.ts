@@ -2,7 +2,6 @@
 import { isMachineFile } from '../../machines/state-machine-versions.js'
 import type { ClusterConnection } from '../open-cluster-client.js'
 import { isRemoteCluster } from '../remote-cluster.js'
-import { pollCluster } from '../status/find-current-manifest.js'
 
 /**
  * Returns the saved name, unless it is a built-in state machine that other operators have since
@@ -11,5 +10,7 @@ import { pollCluster } from '../status/find-current-manifest.js'
 export async function findCurrentMachine({ folder, manifest, client }: ClusterConnection): Promise<string> {
   const record = folder.read()
   if (isMachineFile(manifest.machine) || !isRemoteCluster(record)) return manifest.machine
+  // Loaded on demand, because it needs BLS, and submitting does not.
+  const { pollCluster } = await import('../status/find-current-manifest.js')
   return ((await pollCluster(client, record, manifest)).manifest ?? manifest).machine
 }
