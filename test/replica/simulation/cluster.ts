@@ -1,6 +1,7 @@
 /** The signers and peers of one run, as real replicas in virtual time. */
 import { Dice } from '../../../scripts/fault-tests/general/dice.js'
 import { makeByzantine } from '../../../src/lib/byzantine/attack-catalog.js'
+import { verifyEvidence } from '../../../src/lib/core/model/evidence.js'
 import { type Manifest, makeManifest } from '../../../src/lib/core/model/manifest.js'
 import type { Message } from '../../../src/lib/core/model/message.js'
 import { signerIndexOf } from '../../../src/lib/core/model/reconfiguration.js'
@@ -144,7 +145,13 @@ export class Cluster implements World {
 
   readonly onAccused: World['onAccused'] = (host, { evidence }) => {
     this.traits['evidence against a Byzantine signer'] = true
-    if (!this.variation.attack) this.fail(new Error(`${host.name} accuses an honest signer`, { cause: evidence }))
+    const honest = this.signers.filter(({ identity }) => !identity.isByzantine)
+    for (const manifest of host.replica?.journal.epochs.manifests ?? []) {
+      const verdict = verifyEvidence(FAKE, manifest, evidence)
+      if (verdict.type !== 'guilty') continue
+      const accused = honest.find(({ identity }) => verdict.signers.includes(signerIndexOf(manifest, identity.publicKey)))
+      if (accused) this.fail(new Error(`${host.name} has evidence against ${accused.name}: ${verdict.text}`))
+    }
   }
 
   /** Runs a task beside the course of the run. */

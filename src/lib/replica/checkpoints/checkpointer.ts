@@ -4,7 +4,7 @@
  * and says when one of them becomes the *base*, which replaces the records before it.
  */
 import type { Logger } from 'pino'
-import { MusigError } from '../../base/errors.js'
+import { present,  MusigError } from '../../base/errors.js'
 import { findGcHorizon, type GcHorizon } from '../../core/journal/garbage-collection.js'
 import { decodeSnapshot, encodeSnapshot } from '../../core/journal/snapshot.js'
 import type { Signer } from '../../core/signer.js'
@@ -286,7 +286,7 @@ export class Checkpointer {
         await store.files.dropNewest()
         this.#work.onCheckpointDropped()
       }
-      const held = this.#machines.get(candidate)
+      const held = present(this.#machines.get(candidate), 'the state of a new base')
       const machine = typeof held === 'object' ? held : (await store.files.readCandidate(records)).machine
       const { summaries } = this.#applied
       await store.prune(records, { journal, machine, summaries, summaryCount: this.#applied.summaryCountAt(executed) })

@@ -2,7 +2,7 @@
  * Provides a trial with what a replica has: a value store, a runtime, tables and records. All of
  * them are disposable, except for the values of a snapshot that is confirmed.
  */
-import { MusigError } from '../../base/errors.js'
+import { present,  MusigError } from '../../base/errors.js'
 import { encodeRecord, recordCodec } from '../../core/model/write-ahead-log-records.js'
 import { Executor } from '../../execution/executor.js'
 import type { MachineRuntime } from '../../execution/machine-runtime.js'
@@ -99,7 +99,7 @@ export class TrialHost implements TrialHandle {
 
   confirm(confirmedBy: readonly number[]): void {
     const { config, log, confirmed } = this.options
-    const [trial, executor] = [this.trial as SnapshotTrial, this.#executor as Executor]
+    const [trial, executor] = [present(this.trial, 'the confirmed trial'), present(this.#executor, 'its executor')]
     const { parser, reusedBytes } = this.download
     this.download.close(false)
     this.#finish(async () => {
