@@ -133,6 +133,7 @@ export class Cluster implements World {
 
   log({ name }: Pick<Host, 'name'>, text: string, fields?: object): void {
     this.trace?.({ at: this.time.now, signer: null, what: `${name}: ${text}`, data: fields })
+    if (text.startsWith('this signer rolls back')) this.traits['a rollback'] = true
     if (text.startsWith('starting from a snapshot')) this.totals['state syncs']++
   }
 

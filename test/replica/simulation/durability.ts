@@ -12,6 +12,8 @@ export class Durability {
   #statements: WriteAheadChecker | undefined
   #unwritten: DurableRecord[] = []
   #acknowledged = { records: 0, batches: 0 }
+  /** The number of executed batches that a rollback has kept (RESTART-8). */
+  #standing = Number.POSITIVE_INFINITY
 
   constructor(
     private readonly name: string,
@@ -23,7 +25,11 @@ export class Durability {
   onStep(event: Event, effects: readonly Effect[]): void {
     // The last records of the previous driver may have reached the disk without an acknowledgement.
     if (event.type === 'start') this.onAppended(this.#unwritten.length)
-    for (const effect of effects) if (effect.type === 'persist') this.#unwritten.push(effect.record)
+    for (const effect of effects) {
+      if (effect.type !== 'persist') continue
+      this.#unwritten.push(effect.record)
+      if (effect.record.type === 'forget') this.#standing = effect.record.stands
+    }
   }
 
   onAppended(count: number): DurableRecord[] {
@@ -38,7 +44,8 @@ export class Durability {
   }
 
   onEnded({ store, executor }: Replica): void {
-    this.#acknowledged = { records: store.durable, batches: executor.executedBatches }
+    this.#acknowledged = { records: store.durable, batches: Math.min(this.#standing, executor.executedBatches) }
+    this.#standing = Number.POSITIVE_INFINITY
   }
 
   onStoreLost(): void {
