@@ -13,6 +13,7 @@ import { invariant, MusigError } from '../base/errors.js'
 import { digestOf } from '../base/hash.js'
 import { sleep } from '../system/clock.js'
 import { diskOf, rm, writeFileSync } from '../system/disk.js'
+import { syncFolderBlocking } from '../system/fsync-folder.js'
 import { createSerialQueue } from '../system/serial-queue.js'
 import { runInBackground } from './background-task-scheduler.js'
 import { deleteRecords, readBase, setAnchor } from './base-checkpoint.js'
@@ -118,6 +119,8 @@ export async function openStore(
     writeFileSync(ownerPath(folder), `${process.pid}\n`, { mode: 0o600 })
     const head = await verifyIdentity(folder, database, identity, advice)
     deleteLegacyFiles(folder)
+    // A crashed process may have renamed a checkpoint into place without syncing its name.
+    syncFolderBlocking(folder)
     const base = await readBase(database, files, genesis).catch((error) => {
       throw error instanceof DiskTimeoutError ? error : baseError(folder, error, advice)
     })
