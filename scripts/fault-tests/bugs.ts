@@ -115,6 +115,13 @@ export const BUGS: readonly Bug[] = [
     '() => {}',
     'replicas',
   ],
+  [
+    'a signer without links to a quorum does not poll',
+    'core/finality/finality-polls.ts',
+    'Math.min(poll.absent.size, poll.maxAbsent)',
+    'poll.absent.size > manifest.crashBound ? 0 : poll.absent.size',
+    'replicas',
+  ],
   ['records are not synced', 'storage/leveldb-record-store.ts', '{ sync: true }', '{}', 'replicas'],
   ['values are not synced', 'storage/buffered-database.ts', '{ sync: true }', '{}', 'replicas'],
   [

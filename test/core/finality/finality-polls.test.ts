@@ -35,8 +35,11 @@ test('reports of another value do not count', () => {
   assert.not.ok(isFinalWith([4], [1, 2], undefined, 'f'.repeat(64)))
 })
 
-test('a signer that is cut off from a quorum counts nobody as down', () => {
-  assert.not.ok(isFinalWith([3, 4], [1, 2]))
+test('a signer that is cut off from a quorum counts only one signer as down', () => {
+  assert.equal(
+    [isFinalWith([3, 4], [1]), isFinalWith([2, 3, 4], [1]), isFinalWith([3, 4], [1, 2])],
+    [false, false, true],
+  )
 })
 
 test('a signer that returns, crashes or restarts during the poll does not count', () => {

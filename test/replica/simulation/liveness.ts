@@ -132,12 +132,13 @@ export class Liveness {
 
   /** Recognizes a row of protocol/waiting.md, *Where a quorum is not enough*, and does what it says. */
   #takeWayOut(): string | undefined {
-    const { manifest, members, honestMembers, signers } = this.cluster
+    const { manifest, genesis, members, honestMembers, signers } = this.cluster
     const hasRemovedSigner = signers.some(
       (host) => host.starts > 0 && !members.includes(host) && !this.#dead.includes(host),
     )
-    const current = honestMembers.filter(({ replica }) => replica?.journal.manifest.epoch === manifest.epoch)
-    if (hasRemovedSigner && this.#dead.length > 0 && current.length <= byzantineBoundOf(manifest)) {
+    const bound = byzantineBoundOf(manifest)
+    const current = honestMembers.filter(({ replica }) => replica && replica.state !== 'state-sync')
+    if ((hasRemovedSigner || bound > byzantineBoundOf(genesis)) && this.#dead.length > 0 && current.length <= bound) {
       this.#dead = []
       this.faults.heal([])
       return 'too few current signers remain to confirm a snapshot'

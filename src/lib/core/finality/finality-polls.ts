@@ -13,6 +13,8 @@ interface Poll {
   digest: Id
   /** The signers that have had no connection since the poll began. */
   absent: Set<number>
+  /** How many of them count. Without links to a quorum, this signer may be the only faulty one. */
+  maxAbsent: number
   /** The signers that have reported the value during the poll, and on their latest connection. */
   reporters: Set<number>
   isOver: boolean
@@ -27,9 +29,10 @@ export class FinalityPolls {
   begin({ batch, lock }: KnownBatch): void {
     const { manifest, connected, self, timers, now, upcalls } = this.ctx
     const absent = new Set([...manifest.signers.keys()].filter((signer) => signer !== self && !connected.has(signer)))
-    if (!lock || this.#polls.has(batch.id) || absent.size === 0 || absent.size > manifest.crashBound) return
+    if (!lock || this.#polls.has(batch.id) || absent.size === 0) return
     const digest = valueDigest(manifest.clusterId, lock.value)
-    const poll: Poll = { digest, absent, reporters: new Set(), isOver: false }
+    const maxAbsent = absent.size > manifest.crashBound ? 1 : absent.size
+    const poll: Poll = { digest, absent, maxAbsent, reporters: new Set(), isOver: false }
     this.#polls.set(batch.id, poll)
     timers.set(`poll ${batch.id}`, now + manifest.timing.recoveryTimeoutMs + 2 * manifest.deltaMs, () => {
       poll.isOver = true
@@ -53,6 +56,6 @@ export class FinalityPolls {
     const poll = this.#polls.get(batchId)
     if (!poll?.isOver || poll.digest !== valueDigest(manifest.clusterId, value)) return false
     const reporters = [...poll.reporters].filter((signer) => connected.has(signer))
-    return reporters.length + poll.absent.size > manifest.syncByzantineBound
+    return reporters.length + Math.min(poll.absent.size, poll.maxAbsent) > manifest.syncByzantineBound
   }
 }
