@@ -81,7 +81,7 @@ async function settle(life: Life): Promise<void> {
   const { journal } = life.signer
   await until('all is pruned and forgotten', async () => {
     await life.take([])
-    return journal.logs.first >= journal.epochStartPosition && life.checkpoints.followSummaries() !== undefined
+    return journal.logs.first >= journal.epochStartPosition
   })
 }
 

@@ -2,7 +2,7 @@
  * Runs a role's protocol, one epoch after another. Each epoch has its own driver and links, because
  * the signers and their indexes may change. Requests wait during a transition.
  */
-import {  invariant, type MusigError } from '../base/errors.js'
+import { invariant, type MusigError } from '../base/errors.js'
 import type { Transaction } from '../core/model/transaction.js'
 import { Driver, type DriverOptions } from './driver.js'
 import type { Links, ReplicaOptions } from './options.js'

@@ -110,7 +110,7 @@ test('a start does not read old summaries; damage in one stops the node, and the
   flip(join(folder, 'outlines-1'), 50)
   const second = await long.open(folder)
   assert.equal([second.replayed, second.said], [0, []])
-  assert.throws(() => second.checkpoints.followSummaries()?.(), /outlines-1 or its offsets are damaged/)
+  assert.throws(() => second.checkpoints.followSummaries()(), /outlines-1 or its offsets are damaged/)
   assert.match(await second.store.append([]).then(String, String), /damaged/)
   await second.end(true)
   const third = await long.open(folder)

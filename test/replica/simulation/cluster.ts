@@ -150,7 +150,9 @@ export class Cluster implements World {
     for (const manifest of host.replica?.journal.epochs.manifests ?? []) {
       const verdict = verifyEvidence(FAKE, manifest, evidence)
       if (verdict.type !== 'guilty') continue
-      const accused = honest.find(({ identity }) => verdict.signers.includes(signerIndexOf(manifest, identity.publicKey)))
+      const accused = honest.find(({ identity }) =>
+        verdict.signers.includes(signerIndexOf(manifest, identity.publicKey)),
+      )
       if (accused) this.fail(new Error(`${host.name} has evidence against ${accused.name}: ${verdict.text}`))
     }
   }

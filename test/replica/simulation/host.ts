@@ -128,7 +128,8 @@ export class Host<R extends Role = Role> {
       if (!isChecked()) return
       // The field `ms` holds real time.
       this.world.log(this, text, typeof first === 'object' ? { ...first, ms: undefined } : undefined)
-      if (FORBIDDEN_WARNINGS.test(text) && !JSON.stringify(first).includes('later rolled back')) this.world.fail(new Error(`${this.name}: ${text}`, { cause: first }))
+      if (FORBIDDEN_WARNINGS.test(text) && !JSON.stringify(first).includes('later rolled back'))
+        this.world.fail(new Error(`${this.name}: ${text}`, { cause: first }))
     }
     return { debug: () => {}, info: write, warn: write, error: write } as unknown as Logger
   }

@@ -4,7 +4,7 @@
  * and says when one of them becomes the *base*, which replaces the records before it.
  */
 import type { Logger } from 'pino'
-import { present,  MusigError } from '../../base/errors.js'
+import { MusigError, present } from '../../base/errors.js'
 import { findGcHorizon, type GcHorizon } from '../../core/journal/garbage-collection.js'
 import { decodeSnapshot, encodeSnapshot } from '../../core/journal/snapshot.js'
 import type { Signer } from '../../core/signer.js'
@@ -86,7 +86,6 @@ export class Checkpointer {
   #newest: 'idle' | 'in progress' | 'off'
   #nextPollAt = 0
   #pruning: Promise<void> | undefined
-  #isCollecting = false
   /** Without retention, collected outcomes stay readable until the next garbage collection. */
   readonly #oldLists: SummaryList[] = []
 
@@ -308,10 +307,8 @@ export class Checkpointer {
     const { executor, clock, log } = this.options
     const [{ signal }, { summaries }] = [this.#stopping, this.#applied]
     log.info({ batchId: horizon.change }, 'garbage-collecting the history before the renewed epoch')
-    this.#isCollecting = true
     while (!signal.aborted && !(await collectGarbage(horizon, this.#applied, this.options, signal)))
       await sleep(clock, POLL_MS, signal)
-    this.#isCollecting = false
     if (summaries === this.#applied.summaries) return false
     const unused = this.#oldLists.splice(0)
     if (executor.previousOutcomes) this.#oldLists.push(summaries)
@@ -343,9 +340,9 @@ export class Checkpointer {
     return (due && waitsFor?.(due.executed)) ?? []
   }
 
-  /** Returns a reader of all batch summaries, or undefined during a garbage collection. */
-  followSummaries(): (() => Uint8Array | undefined) | undefined {
-    return this.#isCollecting ? undefined : this.#applied.follow()
+  /** Returns a reader of all batch summaries. `areTaken` must wait for its progress. */
+  followSummaries(): () => Uint8Array | undefined {
+    return this.#applied.follow()
   }
 
   /** The size of a whole-state machine at the latest checkpoint, or 0 for a keyed one. */

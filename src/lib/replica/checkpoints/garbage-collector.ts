@@ -34,6 +34,7 @@ interface CollectedNode {
   executor: Executor
   store: Pick<SignerStore, 'files' | 'indexes'>
   clock: Clock
+  areTaken: (executed: number) => boolean
 }
 
 /** Returns false, and changes nothing, if the node stops or rebuilds its log in the meantime. */
@@ -66,7 +67,7 @@ function* collectInSteps(
   horizon: GcHorizon,
   applied: AppliedBatches,
   retained: SummaryList,
-  { node: { journal }, executor, store, clock }: CollectedNode,
+  { node: { journal }, executor, store, clock, areTaken }: CollectedNode,
 ): Iterator<'wait' | undefined> {
   const hashUntil = (end: number) => journal.logs.hash(() => clock.now() >= end)
   while (!hashUntil(clock.now() + STEP_MS)) yield
@@ -95,7 +96,9 @@ function* collectInSteps(
       yield
     }
     // Ordering a batch that waits for others needs state that the new indexes do not hold.
-    if (journal.waiting.size === 0) break
+    // Deciding those may need a signer that waits for a snapshot, so snapshots are served
+    // meanwhile, and their encoder must get past the summaries that are discarded.
+    if (journal.waiting.size === 0 && areTaken(journal.logs.countThrough(horizon.change))) break
   }
   rebuild.finish(journal.manifest.retentionSeconds === undefined)
   applied.summaries = retained

@@ -3,7 +3,7 @@
  * retains, while the node keeps using the current one.
  */
 
-import { present,  invariant } from '../../base/errors.js'
+import { invariant, present } from '../../base/errors.js'
 import type { ExecutedIds } from '../../core/journal/executed-transactions.js'
 import type { HistoryEntry, RestorableSummary } from '../../core/journal/execution-history-entries.js'
 import { applyHistoryEntry, type Journal } from '../../core/journal/journal.js'
@@ -63,7 +63,8 @@ export class IndexRebuild {
     const [applied, heights] = [logs.captureHeights(), new Map<string, number>()]
     for (let position = logs.count; position < journal.logs.count; position++) {
       const batchId = present(logs.copyFrom(journal.logs, position + 1).idAt(position), 'an ordered batch')
-      if (this.#ahead.has(position)) for (const [key, height] of present(logs.heightsOf(batchId), 'a batch’s position')) heights.set(key, height)
+      if (this.#ahead.has(position))
+        for (const [key, height] of present(logs.heightsOf(batchId), 'a batch’s position')) heights.set(key, height)
       else if (!logs.order.isUntimelyAt(position))
         this.executedIds.add(present(journal.get(batchId), 'a batch that is not applied yet').batch.txIds, position)
     }

@@ -2,7 +2,7 @@
  * Provides a trial with what a replica has: a value store, a runtime, tables and records. All of
  * them are disposable, except for the values of a snapshot that is confirmed.
  */
-import { present,  MusigError } from '../../base/errors.js'
+import { MusigError, present } from '../../base/errors.js'
 import { encodeRecord, recordCodec } from '../../core/model/write-ahead-log-records.js'
 import { Executor } from '../../execution/executor.js'
 import type { MachineRuntime } from '../../execution/machine-runtime.js'
