@@ -1,8 +1,7 @@
 /**
  * Entry point of the benchmarks. Each benchmark except `--flame` prints a table, or a JSON document
- * with `--json`. The first two write their table to a page with `--page docs/reference/costs.md`.
- * Ctrl-C prints the results so far, stops all processes and exits with 130. A usage error exits
- * with 2.
+ * with `--json`. Ctrl-C prints the results so far, stops all processes and exits with 130. A usage
+ * error exits with 2.
  *
  * - `npm run bench`: microbenchmarks of a signer's work per batch, vote and transaction, as medians
  *   beside a lower bound. `--only WORD` selects benchmarks by name.
@@ -17,7 +16,7 @@
  *   CPU-bound processes.
  * - `npm run bench -- --flame signer.svg -n 4`: a flame graph of a signer under load.
  */
-import { readFileSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
 import { renderTable } from '../../src/lib/cli/render-table.js'
@@ -31,7 +30,6 @@ import {
   contention,
   contentionCells,
 } from './bench/contention.js'
-import { markdownTable, withSection } from './bench/costs-page.js'
 import { CRASH_HEAD, crash, crashCells } from './bench/crash.js'
 import { flameSvg, profile } from './bench/flame-graph.js'
 import { BEHIND_HEAD, behind, behindCells } from './bench/lagging-signer.js'
@@ -61,7 +59,6 @@ function readArgs() {
       options: {
         only: { type: 'string' },
         json: { type: 'boolean', default: false },
-        page: { type: 'string' },
         contention: { type: 'boolean', default: false },
         crash: { type: 'string' },
         behind: { type: 'string' },
@@ -116,36 +113,13 @@ function number(name: NumericFlag, min: number, max: number, whole: boolean): nu
   return value
 }
 
-/** Describes the Node version and the hardware on which a table was measured. */
-function conditions(): string {
-  return `Node ${process.versions.node}, ${availableParallelism()} cores, ${process.arch}`
-}
-
-async function show(
-  name: string,
-  {
-    head,
-    rows,
-    document,
-    isBroken: isInterrupted = false,
-  }: { head: readonly string[]; rows: readonly (string | number)[][]; document: object; isBroken?: boolean },
-): Promise<void> {
+async function show(head: readonly string[], rows: readonly (string | number)[][], document: object): Promise<void> {
   console.log(values.json ? JSON.stringify({ schema: 1, ...document }) : await renderTable(head, rows))
-  // An incomplete table must not replace a complete one.
-  if (values.page === undefined || isInterrupted) return
-  const command = ['npm run bench --', ...process.argv.slice(2)]
-    .join(' ')
-    .replace(/ --page \S+/, '')
-    .replace(/ --$/, '')
-  const content = `\`${command}\`, ${conditions()}:\n\n${markdownTable(head, rows)}`
-  writeFileSync(values.page, withSection(readFileSync(values.page, 'utf8'), name, content))
 }
 
 async function micro(): Promise<void> {
   const given = Object.keys(CONTENTION_DEFAULTS).find((name) => values[name as NumericFlag] !== undefined)
   if (given !== undefined) throw new Error(`--${given} requires --contention, --crash, --behind, --overload or --flame`)
-  if (values.only !== undefined && values.page !== undefined)
-    throw new Error('--page cannot be combined with --only, because the page needs the whole table')
   const crypto = loadCrypto()
   const cases = selectCases(microCases(crypto), values.only)
   const rows = cases.map((one, i) => {
@@ -153,7 +127,7 @@ async function micro(): Promise<void> {
     return measureCase(one)
   })
   const document = { node: process.versions.node, cores: availableParallelism(), bls: crypto.bls.name, rows }
-  await show('micro', { head: MICRO_HEAD, rows: rows.map(microCells), document })
+  await show(MICRO_HEAD, rows.map(microCells), document)
 }
 
 /**
@@ -168,7 +142,7 @@ function abortOnSignal(): AbortSignal {
 
 /** Throws if the command line has a flag that cannot be combined with `flag`. */
 function rejectConflictingFlags(flag: 'behind' | 'crash' | 'flame' | 'overload'): void {
-  const others = ['only', 'contention', 'entries', 'page', 'crash', 'behind', 'overload', 'flame'] as const
+  const others = ['only', 'contention', 'entries', 'crash', 'behind', 'overload', 'flame'] as const
   const ofOverload = flag === 'overload' ? [] : (['conflicts', 'busy'] as const)
   const given = [...others, ...ofOverload].find((name) => name !== flag && values[name])
   if (given !== undefined) throw new Error(`--${given} cannot be combined with --${flag}`)
@@ -218,7 +192,7 @@ async function crashTable(): Promise<void> {
   const signal = abortOnSignal()
   try {
     const figures = await crash(settings, signal, (line) => process.stderr.write(`${line}\n`))
-    await show('crash', { head: CRASH_HEAD, rows: [crashCells(figures)], document: { ...settings, ...figures } })
+    await show(CRASH_HEAD, [crashCells(figures)], { ...settings, ...figures })
   } catch (error) {
     if (!signal.aborted) throw error
     process.exit(130)
@@ -241,7 +215,7 @@ async function behindTable(): Promise<void> {
   const signal = abortOnSignal()
   try {
     const figures = await behind(settings, signal, (line) => process.stderr.write(`${line}\n`))
-    await show('behind', { head: BEHIND_HEAD, rows: [behindCells(figures)], document: { ...settings, ...figures } })
+    await show(BEHIND_HEAD, [behindCells(figures)], { ...settings, ...figures })
   } catch (error) {
     if (!signal.aborted) throw error
     process.exit(130)
@@ -267,11 +241,7 @@ async function overloadTable(): Promise<void> {
   const signal = abortOnSignal()
   try {
     const figures = await overload(settings, signal, (line) => process.stderr.write(`${line}\n`))
-    await show('overload', {
-      head: OVERLOAD_HEAD,
-      rows: [overloadCells(figures)],
-      document: { ...settings, ...figures },
-    })
+    await show(OVERLOAD_HEAD, [overloadCells(figures)], { ...settings, ...figures })
   } catch (error) {
     if (!signal.aborted) throw error
     process.exit(130)
@@ -294,12 +264,7 @@ async function contentionTable(): Promise<void> {
   const signal = abortOnSignal()
   const figures: CellFigures[] = await contention(cells, settings, signal, (line) => process.stderr.write(`${line}\n`))
   const isInterrupted = signal.aborted
-  await show('contention', {
-    head: CONTENTION_HEAD,
-    rows: figures.map(contentionCells),
-    document: { ...settings, interrupted: isInterrupted, rows: figures },
-    isBroken: isInterrupted,
-  })
+  await show(CONTENTION_HEAD, figures.map(contentionCells), { ...settings, interrupted: isInterrupted, rows: figures })
   if (isInterrupted) process.exit(130)
 }
 

@@ -1,6 +1,6 @@
 /**
  * Prints the share of the throughput that remains with one faulty signer, in the simulator
- * (docs/performance.md, *One faulty signer*). Each single run is reported on standard error.
+ * (reference/attack-effects.md, *One faulty signer*). Each single run is reported on standard error.
  *
  *   node --import tsx scripts/benchmarks/faulty-signer.ts [--sizes 7,31] [--seeds 1,2,3] [FAULT…]
  */

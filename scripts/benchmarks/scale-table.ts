@@ -9,7 +9,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
 import { type RunResult, simulate } from '../../src/lib/simulator/simulate.js'
-import { withSection } from './bench/costs-page.js'
+import { withSection } from './markdown.js'
 
 const PAGE = new URL('../../docs/reference/shapes.md', import.meta.url)
 const SIZES = [31, 127]

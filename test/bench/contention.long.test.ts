@@ -1,10 +1,7 @@
-/** The contention benchmark table: its cells, its rows and its insertion into the documentation. */
-import { readFileSync } from 'node:fs'
+/** The contention benchmark table: its cells and its rows. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { CONTENTION_HEAD, cellsOf, contention, contentionCells } from '../../scripts/benchmarks/bench/contention.js'
-import { markdownTable, withSection } from '../../scripts/benchmarks/bench/costs-page.js'
-import { MICRO_HEAD } from '../../scripts/benchmarks/bench/micro.js'
 
 const FIGURES = {
   conflicts: 0.01,
@@ -43,31 +40,6 @@ test('a row has a cell for each column, shares as percent, three digits', () => 
     123,
     0,
   ])
-})
-
-test('numbers are right-aligned in Markdown', () => {
-  assert.is(
-    markdownTable(CONTENTION_HEAD, [contentionCells(FIGURES)]),
-    [
-      '| conflicts | entry signers | tx/s | fast path | p50 ms | p99 ms | no result |',
-      '| --- | --: | --: | --- | --: | --: | --: |',
-      '| 1 % | 4 | 1,235 | 98.8 % | 8.77 | 123 | 2 |',
-    ].join('\n'),
-  )
-})
-
-test('the page has a placeholder for each table, and the rest of the page does not change', () => {
-  const page = readFileSync(new URL('../../docs/reference/costs.md', import.meta.url), 'utf8')
-  for (const [name, head] of [
-    ['contention', CONTENTION_HEAD],
-    ['micro', MICRO_HEAD],
-  ] as const) {
-    const [before, after] = [withSection(page, name, 'OLD'), withSection(page, name, markdownTable(head, []))]
-    assert.is(withSection(after, name, 'OLD'), before)
-    assert.is(before.split('OLD').length, 2)
-    assert.ok(after.includes(`<!-- ${name}: begin -->\n| ${head.join(' | ')} |`))
-  }
-  assert.throws(() => withSection(page, 'nowhere', ''), /the page has no <!-- nowhere: begin -->/)
 })
 
 test('a run that is aborted before it starts has no rows and leaves nothing behind', async () => {

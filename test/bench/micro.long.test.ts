@@ -47,7 +47,6 @@ test('bad input gives a one-line error and exit code 2', async () => {
       /--only nothing matches no benchmark; the groups are tally, order, codec, batch path, tree/,
     ],
     [['--only', 'tree', '--contention'], /--only cannot be combined with --contention/],
-    [['--only', 'tree', '--page', 'docs/reference/costs.md'], /--page cannot be combined with --only/],
     [['--contention', '--conflicts', '0,2'], /--conflicts 0,2: “2” is not a number from 0 to 1/],
   ]
   for (const [args, reason] of refused) {

@@ -26,6 +26,8 @@ export interface EtcdFigures {
   p50: number
   /** The processor time that this client needs for a put, in milliseconds. */
   clientCpuMs: number
+  /** The same for all nodes together. */
+  nodesCpuMs: number
 }
 
 const NODES = 3
@@ -62,7 +64,7 @@ export async function etcd(settings: EtcdSettings, signal: AbortSignal): Promise
       sleep(100),
     ])
     const leader = await leaderOf(ports.slice(0, NODES), signal)
-    return await measure(leader, settings, signal)
+    return await measure(leader, ports.slice(0, NODES), settings, signal)
   } finally {
     const ended = nodes.map((node) => new Promise((resolve) => node.once('close', resolve)))
     for (const node of nodes) node.kill('SIGKILL')
@@ -81,11 +83,20 @@ async function leaderOf(ports: readonly number[], signal: AbortSignal): Promise<
   throw new Error(`etcd has no leader after ${LEADER_MS / 1000} s`)
 }
 
+async function readMetric(port: number, name: string): Promise<number> {
+  const response = await fetch(`http://127.0.0.1:${port}/metrics`)
+  const value = new RegExp(`^${name} (.+)$`, 'm').exec(await response.text())?.[1]
+  if (value === undefined) throw new Error(`etcd has no metric ${name}`)
+  return Number(value)
+}
+
 async function isLeader(port: number): Promise<boolean> {
-  const metrics = await fetch(`http://127.0.0.1:${port}/metrics`)
-    .then((response) => response.text())
-    .catch(() => '')
-  return /^etcd_server_is_leader 1$/m.test(metrics)
+  return (await readMetric(port, 'etcd_server_is_leader').catch(() => 0)) === 1
+}
+
+async function readCpuMs(ports: readonly number[]): Promise<number> {
+  const seconds = await Promise.all(ports.map((port) => readMetric(port, 'process_cpu_seconds_total')))
+  return 1000 * seconds.reduce((sum, value) => sum + value, 0)
 }
 
 /** Returns the number of keys stored in etcd. */
@@ -99,6 +110,7 @@ async function countKeys(port: number): Promise<number> {
 
 async function measure(
   leader: number,
+  ports: readonly number[],
   { clients, payload, seconds, warmUp }: EtcdSettings,
   signal: AbortSignal,
 ): Promise<EtcdFigures> {
@@ -116,6 +128,8 @@ async function measure(
   )
   try {
     await sleep(1000 * warmUp)
+    const nodesCpuBefore = await readCpuMs(ports)
+    const answeredBefore = answered
     isMeasured = true
     const [begun, cpuBefore] = [performance.now(), process.cpuUsage()]
     await sleep(1000 * seconds)
@@ -124,6 +138,7 @@ async function measure(
     signal.throwIfAborted()
     const fault = all.find((caller) => caller.fault)?.fault
     if (fault) throw fault
+    const nodesCpuMs = (await readCpuMs(ports)) - nodesCpuBefore
     const done = answered
     const kept = await countKeys(leader)
     if (kept < done) throw new Error(`etcd acknowledged ${done} puts but stores only ${kept} keys`)
@@ -131,6 +146,7 @@ async function measure(
       perSecond: (1000 * latencies.length) / ms,
       p50: quantile(latencies, 0.5),
       clientCpuMs: (cpu.user + cpu.system) / 1000 / latencies.length,
+      nodesCpuMs: nodesCpuMs / (done - answeredBefore),
     }
   } finally {
     for (const caller of all) caller.close()

@@ -1,0 +1,43 @@
+/** Describes the code, the machine and the method, which all figures of the page must share. */
+import { spawnSync } from 'node:child_process'
+import { existsSync, readFileSync } from 'node:fs'
+import { availableParallelism, cpus, totalmem, type } from 'node:os'
+import { join } from 'node:path'
+import { packageFolder } from '../../../src/lib/system/package-folder.js'
+import type { Method } from './loads.js'
+
+/** The inputs of the build. A commit that changes only other files keeps the results valid. */
+const PRODUCT = ['src', 'bin', 'scripts/build', 'package.json', 'package-lock.json']
+
+function outputOf(command: string, args: readonly string[], cwd?: string): string | undefined {
+  const { status, stdout } = spawnSync(command, args, { cwd, encoding: 'utf8' })
+  return status === 0 ? stdout.trim() : undefined
+}
+
+export function etcdVersion(): string | undefined {
+  return outputOf('etcd', ['--version'])?.match(/etcd Version: (\S+)/)?.[1]
+}
+
+/** Names the latest commit that changed one of the paths, or any file if none is given. */
+function describeCommit(folder: string, paths: readonly string[] = []): string {
+  const commit =
+    existsSync(join(folder, '.git')) && outputOf('git', ['log', '-1', '--format=%H', '--', ...paths], folder)
+  if (!commit) return 'an unknown commit'
+  const changes = outputOf('git', ['status', '--porcelain', '--', ...PRODUCT], folder)
+  return `commit ${commit.slice(0, 8)}${changes ? ' with uncommitted changes' : ''}`
+}
+
+function describeRelease(folder: string): string {
+  const { version } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+  return ` The earlier release is ${version}, at ${describeCommit(folder)}.`
+}
+
+/** Returns a list in Markdown. `earlier` is the folder of the earlier release. */
+export function describeSetup(method: Method, etcd: string, earlier: string | undefined): string {
+  return [
+    `- **Code.** musig at ${describeCommit(packageFolder, PRODUCT)}, Node ${process.versions.node} and etcd ${etcd}.${earlier ? describeRelease(earlier) : ''}`,
+    `- **Machine.** ${type()} on ${availableParallelism()} cores (${cpus()[0]?.model.trim()}), with ${Math.round(totalmem() / 2 ** 30)} GiB of memory.`,
+    `- **Turns.** The systems take ${method.turns} turns, in alternating order. The rows “not verified” and “fair order”, and the conflicts, have ${method.fewerTurns}.`,
+    `- **Runs.** A run has a new client, warms up for ${method.warmUpSeconds} s, and measures for ${method.seconds} s, or ${method.mediumSeconds} s at n = ${method.mediumSigners}. A musig cluster first gets a run of ${method.firstRunSeconds} s that does not count, because Node compiles the code while it runs.`,
+  ].join('\n')
+}

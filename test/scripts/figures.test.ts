@@ -1,0 +1,35 @@
+/** The tables that `npm run figures` writes into docs/performance.md. */
+import { readFileSync } from 'node:fs'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { loadsOf, METHOD } from '../../scripts/benchmarks/figures/loads.js'
+import { withFigures } from '../../scripts/benchmarks/figures/tables.js'
+import type { Result } from '../../scripts/benchmarks/figures/turns.js'
+
+const page = readFileSync(new URL('../../docs/performance.md', import.meta.url), 'utf8')
+const loads = loadsOf(METHOD)
+const runsOf = (...figures: number[]) => figures.map((figure) => ({ figure, nodesCpuMs: 0.08 }))
+const result: Result = [
+  { side: 'etcd', runs: runsOf(1000, 4000, 500), hasFailed: false },
+  { side: 'musig', runs: runsOf(3000, 1000, 2000), hasFailed: false },
+  { side: 'fair order', runs: [{ figure: 1500, unsuccessful: 7 }], hasFailed: true },
+]
+const written = withFigures(page, 'first setup', loads, new Map([['append', result]]))
+
+test('a row has the median, the range, and the ratios within each turn', () => {
+  assert.match(written, '| **musig** | 2,000 (1,000–3,000) |  | 80 |')
+  assert.match(written, '| etcd | 1,000 (500–4,000) | 3.00 (0.25–4.00) | 80 |')
+})
+
+test('the page shows failures and missing loads', () => {
+  assert.match(written, '| fair order; failed in turn 2; unsuccessful transactions: 7 |')
+  assert.match(written, '| Four conflicts, n = 127 | not measured |')
+})
+
+test('no figure of another setup remains', () => {
+  const rewrite = (text: string) => withFigures(text, 'second setup', loads, new Map())
+  assert.is(rewrite(written), rewrite(page))
+  assert.throws(() => rewrite('# Performance'), /the page has no <!-- setup: begin -->/)
+})
+
+test.run()
