@@ -13,8 +13,10 @@ const names = flags.splice(
 const file = join(root, `node_modules/.cache/sweep-${process.pid}.mjs`)
 await bundle('scripts/fault-tests/sweep.ts', file)
 const commands = names.length > 0 ? names.map((name) => [name, ...flags]) : [flags]
+// A large young generation makes garbage collection cheaper.
+const nodeOptions = ['--min-semi-space-size=64', '--max-semi-space-size=64']
 const results = await Promise.all(
-  commands.map((words) => execaNode(file, words, { stdio: 'inherit', nodeOptions: [], ipc: false, reject: false })),
+  commands.map((words) => execaNode(file, words, { stdio: 'inherit', nodeOptions, ipc: false, reject: false })),
 )
 await rm(file)
 process.exitCode = Math.max(...results.map(({ exitCode = 1 }) => exitCode))

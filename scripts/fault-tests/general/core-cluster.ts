@@ -37,25 +37,26 @@ class CoreCluster implements Cluster {
   readonly byzantine: ReadonlySet<number>
   readonly timeline: Timeline
   readonly world: World
+  readonly scheduler: Scheduler
   readonly #run: Run
   readonly #dice: Dice
   #nextHost: number
 
   constructor(
     private readonly variation: Variation,
-    scheduler: Scheduler,
     options: RunOptions,
   ) {
     const { scenario, timing } = variation
     this.byzantine = chooseByzantineSigners(scenario).byzantineSigners
+    this.scheduler = new Scheduler(variation, this.byzantine)
     this.#dice = new Dice(`transactions/${scenario.seed}`)
     this.#nextHost = scenario.n
     this.#run = startRun(scenario, {
       ...options,
       timing,
-      memory: compactMemory,
+      ...(variation.hasIndexes && { memory: compactMemory }),
       reconfigurations: [],
-      delayMs: (from, to, message) => scheduler.delayMs(this.byzantine.has(from), to, message),
+      delayMs: (from, to, message) => this.scheduler.delayMs(from, to, message),
       wrap: (signer, host) => {
         // Otherwise a Byzantine signer would take the forged signatures for a loss of its records.
         if (this.byzantine.has(host)) signer.journal?.apply({ type: 'rejoin' })
@@ -118,7 +119,11 @@ class CoreCluster implements Cluster {
     if (message.type === 'have')
       for (const txId of message.batch.txIds)
         if (!clients.transactions.has(txId)) clients.track(txId, message.batch.keys)
-    hosts[to]?.deliver({ type: 'message', from, message })
+    for (const transaction of message.type === 'relay' ? message.transactions : []) {
+      const txId = transactionId(this.manifest.clusterId, transaction)
+      if (!clients.transactions.has(txId)) clients.track(txId, transaction.deps)
+    }
+    if (from !== to) hosts[to]?.deliver({ type: 'message', from, message })
   }
 
   submit(signer: number, deps: string[]): void {
@@ -171,11 +176,10 @@ class CoreCluster implements Cluster {
 export function simulateGeneral(scenario: Scenario, options: RunOptions): SweptRun {
   const variation = { ...variationOf(scenario.seed), scenario }
   return withThresholds(variation, () => {
-    const scheduler = new Scheduler(variation)
-    const cluster = new CoreCluster(variation, scheduler, options)
+    const cluster = new CoreCluster(variation, options)
     let isOver = false
     function* whole(): Script {
-      yield* course(cluster, variation, scheduler)
+      yield* course(cluster, variation, cluster.scheduler)
       isOver = true
     }
     spawn(cluster, whole())

@@ -9,6 +9,7 @@ import { Dice } from './dice.js'
 import { Faults } from './faults.js'
 import { Monitor } from './monitor.js'
 import type { Scheduler } from './scheduler.js'
+import { Tamperer } from './tamperer.js'
 import type { Variation } from './variation.js'
 
 /** The time for each step of the liveness check, in recovery timeouts. Backoff reaches 16. */
@@ -21,8 +22,9 @@ export function* course(cluster: Cluster, variation: Variation, scheduler: Sched
   const diceFor = (purpose: string) => new Dice(`${purpose}/${scenario.seed}`)
   const dice = diceFor('course')
   const faults = new Faults(cluster, variation, diceFor('crashes'))
-  const adversary = new Adversary(cluster, diceFor('adversary'))
+  const adversary = new Adversary(cluster, diceFor('adversary'), scheduler)
   cluster.observers.add(new Monitor(cluster)).add(adversary)
+  if (variation.hasTampering) cluster.observers.add(new Tamperer(cluster, diceFor('tamperer')))
   const anySigner = () => dice.pick(cluster.hostsOf(cluster.manifest))
   for (let i = 0; i < variation.transactions; i++) {
     const keys = dice.pick([[HOT_KEY], [HOT_KEY], [HOT_KEY, 'hot:1'], ['hot:1'], [`own:${i}`], []])
@@ -32,14 +34,19 @@ export function* course(cluster: Cluster, variation: Variation, scheduler: Sched
   for (let i = 0; i < variation.crashes; i++) spawn(cluster, faults.crashAtTransition())
   for (let i = 0; i < variation.partitions; i++) spawn(cluster, faults.partition())
   // Under retention, the first epoch ends at once.
-  yield variation.isLive ? 1000 : 2500
-  if (variation.hasEndlessChain) spawn(cluster, adversary.endlessChain(HOT_KEY))
-  if (variation.isLive && scenario.order !== 'fair' && dice.chance(0.5)) spawn(cluster, adversary.replay())
+  if (scenario.retentionSeconds > 0) yield* until(() => cluster.manifest.epoch > 0, 2500, 50)
+  yield 500
+  if (variation.hasReplays) spawn(cluster, adversary.replay())
   for (let i = 0; i < variation.contests && adversary.forger; i++)
-    yield* new Contest(adversary.forger, faults).run(scheduler)
+    yield* new Contest(adversary.forger, faults, scheduler).run()
   yield Math.max(0, faultsMs - timeline.now)
   scheduler.heal()
   const dead = faults.end()
+  if (variation.hasEndlessChain) {
+ yield* until(() => cluster.pending().length === 0, faultsMs, 200)
+ spawn(cluster, adversary.endlessChain(HOT_KEY))
+ yield 5
+}
   if (variation.isLive) yield* checkLiveness(cluster, dead, dice)
 }
 
@@ -53,7 +60,7 @@ function* checkLiveness(cluster: Cluster, dead: readonly number[], dice: Dice): 
   }
   if (!(yield* serves('after the faults'))) return
   const missing = cluster.hostsOf(cluster.manifest).filter((host) => dead.includes(host) || cluster.byzantine.has(host))
-  if (missing.length === 0) return
+  if (missing.length === 0 || dice.chance(0.4)) return
   cluster.reconfigure('replace', dice.pick(missing))
   if (yield* serves('during the replacement')) yield* serves('after the replacement')
 }

@@ -44,6 +44,22 @@ export class Faults {
     this.cluster.start(host)
   }
 
+  /** Restarts a signer when a certificate is on its way to it, or else after `limitMs`. */
+  *restartBeforeResponse(host: number, limitMs: number): Script {
+    const { observers, timeline, byzantine } = this.cluster
+    const strike = (): void => {
+      if (observers.delete(observer) && this.crash(host)) this.restart(host)
+    }
+    const observer: Observer = {
+      onSent(from, to, { type }) {
+        if (to === host && type === 'certificate' && !byzantine.has(from)) timeline.after(0, strike)
+      },
+    }
+    observers.add(observer)
+    yield* until(() => !observers.has(observer), limitMs)
+    strike()
+  }
+
   /** Waits for a transition, and crashes the signer that makes it, sometimes with all others. */
   *crashAtTransition(): Script {
     const { cluster, dice, variation } = this

@@ -13,41 +13,67 @@ const AT_ONCE_MS = 0.5
 const LATE_MS = DELTA_MS - 5
 const MAX_HELD_MS = 3000
 
+/** The responses without which a restarted signer may never vote again. */
+const LOG_RESPONSES: ReadonlySet<Message['type']> = new Set(['logs', 'heads'])
+/** What the attackers need not read during a contest. Dropping it only saves time. */
+const IGNORED: ReadonlySet<Message['type']> = new Set(['notice', 'timeout', 'inquire', 'heard'])
+
 export class Scheduler {
-  /** The batches about which the Byzantine signers send only what an attack injects. */
-  readonly muted = new Set<Id>()
-  /** Whether they send nothing else either. */
+  /** Whether the Byzantine signers send only what an attack injects, and confirm logs. */
   areAttackersSilent = false
+  /** Whether every message is late. */
+  isStalling = false
+  /** The batches of the running contest, about which the attackers are always silent. */
+  #contested: readonly Id[] = []
   readonly #dice: Dice
   readonly #delays = new Map<string, number>()
   #lateShare = 0
+  /** Whether a delay depends only on the type of the message. */
+  #isByType = false
   #salt = 0
   #heldShare: number
 
-  constructor({ scenario, isSynchronous }: Variation) {
+  constructor(
+    { scenario, isSynchronous }: Variation,
+    private readonly byzantine: ReadonlySet<number>,
+  ) {
     this.#dice = new Dice(`scheduler/${scenario.seed}`)
     this.#heldShare = isSynchronous ? 0 : this.#dice.pick([0, 0.01, 0.05])
-    this.reshuffle()
+    this.#reshuffle()
   }
 
-  /** Forgets all choices, and draws a new share of late signers. */
-  reshuffle(): void {
+  #reshuffle(): void {
     this.#lateShare = this.#dice.pick([0.2, 0.5, 1, 1])
+    this.#isByType = this.#dice.chance(0.3)
     this.#delays.clear()
     this.#salt = this.#dice.uint32()
+  }
+
+  beginContest(batchIds: readonly Id[]): void {
+    this.#reshuffle()
+    this.#contested = batchIds
+    this.areAttackersSilent = this.#dice.chance(0.8)
+  }
+
+  endContest(): void {
+    this.#contested = []
+    this.areAttackersSilent = false
   }
 
   /** From now on, every message arrives within Δ. */
   heal(): void {
     this.#heldShare = 0
-    this.reshuffle()
+    this.#reshuffle()
   }
 
   /** Returns undefined for a message that is dropped. */
-  delayMs(isFromByzantine: boolean, to: number, message: Message): number | undefined {
+  delayMs(from: number, to: number, message: Message): number | undefined {
     const batchId = batchIdOf(message)
-    if (isFromByzantine && (this.areAttackersSilent || this.muted.has(batchId ?? ''))) return undefined
-    const phase = `${batchId} ${message.type} ${to}`
+    const isSilenced = this.areAttackersSilent || this.#contested.includes(batchId ?? '')
+    if (isSilenced && this.byzantine.has(from) && !LOG_RESPONSES.has(message.type)) return undefined
+    if (isSilenced && this.byzantine.has(to) && IGNORED.has(message.type)) return undefined
+    if (this.isStalling || (this.#lateShare === 1 && this.#heldShare === 0)) return LATE_MS
+    const phase = this.#isByType ? message.type : `${batchId?.slice(0, 8)} ${message.type} ${to}`
     return getOrAdd(this.#delays, phase, () => {
       // With dice for each phase, one message more or less does not change the rest of the run.
       const dice = new Dice(`${this.#salt} ${phase}`)
