@@ -5,6 +5,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SignerContext } from '../../../src/lib/core/shared-signer-state.js'
+import { Signer } from '../../../src/lib/core/signer.js'
 import { AdaptiveTimeouts } from '../../../src/lib/core/sync/adaptive-timeouts.js'
 import { FAKE, SmallCluster } from '../small-cluster.js'
 
@@ -61,6 +62,24 @@ test('in a large cluster, no signer has to answer the probes of many others', ()
   cluster.run(1000)
   const probed = cluster.sentOf('heads-request').map(({ to }) => to)
   assert.equal([probed.length, new Set(probed).size], [17, 17])
+})
+
+test('a joining signer reads the responses to its probes, and so stops probing when it is idle', () => {
+  const secrets = { blsSecretKey: new Uint8Array(32).fill(1), linkSecretKey: new Uint8Array(32).fill(2) }
+  const joining = new Signer({ self: -1, manifest, crypto: FAKE, ...secrets, check: () => undefined })
+  joining.restore([])
+  joining.step({ type: 'start', now: 0 })
+  for (const signer of manifest.signers.keys()) joining.step({ type: 'connected', now: 0, signer })
+  let lastProbeAt = 0
+  for (let now = 0; now < 30_000; now += 50) {
+    if (now < 5000) joining.components.adaptiveTimeouts.startProbing()
+    for (const effect of joining.step({ type: 'tick', now })) {
+      if (effect.type !== 'send' || effect.message.type !== 'heads-request') continue
+      lastProbeAt = now
+      joining.step({ type: 'message', now, from: effect.to, message: { type: 'heads', heads: new Map() } })
+    }
+  }
+  assert.ok(lastProbeAt > 4000 && lastProbeAt < 6000, `the last probe left at ${lastProbeAt} virtual ms`)
 })
 
 test.run()
