@@ -2,19 +2,15 @@
  * Named timers. They use the time that arrives with each event instead of a real clock. Setting an
  * existing timer again reschedules it.
  */
+
 import TinyQueue from 'tinyqueue'
+import { THRESHOLDS } from './model/thresholds.js'
 
 interface Timer {
   at: number
   name: string
   ring: () => void
 }
-
-/**
- * Rescheduling or clearing a timer leaves a stale entry in the priority queue. The queue is rebuilt
- * when the stale entries outnumber the active timers by more than this number.
- */
-const MAX_STALE_TIMERS = 1024
 
 export class Timers {
   readonly #timers = new Map<string, Timer>()
@@ -25,7 +21,8 @@ export class Timers {
     const timer = { at, name, ring }
     this.#timers.set(name, timer)
     this.#queue.push(timer)
-    if (this.#queue.length > 2 * this.#timers.size + MAX_STALE_TIMERS) this.#queue = queueOf([...this.#timers.values()])
+    if (this.#queue.length > 2 * this.#timers.size + THRESHOLDS.staleTimers)
+      this.#queue = queueOf([...this.#timers.values()])
   }
 
   /** Sets a timer unless it is already set to fire no later than `at`. */

@@ -119,4 +119,11 @@ test('a halt explains a committed transaction if most signers report it', () => 
   assert.is(details[0], 'signers that have stopped executing: 0')
 })
 
+test('an impossible ballot in a response is ignored', () => {
+  for (const ballot of [-1, 1.5, 1e300, Number.NaN]) {
+    assert.is(explainPosition(facts({ ballot })).ballot, 0)
+    assert.is(explainPosition(facts({ signers: Array(7).fill({ ...voted, promised: ballot }) })).ballot, 0)
+  }
+})
+
 test.run()

@@ -3,8 +3,10 @@
  * rebuilt from the retained history while the journal keeps running. The rebuilt structures give
  * the same answers about retained batches, and use no memory for the discarded ones.
  */
+
 import { concat, type Id } from '../../base/bytes.js'
 import { inChunks } from '../../base/collections.js'
+import { present } from '../../base/errors.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import { decodeReconfiguration } from '../model/reconfiguration.js'
 import { KeyLogs, type RestartRule } from '../ordering/dependency-key-logs.js'
@@ -64,8 +66,8 @@ export function* keyEntriesInSteps(logs: KeyLogs, { change }: GcHorizon): Iterab
   for (const some of inChunks(sorted, LIMITS.keysPerBatch)) {
     yield {
       type: 'keys',
-      keys: some.map((i) => keys[i] ?? ''),
-      heights: some.map((i) => heights[i] ?? 0),
+      keys: some.map((i) => present(keys[i], 'a sorted key')),
+      heights: some.map((i) => present(heights[i], 'the height of a key')),
       heads: concat(...some.map((i) => heads.subarray(HEAD_BYTES * i, HEAD_BYTES * (i + 1)))),
     }
   }
@@ -109,7 +111,7 @@ export class CompactedJournal {
   /** Copies the next executed batch from the journal that this one will replace. */
   append(journal: { get(batchId: Id): KnownBatch | undefined; logs: KeyLogs }): void {
     const position = this.logs.count
-    const [batchId = ''] = journal.logs.from(position, position + 1)
+    const batchId = present(journal.logs.idAt(position), 'the next executed batch')
     const time = journal.logs.loggedTimeOf(batchId)
     if (!time.untimely) this.executedIds.add(journal.get(batchId)?.batch.txIds ?? [], position)
     this.logs.copyFrom(journal.logs, position + 1)

@@ -18,4 +18,25 @@ export const THRESHOLDS = {
   maxMissingBatches: 64 * 1024,
   /** The size of the recovery window. It holds all undecided batches of an honest root signer. */
   recoveryWindow: 32,
+  /**
+   * The most batches that one certificate adds to the digest of the executed set. Many are
+   * outstanding after the logs were rebuilt.
+   */
+  batchesPerDigestUpdate: 8,
+  /** How many results of `KeyLogs.without` are cached. */
+  earlierStates: 8,
+  /**
+   * The maximum total number of (dependency key, log position) pairs that the key logs cache. This
+   * is enough for about a hundred large batches.
+   */
+  cachedHeights: 64 * 1024,
+  /**
+   * Two logs can be compared with a single digest only if they differ by at most this many batches.
+   */
+  logDifference: 4096,
+  /**
+   * Rescheduling or clearing a timer leaves a stale entry in the priority queue. The queue is
+   * rebuilt when the stale entries outnumber the active timers by more than this number.
+   */
+  staleTimers: 1024,
 } as const

@@ -9,11 +9,14 @@
  * The methods of `History`, and `above` and `keys`, serve consensus: they see only the logs of the
  * current epoch. All other heights are those that users see (`read-key-logs-across-epochs.ts`).
  */
+
 import { compareText, fromHex, type Id, toHex } from '../../base/bytes.js'
+import { present } from '../../base/errors.js'
 import type { Steps } from '../../base/interruptible-computation.js'
 import type { Heights } from '../model/arrival-view.js'
 import type { History } from '../model/dependency-key-log-interface.js'
 import { isReconfiguration, isVersion1Reconfiguration } from '../model/dependency-keys.js'
+import { THRESHOLDS } from '../model/thresholds.js'
 import { computeEarlierState, type EarlierLogState } from './digest-for-log-verification.js'
 import { ExecutionOrder, type LoggedTime } from './execution-order.js'
 import { LogSegment } from './key-log-segment.js'
@@ -50,15 +53,7 @@ const DISCARDED_LOGS: History = {
   isBeforeEpoch: () => false,
 }
 
-/** How many results of `without` are cached. */
-const MAX_EARLIER_STATES = 8
-
-/**
- * The maximum total number of (dependency key, log position) pairs in `#heightsCache`. This is
- * enough for about a hundred large batches.
- */
-const MAX_CACHED_HEIGHTS = 64 * 1024
-/** The memory of a cached batch without its pairs, in the same unit. */
+/** The memory of a cached batch without its heights, in the unit of `cachedHeights`. */
 const HEIGHTS_PER_CACHED_BATCH = 16
 
 export class KeyLogs implements History {
@@ -290,7 +285,8 @@ export class KeyLogs implements History {
   /** Returns the retained batches from a zero-based position up to, but not including, `end`. */
   from(position: number, end = this.count): Id[] {
     const ids: Id[] = []
-    for (let at = Math.max(position, this.first); at < Math.min(end, this.count); at++) ids.push(this.idAt(at) ?? '')
+    for (let at = Math.max(position, this.first); at < Math.min(end, this.count); at++)
+      ids.push(present(this.idAt(at), 'a retained batch'))
     return ids
   }
 
@@ -344,7 +340,7 @@ export class KeyLogs implements History {
     this.#heightsCache.set(batchId, heights)
     this.#cachedHeightCount += heights.size + HEIGHTS_PER_CACHED_BATCH
     for (const [oldest, { size }] of this.#heightsCache) {
-      if (this.#cachedHeightCount <= MAX_CACHED_HEIGHTS || oldest === batchId) break
+      if (this.#cachedHeightCount <= THRESHOLDS.cachedHeights || oldest === batchId) break
       this.#heightsCache.delete(oldest)
       this.#cachedHeightCount -= size + HEIGHTS_PER_CACHED_BATCH
     }
@@ -470,7 +466,7 @@ export class KeyLogs implements History {
     if (count < segment.first || numbers.some((number) => number < 0)) return undefined
     const name = `${count}:${numbers.join()}`
     const state = this.#earlier.get(name) ?? (yield* computeEarlierState(segment, count - segment.first, numbers))
-    if (this.#earlier.size >= MAX_EARLIER_STATES) this.#earlier.clear()
+    if (this.#earlier.size >= THRESHOLDS.earlierStates) this.#earlier.clear()
     this.#earlier.set(name, state)
     return state
   }
@@ -489,7 +485,8 @@ export class KeyLogs implements History {
    */
   digestAt(count: number): Id {
     const digest = this.#state.digest.slice()
-    for (let at = Math.max(count, this.first); at < this.count; at++) xorInto(digest, this.idAt(at) ?? '')
+    for (let at = Math.max(count, this.first); at < this.count; at++)
+      xorInto(digest, present(this.idAt(at), 'a retained batch'))
     return toHex(new Uint8Array(digest))
   }
 }

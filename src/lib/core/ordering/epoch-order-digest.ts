@@ -6,7 +6,9 @@
  *
  * It starts again in every epoch, because nodes discard earlier epochs at different times.
  */
+
 import { concat, fromHex, type Id } from '../../base/bytes.js'
+import { present } from '../../base/errors.js'
 import { statementId } from '../../base/hash.js'
 import type { DeferredHashing } from '../../base/interruptible-computation.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
@@ -37,7 +39,8 @@ export class EpochOrderDigest implements DeferredHashing {
     const { logs, count } = this.#follow()
     const { orderSet } = logs
     for (let position = orderSet.next; position < count; position++) {
-      const heights = logs.heightsOf(logs.idAt(position) ?? '') ?? new Map<string, number>()
+      const batchId = present(logs.idAt(position), 'a batch of the epoch')
+      const heights = present(logs.heightsOf(batchId), 'the log entry of an executed batch')
       const segment = logs.segmentAt(position)
       if (isReconfiguration([...heights.keys()])) orderSet.startAt(position + 1)
       else

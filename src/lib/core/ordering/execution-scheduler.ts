@@ -5,8 +5,10 @@
  * `dependency-graph.ts` finds these strongly connected components, and `ranked-pairs.ts` orders the
  * batches within each. A fence, and every batch ordered after one, waits until `executeFence`.
  */
+
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
+import { present } from '../../base/errors.js'
 import { findKeyAhead, type RequiredHeight } from '../model/arrival-view.js'
 import { isFence, isReconfiguration } from '../model/dependency-keys.js'
 import type { TiedBatch } from '../model/signer-priority.js'
@@ -66,7 +68,8 @@ export class ExecutionScheduler {
         // Skip the per-key lookups in the common case that no batch is waiting.
         if (this.#waiters.size === 0) continue
         retry.push(...this.#release(`batch ${done}`))
-        for (const key of this.committed(done)?.keys ?? []) retry.push(...this.#release(`key ${key}`))
+        for (const key of present(this.committed(done), 'an executed batch').keys)
+          retry.push(...this.#release(`key ${key}`))
       }
     }
     return executed
@@ -87,10 +90,10 @@ export class ExecutionScheduler {
 
   /** Appends a committed batch to the logs, and returns its keys. */
   #append(batchId: Id): readonly string[] {
-    const batch = this.committed(batchId)
-    this.logs.append(batchId, batch?.keys ?? [], batch && this.#timeOf(batch, this.logs))
+    const batch = present(this.committed(batchId), 'a batch to execute')
+    this.logs.append(batchId, batch.keys, this.#timeOf(batch, this.logs))
     this.#waiting.delete(batchId)
-    return batch?.keys ?? []
+    return batch.keys
   }
 
   /** The committed batches that are not executed yet, each with the dependency it waits for. */
@@ -120,7 +123,7 @@ export class ExecutionScheduler {
 
   #decidedBatchesOf(ids: readonly Id[]): DecidedBatch[] {
     return ids
-      .flatMap((id) => this.committed(id) ?? [])
+      .map((id) => present(this.committed(id), 'a batch of a cycle'))
       .map(({ id, keys, priority, value }) => ({ id, keys, priority, ...value }))
   }
 

@@ -4,7 +4,9 @@
  * to the number of batches executed so far, which no earlier height can exceed. A height therefore
  * identifies its segment. Without restarts, these heights are the same as those in votes.
  */
+
 import { type Id, toHex } from '../../base/bytes.js'
+import { present } from '../../base/errors.js'
 import type { Heights } from '../model/arrival-view.js'
 import { EPOCH_KEY } from '../model/dependency-keys.js'
 import type { LogSegment } from './key-log-segment.js'
@@ -56,7 +58,7 @@ export class LogsAcrossRestarts {
     for (const segment of this.segments.toReversed()) {
       const { offset, store } = segment
       for (let height = Math.min(top - offset, store.heightOf(key)); height > store.beginOf(key); height--)
-        yield { batchId: segment.batchAt(key, height) ?? '', height: offset + height }
+        yield { batchId: present(segment.batchAt(key, height), 'a retained log entry'), height: offset + height }
     }
   }
 
