@@ -1,14 +1,16 @@
 /** Runs the general sweep on the simulator's hosts, which run the core of a signer or peer. */
 
+import { isDeepStrictEqual } from 'node:util'
 import type { Id } from '../../../src/lib/base/bytes.js'
 import { present } from '../../../src/lib/base/errors.js'
 import type { Attacker } from '../../../src/lib/byzantine/byzantine-signer.js'
 import type { Journal } from '../../../src/lib/core/journal/journal.js'
+import { rankOf } from '../../../src/lib/core/model/certificate.js'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
 import type { Message } from '../../../src/lib/core/model/message.js'
 import { transactionId } from '../../../src/lib/core/model/transaction.js'
 import { chooseByzantineSigners } from '../../../src/lib/simulator/choose-byzantine-signers.js'
-import type { History, Violation } from '../../../src/lib/simulator/history-of-simulated-run.js'
+import type { Execution, History, Violation } from '../../../src/lib/simulator/history-of-simulated-run.js'
 import { findViolations } from '../../../src/lib/simulator/invariant-checkers.js'
 import { shortId } from '../../../src/lib/simulator/queries-on-simulation-history.js'
 import type { Scenario } from '../../../src/lib/simulator/scenario.js'
@@ -41,6 +43,7 @@ class CoreCluster implements Cluster {
   readonly #run: Run
   readonly #dice: Dice
   #nextHost: number
+  readonly #executedBeforeCrash = new Set<Execution>()
 
   constructor(
     private readonly variation: Variation,
@@ -102,6 +105,7 @@ class CoreCluster implements Cluster {
   }
 
   kill(host: number): void {
+    for (const one of this.world.recorder.signers[host]?.executed ?? []) this.#executedBeforeCrash.add(one)
     this.world.faultInjector.kill(host)
   }
 
@@ -162,6 +166,21 @@ class CoreCluster implements Cluster {
     this.violations.push({ id, text: `at ${Math.round(this.timeline.now)} ms: ${text}` })
   }
 
+  /**
+   * Whether a violation only says that a restarted signer has kept a replaced value, at the same
+   * heights. Log verification cannot see that (protocol/why.md, *What is not guaranteed*).
+   */
+  isAboutReplacedValue({ text }: Violation, { signers }: History): boolean {
+    if (!this.variation.isSynchronous || !/has different predecessors|contradict each other/.test(text)) return false
+    const named = signers.flatMap(({ executed }) => executed.filter(({ batchId }) => text.includes(shortId(batchId))))
+    const replaces = (later: Execution, kept: Execution) =>
+      later.batchId === kept.batchId &&
+      rankOf(later.certificate) > rankOf(kept.certificate) &&
+      !isDeepStrictEqual(later.value, kept.value) &&
+      isDeepStrictEqual(later.heights, kept.heights)
+    return named.some((kept) => this.#executedBeforeCrash.has(kept) && named.some((later) => replaces(later, kept)))
+  }
+
   history(): History {
     const history = historyOf(this.#run)
     const { isSynchronous, isLive } = this.variation
@@ -190,11 +209,14 @@ export function simulateGeneral(scenario: Scenario, options: RunOptions): SweptR
     }
     const history = cluster.history()
     options.history?.(history)
-    const violations = [...cluster.violations, ...findViolations(history)]
+    const found = [...cluster.violations, ...findViolations(history)]
+    const violations = found.filter((violation) => !cluster.isAboutReplacedValue(violation, history))
+    const unknown = violations.length < found.length ? ['a restarted signer kept a replaced value'] : []
+    const failure = violations.every(({ id }) => id === 'L1') ? 'stuck' : 'unsafe'
     return {
-      verdict: violations.length === 0 ? 'ok' : violations.every(({ id }) => id === 'L1') ? 'stuck' : 'unsafe',
+      verdict: violations.length > 0 ? failure : unknown.length > 0 ? 'unknown' : 'ok',
       violations,
-      unknown: [],
+      unknown,
       faults: cluster.world.fired,
       command: `npm run sweep -- general --first ${scenario.seed} --seeds 1 --priority ${scenario.priority}`,
     }

@@ -43,10 +43,10 @@ export function* course(cluster: Cluster, variation: Variation, scheduler: Sched
   scheduler.heal()
   const dead = faults.end()
   if (variation.hasEndlessChain) {
- yield* until(() => cluster.pending().length === 0, faultsMs, 200)
- spawn(cluster, adversary.endlessChain(HOT_KEY))
- yield 5
-}
+    yield* until(() => cluster.pending().length === 0, faultsMs, 200)
+    spawn(cluster, adversary.endlessChain(HOT_KEY))
+    yield 5
+  }
   if (variation.isLive) yield* checkLiveness(cluster, dead, dice)
 }
 

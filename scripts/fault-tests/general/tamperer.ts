@@ -4,7 +4,13 @@
  */
 import { type Id, toHex } from '../../../src/lib/base/bytes.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
-import { batchIdOf, decodeMessage, encodeMessage, type Message, messageCodec } from '../../../src/lib/core/model/message.js'
+import {
+  batchIdOf,
+  decodeMessage,
+  encodeMessage,
+  type Message,
+  messageCodec,
+} from '../../../src/lib/core/model/message.js'
 import { type Cluster, honestHosts, type Observer } from './cluster.js'
 import type { Dice } from './dice.js'
 
