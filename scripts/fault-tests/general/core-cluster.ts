@@ -43,7 +43,7 @@ class CoreCluster implements Cluster {
   readonly #run: Run
   readonly #dice: Dice
   #nextHost: number
-  readonly #executedBeforeCrash = new Set<Execution>()
+  readonly #executedBeforeCrash = new Set<string>()
 
   constructor(
     private readonly variation: Variation,
@@ -105,7 +105,8 @@ class CoreCluster implements Cluster {
   }
 
   kill(host: number): void {
-    for (const one of this.world.recorder.signers[host]?.executed ?? []) this.#executedBeforeCrash.add(one)
+    for (const one of this.world.recorder.signers[host]?.executed ?? [])
+      this.#executedBeforeCrash.add(`${host} ${one.batchId}`)
     this.world.faultInjector.kill(host)
   }
 
@@ -167,18 +168,23 @@ class CoreCluster implements Cluster {
   }
 
   /**
-   * Whether a violation only says that a restarted signer has kept a replaced value, at the same
-   * heights. Log verification cannot see that (protocol/why.md, *What is not guaranteed*).
+   * Whether a violation only says that a peer or a restarted signer has kept a replaced value, at
+   * the same heights. Comparing logs cannot see that (protocol/why.md).
    */
-  isAboutReplacedValue({ text }: Violation, { signers }: History): boolean {
+  isAboutReplacedValue({ text }: Violation, { signers, peers, n }: History): boolean {
     if (!this.variation.isSynchronous || !/has different predecessors|contradict each other/.test(text)) return false
-    const named = signers.flatMap(({ executed }) => executed.filter(({ batchId }) => text.includes(shortId(batchId))))
+    const named = [...signers, ...peers].flatMap(({ signer, executed }) =>
+      executed.filter(({ batchId }) => text.includes(shortId(batchId))).map((one) => ({ ...one, signer })),
+    )
+    const unwarned = named.filter(
+      ({ signer, batchId }) => signer >= n || this.#executedBeforeCrash.has(`${signer} ${batchId}`),
+    )
     const replaces = (later: Execution, kept: Execution) =>
       later.batchId === kept.batchId &&
       rankOf(later.certificate) > rankOf(kept.certificate) &&
       !isDeepStrictEqual(later.value, kept.value) &&
       isDeepStrictEqual(later.heights, kept.heights)
-    return named.some((kept) => this.#executedBeforeCrash.has(kept) && named.some((later) => replaces(later, kept)))
+    return unwarned.some((kept) => named.some((later) => replaces(later, kept)))
   }
 
   history(): History {
@@ -211,7 +217,7 @@ export function simulateGeneral(scenario: Scenario, options: RunOptions): SweptR
     options.history?.(history)
     const found = [...cluster.violations, ...findViolations(history)]
     const violations = found.filter((violation) => !cluster.isAboutReplacedValue(violation, history))
-    const unknown = violations.length < found.length ? ['a restarted signer kept a replaced value'] : []
+    const unknown = violations.length < found.length ? ['a peer or restarted signer kept a replaced value'] : []
     const failure = violations.every(({ id }) => id === 'L1') ? 'stuck' : 'unsafe'
     return {
       verdict: violations.length > 0 ? failure : unknown.length > 0 ? 'unknown' : 'ok',

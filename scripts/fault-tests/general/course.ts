@@ -47,10 +47,10 @@ export function* course(cluster: Cluster, variation: Variation, scheduler: Sched
     spawn(cluster, adversary.endlessChain(HOT_KEY))
     yield 5
   }
-  if (variation.isLive) yield* checkLiveness(cluster, dead, dice)
+  if (variation.isLive) yield* checkLiveness(cluster, dead, scenario.n, dice)
 }
 
-function* checkLiveness(cluster: Cluster, dead: readonly number[], dice: Dice): Script {
+function* checkLiveness(cluster: Cluster, dead: readonly number[], founderCount: number, dice: Dice): Script {
   function* serves(when: string): Script<boolean> {
     cluster.submit(dice.pick(honestHosts(cluster).filter((host) => !dead.includes(host))), [HOT_KEY])
     const boundMs = BOUND_TIMEOUTS * cluster.manifest.timing.recoveryTimeoutMs
@@ -60,7 +60,9 @@ function* checkLiveness(cluster: Cluster, dead: readonly number[], dice: Dice): 
   }
   if (!(yield* serves('after the faults'))) return
   const missing = cluster.hostsOf(cluster.manifest).filter((host) => dead.includes(host) || cluster.byzantine.has(host))
-  if (missing.length === 0 || dice.chance(0.4)) return
-  cluster.reconfigure('replace', dice.pick(missing))
+  // The operators would admit a signer again that they had added in this run.
+  const founders = missing.filter((host) => host < founderCount)
+  if (founders.length === 0 || dice.chance(0.4)) return
+  cluster.reconfigure('replace', dice.pick(founders))
   if (yield* serves('during the replacement')) yield* serves('after the replacement')
 }
