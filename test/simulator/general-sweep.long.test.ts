@@ -19,6 +19,10 @@ test('no run is unsafe or stuck', () => {
     assert.equal(violations, [], command)
 })
 
+test('a restarted signer gets the batch of a NOTICE in time', () => {
+  assert.equal(run(700_464).violations, [])
+})
+
 test('a seed gives the same run again', () => {
   const [one, other] = [0, 1].map(() => {
     const steps: string[] = []

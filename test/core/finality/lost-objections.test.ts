@@ -93,6 +93,40 @@ attack('inquiryWarned', 'a restarted signer executes a fast certificate that bec
   return story.fork(b, u)
 })
 
+/**
+ * Signer 3 restarts with a void certificate, and gets NOTICE messages for the voiding batch, which
+ * it lacks. Before them, an attacker shows the certificate of that batch `mentions` times.
+ */
+function commitsVoidCertificate(mentions: number, sequence: number): boolean {
+  const story = new Attack({ n: 6, liars: [4, 5], deltaMs: DELTA_MS })
+  const { cluster } = story
+  story.delayOf = () => DELTA_MS - 1
+  const [u, b] = [story.batch(4), story.batchWith(5, sequence, cluster.transaction(['k']))]
+  story.arrive(u, [0, 1, 3])
+  const hidden = story.fast(u, [0, 1, 3, 4, 5])
+  cluster.crash(3)
+  story.arrive(b, [0, 1, 2])
+  cluster.run(cluster.manifest.timing.sequenceWaitMs)
+  story.arrive(u, [2])
+  const alone = story.orderOfVotes(b, story.votes(b, [0, 1, 2, 4, 5]))
+  story.order(alone, [0, 1, 2], 3 * DELTA_MS)
+  const certificate = story.certified(alone)
+  assert.ok(certificate)
+  cluster.restart(3)
+  for (let i = 0; i < mentions; i++) cluster.inject(4, 3, { type: 'certificate', certificate })
+  story.give(hidden, [3])
+  cluster.run(6 * DELTA_MS)
+  return cluster.orderAt(3).includes(u.id)
+}
+
+test('the batch of a NOTICE is fetched from its sender, although an attacker was asked first', () => {
+  assert.not.ok(commitsVoidCertificate(1, 0))
+})
+
+test('the batch of a NOTICE does not wait for earlier batches of its root signer', () => {
+  assert.not.ok(commitsVoidCertificate(0, 5))
+})
+
 attack('noticeAnsweredAgain', 'signers that restart in turn get no second answer to their NOTICE', (rules) => {
   const story = new Attack({ n: 6, liars: [4, 5], deltaMs: DELTA_MS, rules })
   const [u, b] = [story.batch(4), story.batch(5)]

@@ -19,6 +19,7 @@ import { LIMITS } from '../model/protocol-limits.js'
 import { prepareDigest, timeoutDigest, valueDigest } from '../model/signed-statement-digests.js'
 import { omitsBatch } from '../model/vote-tally.js'
 import type { NoticeUpcalls, SignerContext } from '../shared-signer-state.js'
+import { EarlyNotices } from './early-notices.js'
 import type { Certificates } from './handle-incoming-certificates.js'
 import type { SynchronyGuard } from './synchrony-guard.js'
 
@@ -41,12 +42,19 @@ export class GuardMessages implements NoticeUpcalls {
   /** For each signer, the batches for which it was sent the voiding batches on the current link. */
   readonly #warned = new Map<number, WeakSet<KnownBatch>>()
   readonly #certificateMessages = new WeakMap<Certificate, MessageOf<'certificate'>>()
+  readonly #early: EarlyNotices
 
   constructor(
     private readonly ctx: SignerContext,
     private readonly guard: SynchronyGuard,
     private readonly certificates: Certificates,
-  ) {}
+  ) {
+    this.#early = new EarlyNotices(ctx, certificates)
+  }
+
+  onBatchArrived(batchId: Id): void {
+    for (const [from, notice] of this.#early.take(batchId)) this.onNotice(from, notice)
+  }
 
   /**
    * Broadcasts NOTICE when this signer first sees an ORDER message of ballot 0. The caller has
@@ -117,14 +125,7 @@ export class GuardMessages implements NoticeUpcalls {
     const { journal, events } = this.ctx
     if (!this.ctx.isGuarded) return
     const known = this.certificates.requireBatch(notice.batchId)
-    if (!known) {
-      // Do not keep the notice's log heights while waiting for the batch: they may be large, and
-      // the batch may never arrive.
-      const isNeeded = this.certificates.fetchFromHolder(notice.batchId, from, () =>
-        this.onNotice(from, { ...notice, heights: new Map() }),
-      )
-      return this.guard.recordUnknownBatchNotice(from, notice.batchId, isNeeded)
-    }
+    if (!known) return this.guard.recordUnknownBatchNotice(from, notice.batchId, this.#early.hold(from, notice))
     // A NOTICE carries proof that its ballot has started. Verify that proof only once per ballot.
     if (!this.guard.hasSeenProof(notice.batchId, notice.ballot) && !this.#hasValidProof(known, notice))
       return this.ctx.suspect(from, 'a NOTICE without proof', notice.batchId)
