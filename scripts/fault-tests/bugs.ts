@@ -70,6 +70,12 @@ export const BUGS: readonly Bug[] = [
     'false',
   ],
   ['the guard lacks voidingLocksInquired', 'core/finality/synchrony-guard.ts', 'rules.voidingLocksInquired', 'false'],
+  [
+    'the batch of a NOTICE is fetched from one signer only',
+    'core/finality/early-notices.ts',
+    'this.certificates.missing.isFetching(batchId)',
+    'false',
+  ],
   ['no base is stated for a stale vote', 'core/recovery/stale-votes.ts', '!needsBase', 'true'],
   ['a chain of predecessors can be endless', 'core/recovery/early-recovery.ts', 'rules.shortWaits', 'false'],
   ['a chain of predecessors can be endless', 'core/voting/chain-limiter.ts', 'rules.chainsLimited', 'false'],
