@@ -3,6 +3,8 @@
  * Any number of waiting callers share one probe.
  */
 import { once } from 'node:events'
+import { mock } from 'node:test'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { FailureDetector } from '../../src/lib/client/failure-detector.js'
@@ -62,6 +64,21 @@ test('a check probes at most three alternatives, and the only responsive one get
   end()
   const checks = looks.filter((place) => place === 'a').length
   assert.ok(looks.length <= 4 * checks, `${looks.length} probes in ${checks} checks`)
+})
+
+test('checks back off only while a large cluster is unresponsive as a whole', async () => {
+  const pausesWith = async (n: number, responds: boolean) => {
+    const detector = new FailureDetector<number>(async () => responds)
+    const timers = mock.method(globalThis, 'setTimeout')
+    const { end } = detector.wait(0, [...Array(n).keys()].slice(1), 2)
+    while (timers.mock.callCount() < 2) await nextTurn()
+    end()
+    timers.mock.restore()
+    return timers.mock.calls.slice(0, 2).map((call) => call.arguments[1])
+  }
+  assert.equal(await pausesWith(17, false), [2, 22])
+  assert.equal(await pausesWith(17, true), [2, 2])
+  assert.equal(await pausesWith(16, false), [2, 2])
 })
 
 test('a thousand waiting callers cause as many probes as one, and no callers cause no probes', async () => {

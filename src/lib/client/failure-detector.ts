@@ -4,9 +4,16 @@
  * one probe at a time. The requests fail over only if another node does respond; otherwise a
  * cluster that is slow as a whole would receive every request again.
  */
+import { isLargeCluster } from '../core/model/large-cluster.js'
 
 /** The most alternatives that one check probes, so that it adds little to an overload. */
 const MAX_ALTERNATIVES = 3
+/**
+ * A probed signer pings all others. While a large cluster is slow as a whole, the pause between two
+ * checks therefore grows by this many intervals, but by at most this many milliseconds.
+ */
+const BACKOFF_INTERVALS = 10
+const MAX_BACKOFF_MS = 3_000
 
 /** The requests that wait for one endpoint. */
 interface EndpointWaits<Endpoint> {
@@ -73,9 +80,9 @@ export class FailureDetector<Endpoint> {
     for (const { all } of [...this.#waits.values()]) for (const controller of [...all.keys()]) controller.abort()
   }
 
-  #scheduleCheck(endpoint: Endpoint, waits: EndpointWaits<Endpoint>): void {
+  #scheduleCheck(endpoint: Endpoint, waits: EndpointWaits<Endpoint>, backoffMs = 0): void {
     clearTimeout(waits.timer)
-    waits.timer = setTimeout(() => void this.#check(endpoint, waits), waits.everyMs)
+    waits.timer = setTimeout(() => void this.#check(endpoint, waits), waits.everyMs + backoffMs)
   }
 
   async #check(endpoint: Endpoint, waits: EndpointWaits<Endpoint>): Promise<void> {
@@ -90,7 +97,9 @@ export class FailureDetector<Endpoint> {
     const isAnotherResponsive = (await Promise.all(others.map((other) => this.#probe(other, everyMs)))).includes(true)
     waits.isAllUnresponsive = !isResponsive && !isAnotherResponsive
     if (isAnotherResponsive) for (const [controller] of waiting) controller.abort()
-    if (waits.all.size > 0) this.#scheduleCheck(endpoint, waits)
+    const isOverloaded = waits.isAllUnresponsive && isLargeCluster({ n: all.length + 1 })
+    const backoffMs = isOverloaded ? Math.min(BACKOFF_INTERVALS * everyMs, MAX_BACKOFF_MS) : 0
+    if (waits.all.size > 0) this.#scheduleCheck(endpoint, waits, backoffMs)
   }
 
   #probe(endpoint: Endpoint, timeoutMs: number): Promise<boolean> {
