@@ -209,14 +209,14 @@ test('a state machine gets its state in a buffer of its own, not as a part of th
 })
 
 test('a batch summary with more receipts than other nodes may send is read back', () => {
-  const executed = Array.from({ length: 40 }, (_, index) => {
+  const executed = Array.from({ length: 76 }, (_, index) => {
     const receipt = `"${index}${'x'.repeat(900_000)}"`
     return { txId: String(index).padStart(64, '0'), index, isKeyless: true, expiry: null, receipt }
   })
   const encoded = encodeEntry(entryOf({ id: 'cd'.repeat(32), initiator: 0, keys: [] }, true, executed))
   assert.ok(encoded.length > MAX_HISTORY_ENTRY_BYTES)
   assert.is(decodeSummary(encoded).type, 'batch')
-  assert.is(fullHistoryEntries(decodeEntry(encoded)).length, 41)
+  assert.is(fullHistoryEntries(decodeEntry(encoded)).length, 77)
 })
 
 test('a state machine that restores a different state is detected', () => {

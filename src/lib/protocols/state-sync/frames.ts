@@ -23,7 +23,9 @@ export function framed(content: Uint8Array): Uint8Array {
 
 /** Splits a stream into frames. */
 export class FrameReader {
-  #rest: Uint8Array = new Uint8Array()
+  /** The pieces of an incomplete frame. They are joined only when no byte of it is missing. */
+  #rest: Uint8Array[] = []
+  #missingBytes = 0
 
   get isWithinFrame(): boolean {
     return this.#rest.length > 0
@@ -31,7 +33,10 @@ export class FrameReader {
 
   /** Returns the frames that end in this piece, without copying them. Throws `BAD_ENCODING`. */
   read(piece: Uint8Array): Uint8Array[] {
-    const bytes = this.isWithinFrame ? concat(this.#rest, piece) : piece
+    this.#rest.push(piece)
+    this.#missingBytes -= piece.length
+    if (this.#missingBytes > 0) return []
+    const bytes = this.#rest.length > 1 ? concat(...this.#rest) : piece
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
     const frames: Uint8Array[] = []
     let from = 0
@@ -39,11 +44,12 @@ export class FrameReader {
       const length = view.getUint32(from)
       if (length > MAX_HISTORY_ENTRY_BYTES) rejectValue('snapshot', `an entry of ${length} bytes`)
       const end = from + PREFIX_BYTES + length
-      if (end > bytes.length) break
+      this.#missingBytes = end - bytes.length
+      if (this.#missingBytes > 0) break
       frames.push(bytes.subarray(from + PREFIX_BYTES, end))
       from = end
     }
-    this.#rest = bytes.subarray(from)
+    this.#rest = from < bytes.length ? [bytes.subarray(from)] : []
     return frames
   }
 }
