@@ -115,7 +115,9 @@ export class Faults {
     if (operator.isBusy) return
     const mayShrink = cluster.manifest.n === (cluster.variation.attack ? 7 : 6)
     const changes: StepType[] = this.#hasChangedSigners ? [] : ['admit', 'replace', mayShrink ? 'evict' : 'admit']
-    const type = dice.pick<StepType>(['upgrade', 'upgrade', 'retention', ...changes])
+    // A node that misses the adoption of a period does not return by itself (protocol/waiting.md).
+    const period = cluster.manifest.retentionSeconds === undefined ? 'upgrade' : 'retention'
+    const type = dice.pick<StepType>(['upgrade', 'upgrade', period, ...changes])
     this.#hasChangedSigners ||= changes.includes(type)
     cluster.traits[`the step “${type}”`] = true
     cluster.spawn(operator.reconfigure(type, dice.pick(cluster.members)))

@@ -143,6 +143,14 @@ export class Liveness {
       this.faults.heal([])
       return 'too few current signers remain to confirm a snapshot'
     }
-    return undefined
+    const attacker = members.find(({ identity, isUp }) => identity.isByzantine && isUp)
+    const open = honestMembers.flatMap(({ replica }) => [...(replica?.journal.unexecutedBatches() ?? [])])
+    if (
+      !attacker ||
+      !open.some(({ batch, lock, committed }) => lock && !committed && this.cluster.history.batches.has(batch.id))
+    )
+      return undefined
+    attacker.crash(false)
+    return 'a connected signer withholds its report about a contested batch'
   }
 }
