@@ -23,6 +23,10 @@ test('a restarted signer gets the batch of a NOTICE in time', () => {
   assert.equal(run(700_464).violations, [])
 })
 
+test('a signer rolls back a batch without keys that the epoch was closed without', () => {
+  assert.equal(run(50).violations, [])
+})
+
 test('a seed gives the same run again', () => {
   const [one, other] = [0, 1].map(() => {
     const steps: string[] = []
