@@ -81,8 +81,7 @@ export class Faults {
       'pause',
     ] as const)
     const host = dice.pick(this.#targets)
-    // A signer that has lost its store counts as faulty until it has recovered.
-    if (kind === 'lost store' && (cluster.variation.attack || cluster.signers.some((one) => one.hasLostStore))) return
+    if (kind === 'lost store' && !this.#mayLoseStore) return
     if (kind !== 'pause') cluster.traits[`a ${kind}`] = true
     if (kind === 'crash') await this.#crash()
     if (kind === 'clean stop') await host.stop()
@@ -95,6 +94,17 @@ export class Faults {
     if (dice.chance(0.15)) await this.#reconfigure()
     await (dice.chance(0.7) ? this.#moveFarAhead() : cluster.sleep(dice.upTo(1_500)))
     if (kind === 'pause' || dice.chance(0.15)) await this.#reconfigure()
+  }
+
+  /**
+   * A signer that has lost its store counts as faulty until it has recovered. After a change of the
+   * signers, a loss could also leave too few to confirm a snapshot (protocol/waiting.md).
+   */
+  get #mayLoseStore(): boolean {
+    const { variation, signers, members, manifest } = this.cluster
+    if (variation.attack || signers.some(({ hasLostStore }) => hasLostStore)) return false
+    const behind = members.filter(({ replica }) => replica?.journal.manifest.epoch !== manifest.epoch)
+    return !this.#hasChangedSigners || (behind.length <= 1 && !this.operator.isBusy)
   }
 
   async #moveFarAhead(): Promise<void> {
