@@ -6,8 +6,10 @@
  *
  *   npm run chaos -- --minutes 5 -n 7 --seed S
  *
- * `--losses 20` instead deletes two stores and restarts all signers, 20 times. `--snapshot-every
- * 20` makes the signers prune, so that a signer that lost its store needs state sync.
+ * The cluster is configured like a deployment: retention, a keyed state machine, and clients that
+ * verify results. The period is so short that signers prune between faults and need state sync
+ * after some. `--retention SECONDS` sets it, and 0 turns it off, as `--snapshot-every 20` does.
+ * `--losses 20` replaces the faults: it deletes two stores and restarts all signers, 20 times.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -16,8 +18,9 @@ import { SeededRandom } from '../../src/lib/base/prng.js'
 import { Client } from '../../src/lib/client/client.js'
 import { chosenSeed } from '../test-runner/seed.mjs'
 import { checkHistory, type Violation } from './chaos/checker.js'
-import { accusations, settled, statesOf, verifyCertificates } from './chaos/collect.js'
+import { accusations, settled, verifyCertificates } from './chaos/collect.js'
 import { type FaultCounts, injectFaults, NO_FAULTS } from './chaos/faults.js'
+import { Observer } from './chaos/observer.js'
 import { loseStores } from './chaos/store-losses.js'
 import { TemporaryCluster } from './chaos/temporary-cluster.js'
 import { figuresOf, Transfers } from './chaos/transfers.js'
@@ -26,8 +29,11 @@ const ACCOUNTS = 6
 const PAUSE_MS = 60
 /** The client timeout. It exceeds the recovery time after a fault, so clients see the outcome. */
 const TIMEOUT_MS = 30_000
+/** The time until a transfer expires under retention. A short period allows up to a minute. */
+const LIFETIME_MS = 50_000
+const RETENTION_SECONDS = 5
 const SETTLE_MS = 120_000
-const CERTIFICATES = 200
+const CERTIFICATES = 100
 const SHOWN = 20
 
 interface ChaosOptions {
@@ -35,7 +41,9 @@ interface ChaosOptions {
   minutes: number
   /** How many times two stores are deleted. With 0, other faults are injected for `minutes`. */
   losses: number
-  /** The number of executed batches between snapshots. With 0, the signers never prune. */
+  /** The retention period, or 0 for none. */
+  retentionSeconds: number
+  /** Without retention, the number of batches between snapshots. With 0, signers never prune. */
   snapshotEvery: number
   clients: number
   seed: string
@@ -48,6 +56,7 @@ function parseOptions(args: string[]): ChaosOptions & { json: boolean } {
       n: { type: 'string', short: 'n', default: '7' },
       minutes: { type: 'string', default: '5' },
       losses: { type: 'string', default: '0' },
+      retention: { type: 'string' },
       'snapshot-every': { type: 'string', default: '0' },
       clients: { type: 'string', default: '8' },
       seed: { type: 'string', default: String(chosenSeed()) },
@@ -61,82 +70,107 @@ function parseOptions(args: string[]): ChaosOptions & { json: boolean } {
     return value
   }
   const losses = Math.floor(number('losses', 0, 1000))
+  const snapshotEvery = Math.floor(number('snapshot-every', 0, 1_000_000))
+  values.retention ??= String(snapshotEvery > 0 ? 0 : RETENTION_SECONDS)
   return {
     n: Math.floor(number('n', losses > 0 ? 5 : 1, 31)),
     minutes: number('minutes', 0.05, 600),
     losses,
-    snapshotEvery: Math.floor(number('snapshot-every', 0, 1_000_000)),
+    retentionSeconds: Math.floor(number('retention', 0, 86_400)),
+    snapshotEvery,
     clients: Math.floor(number('clients', 1, 64)),
     seed: values.seed,
     json: values.json,
   }
 }
 
-async function chaos(
-  { n, minutes, losses, snapshotEvery, clients, seed }: ChaosOptions,
-  cluster: TemporaryCluster,
+/** Runs the transfers and the faults together, and returns how often each fault occurred. */
+async function runFaults(
+  { n, minutes, losses, clients, seed }: ChaosOptions,
+  { cluster, reader, transfers }: { cluster: TemporaryCluster; reader: Client; transfers: Transfers },
   signal: AbortSignal,
-  log: (line: string) => void,
-) {
+): Promise<FaultCounts> {
+  const { quorum } = cluster.folder.manifest(cluster.folder.read())
+  const endsAt = performance.now() + minutes * 60_000
+  let hasFault = false
+  let haveFaultsEnded = false
+  // A short run lasts until its first fault, because it would be inconclusive without one.
+  const isOver = () => signal.aborted || (hasFault && performance.now() > endsAt)
+  const logFault = (line: string) => {
+    hasFault = true
+    log(line)
+  }
+  const choice = new SeededRandom(`${seed}/faults`)
+  const inject = async (): Promise<FaultCounts> => {
+    try {
+      if (losses === 0) return await injectFaults(cluster, n, n - quorum, choice, isOver, logFault)
+      await loseStores({ cluster, client: reader, n, rounds: losses }, choice, signal, log)
+      return { ...NO_FAULTS, lose: losses }
+    } finally {
+      haveFaultsEnded = true
+    }
+  }
+  const [faults] = await Promise.all([inject(), transfers.run(clients, PAUSE_MS, () => haveFaultsEnded || isOver())])
+  return faults
+}
+
+/** Checks that new transfers are executed. Signers that are stuck between epochs look settled. */
+async function checkProgress(transfers: Transfers, signal: AbortSignal): Promise<Violation[]> {
+  const first = transfers.seen.length
+  const deadline = performance.now() + SETTLE_MS
+  const hasProgress = () => transfers.seen.slice(first).some(({ outcome }) => outcome === 'ok')
+  await transfers.run(1, PAUSE_MS, () => hasProgress() || signal.aborted || performance.now() > deadline)
+  return hasProgress() ? [] : [{ invariant: 'L1', detail: `no new transfer was executed within ${SETTLE_MS} ms` }]
+}
+
+async function chaos(options: ChaosOptions, cluster: TemporaryCluster, signal: AbortSignal) {
+  const { n, minutes, losses, retentionSeconds, snapshotEvery, clients, seed } = options
   const prunes = snapshotEvery > 0 ? ['--snapshot-every', String(snapshotEvery)] : []
-  await cluster.up(['-n', String(n), '--pack', '1', '--machine', 'ledger', ...prunes])
-  const { clusterId, quorum } = cluster.folder.manifest(cluster.folder.read())
-  const client = new Client({ clusterFile: cluster.folder.file })
+  const retention = retentionSeconds > 0 ? `${retentionSeconds}s` : 'off'
+  await cluster.up(['-n', String(n), '--pack', '1', '--machine', 'ledger', '--retention', retention, ...prunes])
+  const clusterFile = cluster.folder.file
+  const violations: Violation[] = []
+  const reportClient = (detail: string) => violations.push({ invariant: 'CLIENT', detail })
+  // All signers are honest, so the client must accuse none.
+  const client = new Client({ clusterFile, verify: true, onCulprit: ({ message }) => reportClient(message) })
+  const reader = new Client({ clusterFile, verify: false })
+  const transfers = new Transfers({
+    client,
+    clusterId: cluster.folder.manifest(cluster.folder.read()).clusterId,
+    n,
+    prefix: 'a',
+    accounts: ACCOUNTS,
+    conflicts: 0.6,
+    doubles: 0.2,
+    timeoutMs: TIMEOUT_MS,
+    lifetimeMs: retentionSeconds > 0 ? LIFETIME_MS : undefined,
+    random: new SeededRandom(`${seed}/load`),
+  })
+  const observer = new Observer(reader, n, transfers)
   try {
-    const random = new SeededRandom(`${seed}/load`)
-    const transfers = new Transfers({
-      client,
-      clusterId,
-      n,
-      prefix: 'a',
-      accounts: ACCOUNTS,
-      conflicts: 0.6,
-      doubles: 0.2,
-      timeoutMs: TIMEOUT_MS,
-      random,
-    })
     await transfers.open()
     const begun = performance.now()
-    let areLost = false
-    let hasFault = false
-    // A short run lasts until its first fault, because it would be inconclusive without one.
-    const isOver = () =>
-      signal.aborted || (losses > 0 ? areLost : hasFault && performance.now() - begun > minutes * 60_000)
-    const logFault = (line: string) => {
-      hasFault = true
-      log(line)
-    }
-    const choice = new SeededRandom(`${seed}/faults`)
-    const loseAll = async () => {
-      try {
-        await loseStores({ cluster, client, n, rounds: losses }, choice, signal, log)
-        return { ...NO_FAULTS, lose: losses }
-      } finally {
-        areLost = true
-      }
-    }
-    const [faults] = await Promise.all([
-      losses > 0 ? loseAll() : injectFaults(cluster, n, n - quorum, choice, isOver, logFault),
-      transfers.run(clients, PAUSE_MS, isOver),
-    ])
+    const faults = await runFaults(options, { cluster, reader, transfers }, signal)
     signal.throwIfAborted()
     log('healing')
     await cluster.up()
-    const rest = await settled(client, n, SETTLE_MS)
+    violations.push(...(await checkProgress(transfers, signal)))
+    const rest = await settled(reader, n, SETTLE_MS)
     signal.throwIfAborted()
-    const { states, batches, certificatesChecked, ...found } = await inspect(
-      client,
+    const { states, batches, epochs, certificatesChecked, ...found } = await inspect(
+      reader,
       cluster,
       transfers,
-      { n, snapshotEvery },
-      log,
+      observer,
     ).catch((error: unknown) => {
       if ('ms' in rest) throw error
       // Signers that have not settled may not respond either. The summary still reports why.
       log(`cannot check the history: ${error instanceof Error ? error.message : String(error)}`)
-      return { states: [], batches: 0, certificatesChecked: 0, violations: [] }
+      return { states: [], batches: 0, epochs: 0, certificatesChecked: 0, violations: [] }
     })
-    const violations = [...found.violations, ...('ms' in rest ? [] : [rest])]
+    violations.push(...found.violations, ...('ms' in rest ? [] : [rest]))
+    for (const { txId, outcome, verified } of transfers.seen)
+      if (outcome === 'ok' && !verified) reportClient(`the result of ${txId} was not verified`)
     writeFileSync(
       join(cluster.home, 'history.json'),
       JSON.stringify({
@@ -154,6 +188,7 @@ async function chaos(
       n,
       minutes,
       losses,
+      retentionSeconds,
       snapshotEvery,
       clients,
       verdict: verdictOf(violations, figures, faults),
@@ -162,37 +197,33 @@ async function chaos(
       /** The number of transfers with an unknown result that were executed in the end. */
       happened,
       batches,
+      epochs,
       certificatesChecked,
       settledMs: 'ms' in rest ? rest.ms : null,
       violations,
     }
   } finally {
     client.close()
+    reader.close()
+    await observer.stop()
   }
 }
 
 /** Fetches every signer's state, and checks the history, the certificates and the evidence. */
-async function inspect(
-  client: Client,
-  cluster: TemporaryCluster,
-  transfers: Transfers,
-  { n, snapshotEvery }: Pick<ChaosOptions, 'n' | 'snapshotEvery'>,
-  log: (line: string) => void,
-) {
-  log(`asking ${n} signers for ${transfers.seen.length} transactions`)
-  const states = await statesOf(client, n, transfers)
-  const batchIds = [...new Set([...(states[0]?.places.values() ?? [])].map(({ batchId }) => batchId))]
-  log(`checking certificates of ${batchIds.length} batches`)
-  const certificates = await verifyCertificates(client, cluster, batchIds, {
-    most: CERTIFICATES,
-    prunes: snapshotEvery > 0,
-  })
-  const violations: Violation[] = [
-    ...checkHistory(transfers.seen, states),
-    ...certificates.violations,
-    ...(await accusations(client, n)),
-  ]
-  return { states, batches: batchIds.length, certificatesChecked: certificates.checked, violations }
+async function inspect(reader: Client, cluster: TemporaryCluster, transfers: Transfers, observer: Observer) {
+  log(`asking the signers for ${transfers.seen.length} transactions`)
+  const states = await observer.finalStates()
+  await observer.stop()
+  const batches = new Set([...(states[0]?.places.values() ?? [])].map(({ batchId }) => batchId)).size
+  const { epoch } = await reader.briefStatus({ timeoutMs: TIMEOUT_MS })
+  const accused = await accusations(reader, states.length)
+  const certificates = verifyCertificates(cluster, observer.certificates, CERTIFICATES)
+  const violations = [...checkHistory(transfers.seen, states), ...certificates.violations, ...accused]
+  return { states, batches, epochs: epoch + 1, certificatesChecked: certificates.checked, violations }
+}
+
+function log(line: string): void {
+  process.stderr.write(`${line}\n`)
 }
 
 /**
@@ -212,12 +243,15 @@ async function main(): Promise<void> {
   const stop = new AbortController()
   for (const name of ['SIGINT', 'SIGTERM'] as const) process.on(name, () => stop.abort(new Error('interrupted')))
   const length = options.losses > 0 ? `--losses ${options.losses}` : `--minutes ${options.minutes}`
-  const prunes = options.snapshotEvery > 0 ? ` --snapshot-every ${options.snapshotEvery}` : ''
+  const prunes =
+    options.snapshotEvery > 0
+      ? ` --snapshot-every ${options.snapshotEvery}`
+      : ` --retention ${options.retentionSeconds}`
   const again = `npm run chaos -- ${length}${prunes} -n ${options.n} --clients ${options.clients} --seed ${options.seed}`
   const cluster = new TemporaryCluster()
   let isGood = false
   try {
-    const summary = await chaos(options, cluster, stop.signal, (line) => process.stderr.write(`${line}\n`))
+    const summary = await chaos(options, cluster, stop.signal)
     isGood = summary.verdict === 'ok'
     if (options.json) console.log(JSON.stringify(isGood ? summary : { ...summary, again, home: cluster.home }))
     else show(summary)
@@ -232,7 +266,7 @@ async function main(): Promise<void> {
 function show(summary: Awaited<ReturnType<typeof chaos>>): void {
   const { faults, latencyMs, violations } = summary
   const length = summary.losses > 0 ? `${summary.losses} × lost stores` : `${summary.minutes} min`
-  console.log(`${summary.verdict}: n = ${summary.n}, ${length}, seed ${summary.seed}`)
+  console.log(`${summary.verdict}: n = ${summary.n}, ${length}, ${summary.epochs} epochs, seed ${summary.seed}`)
   console.log(
     `  faults: ${faults.kill} × kill -9 of some, ${faults.killAll} × of all, ${faults.lose} × lost stores, ${faults.pause} × pause, ${faults.partition} × partition, ${faults.links} × late and lossy links; settled after ${summary.settledMs ?? '–'} ms`,
   )

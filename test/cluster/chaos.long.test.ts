@@ -13,6 +13,7 @@ test('after a few seconds of kill -9 and pauses, nothing is lost, there is one o
   console.log(`chaos seed ${seed}`)
   const summary = await goodChaos(['--minutes', '0.1', '-n', '4', '--seed', seed])
   assert.ok(Number(summary['certificatesChecked']) > 0)
+  assert.ok(Number(summary['epochs']) > 1)
 })
 
 test('Ctrl-C during a run ends all processes', async () => {

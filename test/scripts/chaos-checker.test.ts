@@ -179,4 +179,19 @@ test('a receipt, balance or sum that does not follow from the order is detected'
   )
 })
 
+test('a transfer may fail as expired only after its expiry, and then moves no money', () => {
+  const expire = (call: Partial<Call>, balances = { a: 6, b: 14 }) =>
+    broken(({ calls, states }) => {
+      for (const one of calls) if (one.txId === 't3') Object.assign(one, call)
+      for (const state of states) {
+        state.places.set('t3', { ...place('b5', { 'acct:a': 4, 'acct:b': 4 }, false), isExpired: true })
+        state.balances = balances
+      }
+    })
+  assert.equal(expire({ expiresMs: 200 }), [])
+  assert.equal(expire({ expiresMs: 200 }, { a: 7, b: 13 }), ['LEDGER'])
+  assert.equal(expire({ expiresMs: 200, outcome: 'ok' }), ['LEDGER'])
+  assert.equal(expire({}), ['LEDGER'])
+})
+
 test.run()

@@ -18,6 +18,8 @@ export interface LogPosition {
   heights: Record<string, number>
   /** Whether the state machine accepted the operation. */
   accepted: boolean
+  /** Whether the transaction failed because it had expired when it was ordered. */
+  isExpired?: boolean
 }
 
 /**
@@ -29,6 +31,8 @@ export interface Call {
   operation: Operation
   invokedMs: number
   endedMs: number
+  /** The earliest time at which the transaction can expire, if it has an expiry. */
+  expiresMs?: number
   outcome: 'ok' | 'refused' | 'unknown'
   /** The position reported in the response, if the outcome is `ok`. */
   place?: LogPosition
@@ -47,7 +51,7 @@ export interface SignerState {
 
 /** A violated invariant, with the observation that shows the violation. */
 export interface Violation {
-  invariant: 'A1' | 'A2' | 'I1' | 'O2' | 'R1' | 'D1' | 'V1' | 'K2' | 'L1' | 'LEDGER'
+  invariant: 'A1' | 'A2' | 'I1' | 'O2' | 'R1' | 'D1' | 'V1' | 'K2' | 'L1' | 'LEDGER' | 'CLIENT'
   detail: string
 }
 
@@ -154,8 +158,14 @@ function replay(byId: ReadonlyMap<string, Call>, state: SignerState, report: Rep
   const balances = new Map<string, number>()
   let sum = 0
   for (const txId of order) {
-    const operation = byId.get(txId)?.operation
-    if (!operation) continue
+    const call = byId.get(txId)
+    if (!call) continue
+    const { operation, outcome, endedMs, expiresMs } = call
+    if (state.places.get(txId)?.isExpired) {
+      if (expiresMs === undefined || (outcome === 'ok' && endedMs < expiresMs))
+        report('LEDGER', `${txId} failed as expired before its expiry`)
+      continue
+    }
     const accepted = applyTo(balances, operation)
     if (accepted && operation.op === 'open') sum += operation.amount
     if (accepted !== state.places.get(txId)?.accepted)

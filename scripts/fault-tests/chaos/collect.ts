@@ -8,6 +8,7 @@ import { noble } from '../../../src/lib/bls/noble-backend.js'
 import type { Client } from '../../../src/lib/client/client.js'
 import { verifiedManifest } from '../../../src/lib/cluster/status/load-and-verify-manifests.js'
 import type { SignerStatusResponse } from '../../../src/lib/contract/status.js'
+import { manifestOfEpoch } from '../../../src/lib/core/model/reconfiguration.js'
 import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
 import { readCertificateFile, verifyCertificate } from '../../../src/lib/inspect/verification/verify-certificate.js'
 import type { LogPosition, SignerState, Violation } from './checker.js'
@@ -54,14 +55,14 @@ export async function settled(client: Client, n: number, boundMs: number): Promi
     if (
       known.length === n &&
       known.every(({ undecided }) => undecided === 0) &&
-      new Set(known.map(({ orderDigest }) => orderDigest)).size === 1
+      new Set(known.map(({ executed, orderDigest }) => `${executed} ${orderDigest}`)).size === 1
     )
       return { ms }
     if (ms > boundMs) {
       const statuses = states.map((state, i) =>
         state instanceof Error
           ? `${i}: ${state.message}`
-          : `${i}: ${state.executed} executed, ${state.undecided} undecided`,
+          : `${i}: ${state.health} in epoch ${state.epoch}, ${state.executed} executed, ${state.undecided} undecided`,
       )
       return { invariant: 'L1', detail: `not settled within ${boundMs} ms: ${statuses.join('; ')}` }
     }
@@ -91,29 +92,24 @@ export function statesOf(client: Client, n: number, { seen, accounts }: Transfer
   )
 }
 
+export type FetchedCertificate = Awaited<ReturnType<Client['certificate']>>
+
 /**
  * Checks invariant V1: certificates verify with only the manifest and the pure JavaScript backend.
- * Fetches an evenly spaced sample from the signers in turn, and skips pruned certificates.
+ * Takes an evenly spaced sample of the certificates, which are given by batch id.
  */
-export async function verifyCertificates(
-  client: Client,
+export function verifyCertificates(
   { home, cluster }: TemporaryCluster,
-  batchIds: readonly string[],
-  { most, prunes }: { most: number; prunes: boolean },
-): Promise<{ checked: number; violations: Violation[] }> {
+  certificates: ReadonlyMap<string, FetchedCertificate>,
+  most: number,
+): { checked: number; violations: Violation[] } {
   const crypto = { bls: noble, ed25519: nodeEd25519 }
-  const manifest = verifiedManifest(undefined, { home, cluster }, noble)
-  const chosen = batchIds.filter(
-    (_, i) => Math.floor((i * most) / batchIds.length) !== Math.floor(((i - 1) * most) / batchIds.length),
-  )
+  const genesis = verifiedManifest(undefined, { home, cluster }, noble, 0)
+  const chosen = [...certificates].filter((_, i) => i % Math.ceil(certificates.size / most) === 0)
   const violations: Violation[] = []
-  let checked = 0
-  for (const [i, batchId] of chosen.entries()) {
-    const asked = client.certificate(batchId, { from: i % manifest.n, timeoutMs: QUERY_TIMEOUT_MS })
-    const answer = await (prunes ? found(asked) : asked)
-    if (!answer) continue
-    checked++
+  for (const [batchId, answer] of chosen) {
     const read = readCertificateFile(answer, batchId)
+    const manifest = manifestOfEpoch([genesis], read.certificate.epoch) ?? genesis
     const verdict = verifyCertificate(crypto, manifest, { ...read, batch: fromHex(answer.batch, 'batch') })
     if (!verdict.valid || verdict.batchId !== batchId)
       violations.push({
@@ -121,11 +117,11 @@ export async function verifyCertificates(
         detail: `${batchId}: ${verdict.reason ?? 'the certificate belongs to another batch'}`,
       })
   }
-  return { checked, violations }
+  return { checked: chosen.length, violations }
 }
 
 /** Returns the response, or undefined if the signer responds with `NOT_FOUND`. */
-async function found<T>(answer: Promise<T>): Promise<T | undefined> {
+export async function found<T>(answer: Promise<T>): Promise<T | undefined> {
   try {
     return await answer
   } catch (error) {

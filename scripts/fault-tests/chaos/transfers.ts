@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto'
 import { MusigError } from '../../../src/lib/base/errors.js'
 import type { SeededRandom } from '../../../src/lib/base/prng.js'
 import type { Client } from '../../../src/lib/client/client.js'
+import type { ClientResult } from '../../../src/lib/client/verify-results.js'
 import type { TransactionResult } from '../../../src/lib/contract/transactions.js'
 import { signTransaction, type Transaction, transactionId } from '../../../src/lib/core/model/transaction.js'
 import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
@@ -24,6 +25,8 @@ export interface TransferOptions {
   /** The share of transfers that are submitted to two signers at once. */
   doubles: number
   timeoutMs: number
+  /** The time until a transfer expires, which must exceed the timeout. By default it never does. */
+  lifetimeMs?: number | undefined
   random: SeededRandom
   /** Stops all retries when it aborts. */
   signal?: AbortSignal
@@ -33,6 +36,7 @@ export interface TransferOptions {
 export interface ObservedTransfer extends Call {
   path: 'fast' | 'slow' | null
   ballot: number | null
+  verified: boolean
   /** The error code, if the transfer's outcome is unknown. */
   error: string | null
 }
@@ -79,24 +83,27 @@ export class Transfers {
   }
 
   async #send(operation: Operation): Promise<void> {
-    const { clusterId, n, random, doubles } = this.#options
+    const { clusterId, n, random, doubles, lifetimeMs } = this.#options
     const draft = draftOf(operation)
     const nonce = Uint8Array.from(randomBytes(16))
+    const invokedMs = performance.now()
     const transaction = signTransaction(nodeEd25519, clusterId, this.#secretKey, {
       ...draft,
       client: null,
       nonce,
-      expiry: null,
+      expiry: lifetimeMs === undefined ? null : Math.ceil((Date.now() + lifetimeMs) / 1000),
       signature: null,
     })
     const call: ObservedTransfer = {
       txId: transactionId(clusterId, transaction),
       operation,
-      invokedMs: performance.now(),
+      invokedMs,
+      ...(lifetimeMs !== undefined && { expiresMs: invokedMs + lifetimeMs }),
       endedMs: Number.POSITIVE_INFINITY,
       outcome: 'unknown',
       path: null,
       ballot: null,
+      verified: false,
       error: null,
     }
     this.seen.push(call)
@@ -109,9 +116,10 @@ export class Transfers {
     if (executed)
       Object.assign(call, {
         outcome: 'ok',
-        place: positionOf(executed, operation),
+        ...(executed.index !== null && { place: positionOf(executed, operation) }),
         path: executed.path,
         ballot: executed.ballot,
+        verified: executed.verified,
       })
     // A transfer counts as rejected only if all signers reject it, because one may execute it.
     else if (answers.every(isRejection)) call.outcome = 'refused'
@@ -119,12 +127,12 @@ export class Transfers {
   }
 
   /** Submits a transaction, and resubmits it after retryable errors until the timeout expires. */
-  async #submit(transaction: Transaction, to: number): Promise<TransactionResult> {
+  async #submit(transaction: Transaction, to: number): Promise<ClientResult> {
     const { client, timeoutMs, signal } = this.#options
     const deadline = performance.now() + timeoutMs
-    for (;;) {
+    for (let again = false; ; again = true) {
       try {
-        return await client.submit(transaction, { to, timeoutMs: Math.max(1, deadline - performance.now()) })
+        return await client.submit(transaction, { to, again, timeoutMs: Math.max(1, deadline - performance.now()) })
       } catch (error) {
         const isRetryable = error instanceof MusigError && RETRYABLE_CODES.has(error.code)
         if (!isRetryable || signal?.aborted || performance.now() + RETRY_MS > deadline) throw error
@@ -149,7 +157,8 @@ export function positionOf(
   operation: Operation,
 ): LogPosition {
   const heights = Object.fromEntries(draftOf(operation).deps.map((key) => [key, position[key] ?? 0]))
-  return { batchId: batchId ?? '', index: index ?? -1, heights, accepted: receipt?.ok === true }
+  const isExpired = receipt?.ok === false && receipt.reason.startsWith('expired ')
+  return { batchId: batchId ?? '', index: index ?? -1, heights, accepted: receipt?.ok === true, isExpired }
 }
 
 /** Computes throughput, latency and the fast-path share of transfers sent since `sinceMs`. */
