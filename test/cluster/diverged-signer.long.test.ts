@@ -20,7 +20,7 @@ test.after(() => bench.end())
 const machine = (cause: string) => `
 import { readFileSync } from 'node:fs'
 export function apply({ deps: [key], payload }, state) {
-  const text = readFileSync(${JSON.stringify(cause)}, 'utf8').split(' ').includes(String(process.pid)) && Buffer.from(payload).toString()
+  const text = readFileSync(${JSON.stringify(cause)}, 'utf8').split(' ').includes(String(process.ppid)) && Buffer.from(payload).toString()
   const count = (state.get(key) ?? 0) + 1
   state.set(key, text === 'value' ? -count : count)
   return { ok: true, result: text === 'receipt' ? -count : count }

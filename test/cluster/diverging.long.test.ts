@@ -10,9 +10,11 @@ import { LiveCluster } from '../commands/live-cluster.js'
 
 /** A state machine that keeps a list of texts. `quirk` is additional code for each transaction. */
 const machine = (quirk: string) => `
+import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-const isSecond = process.argv.some((arg) => arg.endsWith('/2.json'))
-const isPeer = process.argv.some((arg) => /peer/.test(arg))
+const command = String(execFileSync('ps', ['-ww', '-o', 'args=', '-p', String(process.ppid)]))
+const isSecond = command.includes('/2.json')
+const isPeer = command.includes('peer')
 export default class {
   texts = []
   check() {}

@@ -79,9 +79,18 @@ function patterns(): RegExp[] {
   const paths = [...rows.keys()].filter(
     (name) =>
       name.includes('/') ||
-      ['head', 'outlines-N', 'offsets-N', 'candidate-N', 'checkpoint', 'index', 'base', 'owner', 'signer.pid'].includes(
-        name,
-      ),
+      [
+        'head',
+        'outlines-N',
+        'offsets-N',
+        'candidate-N',
+        'checkpoint',
+        'indexes',
+        'first-store',
+        'base',
+        'owner',
+        'signer.pid',
+      ].includes(name),
   )
   const store = 'clusters/NAME/signers/I/store/'
   const whole = paths
@@ -117,9 +126,9 @@ longTest('every file in the home folder of a running cluster is documented', () 
   const absent = known.filter((pattern) => !seen(pattern)).map(String)
   // These files exist only sometimes: a lock during a command, an old log after 32 MiB, evidence
   // after a Byzantine fault, a state machine that is not built in, a genesis state, and a
-  // checkpoint or base after many transactions.
+  // checkpoint, its indexes or a base after many transactions.
   assert.equal(
-    absent.filter((pattern) => !/lock|old|evidence|machine|genesis|candidate|checkpoint|base/.test(pattern)),
+    absent.filter((pattern) => !/lock|old|evidence|machine|genesis|candidate|checkpoint|indexes|base/.test(pattern)),
     [],
     'the page has files that there are not',
   )

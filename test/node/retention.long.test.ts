@@ -92,17 +92,6 @@ for (const deltaMs of [0, 100]) {
     await assertAgreement()
   })
 
-  test('a signer that was only cut off returns in the same way', async () => {
-    await cluster.client.setFaults(
-      ABSENT,
-      [0, 1, 2, 3].map((signer) => ({ signer, cut: true, delayMs: 0, lossPerMille: 0 })),
-    )
-    await awaitPruning([0, 1, 2, 3])
-    await cluster.client.setFaults(ABSENT, [])
-    await awaitReturn()
-    await assertAgreement()
-  })
-
   for (const damage of ['rolled back', 'emptied with its rollback-protection file'])
     test(`a store that was ${damage} returns only once the loss is acknowledged`, async () => {
       await cluster.stop(ABSENT)

@@ -75,12 +75,13 @@ function assertFits(schema: object | string, value: unknown, what: string): void
 /** Each operation, status and media type that was seen, and each parameter that a node read. */
 const seen = new Set<string>()
 const parametersRead = new Set<string>()
-let current: DocumentedOperation | undefined
+let current: { operationId: string; query: string } | undefined
 for (const method of ['get', 'getAll', 'has'] as const) {
   const original = URLSearchParams.prototype[method]
   Object.assign(URLSearchParams.prototype, {
     [method](this: URLSearchParams, name: string) {
-      if (current) parametersRead.add(`${current.operationId} ${name}`)
+      // A node checks the token of an earlier request again until that request's stream has closed.
+      if (current?.query === String(this)) parametersRead.add(`${current.operationId} ${name}`)
       return Reflect.apply(original, this, [name])
     },
   })
@@ -89,7 +90,7 @@ for (const method of ['get', 'getAll', 'has'] as const) {
 function begin(method: string, url: URL): DocumentedOperation {
   const operation = document.paths[findRoute(method, url)?.route.path ?? '']?.[method.toLowerCase()]
   assert.ok(operation, `${method} ${url.pathname} is not documented`)
-  current = operation
+  current = { operationId: operation.operationId, query: String(url.searchParams) }
   return operation
 }
 
