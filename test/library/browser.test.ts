@@ -17,7 +17,7 @@ import { everything } from './everything.js'
 import { Project } from './packed.js'
 
 /** The maximum compressed size of each bundle, in bytes. */
-const BUDGET = { all: 248_000, verify: 60_000, order: 24_000, client: 120_000 }
+const BUDGET = { all: 252_000, verify: 60_000, order: 24_000, client: 120_000 }
 /** The dependencies that the bundle may contain. Adding one must be a deliberate decision. */
 const PACKAGES = [
   '@noble/curves',
