@@ -5,7 +5,7 @@
 import { type Id, utf8 } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import { sha256Id } from '../../base/hash.js'
-import { type ExecutedWatermark, isWithin } from '../model/executed-batches-watermark.js'
+import { type ExecutedWatermark, type Gap, isWithin, MAX_GAPS } from '../model/executed-batches-watermark.js'
 import type { Batch } from '../model/transaction.js'
 import type { IdList, Numbers, Tables } from '../ordering/tables.js'
 
@@ -101,6 +101,8 @@ class Positions {
 export class SequenceIndex {
   /** The next expected sequence number, by epoch and root signer. */
   readonly #next = new Map<string, number>()
+  /** The latest ranges of lower numbers with which no batch has arrived. */
+  readonly #gaps = new Map<string, Gap[]>()
   /** The ids of unexecuted batches, by epoch, root signer and sequence number. */
   readonly #first: Record<string, Id>
   /** The positions of executed batches and the starts of their lists, by epoch and root signer. */
@@ -126,6 +128,14 @@ export class SequenceIndex {
   /** Returns one more than the highest sequence number received from a root signer. */
   next(epoch: number, initiator: number): number {
     return this.#next.get(`${epoch}/${initiator}`) ?? 0
+  }
+
+  gaps(epoch: number, initiator: number): readonly Gap[] {
+    return this.#gaps.get(`${epoch}/${initiator}`) ?? []
+  }
+
+  #setGaps(epoch: number, initiator: number, gaps: readonly Gap[]): void {
+    this.#gaps.set(`${epoch}/${initiator}`, gaps.filter(([from, to]) => from < to).slice(-MAX_GAPS))
   }
 
   /**
@@ -157,12 +167,24 @@ export class SequenceIndex {
 
   /** Records that the root signer will not use sequence numbers below `next` again. */
   skipTo({ epoch, initiator }: Omit<SequencedBatch, 'sequence'>, next: number): void {
-    this.#next.set(`${epoch}/${initiator}`, Math.max(this.next(epoch, initiator), next))
+    const from = this.next(epoch, initiator)
+    if (next <= from) return
+    this.#setGaps(epoch, initiator, [...this.gaps(epoch, initiator), [from, next]])
+    this.#next.set(`${epoch}/${initiator}`, next)
   }
 
   markArrived(batch: SequencedBatch & Pick<Batch, 'id'>): void {
     const { epoch, initiator, sequence } = batch
-    this.#next.set(`${epoch}/${initiator}`, Math.max(this.next(epoch, initiator), sequence + 1))
+    if (sequence < this.next(epoch, initiator)) {
+      const gaps = this.gaps(epoch, initiator).flatMap(([from, to]): Gap[] => [
+        [from, Math.min(to, sequence)],
+        [Math.max(from, sequence + 1), to],
+      ])
+      this.#setGaps(epoch, initiator, gaps)
+    } else {
+      this.skipTo(batch, sequence)
+      this.#next.set(`${epoch}/${initiator}`, sequence + 1)
+    }
     if (this.first(batch) === undefined) this.#first[mapKeyOf(batch)] = batch.id
   }
 
@@ -193,20 +215,27 @@ export class SequenceIndex {
     for (const key of Object.keys(this.#first).filter(isOld)) delete this.#first[key]
     for (const key of [...this.#next.keys()].filter(isOld)) {
       this.#next.delete(key)
+      this.#gaps.delete(key)
       this.#positions.delete(key)
       delete this.#starts[key]
       this.tables.group(key).drop()
     }
   }
 
-  /** The next sequence number of each root signer, in the form stored in a snapshot. */
+  /** The next sequence number and the gaps of each root signer, in the form stored in a snapshot. */
   get used(): { place: string; next: number }[] {
-    return [...this.#next].map(([key, next]) => ({ place: key, next }))
+    return [...this.#next].flatMap(([key, next]) => [
+      { place: key, next },
+      ...(this.#gaps.get(key) ?? []).map(([from, to]) => ({ place: `${key}/${from}`, next: to })),
+    ])
   }
 
-  /** Restores the next sequence numbers from a snapshot. */
   restore(used: readonly { place: string; next: number }[]): void {
-    for (const { place: key, next } of used) this.#next.set(key, next)
+    for (const { place, next } of used) {
+      const [epoch, initiator, from] = place.split('/')
+      if (from === undefined) this.#next.set(place, next)
+      else getOrAdd(this.#gaps, `${epoch}/${initiator}`, () => []).push([Number(from), next])
+    }
   }
 }
 
