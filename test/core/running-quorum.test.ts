@@ -106,6 +106,8 @@ test('a signer that is far behind does not make the others check their whole his
   // With this many missing batches, a comparison is abandoned.
   const batches = 256
   const cluster = withoutSignerZero(batches)
+  // The certificates of unsettled batches are always compared (RESTART-19).
+  cluster.run(LONG_MS)
   cluster.delay = dropping(({ to, message }) => to === 0 && ['page', 'have'].includes(message.type))
   outage(cluster, [0, ...CURRENT])
   cluster.reads = 0
@@ -124,8 +126,11 @@ test('f_s other signers verify a log only if at most n − q signers contradict 
   for (const contradicting of [[4], [0, 4]]) {
     const cluster = withoutSignerZero()
     outage(cluster, CURRENT)
-    const items = cluster.orderAt(1).map((batchId) => ({ batchId, valueDigest: 'f'.repeat(64) }))
-    for (const from of contradicting) cluster.inject(from, 1, { type: 'finals', items })
+    for (const from of contradicting) {
+      cluster.join(1, from)
+      cluster.inject(from, 1, { type: 'logs', whole: null })
+      cluster.inject(from, 1, { type: 'heads', heads: new Map([['k', { height: 2, head: 'f'.repeat(64) }]]) })
+    }
     cluster.run(LONG_MS)
     assert.equal(verifying(cluster), contradicting.length > 1 ? [1] : [])
   }

@@ -27,6 +27,10 @@ test('a signer rolls back a batch without keys that the epoch was closed without
   assert.equal(run(50).violations, [])
 })
 
+test('a restarted signer gives up a replaced value that gives the same order', () => {
+  assert.equal(run(700_211).violations, [])
+})
+
 test('a seed gives the same run again', () => {
   const [one, other] = [0, 1].map(() => {
     const steps: string[] = []

@@ -43,7 +43,6 @@ class CoreCluster implements Cluster {
   readonly #run: Run
   readonly #dice: Dice
   #nextHost: number
-  readonly #executedBeforeCrash = new Set<string>()
 
   constructor(
     private readonly variation: Variation,
@@ -105,8 +104,6 @@ class CoreCluster implements Cluster {
   }
 
   kill(host: number): void {
-    for (const one of this.world.recorder.signers[host]?.executed ?? [])
-      this.#executedBeforeCrash.add(`${host} ${one.batchId}`)
     this.world.faultInjector.kill(host)
   }
 
@@ -168,17 +165,16 @@ class CoreCluster implements Cluster {
   }
 
   /**
-   * Whether a violation only says that a peer or a restarted signer has kept a replaced value, at
-   * the same heights. Comparing logs cannot see that (protocol/why.md).
+   * Whether a violation only says that a peer has kept a replaced value, at the same heights. A
+   * peer confirms only the order, and no signer relies on its values (protocol/why.md).
    */
-  isAboutReplacedValue({ text }: Violation, { signers, peers, n }: History): boolean {
-    if (!this.variation.isSynchronous || !/has different predecessors|contradict each other/.test(text)) return false
+  isAboutValueAtPeer({ text }: Violation, { signers, peers }: History): boolean {
+    const peer = peers.find(({ signer }) => text.includes(`has different predecessors at peer ${signer} `))
+    if (!this.variation.isSynchronous || !peer) return false
     const named = [...signers, ...peers].flatMap(({ signer, executed }) =>
       executed.filter(({ batchId }) => text.includes(shortId(batchId))).map((one) => ({ ...one, signer })),
     )
-    const unwarned = named.filter(
-      ({ signer, batchId }) => signer >= n || this.#executedBeforeCrash.has(`${signer} ${batchId}`),
-    )
+    const unwarned = named.filter(({ signer }) => signer === peer.signer)
     const replaces = (later: Execution, kept: Execution) =>
       later.batchId === kept.batchId &&
       rankOf(later.certificate) > rankOf(kept.certificate) &&
@@ -216,8 +212,8 @@ export function simulateGeneral(scenario: Scenario, options: RunOptions): SweptR
     const history = cluster.history()
     options.history?.(history)
     const found = [...cluster.violations, ...findViolations(history)]
-    const violations = found.filter((violation) => !cluster.isAboutReplacedValue(violation, history))
-    const unknown = violations.length < found.length ? ['a peer or restarted signer kept a replaced value'] : []
+    const violations = found.filter((violation) => !cluster.isAboutValueAtPeer(violation, history))
+    const unknown = violations.length < found.length ? ['a peer kept a replaced value'] : []
     const failure = violations.every(({ id }) => id === 'L1') ? 'stuck' : 'unsafe'
     return {
       verdict: violations.length > 0 ? failure : unknown.length > 0 ? 'unknown' : 'ok',

@@ -95,21 +95,23 @@ test('with the guard a signer moves to the next epoch when it knows that a quoru
   assert.equal(goneOn(), silent, 'who hears of all that speak, and is one more')
 })
 
-test('a signer that alone held the reconfiguration’s certificate also moves to the next epoch, with the other signers’ certificate', () => {
-  const small = new SmallCluster({ n: N, deltaMs: DELTA_MS })
-  small.run(3 * DELTA_MS)
-  // The root signer's messages are delivered until it has all votes, and then not until the other
-  // signers have moved to the next epoch.
-  small.delay = ({ from, message }) => (from === 0 && message.type !== 'propose' ? undefined : HOP_MS)
-  evict(small)
-  assert.ok(small.runUntil(() => goneOn(small).length === N - 1))
-  assert.is(small.recordsOf(0, 'certificate')[0]?.certificate.type, 'fast')
-  assert.is(small.recordsOf(1, 'certificate')[0]?.certificate.type, 'slow')
-  assert.not.ok(goneOn(small).includes(0))
-  small.delay = () => HOP_MS
-  goOn(small, [1, 2, 3])
-  goOn(small, [0])
-})
+for (const replacementsTaken of [true, false])
+  test(`a signer that alone held the reconfiguration’s certificate moves on by ${replacementsTaken ? 'adopting another' : 'a rollback'}`, () => {
+    const small = new SmallCluster({ n: N, deltaMs: DELTA_MS, rules: { replacementsTaken } })
+    small.run(3 * DELTA_MS)
+    // The root signer's messages are delivered until it has all votes, and then not until the other
+    // signers have moved to the next epoch.
+    small.delay = ({ from, message }) => (from === 0 && message.type !== 'propose' ? undefined : HOP_MS)
+    evict(small)
+    assert.ok(small.runUntil(() => goneOn(small).filter((signer) => signer !== 0).length === N - 1))
+    assert.is(small.recordsOf(0, 'certificate')[0]?.certificate.type, 'fast')
+    assert.is(small.recordsOf(1, 'certificate')[0]?.certificate.type, 'slow')
+    assert.is(goneOn(small).includes(0), replacementsTaken)
+    small.delay = () => HOP_MS
+    for (const signers of replacementsTaken ? [[0, 1, 2, 3]] : [[1, 2, 3], [0]]) goOn(small, signers)
+    assert.is(small.recordsOf(0, 'certificate').at(-1)?.certificate.type, 'slow')
+    assert.is(small.recordsOf(0, 'forget').length, replacementsTaken ? 0 : 1)
+  })
 
 test('a signer that waits for reports of the reconfiguration gets them from signers in the next epoch, however much they prune', () => {
   const small = new SmallCluster({ n: 7, deltaMs: DELTA_MS, snapshotEvery: () => 1 })

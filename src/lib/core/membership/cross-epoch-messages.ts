@@ -39,7 +39,10 @@ export class CrossEpochMessages {
     const batchId = batchIdOf(message) ?? ''
     if (message.type === 'have') this.#ignoreBatch(batchId)
     if (epoch > manifest.epoch) this.#onLaterEpoch(from, message)
-    else if (message.type !== 'have' && message.type !== 'certificate') this.#sendOutcome(from, batchId)
+    else if (message.type === 'certificate') {
+      const known = this.ctx.journal.get(batchId)
+      if (known) this.certificates.replaced.receive(from, known, message.certificate)
+    } else if (message.type !== 'have') this.#sendOutcome(from, batchId)
     return true
   }
 

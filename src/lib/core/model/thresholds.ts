@@ -16,6 +16,8 @@ export const THRESHOLDS = {
   manyMissingBatches: 256,
   /** From this many on, it compares with that signer only once the signer has caught up further. */
   maxMissingBatches: 64 * 1024,
+  /** A signer records the end of its settled batches whenever it has moved this far. */
+  settledBatches: 64,
   /** The size of the recovery window. It holds all undecided batches of an honest root signer. */
   recoveryWindow: 32,
   /**

@@ -4,8 +4,9 @@
  * they used to execute each batch. If more signers than may be Byzantine attest to the same
  * certificate, an honest signer has verified it and its value is final.
  */
-import type { Id } from '../../base/bytes.js'
+import { fromHex, type Id } from '../../base/bytes.js'
 import { dropOldest, getOrAdd, inChunks } from '../../base/collections.js'
+import { sha256Id } from '../../base/hash.js'
 import { type Certificate, certificateDigest } from '../model/certificate.js'
 import type { MessageOf } from '../model/message.js'
 import { LIMITS } from '../model/protocol-limits.js'
@@ -18,6 +19,11 @@ import type { SignerContext } from '../shared-signer-state.js'
  * batch.
  */
 const MAX_ENTRIES = 4096
+
+/** Lets an unverified signer show which certificate it holds, without attesting to it (SYNC-11). */
+export function unverifiedDigest(digest: Id): Id {
+  return sha256Id(fromHex(digest))
+}
 
 /** The attestations collected for one batch. */
 interface AttestationQuery {
@@ -37,6 +43,8 @@ export class CertificateAttestations {
   readonly #deferredCertificates = new Map<Id, () => void>()
   /** The signers that missed the response deadline, until they respond or reconnect. */
   readonly #unresponsive = new Set<number>()
+  /** Log verification needs the digest of each certificate once for every other signer. */
+  readonly #digests = new Map<Id, Id>()
 
   constructor(private readonly ctx: SignerContext) {}
 
@@ -88,15 +96,29 @@ export class CertificateAttestations {
    * executed each listed batch.
    */
   buildResponse({ ids }: MessageOf<'certified-request'>): MessageOf<'certified'> {
-    const { journal, isVerifyingLog } = this.ctx
     return {
       type: 'certified',
       items: ids.map((batchId) => {
-        const isHeld = !isVerifyingLog && journal.isExecuted(batchId)
-        const certificate = isHeld ? journal.batches.certificateOf(batchId) : undefined
-        return { batchId, digest: certificate ? certificateDigest(certificate) : null }
+        const digest = this.digestOf(batchId)
+        return { batchId, digest: digest && this.ctx.isVerifyingLog ? unverifiedDigest(digest) : digest }
       }),
     }
+  }
+
+  /** Returns the digest of a batch's certificate, or null if it is unexecuted or pruned. */
+  digestOf(batchId: Id): Id | null {
+    const { journal, isVerifyingLog } = this.ctx
+    const cached = this.#digests.get(batchId)
+    if (cached) return cached
+    const certificate = journal.isExecuted(batchId) && journal.batches.certificateOf(batchId)
+    if (!certificate) return null
+    const digest = certificateDigest(certificate)
+    if (isVerifyingLog) dropOldest(this.#digests.set(batchId, digest), MAX_ENTRIES)
+    return digest
+  }
+
+  onLogVerified(): void {
+    this.#digests.clear()
   }
 
   onCertified(from: number, { items }: MessageOf<'certified'>): void {

@@ -1,0 +1,78 @@
+/**
+ * Compares the certificates of executed batches with those of one other signer after a restart
+ * (protocol/guard.md, RESTART-19). When it is done, that signer has sent every higher certificate
+ * that it holds for them. `replaced-certificates.ts` handles those.
+ */
+import type { Id } from '../../base/bytes.js'
+import { inChunks } from '../../base/collections.js'
+import { rankOf } from '../model/certificate.js'
+import type { MessageOf } from '../model/message.js'
+import { LIMITS } from '../model/protocol-limits.js'
+import { THRESHOLDS } from '../model/thresholds.js'
+import type { SignerContext } from '../shared-signer-state.js'
+import { type CertificateAttestations, unverifiedDigest } from '../sync/confirm-certificates-with-other-signers.js'
+
+export class CertificateComparison {
+  /** Whether the other signer lacks one of the certificates, for example after pruning. */
+  isPartial = false
+  #requested: Id[] = []
+  /** The batches of the current page for which the other signer has not reported the same hash. */
+  #differing: Id[] = []
+
+  constructor(
+    private readonly ctx: SignerContext,
+    private readonly attestations: CertificateAttestations,
+    private readonly batches: Iterator<Id>,
+  ) {
+    this.#turnPage()
+  }
+
+  get isDone(): boolean {
+    return this.#requested.length === 0
+  }
+
+  /** Sends or repeats the current request. */
+  request(signer: number): void {
+    inquireAboutExecuted(this.ctx, signer, this.#differing)
+    this.ctx.send(signer, { type: 'certified-request', ids: this.#requested })
+  }
+
+  /** Returns false if the message does not respond to the current request. */
+  onCertified({ items }: MessageOf<'certified'>): boolean {
+    if (this.isDone || items.map(({ batchId }) => batchId).join() !== this.#requested.join()) return false
+    this.isPartial ||= items.some(({ digest }) => digest === null)
+    const wasInquired = this.#differing.length > 0
+    this.#differing = items.flatMap(({ batchId, digest }) => {
+      const own = this.attestations.digestOf(batchId)
+      return wasInquired || !own || digest === own || digest === unverifiedDigest(own) ? [] : batchId
+    })
+    const [first] = this.#differing
+    // INQUIRE may get no response, so a second request marks the end. No page repeats an id.
+    if (first) this.#requested = [first, first]
+    else this.#turnPage()
+    return true
+  }
+
+  #turnPage(): void {
+    this.#requested = []
+    for (let next = this.batches.next(); !next.done; next = this.batches.next())
+      if (this.#requested.push(next.value) === LIMITS.idsPerFetch) return
+  }
+}
+
+/** Asks a signer whether it knows of anything that overrides the certificates of these batches. */
+export function inquireAboutExecuted(ctx: SignerContext, signer: number, ids: Iterable<Id>): void {
+  const items = [...ids].flatMap((batchId) => {
+    const certificate = ctx.journal.batches.certificateOf(batchId)
+    return certificate ? [{ batchId, rank: rankOf(certificate) + 1 }] : []
+  })
+  for (const part of inChunks(items, LIMITS.idsPerPage)) ctx.send(signer, { type: 'inquire', items: part })
+}
+
+/** Records that the first `count` batches need no comparison after a restart (RESTART-18). */
+export function markSettled(ctx: SignerContext, count: number): void {
+  const { journal, isGuarded, isNonVoting } = ctx
+  if (!isGuarded || isNonVoting || count < journal.settled + THRESHOLDS.settledBatches) return
+  const batchId = journal.logs.idAt(count - 1)
+  if (batchId) ctx.persist({ type: 'confirm', batchId })
+}
