@@ -222,7 +222,7 @@ export class SequenceIndex {
     }
   }
 
-  /** The next sequence number and the gaps of each root signer, in the form stored in a snapshot. */
+  /** The next sequence number and the gaps of each root signer, as a snapshot stores them. */
   get used(): { place: string; next: number }[] {
     return [...this.#next].flatMap(([key, next]) => [
       { place: key, next },
