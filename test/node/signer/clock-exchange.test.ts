@@ -146,4 +146,10 @@ test('the status names the signer with the wrong clock, and no signer that a sin
   assert.equal(others, [])
 })
 
+test('a peer gets no request, which a node of release 0.2.0 would take for the response to its search', () => {
+  const clocks = new SimulatedClocks({ n: 5, quorum: 4 })
+  for (const signer of [4, 5]) clocks.signer(0).recordStep({ type: 'connected', now: 0, signer })
+  assert.is(clocks.sent, 1)
+})
+
 test.run()

@@ -167,16 +167,22 @@ async function requestChanges(
   const manifest = { ...own.manifest, epoch: NO_EPOCH, signers }
   const transport = new PeerTransport({ ...own, manifest, addresses: [address], follow: [0] })
   try {
-    const frame = await new Promise<Uint8Array | undefined>((resolve) => {
+    return await new Promise((resolve, reject) => {
       signal.addEventListener('abort', () => resolve(undefined), { once: true })
       void transport.start({
         connected: (signer) => transport.send(signer, encodeMessage(codec, { type: 'changes-request' })),
-        message: (_, response) => resolve(Uint8Array.from(response)),
+        message: (_, frame) => {
+          try {
+            // A signer may send other messages first.
+            const message = decodeMessage(codec, Uint8Array.from(frame))
+            if (message.type === 'changes') resolve(message)
+          } catch (error) {
+            reject(error)
+          }
+        },
         disconnected: () => {},
       })
     })
-    const message = frame && decodeMessage(codec, frame)
-    return message?.type === 'changes' ? message : undefined
   } finally {
     await transport.stop()
   }

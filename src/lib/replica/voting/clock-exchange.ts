@@ -77,7 +77,8 @@ export class ClockExchange implements DriverObserver {
 
   recordStep(event: Event): void {
     if (event.type === 'message') this.#onMessage(event.from, event.message)
-    else if (event.type === 'connected') {
+    // Higher link indexes belong to peers.
+    else if (event.type === 'connected' && event.signer < this.options.manifest().n) {
       this.#signers.add(event.signer)
       this.#request(event.signer, false)
     } else if (event.type === 'disconnected') {
