@@ -3,6 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { pino } from 'pino'
 import { utf8 } from '../../src/lib/base/bytes.js'
 import { Client } from '../../src/lib/client/client.js'
+import { approve, makeReconfigurationTransaction } from '../../src/lib/core/model/reconfiguration.js'
+import type { Transaction } from '../../src/lib/core/model/transaction.js'
 import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import { newTransaction } from '../../src/lib/library/transactions.js'
 import { ManifestCache } from '../../src/lib/node/process/manifest-cache.js'
@@ -36,7 +38,7 @@ export class RetentionCluster {
   /** Creates the files of `n` signers. The caller starts them. */
   static async create(
     n: number,
-    retentionSeconds: number,
+    retentionSeconds: number | undefined,
     deltaMs = 0,
     timeBoundMs?: number,
   ): Promise<RetentionCluster> {
@@ -72,6 +74,17 @@ export class RetentionCluster {
 
   async stop(index: number): Promise<void> {
     await this.#signers.get(index)?.end()
+  }
+
+  /** Gives a cluster that is in its first epoch a retention period. */
+  async adopt(seconds: number): Promise<void> {
+    const [{ manifest, configs }, step] = [this.files, { type: 'retention', seconds } as const]
+    const loaded = await Promise.all(configs.map((config) => loadConfig(config, crypto, new ManifestCache(crypto))))
+    const approvals = new Map(
+      loaded.map(({ self, key }) => [self, approve(crypto.bls, manifest, step, key.secretKey, 2)]),
+    )
+    const transaction = makeReconfigurationTransaction(crypto, manifest, step, approvals, new Uint8Array(16), 2)
+    await this.client.submit(transaction as Transaction, { to: 0 })
   }
 
   status(index: number) {

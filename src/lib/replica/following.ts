@@ -95,8 +95,8 @@ export class Following implements Role {
   }
 
   get needsSnapshot(): boolean {
-    const { hasState, checkpoints, pruningReports } = this.replica
-    return !hasState || (checkpoints.followsRetention && pruningReports.isLeftBehind)
+    const { hasState, maySkipEpochs, pruningReports } = this.replica
+    return !hasState || (maySkipEpochs && pruningReports.isLeftBehind)
   }
 
   async installSnapshot({ makeBase }: ConfirmedSnapshot): Promise<void> {

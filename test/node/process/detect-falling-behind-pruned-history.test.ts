@@ -12,7 +12,11 @@ function newNode(prefersHistory = false, settings: Partial<Manifest> = {}) {
   const journalAt = (count: number) =>
     journalWhen(({ logs }) => logs.count === count, { ...ONE_BYZANTINE, ...settings })
   let journal = journalAt(1)
-  const reports = new PruningReports(() => journal, prefersHistory)
+  const reports = new PruningReports(
+    () => journal,
+    () => journal.manifest,
+    prefersHistory,
+  )
   reports.onStep({ type: 'tick', now: 0 })
   return {
     reports,
@@ -56,10 +60,12 @@ test('a node with sinks keeps fetching for as long as it makes progress', () => 
   }
 })
 
-test('without retention, the reports mean nothing', () => {
+test('without retention, reports of missing batches only make the node look for a later epoch', () => {
   const node = newNode(false, { retentionSeconds: undefined })
+  node.report(1, 1)
+  assert.is(node.reports.suggestLaterEpoch, false)
   for (const from of [1, 2]) node.report(from, 50)
-  assert.equal([node.isLeftBehindAt(60_000), node.reports.suggestLaterEpoch], [false, false])
+  assert.equal([node.isLeftBehindAt(60_000), node.reports.suggestRetention], [false, true])
 })
 
 test.run()

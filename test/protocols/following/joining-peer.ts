@@ -71,7 +71,7 @@ export class BeginningBeside {
   constructor(cluster: SmallCluster, options: BesideOptions = {}) {
     this.#cluster = cluster
     this.#options = options
-    this.#peer = cluster.manifest.n
+    this.#peer = Math.max(cluster.manifest.n, cluster.signers[0]?.journal.manifest.n ?? 0)
     this.#codec = messageCodec(cluster.manifest.clusterId)
     this.#served = cluster.signers.map((_, signer) => this.#serve(signer))
     this.beginning = new StateSync({

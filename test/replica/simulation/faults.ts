@@ -96,15 +96,10 @@ export class Faults {
     if (kind === 'pause' || dice.chance(0.15)) await this.#reconfigure()
   }
 
-  /**
-   * A signer that has lost its store counts as faulty until it has recovered. After a change of the
-   * signers, a loss could also leave too few to confirm a snapshot (protocol/waiting.md).
-   */
+  /** A signer that has lost its store counts as faulty until it has recovered. */
   get #mayLoseStore(): boolean {
-    const { variation, signers, members, manifest } = this.cluster
-    if (variation.attack || signers.some(({ hasLostStore }) => hasLostStore)) return false
-    const behind = members.filter(({ replica }) => replica?.journal.manifest.epoch !== manifest.epoch)
-    return !this.#hasChangedSigners || (behind.length <= 1 && !this.operator.isBusy)
+    const { variation, signers } = this.cluster
+    return !variation.attack && !signers.some(({ hasLostStore }) => hasLostStore)
   }
 
   async #moveFarAhead(): Promise<void> {
@@ -125,11 +120,11 @@ export class Faults {
     if (operator.isBusy) return
     const mayShrink = cluster.manifest.n === (cluster.variation.attack ? 7 : 6)
     const changes: StepType[] = this.#hasChangedSigners ? [] : ['admit', 'replace', mayShrink ? 'evict' : 'admit']
-    // A node that misses the adoption of a period does not return by itself (protocol/waiting.md).
-    const period = cluster.manifest.retentionSeconds === undefined ? 'upgrade' : 'retention'
-    const type = dice.pick<StepType>(['upgrade', 'upgrade', period, ...changes])
+    const type = dice.pick<StepType>(['upgrade', 'upgrade', 'retention', ...changes])
     this.#hasChangedSigners ||= changes.includes(type)
     cluster.traits[`the step “${type}”`] = true
+    if (type === 'retention' && cluster.manifest.retentionSeconds === undefined)
+      cluster.traits['an adopted period'] = true
     cluster.spawn(operator.reconfigure(type, dice.pick(cluster.members)))
     if (dice.chance(0.5)) await cluster.within(AIM_MS, () => !operator.isBusy)
   }

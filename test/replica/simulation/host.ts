@@ -11,6 +11,7 @@ import type { ReplicaState } from '../../../src/lib/replica/life-cycle.js'
 import type { ReplicaOptions } from '../../../src/lib/replica/options.js'
 import { Replica, type RoleFactory } from '../../../src/lib/replica/replica.js'
 import type { Role } from '../../../src/lib/replica/role.js'
+import { Voting } from '../../../src/lib/replica/voting/voting.js'
 import { mount } from '../../../src/lib/system/disk.js'
 import { InlineVersion } from './application.js'
 import { Durability } from './durability.js'
@@ -25,6 +26,7 @@ export const FAKE: Crypto = { bls: fake, ed25519: fakeEd25519 }
 /** What the hosts of one run share. */
 export interface World {
   genesis: Manifest
+  manifest: Manifest
   time: VirtualTime
   network: VirtualNetwork
   history: History
@@ -55,6 +57,7 @@ export class Host<R extends Role = Role> {
   hasLostStore = false
   /** Whether the next start has `--accept-lost-history`. */
   acceptsLoss = false
+  isArchive = false
   hasVoted = false
   /** What the process has discovered about the current signers. */
   laterEpoch: Manifest | undefined
@@ -81,6 +84,12 @@ export class Host<R extends Role = Role> {
     return this.#process !== undefined
   }
 
+  /** Whether the signer presumes a loss only because it does not know of the retention period. */
+  get hasMissedRetention(): boolean {
+    const role = this.replica?.role
+    return role instanceof Voting && role.signer.isLossPresumed && this.world.manifest.retentionSeconds !== undefined
+  }
+
   start(): void {
     if (this.isUp) return
     const { world, identity } = this
@@ -102,7 +111,7 @@ export class Host<R extends Role = Role> {
     }
     const config = {
       ...{ manifest: world.genesis, store: `${folder}/store`, openVersion: InlineVersion.open },
-      ...{ machineFile: undefined, genesisFile: '', archive: false, sinks: [] },
+      ...{ machineFile: undefined, genesisFile: '', archive: this.isArchive, sinks: [] },
     }
     const checkpointWork = this.#dice.pick([20, 200, undefined])
     const options = {
@@ -173,7 +182,8 @@ export class Host<R extends Role = Role> {
         if (state === replica.state || this.replica !== replica) return
         state = replica.state
         if (!replica.role.hasLostRecords) this.hasLostStore = false
-        else assert.ok(this.hasLostStore || !this.hasVoted, `${this.name} reports a loss of records`)
+        else if (!this.hasMissedRetention)
+          assert.ok(this.hasLostStore || !this.hasVoted, `${this.name} reports a loss of records`)
         world.log(this, `is ${state}`)
         world.onMoment(this, `state ${state}`)
       },

@@ -3,11 +3,13 @@
  * accepted, and replace a missing signer, while the others stay dead or keep attacking.
  */
 import assert from 'node:assert/strict'
+import { signerIndexOf } from '../../../src/lib/core/model/reconfiguration.js'
+import { byzantineBoundOf } from '../../../src/lib/core/model/witnesses.js'
 import { type Client, KEYS } from './client.js'
 import type { Cluster } from './cluster.js'
 import type { Faults } from './faults.js'
 import type { Host } from './host.js'
-import { byzantineBoundOf, type Operator } from './operator.js'
+import type { Operator } from './operator.js'
 
 /** The time for each step. One silent source of a snapshot costs 90 s. */
 const BOUND_MS = 200_000
@@ -16,6 +18,9 @@ const ACCEPTED_MS = 30_000
 const RETRY_MS = 500
 
 export class Stuck extends Error {}
+
+/** Ends a run in a documented exception whose only way out is a new cluster. */
+export class QuorumLost extends Error {}
 
 export class Liveness {
   #dead: Host[] = []
@@ -28,9 +33,16 @@ export class Liveness {
   ) {}
 
   async check(lastVictim: Host): Promise<void> {
+    this.cluster.network.stallShare = 0
+    await this.checkWithout(await this.#chooseDead(lastVictim))
+  }
+
+  /** Heals all other nodes, and checks them. */
+  async checkWithout(dead: Host[]): Promise<void> {
     const { cluster, operator } = this
-    cluster.network.stallShare = 0
-    await this.#healQuorum(lastVictim)
+    this.#dead = dead
+    for (const host of dead) cluster.log(host, 'STAYS DEAD')
+    this.faults.heal(dead)
     await this.#serve('after the faults')
     await this.#executeAccepted()
     const missing = cluster.members.find((host) => this.#dead.includes(host) || host.identity.isByzantine)
@@ -46,7 +58,7 @@ export class Liveness {
     return [...this.cluster.honestMembers, ...this.cluster.peers].filter(({ isUp }) => isUp)
   }
 
-  async #healQuorum(lastVictim: Host): Promise<void> {
+  async #chooseDead(lastVictim: Host): Promise<Host[]> {
     const { cluster, faults } = this
     const lost = () => cluster.members.filter(({ hasLostStore }) => hasLostStore)
     // Recovery from a lost store needs every signer. Until then, the signer counts as down.
@@ -63,9 +75,7 @@ export class Liveness {
       ...honestMembers.filter((host) => host === lastVictim && dice.chance(0.8)),
       ...dice.shuffled(honestMembers.filter(({ starts }) => starts > 0)),
     ])
-    this.#dead = [...candidates].slice(0, genesis.crashBound - (variation.attack ? 1 : 0))
-    for (const host of this.#dead) cluster.log(host, 'STAYS DEAD')
-    faults.heal(this.#dead)
+    return [...candidates].slice(0, genesis.crashBound - (variation.attack ? 1 : 0))
   }
 
   async #serve(when: string): Promise<void> {
@@ -130,18 +140,34 @@ export class Liveness {
     }
   }
 
+  /**
+   * Whether the latest batch removed a signer, more of the previous signers are gone than may be
+   * down, and at most f of the rest have the state or can still fetch its batches.
+   */
+  get #isHandoverLost(): boolean {
+    const { manifest, honestMembers, history } = this.cluster
+    const running = honestMembers.flatMap(({ replica, hasLostStore, identity: { publicKey } }) =>
+      replica && !hasLostStore ? { journal: replica.journal, publicKey } : [],
+    )
+    const current = running.map(({ journal }) => journal).filter((journal) => journal.manifest.epoch === manifest.epoch)
+    const previous = current[0]?.epochs.manifests.at(-2)
+    if (!previous || history.batches.size !== current[0]?.epochStartPosition) return false
+    if (previous.signers.every(({ publicKey }) => signerIndexOf(manifest, publicKey) >= 0)) return false
+    const remaining = running.filter(({ publicKey }) => signerIndexOf(previous, publicKey) >= 0)
+    const pruned = Math.max(...current.map((journal) => journal.pruned))
+    const holders = running.filter(({ journal }) => current.includes(journal) || journal.logs.count > pruned)
+    return pruned > 0 && remaining.length < previous.quorum && holders.length <= byzantineBoundOf(manifest)
+  }
+
   /** Recognizes a row of protocol/waiting.md, *Where a quorum is not enough*, and does what it says. */
   #takeWayOut(): string | undefined {
-    const { manifest, genesis, members, honestMembers, signers } = this.cluster
-    const hasRemovedSigner = signers.some(
-      (host) => host.starts > 0 && !members.includes(host) && !this.#dead.includes(host),
-    )
-    const bound = byzantineBoundOf(manifest)
-    const current = honestMembers.filter(({ replica }) => replica && replica.state !== 'state-sync')
-    if ((hasRemovedSigner || bound > byzantineBoundOf(genesis)) && this.#dead.length > 0 && current.length <= bound) {
+    const { members, honestMembers } = this.cluster
+    if (this.#isHandoverLost) {
+      const exception = 'a running signer was removed while another was left behind, and a third failed'
+      if (this.#dead.every(({ hasLostStore }) => hasLostStore)) throw new QuorumLost(exception)
       this.#dead = []
       this.faults.heal([])
-      return 'too few current signers remain to confirm a snapshot'
+      return exception
     }
     const attacker = members.find(({ identity, isUp }) => identity.isByzantine && isUp)
     const open = honestMembers.flatMap(({ replica }) => [...(replica?.journal.unexecutedBatches() ?? [])])

@@ -1,5 +1,5 @@
 /** Does what operators and the process around a replica do: reconfigure, start and restart nodes. */
-import { type Manifest, signerEntry } from '../../../src/lib/core/model/manifest.js'
+import { signerEntry } from '../../../src/lib/core/model/manifest.js'
 import {
   approve,
   makeReconfigurationTransaction,
@@ -8,6 +8,8 @@ import {
   signerIndexOf,
 } from '../../../src/lib/core/model/reconfiguration.js'
 import type { Transaction } from '../../../src/lib/core/model/transaction.js'
+import { byzantineBoundOf } from '../../../src/lib/core/model/witnesses.js'
+import { EpochWitnesses } from '../../../src/lib/protocols/following/epoch-confirmation.js'
 import { Voting } from '../../../src/lib/replica/voting/voting.js'
 import type { SecretKeys } from '../../../src/lib/simulator/signer-keys.js'
 import { machineName, versionOf } from './application.js'
@@ -18,10 +20,6 @@ import { FAKE, type Host } from './host.js'
 const RETRY_MS = 2_000
 
 export type StepType = 'admit' | 'evict' | 'replace' | 'upgrade' | 'retention'
-
-export function byzantineBoundOf(manifest: Manifest): number {
-  return manifest.deltaMs > 0 ? manifest.syncByzantineBound : manifest.asyncByzantineBound
-}
 
 export class Operator {
   isBusy = false
@@ -75,7 +73,8 @@ export class Operator {
       await this.cluster.sleep(RETRY_MS)
       for (const host of this.cluster.signers) {
         if (host.replica?.state === 'evicted') host.crash(false)
-        if (host.replica?.role.stateLoss.lost === undefined || host.identity.isByzantine) continue
+        if (host.replica?.role.stateLoss.lost === undefined || host.identity.isByzantine || host.hasMissedRetention)
+          continue
         host.crash(false)
         host.acceptsLoss = true
         host.start()
@@ -98,11 +97,18 @@ export class Operator {
     const isNeeded =
       role instanceof Voting
         ? signerIndexOf(manifest, identity.publicKey) >= 0 && role.mayNeedLaterSigners(hasUnknownSigners)
-        : hasUnknownSigners && !replica.laterEpoch && links <= byzantineBoundOf(journal.manifest)
-    const witnesses = members.filter(
-      (other) => other.replica?.journal.manifest.epoch === manifest.epoch && !network.isCut(identity, other.identity),
-    )
-    if (!isNeeded || witnesses.length <= byzantineBoundOf(manifest)) return
+        : replica.pruningReports.suggestRetention ||
+          (hasUnknownSigners && !replica.laterEpoch && links <= byzantineBoundOf(journal.manifest))
+    const witnesses = new EpochWitnesses(FAKE, journal.manifest)
+    const isLastWitness = (other: Host): boolean => {
+      const epochs = other.replica?.journal.epochs
+      const entry = manifest.signers[signerIndexOf(manifest, other.identity.publicKey)]
+      if (!entry || epochs?.manifest.epoch !== manifest.epoch || network.isCut(identity, other.identity)) return false
+      return (
+        witnesses.report(entry.linkKey, { changes: epochs.chain.map(({ transaction }) => transaction) }) !== undefined
+      )
+    }
+    if (!isNeeded || !members.some(isLastWitness)) return
     this.cluster.log(host, `discovers epoch ${manifest.epoch}`)
     host.laterEpoch = manifest
     replica.options.restart()

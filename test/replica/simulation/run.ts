@@ -6,7 +6,7 @@ import { Client } from './client.js'
 import { Cluster } from './cluster.js'
 import { Faults } from './faults.js'
 import type { Host } from './host.js'
-import { Liveness, Stuck } from './liveness.js'
+import { Liveness, QuorumLost, Stuck } from './liveness.js'
 import { Operator } from './operator.js'
 import { applyOverrides, type Variation, variationOf } from './variation.js'
 
@@ -56,6 +56,8 @@ export async function simulateReplicas(
       violations: [],
     }
   } catch (error) {
+    if (error instanceof QuorumLost)
+      return { ...summarize(cluster), verdict: 'unknown', reasons: [error.message], violations: [] }
     const isStuck = error instanceof Stuck
     const nodes = hosts.filter(({ starts }) => starts > 0).map(describe)
     const violations = [`at ${Math.round(time.now)} ms: ${(error as Error).message}`, nodes.join('\n  ')]

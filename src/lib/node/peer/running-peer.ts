@@ -1,10 +1,12 @@
 /** A peer in a process: a following replica with its links, API, metrics and health. */
+
 import type { Server } from 'node:http'
 import { toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import type { PeerHealth } from '../../contract/status.js'
 import type { Effect, Event } from '../../core/events-and-effects.js'
 import type { Manifest } from '../../core/model/manifest.js'
+import { byzantineBoundOf } from '../../core/model/witnesses.js'
 import { type Following, following } from '../../replica/following.js'
 import type { ReplicaOptions } from '../../replica/options.js'
 import { Replica, type ReplicaObserver } from '../../replica/replica.js'
@@ -84,7 +86,8 @@ export class RunningPeer extends RunningNode<Following> implements ReplicaObserv
       addresses: config.addresses,
       journal: () => replica.journal,
       ownerSecretKey: config.key.linkSecretKey,
-      isNeeded: (hasUnknownSigners) => hasUnknownSigners && this.#hasTooFewLinks,
+      isNeeded: (hasUnknownSigners) =>
+        replica.pruningReports.suggestRetention || (hasUnknownSigners && this.#hasTooFewLinks),
     })
     this.services.push(limits, discovery)
     this.servers = [createApiServer(config.url)]
@@ -123,8 +126,7 @@ export class RunningPeer extends RunningNode<Following> implements ReplicaObserv
 
   get #hasTooFewLinks(): boolean {
     const { manifest, follow, learner, confirm } = this.#status
-    const byzantineBound = manifest.deltaMs > 0 ? manifest.syncByzantineBound : manifest.asyncByzantineBound
-    return learner.linked.size < Math.min(follow.length || 1, Math.max(byzantineBound + 1, confirm))
+    return learner.linked.size < Math.min(follow.length || 1, Math.max(byzantineBoundOf(manifest) + 1, confirm))
   }
 
   #newStatusSource(limits: LimitMonitor): PeerStatusSource {

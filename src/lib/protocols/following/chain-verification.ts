@@ -19,6 +19,7 @@ import {
   validateReconfiguration,
 } from '../../core/model/reconfiguration.js'
 import { type Transaction, transactionId } from '../../core/model/transaction.js'
+import { exceedsByzantineBound } from '../../core/model/witnesses.js'
 
 const ERROR_PATH = 'changes'
 const ID_BYTES = 32
@@ -26,6 +27,8 @@ const ID_BYTES = 32
 export class ReconfigurationChain {
   /** The manifest that results from the verified reconfigurations. */
   manifest: Manifest
+  /** The manifest before the last of them, if there is one. */
+  #previous: Manifest | undefined
   readonly #first: Manifest
   #transactions: readonly Transaction[] = []
 
@@ -38,19 +41,26 @@ export class ReconfigurationChain {
   /** Verifies the reconfigurations in order. Throws `BAD_ENCODING` if one is invalid. */
   verify(crypto: Crypto, { changes: reconfigurations }: Pick<MessageOf<'changes'>, 'changes'>): void {
     let manifest = this.#first
+    let before: Manifest | undefined
     const later: Transaction[] = []
     for (const transaction of reconfigurations) {
       if (!isReconfiguration(transaction.deps)) rejectValue(ERROR_PATH, 'no change of the signers')
       const reconfiguration = decodeReconfiguration(transaction)
       if (later.length === 0 && reconfiguration.epoch <= manifest.epoch) continue
-      const before = manifestBefore(manifest, reconfiguration)
+      before = manifestBefore(manifest, reconfiguration)
       const problem = validateReconfiguration(crypto, before, transaction)
       if (problem !== undefined) rejectValue(ERROR_PATH, problem)
       manifest = manifestAfter(before, reconfiguration.step)
       later.push(transaction)
     }
     this.manifest = manifest
+    this.#previous = before
     this.#transactions = later
+  }
+
+  /** Whether these signers exceed the Byzantine bound of the last epoch, or of the one before. */
+  includesHonestSigner(linkKeys: readonly Uint8Array[]): boolean {
+    return [this.manifest, this.#previous].some((manifest) => manifest && exceedsByzantineBound(manifest, linkKeys))
   }
 
   /**

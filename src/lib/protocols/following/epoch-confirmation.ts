@@ -3,7 +3,7 @@
  * (protocol/epochs.md, *Finding the current signers*). A valid chain shows only that its steps were
  * approved, not that they were ordered, so enough signers of the resulting epoch must report it.
  */
-import { equalBytes, type Id, toHex } from '../../base/bytes.js'
+import { equalBytes, type Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import type { Crypto } from '../../bls/backend.js'
 import type { Manifest } from '../../core/model/manifest.js'
@@ -12,10 +12,10 @@ import { transactionId } from '../../core/model/transaction.js'
 import { ReconfigurationChain } from './chain-verification.js'
 
 export class EpochWitnesses {
-  /** The result of each verified chain, so that equal chains are verified only once. */
-  readonly #manifests = new Map<string, Manifest>()
+  /** The verified chains, so that equal chains are verified only once. */
+  readonly #chains = new Map<string, ReconfigurationChain>()
   /** For each manifest id, the link keys of its signers that have reported it. */
-  readonly #witnesses = new Map<Id, Set<Id>>()
+  readonly #witnesses = new Map<Id, Uint8Array[]>()
 
   /** `trusted` is the node's own manifest. `ownLinkKey` is given if the node is a signer. */
   constructor(
@@ -32,16 +32,17 @@ export class EpochWitnesses {
   report(linkKey: Uint8Array, { changes }: Pick<MessageOf<'changes'>, 'changes'>): Manifest | undefined {
     const { crypto, trusted, ownLinkKey } = this
     const txIds = changes.map((transaction) => transactionId(trusted.clusterId, transaction))
-    const manifest = getOrAdd(this.#manifests, txIds.join(), () => {
+    const verified = getOrAdd(this.#chains, txIds.join(), () => {
       const chain = new ReconfigurationChain(trusted)
       chain.verify(crypto, { changes })
-      return chain.manifest
+      return chain
     })
+    const { manifest } = verified
     const isSigner = (key: Uint8Array): boolean => manifest.signers.some((signer) => equalBytes(signer.linkKey, key))
     if (manifest.epoch <= trusted.epoch || !isSigner(linkKey)) return undefined
-    const witnesses = getOrAdd(this.#witnesses, manifest.manifestId, () => new Set<Id>()).add(toHex(linkKey))
-    const byzantineBound = manifest.deltaMs > 0 ? manifest.syncByzantineBound : manifest.asyncByzantineBound
+    const witnesses = getOrAdd(this.#witnesses, manifest.manifestId, () => [])
+    if (!witnesses.some((key) => equalBytes(key, linkKey))) witnesses.push(linkKey)
     const others = ownLinkKey && isSigner(ownLinkKey) ? manifest.n - 1 : manifest.n
-    return witnesses.size >= Math.min(byzantineBound + 1, others) ? manifest : undefined
+    return verified.includesHonestSigner(witnesses) || witnesses.length >= others ? manifest : undefined
   }
 }

@@ -13,7 +13,11 @@ export function sizeOf({ pastBytes, machineBytes }: MessageOf<'snapshot'>): numb
  * Whether a size is small, or close to one that an honest signer has offered. `offered` has one
  * size for each signer that has made an offer.
  */
-export function isCredibleSize(bytes: number, offered: Iterable<number>, byzantineBound: number): boolean {
+export function isCredibleSize(
+  bytes: number,
+  offered: ReadonlyMap<number, number>,
+  includesHonest: (signers: number[]) => boolean,
+): boolean {
   if (bytes <= UNCHECKED_BYTES) return true
-  return [...offered].filter((other) => bytes <= TOLERATED_FACTOR * other).length > byzantineBound
+  return includesHonest([...offered].flatMap(([signer, other]) => (bytes <= TOLERATED_FACTOR * other ? signer : [])))
 }

@@ -9,6 +9,7 @@
  */
 import type { Id } from '../../base/bytes.js'
 import type { Effect, Event, ExecutedBatch } from '../../core/events-and-effects.js'
+import { canVouchForHandover } from '../../core/journal/handover.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import type { MessageOf } from '../../core/model/message.js'
 import { type StateStatement, stateDigest } from '../../core/model/signed-statement-digests.js'
@@ -35,6 +36,8 @@ export interface SnapshotVerificationOptions {
   provider: number
   /** How many signers must confirm the snapshot; its provider counts as one. */
   needed: number
+  /** How many the node's operator requires, even where fewer than `needed` would do. */
+  confirm: number
   /** Returns the signers from which the node may request a state digest. */
   signers: () => Iterable<number>
   /** Returns the link key of a signer, or empty bytes if it has left the signer set. */
@@ -165,7 +168,14 @@ export class SnapshotVerification {
 
   /** Whether so many signers are reachable that they could confirm the snapshot. */
   get hasEnoughSigners(): boolean {
-    return new Set([...this.#options.signers(), ...this.confirmed]).size >= this.#options.needed
+    return this.#areEnough([...new Set([...this.#options.signers(), ...this.confirmed])])
+  }
+
+  /** SNAP-18 and SNAP-28. */
+  #areEnough(signers: readonly number[]): boolean {
+    const { needed, confirm, trial } = this.#options
+    if (signers.length >= needed) return true
+    return signers.length >= confirm && canVouchForHandover(trial.learner.journal, signers)
   }
 
   disconnected(signer: number): void {
@@ -302,11 +312,11 @@ export class SnapshotVerification {
   }
 
   #decide(): void {
-    const { ctx, needed, confirmed } = this.#options
+    const { ctx, confirmed } = this.#options
     if (this.#isFinished) return
     if (this.#verdictsBySigner.contradicted.size > ctx.byzantineBound)
       return this.#fail(`signers ${this.contradicted.join(', ')} report a different state`)
-    if (this.#verdictsBySigner.confirmed.size < needed) return
+    if (!this.#areEnough(this.confirmed)) return
     this.stop()
     for (const signer of this.contradicted)
       ctx.suspect(

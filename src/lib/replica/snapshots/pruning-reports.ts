@@ -5,6 +5,8 @@
  */
 import type { Event } from '../../core/events-and-effects.js'
 import type { Journal } from '../../core/journal/journal.js'
+import type { Manifest } from '../../core/model/manifest.js'
+import { byzantineBoundOf } from '../../core/model/witnesses.js'
 
 /**
  * How long the reports must stand before the node counts as left behind, in milliseconds. A signer
@@ -23,22 +25,24 @@ export class PruningReports {
   isLeftBehind = false
 
   /**
+   * `sources` returns the manifest of the signers that report.
+   *
    * With `prefersHistory`, the node does not count as left behind for as long as it executes
    * batches, for example from an archive node. State sync would leave a gap in its sinks.
    */
   constructor(
     private readonly journal: () => Journal,
+    private readonly sources: () => Manifest,
     private readonly prefersHistory: boolean,
   ) {}
 
   /** Call this after every step of the node. */
   onStep(event: Event): void {
     const { manifest, logs } = this.journal()
-    if (manifest.retentionSeconds === undefined) return
     // Signer indexes may change with the epoch.
     if (manifest.epoch !== this.#epoch) this.#pruned.clear()
     // Higher link indexes belong to peers.
-    if (event.type === 'message' && event.message.type === 'page' && event.from < manifest.n)
+    if (event.type === 'message' && event.message.type === 'page' && event.from < this.sources().n)
       this.#pruned.set(event.from, event.message.pruned)
     const isFetching = this.prefersHistory && logs.count !== this.#executed
     this.#since = this.areCredible && !isFetching ? (this.#since ?? event.now) : undefined
@@ -47,16 +51,26 @@ export class PruningReports {
     this.#executed = logs.count
   }
 
-  /** Whether more signers than can be Byzantine have pruned batches that this node lacks. */
+  /** Whether, under retention, more than f signers have pruned batches that this node lacks. */
   get areCredible(): boolean {
     const { manifest, logs } = this.journal()
-    const byzantineBound = manifest.deltaMs > 0 ? manifest.syncByzantineBound : manifest.asyncByzantineBound
-    return this.#countAbove(logs.count) > byzantineBound
+    const sources = this.sources()
+    if (sources.retentionSeconds === undefined) return false
+    // Either bound may be out of reach after a change of the signers. A false alarm installs
+    // nothing false, because the snapshot has to be confirmed.
+    return this.#countAbove(logs.count) > Math.min(byzantineBoundOf(manifest), byzantineBoundOf(sources))
   }
 
-  /** Whether any signer reports having pruned batches of this node's current epoch. */
+  /** Whether any signer reports having pruned batches that it would keep during this epoch. */
   get suggestLaterEpoch(): boolean {
-    return this.#countAbove(this.journal().epochStartPosition) > 0
+    const { manifest, logs, epochStartPosition, closingReconfiguration } = this.journal()
+    if (manifest.retentionSeconds !== undefined) return this.#countAbove(epochStartPosition) > 0
+    return this.#countAbove(closingReconfiguration === undefined ? logs.count : logs.count - 1) > 0
+  }
+
+  /** Whether the signers may have adopted a retention period of which this node does not know. */
+  get suggestRetention(): boolean {
+    return this.sources().retentionSeconds === undefined && this.suggestLaterEpoch
   }
 
   #countAbove(batches: number): number {

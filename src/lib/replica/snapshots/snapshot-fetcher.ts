@@ -33,7 +33,8 @@ export interface SnapshotFetcherOptions
 }
 
 /** A snapshot that enough signers have confirmed. */
-export type ConfirmedSnapshot = SnapshotFacts & Pick<TrialResult, 'makeBase' | 'release'>
+export type ConfirmedSnapshot = SnapshotFacts &
+  Pick<TrialResult, 'makeBase' | 'release'> & { isUnderRetention: boolean }
 
 /** The components of one attempt to fetch and verify a snapshot. */
 interface Attempt {
@@ -167,9 +168,10 @@ export class SnapshotFetcher {
     await network.refresh()
     const transport = network.temporaryLinks(links)
     const newFile = (): AppendOnlyFile => this.#newFile()
+    const isUnderRetention = links.retentionSeconds !== undefined
     // The snapshot's epoch has the signers of `links`, or this attempt would have been restarted.
     const onConfirmed = ({ rootSigners, ...result }: TrialResult): void =>
-      confirmed({ ...result, hasOwnBatch: rootSigners.has(signerIndexOf(links, publicKey)) })
+      confirmed({ ...result, isUnderRetention, hasOwnBatch: rootSigners.has(signerIndexOf(links, publicKey)) })
     const protocol = new StateSync({
       ...{ manifest, links, crypto, confirm, newFile, cache: this.#cache },
       validateEntry: isKeyedMachine(links.machine) ? validateStoredEntry : undefined,

@@ -20,6 +20,8 @@ const RETURN_MESSAGES = {
   recover: 'the snapshot replaces this signer’s records, which do not show what it has signed in the snapshot’s epoch',
 } as const
 
+const PRESUMED_LOSS = 'the other signers have pruned batches that this signer lacks'
+
 export class StateLossHandler {
   /** A description of how the loss was detected, or undefined if no loss is reported. */
   lost: string | undefined
@@ -61,8 +63,16 @@ export class StateLossHandler {
    * description of the loss, if the store detected it.
    */
   reportLoss(lost?: string): void {
-    const { hasLostRecords, stateRecoveryProgress } = this.role.signer
+    const { hasLostRecords, isLossPresumed, stateRecoveryProgress } = this.role.signer
+    if (this.lost === PRESUMED_LOSS && !isLossPresumed) this.lost = undefined
     if (!hasLostRecords || stateRecoveryProgress || this.lost !== undefined) return
+    if (isLossPresumed) {
+      this.lost = PRESUMED_LOSS
+      return this.options.log.warn(
+        { lost: this.lost },
+        'records may be lost, so this signer signs nothing. It returns by itself if the cluster has adopted a retention period; otherwise rebuild its store',
+      )
+    }
     this.lost =
       lost ??
       (this.role.signer.journal.stateSyncedCount > 0
@@ -79,10 +89,10 @@ export class StateLossHandler {
    * accepted remains. Call this after the signer has processed its last event.
    */
   async replaceRecords(snapshot: ConfirmedSnapshot): Promise<void> {
-    const { hasLostRecords, isInSignerSet, journal } = this.role.signer
-    const { makeBase } = snapshot
+    const { hasLostRecords, isLossPresumed, isInSignerSet } = this.role.signer
+    const { makeBase, isUnderRetention } = snapshot
     const isNewcomer = !isInSignerSet && isFirstStore(this.options.config.store)
-    if ((journal.manifest.retentionSeconds !== undefined || isNewcomer) && !hasLostRecords)
+    if ((isUnderRetention || isNewcomer) && (!hasLostRecords || isLossPresumed))
       return this.#returnWithIntactStore(snapshot)
     // The signer has recovered in the meantime and no longer needs the snapshot.
     if (isInSignerSet && !hasLostRecords) return
