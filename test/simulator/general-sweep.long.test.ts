@@ -31,6 +31,14 @@ test('a restarted signer gives up a replaced value that gives the same order', (
   assert.equal(run(700_211).violations, [])
 })
 
+test('an objection to a certificate whose votes cannot be counted yet is read at once', () => {
+  assert.equal(run(930_199).violations, [])
+})
+
+test('restarted signers accept a fence that the others have executed', () => {
+  assert.equal(run(282).violations, [])
+})
+
 test('a seed gives the same run again', () => {
   const [one, other] = [0, 1].map(() => {
     const steps: string[] = []

@@ -184,4 +184,57 @@ test('two fast certificates that differ only in their base cause no stall', () =
   assert.not.ok(stalls(story, b))
 })
 
+/** Signer 0 is down while U is executed, and while a hidden fast certificate for B is replaced. */
+function missReplacement() {
+  const story = new Attack({ n: 7, liars: [6], deltaMs: DELTA_MS })
+  const { cluster } = story
+  const others = [1, 2, 3, 4, 5]
+  cluster.crash(0)
+  const u = story.batch(6)
+  story.arrive(u, others)
+  const ofU = story.fast(u, [...others, 6])
+  story.give(ofU, others)
+  const b = story.batchWith(6, 1, cluster.transaction(['k']))
+  const reference = { heights: new Map([['k', 1]]), pending: [] }
+  for (const to of others) cluster.inject(6, to, { type: 'propose', batch: b, reference })
+  const votes = story.votes(b, [...others, 6], [u])
+  const tallies = { m: 6, inc: new Map([[u.id, 6]]) }
+  const order = story.forged(b, { base: new Map(), predecessors: [u.id], tallies }, { type: 'votes', votes })
+  story.order(order, others, 3 * DELTA_MS)
+  story.give(story.certified(order), others)
+  assert.equal(cluster.orderAt(1), [u.id, b.id])
+  // A Byzantine signer can keep log synchronization busy for a while.
+  story.isHeld = ({ message }) => message.type === 'page'
+  story.delayOf = () => DELTA_MS - 1
+  return {
+    story,
+    b,
+    giveU: () => cluster.inject(6, 0, { type: 'have', batch: u, certificate: ofU }),
+    giveOld: () => story.give({ type: 'fast', epoch: 0, batchId: b.id, votes }, [0]),
+    executedPath: () => !stalls(story, b) && cluster.executed[0]?.[1]?.certificate.type,
+  }
+}
+
+test('a replaced certificate is not executed if its batch arrives late', () => {
+  const { story, giveU, giveOld, executedPath } = missReplacement()
+  story.cluster.restart(0)
+  giveU()
+  story.cluster.run(4 * DELTA_MS)
+  giveOld()
+  assert.is(executedPath(), 'slow')
+})
+
+test('a replaced certificate is not executed if links open before its votes can be counted', () => {
+  const { story, b, giveU, giveOld, executedPath } = missReplacement()
+  story.cluster.restart(0)
+  cutOff(story.cluster)
+  story.arrive(b, [0])
+  giveOld()
+  story.cluster.run(1)
+  for (const other of [1, 2, 3, 4, 5]) story.cluster.join(0, other)
+  story.cluster.run(2 * DELTA_MS)
+  giveU()
+  assert.is(executedPath(), 'slow')
+})
+
 test.run()

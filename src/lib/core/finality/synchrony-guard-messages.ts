@@ -363,6 +363,7 @@ export class GuardMessages implements NoticeUpcalls {
     const items = []
     for (const batchId of journal.undecided) {
       const lock = journal.get(batchId)?.lock
+      if (!lock && this.certificates.unevaluatedVotesOf(batchId).length > 0) items.push({ batchId, rank: 0 })
       if (!lock) continue
       this.ctx.send(signer, { type: 'certificate', certificate: lock.certificate })
       items.push({ batchId, rank: rankOf(lock.certificate) + 1 })

@@ -53,6 +53,7 @@ export class EpochCloser {
   #advance(): void {
     const { journal } = this.ctx
     this.#closings.record()
+    this.conditions.closed = this.#closings.held
     if (journal.closingReconfiguration !== undefined || this.ctx.isNonVoting) return
     const validBatches = Math.max(journal.pruned, journal.epochStartPosition)
     if (this.#hasExecutedOtherBatches() && validBatches < journal.logs.count)

@@ -12,6 +12,8 @@ import type { SignerContext } from '../shared-signer-state.js'
 export class FenceConditions {
   /** The set of executed batches that each other signer reported last. */
   readonly reports = new Map<number, ExecutedSet>()
+  /** The set that a closing certificate states. Its signers may have stopped reporting. */
+  closed: ExecutedSet | undefined
   /** For each fence, the accept of the highest ballot that waits for its conditions. */
   readonly #waiting = new Map<Id, { ballot: number; value: Value; retry: () => void }>()
 
@@ -22,6 +24,7 @@ export class FenceConditions {
     const { journal, manifest } = this.ctx
     if (journal.closingReconfiguration !== undefined) return false
     const own = journal.executedSet
+    if (this.closed && isSameSet(this.closed, own)) return true
     return [...this.reports.values()].filter((report) => isSameSet(report, own)).length + 1 >= manifest.quorum
   }
 
