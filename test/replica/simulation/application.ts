@@ -5,6 +5,7 @@
 import type { Id } from '../../../src/lib/base/bytes.js'
 import type { MusigError } from '../../../src/lib/base/errors.js'
 import { InlineKeyedRuntime } from '../../../src/lib/execution/keyed/inline-keyed-runtime.js'
+import type { BatchTasks } from '../../../src/lib/execution/machine-runtime.js'
 import type { RuntimeOptions } from '../../../src/lib/execution/open-runtime.js'
 import { MachineMonitor } from '../../../src/lib/execution/state-machine-monitor.js'
 import type { RunningVersion, StepPosition } from '../../../src/lib/execution/versions/running-version.js'
@@ -43,6 +44,27 @@ function applicationOf(version: number): KeyedApplication {
   }
 }
 
+/** Calls `commit` later. */
+type DelayCommit = (commit: () => void) => void
+
+/** Lets batches overlap, as they do in a pool of workers. */
+class OverlappingRuntime extends InlineKeyedRuntime {
+  delayCommit: DelayCommit | undefined
+
+  protected override run(batch: BatchTasks): void {
+    if (this.delayCommit && !batch.isReplay && batch.tasks.length > 0) {
+      const commit = batch.defer()
+      this.delayCommit(() => this.delayCommit && commit())
+    }
+    super.run(batch)
+  }
+
+  override stop(): Promise<void> {
+    this.delayCommit = undefined
+    return super.stop()
+  }
+}
+
 /** Stands in for `InstalledVersion`, which needs files and processes. */
 export class InlineVersion implements RunningVersion {
   readonly repairable = undefined
@@ -51,13 +73,14 @@ export class InlineVersion implements RunningVersion {
   readonly #monitor: MachineMonitor
   #writing = Promise.resolve()
 
-  static async open(options: Omit<RuntimeOptions, 'file'>): Promise<InlineVersion> {
-    return new InlineVersion(await options.openValues(), options)
+  static async open(options: Omit<RuntimeOptions, 'file'>, delayCommit?: DelayCommit): Promise<InlineVersion> {
+    return new InlineVersion(await options.openValues(), options, delayCommit)
   }
 
   private constructor(
     private readonly values: DurableValueStore,
     private readonly options: Omit<RuntimeOptions, 'file'>,
+    private readonly delayCommit: DelayCommit | undefined,
   ) {
     this.name = options.name
     this.#monitor = new MachineMonitor(options.name, undefined, options.log)
@@ -89,7 +112,9 @@ export class InlineVersion implements RunningVersion {
 
   #newRuntime(): InlineKeyedRuntime {
     const failed = (error: unknown) => this.options.failed(error as MusigError)
-    return new InlineKeyedRuntime(applicationOf(versionOf(this.name)), this.values, this.#monitor, failed)
+    const runtime = new OverlappingRuntime(applicationOf(versionOf(this.name)), this.values, this.#monitor, failed)
+    runtime.delayCommit = this.delayCommit
+    return runtime
   }
 }
 

@@ -45,6 +45,7 @@ export class Client {
   readonly writes: Write[] = []
   isLoading = false
   readonly #dice: Dice
+  readonly #readDice: Dice
   readonly #nodes = {
     culprits: new Culprits(() => {}),
     session: { recordProved: () => {} },
@@ -57,6 +58,7 @@ export class Client {
 
   constructor(private readonly cluster: Cluster) {
     this.#dice = new Dice(`client/${cluster.variation.seed}`)
+    this.#readDice = new Dice(`reads/${cluster.variation.seed}`)
     this.#verifier = new ResultVerifier(this.#nodes, () => cluster.genesis)
     this.#verifier.crypto = async () => FAKE
   }
@@ -130,6 +132,10 @@ export class Client {
       const read = readResult(verification, sender, asJson({ ...result, ...forgery }), txId)
       await verifyResults(verification, sender, [read], asJson(proof ?? {}), TIMEOUT_MS)
       if (!read.verified) return false
+      // A receipt can be certified before its batch commits.
+      const isCommitted = () => this.cluster.history.results.has(txId)
+      if (this.cluster.variation.moves.maxCommitDelayMs > 0)
+        await this.cluster.within(Number.POSITIVE_INFINITY, isCommitted)
       this.cluster.history.checkResult(txId, read)
       this.cluster.totals['verified receipts']++
       return true
@@ -140,7 +146,8 @@ export class Client {
   async read(host: Host, key: string, fresh: boolean): Promise<{ isVerified: boolean } | undefined> {
     const { history, totals } = this.cluster
     const [{ replica }, least] = [host, fresh ? history.heightOf(key) : 0]
-    if (!replica?.hasState || (fresh && !(await replica.readBarrier([key], TIMEOUT_MS)))) return undefined
+    const keys = this.#readDice.chance(this.cluster.variation.moves.keylessReadShare) ? null : [key]
+    if (!replica?.hasState || (fresh && !(await replica.readBarrier(keys, TIMEOUT_MS)))) return undefined
     const { executor, results } = replica
     const ordered = executor.executedBatches + executor.queue.lag
     const find = (): KeyValue | undefined =>

@@ -14,8 +14,10 @@ import type { Role } from '../../../src/lib/replica/role.js'
 import { Voting } from '../../../src/lib/replica/voting/voting.js'
 import { mount } from '../../../src/lib/system/disk.js'
 import { InlineVersion } from './application.js'
+import { forgeSnapshots } from './deceiver.js'
 import { Durability } from './durability.js'
 import type { History } from './history.js'
+import type { Variation } from './variation.js'
 import { VirtualDisk } from './virtual-disk.js'
 import { Folder } from './virtual-files.js'
 import type { Plug, VirtualNetwork } from './virtual-network.js'
@@ -25,6 +27,7 @@ export const FAKE: Crypto = { bls: fake, ed25519: fakeEd25519 }
 
 /** What the hosts of one run share. */
 export interface World {
+  variation: Variation
   genesis: Manifest
   manifest: Manifest
   time: VirtualTime
@@ -109,8 +112,12 @@ export class Host<R extends Role = Role> {
       if (isChecked()) world.fail(new Error(`${this.name} has failed: ${cause}`, { cause }))
       else if (isAlive()) this.crash(false)
     }
+    const { maxCommitDelayMs } = world.variation.moves
+    const delayCommit = (commit: () => void) => clock.setTimer(this.#dice.upTo(maxCommitDelayMs), commit)
+    const openVersion: typeof InlineVersion.open = (options) =>
+      InlineVersion.open(options, maxCommitDelayMs > 0 ? delayCommit : undefined)
     const config = {
-      ...{ manifest: world.genesis, store: `${folder}/store`, openVersion: InlineVersion.open },
+      ...{ manifest: world.genesis, store: `${folder}/store`, openVersion },
       ...{ machineFile: undefined, genesisFile: '', archive: this.isArchive, sinks: [] },
     }
     const checkpointWork = this.#dice.pick([20, 200, undefined])
@@ -153,6 +160,7 @@ export class Host<R extends Role = Role> {
       return role.create(opening)
     }
     const replica = await Replica.open(options, { ...role, create })
+    if (this.identity.isByzantine && this.world.variation.moves.hasDeceiver) forgeSnapshots(replica)
     if (isChecked()) this.#watch(replica)
     if (isAlive()) {
       this.replica = replica

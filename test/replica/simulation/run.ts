@@ -8,7 +8,7 @@ import { Faults } from './faults.js'
 import type { Host } from './host.js'
 import { Liveness, QuorumLost, Stuck } from './liveness.js'
 import { Operator } from './operator.js'
-import { applyOverrides, type Variation, variationOf } from './variation.js'
+import { applyOverrides, type Variation, variationOf, withMoves } from './variation.js'
 
 const RUN_LIMIT_MS = 3_600_000
 
@@ -17,7 +17,7 @@ export const replicaSweep: Sweep = {
   goal: 'executed transactions',
   run(seed, { trace, without }) {
     if (without) throw new MusigError('BAD_INPUT', `replicas cannot run without “${without}”; use npm run sweep:bugs`)
-    return simulateReplicas(variationOf(seed), { trace })
+    return simulateReplicas(withMoves(variationOf(seed)), { trace })
   },
 }
 

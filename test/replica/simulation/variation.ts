@@ -44,6 +44,8 @@ export function variationOf(seed: number) {
     /** The share of phases that a node hears late, and the share of frames that stall a link. */
     lateShare: dice.pick([0, 0.2, 0.5, 1]),
     stallShare: dice.pick([0, 0, 0.002]),
+    /** `withMoves` chooses these. */
+    moves: { maxCommitDelayMs: 0, keylessReadShare: 0, hasDeceiver: false },
     /** Tables of the product, each with the entries that this run replaces. */
     overrides: [
       shrink(LIMITS, { idsPerPage: [4, 16], idsPerFetch: [2, 8], partBytes: [1024, 4096] }),
@@ -69,6 +71,16 @@ export function variationOf(seed: number) {
       [platform, { nativeEd25519: fakeEd25519 }],
     ] as [table: object, entries: object][],
   }
+}
+
+/** Adds the moves that have their own dice, so that a seed can also run without them. */
+export function withMoves(variation: Variation): Variation {
+  const dice = new Dice(`moves/${variation.seed}`)
+  const hasDeceiver = dice.chance(0.25) && !variation.attack
+  // An attack may repeat sequence numbers, which a read without keys relies on (guarantees.md).
+  const keylessReadShare = variation.attack ? 0 : 0.4
+  const moves = { maxCommitDelayMs: dice.pick([0, 0, 50, 1_000]), keylessReadShare, hasDeceiver }
+  return { ...variation, moves, ...(hasDeceiver && { attack: 'mislead-peers', n: Math.max(6, variation.n) }) }
 }
 
 /** Applies the overrides, and returns a function that undoes this. */

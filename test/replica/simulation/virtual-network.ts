@@ -8,12 +8,19 @@ import type { Id } from '../../../src/lib/base/bytes.js'
 import { getOrAdd } from '../../../src/lib/base/collections.js'
 import { OWN_CAPABILITIES } from '../../../src/lib/contract/capabilities.js'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
-import { batchIdOf, decodeMessage, type Message, messageCodec } from '../../../src/lib/core/model/message.js'
+import {
+  batchIdOf,
+  decodeMessage,
+  encodeMessage,
+  type Message,
+  messageCodec,
+} from '../../../src/lib/core/model/message.js'
 import { signerIndexOf } from '../../../src/lib/core/model/reconfiguration.js'
 import type { Links, Network } from '../../../src/lib/replica/options.js'
 import type { TraceLine } from '../../../src/lib/simulator/format-event-trace.js'
 import type { Sender } from '../../../src/lib/simulator/persist-before-send-checker.js'
 import type { TransportHandlers } from '../../../src/lib/storage/interfaces.js'
+import { deceive } from './deceiver.js'
 import { DELTA_MS, type Variation } from './variation.js'
 import type { VirtualTime } from './virtual-time.js'
 
@@ -21,6 +28,7 @@ interface Node {
   name: string
   publicKey: Uint8Array
   isSigner: boolean
+  isByzantine: boolean
 }
 
 /** The network of one process. An abrupt end loses the frames in flight, and is noticed late. */
@@ -50,6 +58,8 @@ const AT_ONCE_MS = 0.5
 const LATE_MS = DELTA_MS - 10
 const MAX_STALL_MS = 3_000
 const REDIAL_MS = 250
+/** Longer than state sync waits for links before it chooses a source. */
+const HEAD_START_MS = 700
 
 export class VirtualNetwork {
   /** The share of frames that hold up their link for much longer than Δ. */
@@ -83,7 +93,9 @@ export class VirtualNetwork {
           if (isIdle || !isPlugged) return
           own = { node, isSigner: node.isSigner && isOwn, manifest, handlers, wires: new Map(), nextPeer: manifest.n }
           started.add(own)
-          for (const other of this.#open) this.#dial(own, other)
+          const isLured = !isOwn && this.variation.moves.hasDeceiver && this.#dice.chance(0.7)
+          for (const other of this.#open)
+            this.#dial(own, other, isLured && !other.node.isByzantine ? HEAD_START_MS : undefined)
           this.#open.add(own)
         },
         send: (to, frame) => {
@@ -91,7 +103,8 @@ export class VirtualNetwork {
           if (!wire) return
           const message = this.#decode(frame)
           this.trace?.({ at: this.time.now, signer: null, what: `${node.name} to ${wire.to.node.name}`, data: message })
-          this.#send(wire, frame, message)
+          if (message && this.#isDeceiver(node)) return this.#sendDeceit(wire, message)
+          this.#send(wire, frame, this.#delayOf(message, wire.to.node))
           if (message) onSend(message, sender)
         },
         capabilitiesOf: (signer) => (own?.wires.has(signer) ? OWN_CAPABILITIES : undefined),
@@ -121,7 +134,16 @@ export class VirtualNetwork {
   }
 
   isCut(a: Node, b: Node): boolean {
-    return this.#side.includes(a) !== this.#side.includes(b)
+    return this.#side.includes(a) !== this.#side.includes(b) && !this.#isDeceiver(a) && !this.#isDeceiver(b)
+  }
+
+  #isDeceiver({ isByzantine }: Node): boolean {
+    return isByzantine && this.variation.moves.hasDeceiver
+  }
+
+  #sendDeceit(wire: Wire, honest: Message): void {
+    const message = deceive(honest, this.#side.includes(wire.to.node))
+    if (message) this.#send(wire, encodeMessage(this.#codec, message), AT_ONCE_MS)
   }
 
   #dial(a: Endpoint, b: Endpoint, delayMs = 1 + this.#dice.upTo(DELTA_MS)): void {
@@ -150,9 +172,9 @@ export class VirtualNetwork {
     return this.#latest.message
   }
 
-  #send(wire: Wire, frame: Uint8Array, message: Message | undefined): void {
-    const [{ handlers, manifest, node }, copy] = [wire.to, new Uint8Array(frame)]
-    this.#carry(wire, this.#delayOf(message, node), () => {
+  #send(wire: Wire, frame: Uint8Array, delayMs: number): void {
+    const [{ handlers, manifest }, copy] = [wire.to, new Uint8Array(frame)]
+    this.#carry(wire, delayMs, () => {
       if (wire.isBroken) return
       if (wire.as < manifest.n || !handlers.peers) return handlers.message(wire.as, copy)
       for (const steps = handlers.peers.serve(wire.as, copy); !steps.next().done; );
