@@ -110,7 +110,7 @@ export const BUGS: readonly Bug[] = [
   [
     'deadlock: verifying a log needs f_s + 1 others',
     'core/finality/log-verification.ts',
-    'Math.min(required, syncByzantineBound)',
+    'Math.min(required, syncByzantineBound, canVouch ? level.length : required)',
     'required',
     'replicas',
   ],
