@@ -30,6 +30,10 @@ for (const [seed, situation] of Object.entries(REGRESSIONS))
     assert.is(verdict, 'ok', violations.join('\n'))
   })
 
+test('a value that a Byzantine signer has proved matches what the honest signers commit later', async () => {
+  assert.equal((await runSweep(replicaSweep, { first: 162_857_752, seeds: 1, priority: 'epoch' })).failures, [])
+})
+
 test('a short sweep finds nothing unsafe or stuck', async () => {
   const options = { first: 10 * freshSeed(1_000_000), seeds: SWEPT_SEEDS, priority: 'epoch' } as const
   assert.equal((await runSweep(replicaSweep, options)).failures, [])

@@ -132,10 +132,7 @@ export class Client {
       const read = readResult(verification, sender, asJson({ ...result, ...forgery }), txId)
       await verifyResults(verification, sender, [read], asJson(proof ?? {}), TIMEOUT_MS)
       if (!read.verified) return false
-      // A receipt can be certified before its batch commits.
-      const isCommitted = () => this.cluster.history.results.has(txId)
-      if (this.cluster.variation.moves.maxCommitDelayMs > 0)
-        await this.cluster.within(Number.POSITIVE_INFINITY, isCommitted)
+      await this.#awaitCommit(() => this.cluster.history.results.has(txId))
       this.cluster.history.checkResult(txId, read)
       this.cluster.totals['verified receipts']++
       return true
@@ -178,12 +175,21 @@ export class Client {
           timeoutMs: TIMEOUT_MS,
         })
         if (!reply.isProved) return false
+        const hasCommitted = (member: Host) =>
+          member.replica?.state === 'running' && member.replica.executor.heightOf(key) >= reply.stored.height
+        if (host.identity.isByzantine) await this.#awaitCommit(() => this.cluster.honestMembers.some(hasCommitted))
         history.checkValue(reply.stored)
         totals['verified reads']++
         return true
       },
     )
     return { isVerified }
+  }
+
+  /** A result can be certified before any honest node commits its batch to the history. */
+  async #awaitCommit(isCommitted: () => boolean): Promise<void> {
+    const { cluster } = this
+    if (cluster.variation.moves.maxCommitDelayMs > 0) await cluster.within(Number.POSITIVE_INFINITY, isCommitted)
   }
 
   /** Checks a response, sometimes after a forged copy. An honest node must never be blamed. */
