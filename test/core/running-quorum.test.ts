@@ -75,6 +75,40 @@ test('an evicted signer stays in its epoch until a quorum has executed the fence
   assert.equal(inNextEpoch(cluster), [1, 2])
 })
 
+test('without the guard, an evicted signer stays too, and leaves once a quorum has reported', () => {
+  for (const isReported of [false, true]) {
+    const cluster = withoutSignerZero(2, 0)
+    cluster.delay = dropping(({ from, message }) => from === 4 && message.type === 'finals' && !isReported)
+    const publicKey = cluster.manifest.signers[3]?.publicKey ?? new Uint8Array()
+    cluster.submit(1, change(cluster, { type: 'evict', publicKey }, cluster.manifest, 2).transaction)
+    cluster.run(LONG_MS)
+    assert.equal(inNextEpoch(cluster), isReported ? CURRENT : [1, 2])
+  }
+})
+
+for (const keys of [['k'], []])
+  test(`a signer that has executed a batch on ${keys.length} keys without a vote completes the ballot of the others`, () => {
+    const cluster = new SmallCluster({ n: 5, deltaMs: 50, signingMs: (signer) => (signer === 0 ? 60_000 : 0) })
+    cluster.run(1000)
+    cluster.delay = dropping(({ from, message }) => from === 0 || message.type === 'certificate')
+    const { id } = cluster.propose(4, keys)
+    assert.ok(cluster.runUntil(() => cluster.orderAt(4).includes(id)))
+    const [{ certificate }] = cluster.recordsOf(4, 'certificate')
+    cluster.inject(4, 0, { type: 'certificate', certificate })
+    assert.ok(cluster.runUntil(() => cluster.orderAt(0).includes(id)))
+    cluster.crash(4)
+    cluster.delay = dropping(({ from, to }) => from === 0 || to === 0)
+    assert.ok(cluster.runUntil(() => CURRENT.every((signer) => cluster.recordsOf(signer, 'promise').length > 0)))
+    assert.equal(cluster.recordsOf(0, 'vote'), [])
+    cluster.delay = () => HOP_MS
+    assert.ok(cluster.runUntil(() => CURRENT.every((signer) => cluster.orderAt(signer).includes(id)), 200_000))
+    assert.is(cluster.recordsOf(0, 'vote').length, 1)
+    assert.equal(
+      cluster.done.filter(({ effect }) => effect.type === 'accuse'),
+      [],
+    )
+  })
+
 test('a signer that was away while a fence was decided completes its closing certificate', () => {
   // Without the guard, no NOTICE mentions the fence.
   const cluster = withoutSignerZero(2, 0)

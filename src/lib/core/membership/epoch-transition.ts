@@ -3,14 +3,14 @@
  * the reconfiguration that ends the current epoch. With the synchrony guard on, the signer also
  * waits until a quorum has executed the reconfiguration, because slower signers may need its help
  * to finalize their batches. Any batch that the signer votes on during this wait is ordered after
- * the reconfiguration. The wait for a quorum has a time limit.
+ * the reconfiguration. The wait for a quorum has a time limit, except for a signer that the
+ * reconfiguration removes. That signer waits without the guard too.
  */
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import type { SynchronyGuard } from '../finality/synchrony-guard.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
 import type { MessageOf } from '../model/message.js'
-import { decodeReconfiguration, removedKeyOf, signerIndexOf } from '../model/reconfiguration.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
 export class EpochTransition {
@@ -39,7 +39,7 @@ export class EpochTransition {
     // For tests only: if the `changesEnd` rule is disabled, the signer deliberately executes one
     // more batch after the reconfiguration before it starts the next epoch.
     if (!this.ctx.rules.changesEnd) return this.ctx.journal.logs.executed.at(-1) !== end.batchId
-    if (!this.ctx.isGuarded || !this.ctx.isInSignerSet) return true
+    if (!this.ctx.isInSignerSet || (!this.ctx.isGuarded && this.guard.removedSigner !== this.ctx.self)) return true
     const agreeing = this.#reporting(end, true)
     // Normally this signer starts the next epoch once a quorum has reported executing the
     // reconfiguration. That quorum may never respond, because some signers may have been removed
@@ -48,10 +48,7 @@ export class EpochTransition {
     const advanced = agreeing.filter(
       (signer) => this.#advancedSigners.has(signer) && signer !== this.guard.evictedSigner,
     )
-    return (
-      agreeing.length + 1 >= this.#requiredReports(end.batchId, agreeing) ||
-      advanced.length >= this.guard.requiredConfirmations
-    )
+    return agreeing.length + 1 >= this.#requiredReports(agreeing) || advanced.length >= this.guard.requiredConfirmations
   }
 
   /**
@@ -60,17 +57,19 @@ export class EpochTransition {
    * than f_s signers of every quorum have signed the closing certificate of a fence (EPOCH-56).
    * Without a fence, only the signers that are down are not awaited (EPOCH-58).
    */
-  #requiredReports(batchId: Id, agreeing: readonly number[]): number {
+  #requiredReports(agreeing: readonly number[]): number {
     const { manifest, journal, now, self, connected } = this.ctx
     const isOverdue = this.#announcedAt !== undefined && now >= this.#announcedAt + manifest.timing.recoveryTimeoutMs
-    const reconfiguration = isOverdue && journal.get(batchId)?.batch.transactions[0]
-    if (!reconfiguration) return manifest.quorum
     // An evicted signer serves nobody in the next epoch, so it stays to help slower signers.
-    const removed = removedKeyOf(decodeReconfiguration(reconfiguration).step)
-    if (removed && signerIndexOf(manifest, removed) === self) return manifest.quorum
+    if (!isOverdue || this.guard.removedSigner === self) return manifest.quorum
     if (journal.closing) return manifest.syncByzantineBound + 1
     const down = manifest.n - new Set([self, ...connected, ...agreeing]).size
     return down > manifest.crashBound ? manifest.quorum : manifest.quorum - down
+  }
+
+  /** Whether some signer waits for reports of the executed reconfiguration. */
+  get #isAwaited(): boolean {
+    return this.ctx.isGuarded || this.guard.removedSigner !== undefined
   }
 
   /** Records that another signer has sent a message about a batch of a later epoch. */
@@ -84,7 +83,7 @@ export class EpochTransition {
    */
   announceReconfiguration(): void {
     const { manifest, self, timers, now } = this.ctx
-    if (!this.#executedReconfiguration() || !this.ctx.isGuarded) return
+    if (!this.#executedReconfiguration() || !this.#isAwaited) return
     this.#announcedAt ??= now
     for (let signer = 0; signer < manifest.n; signer++) if (signer !== self) this.announceTo(signer)
     timers.set('epoch', now + manifest.timing.hopTimeoutMs, () => this.announceReconfiguration())
@@ -99,7 +98,7 @@ export class EpochTransition {
   announceTo(signer: number): void {
     const { isVerifyingLog, isInSignerSet, journal } = this.ctx
     const end = this.#executedReconfiguration()
-    if (end && this.ctx.isGuarded && isInSignerSet && (!isVerifyingLog || journal.get(end.batchId)?.closing))
+    if (end && this.#isAwaited && isInSignerSet && (!isVerifyingLog || journal.get(end.batchId)?.closing))
       this.ctx.send(signer, { type: 'finals', items: [end] })
   }
 
