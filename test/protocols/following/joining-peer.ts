@@ -38,6 +38,7 @@ export interface BesideOptions extends Partial<Pick<StateSyncOptions, 'links' | 
   /** The signer that is asked first for a snapshot. */
   first?: number
   confirm?: number
+  isSigner?: boolean
   /** The delay of a signer's responses about snapshots, in milliseconds. */
   lateMs?: (signer: number) => number
   /** The signers to which the peer is linked. Defaults to all signers. */
@@ -91,9 +92,9 @@ export class BeginningBeside {
       this.#step({ type: 'connected', now: cluster.now, signer })
   }
 
-  readonly #openTrial: StateSyncOptions['openTrial'] = (download, chain) => {
+  readonly #openTrial: StateSyncOptions['openTrial'] = (download, chain, witnesses) => {
     const executor = new Executor(loaded(new MixingMachine()))
-    const learner = new Learner({ manifest: this.#cluster.manifest, crypto: FAKE, confirm: this.#options.confirm ?? 0 })
+    const learner = new Learner({ manifest: this.#cluster.manifest, crypto: FAKE, confirm: witnesses })
     const failed = (error: Error) => {
       throw error
     }

@@ -238,15 +238,15 @@ test('a report counts up to its height, and is kept when an older report arrives
 })
 
 test('a learner repeatedly asks the signers that it trusts for reports about all keys in turn', () => {
-  const names = (letter: string) => Array.from({ length: 600 }, (_, i) => `${letter}${i}`)
+  const names = (letter: string) => Array.from({ length: 1000 }, (_, i) => `${letter}${i}`)
   const alone = new Alone({ confirm: 2 })
   alone.tell(3, { ...a, certificate: b.certificate })
-  alone.tell(0, slow(batchOn(...names('a')), value([])), slow(batchOn(...names('b')), value([])))
+  alone.tell(0, ...[...'abcdefghi'].map((letter) => slow(batchOn(...names(letter)), value([]))))
   alone.pass(5000)
   const asked = alone.sent('heads-request')
   assert.equal([...new Set(asked.map(({ to }) => to))], [0, 1, 2])
   assert.ok(asked.every(({ message }) => message.heights.size <= LIMITS.keysPerBatch))
-  assert.is(new Set(asked.flatMap(({ message }) => [...message.heights.keys()])).size, 1200)
+  assert.is(new Set(asked.flatMap(({ message }) => [...message.heights.keys()])).size, 9000)
   assert.ok(asked.length > 9)
 })
 

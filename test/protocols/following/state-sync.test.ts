@@ -8,7 +8,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { SNAPSHOT_REFUSAL } from '../../../src/lib/protocols/state-sync/snapshot-refusal.js'
-import { SmallCluster } from '../../core/small-cluster.js'
+import { HOP_MS, SmallCluster } from '../../core/small-cluster.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { isLongRun } from '../../long-run.js'
 import { BeginningBeside, type BesideOptions } from './joining-peer.js'
@@ -157,6 +157,36 @@ test('a transaction without keys that two signers admitted has no position in a 
   assert.ok(cluster.settle(cluster.propose(1, ['k1']).id))
   isTrue(beside, cluster)
 })
+
+/** A new signer verifies a snapshot while only signer 6 has executed a further batch. */
+function joinBesideHiddenBatch(keys: string[], isSigner: boolean) {
+  const cluster = withBatches(3, 50)
+  const beside = new BeginningBeside(cluster, {
+    isSigner,
+    linked: [0, 1, 2, 6],
+    lateMs: (signer) => (signer === 6 ? 1000 : 0),
+  })
+  cluster.delay = ({ to, message }) =>
+    to < N && ['certificate', 'have', 'timeout', 'page'].includes(message.type) ? undefined : HOP_MS
+  const { id } = cluster.propose(6, keys)
+  beside.run(10_000)
+  assert.equal(
+    [0, 6].map((signer) => cluster.orderAt(signer).includes(id)),
+    [false, true],
+  )
+  return { cluster, beside }
+}
+
+for (const keys of [['k0'], []])
+  test(`a signer’s snapshot takes in a batch on ${keys.length} keys only after more signers than can be Byzantine`, () => {
+    assert.ok(joinBesideHiddenBatch(keys, false).beside.isOver)
+    const { cluster, beside } = joinBesideHiddenBatch(keys, true)
+    assert.not.ok(beside.isOver)
+    cluster.delay = () => HOP_MS
+    beside.run(60_000)
+    assert.is(beside.nextLife().executor.executedBatches, 4)
+    isTrue(beside, cluster)
+  })
 
 test('a peer asks the next signer after a refusal, and soon asks again if all have refused', () => {
   const cluster = withBatches(2)

@@ -13,6 +13,9 @@ import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { NodeContext } from '../../core/node-context.js'
 import type { LogSegment } from '../../core/ordering/key-log-segment.js'
 
+/** The number of messages in which a signer is asked for log heads at one time. */
+const REQUESTS_PER_ROUND = 8
+
 export interface ConfirmationEvents {
   /** Returns the signers from which the peer may request log heads. */
   signers(): Iterable<number>
@@ -239,17 +242,20 @@ export class Confirmations {
   }
 
   /**
-   * Requests the log heads for the keys of waiting batches, as many as fit into one message. The
-   * next request continues with the following keys.
+   * Requests the log heads for the keys of waiting batches, as many as fit into a few messages. The
+   * next round continues with the following keys.
    */
   #requestHeads(): void {
     const { logs } = this.#ctx.journal
     const keys = [...new Set(this.#waiting.flatMap(({ batch }) => batch.keys))].sort()
     const start = keys.findIndex((key) => key > this.#lastRequestedKey)
     const rotated = start < 0 ? keys : [...keys.slice(start), ...keys.slice(0, start)]
-    const requested = rotated.slice(0, LIMITS.keysPerBatch)
+    const requested = rotated.slice(0, REQUESTS_PER_ROUND * LIMITS.keysPerBatch)
     this.#lastRequestedKey = requested.at(-1) ?? ''
-    const heights = new Map(requested.map((key) => [key, logs.acrossRestarts.heightOf(key)]))
-    for (const signer of this.#events.signers()) this.#ctx.send(signer, { type: 'heads-request', heights })
+    do {
+      const page = requested.splice(0, LIMITS.keysPerBatch)
+      const heights = new Map(page.map((key) => [key, logs.acrossRestarts.heightOf(key)]))
+      for (const signer of this.#events.signers()) this.#ctx.send(signer, { type: 'heads-request', heights })
+    } while (requested.length > 0)
   }
 }

@@ -38,6 +38,8 @@ export interface SnapshotVerificationOptions {
   needed: number
   /** How many the node's operator requires, even where fewer than `needed` would do. */
   confirm: number
+  /** How many signers must have executed a batch before the trial does. */
+  witnesses: number
   /** Returns the signers from which the node may request a state digest. */
   signers: () => Iterable<number>
   /** Returns the link key of a signer, or empty bytes if it has left the signer set. */
@@ -96,6 +98,8 @@ export class SnapshotVerification {
   }
   readonly #requestedAt = new Map<number, number>()
   readonly #responses = new Map<number, MessageOf<'state'>>()
+  /** The batches that each signer has listed as executed in its latest response. */
+  readonly #listed = new Map<number, ReadonlySet<Id>>()
   /**
    * Batches that the learner has ordered but that are not applied yet, in order, and their keys.
    */
@@ -135,7 +139,7 @@ export class SnapshotVerification {
   /** Stops the verification without a result. */
   stop(): void {
     this.#isFinished = true
-    for (const name of ['target', 'again']) this.#options.ctx.timers.clear(name)
+    for (const name of ['target', 'again', 'witnesses']) this.#options.ctx.timers.clear(name)
   }
 
   /**
@@ -148,14 +152,34 @@ export class SnapshotVerification {
     if (!endsEpoch && this.#target?.missing.has(executed.batch.id)) this.#tryApply(executed)
     else this.#hold(executed)
     // Statements of an epoch that has ended are useless, so nothing is held back for them.
-    if (endsEpoch || this.#heldBytes > MAX_HELD_BYTES) this.#applyAllHeld()
+    if (endsEpoch || this.#heldBytes > MAX_HELD_BYTES) this.#applyAllHeld(endsEpoch)
     this.advance()
   }
 
-  #applyAllHeld(): void {
+  #applyAllHeld(endsEpoch: boolean): void {
     this.#finishTarget(() => {})
-    if (!this.#isFinished) for (const executed of this.#takeHeld()) this.#apply(executed)
+    if (this.#isFinished) return
+    for (const executed of this.#takeHeld())
+      if (endsEpoch || this.#hasWitnesses(executed)) this.#apply(executed)
+      else this.#hold(executed)
     this.#retryMs = MIN_RETRY_MS
+  }
+
+  /** SNAP-29. The learner has checked a batch with keys, by the heads of their logs. */
+  #hasWitnesses({ batch }: ExecutedBatch): boolean {
+    if (batch.keys.length > 0) return true
+    return [...this.#listed.values()].filter((ids) => ids.has(batch.id)).length >= this.#options.witnesses
+  }
+
+  /** Requests new lists, also from signers that have a verdict, and then tries again. */
+  #awaitWitnesses(): void {
+    const { ctx, signers } = this.#options
+    if (ctx.timers.has('witnesses')) return
+    this.#requestStates(signers())
+    ctx.timers.set('witnesses', ctx.now + MIN_RETRY_MS, () => {
+      this.#applyUpToTarget()
+      this.advance()
+    })
   }
 
   #takeHeld(): ExecutedBatch[] {
@@ -186,6 +210,7 @@ export class SnapshotVerification {
   /** Handles a signer's signed statement of its state digests. */
   onState(from: number, message: MessageOf<'state'>): void {
     if (this.#isFinished || !this.#requestedAt.delete(from)) return
+    this.#listed.set(from, new Set(message.ids))
     this.#responses.set(from, message)
     this.advance()
   }
@@ -199,7 +224,7 @@ export class SnapshotVerification {
     }
     const { timers, now } = this.#options.ctx
     if (this.#isFinished || this.#target || timers.has('again')) return
-    this.#requestStates()
+    this.#requestStates([...this.#options.signers()].filter((signer) => !this.#hasVerdict(signer)))
     timers.set('again', now + this.#retryMs, () => {
       if (this.#options.trial.learner.beyondReach !== undefined) return this.#options.outdated()
       this.#retryMs = Math.min(2 * this.#retryMs, MAX_RETRY_MS)
@@ -211,11 +236,13 @@ export class SnapshotVerification {
     return this.#applied.has(batchId) || this.#options.trial.learner.journal.prunedBatchOf(batchId) !== undefined
   }
 
-  #requestStates(): void {
-    const { ctx, signers } = this.#options
-    const { confirmed, contradicted, unsound } = this.#verdictsBySigner
-    for (const signer of signers()) {
-      if (confirmed.has(signer) || contradicted.has(signer) || unsound.has(signer)) continue
+  #hasVerdict(signer: number): boolean {
+    return Object.values(this.#verdictsBySigner).some((signers) => signers.has(signer))
+  }
+
+  #requestStates(signers: Iterable<number>): void {
+    const { ctx } = this.#options
+    for (const signer of signers) {
       if (ctx.now - (this.#requestedAt.get(signer) ?? Number.NEGATIVE_INFINITY) < RESPONSE_TIMEOUT_MS) continue
       this.#requestedAt.set(signer, ctx.now)
       ctx.send(signer, { type: 'lasting-state-request', from: Math.max(0, this.executed - LOOKBACK_BATCHES) })
@@ -232,7 +259,7 @@ export class SnapshotVerification {
     for (const [signer, { from, ids, ...statement }] of responses) {
       this.#responses.delete(signer)
       // The list starts later than requested if the signer is in a later epoch.
-      if (from > this.executed) continue
+      if (from > this.executed || this.#hasVerdict(signer)) continue
       const missing = new Set(ids.filter((batchId) => !this.#isApplied(batchId)))
       // If the counts add up, the signer has executed every batch that this node has applied.
       if (this.executed + missing.size === statement.executed) return { signer, missing, statement }
@@ -249,6 +276,10 @@ export class SnapshotVerification {
       this.#target = undefined
       this.advance()
     })
+    this.#applyUpToTarget()
+  }
+
+  #applyUpToTarget(): void {
     for (const executed of this.#takeHeld()) {
       if (this.#target?.missing.has(executed.batch.id)) this.#tryApply(executed)
       else this.#hold(executed)
@@ -270,6 +301,10 @@ export class SnapshotVerification {
       // does.
       this.#hold(executed)
       return this.#finishTarget((signer) => this.#verdictsBySigner.contradicted.add(signer))
+    }
+    if (!this.#hasWitnesses(executed)) {
+      this.#hold(executed)
+      return this.#awaitWitnesses()
     }
     this.#apply(executed)
     this.#target?.missing.delete(batch.id)

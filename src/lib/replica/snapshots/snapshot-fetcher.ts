@@ -162,7 +162,7 @@ export class SnapshotFetcher {
   }
 
   async #startAttempt(): Promise<void> {
-    const { config, clock, network, crypto, log, failed, confirmed, publicKey, confirm = 0 } = this.#options
+    const { config, clock, network, crypto, log, failed, confirmed, publicKey, isSigner, confirm = 0 } = this.#options
     const { manifest } = config
     const links = this.#latestManifest
     await network.refresh()
@@ -173,7 +173,7 @@ export class SnapshotFetcher {
     const onConfirmed = ({ rootSigners, ...result }: TrialResult): void =>
       confirmed({ ...result, isUnderRetention, hasOwnBatch: rootSigners.has(signerIndexOf(links, publicKey)) })
     const protocol = new StateSync({
-      ...{ manifest, links, crypto, confirm, newFile, cache: this.#cache },
+      ...{ manifest, links, crypto, isSigner, confirm, newFile, cache: this.#cache },
       validateEntry: isKeyedMachine(links.machine) ? validateStoredEntry : undefined,
       first: this.#first++ % links.n,
       onNewManifest: (present, signer) => {
@@ -182,8 +182,8 @@ export class SnapshotFetcher {
         this.#reported = present
         this.#restartAttempt()
       },
-      openTrial: (download, chain) => {
-        const options = { config, clock, crypto, log, failed, confirm, newFile, confirmed: onConfirmed }
+      openTrial: (download, chain, witnesses) => {
+        const options = { config, clock, crypto, log, failed, confirm: witnesses, newFile, confirmed: onConfirmed }
         this.#trial = new TrialHost(download, chain, this.#trial, options)
         return this.#trial
       },
