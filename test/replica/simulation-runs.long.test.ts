@@ -22,6 +22,11 @@ const REGRESSIONS = {
   1140: 'a snapshot is needed while the garbage collection waits for a fence',
   1161: 'a signer restarts during an eviction, and another dies',
 }
+const REGRESSIONS_WITH_MOVES = {
+  162857752: 'a Byzantine signer proves a value before the honest signers commit it',
+  172300637: 'without the guard, only a removed signer and one that dies hold the closing certificate',
+  172300845: 'a Byzantine signer reports a state with a batch whose certificate it hides',
+}
 const SWEPT_SEEDS = 4
 
 for (const [seed, situation] of Object.entries(REGRESSIONS))
@@ -30,9 +35,10 @@ for (const [seed, situation] of Object.entries(REGRESSIONS))
     assert.is(verdict, 'ok', violations.join('\n'))
   })
 
-test('a value that a Byzantine signer has proved matches what the honest signers commit later', async () => {
-  assert.equal((await runSweep(replicaSweep, { first: 162_857_752, seeds: 1, priority: 'epoch' })).failures, [])
-})
+for (const [seed, situation] of Object.entries(REGRESSIONS_WITH_MOVES))
+  test(`seed ${seed}: ${situation}`, async () => {
+    assert.equal((await runSweep(replicaSweep, { first: Number(seed), seeds: 1, priority: 'epoch' })).failures, [])
+  })
 
 test('a short sweep finds nothing unsafe or stuck', async () => {
   const options = { first: 10 * freshSeed(1_000_000), seeds: SWEPT_SEEDS, priority: 'epoch' } as const

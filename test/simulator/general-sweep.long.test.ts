@@ -39,6 +39,18 @@ test('restarted signers accept a fence that the others have executed', () => {
   assert.equal(run(282).violations, [])
 })
 
+test('a signer that has executed a batch without voting on it joins the ballot that the others need', () => {
+  assert.equal(run(654_296_052).violations, [])
+})
+
+test('the arrivals of an evicted signer count towards fairness', () => {
+  assert.equal(run(654_297_037).violations, [])
+})
+
+test('a forwarded ORDER that falsely claims the forwarder’s vote is not taken for that vote', () => {
+  assert.equal(run(941_650_365).violations, [])
+})
+
 test('a seed gives the same run again', () => {
   const [one, other] = [0, 1].map(() => {
     const steps: string[] = []

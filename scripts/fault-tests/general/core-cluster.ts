@@ -186,8 +186,11 @@ class CoreCluster implements Cluster {
   history(): History {
     const history = historyOf(this.#run)
     const { isSynchronous, isLive } = this.variation
-    // Beyond f_a, the log of a signer that has not verified it since a crash may be wrong.
-    const signers = history.signers.filter(({ signer }) => !isSynchronous || this.isVoting(signer))
+    // Beyond f_a, the log of a signer that has not verified it since a crash may be wrong. Its
+    // arrivals and votes still count.
+    const signers = history.signers.map((one) =>
+      !isSynchronous || this.isVoting(one.signer) ? one : { ...one, executed: [], restarts: [] },
+    )
     // The course checks progress, and the attacks cause any number of messages.
     const unchecked = { pending: [], messages: new Map() }
     return { ...history, ...unchecked, signers, isProgressRequired: isLive, accusations: collectAccusations(this.#run) }

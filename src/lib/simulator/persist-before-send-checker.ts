@@ -22,6 +22,7 @@ export interface Sender {
 export class WriteAheadChecker {
   readonly #clusterId: Id
   readonly #durable = new Set<string>()
+  readonly #rootSigners = new Map<Id, number>()
 
   constructor(clusterId: Id) {
     this.#clusterId = clusterId
@@ -29,7 +30,10 @@ export class WriteAheadChecker {
 
   /** Notes that a record of this signer has become durable. */
   onDurable(record: DurableRecord): void {
-    if (record.type === 'batch') this.#durable.add(`batch ${record.batch.id}`)
+    if (record.type === 'batch') {
+      this.#durable.add(`batch ${record.batch.id}`)
+      this.#rootSigners.set(record.batch.id, record.batch.initiator)
+    }
     if (record.type === 'vote') this.#durable.add(`vote ${record.batchId}`)
     if (record.type === 'promise') this.#durable.add(`promise ${record.batchId} ${record.ballot}`)
     if (record.type === 'certificate') this.#durable.add(`certificate ${record.certificate.batchId}`)
@@ -81,10 +85,11 @@ export class WriteAheadChecker {
       case 'executed':
         return message.fence ? [`certificate ${message.fence.batchId}`] : []
       case 'order': {
-        // Any signer may forward an order of ballot 0. Only the coordinator sends those of later
-        // ballots.
+        // Other signers forward an order of ballot 0 before they verify it, so it may claim their
+        // vote falsely. Only the coordinator sends the orders of later ballots.
         const { epoch, batchId, ballot, value, proof } = message.order
-        if (proof.type === 'votes') return epoch === senderEpoch ? this.#votes(signerIndex, batchId, [proof.votes]) : []
+        const isRoot = epoch === senderEpoch && this.#rootSigners.get(batchId) === signerIndex
+        if (proof.type === 'votes') return isRoot ? this.#votes(signerIndex, batchId, [proof.votes]) : []
         return ballot > 0 ? [`order ${batchId} ${ballot} ${valueDigest(this.#clusterId, value)}`] : []
       }
       case 'certificate': {
