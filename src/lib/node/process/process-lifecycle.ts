@@ -56,13 +56,14 @@ const MAX_BUFFERED_LOG_BYTES = 1024 * 1024
 export async function runNodes(
   { logLevel = 'info', bls }: ProcessOptions,
   start: (context: ProcessContext) => Promise<NodeSupervisor[]>,
+  nodeCount = 1,
 ): Promise<number> {
   if (bls !== undefined && bls !== 'blst' && bls !== 'noble')
     throw new MusigError(
       'BAD_INPUT',
       `“${bls}” is not a BLS implementation that a node can use; give --bls blst or --bls noble`,
     )
-  delayOptimization()
+  delayOptimization(nodeCount)
   const out = pino.destination({ fd: 1, sync: true, maxLength: MAX_BUFFERED_LOG_BYTES })
   // A full log disk must not stop the node. Buffered lines are written when there is space again.
   out.on('error', () => {})
