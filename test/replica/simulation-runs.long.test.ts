@@ -7,6 +7,7 @@ import { runSweep } from '../../scripts/fault-tests/sweep-runner.js'
 import { freshSeed } from '../fresh-seed.js'
 import type { Client } from './simulation/client.js'
 import type { Cluster } from './simulation/cluster.js'
+import { Operator } from './simulation/operator.js'
 import { replicaSweep, simulateReplicas } from './simulation/run.js'
 import { variationOf } from './simulation/variation.js'
 
@@ -69,6 +70,24 @@ test('no node restarts in ten epochs, and peers answer every read', async () => 
   const { violations, totals } = await simulateReplicas(variation, { course: readAcrossEpochs })
   assert.equal(violations, [])
   assert.is(totals?.restarts, 0)
+})
+
+test('a new signer that has executed the history verifies its log before it votes', async () => {
+  const variation = { ...variationOf(1), attack: undefined, retentionSeconds: 0, snapshotEvery: 0, deltaMs: 50 }
+  const states: string[] = []
+  const course = async (cluster: Cluster, client: Client) => {
+    const [founder] = cluster.members
+    assert.ok(founder)
+    cluster.watchers.add((host, moment) => {
+      if (host === cluster.signers[variation.n] && moment.startsWith('state ')) states.push(moment.slice(6))
+    })
+    await cluster.sleep(500)
+    assert.ok(await client.write(founder, [client.newWrite(['hot'])]))
+    await new Operator(cluster).reconfigure('admit', founder)
+    await cluster.within(30_000, () => states.includes('running'))
+  }
+  const { violations, totals } = await simulateReplicas(variation, { course })
+  assert.equal([violations, totals?.restarts, states], [[], 0, ['joining', 'verifying-log', 'running']])
 })
 
 test.run()

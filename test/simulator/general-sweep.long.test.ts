@@ -51,6 +51,14 @@ test('a forwarded ORDER that falsely claims the forwarder’s vote is not taken 
   assert.equal(run(941_650_365).violations, [])
 })
 
+test('two abstentions of a signer on one key do not contradict each other', () => {
+  assert.equal(run(107_888_349).violations, [])
+})
+
+test('a peer may suspect an evicted signer, which no NOTICE warns of a replaced certificate', () => {
+  assert.equal(run(107_888_563).violations, [])
+})
+
 test('a seed gives the same run again', () => {
   const [one, other] = [0, 1].map(() => {
     const steps: string[] = []

@@ -186,14 +186,15 @@ class CoreCluster implements Cluster {
   history(): History {
     const history = historyOf(this.#run)
     const { isSynchronous, isLive } = this.variation
-    // Beyond f_a, the log of a signer that has not verified it since a crash may be wrong. Its
-    // arrivals and votes still count.
-    const signers = history.signers.map((one) =>
-      !isSynchronous || this.isVoting(one.signer) ? one : { ...one, executed: [], restarts: [] },
-    )
+    // Beyond f_a, the log of a signer that has not verified it since a crash may be wrong, and
+    // so may that of an evicted one. Their arrivals and votes still count.
+    const isTrusted = ({ signer }: { signer: number }) => !isSynchronous || this.isVoting(signer)
+    const signers = history.signers.map((one) => (isTrusted(one) ? one : { ...one, executed: [], restarts: [] }))
+    const peerSuspicions = history.peerSuspicions.filter(isTrusted)
     // The course checks progress, and the attacks cause any number of messages.
     const unchecked = { pending: [], messages: new Map() }
-    return { ...history, ...unchecked, signers, isProgressRequired: isLive, accusations: collectAccusations(this.#run) }
+    const accusations = collectAccusations(this.#run)
+    return { ...history, ...unchecked, signers, peerSuspicions, isProgressRequired: isLive, accusations }
   }
 }
 

@@ -72,8 +72,8 @@ function goOn(small: SmallCluster, signers: readonly number[]): void {
 }
 
 test('without the guard a signer that executed the reconfiguration moves to the next epoch; with the guard all must report it', () => {
-  const { goneOn } = changed(new Set(), 0)
-  assert.equal(goneOn(), [0, 1, 2, 3, 4])
+  // Signer 4 is evicted, and waits for reports.
+  assert.equal(changed(new Set(), 0).goneOn(), [0, 1, 2, 3])
   const guarded = changed(new Set([0, 1, 2, 3, 4]), DELTA_MS)
   guarded.small.run(guarded.wait)
   assert.equal(guarded.goneOn(), [0, 1, 2, 3, 4])
