@@ -24,6 +24,7 @@ const REGRESSIONS = {
   1161: 'a signer restarts during an eviction, and another dies',
 }
 const REGRESSIONS_WITH_MOVES = {
+  20377300: 'all signers roll back a batch on which the votes of a later fast certificate depend',
   162857752: 'a Byzantine signer proves a value before the honest signers commit it',
   172300637: 'without the guard, only a removed signer and one that dies hold the closing certificate',
   172300845: 'a Byzantine signer reports a state with a batch whose certificate it hides',

@@ -21,6 +21,7 @@ import { valueDigest } from '../../../src/lib/core/model/signed-statement-digest
 import {
   type CountedView,
   fastValue,
+  isBaseBeyond,
   omitsBatch,
   slowValue,
   tallyOf,
@@ -216,6 +217,29 @@ test('values round-trip through their encoding; unsorted or repeated ids, and co
   ]
   for (const value of refused)
     isCode(() => fromCbor(valueCodec, toCbor(valueCodec, value), LIMITS.messageBytes), 'BAD_ENCODING')
+})
+
+test('a base is beyond a value only if its unexecuted predecessors cannot fill the gap', () => {
+  const history = {
+    heightOf: () => 3,
+    positionOf: (batchId: string) => (batchId === 'executed' ? 0 : undefined),
+  }
+  const isBeyond = (key: string, height: number, predecessors: string[]) =>
+    isBaseBeyond(
+      { base: new Map([[key, height]]), predecessors: [], tallies: null },
+      { base: new Map(), predecessors, tallies: null },
+      ['k'],
+      history,
+    )
+  assert.equal(
+    [3, 4].map((height) => isBeyond('k', height, ['executed'])),
+    [false, true],
+  )
+  assert.equal(
+    [4, 5, 6].map((height) => isBeyond('k', height, ['executed', 'one', 'two'])),
+    [false, false, true],
+  )
+  assert.not.ok(isBeyond('other', 9, []))
 })
 
 test.run()
