@@ -52,6 +52,12 @@ test('all fixtures together fail, and every file is counted', () => {
   assert.match(all.last, /^(9|10) passed, 1[34] failed, 3 skipped$/)
 })
 
+test('the end of the output repeats every failure, and no success', () => {
+  const [, end = ''] = all.text.split('\nFailures:\n')
+  assert.match(end, /one is not two/)
+  for (const [file, counts] of CASES) assert.is(end.includes(`/${file}.test.ts  `), counts.includes('failed'), file)
+})
+
 for (const [file, counts, says] of CASES) {
   test(file, () => {
     const block = all.text.split(/^(?=[✔✘] )/m).find((text) => text.includes(`/${file}.test.ts`)) ?? ''
