@@ -19,7 +19,7 @@ import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
 import { readCertificateFile, verifyCertificate } from '../../src/lib/inspect/verification/verify-certificate.js'
 import { verifyEvidenceFile } from '../../src/lib/inspect/verification/verify-evidence.js'
 import { LiveCluster } from '../commands/live-cluster.js'
-import { freePorts } from '../node/cluster-fixture.js'
+import { freePorts } from '../free-ports.js'
 import { until } from '../until.js'
 
 /** Timeout for executing a transaction on a busy machine when every batch needs a recovery. */

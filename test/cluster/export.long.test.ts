@@ -14,7 +14,7 @@ import { newTransaction } from '../../src/lib/library/transactions.js'
 import { LiveCluster } from '../commands/live-cluster.js'
 import { BIN } from '../commands/musig.js'
 import { pageOf } from '../docs/rows.js'
-import { freePorts } from '../node/cluster-fixture.js'
+import { freePorts } from '../free-ports.js'
 import { until } from '../until.js'
 
 const WHOLE_STATE = `

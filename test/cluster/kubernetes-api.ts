@@ -6,7 +6,7 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { generateKeyPairSync } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { freePorts } from '../node/cluster-fixture.js'
+import { freePorts } from '../free-ports.js'
 import { until } from '../until.js'
 
 const PROGRAMS = ['etcd', 'kube-apiserver', 'kubectl']

@@ -12,8 +12,9 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { Client } from '../../src/lib/client/client.js'
 import type { PeerStatusResponse } from '../../src/lib/contract/status.js'
+import { freePorts } from '../free-ports.js'
 import { bundleSigner } from '../node/bundle-signer.js'
-import { type ClusterFiles, clusterFiles, freePorts, putDocument, TOKEN } from '../node/cluster-fixture.js'
+import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../node/cluster-fixture.js'
 import { until } from '../until.js'
 
 const BIN = fileURLToPath(new URL('../../bin/run.js', import.meta.url))

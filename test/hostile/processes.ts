@@ -9,8 +9,9 @@ import { fileURLToPath } from 'node:url'
 import { MusigError } from '../../src/lib/base/errors.js'
 import { Client } from '../../src/lib/client/client.js'
 import type { SignerConfig } from '../../src/lib/node/signer/signer-config.js'
+import { freePorts } from '../free-ports.js'
 import { flagsOf } from '../node/bundle-signer.js'
-import { type ClusterFiles, clusterFiles, freePorts, TOKEN } from '../node/cluster-fixture.js'
+import { type ClusterFiles, clusterFiles, TOKEN } from '../node/cluster-fixture.js'
 import { until } from '../until.js'
 
 const SIGNER = fileURLToPath(new URL('../../dist/signer.js', import.meta.url))

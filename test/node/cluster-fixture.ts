@@ -3,7 +3,6 @@
  * token), for tests that start signers.
  */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { toHex, utf8 } from '../../src/lib/base/bytes.js'
@@ -15,6 +14,7 @@ import type { Json } from '../../src/lib/machines/deterministic-json.js'
 import { putPayload } from '../../src/lib/machines/json-document-store.js'
 import { insecureKey, keyFileText, openSecret } from '../../src/lib/node/keys/keystore.js'
 import type { SignerConfig } from '../../src/lib/node/signer/signer-config.js'
+import { freePorts } from '../free-ports.js'
 import { testManifest } from '../manifest.js'
 
 export const TOKEN = 'f'.repeat(64)
@@ -28,21 +28,6 @@ export interface ClusterFiles {
   /** The configurations, by signer index. */
   configs: SignerConfig[]
   remove(): void
-}
-
-/** Ports that were free a moment ago. */
-export async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer())
-  const ports = await Promise.all(
-    servers.map(
-      (server) =>
-        new Promise<number>((resolve) => {
-          server.listen(0, '127.0.0.1', () => resolve((server.address() as { port: number }).port))
-        }),
-    ),
-  )
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))))
-  return ports
 }
 
 /**

@@ -10,7 +10,8 @@ import { NodeSupervisor } from '../../src/lib/node/process/node-supervisor.js'
 import { RunningSigner } from '../../src/lib/node/signer/running-signer.js'
 import type { RunningSignerOptions } from '../../src/lib/node/signer/running-signer-options.js'
 import { loadConfig } from '../../src/lib/node/signer/signer-config.js'
-import { type ClusterFiles, freePorts } from './cluster-fixture.js'
+import { freePorts } from '../free-ports.js'
+import type { ClusterFiles } from './cluster-fixture.js'
 
 const crypto = loadCrypto()
 

@@ -6,7 +6,7 @@ import { MAX_FILTER_TERMS } from '../../../src/lib/contract/key-filter.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { createApiServer } from '../../../src/lib/node/api/http-server.js'
 import { listen } from '../../../src/lib/node/process/bind-server.js'
-import { freePorts } from '../cluster-fixture.js'
+import { freePorts } from '../../free-ports.js'
 
 test('a URL holds the most keys of the largest size, and a longer one gets an explanation', async () => {
   const url = new URL(`http://127.0.0.1:${await freePorts(1)}`)

@@ -5,8 +5,8 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { LinkProblems } from '../../../src/lib/node/links/link-failure-reasons.js'
 import { describeConnectionFailure } from '../../../src/lib/system/connection-failure.js'
+import { freePorts } from '../../free-ports.js'
 import { until } from '../../until.js'
-import { freePorts } from '../cluster-fixture.js'
 import { listen, listenTls, startNode, stopAll, type TestNode, testCluster } from './mesh.js'
 
 const cluster = testCluster(3)

@@ -5,7 +5,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { listen } from '../../../src/lib/node/process/bind-server.js'
 import { defaultListenAddress, parseListenAddress } from '../../../src/lib/node/process/listen-address.js'
-import { freePorts } from '../cluster-fixture.js'
+import { freePorts } from '../../free-ports.js'
 
 /** An address reserved for documentation, which no machine has. */
 const ELSEWHERE = '192.0.2.1'

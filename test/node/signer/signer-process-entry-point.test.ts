@@ -14,10 +14,11 @@ import { MusigError } from '../../../src/lib/base/errors.js'
 import { Client } from '../../../src/lib/client/client.js'
 import { readKeyFile } from '../../../src/lib/node/keys/keystore.js'
 import type { SignerConfig } from '../../../src/lib/node/signer/signer-config.js'
+import { freePorts } from '../../free-ports.js'
 import { isLongRun, longTest } from '../../long-run.js'
 import { until } from '../../until.js'
 import { flagsOf } from '../bundle-signer.js'
-import { type ClusterFiles, clusterFiles, freePorts, putDocument, TOKEN } from '../cluster-fixture.js'
+import { type ClusterFiles, clusterFiles, putDocument, TOKEN } from '../cluster-fixture.js'
 
 /** The long tests need a quorum without one signer. */
 const N = isLongRun ? 5 : 2

@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { chownSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
-import { freePorts } from '../../node/cluster-fixture.js'
+import { freePorts } from '../../free-ports.js'
 import { until } from '../../until.js'
 import { otherUser, USER } from './postgres-server.js'
 

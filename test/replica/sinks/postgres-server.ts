@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import pg from 'pg'
-import { freePorts } from '../../node/cluster-fixture.js'
+import { freePorts } from '../../free-ports.js'
 
 export const USER = 'musig'
 const READY_MS = 60_000
