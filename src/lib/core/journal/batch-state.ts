@@ -38,7 +38,8 @@ export interface KnownBatch {
   closing?: ClosingCertificate
   /**
    * True if this signer lost stored records and rejoined the cluster while the batch was undecided.
-   * The signer then does not know what it signed about the batch before the loss.
+   * The signer then does not know what it signed about the batch before the loss. It is also true
+   * for a batch without a vote that was read from the archive, and so has no arrival view.
    */
   isForgotten?: boolean
   /** The numbers of all stored records about the batch. Absent if some of them are pruned. */
