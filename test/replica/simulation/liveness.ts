@@ -11,8 +11,8 @@ import type { Faults } from './faults.js'
 import type { Host } from './host.js'
 import type { Operator } from './operator.js'
 
-/** The time for each step. One silent source of a snapshot costs 90 s. */
-const BOUND_MS = 200_000
+/** The time for each step. A snapshot that no other signer confirms costs over 180 s (SNAP-19). */
+const BOUND_MS = 300_000
 /** The time for an accepted transaction once the cluster serves. One that expires sooner may lapse. */
 const ACCEPTED_MS = 30_000
 const RETRY_MS = 500
