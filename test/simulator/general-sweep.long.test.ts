@@ -63,6 +63,10 @@ test('a signer votes on a batch that it has executed without a vote, archived an
   assert.equal(run(750_263_957).violations, [])
 })
 
+test('a new signer gets past a signer that offers the same batches again and again', () => {
+  assert.equal(run(948_464_451).violations, [])
+})
+
 test('a seed gives the same run again', () => {
   const [one, other] = [0, 1].map(() => {
     const steps: string[] = []

@@ -187,6 +187,17 @@ test('a signer that supplies a page too slowly is replaced by the next signer', 
   assert.ok(alone.executed.length < 10)
 })
 
+test('a signer whose log is abandoned loses its turn to a signer that has waited', () => {
+  const { ids } = log(3)
+  const alone = new Alone({ linked: [0, 1] })
+  alone.tell(0, page(0, log(3).ids, 3))
+  alone.tell(1, page(0, ids, 3))
+  alone.step({ type: 'disconnected', now: alone.now, signer: 0 })
+  alone.forgetSent()
+  alone.pass(timing.catchUpWaitMs)
+  assert.equal(asked(alone), ids)
+})
+
 test('a peer’s estimate of the signers’ progress is a value that at least one honest signer reported', () => {
   const alone = new Alone()
   const claims = [2 ** 40, 7, 9, 8]

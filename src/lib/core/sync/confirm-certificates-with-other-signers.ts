@@ -50,10 +50,13 @@ export class CertificateAttestations {
 
   /**
    * Requests attestations from all other signers for batches that are about to be fetched. Signers
-   * that are not connected yet, as after a restart, are asked when they connect.
+   * that are not connected yet, as after a restart, are asked when they connect. A batch that is
+   * fetched again waits no longer, because repeated fetches could renew the wait for ever.
    */
-  requestAttestations(ids: readonly Id[]): void {
+  requestAttestations(missing: readonly Id[]): void {
     const { connected, byzantineBound: witnessBound, manifest, self } = this.ctx
+    for (const batchId of missing) this.#queries.get(batchId)?.awaited.clear()
+    const ids = missing.filter((batchId) => !this.#queries.has(batchId))
     const others = manifest.signers.flatMap((_, signer) =>
       signer === self || this.#unresponsive.has(signer) ? [] : signer,
     )
