@@ -120,4 +120,17 @@ test('a signer verifies the certificates after a while if other signers do not r
   assert.ok(verified.count >= MISSED)
 })
 
+test('a source that reconnects again and again cannot renew the wait for attestations', () => {
+  const cluster = back(({ from, message }) => {
+    if (message.type === 'certified') message.items = []
+    return message.type === 'page' && from !== 0 ? 1e9 : undefined
+  })
+  for (let i = 0; i < 10; i++) {
+    cluster.run(cluster.manifest.timing.hopTimeoutMs)
+    cluster.cut(AWAY, 0)
+    cluster.join(AWAY, 0)
+  }
+  assert.is(cluster.orderAt(AWAY).length, MISSED)
+})
+
 test.run()
