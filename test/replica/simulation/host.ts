@@ -180,6 +180,8 @@ export class Host<R extends Role = Role> {
   #watch(replica: Replica): void {
     const { world } = this
     let state: ReplicaState | undefined
+    // A recovery from state loss is over only once its last record is durable.
+    let isRecovering = false
     this.#durability.onOpened(replica)
     replica.observe({
       recordStep: (event, effects) => {
@@ -189,7 +191,8 @@ export class Host<R extends Role = Role> {
         if (event.type === 'start') world.onMoment(this, 'epoch')
         if (state === replica.state || this.replica !== replica) return
         state = replica.state
-        if (!replica.role.hasLostRecords) this.hasLostStore = false
+        isRecovering ||= replica.journal.isRecoveringState
+        if (!replica.role.hasLostRecords) this.hasLostStore &&= isRecovering
         else if (!this.hasMissedRetention)
           assert.ok(this.hasLostStore || !this.hasVoted, `${this.name} reports a loss of records`)
         world.log(this, `is ${state}`)
@@ -199,6 +202,7 @@ export class Host<R extends Role = Role> {
         if (this.replica !== replica) return
         for (const { type } of this.#durability.onAppended(count)) {
           this.hasVoted ||= type === 'vote'
+          if (type === 'return') this.hasLostStore = isRecovering = false
           world.onMoment(this, `record ${type}`)
         }
       },
