@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { signerIndexOf } from '../../../src/lib/core/model/reconfiguration.js'
+import { THRESHOLDS } from '../../../src/lib/core/model/thresholds.js'
 import { byzantineBoundOf } from '../../../src/lib/core/model/witnesses.js'
 import { type Client, KEYS } from './client.js'
 import type { Cluster } from './cluster.js'
@@ -16,6 +17,7 @@ const BOUND_MS = 300_000
 /** The time for an accepted transaction once the cluster serves. One that expires sooner may lapse. */
 const ACCEPTED_MS = 30_000
 const RETRY_MS = 500
+const REAL_MAX_MISSING_BATCHES = THRESHOLDS.maxMissingBatches
 
 export class Stuck extends Error {}
 
@@ -133,7 +135,7 @@ export class Liveness {
 
   async #expect(failure: string, work: Promise<unknown>): Promise<void> {
     while (!(await Promise.race([work.then(() => true), this.cluster.sleep(BOUND_MS)]))) {
-      const exception = this.#takeWayOut()
+      const exception = this.#takeWayOut() ?? this.#restoreMissingLimit()
       if (!exception) throw new Stuck(failure)
       this.cluster.log({ name: 'operator' }, `${failure}: ${exception}`)
       this.cluster.exceptions.push(exception)
@@ -178,5 +180,20 @@ export class Liveness {
       return undefined
     attacker.crash(false)
     return 'a connected signer withholds its report about a contested batch'
+  }
+
+  /**
+   * A run may lower the limit of RESTART-12 below the few batches that wait for a contested one.
+   * The others then cannot come within that limit of a restarted signer, as they can in reality.
+   */
+  #restoreMissingLimit(): string | undefined {
+    const replicas = this.cluster.honestMembers.flatMap(({ replica }) => replica ?? [])
+    const least = Math.min(...replicas.map(({ journal }) => journal.logs.count))
+    const isTooFarAhead = replicas.some(
+      ({ state, journal }) => state === 'verifying-log' && journal.logs.count - least >= THRESHOLDS.maxMissingBatches,
+    )
+    if (!isTooFarAhead) return undefined
+    THRESHOLDS.maxMissingBatches = REAL_MAX_MISSING_BATCHES
+    return 'a restarted signer is further ahead than the lowered limit of its log verification'
   }
 }
