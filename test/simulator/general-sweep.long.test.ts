@@ -67,6 +67,10 @@ test('a new signer gets past a signer that offers the same batches again and aga
   assert.equal(run(948_464_451).violations, [])
 })
 
+test('a new signer asks again for attestations that it has missed', () => {
+  assert.equal(run(38_130_123).violations, [])
+})
+
 test('a seed gives the same run again', () => {
   const [one, other] = [0, 1].map(() => {
     const steps: string[] = []

@@ -33,6 +33,8 @@ interface AttestationQuery {
   readonly holders: Map<Id, Set<number>>
   /** Callbacks to run once there are enough attestations, or once that has become impossible. */
   readonly retries: (() => void)[]
+  /** No certificate waits for a repeated query, because repetitions could renew the wait for ever. */
+  readonly isRepeated: boolean
 }
 
 export class CertificateAttestations {
@@ -50,13 +52,10 @@ export class CertificateAttestations {
 
   /**
    * Requests attestations from all other signers for batches that are about to be fetched. Signers
-   * that are not connected yet, as after a restart, are asked when they connect. A batch that is
-   * fetched again waits no longer, because repeated fetches could renew the wait for ever.
+   * that are not connected yet, as after a restart, are asked when they connect.
    */
-  requestAttestations(missing: readonly Id[]): void {
+  requestAttestations(ids: readonly Id[]): void {
     const { connected, byzantineBound: witnessBound, manifest, self } = this.ctx
-    for (const batchId of missing) this.#queries.get(batchId)?.awaited.clear()
-    const ids = missing.filter((batchId) => !this.#queries.has(batchId))
     const others = manifest.signers.flatMap((_, signer) =>
       signer === self || this.#unresponsive.has(signer) ? [] : signer,
     )
@@ -69,6 +68,7 @@ export class CertificateAttestations {
           awaited: new Set(others),
           holders: new Map(),
           retries: deferred ? [deferred] : [],
+          isRepeated: this.#queries.has(batchId),
         })
       }
       for (const signer of connected) if (!this.#unresponsive.has(signer)) this.#request(signer, part)
@@ -138,8 +138,8 @@ export class CertificateAttestations {
   }
 
   /**
-   * Whether enough other signers attest to a certificate. Returns undefined while responses are
-   * outstanding, and calls `retry` once the result is known.
+   * Whether enough other signers attest to a certificate. Returns undefined while it is worth
+   * waiting for responses, and calls `retry` once the result is known.
    */
   isAttested(certificate: Certificate, retry: () => void): boolean | undefined {
     const query = this.#queries.get(certificate.batchId)
@@ -148,7 +148,7 @@ export class CertificateAttestations {
       // Keep at most as many callbacks as there are signers. Each received copy of the certificate
       // adds one callback, and no signer needs to send the certificate twice.
       if (query.retries.length < this.ctx.manifest.n) query.retries.push(retry)
-      return undefined
+      return query.isRepeated ? false : undefined
     }
     return (query.holders.get(certificateDigest(certificate))?.size ?? 0) > this.ctx.byzantineBound
   }
