@@ -193,7 +193,7 @@ export class Liveness {
       ({ state, journal }) => state === 'verifying-log' && journal.logs.count - least >= THRESHOLDS.maxMissingBatches,
     )
     if (!isTooFarAhead) return undefined
-    THRESHOLDS.maxMissingBatches = REAL_MAX_MISSING_BATCHES
+    Object.assign(THRESHOLDS, { maxMissingBatches: REAL_MAX_MISSING_BATCHES })
     return 'a restarted signer is further ahead than the lowered limit of its log verification'
   }
 }
