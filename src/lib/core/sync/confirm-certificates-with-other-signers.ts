@@ -33,7 +33,7 @@ interface AttestationQuery {
   readonly holders: Map<Id, Set<number>>
   /** Callbacks to run once there are enough attestations, or once that has become impossible. */
   readonly retries: (() => void)[]
-  /** No certificate waits for a repeated query, because repetitions could renew the wait for ever. */
+  /** No certificate waits for a repeated query, or repetitions could renew the wait for ever. */
   readonly isRepeated: boolean
 }
 
