@@ -12,8 +12,10 @@ import type { Faults } from './faults.js'
 import type { Host } from './host.js'
 import type { Operator } from './operator.js'
 
-/** The time for each step. A snapshot that no other signer confirms costs over 180 s (SNAP-19). */
-const BOUND_MS = 300_000
+/** The time for each step. One silent source of a snapshot costs 90 s. */
+const BOUND_MS = 200_000
+/** A Byzantine snapshot that nobody confirms costs over 180 s (SNAP-19), so its victim gets more. */
+const SNAPSHOT_EXTRA_MS = 100_000
 /** The time for an accepted transaction once the cluster serves. One that expires sooner may lapse. */
 const ACCEPTED_MS = 30_000
 const RETRY_MS = 500
@@ -134,12 +136,19 @@ export class Liveness {
   }
 
   async #expect(failure: string, work: Promise<unknown>): Promise<void> {
-    while (!(await Promise.race([work.then(() => true), this.cluster.sleep(BOUND_MS)]))) {
+    const endsWithin = (ms: number) => Promise.race([work.then(() => true), this.cluster.sleep(ms)])
+    while (!(await endsWithin(BOUND_MS))) {
+      if (this.#mayHaveByzantineSnapshot && (await endsWithin(SNAPSHOT_EXTRA_MS))) return
       const exception = this.#takeWayOut() ?? this.#restoreMissingLimit()
       if (!exception) throw new Stuck(failure)
       this.cluster.log({ name: 'operator' }, `${failure}: ${exception}`)
       this.cluster.exceptions.push(exception)
     }
+  }
+
+  get #mayHaveByzantineSnapshot(): boolean {
+    const hasAttacker = this.cluster.members.some(({ identity, isUp }) => identity.isByzantine && isUp)
+    return hasAttacker && this.#running.some(({ replica }) => replica?.state === 'state-sync')
   }
 
   /**
