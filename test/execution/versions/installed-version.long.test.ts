@@ -1,3 +1,4 @@
+// runs in CI
 /** Tests upgrades and repairs with real machine files, threads and value stores. */
 import { join } from 'node:path'
 import { test } from 'uvu'

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * The runtime of whole-state machines: lock step with commits, checks and queries that end the
  * state machine, fatal transactions, and their repair.

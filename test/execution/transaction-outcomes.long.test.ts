@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Compares the outcomes of old transactions with a Map. They must be equal whether they are still
  * in memory or were moved to a disk.

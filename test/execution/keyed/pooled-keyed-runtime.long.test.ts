@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Tests what waits for what in the keyed runtime, and fatal and held tasks. A slow task blocks until
  * the test creates a file, so no test depends on a duration.

@@ -1,3 +1,4 @@
+// runs in CI
 /** No command adopts a manifest on the word of one signer, or fails on one signer's response. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:http'

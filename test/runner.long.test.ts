@@ -1,4 +1,5 @@
 // time limit: 300 s
+// runs in CI
 /**
  * The test runner catches every way in which a test file can look fine without having tested
  * anything.

@@ -1,3 +1,4 @@
+// runs in CI
 /** Compares the value store with a map, for any valid key. Reopening it empties all caches. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

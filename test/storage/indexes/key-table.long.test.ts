@@ -1,4 +1,4 @@
-// not a unit test: it fills large tables
+// runs in CI
 /** Keys whose data has moved to a disk behave like keys in plain maps. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Behaviour that all commands share, tested by running two small commands from test/fixtures/cli as
  * processes.

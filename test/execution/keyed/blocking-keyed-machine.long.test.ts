@@ -1,3 +1,4 @@
+// runs in CI
 /** A keyed file behind the synchronous interface, as tests and state sync use it. */
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Bounds the work of four signers and a verifying client for each batch and each transaction.
  * Background work, such as an audit, adds to some batches, so a bound applies to the least count.

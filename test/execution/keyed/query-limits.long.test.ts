@@ -1,3 +1,4 @@
+// runs in CI
 /** In a node's runtime, a query at a limit is complete, and one above it is an error. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

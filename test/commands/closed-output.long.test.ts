@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Commands whose output is closed early, as in `musig … | head -1`: the work completes or stops
  * cleanly, and the exit code is unchanged.

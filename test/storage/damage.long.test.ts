@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Damage in the files of LevelDB is found before LevelDB reads it: at the start, at the first read
  * of an old record, and in the background.

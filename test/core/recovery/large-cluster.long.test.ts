@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * The first recovery ballot of a large cluster runs along a tree, and falls back to direct messages
  * when a signer fails. `sum-along-tree.test.ts` has the attacks on the way up.

@@ -1,4 +1,5 @@
 // time limit: 300 s
+// runs in CI
 /**
  * Runs the commands in the README verbatim. `pages.long.test.ts` covers all pages.
  */
