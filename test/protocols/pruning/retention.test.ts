@@ -1,8 +1,15 @@
 /** Under retention, a node prunes whole epochs a period after they ended, and asks no signer. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { PruningPolicy } from '../../../src/lib/protocols/pruning/pruning-policy.js'
-import { BATCHES_PER_EPOCH, JournalWithRetention, PERIOD, renewedRecords, START } from '../../core/renewed-records.js'
+import { canSnapshot, PruningPolicy } from '../../../src/lib/protocols/pruning/pruning-policy.js'
+import {
+  BATCHES_PER_EPOCH,
+  JournalWithRetention,
+  journalWhen,
+  PERIOD,
+  renewedRecords,
+  START,
+} from '../../core/renewed-records.js'
 
 const startOf = (epoch: number) => START + epoch * PERIOD
 
@@ -104,6 +111,28 @@ test('an epoch that began while the clock was far ahead is pruned a period after
   node.runTo(2)
   assert.is(node.poll(startOf(3) - 1), undefined)
   assert.is(node.poll(startOf(3))?.executed, BATCHES_PER_EPOCH)
+})
+
+test('no checkpoint replaces the votes of an epoch that a rollback has left', () => {
+  const journal = journalWhen(({ logs }) => logs.count > BATCHES_PER_EPOCH)
+  const node = { journal, hasLostRecords: false, isVerifyingLog: false, isHeldByAll: () => false }
+  assert.is(canSnapshot(node), true)
+  journal.apply({ type: 'forget', stands: BATCHES_PER_EPOCH - 1 })
+  assert.is(journal.manifest.epoch, 0)
+  assert.is(canSnapshot(node), false)
+
+  const untilEpoch = renewedRecords.slice(
+    0,
+    renewedRecords.findIndex(({ type }) => type === 'epoch'),
+  )
+  for (const record of untilEpoch.filter(({ type }) => type === 'certificate' || type === 'closing'))
+    journal.apply(record)
+  journal.apply({ type: 'epoch' })
+  const pruning = new PruningPolicy(node, { every: 0, isReady: () => true, time: () => START })
+  pruning.onEpochStarted(journal.recordCount, false)
+  assert.equal(pruning.candidates, [])
+  assert.is(canSnapshot(node), true)
+  assert.ok(journal.snapshot().open.some(({ vote }) => vote))
 })
 
 test.run()

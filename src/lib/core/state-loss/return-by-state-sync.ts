@@ -31,17 +31,10 @@ export function judgeReturn(
   { epoch, hasOwnBatch }: SnapshotFacts,
   isFirstStore = false,
 ): ReturnVerdict {
-  if (epoch <= latestEpochIn(journal)) return 'discard'
+  if (epoch <= journal.manifest.epoch || journal.hasBatchFrom(epoch)) return 'discard'
   // A store without executed batches may have replaced a lost one. If this signer proposed a batch
   // in the later epoch, the store was rolled back together with its rollback-protection file.
   return (journal.logs.count === 0 && !isFirstStore) || hasOwnBatch ? 'recover' : 'vote'
-}
-
-/** The latest epoch of which the journal holds anything. A rollback may have left that epoch. */
-function latestEpochIn({ manifest, batches }: Journal): number {
-  let latest = manifest.epoch
-  for (const { batch } of batches.inMemory.values()) latest = Math.max(latest, batch.epoch)
-  return latest
 }
 
 /**

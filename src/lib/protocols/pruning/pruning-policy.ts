@@ -86,6 +86,8 @@ export class PruningPolicy {
     for (const earlier of this.candidates.filter(({ epochStart }) => !epochStart)) this.drop(earlier)
     // Records that reveal a state loss must be kept.
     if (hasLostRecords) return
+    // After a rollback, the earlier records can hold statements of this epoch (PRUNE-13).
+    if (journal.hasBatchFrom(journal.manifest.epoch)) return
     const reconfiguration = journal.get(journal.epochs.reconfigurations.at(-1)?.batchId ?? '')
     // A Byzantine root signer can date its batch freely, but not the approved cut-off time.
     const recordedAt = Math.max(journal.epochs.renewedAt, reconfiguration?.batch.time ?? 0)
@@ -197,7 +199,9 @@ export function canSnapshot({ journal, hasLostRecords, isVerifyingLog }: Prunabl
   // The local execution order of waiting batches depends on more than a snapshot holds, and other
   // signers refer to positions in that order. A reconfiguration is needed in full until the next
   // epoch has started.
-  return journal.waiting.size === 0 && journal.closingReconfiguration === undefined
+  if (journal.waiting.size > 0 || journal.closingReconfiguration !== undefined) return false
+  // A snapshot would drop the statements of an epoch that a rollback has left.
+  return !journal.hasBatchFrom(journal.manifest.epoch + 1)
 }
 
 /**

@@ -187,7 +187,7 @@ export class Checkpointer {
 
   get #canTakeNewest(): boolean {
     const { node } = this.options
-    return this.#newest === 'idle' && canSnapshot(node) && !node.journal.closing
+    return this.#newest === 'idle' && !node.journal.closing && canSnapshot(node)
   }
 
   get #canCaptureMachine(): boolean {
