@@ -26,6 +26,7 @@ const REGRESSIONS = {
 const REGRESSIONS_WITH_MOVES = {
   20377300: 'all signers roll back a batch on which the votes of a later fast certificate depend',
   162857752: 'a Byzantine signer proves a value before the honest signers commit it',
+  167256010: 'a signer dies while half of the others have executed a contested batch and one is in state sync',
   172300637: 'without the guard, only a removed signer and one that dies hold the closing certificate',
   172300845: 'a Byzantine signer reports a state with a batch whose certificate it hides',
   399403107: 'a signer loses power before the end of its recovery from state loss is durable',

@@ -5,9 +5,14 @@ import * as assert from 'uvu/assert'
 import { valueDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import { HOP_MS, SmallCluster } from '../small-cluster.js'
 
+const sendSync = (cluster: SmallCluster, executed: number) =>
+  cluster.inject(3, 0, { type: 'sync', from: 0, executed, digest: '0'.repeat(64) })
+
 /** Five signers tolerate two faults. `during` runs after the reports, while the poll is open. */
 function isFinalWith(down: number[], reporters: number[], during?: (cluster: SmallCluster) => void, digest?: string) {
   const cluster = new SmallCluster({ n: 5, deltaMs: 50, rules: { shortWaits: false, measuredWaits: false } })
+  assert.ok(cluster.settle(cluster.propose(1, ['pruned']).id))
+  cluster.signers[0]?.journal.prune(1)
   cluster.delay = ({ to, message }) =>
     to === 0 && ['certificate', 'finals', 'page', 'have', 'promise', 'order'].includes(message.type)
       ? undefined
@@ -15,10 +20,11 @@ function isFinalWith(down: number[], reporters: number[], during?: (cluster: Sma
   const { id: batchId } = cluster.propose(1, ['k'])
   assert.ok(cluster.runUntil(() => cluster.sentOf('notice', batchId).some(({ from }) => from === 0)))
   cluster.delay = () => undefined
-  const executed = cluster.executed[1]?.[0]
+  const executed = cluster.executed[1]?.[1]
   assert.ok(executed)
   cluster.inject(1, 0, { type: 'certificate', certificate: executed.certificate })
   for (const signer of down) cluster.crash(signer)
+  if (!down.includes(3)) sendSync(cluster, 0)
   cluster.forget()
   assert.ok(cluster.runUntil(() => cluster.sentOf('timeout').some(({ from }) => from === 0)))
   const items = [{ batchId, valueDigest: digest ?? valueDigest(cluster.manifest.clusterId, executed.value) }]
@@ -50,6 +56,22 @@ test('a signer that returns, crashes or restarts during the poll does not count'
   assert.not.ok(isFinalWith([4], [1, 2], (cluster) => cluster.restart(4)))
   assert.not.ok(isFinalWith([4], [1, 2], (cluster) => cluster.crash(2)))
   assert.not.ok(isFinalWith([4], [1, 2], restart))
+})
+
+test('a signer that still lacks pruned batches late in the poll stands in for one report', () => {
+  const whenAsked = (executed: number) => (cluster: SmallCluster) => {
+    cluster.run(cluster.manifest.timing.recoveryTimeoutMs / 2 - 1)
+    cluster.forget()
+    assert.ok(cluster.runUntil(() => cluster.sentOf('sync').some(({ from, to }) => from === 0 && to === 3), 2))
+    sendSync(cluster, executed)
+  }
+  assert.ok(isFinalWith([4], [1], whenAsked(0)))
+  assert.not.ok(isFinalWith([4], [3], whenAsked(0)), 'it does not count twice')
+  assert.not.ok(isFinalWith([4], [1], whenAsked(1)), 'it has caught up')
+  assert.not.ok(
+    isFinalWith([4], [1], (cluster) => sendSync(cluster, 0)),
+    'it lagged only at first',
+  )
 })
 
 test.run()

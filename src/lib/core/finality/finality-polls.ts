@@ -1,6 +1,6 @@
 /**
- * Finalizes a contested lock with fewer than f_s + 1 reports while signers are down
- * (protocol/guard.md, GUARD-34). Each signer that is down is one of the f_s faulty signers, so one
+ * Finalizes a contested lock with fewer than f_s + 1 reports while signers are down or left
+ * behind (protocol/guard.md, GUARD-34). Each such signer is one of the f_s faulty signers, so one
  * reporter fewer can be Byzantine.
  */
 import type { Id } from '../../base/bytes.js'
@@ -17,23 +17,35 @@ interface Poll {
   maxAbsent: number
   /** The signers that have reported the value during the poll, and on their latest connection. */
   reporters: Set<number>
+  /** The number of batches that this signer had pruned when the poll began. */
+  pruned: number
+  /** From the middle of the poll on: the signers that have reported fewer executed batches. */
+  leftBehind?: Set<number>
   isOver: boolean
 }
 
 export class FinalityPolls {
   readonly #polls = new Map<Id, Poll>()
+  /** The signers that have lacked pruned batches on their latest connection. */
+  readonly #lagging = new Set<number>()
 
   constructor(private readonly ctx: SignerContext) {}
 
   /** Begins a poll for a batch that has timed out. Its TIMEOUT or INQUIRE asks for the reports. */
   begin({ batch, lock }: KnownBatch): void {
-    const { manifest, connected, self, timers, now, upcalls } = this.ctx
+    const { manifest, journal, connected, self, timers, now, upcalls } = this.ctx
     const absent = new Set([...manifest.signers.keys()].filter((signer) => signer !== self && !connected.has(signer)))
-    if (!lock || this.#polls.has(batch.id) || absent.size === 0) return
+    if (!lock || this.#polls.has(batch.id) || absent.size + this.#lagging.size === 0) return
     const digest = valueDigest(manifest.clusterId, lock.value)
     const maxAbsent = absent.size > manifest.crashBound ? 1 : absent.size
-    const poll: Poll = { digest, absent, maxAbsent, reporters: new Set(), isOver: false }
+    const poll: Poll = { digest, absent, maxAbsent, reporters: new Set(), pruned: journal.pruned, isOver: false }
     this.#polls.set(batch.id, poll)
+    // An earlier SYNC may be from a timely signer that was just about to catch up.
+    if (this.#lagging.size > 0)
+      timers.set(`poll lagging ${batch.id}`, now + manifest.timing.recoveryTimeoutMs / 2, () => {
+        poll.leftBehind = new Set()
+        for (const signer of this.#lagging) upcalls.logSync.compareWith(signer)
+      })
     timers.set(`poll ${batch.id}`, now + manifest.timing.recoveryTimeoutMs + 2 * manifest.deltaMs, () => {
       poll.isOver = true
       upcalls.certificates.recheckAllLocks()
@@ -46,8 +58,14 @@ export class FinalityPolls {
     if (poll?.digest === digest) poll.reporters.add(from)
   }
 
+  onSync(from: number, executed: number): void {
+    if (executed < this.ctx.journal.pruned) this.#lagging.add(from)
+    for (const { pruned, leftBehind } of this.#polls.values()) if (executed < pruned) leftBehind?.add(from)
+  }
+
   /** The signer is no longer absent, and may have rolled back what it reported. */
   onConnected(signer: number): void {
+    this.#lagging.delete(signer)
     for (const { absent, reporters } of this.#polls.values()) for (const set of [absent, reporters]) set.delete(signer)
   }
 
@@ -55,7 +73,8 @@ export class FinalityPolls {
     const { manifest, connected } = this.ctx
     const poll = this.#polls.get(batchId)
     if (!poll?.isOver || poll.digest !== valueDigest(manifest.clusterId, value)) return false
-    const reporters = [...poll.reporters].filter((signer) => connected.has(signer))
-    return reporters.length + Math.min(poll.absent.size, poll.maxAbsent) > manifest.syncByzantineBound
+    const counted = new Set([...poll.reporters, ...(poll.leftBehind ?? [])])
+    const present = [...counted].filter((signer) => connected.has(signer))
+    return present.length + Math.min(poll.absent.size, poll.maxAbsent) > manifest.syncByzantineBound
   }
 }
