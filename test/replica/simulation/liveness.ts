@@ -3,6 +3,7 @@
  * accepted, and replace a missing signer, while the others stay dead or keep attacking.
  */
 import assert from 'node:assert/strict'
+import { relayWindowOf } from '../../../src/lib/core/fair/arrival-pool.js'
 import { signerIndexOf } from '../../../src/lib/core/model/reconfiguration.js'
 import { THRESHOLDS } from '../../../src/lib/core/model/thresholds.js'
 import { byzantineBoundOf } from '../../../src/lib/core/model/witnesses.js'
@@ -18,6 +19,8 @@ const BOUND_MS = 200_000
 const SNAPSHOT_EXTRA_MS = 100_000
 /** The time for an accepted transaction once the cluster serves. One that expires sooner may lapse. */
 const ACCEPTED_MS = 30_000
+/** The time for each batch of relayed transactions that fair order must execute first. */
+const RELAYED_BATCH_MS = 250
 const RETRY_MS = 500
 const REAL_MAX_MISSING_BATCHES = THRESHOLDS.maxMissingBatches
 
@@ -115,7 +118,10 @@ export class Liveness {
           !cluster.history.results.has(txId) &&
           this.#running.some(({ replica }) => replica && acceptedBy.includes(replica)),
       )
-    if (!(await cluster.within(ACCEPTED_MS, () => !findMissing())))
+    // A Byzantine signer can fill its quota (REPORT-5), which takes long to drain in tiny batches.
+    const { isFair, attack, batchSize } = cluster.variation
+    const relayed = isFair && attack ? 2 * relayWindowOf(cluster.manifest.n).count : 0
+    if (!(await cluster.within(ACCEPTED_MS + (relayed / batchSize) * RELAYED_BATCH_MS, () => !findMissing())))
       throw new Stuck(`the accepted transaction ${findMissing()?.txId} is not executed`)
   }
 
