@@ -72,8 +72,10 @@ export class Confirmations {
     this.#waiting = previous.#waiting
     this.#delivered = previous.#delivered
     this.#deliveredTips = previous.#deliveredTips
+    // Without its tip, a key would count as delivered up to the end of its log.
+    const awaited = new Set(this.#waiting.flatMap(({ heights }) => [...heights.keys()]))
     for (const [key, { height }] of this.#deliveredTips)
-      if (logs.acrossRestarts.isDiscarded(height)) this.#deliveredTips.delete(key)
+      if (!awaited.has(key) && logs.acrossRestarts.isDiscarded(height)) this.#deliveredTips.delete(key)
   }
 
   /** The number of batches that are ordered but not yet confirmed. */
