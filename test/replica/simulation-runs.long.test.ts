@@ -31,6 +31,8 @@ const REGRESSIONS_WITH_MOVES = {
   172300845: 'a Byzantine signer reports a state with a batch whose certificate it hides',
   399403107: 'a signer loses power before the end of its recovery from state loss is durable',
   598963040: 'a Byzantine signer fills its quota of relays, and a batch holds two transactions',
+  598963137: 'only a Byzantine signer has entered the epoch of an upgrade, and reports it to a joining signer',
+  598963563: 'a peer enters two epochs before the first of their reconfigurations is confirmed',
   826685524: 'a signer rolls back the first batch of an epoch, and is down while the others prune the one before',
   893615134: 'a Byzantine signer serves a snapshot of an epoch that only it has entered',
 }

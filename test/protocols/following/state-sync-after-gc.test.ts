@@ -187,4 +187,18 @@ test('a signer that reports an earlier epoch cannot make the node open its links
   isTrue(beside, made)
 })
 
+test('a source may lead back to an epoch in which the cluster can still be, unless it is the first', () => {
+  const made = renewed()
+  const { epoch } = made.next
+  const sourcesThatLeadBack = (earliestEpoch: number): number[] => {
+    const sources: number[] = []
+    const links = { ...made.next, epoch: epoch + 1, manifestId: 'f'.repeat(64) }
+    new BeginningBeside(made.cluster, { links, earliestEpoch, onNewManifest: (_, signer) => sources.push(signer) }).run(
+      2000,
+    )
+    return sources
+  }
+  assert.equal([sourcesThatLeadBack(epoch), sourcesThatLeadBack(epoch + 1)], [[1], []])
+})
+
 test.run()

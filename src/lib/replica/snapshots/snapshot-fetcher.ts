@@ -48,6 +48,8 @@ interface Attempt {
  * time to open, which can make a snapshot unnecessary.
  */
 const START_DELAY_MS = 2_000
+/** How long a source keeps its turn while the links are opened again for its manifest. */
+const RELINK_MS = 5_000
 /** The progress of a state sync that has not contacted a signer yet. */
 export const INITIAL_PROGRESS: StateSyncProgress = {
   phase: 'choosing',
@@ -74,8 +76,10 @@ export class SnapshotFetcher {
   /** They observe the steps of every attempt. */
   readonly observers: DriverObserver[] = []
   readonly #options: SnapshotFetcherOptions
-  /** The latest manifest that a signer has reported. It may list signers that were added later. */
+  /** The manifest that a signer has reported last. It may list signers that were added later. */
   #reported: Manifest | undefined
+  /** The highest reported epoch. Its reconfiguration is approved, but may not be executed yet. */
+  #highestEpoch = 0
   /** The index of the signer from which the next attempt first requests a snapshot. */
   #first: number
   #timer: CancelTimer | undefined
@@ -176,10 +180,13 @@ export class SnapshotFetcher {
       ...{ manifest, links, crypto, isSigner, confirm, newFile, cache: this.#cache },
       validateEntry: isKeyedMachine(links.machine) ? validateStoredEntry : undefined,
       first: this.#first++ % links.n,
+      firstWaitMs: this.#reported && RELINK_MS,
+      earliestEpoch: Math.max(this.#options.sources().epoch, this.#highestEpoch - 1),
       onNewManifest: (present, signer) => {
         // Retry with the same signer, because other signers may report a different manifest.
         this.#first = Math.max(0, signerIndexOf(present, links.signers[signer]?.publicKey ?? new Uint8Array()))
         this.#reported = present
+        this.#highestEpoch = Math.max(this.#highestEpoch, present.epoch)
         this.#restartAttempt()
       },
       openTrial: (download, chain, witnesses) => {
