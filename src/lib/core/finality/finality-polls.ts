@@ -31,11 +31,12 @@ export class FinalityPolls {
 
   constructor(private readonly ctx: SignerContext) {}
 
-  /** Begins a poll for a batch that has timed out. Its TIMEOUT or INQUIRE asks for the reports. */
+  /** Begins a poll at a report, or at a timeout, whose TIMEOUT or INQUIRE asks for the reports. */
   begin({ batch, lock }: KnownBatch): void {
     const { manifest, journal, connected, self, timers, now, upcalls } = this.ctx
+    if (!lock || this.#polls.has(batch.id)) return
     const absent = new Set([...manifest.signers.keys()].filter((signer) => signer !== self && !connected.has(signer)))
-    if (!lock || this.#polls.has(batch.id) || absent.size + this.#lagging.size === 0) return
+    if (absent.size + this.#lagging.size === 0) return
     const digest = valueDigest(manifest.clusterId, lock.value)
     const maxAbsent = absent.size > manifest.crashBound ? 1 : absent.size
     const poll: Poll = { digest, absent, maxAbsent, reporters: new Set(), pruned: journal.pruned, isOver: false }
@@ -48,12 +49,15 @@ export class FinalityPolls {
       })
     timers.set(`poll ${batch.id}`, now + manifest.timing.recoveryTimeoutMs + 2 * manifest.deltaMs, () => {
       poll.isOver = true
-      upcalls.certificates.recheckAllLocks()
+      upcalls.certificates.recheckFinality(batch.id)
       this.#polls.delete(batch.id)
     })
   }
 
   onReport(from: number, batchId: Id, digest: Id): void {
+    // The recovery timer of the batch may not expire for a long time.
+    const known = this.ctx.journal.get(batchId)
+    if (known) this.begin(known)
     const poll = this.#polls.get(batchId)
     if (poll?.digest === digest) poll.reporters.add(from)
   }
