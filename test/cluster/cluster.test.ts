@@ -320,8 +320,11 @@ for (const [declare, more, isUp] of [
         await Promise.race([ended, new Promise((resolve) => setTimeout(resolve, 1500, 'it stays'))]),
         'it stays',
       )
+      // Between the release and Ctrl-C, a running command could see that all processes have ended.
+      child.kill('SIGSTOP')
       await release()
       child.kill('SIGINT')
+      child.kill('SIGCONT')
       assert.is(await ended, 0)
       assert.type(pid, 'number')
       assert.not.ok(runs(pid))
