@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * A `~/` that the shell did not expand means the home folder, in every flag and argument that names
  * a file or folder.

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Clients of Byzantine or unresponsive signers, and the state that a signer retains for
  * disconnected clients.

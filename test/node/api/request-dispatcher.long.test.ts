@@ -1,3 +1,4 @@
+// runs in CI
 /** The API of one signer: its responses, its rejections and its limits. */
 import { rmSync } from 'node:fs'
 import { get, type IncomingMessage, request } from 'node:http'

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Finding the signers that made a vote aggregate invalid: bisection of the shares that the signers
  * return on request needs few checks, wherever the bad shares are.

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * How a signer serves snapshots to peers at bounded cost: it keeps few snapshots for a short time,
  * shares one statement among many peers, pauses, and sends chunks.

@@ -1,3 +1,4 @@
+// runs in CI
 /** The library's subscription against nodes that fail, lag, prune, are old, or are Byzantine. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Tests catching up with a long log: how much a node requests at a time, what happens when the data
  * arrives slowly, and what an empty page ends. Also tests how a signer responds to a peer.

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * `musig inspect …` against a small cluster and offline: JSON documents, diagrams, and that the
  * derived order is the executed order.

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Links over TLS: the transport compliance suite, also on non-loopback addresses, and callers with
  * a wrong key or no key.

@@ -1,3 +1,4 @@
+// runs in CI
 /** `query --proof` with a user's state machine proves keys, and refuses all other paths. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'

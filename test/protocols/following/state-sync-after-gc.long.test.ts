@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Tests state sync after a garbage-collection epoch. The peer gets the retained history of the
  * earlier epochs and accepts nothing else, whatever the first signer that it asks claims about

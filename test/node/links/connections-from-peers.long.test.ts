@@ -1,4 +1,5 @@
 // time limit: 120 s
+// runs in CI
 /**
  * A signer's links to peers. Any peer may connect, up to a limit, and peers are numbered from n.
  * Also covers peers that request too much, read too slowly or impersonate a signer.

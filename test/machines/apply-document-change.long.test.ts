@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Version 2 of the documents state machine: atomic groups of changes, and documents that expire.
  */

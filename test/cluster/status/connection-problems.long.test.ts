@@ -1,3 +1,4 @@
+// runs in CI
 /** What commands and the client report about connections, with a signer in this process. */
 import { createHash, X509Certificate } from 'node:crypto'
 import { test } from 'uvu'

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Tests the selection of transactions for the next batch. Contested groups are not mixed with other
  * transactions, no transaction overtakes another on a key, and no transaction starves.

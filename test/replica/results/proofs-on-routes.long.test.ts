@@ -1,3 +1,4 @@
+// runs in CI
 /** The parameter `prove` on each route of signers and peers (api.md, *Proofs*). */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

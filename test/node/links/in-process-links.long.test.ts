@@ -1,3 +1,4 @@
+// runs in CI
 /** Links in memory between signers of one process, alone and beside links on sockets. */
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
