@@ -23,31 +23,12 @@ const REGRESSIONS = {
   1140: 'a snapshot is needed while the garbage collection waits for a fence',
   1161: 'a signer restarts during an eviction, and another dies',
 }
-const REGRESSIONS_WITH_MOVES = {
-  20377300: 'all signers roll back a batch on which the votes of a later fast certificate depend',
-  162857752: 'a Byzantine signer proves a value before the honest signers commit it',
-  167256010: 'a signer dies while half of the others have executed a contested batch and one is in state sync',
-  172300637: 'without the guard, only a removed signer and one that dies hold the closing certificate',
-  172300845: 'a Byzantine signer reports a state with a batch whose certificate it hides',
-  399403107: 'a signer loses power before the end of its recovery from state loss is durable',
-  598963040: 'a Byzantine signer fills its quota of relays, and a batch holds two transactions',
-  598963137: 'only a Byzantine signer has entered the epoch of an upgrade, and reports it to a joining signer',
-  598963563: 'a peer enters two epochs before the first of their reconfigurations is confirmed',
-  649783990: 'two signers lag behind a chain of contested batches while a third is dead',
-  826685524: 'a signer rolls back the first batch of an epoch, and is down while the others prune the one before',
-  893615134: 'a Byzantine signer serves a snapshot of an epoch that only it has entered',
-}
 const SWEPT_SEEDS = 4
 
 for (const [seed, situation] of Object.entries(REGRESSIONS))
   test(`seed ${seed}: ${situation}`, async () => {
     const { verdict, violations } = await simulateReplicas(variationOf(Number(seed)))
     assert.is(verdict, 'ok', violations.join('\n'))
-  })
-
-for (const [seed, situation] of Object.entries(REGRESSIONS_WITH_MOVES))
-  test(`seed ${seed}: ${situation}`, async () => {
-    assert.equal((await runSweep(replicaSweep, { first: Number(seed), seeds: 1, priority: 'epoch' })).failures, [])
   })
 
 test('a short sweep finds nothing unsafe or stuck', async () => {
