@@ -31,7 +31,7 @@ import { newFile } from '../state-sync/memory-file.js'
 const STEP_MS = 5
 
 export interface BesideOptions
-  extends Partial<Pick<StateSyncOptions, 'links' | 'earliestEpoch' | 'onNewManifest' | 'validateEntry'>> {
+  extends Partial<Pick<StateSyncOptions, 'links' | 'self' | 'earliestEpoch' | 'onNewManifest' | 'validateEntry'>> {
   /** Modifies a signer's message to the peer. Returning undefined drops the message. */
   bend?: (from: number, message: Message) => Message | undefined
   /** Returns the state machine of a signer, if it differs from the default. */

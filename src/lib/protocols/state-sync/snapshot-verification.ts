@@ -42,6 +42,8 @@ export interface SnapshotVerificationOptions {
   witnesses: number
   /** Returns the signers from which the node may request a state digest. */
   signers: () => Iterable<number>
+  /** If the node is a signer, returns the other signers to which it has no link. */
+  absent: () => number[]
   /** Returns the link key of a signer, or empty bytes if it has left the signer set. */
   linkKeyOf: (signer: number) => Uint8Array
   /** Called when enough signers have confirmed the state that the state machine has reached. */
@@ -59,6 +61,8 @@ export interface SnapshotVerificationOptions {
 interface Target {
   signer: number
   missing: Set<Id>
+  /** The signers that have had no link since this point became the target. */
+  absent?: Set<number>
   /**
    * The signer's signed state digests at that point. Undefined if the signer had executed more
    * batches than it could list, so that this target is only an intermediate step.
@@ -202,6 +206,10 @@ export class SnapshotVerification {
     return signers.length >= confirm && canVouchForHandover(trial.learner.journal, signers)
   }
 
+  connected(signer: number): void {
+    this.#target?.absent?.delete(signer)
+  }
+
   disconnected(signer: number): void {
     this.#requestedAt.delete(signer)
     this.#responses.delete(signer)
@@ -271,12 +279,23 @@ export class SnapshotVerification {
   #goTo(target: Target): void {
     const { timers, now } = this.#options.ctx
     this.#target = target
+    target.absent = new Set(this.#options.absent())
     timers.clear('again')
     timers.set('target', now + TARGET_MS, () => {
+      if (this.#isWaitedFor(target)) return this.#succeed()
       this.#target = undefined
       this.advance()
     })
     this.#applyUpToTarget()
+  }
+
+  /** SNAP-31: whether the batches up to an unreached target may be waiting for this signer. */
+  #isWaitedFor({ absent }: Target): boolean {
+    const { ctx, trial, needed } = this.#options
+    const { confirmed, contradicted } = this.#verdictsBySigner
+    const { manifest, epochStartPosition } = trial.learner.journal
+    if (!absent?.size || contradicted.size > 0 || manifest.n > 2 * ctx.byzantineBound) return false
+    return confirmed.size + 1 >= needed && this.executed >= epochStartPosition && trial.digests() !== undefined
   }
 
   #applyUpToTarget(): void {
@@ -347,11 +366,14 @@ export class SnapshotVerification {
   }
 
   #decide(): void {
-    const { ctx, confirmed } = this.#options
     if (this.#isFinished) return
-    if (this.#verdictsBySigner.contradicted.size > ctx.byzantineBound)
+    if (this.#verdictsBySigner.contradicted.size > this.#options.ctx.byzantineBound)
       return this.#fail(`signers ${this.contradicted.join(', ')} report a different state`)
-    if (!this.#areEnough(this.confirmed)) return
+    if (this.#areEnough(this.confirmed)) this.#succeed()
+  }
+
+  #succeed(): void {
+    const { ctx, confirmed } = this.#options
     this.stop()
     for (const signer of this.contradicted)
       ctx.suspect(

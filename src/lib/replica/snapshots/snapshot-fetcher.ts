@@ -173,11 +173,12 @@ export class SnapshotFetcher {
     const transport = network.temporaryLinks(links)
     const newFile = (): AppendOnlyFile => this.#newFile()
     const isUnderRetention = links.retentionSeconds !== undefined
+    const self = signerIndexOf(links, publicKey)
     // The snapshot's epoch has the signers of `links`, or this attempt would have been restarted.
     const onConfirmed = ({ rootSigners, ...result }: TrialResult): void =>
-      confirmed({ ...result, isUnderRetention, hasOwnBatch: rootSigners.has(signerIndexOf(links, publicKey)) })
+      confirmed({ ...result, isUnderRetention, hasOwnBatch: rootSigners.has(self) })
     const protocol = new StateSync({
-      ...{ manifest, links, crypto, isSigner, confirm, newFile, cache: this.#cache },
+      ...{ manifest, links, crypto, isSigner, self, confirm, newFile, cache: this.#cache },
       validateEntry: isKeyedMachine(links.machine) ? validateStoredEntry : undefined,
       first: this.#first++ % links.n,
       firstWaitMs: this.#reported && RELINK_MS,

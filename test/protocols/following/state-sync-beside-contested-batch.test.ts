@@ -1,0 +1,66 @@
+/** SNAP-31: signer 0 needs a snapshot, signer 5 is dead, and only signer 4 is a batch ahead. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { SmallCluster } from '../../core/small-cluster.js'
+import { BeginningBeside, type BesideOptions } from './joining-peer.js'
+
+const OTHER_ID = 'ab'.repeat(32)
+const AHEAD = 4
+
+function join(options: BesideOptions & { n?: number; ahead?: number[]; dissenter?: number } = {}) {
+  const cluster = new SmallCluster({ n: options.n ?? 6, deltaMs: 50 })
+  cluster.submit(1, cluster.transaction(['key']))
+  cluster.run(2000)
+  return new BeginningBeside(cluster, {
+    ...{ isSigner: true, self: 0, first: 1, linked: [1, 2, 3, AHEAD] },
+    ...options,
+    bend: (from, message) => {
+      if (message.type !== 'state') return message
+      if (from === options.dissenter) return { ...message, machineDigest: OTHER_ID }
+      if (!(options.ahead ?? [AHEAD]).includes(from)) return message
+      return { ...message, executed: message.executed + 1, ids: [...message.ids, OTHER_ID] }
+    },
+  })
+}
+
+function isOverSoon(beside: BeginningBeside): boolean {
+  beside.run(70_000)
+  return beside.isOver
+}
+
+test('three of six signers confirm the snapshot once the further batch has failed to come', () => {
+  const beside = join()
+  beside.run(20_000)
+  assert.not.ok(beside.isOver)
+  assert.ok(isOverSoon(beside))
+  const { executor } = beside.nextLife()
+  assert.equal([executor.executedBatches, executor.machineDigest], [1, beside.digestsOf(1).machineDigest])
+})
+
+const TOO_LITTLE: Record<string, Parameters<typeof join>[0]> = {
+  'the node is a peer': { isSigner: false },
+  'the node is not among the signers': { self: -1 },
+  'no other signer is absent': { linked: [1, 2, 3, AHEAD, 5], ahead: [AHEAD, 5] },
+  'no signer is ahead': { linked: [1, 2, 3] },
+  'only two signers confirm': { linked: [1, 2, AHEAD] },
+  'fewer than half of the signers may be Byzantine': { n: 5, linked: [1, 2, AHEAD] },
+}
+
+for (const [situation, options] of Object.entries(TOO_LITTLE))
+  test(`the snapshot is not trusted if ${situation}`, () => assert.not.ok(isOverSoon(join(options))))
+
+test('five of ten signers suffice, unless a sixth contradicts them', () => {
+  assert.ok(isOverSoon(join({ n: 10, linked: [1, 2, 3, AHEAD, 5, 6] })))
+  assert.not.ok(isOverSoon(join({ n: 10, linked: [1, 2, 3, AHEAD, 5, 6, 7], dissenter: 7 })))
+})
+
+test('the snapshot is not trusted if the absent signer had a link meanwhile', () => {
+  const beside = join()
+  beside.run(20_000)
+  beside.setLink(5, 'connected')
+  beside.setLink(5, 'disconnected')
+  beside.run(25_000)
+  assert.not.ok(beside.isOver)
+})
+
+test.run()
