@@ -86,6 +86,22 @@ test('without the guard, an evicted signer stays too, and leaves once a quorum h
   }
 })
 
+for (const deltaMs of [0, 50])
+  test(`with Δ = ${deltaMs}, an evicted signer without reports leaves once more than f_s signers have moved on`, () => {
+    const cluster = withoutSignerZero(2, deltaMs)
+    cluster.delay = dropping(({ to, message }) => to === 3 && message.type === 'finals')
+    const publicKey = cluster.manifest.signers[3]?.publicKey ?? new Uint8Array()
+    cluster.submit(1, change(cluster, { type: 'evict', publicKey }, cluster.manifest, 2).transaction)
+    assert.ok(cluster.runUntil(() => cluster.signers[3]?.journal.closingReconfiguration !== undefined))
+    const [{ certificate }] = cluster.recordsOf(1, 'certificate')
+    const hasLeftAfter = [1, 2, 4].map((from) => {
+      cluster.inject(from, 3, { type: 'certificate', certificate: { ...certificate, epoch: 1 } })
+      cluster.run(LONG_MS)
+      return inNextEpoch(cluster).includes(3)
+    })
+    assert.equal(hasLeftAfter, [false, false, true])
+  })
+
 for (const keys of [['k'], []])
   test(`a signer that has executed a batch on ${keys.length} keys without a vote completes the ballot of the others`, () => {
     const cluster = new SmallCluster({ n: 5, deltaMs: 50, signingMs: (signer) => (signer === 0 ? 60_000 : 0) })

@@ -59,6 +59,10 @@ test('a peer may suspect an evicted signer, which no NOTICE warns of a replaced 
   assert.equal(run(107_888_563).violations, [])
 })
 
+test('an evicted signer that has missed the last reports does not keep a client waiting', () => {
+  assert.equal(run(602_916_455).violations, [])
+})
+
 test('a signer votes on a batch that it has executed without a vote, archived and rolled back', () => {
   assert.equal(run(750_263_957).violations, [])
 })

@@ -45,10 +45,19 @@ export class EpochTransition {
     // reconfiguration. That quorum may never respond, because some signers may have been removed
     // since. It therefore also suffices that more signers are already in a later epoch than may be
     // Byzantine: at least one of them is honest and has seen the quorum's reports.
-    const advanced = agreeing.filter(
-      (signer) => this.#advancedSigners.has(signer) && signer !== this.guard.evictedSigner,
+    const advanced = [...this.#advancedSigners].filter(
+      (signer) => signer !== this.guard.evictedSigner && (agreeing.includes(signer) || this.#isRemovalFinal),
     )
     return agreeing.length + 1 >= this.#requiredReports(agreeing) || advanced.length >= this.guard.requiredConfirmations
+  }
+
+  /**
+   * Whether this signer is removed whatever the others report. In later epochs they treat it as a
+   * peer, and send it no reports.
+   */
+  get #isRemovalFinal(): boolean {
+    const { self, isGuarded, journal } = this.ctx
+    return this.guard.removedSigner === self && (!isGuarded || journal.closing !== undefined)
   }
 
   /**
