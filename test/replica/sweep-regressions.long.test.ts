@@ -13,6 +13,7 @@ const REGRESSIONS = {
   172300637: 'without the guard, only a removed signer and one that dies hold the closing certificate',
   172300845: 'a Byzantine signer reports a state with a batch whose certificate it hides',
   217202124: 'of six signers, one is dead, one is in state sync, and only one has executed a contested batch',
+  365454958: 'a Byzantine signer serves two needed signers in turn a snapshot that is ahead of all others',
   399403107: 'a signer loses power before the end of its recovery from state loss is durable',
   598963040: 'a Byzantine signer fills its quota of relays, and a batch holds two transactions',
   598963137: 'only a Byzantine signer has entered the epoch of an upgrade, and reports it to a joining signer',

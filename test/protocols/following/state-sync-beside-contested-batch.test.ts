@@ -1,7 +1,8 @@
 /** SNAP-31: signer 0 needs a snapshot, signer 5 is dead, and only signer 4 is a batch ahead. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { SmallCluster } from '../../core/small-cluster.js'
+import { stateDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
+import { FAKE, HOP_MS, SmallCluster } from '../../core/small-cluster.js'
 import { BeginningBeside, type BesideOptions } from './joining-peer.js'
 
 const OTHER_ID = 'ab'.repeat(32)
@@ -16,7 +17,11 @@ function join(options: BesideOptions & { n?: number; ahead?: number[]; dissenter
     ...options,
     bend: (from, message) => {
       if (message.type !== 'state') return message
-      if (from === options.dissenter) return { ...message, machineDigest: OTHER_ID }
+      if (from === options.dissenter) {
+        const other = { ...message, machineDigest: OTHER_ID }
+        const signature = FAKE.ed25519.sign(cluster.keys[from].link, stateDigest(cluster.manifest, other))
+        return { ...other, signature }
+      }
       if (!(options.ahead ?? [AHEAD]).includes(from)) return message
       return { ...message, executed: message.executed + 1, ids: [...message.ids, OTHER_ID] }
     },
@@ -49,9 +54,11 @@ const TOO_LITTLE: Record<string, Parameters<typeof join>[0]> = {
 for (const [situation, options] of Object.entries(TOO_LITTLE))
   test(`the snapshot is not trusted if ${situation}`, () => assert.not.ok(isOverSoon(join(options))))
 
-test('five of ten signers suffice, unless a sixth contradicts them', () => {
-  assert.ok(isOverSoon(join({ n: 10, linked: [1, 2, 3, AHEAD, 5, 6] })))
-  assert.not.ok(isOverSoon(join({ n: 10, linked: [1, 2, 3, AHEAD, 5, 6, 7], dissenter: 7 })))
+test('five of ten signers suffice, unless another contradicts them before or after the one that is ahead', () => {
+  const linked = [1, 2, 3, 4, 5, 6, 7]
+  assert.ok(isOverSoon(join({ n: 10, linked, ahead: [6, 7] })))
+  assert.not.ok(isOverSoon(join({ n: 10, linked, ahead: [7], dissenter: 6 })))
+  assert.not.ok(isOverSoon(join({ n: 10, linked, ahead: [6], dissenter: 7 })))
 })
 
 test('the snapshot is not trusted if the absent signer had a link meanwhile', () => {
@@ -61,6 +68,21 @@ test('the snapshot is not trusted if the absent signer had a link meanwhile', ()
   beside.setLink(5, 'disconnected')
   beside.run(25_000)
   assert.not.ok(beside.isOver)
+})
+
+test('a snapshot that is ahead of the other signers is given up long before verification expires', () => {
+  const cluster = new SmallCluster({ n: 7, deltaMs: 50 })
+  cluster.submit(1, cluster.transaction(['key']))
+  cluster.run(2000)
+  cluster.delay = ({ to, message }) =>
+    to < 7 && ['certificate', 'have', 'timeout', 'page'].includes(message.type) ? undefined : HOP_MS
+  const { id } = cluster.propose(6, ['key'])
+  assert.ok(cluster.runUntil(() => cluster.orderAt(6).includes(id)))
+  const beside = new BeginningBeside(cluster, { isSigner: true, first: 6 })
+  beside.run(10_000)
+  assert.equal([beside.beginning.progress.signer, beside.isOver], [6, false])
+  beside.run(20_000)
+  assert.is(beside.nextLife().executor.executedBatches, 1)
 })
 
 test.run()

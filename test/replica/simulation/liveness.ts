@@ -15,8 +15,6 @@ import type { Operator } from './operator.js'
 
 /** The time for each step. One silent source of a snapshot costs 90 s. */
 const BOUND_MS = 200_000
-/** A Byzantine snapshot that nobody confirms costs over 180 s (SNAP-19), so its victim gets more. */
-const SNAPSHOT_EXTRA_MS = 100_000
 /** The time for an accepted transaction once the cluster serves. One that expires sooner may lapse. */
 const ACCEPTED_MS = 30_000
 /** The time for each batch of relayed transactions that fair order must execute first. */
@@ -142,19 +140,12 @@ export class Liveness {
   }
 
   async #expect(failure: string, work: Promise<unknown>): Promise<void> {
-    const endsWithin = (ms: number) => Promise.race([work.then(() => true), this.cluster.sleep(ms)])
-    while (!(await endsWithin(BOUND_MS))) {
-      if (this.#mayHaveByzantineSnapshot && (await endsWithin(SNAPSHOT_EXTRA_MS))) return
+    while (!(await Promise.race([work.then(() => true), this.cluster.sleep(BOUND_MS)]))) {
       const exception = this.#takeWayOut() ?? this.#restoreMissingLimit()
       if (!exception) throw new Stuck(failure)
       this.cluster.log({ name: 'operator' }, `${failure}: ${exception}`)
       this.cluster.exceptions.push(exception)
     }
-  }
-
-  get #mayHaveByzantineSnapshot(): boolean {
-    const hasAttacker = this.cluster.members.some(({ identity, isUp }) => identity.isByzantine && isUp)
-    return hasAttacker && this.#running.some(({ replica }) => replica?.state === 'state-sync')
   }
 
   /**

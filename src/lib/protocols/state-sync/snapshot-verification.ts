@@ -102,6 +102,8 @@ export class SnapshotVerification {
   }
   readonly #requestedAt = new Map<number, number>()
   readonly #responses = new Map<number, MessageOf<'state'>>()
+  /** The signers whose latest point lacks a batch that the trial has executed. */
+  readonly #behind = new Set<number>()
   /** The batches that each signer has listed as executed in its latest response. */
   readonly #listed = new Map<number, ReadonlySet<Id>>()
   /**
@@ -199,6 +201,12 @@ export class SnapshotVerification {
     return this.#areEnough([...new Set([...this.#options.signers(), ...this.confirmed])])
   }
 
+  /** Whether enough signers are reachable only with those that are behind the trial. */
+  get isTooFarAhead(): boolean {
+    const others = [...this.#options.signers()].filter((signer) => !this.#behind.has(signer))
+    return this.hasEnoughSigners && !this.#areEnough([...new Set([...others, ...this.confirmed])])
+  }
+
   /** SNAP-18 and SNAP-28. */
   #areEnough(signers: readonly number[]): boolean {
     const { needed, confirm, trial } = this.#options
@@ -266,12 +274,14 @@ export class SnapshotVerification {
     const responses = [...this.#responses].sort(([, a], [, b]) => a.executed - b.executed)
     for (const [signer, { from, ids, ...statement }] of responses) {
       this.#responses.delete(signer)
+      this.#behind.delete(signer)
       // The list starts later than requested if the signer is in a later epoch.
       if (from > this.executed || this.#hasVerdict(signer)) continue
       const missing = new Set(ids.filter((batchId) => !this.#isApplied(batchId)))
       // If the counts add up, the signer has executed every batch that this node has applied.
       if (this.executed + missing.size === statement.executed) return { signer, missing, statement }
       if (from + ids.length < statement.executed && missing.size > 0) return { signer, missing, statement: undefined }
+      this.#behind.add(signer)
     }
     return undefined
   }
@@ -295,6 +305,8 @@ export class SnapshotVerification {
     const { confirmed, contradicted } = this.#verdictsBySigner
     const { manifest, epochStartPosition } = trial.learner.journal
     if (!absent?.size || contradicted.size > 0 || manifest.n > 2 * ctx.byzantineBound) return false
+    // A response that has arrived meanwhile may contradict the trial.
+    if ([...this.#responses.values()].some(({ executed }) => executed === this.executed)) return false
     return confirmed.size + 1 >= needed && this.executed >= epochStartPosition && trial.digests() !== undefined
   }
 
