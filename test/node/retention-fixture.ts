@@ -59,10 +59,10 @@ export class RetentionCluster {
       throw error
     }
     const supervisor = new NodeSupervisor({
-      start: async ({ isFirst, startsOver }) =>
+      start: async ({ restarts, startsOver }) =>
         RunningSigner.start({
           ...{ crypto, log, discovered, failed, version: '0.0.0-test', restart: startsOver },
-          config: { ...config, acceptLostHistory: isFirst && config.acceptLostHistory },
+          config: { ...config, acceptLostHistory: restarts === 0 && config.acceptLostHistory },
           includesProcessMetrics: () => false,
           openRuntime: this.openRuntime,
         }),

@@ -48,8 +48,8 @@ export async function startSigner(
 export async function startLives(files: ClusterFiles, index: number, accepts = false): Promise<NodeSupervisor> {
   const configs = (acceptLostHistory: boolean) => files.configs.map((config) => ({ ...config, acceptLostHistory }))
   const lives = new NodeSupervisor({
-    start: ({ isFirst, startsOver }) =>
-      startSigner({ ...files, configs: configs(accepts && isFirst) }, index, undefined, startsOver),
+    start: ({ restarts, startsOver }) =>
+      startSigner({ ...files, configs: configs(accepts && restarts === 0) }, index, undefined, startsOver),
     failed: (error) => {
       throw error
     },

@@ -19,6 +19,7 @@ const REGRESSIONS = {
   598963137: 'only a Byzantine signer has entered the epoch of an upgrade, and reports it to a joining signer',
   598963563: 'a peer enters two epochs before the first of their reconfigurations is confirmed',
   649783990: 'two signers lag behind a chain of contested batches while a third is dead',
+  715956420: 'the first source of a new signer was replaced while it was down, and serves its last epoch',
   826685524: 'a signer rolls back the first batch of an epoch, and is down while the others prune the one before',
   893615134: 'a Byzantine signer serves a snapshot of an epoch that only it has entered',
 }

@@ -99,10 +99,12 @@ export class Following implements Role {
     return !hasState || (maySkipEpochs && pruningReports.isLeftBehind)
   }
 
-  async installSnapshot({ makeBase }: ConfirmedSnapshot): Promise<void> {
-    const { store, hasState, pruningReports } = this.replica
+  async installSnapshot({ executed, makeBase }: ConfirmedSnapshot): Promise<void> {
+    const { store, hasState, pruningReports, executor } = this.replica
     // The peer may have caught up in the meantime, for example from an archive node.
     if (hasState && !pruningReports.areCredible) return
+    // A removed signer that has missed its removal still serves its last state.
+    if (hasState && executed < executor.executedBatches) return
     await store.installSnapshot(store.written, makeBase(store.written))
   }
 }

@@ -52,6 +52,8 @@ export interface ReplicaOptions {
   openRuntime?: typeof openRuntime | undefined
   /** Requests that the replica be stopped, closed and opened again from its store. */
   restart: () => void
+  /** How often that has happened in this process. */
+  restarts?: number
   /** Called when the replica has failed permanently. */
   failed: (error: MusigError) => void
 }

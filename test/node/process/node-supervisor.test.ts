@@ -16,9 +16,9 @@ class Script {
   readonly #waiting = new Map<string, { resolve: () => void; reject: (error: Error) => void }>()
   readonly #startsOver: (() => void)[] = []
   readonly lives = new NodeSupervisor({
-    start: async ({ isFirst, startsOver }) => {
+    start: async ({ restarts, startsOver }) => {
       const number = this.#startsOver.push(startsOver)
-      assert.is(isFirst, number === 1)
+      assert.is(restarts, number - 1)
       await this.#step(`start ${number}`)
       return { stop: () => this.#step(`stop ${number}`), removePidFile: () => this.seen.push(`forget ${number}`) }
     },

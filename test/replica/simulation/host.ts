@@ -132,7 +132,8 @@ export class Host<R extends Role = Role> {
       log: this.#newLog(isChecked),
     }
     const supervisor = new NodeSupervisor({
-      start: ({ startsOver: restart }) => this.#open({ ...options, restart, laterEpoch: this.laterEpoch }, isAlive),
+      start: ({ restarts, startsOver: restart }) =>
+        this.#open({ ...options, restart, restarts, laterEpoch: this.laterEpoch }, isAlive),
       failed,
     })
     supervisor.started.catch(failed)

@@ -17,7 +17,7 @@ export function runPeer(peer: PeerConfig, options: ProcessOptions): Promise<numb
     const config = await loadPeer(peer, crypto)
     const own = log.child({ self: config.name })
     const discovered = {}
-    const start: NodeSupervisorOptions['start'] = async ({ startsOver: restart }) =>
+    const start: NodeSupervisorOptions['start'] = async ({ restarts, startsOver: restart }) =>
       RunningPeer.start({
         config,
         crypto,
@@ -25,6 +25,7 @@ export function runPeer(peer: PeerConfig, options: ProcessOptions): Promise<numb
         version,
         discovered,
         restart,
+        restarts,
         failed,
       })
     return [new NodeSupervisor({ start, failed })]

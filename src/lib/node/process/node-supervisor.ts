@@ -11,7 +11,7 @@ export interface Incarnation {
 }
 
 export interface NodeSupervisorOptions {
-  start: (incarnation: { isFirst: boolean; startsOver: () => void }) => Promise<Incarnation>
+  start: (incarnation: { restarts: number; startsOver: () => void }) => Promise<Incarnation>
   /** Called if an incarnation cannot be stopped, or if the next one cannot be started. */
   failed: (error: unknown) => void
 }
@@ -23,16 +23,17 @@ export class NodeSupervisor {
   /** Resolves with the current incarnation once it has started, or with undefined after `end`. */
   #current: Promise<Incarnation | undefined>
   #last: Incarnation | undefined
+  #starts = 0
   #isEnding = false
 
   constructor(options: NodeSupervisorOptions) {
     this.#options = options
-    this.#current = this.#start(true)
+    this.#current = this.#start()
     this.started = this.#current
   }
 
-  async #start(isFirst: boolean): Promise<Incarnation> {
-    const incarnation = await this.#options.start({ isFirst, startsOver: () => this.#restart() })
+  async #start(): Promise<Incarnation> {
+    const incarnation = await this.#options.start({ restarts: this.#starts++, startsOver: () => this.#restart() })
     this.#last = incarnation
     return incarnation
   }
@@ -45,7 +46,7 @@ export class NodeSupervisor {
     if (this.#isEnding) return
     this.#current = this.#current.then(async (incarnation) => {
       await incarnation?.stop()
-      return this.#isEnding ? undefined : this.#start(false)
+      return this.#isEnding ? undefined : this.#start()
     })
     this.#current.catch(this.#options.failed)
   }

@@ -37,6 +37,8 @@ export interface RunningSignerOptions {
   openRuntime?: typeof openRuntime | undefined
   /** Requests that the signer be stopped and restarted from its records. */
   restart: () => void
+  /** How often that has happened in this process. */
+  restarts?: number
   /** Called when the signer has failed permanently, so that the process must exit. */
   failed: (error: MusigError) => void
 }

@@ -22,7 +22,7 @@ import type { TrialResult } from './snapshot-trial.js'
 import { TrialHost } from './trial-host.js'
 
 export interface SnapshotFetcherOptions
-  extends Pick<ReplicaOptions, 'config' | 'clock' | 'network' | 'crypto' | 'log' | 'failed'>,
+  extends Pick<ReplicaOptions, 'config' | 'clock' | 'network' | 'crypto' | 'log' | 'restarts' | 'failed'>,
     Pick<RoleSettings, 'isSigner' | 'publicKey' | 'firstSource' | 'confirm'> {
   /** Returns the latest manifest that the node knows. */
   sources: () => Manifest
@@ -34,7 +34,7 @@ export interface SnapshotFetcherOptions
 
 /** A snapshot that enough signers have confirmed. */
 export type ConfirmedSnapshot = SnapshotFacts &
-  Pick<TrialResult, 'makeBase' | 'release'> & { isUnderRetention: boolean }
+  Pick<TrialResult, 'executed' | 'makeBase' | 'release'> & { isUnderRetention: boolean }
 
 /** The components of one attempt to fetch and verify a snapshot. */
 interface Attempt {
@@ -95,7 +95,8 @@ export class SnapshotFetcher {
 
   constructor(options: SnapshotFetcherOptions) {
     this.#options = options
-    this.#first = options.firstSource
+    // Even an outdated snapshot restarts the node, which must then ask another signer.
+    this.#first = options.firstSource + (options.restarts ?? 0)
   }
 
   /** The protocol of the current attempt, from which a peer's status is built. */

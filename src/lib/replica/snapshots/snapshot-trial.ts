@@ -41,6 +41,8 @@ export interface SnapshotTrialOptions {
 /** The state that a trial has reached. */
 export interface TrialResult {
   epoch: number
+  /** The number of batches that it contains. */
+  executed: number
   /** The root signers of the batches of that epoch. */
   rootSigners: ReadonlySet<number>
   /**
@@ -160,7 +162,7 @@ export class SnapshotTrial implements Trial {
       const journal = { ...snapshotAfterStateSync({ records, executed, changes }), ...own }
       return { history, journal: encodeSnapshot(manifest.clusterId, journal), machine }
     }
-    return { epoch: manifest.epoch, rootSigners, makeBase, release: () => history.close() }
+    return { epoch: manifest.epoch, executed, rootSigners, makeBase, release: () => history.close() }
   }
 
   close(): void {
