@@ -63,6 +63,10 @@ test('an evicted signer that has missed the last reports does not keep a client 
   assert.equal(run(602_916_455).violations, [])
 })
 
+test('restarted signers help with a contested batch whose ballot is two above their own', () => {
+  assert.equal(run(740_803_330).violations, [])
+})
+
 test('a signer votes on a batch that it has executed without a vote, archived and rolled back', () => {
   assert.equal(run(750_263_957).violations, [])
 })
