@@ -93,7 +93,8 @@ for (const deltaMs of [0, 50])
     const publicKey = cluster.manifest.signers[3]?.publicKey ?? new Uint8Array()
     cluster.submit(1, change(cluster, { type: 'evict', publicKey }, cluster.manifest, 2).transaction)
     assert.ok(cluster.runUntil(() => cluster.signers[3]?.journal.closingReconfiguration !== undefined))
-    const [{ certificate }] = cluster.recordsOf(1, 'certificate')
+    const certificate = cluster.recordsOf(1, 'certificate')[0]?.certificate
+    assert.ok(certificate)
     const hasLeftAfter = [1, 2, 4].map((from) => {
       cluster.inject(from, 3, { type: 'certificate', certificate: { ...certificate, epoch: 1 } })
       cluster.run(LONG_MS)

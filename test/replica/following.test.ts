@@ -13,8 +13,8 @@ test('a peer that was left behind installs no snapshot with fewer batches than i
     executor: { executedBatches: 5 },
     store: { written: 0, installSnapshot: async (_: number, base: number) => installed.push(base) },
   }
-  const role = new Following(replica, { confirm: 0 })
-  for (const executed of [4, 9]) await role.installSnapshot({ executed, makeBase: () => executed })
+  const role = new Following(replica as never, { confirm: 0 } as never)
+  for (const executed of [4, 9]) await role.installSnapshot({ executed, makeBase: () => executed } as never)
   assert.equal(installed, [9])
 })
 

@@ -19,7 +19,8 @@ function join(options: BesideOptions & { n?: number; ahead?: number[]; dissenter
       if (message.type !== 'state') return message
       if (from === options.dissenter) {
         const other = { ...message, machineDigest: OTHER_ID }
-        const signature = FAKE.ed25519.sign(cluster.keys[from].link, stateDigest(cluster.manifest, other))
+        const secretKey = cluster.keys[from]?.link ?? new Uint8Array()
+        const signature = FAKE.ed25519.sign(secretKey, stateDigest(cluster.manifest, other))
         return { ...other, signature }
       }
       if (!(options.ahead ?? [AHEAD]).includes(from)) return message
