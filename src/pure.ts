@@ -27,6 +27,7 @@ export type {
   BatchDescription,
   BatchStatus,
   DescribedNode,
+  DescribedTallies,
   DescribedVotes,
 } from './lib/diagnostics/batch-description.js'
 export type { DescribedBatch } from './lib/inspect/batch/build-diagram-data.js'

@@ -42,7 +42,12 @@ import type {
 } from '../../../src/lib/contract/status.js'
 import type { TransactionPage, TransactionResult } from '../../../src/lib/contract/transactions.js'
 import type { EvidenceKind } from '../../../src/lib/core/model/evidence.js'
-import type { BatchStatus, DescribedNode, DescribedVotes } from '../../../src/lib/diagnostics/batch-description.js'
+import type {
+  BatchStatus,
+  DescribedNode,
+  DescribedTallies,
+  DescribedVotes,
+} from '../../../src/lib/diagnostics/batch-description.js'
 import type { TimelineEvent } from '../../../src/lib/diagnostics/batch-timeline.js'
 import type { Proof } from '../../../src/lib/protocols/results/proof.js'
 import type { StateSyncProgress } from '../../../src/lib/protocols/state-sync/state-sync.js'
@@ -60,6 +65,8 @@ export interface ResponseTypes {
   Batch: BatchResponse
   /** The file that `musig verify cert` reads. With the manifest, it can be verified offline. */
   CertificateFile: CertificateResponse
+  /** The vote counts in a decided value. */
+  DescribedTallies: DescribedTallies
   /** A group of identical votes. */
   DescribedVotes: DescribedVotes
   /** One signer in the tree of a batch. */

@@ -135,7 +135,9 @@ export function orderDataOf(batches: readonly DescribedBatch[], bounds: Bounds):
   for (const batch of batches) {
     if (batch.status === 'pending') continue
     const tally = tallies.get(batch.batchId)
-    const agreed = batch.path === 'slow' && tally && batch.votes ? { m: tally.votes, inc: tally.inc } : null
+    // A description without `tallies` comes from a votes file or from a node of 0.2.0.
+    const isCounted = batch.tallies === undefined ? batch.path === 'slow' && batch.votes : batch.tallies
+    const agreed = isCounted && tally ? { m: tally.votes, inc: tally.inc } : null
     decided.set(batch.batchId, {
       id: batch.batchId,
       keys: batch.keys,
@@ -190,8 +192,15 @@ export function viewsOf(votes: readonly OrderView[]): OrderView[] {
   return all.sort((a, b) => b.signers.length - a.signers.length || (a.signers[0] ?? 0) - (b.signers[0] ?? 0))
 }
 
-/** Counts the votes on a batch. If `known` is given, only mentions of those batches are counted. */
-function tallyOf({ votes }: BatchDescription, known?: ReadonlySet<Id>): Tally {
+/**
+ * Returns the decided vote counts of a batch, or else counts its votes. If `known` is given, only
+ * mentions of those batches are counted.
+ */
+function tallyOf({ votes, tallies }: BatchDescription, known?: ReadonlySet<Id>): Tally {
+  if (tallies) {
+    const before = Object.entries(tallies.before).filter(([id]) => known?.has(id) ?? true)
+    return { votes: tallies.votes, base: new Map(), inc: new Map(before) }
+  }
   const inc = new Map<Id, number>()
   let count = 0
   for (const { signers, before } of votes?.entries ?? []) {
