@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { relayWindowOf } from '../../../src/lib/core/fair/arrival-pool.js'
+import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { signerIndexOf } from '../../../src/lib/core/model/reconfiguration.js'
 import { THRESHOLDS } from '../../../src/lib/core/model/thresholds.js'
 import { byzantineBoundOf } from '../../../src/lib/core/model/witnesses.js'
@@ -12,6 +13,7 @@ import type { Cluster } from './cluster.js'
 import type { Faults } from './faults.js'
 import type { Host } from './host.js'
 import type { Operator } from './operator.js'
+import { DELTA_MS } from './variation.js'
 
 /** The time for each step. One silent source of a snapshot costs 90 s. */
 const BOUND_MS = 200_000
@@ -21,6 +23,9 @@ const ACCEPTED_MS = 30_000
 const RELAYED_BATCH_MS = 250
 const RETRY_MS = 500
 const REAL_MAX_MISSING_BATCHES = THRESHOLDS.maxMissingBatches
+const REAL_PART_BYTES = LIMITS.partBytes
+/** The round trips for this many parts of a snapshot can take half of the time for a step. */
+const MANY_PARTS = BOUND_MS / 2 / (2 * DELTA_MS)
 
 export class Stuck extends Error {}
 
@@ -141,7 +146,7 @@ export class Liveness {
 
   async #expect(failure: string, work: Promise<unknown>): Promise<void> {
     while (!(await Promise.race([work.then(() => true), this.cluster.sleep(BOUND_MS)]))) {
-      const exception = this.#takeWayOut() ?? this.#restoreMissingLimit()
+      const exception = this.#takeWayOut() ?? this.#restoreMissingLimit() ?? this.#restorePartSize()
       if (!exception) throw new Stuck(failure)
       this.cluster.log({ name: 'operator' }, `${failure}: ${exception}`)
       this.cluster.exceptions.push(exception)
@@ -201,5 +206,16 @@ export class Liveness {
     if (!isTooFarAhead) return undefined
     Object.assign(THRESHOLDS, { maxMissingBatches: REAL_MAX_MISSING_BATCHES })
     return 'a restarted signer is further ahead than the lowered limit of its log verification'
+  }
+
+  /** A run may lower the size of a part so far that a download needs thousands of round trips. */
+  #restorePartSize(): string | undefined {
+    const downloading = this.#running.filter(({ replica }) => replica?.stateSync.progress?.phase === 'fetching')
+    const isLong = ({ replica }: Host) => (replica?.stateSync.progress?.bytes ?? 0) > MANY_PARTS * LIMITS.partBytes
+    if (LIMITS.partBytes === REAL_PART_BYTES || !downloading.some(isLong)) return undefined
+    for (const host of downloading) host.crash(false)
+    Object.assign(LIMITS, { partBytes: REAL_PART_BYTES })
+    for (const host of downloading) host.start()
+    return 'a snapshot takes too many parts of the lowered size'
   }
 }
