@@ -92,13 +92,22 @@ class Readers {
 
   #answer({ journal }: SimulatedSigner, end: number, read: Read | undefined): false {
     this.answered++
-    const [missing] = (read?.due ?? []).filter((batchId) => journal?.isExecuted(batchId) !== true)
+    // A read without keys can miss a batch whose root signer has used its number twice (guarantees.md).
+    const isHidden = (batchId: Id) =>
+      read?.keys === null && journal?.logs.executed.some((other) => this.#shareNumber(batchId, other))
+    const missing = read?.due.find((batchId) => journal?.isExecuted(batchId) !== true && !isHidden(batchId))
     // A read need not include a batch that only one signer had executed and then rolled back.
     const isOwed = [...this.#ends].some(
       ([other, { journal: held }]) => other < this.#signers && missing !== undefined && held?.isExecuted(missing),
     )
     assert.not(isOwed, `${end} said that it is level, and lacks ${missing} (read of ${read?.keys ?? 'all keys'})`)
     return false
+  }
+
+  #shareNumber(...batchIds: [Id, Id]): boolean {
+    const journals = [...this.#ends.values()].flatMap(({ journal }) => journal ?? [])
+    const [a, b] = batchIds.map((id) => journals.flatMap((journal) => journal.get(id)?.batch ?? [])[0])
+    return !!a && !!b && a.epoch === b.epoch && a.initiator === b.initiator && a.sequence === b.sequence
   }
 }
 
