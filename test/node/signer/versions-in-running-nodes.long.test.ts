@@ -152,7 +152,11 @@ async function goThroughVersions(cluster: Awaited<ReturnType<typeof startCluster
   await when('all signers halt', SIGNERS, ({ machine }) => machine.fatal?.[0]?.txId === txId)
   await cluster.restart(1)
   const { epoch } = await status(0)
-  if (hasRetention) await when('a renewal is ordered', [0], (now) => now.epoch > epoch)
+  if (hasRetention) {
+    // A renewal may have been ordered during the restart, and an idle cluster orders no second one.
+    await submit(on('c'), 'none')
+    await when('a renewal is ordered', [0], (now) => now.epoch > epoch)
+  }
   await fixed.install(...stores)
   await order({ type: 'repair', machine: fixed.machine, transactions: [txId] })
   await agree(fixed.digest)
