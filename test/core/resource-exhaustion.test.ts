@@ -180,8 +180,14 @@ longTest('batches that two Byzantine signers forward endlessly are not all check
     if (known?.committed)
       cluster.inject(1, 0, { type: 'have', batch: known.batch, certificate: known.committed.certificate })
   })
-  assert.ok(cluster.signers[0]?.journal.isExecuted(id))
-  assert.ok(steps < 20_000, `${steps} steps`)
+  const journal = cluster.signers[0]?.journal
+  assert.ok(journal)
+  assert.ok(journal.isExecuted(id))
+  // Checking one batch looks up each batch that arrived before it.
+  const ofOneCheck = countSteps(() => {
+    for (const { batch } of journal.unexecutedBatches()) journal.logs.positionOf(batch.id)
+  })
+  assert.ok(steps < ofOneCheck, `${steps} steps, and ${ofOneCheck} to check the latest batch`)
 })
 
 /**
