@@ -1,4 +1,5 @@
 /** Tests `npm run dev` in a checkout that has a build. */
+// time limit: 400 s
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
