@@ -4,11 +4,13 @@
  */
 
 import { DIAGRAM_LIMITS } from '../batch/diagram-data.js'
-import { DIGITS, drawLines, LABEL, type Scales } from '../drawing/line-diagram-svg.js'
+import { drawLines, LABEL, type Scales } from '../drawing/line-diagram-svg.js'
 import { lineColorOf, nameOf, type Part, sample, shapeOf } from '../drawing/line-styles.js'
 import { mark, text, textWidth } from '../drawing/svg-primitives.js'
 import { type ArrivalColumn, type OrderLayout, positionDiagram, positionIn } from './order-layout.js'
 
+/** The font size of a position in the vote matrix. */
+const POSITION_SIZE = 11
 /** The two heights of the diagram. Many narrow columns use the larger height. */
 const LOW = 240
 const TALL = 420
@@ -23,7 +25,7 @@ export function lineDiagram(shape: OrderLayout, all: readonly ArrivalColumn[], w
   const step = Math.max(
     8,
     Math.min(64, Math.floor(1000 / signers.length)),
-    hasMatrix ? Math.ceil(textWidth(String(shape.lines.length), DIGITS)) + 4 : 0,
+    hasMatrix ? Math.ceil(textWidth(String(shape.lines.length), POSITION_SIZE)) + 4 : 0,
   )
   const rise = Math.max(22, Math.min(48, Math.floor((sorted ? TALL : LOW) / diagram.levels)))
   const caption = [
@@ -60,7 +62,7 @@ function matrix(
     const y = top + 22 + i * LABEL
     const cells = signers.map((column, at) => {
       const position = positionIn(column.groups, line) ?? 0
-      const style = { size: DIGITS, anchor: 'middle', tone: position === 0 ? 'faint' : 'ink' } as const
+      const style = { size: POSITION_SIZE, anchor: 'middle', tone: position === 0 ? 'faint' : 'ink' } as const
       return text(x(at), y + 4, position === 0 ? '·' : String(position), style)
     })
     return [

@@ -62,7 +62,7 @@ export function scoreRows(data: OrderData, shape: OrderLayout, top: number): Par
     return { body: sample(line, LEFT, y) + nameOf(line, LEFT + SAMPLE, y) + bar + words.body, right: words.right }
   })
   return section(
-    `Scores: votes that agree on the most disputed pair; ${data.quorum} (the tick) avoid a second round (phase 3)`,
+    `Scores: agreeing votes on the most disputed pair; ${data.quorum} (the tick) skip phase 3`,
     rows,
     top,
     ROW,

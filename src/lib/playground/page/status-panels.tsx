@@ -171,6 +171,7 @@ export function OrderDiagram({ playback, viewModel: { batches, why, n } }: Props
   const isOpen = playback.selection.why === true
   return (
     <details
+      id="why"
       class={n > MAX_SIGNERS_TO_SHRINK ? 'card unshrunk' : 'card'}
       open={isOpen}
       onToggle={({ currentTarget }) => currentTarget.open !== isOpen && playback.select({ why: currentTarget.open })}
