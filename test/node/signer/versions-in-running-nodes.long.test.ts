@@ -151,12 +151,8 @@ async function goThroughVersions(cluster: Awaited<ReturnType<typeof startCluster
   await submit(fatal, 'none')
   await when('all signers halt', SIGNERS, ({ machine }) => machine.fatal?.[0]?.txId === txId)
   await cluster.restart(1)
-  const { epoch } = await status(0)
-  if (hasRetention) {
-    // A renewal may have been ordered during the restart, and an idle cluster orders no second one.
-    await submit(on('c'), 'none')
-    await when('a renewal is ordered', [0], (now) => now.epoch > epoch)
-  }
+  // Only one renewal follows the fatal batch, and it may have been ordered during the restart.
+  if (hasRetention) await when('a renewal waits behind the fatal batch', [0], ({ machine }) => machine.lag === 2)
   await fixed.install(...stores)
   await order({ type: 'repair', machine: fixed.machine, transactions: [txId] })
   await agree(fixed.digest)
