@@ -19,10 +19,10 @@ export interface TransactionResult extends Partial<TransactionContent> {
   batchId: Id | null
   /**
    * For each key of the transaction, the position of its batch on that key, from 1. Covers all keys
-   * of the batch if the batch was pruned. Empty until execution.
+   * of the batch if the batch was pruned. Empty until execution, and after garbage collection.
    */
   position: Record<string, number>
-  /** The transaction's index in its batch; null until it is executed. */
+  /** The transaction's index in its batch. Null until execution, and after garbage collection. */
   index: number | null
   /** `committed` means decided, but not yet executed. A `rejected` transaction is invalid. */
   status: BatchStatus | 'rejected'

@@ -183,6 +183,15 @@ test('a transaction is reported as pending, then committed, then executed', () =
   assert.equal(subject.executor.latest(9), [txId(second), txId(first)])
 })
 
+test('an undecided copy of a garbage-collected batch gives a transaction no index without a position', () => {
+  const { subject, arrive, txId } = setUp()
+  // The root signer keeps this copy through state sync, and has the receipt from the snapshot.
+  const kept = arrive('d')
+  const outcome = { batchId: kept.id, index: 0, receipt: { ok: true as const, result: 1 } }
+  const { status, batchId, index, position, receipt } = transactionResponse(subject, txId(kept), new Map(), outcome)
+  assert.equal([status, batchId, index, { ...position }, receipt], ['executed', kept.id, null, {}, outcome.receipt])
+})
+
 test('a duplicate keeps its first position and receipt', () => {
   const { subject, arrive, commit, txId } = setUp()
   const first = arrive('d')
