@@ -7,6 +7,8 @@ import * as assert from 'uvu/assert'
 import { BUGS } from '../../scripts/fault-tests/bugs.js'
 import { simulateGeneral } from '../../scripts/fault-tests/general/core-cluster.js'
 import { variationOf } from '../../scripts/fault-tests/general/variation.js'
+import { runSweep } from '../../scripts/fault-tests/sweep-runner.js'
+import { SWEEPS } from '../../scripts/fault-tests/sweeps.js'
 import type { RunOptions } from '../../src/lib/simulator/simulate.js'
 import { freshSeed } from '../fresh-seed.js'
 
@@ -17,6 +19,12 @@ const seeds = (count: number, first = 1) => Array.from({ length: count }, (_, i)
 test('no run is unsafe or stuck', () => {
   for (const { violations, command } of seeds(8, freshSeed()).map((seed) => run(seed)))
     assert.equal(violations, [], command)
+})
+
+test('the messages that bypass a late signer do not make a run stuck', async () => {
+  const sweep = SWEEPS['crashes']
+  assert.ok(sweep)
+  assert.equal((await runSweep(sweep, { first: 250_978_405, seeds: 1, priority: 'epoch' })).failures, [])
 })
 
 test('a restarted signer gets the batch of a NOTICE in time', () => {

@@ -27,8 +27,12 @@ const FAIR_ORDER_HOPS = 6
 /** With fair order: a number of transactions that one batch can always take. */
 const FAIR_BATCH_SIZE = 100
 
-/** Whether a scenario has no faults and uses the tree topology. */
+/**
+ * Whether a scenario has no faults and uses the tree topology. Unbounded delays count as a fault,
+ * because signers bypass a late signer like a crashed one.
+ */
 export function isFaultFree({
+  delay,
   crashes,
   restarts,
   losses,
@@ -50,7 +54,7 @@ export function isFaultFree({
   retentionSeconds,
   wrongClocks,
 }: Scenario): boolean {
-  if (retentionSeconds > 0 || wrongClocks > 0) return false
+  if (retentionSeconds > 0 || wrongClocks > 0 || longestMs(parseDelay(delay)) === Number.POSITIVE_INFINITY) return false
   const faults = [
     crashes,
     restarts,
