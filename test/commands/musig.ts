@@ -72,7 +72,8 @@ export class Bench {
   /**
    * Runs `musig ARGS` as a separate process, concurrently with the test and with extra environment
    * variables. The process gets a Ctrl-C `stopAfterMs` (default: half a second) after its output
-   * matches `stopAt`. `printed` is called with all of stdout whenever there is more.
+   * matches `stopAt`. `printed` is called with all of stdout whenever there is more, and the Ctrl-C
+   * waits for the promise that it returns.
    */
   async process(
     args: readonly string[],
@@ -88,7 +89,7 @@ export class Bench {
       env?: Record<string, string>
       stopAt?: RegExp
       stopAfterMs?: number
-      printed?: (stdout: string) => void
+      printed?: (stdout: string) => unknown
       limitMs?: number
     } = {},
   ): Promise<Outcome> {
@@ -99,8 +100,9 @@ export class Bench {
       stdio: ['pipe', 'pipe', 'pipe'],
     })
     const outcome: Outcome = { code: -1, stdout: '', stderr: '' }
+    const reactions: unknown[] = []
     const stopIf = (text: string) => {
-      if (stopAt?.test(text)) setTimeout(stop, stopAfterMs)
+      if (stopAt?.test(text)) setTimeout(() => void Promise.allSettled(reactions).then(stop), stopAfterMs)
     }
     const stop = () => {
       child.kill('SIGINT')
@@ -110,7 +112,7 @@ export class Bench {
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
       outcome.stdout += text
       stopIf(text)
-      printed?.(outcome.stdout)
+      reactions.push(printed?.(outcome.stdout))
     })
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       outcome.stderr += text

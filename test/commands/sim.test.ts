@@ -92,10 +92,9 @@ test('replay --explorer serves the run for the browser; one with real signatures
   const { stdout } = await bench.process(['sim', 'replay', '5', '--restarts', '2', '--explorer'], {
     env: { PATH: '' },
     stopAt: /seed=5&n=7.*restarts=2/,
-    printed: (said) => {
-      void fetch(said.trim()).then(async (response) => {
-        page = await response.text()
-      })
+    stopAfterMs: 0,
+    printed: async (said) => {
+      page = await (await fetch(said.trim())).text()
     },
   })
   assert.match(stdout, /^http:\/\/127\.0\.0\.1:\d+\/play#seed=5&n=7&txs=5&/)
