@@ -86,14 +86,9 @@ export class DoubleSpend extends LiveCluster {
   async fork(): Promise<string> {
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const name = await this.spend()
-      const hasExecutedAll = async ({ url }: { url: string }) => {
-        const { transactions } = (await (await fetch(`${url}/api/status?brief`)).json()) as NodeStatus
-        return transactions >= TRANSACTIONS_PER_SPEND * this.#spent
-      }
       let isForked = false
       const isSettled = async () => {
-        const before = this.#honest((await this.status()).status.signers)
-        if ((await Promise.all(before.map(hasExecutedAll))).includes(false)) return false
+        if (!(await this.hasExecutedAll())) return false
         const { signers, orders } = (await this.status()).status
         const digests = new Set(this.#honest(signers).map(({ executedDigest }) => executedDigest))
         isForked = orders.length > 0
@@ -103,6 +98,16 @@ export class DoubleSpend extends LiveCluster {
       if (isForked) return name
     }
     throw new Error(`the honest signers agree after ${ATTEMPTS} double spends`)
+  }
+
+  /** Whether every honest signer has executed both transfers of every double spend. */
+  async hasExecutedAll(): Promise<boolean> {
+    const hasExecuted = async ({ url }: { url: string }) => {
+      const { transactions } = (await (await fetch(`${url}/api/status?brief`)).json()) as NodeStatus
+      return transactions >= TRANSACTIONS_PER_SPEND * this.#spent
+    }
+    const honest = this.#honest((await this.status()).status.signers)
+    return (await Promise.all(honest.map(hasExecuted))).every(Boolean)
   }
 
   /** Returns an honest signer whose batches have a Byzantine coordinator in ballot 1. */

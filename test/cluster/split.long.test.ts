@@ -45,8 +45,8 @@ test('with the guard, the same attack fails', async () => {
     while (purses.length < MOST && (await cluster.guilty()).length === 0) {
       const purse = await cluster.spend(root)
       purses.push(purse)
-      const isSpent = async () => (await cluster.balances(purse)).every((balance) => balance === 0)
-      await until(`${purse} is spent everywhere`, isSpent, PATIENCE_MS, 500)
+      await until(`both transfers from ${purse} are executed`, () => cluster.hasExecutedAll(), PATIENCE_MS, 500)
+      assert.equal(new Set(await cluster.balances(purse)), new Set([0]), purse)
     }
     console.log(`${purses.length} pairs`)
     assert.ok((await cluster.guilty()).every((signer) => cluster.liars.includes(signer)))
@@ -56,7 +56,7 @@ test('with the guard, the same attack fails', async () => {
       assert.equal(given.sort(), [0, 100], purse)
     }
     const { code, status } = await cluster.status()
-    assert.equal([code, status.orders], [0, []])
+    assert.equal([code, status.orders], [0, []], JSON.stringify(status.overdue))
   } finally {
     await cluster.end()
   }
