@@ -17,7 +17,8 @@ interface Figures {
 }
 
 test('disk use levels off with one signer down for a third of the time', () => {
-  const flags = ['--minutes', '3', '--retention', '10', '--rate', '200', '--keys', '200', '--json']
+  // At a lower rate, the first checkpoint would add the index file only after the first third.
+  const flags = ['--minutes', '3', '--retention', '10', '--rate', '400', '--keys', '200', '--json']
   const { stdout, stderr } = spawnSync('npm', ['run', '--silent', 'soak:retention', '--', ...flags], {
     encoding: 'utf8',
   })
