@@ -76,7 +76,8 @@ export class FarCluster {
 
   /** Sends transfers from the user's host until the returned function is called. */
   load(): () => Promise<Loaded> {
-    const [command, words] = this.hosts.on(this.#user, process.execPath, [program, this.#home(this.#user), 'bank'])
+    const args = [program, this.#home(this.#user), 'bank', String(this.#loads.length)]
+    const [command, words] = this.hosts.on(this.#user, process.execPath, args)
     const child = spawn(command, words, { stdio: ['pipe', 'pipe', 'inherit'] })
     this.#loads.push(child)
     let printed = ''

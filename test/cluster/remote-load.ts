@@ -3,7 +3,7 @@
  * its stdin ends, and then compares its clients' observations with the state of every signer. It
  * prints the figures and the violated invariants as JSON.
  *
- * Usage: `node remote-load.mjs HOME CLUSTER`
+ * Usage: `node remote-load.mjs HOME CLUSTER LOAD`. Each LOAD number has its own accounts.
  */
 
 import { checkHistory } from '../../scripts/fault-tests/chaos/checker.js'
@@ -20,13 +20,13 @@ const PAUSE_MS = 50
 const TIMEOUT_MS = 60_000
 const SETTLE_MS = 120_000
 
-const [, , home = '', name = ''] = process.argv
+const [, , home = '', name = '', load = ''] = process.argv
 const client = new Client({ clusterFile: new ClusterFolder(home, name).file })
 const { clusterId, n } = await client.manifest()
 const seed = String(freshSeed())
 const transfers = new Transfers({
-  ...{ client, clusterId, n, prefix: `far-${seed}-`, accounts: 6, conflicts: 0.3, doubles: 0.1 },
-  ...{ timeoutMs: TIMEOUT_MS, random: new SeededRandom(seed) },
+  ...{ client, clusterId, n, prefix: `far-${load}-`, accounts: 6, conflicts: 0.3, doubles: 0.1 },
+  ...{ timeoutMs: TIMEOUT_MS, random: new SeededRandom(`${seed}-${load}`) },
 })
 let isOver = false
 process.stdin.resume().once('end', () => {
