@@ -27,6 +27,10 @@ test('the messages that bypass a late signer do not make a run stuck', async () 
   assert.equal((await runSweep(sweep, { first: 250_978_405, seeds: 1, priority: 'epoch' })).failures, [])
 })
 
+test('a value omits a blocker whose fast certificate was replaced by one that lists the batch', () => {
+  assert.equal(run(6_030_086).violations, [])
+})
+
 test('a restarted signer gets the batch of a NOTICE in time', () => {
   assert.equal(run(700_464).violations, [])
 })
