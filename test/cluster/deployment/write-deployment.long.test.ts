@@ -178,7 +178,10 @@ function checked(program: string, ...args: string[]): void {
   assert.equal([status, stderr], [0, ''], stdout)
 }
 
-if (spawnSync('docker-compose', ['version']).error) skipped(1, 'there is no docker-compose on this machine')
+// Compose 1 is not the `docker compose` that the manual uses, and rejects a project name in the file.
+const composeVersion = spawnSync('docker-compose', ['version', '--short'], { encoding: 'utf8' })
+if (composeVersion.error || composeVersion.stdout.startsWith('1.'))
+  skipped(1, 'there is no docker-compose of version 2 or later on this machine')
 else
   test('Compose itself accepts the generated file', () => {
     checked('docker-compose', '--file', at('compose', 'compose.yaml'), 'config', '--quiet')
