@@ -14,14 +14,33 @@ import { type Spoil, withLies } from './byzantine-apis.js'
 import { everyCommand, PLANT } from './every-command.js'
 import { LiveCluster, type TxDocument } from './live-cluster.js'
 
+const SIGNERS = [0, 1, 2, 3]
 const cluster = new LiveCluster()
 let slow: TxDocument | undefined
 test.before(async () => {
   await cluster.up('ledger', ['--regions', PLANT])
-  slow = (await cluster.quarrel()).slow[0]
-  await untilExecuted(slow?.txId ?? '', [0, 1, 2, 3])
+  slow = await findSlowBatch()
 })
 test.after(() => cluster.end())
+
+/**
+ * Returns a slow-path batch whose votes and accepts every signer holds. On a busy machine a further
+ * ballot can begin, and a signer then lacks the votes that belong to its certificate.
+ */
+async function findSlowBatch(): Promise<TxDocument> {
+  const client = cluster.client()
+  try {
+    for (let attempt = 0; attempt < 5; attempt++)
+      for (const tx of (await cluster.quarrel()).slow) {
+        await untilExecuted(tx.txId, SIGNERS)
+        const descriptions = await Promise.all(SIGNERS.map((from) => client.description(tx.batchId, { from })))
+        if (descriptions.every(({ votes, accepts }) => votes && accepts)) return tx
+      }
+  } finally {
+    client.close()
+  }
+  throw new Error('in five attempts, no slow-path batch had its votes and accepts at every signer')
+}
 
 /** A command returns once some signers have executed a transaction, and the others may lag. */
 async function untilExecuted(txId: string, signers: readonly number[]): Promise<void> {
