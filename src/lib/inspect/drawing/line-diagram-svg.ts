@@ -13,7 +13,7 @@ const HEAD = 70
 /** The height of a label. */
 export const LABEL = 18
 /** The font size of digits in narrow columns, and their line height if they are stacked. */
-const DIGITS = 10
+export const DIGITS = 10
 const DIGIT_ROW = 11
 /** The distance between the points of an unordered group, and the most that groups add in all. */
 const GROUP = { spread: 19, total: 600 }

@@ -4,12 +4,12 @@
  */
 
 import { DIAGRAM_LIMITS } from '../batch/diagram-data.js'
-import { drawLines, LABEL, type Scales } from '../drawing/line-diagram-svg.js'
+import { DIGITS, drawLines, LABEL, type Scales } from '../drawing/line-diagram-svg.js'
 import { lineColorOf, nameOf, type Part, sample, shapeOf } from '../drawing/line-styles.js'
 import { mark, text, textWidth } from '../drawing/svg-primitives.js'
 import { type ArrivalColumn, type OrderLayout, positionDiagram, positionIn } from './order-layout.js'
 
-/** The font size of a position in the vote matrix. */
+/** The font size of a position in the vote matrix, unless the columns are too narrow for it. */
 const POSITION_SIZE = 11
 /** The two heights of the diagram. Many narrow columns use the larger height. */
 const LOW = 240
@@ -22,11 +22,8 @@ export function lineDiagram(shape: OrderLayout, all: readonly ArrivalColumn[], w
   const signers = order.slice(0, DIAGRAM_LIMITS.orderSigners)
   const diagram = positionDiagram(shape, signers)
   const hasMatrix = signers.length <= DIAGRAM_LIMITS.matrixSigners
-  const step = Math.max(
-    8,
-    Math.min(64, Math.floor(1000 / signers.length)),
-    hasMatrix ? Math.ceil(textWidth(String(shape.lines.length), POSITION_SIZE)) + 4 : 0,
-  )
+  const cellWidth = (size: number): number => Math.ceil(textWidth(String(shape.lines.length), size)) + 4
+  const step = Math.max(8, Math.min(64, Math.floor(1000 / signers.length)), hasMatrix ? cellWidth(DIGITS) : 0)
   const rise = Math.max(22, Math.min(48, Math.floor((sorted ? TALL : LOW) / diagram.levels)))
   const caption = [
     diagram.caption,
@@ -36,7 +33,8 @@ export function lineDiagram(shape: OrderLayout, all: readonly ArrivalColumn[], w
   ].join(' · ')
   const chart = drawLines({ ...diagram, caption }, step, rise)
   if (!hasMatrix || !withMatrix) return chart
-  const below = matrix(shape, signers, chart.scales, chart.bottom + 34)
+  const size = cellWidth(POSITION_SIZE) <= step ? POSITION_SIZE : DIGITS
+  const below = matrix(shape, signers, chart.scales, chart.bottom + 34, size)
   return { body: [...chart.body, ...below.body], width: Math.max(chart.width, below.width), bottom: below.bottom }
 }
 
@@ -55,6 +53,7 @@ function matrix(
   signers: readonly ArrivalColumn[],
   { left, right, x }: Scales,
   top: number,
+  size: number,
 ): Part {
   const start = right + 26
   const head = 'Votes: arrival position at each signer (equal if unordered; · means no vote)'
@@ -62,7 +61,7 @@ function matrix(
     const y = top + 22 + i * LABEL
     const cells = signers.map((column, at) => {
       const position = positionIn(column.groups, line) ?? 0
-      const style = { size: POSITION_SIZE, anchor: 'middle', tone: position === 0 ? 'faint' : 'ink' } as const
+      const style = { size, anchor: 'middle', tone: position === 0 ? 'faint' : 'ink' } as const
       return text(x(at), y + 4, position === 0 ? '·' : String(position), style)
     })
     return [
