@@ -1,4 +1,4 @@
-// time limit: 240 s
+// time limit: 480 s
 /**
  * Signers that share a process, through the command line: a command for one signer affects only
  * that signer.

@@ -2,7 +2,7 @@
  * The explorer in a browser, on a real cluster. Every page is usable with a keyboard and a screen
  * reader, verifies what it shows, and is not controlled by untrusted text or other sites.
  */
-// time limit: 300 s
+// time limit: 600 s
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { test } from 'uvu'

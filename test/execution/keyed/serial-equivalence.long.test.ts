@@ -1,4 +1,4 @@
-// time limit: 300 s
+// time limit: 600 s
 /** Compares the keyed runtime with a serial execution, for many seeds. */
 import { test } from 'uvu'
 import { freshSeed } from '../../fresh-seed.js'

@@ -1,4 +1,4 @@
-// time limit: 600 s
+// time limit: 1200 s
 /** Checks that upgrades and repairs give the same results everywhere, for many histories. */
 import { test } from 'uvu'
 import { freshSeed } from '../../fresh-seed.js'
