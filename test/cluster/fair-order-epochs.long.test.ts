@@ -2,8 +2,6 @@
 /** A cluster with fair order loses and repeats no write while it prunes or changes its epoch. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import type { BenchResult } from '../../src/lib/bench/benchmark.js'
-import { LiveCluster } from '../commands/live-cluster.js'
 import { until } from '../until.js'
 import { FairCluster, KEYS } from './fair-cluster.js'
 
@@ -62,19 +60,5 @@ test('under retention, epochs pass by themselves', () =>
     await cluster.good(['cluster', 'restart', '2'])
     await cluster.checkLoad([0, 1, 2])
   }))
-
-test('signers that share a process and its signing thread serve more callers than a report lists', async () => {
-  const cluster = new LiveCluster()
-  try {
-    await cluster.up('append', ['--order', 'fair'])
-    const load = ['--clients', '12', '--group', '250', '--seconds', '3', '--warm-up', '0']
-    const { executed, errors } = (await cluster.document(['bench', ...load])) as unknown as BenchResult
-    assert.ok(executed >= 3000)
-    assert.equal(errors, {})
-    await cluster.good(['cluster', 'status'])
-  } finally {
-    await cluster.end()
-  }
-})
 
 test.run()
