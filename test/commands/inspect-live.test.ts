@@ -25,7 +25,7 @@ test.after(() => cluster.end())
 
 /**
  * Returns a slow-path batch whose votes and accepts every signer holds. On a busy machine a further
- * ballot can begin, and a signer then lacks the votes that belong to its certificate.
+ * ballot can begin, and a signer that promised it may lack the votes that belong to its certificate.
  */
 async function findSlowBatch(): Promise<TxDocument> {
   const client = cluster.client()
@@ -33,13 +33,13 @@ async function findSlowBatch(): Promise<TxDocument> {
     for (let attempt = 0; attempt < 5; attempt++)
       for (const tx of (await cluster.quarrel()).slow) {
         await untilExecuted(tx.txId, SIGNERS)
-        const descriptions = await Promise.all(SIGNERS.map((from) => client.description(tx.batchId, { from })))
-        if (descriptions.every(({ votes, accepts }) => votes && accepts)) return tx
+        const copies = await Promise.all(SIGNERS.map((from) => client.batch(tx.batchId, { from })))
+        if (copies.every(({ path, ballot, promised }) => path === 'slow' && promised === ballot)) return tx
       }
   } finally {
     client.close()
   }
-  throw new Error('in five attempts, no slow-path batch had its votes and accepts at every signer')
+  throw new Error('in five attempts, a further ballot began for every slow-path batch')
 }
 
 /** A command returns once some signers have executed a transaction, and the others may lag. */
