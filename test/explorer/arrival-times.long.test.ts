@@ -42,7 +42,7 @@ test('tx why and inspect order give the same arrival times, and a batch id still
   assert.equal((why['details'] as string[]).slice(0, 2), times.sentences)
   assert.equal((await cluster.document(['inspect', 'order', txId, '--from', '0']))['arrivalTimes'], times)
   for (const command of ['tx why', 'inspect order'])
-    assert.match((await cluster.good([...command.split(' '), txId])).stdout, /^watermark │┄+$/m)
+    assert.match((await cluster.good([...command.split(' '), txId])).stdout, /^ *watermark │┄+$/m)
   const svg = readSvg((await cluster.good(['inspect', 'order', txId, '--svg', '-'])).stdout)
   assert.match(svg.titles[0] ?? '', /^Arrival of /)
   assert.equal(overlaps(svg), [])
