@@ -103,22 +103,21 @@ test('the justification of a pruned blocker is verified as it was before pruning
     batchId: earlier.id,
     votes: emptyVotes(manifest, keys, earlier.id),
   }
-  assert.equal(evaluateJustification(context, { type: 'certificate', certificate }, batch.id), {
+  assert.equal(evaluateJustification(context, { type: 'certificate', certificate }, batch), {
     type: 'read',
     value: true,
   })
   const forged: Certificate = { ...certificate, votes: emptyVotes(manifest, keys, batch.id) }
-  assert.is(evaluateJustification(context, { type: 'certificate', certificate: forged }, batch.id).type, 'fault')
+  assert.is(evaluateJustification(context, { type: 'certificate', certificate: forged }, batch).type, 'fault')
   const order = signOrder(FAKE, manifest, keysOf(0).link, {
     batchId: earlier.id,
     ballot: 0,
     value: { ...nothingBefore, tallies: { m: 5, inc: new Map() } },
     proof: { type: 'votes', votes: emptyVotes(manifest, keys, earlier.id) },
   })
-  assert.equal(evaluateJustification(context, { type: 'order', order }, batch.id), { type: 'read', value: true })
+  assert.equal(evaluateJustification(context, { type: 'order', order }, batch), { type: 'read', value: true })
   assert.is(
-    evaluateJustification(context, { type: 'order', order: { ...order, signature: new Uint8Array(64) } }, batch.id)
-      .type,
+    evaluateJustification(context, { type: 'order', order: { ...order, signature: new Uint8Array(64) } }, batch).type,
     'fault',
   )
 })
