@@ -1,4 +1,5 @@
 /** The signers and peers of one run, as real replicas in virtual time. */
+import assert from 'node:assert/strict'
 import { Dice } from '../../../scripts/fault-tests/general/dice.js'
 import { makeByzantine } from '../../../src/lib/byzantine/attack-catalog.js'
 import { verifyEvidence } from '../../../src/lib/core/model/evidence.js'
@@ -12,6 +13,7 @@ import type { TraceLine } from '../../../src/lib/simulator/format-event-trace.js
 import { getSigners, type SecretKeys } from '../../../src/lib/simulator/signer-keys.js'
 import { FIRST_STORE_FILE } from '../../../src/lib/storage/first-store.js'
 import type { Signing } from '../../../src/lib/storage/interfaces.js'
+import type { Clock } from '../../../src/lib/system/clock.js'
 import { mkdirSync, writeFileSync } from '../../../src/lib/system/disk.js'
 import { syncFolderBlocking } from '../../../src/lib/system/fsync-folder.js'
 import { machineName } from './application.js'
@@ -23,6 +25,13 @@ import { VirtualTime } from './virtual-time.js'
 
 const SPARE_SIGNERS = 2
 const POLL_MS = 100
+
+function newSigningThread(secretKey: Uint8Array, clock: Clock): Signing {
+  return {
+    sign: (message, done) => void clock.setTimer(1, () => done(FAKE.bls.sign(secretKey, message))),
+    verify: (parts, signature, done) => void clock.setTimer(1, () => done(FAKE.bls.verify(parts, signature))),
+  }
+}
 
 export class Cluster implements World {
   readonly time = new VirtualTime()
@@ -87,8 +96,7 @@ export class Cluster implements World {
     const key = { publicKey: FAKE.bls.publicKey(bls), secretKey: bls, linkSecretKey: link }
     const own = { key, batchSize, snapshotEvery, self: index < n ? index : -1 }
     const corrupt = isByzantine ? this.#newAttack() : undefined
-    const signing = hasSigningThread ? this.#newSigningThread(bls) : undefined
-    const roleOf: Identity<Voting>['roleOf'] = ({ config }, { starts, acceptsLoss: acceptLostHistory }) => {
+    const roleOf: Identity<Voting>['roleOf'] = ({ config, clock }, { starts, acceptsLoss: acceptLostHistory }) => {
       if (starts === 0) {
         mkdirSync(config.store)
         writeFileSync(`${config.store}/${FIRST_STORE_FILE}`, '')
@@ -97,7 +105,7 @@ export class Cluster implements World {
       return voting({
         config: { ...config, ...own, acceptLostHistory, history: `${config.store}.history` },
         corrupt,
-        signing,
+        signing: hasSigningThread ? newSigningThread(bls, clock) : undefined,
       })
     }
     return new Host({ name: `signer ${index}`, publicKey: key.publicKey, isSigner: true, isByzantine, roleOf }, this)
@@ -108,13 +116,6 @@ export class Cluster implements World {
     const shared = { random: new Dice(`attack/${seed}`), sentMessages: [] as Message[], twinsKeepSigning: true }
     const misleadsPeers = shared.random.chance(0.5)
     return strategy && ((signer, options) => makeByzantine(signer, options, { ...shared, strategy, misleadsPeers }))
-  }
-
-  #newSigningThread(secretKey: Uint8Array): Signing {
-    return {
-      sign: (message, done) => this.time.after(1, () => done(FAKE.bls.sign(secretKey, message))),
-      verify: (parts, signature, done) => this.time.after(1, () => done(FAKE.bls.verify(parts, signature))),
-    }
   }
 
   #newPeer(index: number): Host {
@@ -155,6 +156,15 @@ export class Cluster implements World {
       )
       if (accused) this.fail(new Error(`${host.name} has evidence against ${accused.name}: ${verdict.text}`))
     }
+  }
+
+  /** Whether these hosts run, and have executed the whole history. Their states must then agree. */
+  haveCaughtUp(hosts: readonly Host[]): boolean {
+    const replicas = hosts.map(({ replica }) => replica)
+    if (!replicas.every((replica) => replica?.state === 'running' && replica.executor.queue.lag === 0)) return false
+    if (!replicas.every((replica) => replica?.executor.executedBatches === this.history.batches.size)) return false
+    assert.equal(new Set(replicas.map((replica) => replica?.executor.machineDigest)).size, 1, 'the states differ')
+    return true
   }
 
   /** Runs a task beside the course of the run. */

@@ -21,7 +21,7 @@ import type { Variation } from './variation.js'
 import { VirtualDisk } from './virtual-disk.js'
 import { Folder } from './virtual-files.js'
 import type { Plug, VirtualNetwork } from './virtual-network.js'
-import type { VirtualTime } from './virtual-time.js'
+import { Freezer, type VirtualTime } from './virtual-time.js'
 
 export const FAKE: Crypto = { bls: fake, ed25519: fakeEd25519 }
 
@@ -62,11 +62,13 @@ export class Host<R extends Role = Role> {
   acceptsLoss = false
   isArchive = false
   hasVoted = false
+  /** Whether a test has damaged the store. The node may then warn, or fail and stay down. */
+  isDamaged = false
   /** What the process has discovered about the current signers. */
   laterEpoch: Manifest | undefined
   starts = 0
   #content = new Folder()
-  #process: { supervisor: NodeSupervisor; network: Plug; unmount(): void } | undefined
+  #process: { supervisor: NodeSupervisor; network: Plug; freezer: Freezer; unmount(): void } | undefined
   readonly #endings: Promise<unknown>[] = []
   readonly #durability: Durability
   readonly #dice: Dice
@@ -87,6 +89,17 @@ export class Host<R extends Role = Role> {
     return this.#process !== undefined
   }
 
+  get isFrozen(): boolean {
+    return this.#process?.freezer.isFrozen === true
+  }
+
+  /** The files of the store, whether or not the node runs. */
+  get store(): Folder {
+    const store = this.#content.entries.get('store')
+    assert.ok(store instanceof Folder, `${this.name} has no store`)
+    return store
+  }
+
   /** Whether the signer presumes a loss only because it does not know of the retention period. */
   get hasMissedRetention(): boolean {
     const role = this.replica?.role
@@ -97,20 +110,24 @@ export class Host<R extends Role = Role> {
     if (this.isUp) return
     const { world, identity } = this
     const folder = `/virtual/${this.name}/${this.#endings.length}`
-    const clock = world.time.newClock(this.#dice.upTo(MAX_SKEW_MS))
+    const freezer = new Freezer(world.time)
+    const clock = world.time.newClock(this.#dice.upTo(MAX_SKEW_MS), freezer)
     const disk = new VirtualDisk(folder, this.#content, clock, this.#dice)
     const unmount = mount(folder, disk)
     const isAlive = () => this.#process?.unmount === unmount
     const isChecked = () => isAlive() && !identity.isByzantine
     disk.onStep = (operation) => isChecked() && world.onMoment(this, `disk ${operation}`)
-    const network = world.network.plugIn(identity, (message, sender) => {
+    disk.onChange = (change) => isChecked() && world.onMoment(this, change)
+    const network = world.network.plugIn(identity, freezer, (message, sender) => {
       if (!isChecked()) return
       this.#durability.onSent(message, sender)
       world.onMoment(this, `send ${message.type}`)
     })
     const failed = (cause: unknown) => {
-      if (isChecked()) world.fail(new Error(`${this.name} has failed: ${cause}`, { cause }))
-      else if (isAlive()) this.crash(false)
+      if (!isAlive()) return
+      if (isChecked() && !this.isDamaged) return world.fail(new Error(`${this.name} has failed: ${cause}`, { cause }))
+      world.log(this, `FAILS: ${cause}`)
+      this.crash(false)
     }
     const { maxCommitDelayMs } = world.variation.moves
     const delayCommit = (commit: () => void) => clock.setTimer(this.#dice.upTo(maxCommitDelayMs), commit)
@@ -120,7 +137,7 @@ export class Host<R extends Role = Role> {
       ...{ manifest: world.genesis, store: `${folder}/store`, openVersion },
       ...{ machineFile: undefined, genesisFile: '', archive: this.isArchive, sinks: [] },
     }
-    const checkpointWork = this.#dice.pick([20, 200, undefined])
+    const checkpointWork = this.#dice.pick(world.variation.checkpointWork)
     const options = {
       config,
       clock,
@@ -137,7 +154,18 @@ export class Host<R extends Role = Role> {
       failed,
     })
     supervisor.started.catch(failed)
-    this.#process = { supervisor, network, unmount }
+    this.#process = { supervisor, network, freezer, unmount }
+  }
+
+  /** Like SIGSTOP: the links stay open and the clock goes on, but the process does nothing. */
+  freeze(): void {
+    assert.ok(this.#process, `${this.name} is down`)
+    this.world.log(this, 'FREEZES')
+    this.#process.freezer.isFrozen = true
+  }
+
+  thaw(): void {
+    this.#process?.freezer.thaw()
   }
 
   #newLog(isChecked: () => boolean): Logger {
@@ -145,7 +173,8 @@ export class Host<R extends Role = Role> {
       if (!isChecked()) return
       // The field `ms` holds real time.
       this.world.log(this, text, typeof first === 'object' ? { ...first, ms: undefined } : undefined)
-      if (FORBIDDEN_WARNINGS.test(text) && !JSON.stringify(first).includes('later rolled back'))
+      const forbidden = this.isDamaged ? /diverge/ : FORBIDDEN_WARNINGS
+      if (forbidden.test(text) && !JSON.stringify(first).includes('later rolled back'))
         this.world.fail(new Error(`${this.name}: ${text}`, { cause: first }))
     }
     return { debug: () => {}, info: write, warn: write, error: write } as unknown as Logger
@@ -227,6 +256,7 @@ export class Host<R extends Role = Role> {
     this.#process = this.laterEpoch = undefined
     this.#content = losesPower ? this.#content.afterPowerLoss(() => this.#dice.chance(0.7)) : this.#content.copy()
     dead.network.unplug(losesPower)
+    dead.freezer.thaw()
     this.#endings.push(Promise.allSettled([dead.supervisor.end()]).then(dead.unmount))
   }
 
@@ -242,6 +272,7 @@ export class Host<R extends Role = Role> {
 
   /** Stops cleanly, and waits until all earlier processes have wound down. */
   async stop(): Promise<void> {
+    this.thaw()
     await this.#process?.supervisor.end()
     this.crash(false)
     await Promise.all(this.#endings)

@@ -2,7 +2,6 @@
  * After the faults, only a quorum of honest signers is healed. It must serve, execute what it has
  * accepted, and replace a missing signer, while the others stay dead or keep attacking.
  */
-import assert from 'node:assert/strict'
 import { relayWindowOf } from '../../../src/lib/core/fair/arrival-pool.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { signerIndexOf } from '../../../src/lib/core/model/reconfiguration.js'
@@ -129,14 +128,7 @@ export class Liveness {
   }
 
   async #converge(when: string): Promise<void> {
-    const hasConverged = (): boolean => {
-      const replicas = this.#running.map(({ replica }) => replica)
-      if (!replicas.every((replica) => replica?.state === 'running' && replica.executor.queue.lag === 0)) return false
-      if (!replicas.every((replica) => replica?.executor.executedBatches === this.cluster.history.batches.size))
-        return false
-      assert.equal(new Set(replicas.map((replica) => replica?.executor.machineDigest)).size, 1, 'the states differ')
-      return true
-    }
+    const hasConverged = () => this.cluster.haveCaughtUp(this.#running)
     await this.#expect(`${when}, a node does not catch up`, this.#until(hasConverged))
   }
 

@@ -63,7 +63,7 @@ export class Operator {
     const transaction = makeReconfigurationTransaction(FAKE, manifest, step, approvals, new Uint8Array(16), 2)
     const replica = dice
       .shuffled(honestMembers)
-      .find((host) => host.replica && !host.replica.role.passiveState)?.replica
+      .find((host) => host.replica && !host.isFrozen && !host.replica.role.passiveState)?.replica
     if (replica) this.cluster.spawn(replica.role.submit([transaction as Transaction]).catch(ignoreRefusal))
   }
 
@@ -80,6 +80,14 @@ export class Operator {
         host.start()
       }
       for (const host of this.cluster.hosts) this.#discoverSigners(host)
+    }
+  }
+
+  /** Lets the nodes search for the current signers for the rest of the run, but touches no node. */
+  async discover(): Promise<void> {
+    for (;;) {
+      await this.cluster.sleep(RETRY_MS)
+      for (const host of this.cluster.hosts) if (!host.isFrozen) this.#discoverSigners(host)
     }
   }
 

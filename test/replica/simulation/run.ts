@@ -100,8 +100,8 @@ function summarize({
   }
 }
 
-function describe({ name, replica, isUp, identity }: Host): string {
+function describe({ name, replica, isUp, isFrozen, identity }: Host): string {
   if (!replica) return `${name}: ${isUp ? 'restarting' : 'down'}`
   const { state, journal, executor } = replica
-  return `${name}${identity.isByzantine ? ' (Byzantine)' : ''}: ${state} in epoch ${journal.manifest.epoch}, ${[...journal.unexecutedBatches()].length} open, ${executor.executedBatches} executed, ${journal.pruned} pruned`
+  return `${name}${identity.isByzantine ? ' (Byzantine)' : ''}: ${isFrozen ? 'frozen, ' : ''}${state} in epoch ${journal.manifest.epoch}, ${[...journal.unexecutedBatches()].length} open, ${executor.executedBatches} executed, ${journal.pruned} pruned`
 }

@@ -44,6 +44,8 @@ export function variationOf(seed: number) {
     /** The share of phases that a node hears late, and the share of frames that stall a link. */
     lateShare: dice.pick([0, 0.2, 0.5, 1]),
     stallShare: dice.pick([0, 0, 0.002]),
+    /** A node draws the work between two checkpoints from these values at each start. */
+    checkpointWork: [20, 200, undefined],
     /** `withMoves` chooses these. */
     moves: { maxCommitDelayMs: 0, keylessReadShare: 0, hasDeceiver: false },
     /** Tables of the product, each with the entries that this run replaces. */

@@ -17,6 +17,8 @@ export class VirtualDisk implements Disk {
   readonly fs = this.#newFs() as unknown as Disk['fs']
   /** Called before and after each change that runs in the background. */
   onStep: ((operation: string) => void) | undefined
+  /** Called after each change to a name, as in `renamed store/base.new`. */
+  onChange: ((change: string) => void) | undefined
   readonly #open = new Map<number, { item: File | Folder; position: number }>()
   #descriptors = 0
 
@@ -41,8 +43,15 @@ export class VirtualDisk implements Disk {
       statSync: (path: string) => statusOf(this.#find(path)),
       mkdirSync: (path: string) => this.#makeFolder(path),
       readdirSync: (path: string) => [...this.#folder(path).entries.keys()].sort(),
-      rmSync: (path: string, { force = false } = {}) => (force && !this.#find(path) ? undefined : this.#unlink(path)),
-      renameSync: (from: string, to: string) => this.#link(to, this.#unlink(from)),
+      rmSync: (path: string, { force = false } = {}) => {
+        if (force && !this.#find(path)) return
+        this.#unlink(path)
+        this.#report('deleted', path)
+      },
+      renameSync: (from: string, to: string) => {
+        this.#link(to, this.#unlink(from))
+        this.#report('renamed', from)
+      },
       writeFileSync: (path: string, text: string) => this.#link(path, new File()).write(Buffer.from(text), 0),
       openSync: (path: string, flags: string) => this.#openPath(path, flags),
       closeSync: (descriptor: number) => this.#open.delete(descriptor),
@@ -83,6 +92,10 @@ export class VirtualDisk implements Disk {
     }
   }
 
+  #report(action: 'created' | 'renamed' | 'deleted', path: string): void {
+    this.onChange?.(`${action} ${path.slice(this.mountPoint.length + 1)}`)
+  }
+
   #step(name: string, operation: () => unknown): Promise<void> {
     return this.#later(() => {
       this.onStep?.(name)
@@ -113,6 +126,7 @@ export class VirtualDisk implements Disk {
     if (this.#find(path)) return undefined
     const outermost = this.#makeFolder(dirname(path)) ?? path
     this.#folder(dirname(path)).synced.set(basename(path), this.#link(path, new Folder()))
+    this.#report('created', path)
     return outermost
   }
 
@@ -132,6 +146,7 @@ export class VirtualDisk implements Disk {
     const creates = truncates || (Number(flags) & constants.O_CREAT) !== 0
     const item = this.#find(path) ?? (creates ? this.#link(path, new File()) : fail('ENOENT', path))
     if (truncates && item instanceof File) item.resize(0)
+    if (truncates) this.#report('created', path)
     this.#open.set(++this.#descriptors, { item, position: 0 })
     return this.#descriptors
   }

@@ -22,7 +22,7 @@ import type { Sender } from '../../../src/lib/simulator/persist-before-send-chec
 import type { TransportHandlers } from '../../../src/lib/storage/interfaces.js'
 import { deceive } from './deceiver.js'
 import { DELTA_MS, type Variation } from './variation.js'
-import type { VirtualTime } from './virtual-time.js'
+import type { Freezer, VirtualTime } from './virtual-time.js'
 
 interface Node {
   name: string
@@ -46,6 +46,7 @@ interface Wire {
 /** The links of one node for one manifest. */
 interface Endpoint {
   node: Node
+  freezer: Freezer
   isSigner: boolean
   manifest: Manifest
   handlers: TransportHandlers
@@ -82,7 +83,7 @@ export class VirtualNetwork {
     this.#codec = messageCodec(clusterId)
   }
 
-  plugIn(node: Node, onSend: (message: Message, sender: Sender) => void): Plug {
+  plugIn(node: Node, freezer: Freezer, onSend: (message: Message, sender: Sender) => void): Plug {
     const started = new Set<Endpoint>()
     let isPlugged = true
     const newLinks = (manifest: Manifest, isOwn: boolean, isIdle: boolean): Links => {
@@ -91,7 +92,8 @@ export class VirtualNetwork {
       return {
         start: async (handlers) => {
           if (isIdle || !isPlugged) return
-          own = { node, isSigner: node.isSigner && isOwn, manifest, handlers, wires: new Map(), nextPeer: manifest.n }
+          const isSigner = node.isSigner && isOwn
+          own = { node, freezer, isSigner, manifest, handlers, wires: new Map(), nextPeer: manifest.n }
           started.add(own)
           const isLured = !isOwn && this.variation.moves.hasDeceiver && this.#dice.chance(0.7)
           for (const other of this.#open)
@@ -152,7 +154,7 @@ export class VirtualNetwork {
       if (!this.#open.has(a) || !this.#open.has(b)) return
       const [atA, atB] = [numberAt(a, b), numberAt(b, a)]
       if (atA < 0 || atB < 0) return
-      if (this.isCut(a.node, b.node)) return this.#dial(a, b, REDIAL_MS)
+      if (this.isCut(a.node, b.node) || a.freezer.isFrozen || b.freezer.isFrozen) return this.#dial(a, b, REDIAL_MS)
       // One side has not noticed yet that the previous connection is closed.
       if (a.wires.has(atA) || b.wires.has(atB)) return this.#dial(a, b)
       a.wires.set(atA, { to: b, as: atB, busyUntil: 0 })
@@ -204,7 +206,7 @@ export class VirtualNetwork {
 
   #carry(wire: Wire, delayMs: number, arrive: () => void): void {
     wire.busyUntil = Math.max(wire.busyUntil, this.time.now + delayMs)
-    this.time.at(wire.busyUntil, () => this.#open.has(wire.to) && arrive())
+    this.time.at(wire.busyUntil, () => wire.to.freezer.run(() => this.#open.has(wire.to) && arrive()))
   }
 }
 

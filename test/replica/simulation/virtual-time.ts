@@ -9,16 +9,36 @@ const START_MS = 1_800_000_000_000
 const FREE_READINGS = 10_000
 const READING_MS = 2 ** -6
 
+/** Runs the timers and deliveries of one process, or holds them back in order while it is frozen. */
+export class Freezer {
+  isFrozen = false
+  readonly #backlog: (() => void)[] = []
+
+  constructor(private readonly time: Timeline) {}
+
+  run(action: () => void): void {
+    if (this.isFrozen || this.#backlog.length > 0) this.#backlog.push(action)
+    else action()
+  }
+
+  thaw(): void {
+    this.isFrozen = false
+    if (this.#backlog.length === 0) return
+    this.time.after(0, () => {
+      if (this.isFrozen) return
+      this.#backlog.shift()?.()
+      if (!this.isFrozen) this.thaw()
+    })
+  }
+}
+
 export class VirtualTime extends Timeline {
   /** Whether the latest action was a cancelled timer, which cannot have settled a promise. */
   #wasCancelled = false
 
-  sleep(delayMs: number): Promise<void> {
-    return new Promise((resolve) => this.after(delayMs, resolve))
-  }
-
   /** Creates the clock of a host whose wall clock is wrong by `skewMs`. */
-  newClock(skewMs = 0): Clock {
+  newClock(skewMs = 0, freezer = new Freezer(this)): Clock {
+    const after = (delayMs: number, action: () => void) => this.after(delayMs, () => freezer.run(action))
     let [instant, readings, latest] = [0, 0, 0]
     return {
       now: () => {
@@ -31,7 +51,7 @@ export class VirtualTime extends Timeline {
       setTimer: (delayMs, fire) => {
         let isCancelled = false
         // Node's timers wait at least a millisecond too.
-        this.after(ceilToResolution(Math.max(1, delayMs)), () => {
+        after(ceilToResolution(Math.max(1, delayMs)), () => {
           this.#wasCancelled = isCancelled
           if (!isCancelled) fire()
         })
@@ -39,7 +59,7 @@ export class VirtualTime extends Timeline {
           isCancelled = true
         }
       },
-      nextTurn: () => this.sleep(READING_MS),
+      nextTurn: () => new Promise((resolve) => after(READING_MS, resolve)),
     }
   }
 

@@ -1,0 +1,62 @@
+/** Scenarios in which signers are killed, frozen or cut off, or find their files damaged. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { scenario } from './simulation/scenario.js'
+
+for (const fault of ['freeze', 'cutOff'] as const)
+  test(`${fault}: three of five signers execute nothing, and go on when the others return`, () =>
+    scenario({}, async (s) => {
+      s[fault](3, 4)
+      const write = s.submit(0)
+      await s.advance(10_000)
+      assert.is(s.cluster.history.results.size, 0)
+      s.thaw(3, 4)
+      s.reconnect()
+      await s.expectExecuted(write)
+      await s.expectCaughtUp()
+    }))
+
+for (const how of ['flip a bit', 'truncate'] as const)
+  test(`${how}: a signer replays its records instead of a damaged checkpoint`, () =>
+    scenario({ checkpointWork: [1] }, async (s) => {
+      await s.commit(0)
+      await s.expect('a checkpoint', () => s.files(4).includes('checkpoint'))
+      await s.stop(4)
+      s.damage(4, 'checkpoint', how)
+      await s.start(4)
+      await s.expectLog(4, /the checkpoint is unusable.*truncated or altered/)
+      s.kill(3)
+      await s.commit(4)
+    }))
+
+test('a pruned signer with a damaged base does not start', () =>
+  scenario({ retentionSeconds: 2 }, async (s) => {
+    await s.commitUntilPruned(0)
+    await s.stop(4)
+    s.damage(4, 'base')
+    await s.start(4)
+    await s.expectState(4, 'down')
+    await s.expectLog(4, /FAILS.*base is truncated or altered/)
+  }))
+
+test('a signer that loses power as it sends its vote is replaced', () =>
+  scenario({ peers: 1 }, async (s) => {
+    s.submit(0)
+    await s.crashAt(4, 'send vote', { losesPower: true })
+    await s.reconfigure('replace', 4)
+    s.kill(3)
+    await s.commit(5)
+    await s.read('peer 0')
+  }))
+
+test('a failed expectation describes every node', async () => {
+  const failure = scenario({ n: 2 }, async (s) => {
+    s.kill(1)
+    await s.expect('the impossible', () => false, 1_000)
+  })
+  const message = await failure.catch((error: Error) => error.message)
+  assert.match(String(message), /within 1 s: the impossible\n {2}signer 0: running in epoch 0.*\n {2}signer 1: down/)
+  assert.match(String(message), /signer 1: ENDS/)
+})
+
+test.run()
