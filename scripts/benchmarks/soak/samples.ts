@@ -1,17 +1,8 @@
-/** External measurements for the soak test: the signers' memory, disk use and start-up time. */
+/** External measurements for the soak test: the signers' memory and disk use. */
 import { existsSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ClusterFolder } from '../../../src/lib/cluster/cluster-folder.js'
 import { processesOf } from '../../../src/lib/cluster/local/process-control.js'
-
-/** The resident memory per signer of each running process, in bytes. */
-export async function residentMemory(folder: ClusterFolder): Promise<number[]> {
-  return (await processesOf(folder)).flatMap(({ pid, name }) => {
-    const [first = 0, last = first] = name.split('-').map(Number)
-    const bytes = residentBytes(pid)
-    return bytes === 0 ? [] : [bytes / (last - first + 1)]
-  })
-}
 
 /** The resident memory of each signer's own process in bytes, or 0 if it has none. */
 export async function memoryOfSigners(folder: ClusterFolder): Promise<number[]> {
@@ -25,14 +16,6 @@ function residentBytes(pid: number | undefined): number {
   } catch {
     return 0
   }
-}
-
-/** The processor time of a signer's own process, in seconds. */
-export async function processorSeconds(folder: ClusterFolder, signer: number): Promise<number> {
-  const pid = (await processesOf(folder)).find(({ name }) => name === String(signer))?.pid
-  const fields = pid === undefined ? [] : readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ')[1]?.split(' ')
-  // User and system time in hundredths of a second, the unit of the kernel's interface.
-  return (Number(fields?.[11]) + Number(fields?.[12])) / 100
 }
 
 /**
@@ -69,18 +52,4 @@ function bytesUnder(path: string): number {
     bytes += entry.isDirectory() ? bytesUnder(inner) : (statSync(inner, { throwIfNoEntry: false })?.size ?? 0)
   }
   return bytes
-}
-
-/**
- * The time from `since` (of `Date.now`) until each signer last logged that it had started, in
- * milliseconds.
- */
-export function startsSince(folder: ClusterFolder, since: number): number[] {
-  return folder.read().signers.flatMap(({ log }) => {
-    const line = readFileSync(folder.resolve(log), 'utf8')
-      .split('\n')
-      .findLast((text) => text.includes('"msg":"signer started"'))
-    const at = line === undefined ? Number.NaN : Date.parse((JSON.parse(line) as { time: string }).time)
-    return at >= since ? [at - since] : []
-  })
 }
