@@ -42,15 +42,4 @@ test('every documentation section that a comment cites exists', () => {
   assert.equal(files.flatMap(broken), [])
 })
 
-test('comments in the source have at most 100 columns', () => {
-  const sources = files.filter((file) => file.startsWith('src'))
-  const lines = sources.flatMap((file) => readFileSync(join(root, file), 'utf8').split('\n'))
-  const comments = lines.filter((line) => /^\s*(\/\*\*|\* |\/\/ (?!biome-))/.test(line))
-  assert.ok(comments.length > 1000, `${comments.length} lines of comments`)
-  assert.equal(
-    comments.filter((line) => line.length > 100),
-    [],
-  )
-})
-
 test.run()

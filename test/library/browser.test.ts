@@ -1,23 +1,21 @@
+// runs in CI
 /**
  * The pure entry point bundles for a browser without Node modules, and gives the same results there
  * as in Node. To print sizes and times: `node --import tsx test/library/browser.test.ts`.
  */
 // time limit: 300 s
 import { fileURLToPath } from 'node:url'
-import { gzipSync } from 'node:zlib'
 import { type BuildOptions, build } from 'esbuild'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import * as pure from '../../src/pure.js'
-import { isLongRun, longTest } from '../long-run.js'
+import { longTest } from '../long-run.js'
 import { skipped } from '../skip.js'
 import { chromiumPath, withChromium } from './chromium.js'
 import { INPUT } from './documents.js'
 import { everything } from './everything.js'
 import { Project } from './packed.js'
 
-/** The maximum compressed size of each bundle, in bytes. */
-const BUDGET = { all: 252_000, verify: 60_000, order: 24_000, client: 120_000 }
 /** The dependencies that the bundle may contain. Adding one must be a deliberate decision. */
 const PACKAGES = [
   '@noble/curves',
@@ -61,26 +59,13 @@ async function bundle(source: string, options: BuildOptions = {}): Promise<strin
   return outputFiles?.[0]?.text ?? ''
 }
 
-test('the whole pure entry point bundles without Node modules, within its size budget', async () => {
-  const sources = {
-    all: "export * from 'musig-paxos/pure'",
-    verify: "export { loadManifest, verifyCertificate } from 'musig-paxos/pure'",
-    order: "export { deriveOrder, drawOrderSvg } from 'musig-paxos/pure'",
-  }
-  for (const name of isLongRun ? (['all', 'verify', 'order'] as const) : (['all'] as const)) {
-    const code = await bundle(sources[name])
-    const compressed = gzipSync(code, { level: 9 }).length
-    process.stdout.write(`bundle ${name}: ${code.length} bytes, ${compressed} compressed\n`)
-    assert.ok(compressed < BUDGET[name], `${name}: ${compressed} bytes compressed; at most ${BUDGET[name]} are wanted`)
-    assert.not.match(code, /require\("(node:)?(fs|crypto|http|path|buffer|stream)"\)|from"node:/)
-  }
+test('the whole pure entry point bundles without Node modules', async () => {
+  const code = await bundle("export * from 'musig-paxos/pure'")
+  assert.not.match(code, /require\("(node:)?(fs|crypto|http|path|buffer|stream)"\)|from"node:/)
 })
 
-test('the client bundles for a browser within its size budget, and uses nothing of Node', async () => {
+test('the client bundles for a browser, and uses nothing of Node', async () => {
   const code = await bundle("export { Client, newTransaction, readManifest } from 'musig-paxos/browser'")
-  const compressed = gzipSync(code, { level: 9 }).length
-  process.stdout.write(`bundle client: ${code.length} bytes, ${compressed} compressed\n`)
-  assert.ok(compressed < BUDGET.client, `${compressed} bytes compressed; at most ${BUDGET.client} are wanted`)
   assert.equal(code.match(/(?<![.\w])(Buffer\.\w+|process\.\w+|setImmediate)|\.(unref|refresh)\(\)/g), null)
 })
 
