@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * The Grafana dashboard is current, Prometheus accepts its queries, and running nodes export every
  * metric that the dashboard and the alert rules name.

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * The lockfile is complete, so that `npm ci` accepts it on every platform, and package.json pins
  * all versions.

@@ -50,7 +50,7 @@ test('no test files at all is a failure', () => {
 test('all fixtures together fail, and every file is counted', () => {
   all = run()
   assert.is(all.status, 1)
-  assert.match(all.last, /^(9|10) passed, 1[34] failed, 3 skipped$/)
+  assert.match(all.last, /^(10|11) passed, 1[34] failed, 3 skipped$/)
 })
 
 test('the end of the output repeats every failure, and no success', () => {
@@ -85,10 +85,28 @@ test('long files run only when asked for', () => {
   assert.is(run('slow', '--long').last, '1 passed, 0 failed')
 })
 
-test('--safety runs only the long files that are marked for CI', () => {
-  const { text, last } = run('--safety')
-  assert.match(text, 'marked.long.test.ts')
-  assert.is(last, '1 passed, 0 failed')
+test('--ci runs the files and the slow cases that are marked for CI, and npm test runs neither', () => {
+  const { text, last } = run('--ci')
+  assert.match(text, 'marked.long.test.ts  1 passed')
+  assert.match(text, 'marked.test.ts  1 passed')
+  assert.match(text, 'with-cases.test.ts --long  2 passed')
+  assert.is(last, '4 passed, 0 failed')
+  assert.not.match(all.text, 'marked')
+  assert.match(all.text, 'with-cases.test.ts  1 passed')
+})
+
+test('a file that is named runs once, whatever its tier', () => {
+  assert.is(run('marked.test', 'with-cases').last, '2 passed, 0 failed')
+  assert.is(run('with-cases', '--long').last, '2 passed, 0 failed')
+})
+
+test('files that share a process get their own verdicts, also after one of them has ended it', () => {
+  const { stdout } = spawnSync(process.execPath, [runner, `--folder=${folder}-shared`], { encoding: 'utf8' })
+  const verdicts = [...stdout.slice(0, stdout.indexOf('Failures:')).matchAll(/^([✔✘]) .*\/(.+)\.test\.ts/gm)]
+  assert.equal(
+    verdicts.map(([, mark, name]) => `${mark} ${name}`),
+    ['✔ a-first', '✘ b-failing', '✔ c-same-process', '✘ d-exit', '✔ e-last'],
+  )
 })
 
 test('unknown flags are refused', () => {

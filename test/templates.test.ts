@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * The systemd units use only existing flags and valid directives, and do not restart a node whose
  * disk hangs.

@@ -8,7 +8,7 @@
  * those are accused within 10 s when their strategy is always provable. Exits with 1 otherwise, and
  * with 2 on a usage error. Ctrl-C stops all processes.
  *
- *   npm run liars -- -n 7,31
+ *   node --import tsx scripts/fault-tests/byzantine-table.ts -n 7,31
  *
  * `--throughput -n 31` instead compares the throughput of an honest cluster, of a cluster in which
  * 3 of 31 signers equivocate, and of that cluster after their eviction. It exits with 1 if the

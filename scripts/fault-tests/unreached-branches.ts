@@ -2,7 +2,7 @@
  * Lists the branches and functions that no run of a sweep reaches, in the files of `src/lib` whose
  * path starts with one of the words. Exits with 1 if a run fails.
  *
- *   npm run sweep:branches -- [core/ replica/] [--sweep general] [--seeds 200] [--first SEED]
+ *   node --import tsx scripts/fault-tests/unreached-branches.ts [core/ replica/] [--sweep general] [--seeds 200] [--first SEED]
  */
 import { readdirSync } from 'node:fs'
 import { Session } from 'node:inspector/promises'

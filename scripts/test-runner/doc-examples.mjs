@@ -3,7 +3,7 @@
  * shell of its own. A page fails if a command exits with a code other than 0, or other than the
  * code in its comment `# exit code N`. Removes all clusters after each page.
  *
- *   npm run pages [-- [--install-from SOURCE] PAGE …]
+ *   node scripts/test-runner/doc-examples.mjs [--install-from SOURCE] [PAGE…]
  *
  * With `--install-from`, the pages install SOURCE, such as a git URL or the absolute path of an
  * archive, instead of the clone.

@@ -1,8 +1,7 @@
 /** Runs jobs, such as test files, several at a time. */
-import { availableParallelism } from 'node:os'
 
-/** How many jobs run at once. It exceeds the cores, because tests with processes mostly wait. */
-const CONCURRENCY = Math.min(3, availableParallelism() + 1)
+/** How many jobs run at once. More real clusters would meet the product's own timeouts. */
+const CONCURRENCY = 2
 /** The process priority of the extra lane, which uses the time while the other lanes wait. */
 const EXTRA_LANE_PRIORITY = 5
 

@@ -19,7 +19,15 @@ async function run(/** @type {string} */ tool, /** @type {string[]} */ args) {
 export async function check() {
   const codes = await Promise.all([
     run('@biomejs/biome/bin/biome', ['check', '--error-on-warnings', '.']),
-    ...['test', 'pure', 'page'].map((part) => run('typescript/bin/tsc', ['-p', `tsconfig.${part}.json`])),
+    ...['test', 'pure', 'page'].map((part) =>
+      run('typescript/bin/tsc', [
+        '-p',
+        `tsconfig.${part}.json`,
+        '--incremental',
+        '--tsBuildInfoFile',
+        `node_modules/.cache/${part}.tsbuildinfo`,
+      ]),
+    ),
   ])
   if (codes.some((code) => code !== 0)) throw new Error('the static checks failed; see the output above')
 }

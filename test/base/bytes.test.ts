@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Tests hex, the ordering of bytes and of text by its UTF-8 bytes, big-endian integers, and tagged
  * hashes.

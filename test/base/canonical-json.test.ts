@@ -1,3 +1,4 @@
+// runs in CI
 /** Compares canonical JSON with a direct transcription of RFC 8785. */
 import fc from 'fast-check'
 import { test } from 'uvu'

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Tests deterministic CBOR. Every encodable value round-trips. Every other byte string is rejected
  * with one typed error, in bounded time, and accepted bytes encode to the same bytes again.

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Tests codecs. Values round-trip through CBOR and JSON, violations of limits and shapes are
  * rejected with the field path, and a decoder accepts nothing that its encoder could not have

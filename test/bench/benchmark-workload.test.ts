@@ -1,3 +1,4 @@
+// runs in CI
 /** Benchmark transactions are valid for their state machine and use the requested keys. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,4 +1,3 @@
-// not a unit test: it computes many pairings in pure JavaScript
 /**
  * Checks noble and blst against every file of Ethereum's BLS test vectors (v0.1.1, the same
  * ciphersuite). The files are read from a folder beside the repository. If they are missing, the

@@ -1,4 +1,3 @@
-// not a unit test: it computes many pairings in pure JavaScript
 /**
  * Tests the multi-signature: its structure, merging, verification with one pairing for each
  * distinct message plus one, and the search for invalid shares.

@@ -1,4 +1,4 @@
-// not a unit test: it computes many pairings in pure JavaScript
+// runs in CI
 /**
  * Tests, for noble and blst, the cases that only real curves have: non-canonical points, points
  * outside the subgroup, keys that cancel out, rogue keys, and errors that cancel out. Both backends

@@ -1,4 +1,5 @@
 // time limit: 120 s
+// runs in CI
 /**
  * Certificates with real signatures: both backends verify every certificate of a run, every flipped
  * bit is detected, and signers and peers reach the same verdict on the same bytes.

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * If its signer cannot commit, a client submits the same transaction to another signer without
  * waiting for its timeout. Each transaction is executed once.

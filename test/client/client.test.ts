@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * The client against four signers: submission, reads, failover, subscriptions, and errors that
  * state what is known about the outcome.

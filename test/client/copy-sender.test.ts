@@ -1,3 +1,4 @@
+// runs in CI
 /** How a client sends its transactions in a cluster with fair order, with scripted signers. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

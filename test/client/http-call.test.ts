@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * A call to a signer over a dead keep-alive connection is retried at most once, and only if no
  * response had started.

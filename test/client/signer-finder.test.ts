@@ -1,3 +1,4 @@
+// runs in CI
 /** A client with a manifest and one address finds the other signers, and no impostors. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

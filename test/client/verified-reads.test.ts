@@ -1,3 +1,4 @@
+// runs in CI
 /** Reads through a signer that lies: the client returns the truth or an error, never the lie. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

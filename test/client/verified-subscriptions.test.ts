@@ -1,3 +1,4 @@
+// runs in CI
 /** Subscriptions at a signer that sends proofs, but forges, omits, replays or reorders. */
 import { test } from 'uvu'
 import { defineSubscriptionTests } from './subscription-forgeries.js'

@@ -1,4 +1,5 @@
 // time limit: 300 s
+// runs in CI
 /**
  * Byzantine signers as real processes: how they are configured, validated, stored and shown, and
  * what one of them cannot achieve. byzantine.long.test.ts covers every attack strategy.

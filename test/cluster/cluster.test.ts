@@ -1,4 +1,5 @@
 // time limit: 300 s
+// slow cases run in CI
 /**
  * The life cycle of a local cluster through the built command line: start, faults, stop, restart
  * and removal, and the rejection of bad input.

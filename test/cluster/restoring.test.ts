@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * A slow start: the waiting command follows the progress in the log, and gives up when it stops.
  */

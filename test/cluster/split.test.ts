@@ -1,4 +1,5 @@
 // time limit: 300 s
+// runs in CI
 /**
  * Two Byzantine signers of four, more than the cluster tolerates without the synchrony guard. The
  * same money is spent twice, the fork is visible, and both signers are proved faulty.

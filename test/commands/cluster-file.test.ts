@@ -1,4 +1,5 @@
 // time limit: 240 s
+// runs in CI
 /**
  * Cluster files: the file defines the cluster, its load, its faults and its checks. An invalid file
  * is rejected with the line and the field. The tests observe the cluster while it runs.

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * `musig inspect timeline`, `tree` and similar commands show what the signers of a small cluster
  * recorded.

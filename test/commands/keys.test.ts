@@ -1,4 +1,5 @@
 // time limit: 300 s
+// runs in CI
 /**
  * `musig keys` and `musig sign`: their files, output, exit codes and errors. No secret is ever
  * shown.

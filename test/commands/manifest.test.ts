@@ -1,3 +1,4 @@
+// runs in CI
 /** `musig manifest`: several operators create a cluster from their public keys. */
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,5 @@
 // time limit: 240 s
+// runs in CI
 /**
  * Several operators create and reconfigure a cluster. Each has a separate folder with the only copy
  * of its key. Operators exchange only the files that the commands write.

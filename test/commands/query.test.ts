@@ -1,3 +1,4 @@
+// runs in CI
 /** `musig query` and the document commands against a small cluster of documents. */
 import { setTimeout } from 'node:timers/promises'
 import { test } from 'uvu'

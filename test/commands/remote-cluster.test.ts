@@ -1,4 +1,5 @@
 // time limit: 240 s
+// runs in CI
 /**
  * A remote cluster: its signers serve TLS with the keys of the manifest, and require a token. All
  * signers run in the test process, which the commands do not know.

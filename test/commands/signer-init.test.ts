@@ -1,3 +1,4 @@
+// runs in CI
 /** `musig deploy` leads the operator of an added signer to the store that its service opens. */
 import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,5 @@
 // time limit: 300 s
+// runs in CI
 /**
  * `musig sim run|sweep|replay`: JSON output, exit codes, traces that replay as the same run, and
  * the rejection of bad input.

@@ -1,3 +1,4 @@
+// runs in CI
 /** `tx submit` starts from a bundle of its own, and behaves as in the bundle of all commands. */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * `musig verify cert`, `verify sig --tx` and certificates in `verify sig`: from a small cluster and
  * offline, with valid and tampered certificates.

@@ -1,4 +1,5 @@
 // time limit: 300 s
+// runs in CI
 /**
  * `musig verify evidence`, offline with the manifest alone: each kind of evidence verifies,
  * tampered evidence does not, and malformed evidence is rejected.

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Mistyped numbers and missing arguments give a one-line error and exit code 2. No command reads a
  * missing argument from a pipe.

@@ -1,4 +1,4 @@
-// not a unit test: it runs many seeded or adversarial cases
+// runs in CI
 /**
  * Sends well-formed random and mutated messages from any sender to busy signers. No signer throws
  * or loses state, each signer sends a limited number of encodable messages, and honest signers

@@ -1,4 +1,3 @@
-// not a unit test: it runs many seeded or adversarial cases
 /**
  * A signer that receives well-formed malicious messages neither throws nor loses its ability to
  * restart. It suspects the sender, and continues with the other signers.

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * A message is valid only if all of its requirements hold. Each test violates a single requirement
  * in a message that is otherwise valid and signed.

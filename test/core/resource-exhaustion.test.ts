@@ -1,4 +1,4 @@
-// not a unit test: it runs many seeded or adversarial cases
+// runs in CI
 /**
  * Byzantine signers cannot exhaust the memory of honest signers, cause them unbounded work, or get
  * other signers' votes dropped together with their own.

@@ -1,4 +1,4 @@
-// not a unit test: it runs many clusters
+// runs in CI
 /**
  * A quorum resumes service although one of its signers is far behind and another signer is dead
  * (protocol/waiting.md). Signer 0 is behind, and signer 4 dies.

@@ -1,4 +1,5 @@
-// not a unit test: it runs many seeded or adversarial cases
+// runs in CI
+// slow cases run in CI
 // time limit: 170 s
 /**
  * A single Byzantine signer, or an outsider, cannot crash an honest signer, block a key, make

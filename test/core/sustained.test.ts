@@ -1,4 +1,4 @@
-// not a unit test: it runs many seeded or adversarial cases
+// runs in CI
 /**
  * Tests an endless stream of batches on one key. Four signers are in two regions, and each batch
  * travels to the other region while the next batch starts there, so consecutive batches arrive in

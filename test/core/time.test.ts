@@ -1,3 +1,4 @@
+// runs in CI
 /** The time rules (protocol/time.md), on real signers in virtual time. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,3 +1,4 @@
+// runs in CI
 /** Code outside the sandbox cannot end its node, and new rules hide the host's zone and locale. */
 import { PassThrough } from 'node:stream'
 import { test } from 'uvu'

@@ -1,4 +1,5 @@
 // time limit: 300 s
+// runs in CI
 /**
  * Subprocess state machines: the calls that they receive, and the immediate termination of a
  * subprocess that dies, hangs or sends invalid responses, together with its children.

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * The explorer against a small cluster: the content of its pages and the requests that it rejects.
  * In a browser, pages stay up to date and untrusted text stays text.

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Compares the fast path of a codec (directly to and from bytes) with the slow path (through plain
  * values). Both must accept the same valid and hostile inputs, with the same results. An input that

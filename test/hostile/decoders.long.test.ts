@@ -1,14 +1,11 @@
 // time limit: 1200 s
 /**
  * Gives 250,000 hostile inputs to the decoders and compares memory use before and after.
- * Also runs `decoders.test.ts` in full.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { freshSeed } from '../fresh-seed.js'
 import { fuzz, heapBytes } from './fuzz.js'
-
-await import('./decoders.test.js')
 
 const seed = String(freshSeed())
 const INPUTS = 250_000

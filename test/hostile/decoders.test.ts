@@ -1,4 +1,5 @@
 // time limit: 300 s
+// runs in CI
 /**
  * Gives thousands of hostile inputs to the decoders, from a printed seed. `decoders.long.test.ts`
  * uses a million.

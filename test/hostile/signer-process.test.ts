@@ -1,4 +1,5 @@
 // time limit: 240 s
+// runs in CI
 /**
  * A subset of the attacks on a signer process: each connection ends as expected, and the signer
  * keeps working. `signer-process.long.test.ts` runs all attacks.

@@ -1,4 +1,4 @@
-// not a unit test: it runs the simulator
+// runs in CI
 /** An order diagram shows an honest signer only with arrival orders that the signer really saw. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,4 +1,4 @@
-// not a unit test: it draws and checks many large diagrams
+// runs in CI
 /**
  * Properties of every diagram: it is well-formed and self-contained, labels do not overlap, hostile
  * text is harmless, and colour codes appear only on request.

@@ -1,4 +1,3 @@
-// not a unit test: it starts a browser
 /**
  * The HTML report is complete and readable, shows untrusted data only as text, and neither runs nor
  * loads anything.

@@ -1,4 +1,3 @@
-// not a unit test: it draws and checks many large diagrams
 /**
  * Diagrams of conflicting batches from the simulator, with 5, 31 and 127 signers: no labels
  * overlap.

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * A project that depends on the packed package finds the types of both entries under each way of
  * resolving modules, and can load both from ESM and CommonJS.

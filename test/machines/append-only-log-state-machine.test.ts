@@ -1,3 +1,4 @@
+// runs in CI
 /** The append-only machine: lengths and hash chains of logs. */
 
 import { sha256 } from '@noble/hashes/sha2.js'

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * The compliance suite passes a conforming state machine. Each violation is detected by the test
  * meant for it, with a message that explains the problem.

@@ -1,3 +1,4 @@
+// runs in CI
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { fromHex, toHex, utf8 } from '../../src/lib/base/bytes.js'

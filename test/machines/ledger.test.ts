@@ -1,3 +1,4 @@
+// runs in CI
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { encodeCbor, type Plain } from '../../src/lib/base/cbor.js'

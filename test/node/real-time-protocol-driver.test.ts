@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * The driver: outputs wait until their records are durable, events of one turn share an append, and
  * a failed append stops everything.

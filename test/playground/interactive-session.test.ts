@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Interactive runs: the same URL gives the same run, rewinding changes nothing, and without user
  * actions a run equals that of `musig sim run`.

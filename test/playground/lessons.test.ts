@@ -1,3 +1,4 @@
+// runs in CI
 /** The text of each lesson is true of its run, and links to lessons keep working. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

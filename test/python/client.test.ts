@@ -1,4 +1,5 @@
 // time limit: 300 s
+// runs in CI
 /** Installs the Python client from the packed package, and tests it against a real cluster. */
 import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'

@@ -1,3 +1,4 @@
+// runs in CI
 /** Real replicas on a virtual disk, clock and network. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

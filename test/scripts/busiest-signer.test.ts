@@ -1,3 +1,4 @@
+// runs in CI
 /** Without the synchrony guard, the cost of an incident grows far more slowly than the cluster. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,4 +1,4 @@
-/** Runs the commands in documentation pages as a user would, with `npm run pages`. */
+/** Runs the commands in documentation pages as a user would, with `doc-examples.mjs`. */
 import { spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import * as assert from 'uvu/assert'
@@ -7,7 +7,7 @@ const SCRIPT = fileURLToPath(new URL('../../scripts/test-runner/doc-examples.mjs
 
 /**
  * Returns the output of the pages, or fails if a command does not end as its page describes. `args`
- * are the arguments of `npm run pages`; an empty list means all pages.
+ * are the arguments of `doc-examples.mjs`; an empty list means all pages.
  */
 export async function followPages(args: readonly string[], env = process.env): Promise<string> {
   const child = spawn(process.execPath, [SCRIPT, ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] })

@@ -1,7 +1,8 @@
 // time limit: 300 s
+// runs in CI
 /**
  * Checks the models in spec/: that they cite existing rules, that the table of instances removes
- * every removable rule, and that Spin finds the expected verdicts. `npm test` runs the smallest
+ * every removable rule, and that Spin finds the expected verdicts. CI runs the smallest
  * instance of each model and one removed rule each, and the long test runs all instances.
  */
 import { readdirSync, readFileSync } from 'node:fs'

@@ -1,3 +1,4 @@
+// runs in CI
 /** A signer that floods the cluster or obstructs the closing of the epoch is evicted anyway. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

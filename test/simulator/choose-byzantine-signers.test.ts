@@ -1,9 +1,10 @@
-// time limit: 180 s
+// time limit: 240 s
+// runs in CI
 /**
  * Byzantine signers in the simulator: each attack strategy alone, and colluding signers that see
  * all messages. Up to f_a of them break no invariant however slow the network is. Up to f_s break
  * none with the synchrony guard while messages are timely. More than that are shown to break one.
- * Seeds are fixed here; the swarm uses fresh seeds, and `choose-byzantine-signers.long.test.ts` uses more.
+ * Seeds are fixed here; the swarm uses fresh seeds, and a long run uses more.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

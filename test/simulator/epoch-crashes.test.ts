@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Simulated crashes around a reconfiguration: at a fresh random sample of the records and sends
  * (`MUSIG_TEST_SEED` repeats it), and at points that once failed. `epoch-crashes.long.test.ts` covers

@@ -1,3 +1,4 @@
+// runs in CI
 /** Simulated reconfigurations: every sixth scenario with one seed. */
 // time limit: 300 s
 import { test } from 'uvu'

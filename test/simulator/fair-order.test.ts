@@ -1,3 +1,4 @@
+// runs in CI
 /** Simulated runs with fair order. `planted.test.ts` removes its rules. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * The fairness guarantee between batches (protocol/fairness.md): the core's ordering satisfies it,
  * also when arrival orders form a cycle, and the checker reports every order that does not.

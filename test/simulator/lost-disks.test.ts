@@ -1,3 +1,5 @@
+// runs in CI
+// slow cases run in CI
 /**
  * Simulated signers lose their disks while the others prune. No invariant is violated and no honest
  * signer is accused. The seeds are fixed here; `lost-disks-sweep.long.test.ts` has fresh ones.

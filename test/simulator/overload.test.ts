@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Overloaded signers: transactions on a few keys, one per batch, with slow signatures. No signer is
  * faulty, so no batch should need another ballot.

@@ -1,4 +1,5 @@
 // time limit: 120 s
+// runs in CI
 /**
  * Simulated peers join late, crash and restart, and receive false data. They execute exactly what
  * the signers execute, and suspect no honest signer. Seeds are fixed here. `planted.test.ts` shows

@@ -1,4 +1,6 @@
 // time limit: 180 s
+// runs in CI
+// slow cases run in CI
 /**
  * Planted bugs: with one rule disabled, the simulator finds a violation at the seeds listed here.
  * The long run also shows that the same seeds are safe with the rule enabled. The seeds were found

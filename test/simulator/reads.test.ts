@@ -1,3 +1,4 @@
+// runs in CI
 /** Linearizable reads in random runs (reads-runs.ts), with one seed of one kind. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,3 +1,4 @@
+// runs in CI
 /** Tests the result protocol in simulated runs, and that its checkers notice a removed rule. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

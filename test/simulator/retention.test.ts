@@ -1,8 +1,8 @@
+// runs in CI
 /**
  * Tests automatic garbage-collection epochs and expiries in the simulator (protocol/retention.md).
  * Each safety rule is shown to matter by a run without it.
  */
-// not a unit test: it simulates minutes of several clusters
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { transactionId } from '../../src/lib/core/model/transaction.js'

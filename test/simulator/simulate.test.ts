@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Whole runs are repeatable byte for byte, are safe and live under the faults tested here, and are
  * never “ok” if they are inconclusive.

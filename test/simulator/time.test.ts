@@ -1,3 +1,4 @@
+// runs in CI
 /** Simulated runs with a time bound, and invariant T1 with each time rule removed. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Restoring a checkpoint reproduces the receipts, the positions and the history that is sent to
  * other nodes. A checkpoint of another state machine is rejected.

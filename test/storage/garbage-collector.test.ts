@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * A signer that prunes, garbage-collects and is occasionally killed responds like an archive node,
  * for all data that a garbage-collection epoch does not allow it to discard.

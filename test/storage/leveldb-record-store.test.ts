@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Tests the in-memory and on-disk stores against the port, and then the concerns of a disk: damage,
  * identity and locking.

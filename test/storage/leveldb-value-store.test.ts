@@ -1,3 +1,4 @@
+// runs in CI
 /** Tests the durable value store against a model in memory, and with damaged files. */
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

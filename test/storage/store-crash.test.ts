@@ -1,3 +1,5 @@
+// runs in CI
+// slow cases run in CI
 /** The store under kill -9, a full disk, and a second process: real processes on one folder. */
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * A store whose first records are pruned: the files that replace them, damage to those files, and a
  * process that dies while pruning.

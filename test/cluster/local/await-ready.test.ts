@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * When a start counts as complete: not before submitted transactions can commit, and without a long
  * wait if something blocks them permanently.

@@ -1,4 +1,5 @@
 // time limit: 300 s
+// runs in CI
 /**
  * A cluster of processes that the commands partition into halves: nothing commits without a quorum,
  * and everything commits after healing.

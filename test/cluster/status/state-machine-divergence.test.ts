@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Detects which nodes diverge, and at which transaction. The nodes execute one history, each in its
  * own valid order, with state machines that are not all identical.

@@ -1,4 +1,3 @@
-// not a unit test: it runs many seeded or adversarial cases
 /**
  * Tests when a signer proposes its next batch (protocol/batches.md, *Transactions and batches*). An
  * idle signer proposes immediately. A busy signer proposes when its last batch is decided or needs

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Fifteen of 31 signers are Byzantine and collude (f_s = 15), and messages are timely. Without the
  * synchrony guard they make honest signers disagree within a few hops. All fifteen are then proved

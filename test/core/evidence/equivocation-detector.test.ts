@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Contradictory statements that reach a signer become valid evidence. Honest behaviour, and false
  * claims about other signers, never become evidence.

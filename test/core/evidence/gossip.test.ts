@@ -1,4 +1,4 @@
-// not a unit test: it runs many seeded or adversarial cases
+// runs in CI
 /**
  * A fault that two signers can prove together is proved, and all signers learn the proof. The cost
  * of gossip is bounded, and gossip causes no honest signer to be blamed.

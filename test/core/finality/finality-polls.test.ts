@@ -1,4 +1,3 @@
-// not a unit test: it runs for many virtual seconds
 /** Signer 0 holds a contested lock, and hears nothing but the reports that a test hands it. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

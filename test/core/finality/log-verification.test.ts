@@ -1,4 +1,4 @@
-// not a unit test: it runs many seeded or adversarial cases
+// runs in CI
 /**
  * Tests log verification after a restart, with the guard on: with many keys, and with Byzantine
  * signers that interfere.

@@ -1,4 +1,4 @@
-// not a unit test: it runs adversarial cases
+// runs in CI
 /**
  * The synchrony guard relies on objections: a signer answers a NOTICE or an INQUIRE with the
  * certificate that contradicts it. In each attack here, such an objection is never sent or not

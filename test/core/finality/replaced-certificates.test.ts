@@ -1,4 +1,4 @@
-// not a unit test: it runs adversarial cases
+// runs in CI
 /**
  * Signer 0 executes a batch, and cannot object when the others decide it again with another value
  * that gives the same order. At most f_s signers are Byzantine or down at any moment.

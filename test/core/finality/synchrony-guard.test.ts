@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Tests the synchrony guard: notices of slow rounds, the wait of 2Δ, locks and how they become
  * final, and the requests of a restarted signer.

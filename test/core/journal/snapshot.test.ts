@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * A snapshot restores the same journal, whenever it is taken, in runs with disagreement, locks and
  * recovery.

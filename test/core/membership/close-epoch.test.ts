@@ -1,4 +1,4 @@
-// not a unit test: it runs many adversarial cases
+// runs in CI
 /**
  * Tests fences and closing certificates. Each safety rule prevents a scripted attack: without the
  * rule the attack succeeds, and with it the same steps fail.

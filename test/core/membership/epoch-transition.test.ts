@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Tests the end of an epoch. With the guard on, a signer moves to the next epoch when a quorum
  * reports the reconfiguration as final, because until then other signers may need it. A signer does

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Arrival views keep their sets when they are encoded relative to a reference, are decoded
  * correctly above a base, and stay within limits whatever Byzantine signers claim.

@@ -1,4 +1,3 @@
-// not a unit test: it computes many pairings in pure JavaScript
 /**
  * The product generates the vectors in test/vectors/protocol.json from fixed keys, with either
  * signature implementation. An independent implementation of docs/protocol.md, which shares only

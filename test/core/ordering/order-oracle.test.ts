@@ -1,4 +1,3 @@
-// not a unit test: it runs many seeded or adversarial cases
 /**
  * Compares the order with a second implementation, which was written from the specification alone.
  * The inputs are fixed, or random from a printed seed, and each is also checked with its signers

@@ -1,4 +1,4 @@
-// not a unit test: it runs many seeded or adversarial cases
+// runs in CI
 /**
  * A single Byzantine signer can make honest signers send and record only a limited amount of data.
  * Its promises are limited to a share of an order's size, and executed batches get only a few more

@@ -1,3 +1,5 @@
+// runs in CI
+// slow cases run in CI
 /** Tests that a quorum decides a batch however far the votes on it lag behind the logs. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,3 +1,4 @@
+// runs in CI
 /** A Byzantine signer in the ballot's tree can delay the ballot, but cannot stop or falsify it. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * A signer that lost some of its records detects the loss from other signers' certificates, final
  * or not, and then signs nothing.

@@ -1,4 +1,4 @@
-// not a unit test: it runs many seeded or adversarial cases
+// runs in CI
 /**
  * A signer that lost its disk uses state sync if the other signers have pruned. It signs nothing
  * until they have returned the statements that they hold from it, and it contradicts none of its

@@ -1,4 +1,4 @@
-// not a unit test: it runs many seeded or adversarial cases
+// runs in CI
 /**
  * Signers that lost their records resume signing automatically once their operators consent. They
  * contradict none of their earlier statements, and block no other signer.

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * A signer that was offline accepts a certificate without verifying it if more signers than can be
  * Byzantine have executed the batch with that certificate. It verifies all other certificates.

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Tests unstable links. Only progress postpones a timeout. Work that a lost connection delayed
  * resumes as soon as the connection is restored, without waiting for a timeout that has grown

@@ -1,4 +1,4 @@
-// not a unit test: it runs attacks for many virtual seconds
+// runs in CI
 /** Byzantine root signers cannot keep a batch unexecuted by prolonging its chain of predecessors. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

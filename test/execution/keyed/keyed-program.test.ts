@@ -1,3 +1,4 @@
+// runs in CI
 /** Tests the protocol of keyed programs (keyed-programs.md), and migrations of both kinds of file. */
 import { appendFileSync } from 'node:fs'
 import { test } from 'uvu'

@@ -1,3 +1,4 @@
+// runs in CI
 /** Compares the keyed runtime with a serial execution, for a few seeds. */
 import { test } from 'uvu'
 import { freshSeed } from '../../fresh-seed.js'

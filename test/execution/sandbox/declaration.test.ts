@@ -1,3 +1,4 @@
+// runs in CI
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'uvu'

@@ -1,3 +1,4 @@
+// runs in CI
 /** A rehearsal finds a migration that is not deterministic, and data versions make it run once. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

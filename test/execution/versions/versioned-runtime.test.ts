@@ -1,3 +1,4 @@
+// runs in CI
 /** Tests the rules of protocol/upgrades.md, *Execution*, with a model of a keyed runtime. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,3 +1,4 @@
+// runs in CI
 /** The explanation and the diagrams of a transaction's position in a cluster with fair order. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

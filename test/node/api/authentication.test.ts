@@ -1,4 +1,5 @@
 // time limit: 240 s
+// runs in CI
 /**
  * Authentication of an API over TLS: one-line rejections on every route, rate limits per token, and
  * pages from allowed and other origins in a real browser.

@@ -1,3 +1,4 @@
+// runs in CI
 /** Server-Sent Events, and the filters and content that they share with the WebSocket. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,3 +1,4 @@
+// runs in CI
 /** openapi.json is valid and current, and real nodes respond on every route as it says. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Reads and subscriptions on five signers that go offline in turn. No client reads older state than
  * it has seen, and a subscriber receives each transaction once, from any node.

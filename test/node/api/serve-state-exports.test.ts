@@ -1,3 +1,4 @@
+// runs in CI
 /** An export costs a node bounded resources, needs no quorum, and needs the role `operate`. */
 import { once } from 'node:events'
 import { createServer, get, type IncomingMessage } from 'node:http'

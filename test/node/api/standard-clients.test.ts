@@ -1,3 +1,4 @@
+// runs in CI
 /** The API accepts what standard HTTP clients send, over plain connections and over TLS. */
 import { connect } from 'node:net'
 import { connect as connectSecurely } from 'node:tls'

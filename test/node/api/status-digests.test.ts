@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * The digests of a status describe one point of the execution, although the node keeps executing
  * while it computes them.

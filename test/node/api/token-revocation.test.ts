@@ -1,3 +1,4 @@
+// runs in CI
 /** A token that is removed or restricted loses the requests that it has open. */
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'

@@ -1,3 +1,4 @@
+// runs in CI
 /** A loopback API serves a web page only with a token that lists the page's origin. */
 import { once } from 'node:events'
 import { type IncomingMessage, request } from 'node:http'

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Checks key derivation against all available EIP-2333 and BIP-39 vectors, and against the native
  * implementation.

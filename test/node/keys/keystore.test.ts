@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Key files: the EIP-2335 vectors, round trips of both formats, file modes, durability, and
  * validation before any expensive work.

@@ -1,3 +1,4 @@
+// runs in CI
 /** The reasons that signers report for missing links, and how much of them reaches the log. */
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'

@@ -1,3 +1,4 @@
+// runs in CI
 /** A rejected upgrade request does not crash the signer, and its connection is not kept open. */
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'

@@ -1,3 +1,4 @@
+// runs in CI
 /** The transport against attackers that use raw sockets and WebSockets on a signer's port. */
 
 import { connect, type Socket } from 'node:net'

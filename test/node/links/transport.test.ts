@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * The transport between honest signers on real sockets: dialling, reconnecting, and connections
  * that are cut or drop all data.

@@ -1,4 +1,5 @@
 // time limit: 120 s
+// runs in CI
 /**
  * A peer on real sockets and disks, with and without TLS: initial sync, live following, restart,
  * and the requests that it serves or rejects.

@@ -1,4 +1,5 @@
 // time limit: 240 s
+// runs in CI
 /**
  * State sync on real sockets and disks, for a peer and for a signer that lost its store, when every
  * signer has pruned the batches that they would otherwise need. Also covers following new batches

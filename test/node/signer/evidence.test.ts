@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * A Byzantine signer on a real link. The signer that sees both conflicting statements reports them
  * in its status and metrics, and keeps a file that verifies offline.

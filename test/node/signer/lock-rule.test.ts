@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * A seeded model of the lock rule (documents.md). It runs the real clock exchange and the real
  * document store. The order is modelled: a batch counts if one signer with a right clock finds its

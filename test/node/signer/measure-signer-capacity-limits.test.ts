@@ -1,3 +1,4 @@
+// runs in CI
 /** What a running signer reports about its limits, in its status and its metrics. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,3 +1,4 @@
+// runs in CI
 /** The list of admitted peers in the access file, and a running signer that follows it. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

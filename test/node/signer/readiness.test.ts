@@ -1,3 +1,4 @@
+// runs in CI
 /** A signer is ready only while a quorum of the signers that it reaches can vote. */
 import { rmSync } from 'node:fs'
 import { test } from 'uvu'

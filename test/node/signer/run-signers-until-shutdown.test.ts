@@ -1,3 +1,4 @@
+// runs in CI
 /** The resources that a signer process gives to its signers. */
 import { rmSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'

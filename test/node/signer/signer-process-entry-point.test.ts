@@ -1,4 +1,7 @@
 // time limit: 300 s
+// runs in CI
+// alone
+// slow cases run in CI
 /**
  * Signer processes, bundled as they ship: they find each other, agree, survive a kill, stop
  * cleanly, and say in one line why they cannot start.

@@ -1,4 +1,4 @@
-// not a unit test: it runs many seeded or adversarial cases
+// runs in CI
 /**
  * State sync gives a peer a correct state, and the peer suspects only Byzantine signers, even if
  * the signer that it asks sends a false snapshot or state. Of seven signers, one may be Byzantine

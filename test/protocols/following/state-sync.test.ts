@@ -1,5 +1,5 @@
-// not a unit test: it runs many seeded or adversarial cases
 // time limit: 240 s
+// runs in CI
 /**
  * State sync succeeds with idle signers, and with signers under load that are never at the same
  * point, but not with too few signers.

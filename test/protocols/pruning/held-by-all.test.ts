@@ -1,4 +1,4 @@
-// not a unit test: it fills large tables
+// runs in CI
 /**
  * After pruning, a restarted signer is in the same state. No signer prunes data that another signer
  * needs, and a signer that lacks pruned batches reports this.

@@ -1,3 +1,4 @@
+// runs in CI
 /** Tests the verification of proof files (reference/proof-verifier.md). */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,3 +1,4 @@
+// runs in CI
 /** The checkpoints of signers and peers under retention, on a real store. */
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

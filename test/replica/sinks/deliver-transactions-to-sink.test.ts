@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * The sink feeder, with an in-memory sink: the compliance suite, pauses, pruning and status
  * reports.
@@ -11,6 +12,8 @@ import { type Batch, transactionId } from '../../../src/lib/core/model/transacti
 import { SinkFeeder } from '../../../src/lib/replica/sinks/sink-delivery.js'
 import { RetryLaterError, type Sink, UNESCAPED_KEY_NAMES } from '../../../src/lib/replica/sinks/sink-interface.js'
 import { until } from '../../until.js'
+// The compliance tests have slow cases.
+import '../../long-run.js'
 import { batchOf, CLUSTER_ID, history, reordered, TestNode, transaction } from './history.js'
 import { MemoryPlace, MemorySink } from './memory-sink.js'
 import { caughtUp, feedOf, sinkCompliance } from './sink-compliance.js'

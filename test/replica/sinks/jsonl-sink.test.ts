@@ -1,3 +1,4 @@
+// runs in CI
 /** The jsonl sink: the compliance suite, a file torn at every byte, and foreign files. */
 import { execFileSync } from 'node:child_process'
 import {

@@ -1,4 +1,5 @@
 // time limit: 240 s
+// runs in CI
 /**
  * The postgres sink against a real server: the compliance suite, rows, write access, outages and
  * status reports.

@@ -1,3 +1,4 @@
+// runs in CI
 /** Parsing and validation of `--sink`. No secret may appear on a command line or be echoed. */
 import { chmodSync, linkSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

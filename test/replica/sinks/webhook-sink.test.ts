@@ -1,3 +1,4 @@
+// runs in CI
 /** The webhook sink against a receiver that accepts, rejects, hangs, drops and repeats. */
 import { createHmac } from 'node:crypto'
 import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
@@ -9,6 +10,8 @@ import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { SinkFeeder } from '../../../src/lib/replica/sinks/sink-delivery.js'
 import { type WebhookOptions, WebhookSink } from '../../../src/lib/replica/sinks/webhook-sink.js'
 import { until } from '../../until.js'
+// The compliance tests have slow cases.
+import '../../long-run.js'
 import { batchOf, CLUSTER_ID, history, reordered, TestNode, transaction } from './history.js'
 import { assertFollows, caughtUp, feedOf, sinkCompliance } from './sink-compliance.js'
 import { type Answer, WebhookServer } from './webhook-server.js'

@@ -1,4 +1,3 @@
-// not a unit test: it fills large tables
 /** Key logs in tables on a disk behave like key logs in plain maps. */
 import fc from 'fast-check'
 import { test } from 'uvu'

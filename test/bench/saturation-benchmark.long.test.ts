@@ -1,3 +1,0 @@
-// time limit: 600 s
-/** Runs `saturation-benchmark.test.ts` in full (see `long-run.ts`). */
-await import('./saturation-benchmark.test.js')

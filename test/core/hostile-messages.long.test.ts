@@ -1,3 +1,0 @@
-// time limit: 600 s
-/** Runs `hostile-messages.test.ts` in full (see `long-run.ts`). */
-await import('./hostile-messages.test.js')

@@ -1,3 +1,0 @@
-// time limit: 600 s
-/** Runs `codec-bytes.test.ts` in full (see `long-run.ts`). */
-await import('./codec-bytes.test.js')

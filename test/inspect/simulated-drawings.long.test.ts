@@ -1,3 +1,0 @@
-// time limit: 600 s
-/** Runs `simulated-drawings.test.ts` in full (see `long-run.ts`). */
-await import('./simulated-drawings.test.js')

@@ -1,3 +1,0 @@
-// time limit: 600 s
-/** Runs `verify-signature.test.ts` in full (see `long-run.ts`). */
-await import('./verify-signature.test.js')

@@ -1,3 +1,0 @@
-// time limit: 600 s
-/** Runs `key-logs.test.ts` in full (see `long-run.ts`). */
-await import('./key-logs.test.js')
