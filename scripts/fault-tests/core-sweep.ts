@@ -4,7 +4,7 @@ import type { History } from '../../src/lib/simulator/history-of-simulated-run.j
 import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import { type RunOptions, simulate } from '../../src/lib/simulator/simulate.js'
 import type { SweptRun } from './general/core-cluster.js'
-import type { Outcome, Sweep, SweepOptions } from './sweep-runner.js'
+import { BYZANTINE, type Outcome, PROGRESS_REQUIRED, type Sweep, type SweepOptions } from './sweep-runner.js'
 
 interface PlannedRun {
   scenario: Scenario
@@ -62,7 +62,7 @@ function faultTraitsOf(
   return {
     'more than 8 signers': scenario.n > 8,
     'the synchrony guard': scenario.deltaMs > 0,
-    'Byzantine signers': scenario.liars > 0,
+    [BYZANTINE]: scenario.liars > 0,
     'evidence against a Byzantine signer': accusations.length > 0,
     crashes: scenario.crashes + scenario.restarts > 0 || faults.some((fault) => fault.endsWith('is killed')),
     'partitions or cut links': scenario.partitions + scenario.cuts > 0,
@@ -75,6 +75,6 @@ function faultTraitsOf(
     'state sync': faults.some((fault) => fault.endsWith('begins from a snapshot')),
     'a rollback': faults.some((fault) => fault.endsWith('starts over')),
     'a peer': scenario.peers > 0,
-    'required progress': isProgressRequired,
+    [PROGRESS_REQUIRED]: isProgressRequired,
   }
 }

@@ -16,7 +16,9 @@ const commands = names.length > 0 ? names.map((name) => [name, ...flags]) : [fla
 // A large young generation makes garbage collection cheaper.
 const nodeOptions = ['--min-semi-space-size=64', '--max-semi-space-size=64']
 const results = await Promise.all(
-  commands.map((words) => execaNode(file, words, { stdio: 'inherit', nodeOptions, ipc: false, reject: false })),
+  commands.map((words) =>
+    execaNode(file, words, { cwd: root, stdio: 'inherit', nodeOptions, ipc: false, reject: false }),
+  ),
 )
 await rm(file)
 process.exitCode = Math.max(...results.map(({ exitCode = 1 }) => exitCode))

@@ -3,6 +3,11 @@ import { MusigError } from '../../src/lib/base/errors.js'
 import type { TraceLine } from '../../src/lib/simulator/format-event-trace.js'
 import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import type { Verdict } from '../../src/lib/simulator/simulate.js'
+import type { FailedSeeds } from './failed-seeds.js'
+
+/** The traits that the release check reports for every sweep. */
+export const BYZANTINE = 'Byzantine signers'
+export const PROGRESS_REQUIRED = 'required progress'
 
 /** One kind of simulated run, with a different mix of faults for each seed. */
 export interface Sweep {
@@ -36,6 +41,8 @@ export interface SweepOptions {
   /** A safety rule to disable. The sweep then stops at the first run that is unsafe or stuck. */
   without?: string
   trace?: (line: TraceLine) => void
+  /** These seeds run first. A seed that fails is added to them, and one that passes is removed. */
+  failedSeeds?: FailedSeeds
 }
 
 /** The results of a range of seeds. */
@@ -84,18 +91,27 @@ function addOutcome(summary: SweepSummary, sweep: Sweep, seed: number, outcome: 
   }
 }
 
-/** Runs the seeds in this process. `onProgress` receives the summary so far after each run. */
+function* seedsOf({ first, seeds, minutes = Number.POSITIVE_INFINITY, failedSeeds }: SweepOptions): Iterable<number> {
+  yield* failedSeeds?.list() ?? []
+  const endMs = performance.now() + 60_000 * minutes
+  for (let seed = first; seed < first + seeds && performance.now() < endMs; seed++) yield seed
+}
+
+/** Runs the seeds in this process. After each run, `onProgress` receives the summary so far. */
 export async function runSweep(
   sweep: Sweep,
   options: SweepOptions,
-  onProgress?: (summary: SweepSummary) => void,
+  onProgress?: (summary: SweepSummary, seed: number) => void,
 ): Promise<SweepSummary> {
   const verdicts = { ok: 0, unsafe: 0, stuck: 0, unknown: 0 }
   const summary: SweepSummary = { verdicts, count: 0, totals: {}, traits: {}, reasons: {}, failures: [] }
-  const endMs = performance.now() + 60_000 * (options.minutes ?? Number.POSITIVE_INFINITY)
-  for (let seed = options.first; seed < options.first + options.seeds && performance.now() < endMs; seed++) {
-    addOutcome(summary, sweep, seed, await outcomeOf(sweep, seed, options))
-    onProgress?.(summary)
+  for (const seed of seedsOf(options)) {
+    const outcome = await outcomeOf(sweep, seed, options)
+    const { verdict, violations } = outcome
+    if (verdict === 'ok') options.failedSeeds?.remove(seed)
+    else if (verdict !== 'unknown') options.failedSeeds?.add(seed, `${verdict}: ${violations[0]?.split('\n', 1)}`)
+    addOutcome(summary, sweep, seed, outcome)
+    onProgress?.(summary, seed)
     if (options.without && summary.failures.length > 0) break
   }
   return summary

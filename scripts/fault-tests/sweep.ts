@@ -1,6 +1,7 @@
 /**
  * Runs a range of seeds of a simulator sweep (docs/simulator.md), and prints a summary. Exits with
- * 1 if a run was unsafe or stuck, and with 2 on a usage error. The seeds are fresh by default.
+ * 1 if a run was unsafe or stuck, and with 2 on a usage error. The seeds are fresh by default,
+ * and the seeds that have failed before run first (`failed-seeds.ts`).
  *
  *   npm run sweep -- NAME… [--seeds 100 | --minutes 60] [--first SEED] [--priority id] [--json]
  *   npm run sweep -- NAME --without RULE                 stops at the first run that needs the rule
@@ -13,6 +14,7 @@ import { formatTraceLine, type TraceLine } from '../../src/lib/simulator/format-
 import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import { SWEEP_SCENARIO } from '../../src/lib/simulator/seed-sweep.js'
 import { chosenSeed, SEED_VARIABLE } from '../test-runner/seed.mjs'
+import { FailedSeeds } from './failed-seeds.js'
 import { runSweep, type Sweep, type SweepOptions, type SweepSummary } from './sweep-runner.js'
 import { SWEEPS } from './sweeps.js'
 
@@ -24,7 +26,7 @@ function parseCommandLine(): { name: string; sweep: Sweep; options: SweepOptions
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
-      first: { type: 'string', default: String(chosenSeed()) },
+      first: { type: 'string' },
       seeds: { type: 'string' },
       minutes: { type: 'string' },
       priority: { type: 'string', default: SWEEP_SCENARIO.priority },
@@ -38,10 +40,13 @@ function parseCommandLine(): { name: string; sweep: Sweep; options: SweepOptions
   if (!sweep) throw new Error(`“${name}” is not a sweep; choose one of ${Object.keys(SWEEPS).join(', ')}`)
   const minutes = Number(values.minutes ?? Number.POSITIVE_INFINITY)
   if (!(minutes > 0)) throw new Error(`--minutes ${values.minutes} must be a positive number`)
-  const [first, seeds] = [Number(values.first), Number(values.seeds ?? (values.minutes ? 2 ** 32 : 100))]
+  const [first, seeds] = [
+    Number(values.first ?? chosenSeed()),
+    Number(values.seeds ?? (values.minutes ? 2 ** 32 : 100)),
+  ]
   if (!Number.isSafeInteger(first) || !Number.isSafeInteger(seeds) || first < 0 || seeds < 1)
     throw new Error(
-      `--first ${values.first} and --seeds ${values.seeds ?? seeds} must be whole numbers, with at least one seed`,
+      `--first ${values.first ?? first} and --seeds ${values.seeds ?? seeds} must be whole numbers, with at least one seed`,
     )
   const { without, json } = values
   if (without !== undefined && !RULES.includes(without))
@@ -49,11 +54,22 @@ function parseCommandLine(): { name: string; sweep: Sweep; options: SweepOptions
   // The simulator rejects an unknown priority.
   const priority = values.priority as Scenario['priority']
   const trace = (line: TraceLine): void => console.log(formatTraceLine(line))
+  // Chosen seeds repeat a run, and other options would give a stored seed another meaning.
+  const isSearch = !values.first && !process.env[SEED_VARIABLE] && !without && priority === SWEEP_SCENARIO.priority
+  const failedSeeds = isSearch && { failedSeeds: new FailedSeeds(process.cwd(), name) }
   return {
     name,
     sweep,
     json,
-    options: { first, seeds, minutes, priority, ...(without && { without }), ...(values.trace && { trace }) },
+    options: {
+      first,
+      seeds,
+      minutes,
+      priority,
+      ...(without && { without }),
+      ...(values.trace && { trace }),
+      ...failedSeeds,
+    },
   }
 }
 
@@ -70,10 +86,10 @@ function printCounts(heading: string, counts: Record<string, number>): void {
 async function main(): Promise<number> {
   const { name, sweep, options, json } = parseCommandLine()
   let runs = 0
-  const summary = await runSweep(sweep, options, (partial) => {
+  const summary = await runSweep(sweep, options, (partial, seed) => {
     const failure = partial.failures.at(-1)
-    if (!json && failure?.seed === options.first + runs) {
-      const { seed, verdict, violations, command = `npm run sweep -- ${name} --first ${seed} --seeds 1` } = failure
+    if (!json && failure?.seed === seed) {
+      const { verdict, violations, command = `npm run sweep -- ${name} --first ${seed} --seeds 1` } = failure
       console.log([`${SEED_VARIABLE}=${seed}: ${verdict}, ${command}`, ...violations].join('\n  '))
     }
     if (++runs % PROGRESS_RUNS === 0 && runs < options.seeds) console.error(`${name}: ${formatVerdicts(partial)}`)

@@ -4,17 +4,18 @@
  * last one stopped. Exits with 0 if all selected steps passed, with 1 if one failed or the check
  * cannot run, and with 3 if steps remain.
  *
- *   npm run release-check -- [WORD…] [--minutes 40] [--retry] [--list]
+ *   npm run release-check -- [WORD…] [--minutes 40] [--list]
  */
 import { execFileSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism, type } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { main, ready, root } from '../build/ready.mjs'
+import { FAILED_SEEDS } from '../fault-tests/failed-seeds.js'
 import { formatResultsPage } from './results-page.js'
 import { runSteps } from './run-steps.js'
-import { type SourceTree, StepInputs } from './step-inputs.js'
 import { StepResults } from './step-results.js'
 import { listSteps } from './steps.js'
 
@@ -22,28 +23,26 @@ const PAGE = 'docs/reference/release-check.md'
 const RESULTS = 'tmp/release-check.jsonl'
 
 const git = (...args: string[]): string => execFileSync('git', args, { cwd: root, encoding: 'utf8' }).trimEnd()
-const read = (path: string): string => readFileSync(join(root, path), 'utf8')
+const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { version: string }
 
-/** Returns the files of the last commit, except the page. Throws if the work tree differs. */
-function committedTree(): SourceTree {
-  const changes = git('status', '--porcelain', '--', '.', `:!${PAGE}`)
-  if (changes) throw new Error(`the release check tests a commit; commit or remove these changes first:\n${changes}`)
-  const entries = git('ls-tree', '-r', '-z', 'HEAD').matchAll(/ (\w+)\t([^\0]+)/g)
-  const objects = new Map([...entries].map(([, id = '', path = '']) => [path, id]))
-  objects.delete(PAGE)
-  return { objects, read }
+/** Returns a digest of the release's version and of these files and folders in the last commit. */
+function inputsOf(paths: readonly string[]): string {
+  const files = git('ls-tree', '-r', 'HEAD', '--', ...paths).split('\n')
+  const lines = [version, ...files.filter((line) => !line.endsWith(PAGE))]
+  return createHash('sha256').update(lines.join('\n')).digest('hex')
 }
 
 await main(async () => {
-  const flag = { type: 'boolean', default: false } as const
   const { values, positionals: words } = parseArgs({
-    options: { minutes: { type: 'string', default: 'Infinity' }, retry: flag, list: flag },
+    options: { minutes: { type: 'string', default: 'Infinity' }, list: { type: 'boolean', default: false } },
     allowPositionals: true,
   })
   if (!(Number(values.minutes) > 0)) throw new Error(`--minutes ${values.minutes} is not a positive number`)
   const endsAt = Date.now() + Number(values.minutes) * 60_000
   const commit = git('rev-parse', '--short=8', 'HEAD')
-  const { steps, omitted } = await listSteps(new StepInputs(committedTree()))
+  const changes = git('status', '--porcelain', '--', '.', `:!${PAGE}`, `:!${FAILED_SEEDS}`)
+  if (changes) throw new Error(`the release check tests a commit; commit or remove these changes first:\n${changes}`)
+  const { steps, omitted } = listSteps(inputsOf, version)
   const selected = steps.filter(({ name }) => words.length === 0 || words.some((word) => name.includes(word)))
   if (selected.length === 0) throw new Error(`no step matches ${words.join(' or ')}; --list shows their names`)
   const results = new StepResults(join(root, RESULTS))
@@ -55,9 +54,8 @@ await main(async () => {
   ready()
   const machine = `Node ${process.versions.node}, ${type()} and ${availableParallelism()} cores`
   const isTimeUp = (): boolean => Date.now() >= endsAt
-  await runSteps(selected, results, { commit, machine, retry: values.retry, isTimeUp, print: console.log })
+  await runSteps(selected, results, { commit, machine, isTimeUp, print: console.log })
 
-  const { version } = JSON.parse(read('package.json')) as { version: string }
   writeFileSync(join(root, PAGE), formatResultsPage(steps, results, version, omitted))
   console.log(`wrote ${PAGE}; the steps have taken ${results.wallMinutes(steps)} minutes`)
   const failed = selected.filter((step) => results.stateOf(step) === 'failed')

@@ -4,7 +4,7 @@ import type { Section, Step, StepResult } from './step.js'
 import type { StepResults } from './step-results.js'
 
 /** The longest that a whole check should take on two cores. */
-const TARGET_MINUTES = 120
+const TARGET_MINUTES = 75
 const SLOWEST_SHOWN = 10
 
 /** The latest results of the steps that share a row. */
@@ -96,11 +96,11 @@ export function formatResultsPage(
 
 \`npm run release-check\` generated this page for version ${version}. **The check ${verdict}:** ${all.length - failed.length} of ${steps.length} steps passed, ${retried.length} of them only after an earlier failure with the same inputs. [Contributing](../../CONTRIBUTING.md#releases) says how to repeat the check.
 
-The steps ran on ${distinct(all.map(({ machine }) => machine)).join(' and ')}, several at a time. They took ${format(minutes)} minutes${minutes > TARGET_MINUTES ? `, **more than the target of ${TARGET_MINUTES}**` : ''}, and their durations add up to ${format(Math.round(sum(all, ({ seconds }) => seconds) / 60))} minutes. ${commits.length === 1 ? `They ran at commit ${commits[0]}.` : `They ran at the commits ${commits.join(', ')}. No file that can affect a step has changed since that step ran.`}
+The steps ran on ${distinct(all.map(({ machine }) => machine)).join(' and ')}, several at a time. They took ${format(minutes)} minutes${minutes > TARGET_MINUTES ? `, **more than the target of ${TARGET_MINUTES}**` : ''}, and their durations add up to ${format(Math.round(sum(all, ({ seconds }) => seconds) / 60))} minutes. ${commits.length === 1 ? `They ran at commit ${commits[0]}.` : `They ran at the commits ${commits.join(', ')}. A later change repeated only the steps of its folders.`}
 ${list('These steps failed:', names(failed))}${list('These steps passed only after an earlier failure:', names(retried))}
 ## Simulator sweeps
 
-Each [sweep](../simulator.md#sweeps) runs consecutive seeds that depend on the simulated code, and \`npm run release-check -- --list\` shows the commands that repeat it. A run is *inconclusive* if it violated nothing, but a planned fault never occurred or the run did not reach what the last column counts. An inconclusive run is not evidence of correctness. Progress is required only if a quorum of honest signers is running at the end; the other runs test only safety.
+Each [sweep](../simulator.md#sweeps) runs the seeds that have failed before, and then fresh ones. A run is *inconclusive* if it violated nothing, but a planned fault never occurred or the run did not reach what the last column counts. An inconclusive run is not evidence of correctness. Progress is required only if a quorum of honest signers is running at the end; the other runs test only safety.
 
 ${sweepTable(rowsOf('sweeps'))}
 

@@ -1,4 +1,4 @@
-/** Runs the steps of the release check that have no result yet, and records their results. */
+/** Runs the steps of the release check that have not passed yet, and records their results. */
 import { runInLanes } from '../test-runner/lanes.mjs'
 import { prepare } from '../test-runner/test-process.mjs'
 import type { Step, StepResult } from './step.js'
@@ -6,8 +6,6 @@ import type { StepResults } from './step-results.js'
 
 /** The settings of one part of a release check. */
 export interface PartOptions extends Pick<StepResult, 'commit' | 'machine'> {
-  /** Whether to run the steps that have failed, too. */
-  retry: boolean
   /** No further step starts once this returns true. */
   isTimeUp(): boolean
   print(text: string): void
@@ -15,13 +13,11 @@ export interface PartOptions extends Pick<StepResult, 'commit' | 'machine'> {
 
 /** Runs one part of the release check. */
 export async function runSteps(steps: readonly Step[], results: StepResults, options: PartOptions): Promise<void> {
-  const { commit, machine, retry, isTimeUp, print } = options
-  const due = steps.filter(
-    (step) => results.stateOf(step) === 'pending' || (retry && results.stateOf(step) === 'failed'),
-  )
+  const { commit, machine, isTimeUp, print } = options
+  const due = steps.filter((step) => results.stateOf(step) !== 'passed')
   await prepare(due.flatMap(({ testFile }) => testFile ?? []))
   let finished = steps.length - due.length
-  await runInLanes(due, async (step, priority) => {
+  const run = async (step: Step, priority: number | undefined): Promise<void> => {
     if (isTimeUp()) return
     const startedMs = Date.now()
     const { output, ...findings } = await step.run(priority)
@@ -34,5 +30,8 @@ export async function runSteps(steps: readonly Step[], results: StepResults, opt
       `${findings.failed ? '✘' : '✔'} ${++finished}/${steps.length} ${step.name}  ${counts.join(', ')}  ${seconds} s`,
     )
     if (findings.failed) print(output)
-  })
+  }
+  // A sweep runs for a fixed time, so it searches most with a core of its own.
+  const isSweep = ({ section }: Step): boolean => section === 'sweeps'
+  for (const part of [due.filter(isSweep), due.filter((step) => !isSweep(step))]) await runInLanes(part, run)
 }

@@ -18,12 +18,12 @@ export interface Findings {
 
 /** The smallest unit of the release check that is run, recorded and resumed as a whole. */
 export interface Step {
-  /** A unique name, which is also the command that repeats the step. */
+  /** A unique name, which starts with the command that repeats the step. */
   name: string
   section: Section
   /** The steps with the same row are added up on the page. */
   row: string
-  /** A digest of the files that can affect the step. A result counts only for the same digest. */
+  /** Names the release, and the content of the folders whose change repeats the step. */
   inputs: string
   /** The path of the test file, if the step runs one. */
   testFile?: string

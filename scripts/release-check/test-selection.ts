@@ -15,12 +15,16 @@ export const ALTERNATIVES: readonly RegExp[] = [
   /^test\/simulator\/(epoch-crashes|planted-search|swarm)\.long/,
 ]
 
-/** Returns the files to run, and the names of those that neither this check nor CI runs. */
-export function selectTests(files: readonly TestFile[], seed: number): { selected: TestFile[]; omitted: string[] } {
-  const outsideCi = files.filter(({ runsInCi }) => !runsInCi)
+/**
+ * Returns the runs of the release tier, and the names of the files that are left out. Successive
+ * versions take successive files of each group.
+ */
+export function selectTests(files: readonly TestFile[], version: string): { selected: TestFile[]; omitted: string[] } {
+  const turn = (version.match(/\d+/g) ?? []).reduce((sum, part) => sum + Number(part), 0)
+  const outsideCi = files.filter(({ tier }) => tier === 'release')
   const omitted = ALTERNATIVES.flatMap((pattern) => {
     const group = outsideCi.map(({ name }) => name).filter((name) => pattern.test(name))
-    return group.filter((_, i) => i !== seed % group.length)
+    return group.filter((_, i) => i !== turn % group.length)
   })
   return { selected: outsideCi.filter(({ name }) => !omitted.includes(name)), omitted }
 }
