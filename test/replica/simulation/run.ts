@@ -1,6 +1,12 @@
 /** One seeded run of real replicas (docs/simulator.md, *Real replicas*). */
 import { inspect } from 'node:util'
-import type { Outcome, Sweep, SweepOptions } from '../../../scripts/fault-tests/sweep-runner.js'
+import {
+  BYZANTINE,
+  type Outcome,
+  PROGRESS_REQUIRED,
+  type Sweep,
+  type SweepOptions,
+} from '../../../scripts/fault-tests/sweep-runner.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
 import { Client } from './client.js'
 import { Cluster } from './cluster.js'
@@ -91,7 +97,9 @@ function summarize({
     traits: {
       ...traits,
       'the synchrony guard': variation.deltaMs > 0,
-      'a Byzantine signer': variation.attack !== undefined,
+      [BYZANTINE]: variation.attack !== undefined,
+      // A run without an honest quorum is inconclusive.
+      [PROGRESS_REQUIRED]: true,
       'fair order': variation.isFair,
       'a peer': variation.peers > 0,
       retention: manifest.retentionSeconds !== undefined,
