@@ -50,6 +50,25 @@ test('without short waits, the waiting batch is not executed soon', () => {
   assert.not.ok(executesSoon(withAbandonedBatches(['a'], 1, false), ['a']))
 })
 
+for (const deltaMs of [0, 50])
+  for (const isRetryFirst of [false, true])
+    test(`a client's retry ${isRetryFirst ? 'before' : 'after'} the batch of a frozen signer recovers it early, Δ = ${deltaMs}`, () => {
+      const cluster = new SmallCluster({ n: 7, deltaMs, fanout: 6, window: 1 })
+      const { hopTimeoutMs } = cluster.manifest.timing
+      cluster.run(hopTimeoutMs)
+      const transaction = cluster.transaction(['k'])
+      // The retry stays in the queue while its signer has another batch in flight.
+      if (isRetryFirst) cluster.submitAll(1, [cluster.transaction(['other'])])
+      if (isRetryFirst) cluster.submit(1, transaction)
+      const txId = cluster.submit(0, transaction)
+      cluster.run(0)
+      cluster.delay = ({ from, to }) => (from === 0 || to === 0 ? undefined : HOP_MS)
+      cluster.run(hopTimeoutMs / 2)
+      cluster.submit(1, transaction)
+      assert.ok(cluster.runUntil(() => cluster.signers[1]?.journal.hasExecuted(txId) === true, 1.5 * hopTimeoutMs))
+      assert.is(countRecoveries(cluster), 1)
+    })
+
 test('a full batch gets more time', () => {
   const cluster = withAbandonedBatches(['a'], LIMITS.transactionsPerBatch)
   assert.not.ok(executesSoon(cluster, ['a']))
