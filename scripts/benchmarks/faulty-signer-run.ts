@@ -1,6 +1,7 @@
 /**
- * Simulates closed-loop clients in a cluster with one faulty signer, which also proposes one
- * conflicting batch a second. `faulty-signer.ts` publishes the results.
+ * Simulates a cluster with one faulty signer, either with closed-loop clients and one conflicting
+ * batch a second from that signer, or with lone transactions. `faulty-signer.ts` publishes the
+ * results.
  */
 import { SeededRandom } from '../../src/lib/base/prng.js'
 import { ATTACK_NAMES } from '../../src/lib/byzantine/attack-catalog.js'
@@ -20,29 +21,21 @@ export const FAULTS: readonly string[] = ['crash', 'slow-links', 'abandon', ...A
 /** `fault` is one of `FAULTS`, or `none`. */
 export interface Experiment extends Pick<Scenario, 'n' | 'seed' | 'order'> {
   fault: string
-  seconds: number
 }
 
 const CLIENTS = 8
 const KEYS = 16
 const FAULT_AT_MS = 100
 const LOAD_FROM_MS = 500
+const LONE_TRANSACTIONS = 18
+const LONE_LIMIT_MS = 600_000
 const NEW_CLUSTER = { txs: 0, delay: '5-15', deltaMs: 50, timeBoundMs: 10_000, priority: 'epoch' } as const
 
 /** Returns the clients' transactions per second of virtual time. */
-export function measureThroughput({ fault, seconds, ...cluster }: Experiment): number {
-  const { n } = cluster
-  const honest: Scenario = { ...DEFAULT_SCENARIO, ...NEW_CLUSTER, ...cluster }
-  const [faulty = 0] = chooseByzantineSigners({ ...honest, liars: 1 }).byzantineSigners
+export function measureThroughput({ seconds, ...experiment }: Experiment & { seconds: number }): number {
+  const { n, fault } = experiment
   const endMs = LOAD_FROM_MS + 1000 * seconds
-  const lie = ATTACK_NAMES.find((name) => name === fault)
-  const run = startRun(lie ? { ...honest, liars: 1, lie } : honest, {
-    timing: timingFor(n),
-    faults: outagesOf(fault, faulty, n, endMs),
-    countBytes: false,
-    viewer: { sent() {}, onEffect: (host, effect) => clients.onEffect(host, effect) },
-    wrap: (signer, index) => (fault === 'abandon' && index === faulty ? ignoreVotes(signer, index) : signer),
-  })
+  const { run, faulty } = startWithFault(experiment, endMs, (host, effect) => clients.onEffect(host, effect))
   const clients: Clients = new Clients(run, (faulty + 3) % n)
   const { timeline } = run.world
   timeline.at(LOAD_FROM_MS, () => clients.refill())
@@ -50,6 +43,50 @@ export function measureThroughput({ fault, seconds, ...cluster }: Experiment): n
   for (let at = LOAD_FROM_MS + 300; at < endMs; at += 1000) timeline.at(at, () => clients.submit(rival, 1))
   while ((timeline.nextAt ?? Number.POSITIVE_INFINITY) <= endMs) timeline.step()
   return clients.executed / seconds
+}
+
+/**
+ * Submits transactions one after another, each to the next honest signer. Returns the longest time
+ * in milliseconds until that signer has executed its transaction, or Infinity if it never does.
+ */
+export function measureSlowestLoneMs(experiment: Experiment): number {
+  const { run, faulty } = startWithFault(experiment, LONE_LIMIT_MS, (host, effect) => {
+    if (host === entry && effect.type === 'execute' && !effect.executed.value.untimely)
+      for (const txId of effect.executed.batch.txIds) inFlight.delete(txId)
+  })
+  const [clients, inFlight, { timeline }] = [new Clients(run, faulty), new Set<string>(), run.world]
+  let [entry, slowestMs] = [faulty, 0]
+  timeline.at(LOAD_FROM_MS, () => {})
+  while (timeline.now < LOAD_FROM_MS) timeline.step()
+  for (let i = 0; i < LONE_TRANSACTIONS; i++) {
+    entry = (faulty + 1 + (i % (experiment.n - 1))) % experiment.n
+    const submittedAt = timeline.now
+    for (const transaction of clients.submit(entry, 1)) inFlight.add(transactionId(run.manifest.clusterId, transaction))
+    while (inFlight.size > 0) {
+      if ((timeline.nextAt ?? Number.POSITIVE_INFINITY) > LONE_LIMIT_MS) return Number.POSITIVE_INFINITY
+      timeline.step()
+    }
+    slowestMs = Math.max(slowestMs, timeline.now - submittedAt)
+  }
+  return slowestMs
+}
+
+function startWithFault(
+  { fault, ...cluster }: Experiment,
+  endMs: number,
+  onEffect: (host: number, effect: Effect) => void,
+): { run: Run; faulty: number } {
+  const honest: Scenario = { ...DEFAULT_SCENARIO, ...NEW_CLUSTER, ...cluster }
+  const [faulty = 0] = chooseByzantineSigners({ ...honest, liars: 1 }).byzantineSigners
+  const lie = ATTACK_NAMES.find((name) => name === fault)
+  const run = startRun(lie ? { ...honest, liars: 1, lie } : honest, {
+    timing: timingFor(cluster.n),
+    faults: outagesOf(fault, faulty, cluster.n, endMs),
+    countBytes: false,
+    viewer: { sent() {}, onEffect },
+    wrap: (signer, index) => (fault === 'abandon' && index === faulty ? ignoreVotes(signer, index) : signer),
+  })
+  return { run, faulty }
 }
 
 function outagesOf(fault: string, signer: number, n: number, untilMs: number): Fault[] {

@@ -1,9 +1,13 @@
 // runs in CI
 // time limit: 300 s
-/** One slow or Byzantine signer of seven leaves at least half of the simulated throughput. */
+/**
+ * One slow or Byzantine signer of seven leaves at least half of the simulated throughput, and does
+ * not make a lone transaction wait for the recovery timeout.
+ */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { measureThroughput } from '../../scripts/benchmarks/faulty-signer-run.js'
+import { measureSlowestLoneMs, measureThroughput } from '../../scripts/benchmarks/faulty-signer-run.js'
+import { timingFor } from '../../src/lib/cluster/default-timeouts.js'
 
 const FAULTS_BY_ORDER = [
   ['default', ['slow-links', 'abandon', 'split', 'boast', 'censor', 'front-run', 'false-time']],
@@ -19,5 +23,11 @@ for (const [order, faults] of FAULTS_BY_ORDER) {
       assert.ok(left > faultFree / 2, `${left} of ${faultFree} transactions a second`)
     })
 }
+
+for (const fault of ['bad-share', 'lie-subtree', 'boast', 'censor', 'silent'])
+  test(`with ${fault}, no lone transaction waits for the recovery timeout`, () => {
+    const slowestMs = measureSlowestLoneMs({ n: 7, seed: 1, order: 'default', fault })
+    assert.ok(slowestMs < timingFor(7).recoveryTimeoutMs, `${slowestMs} ms of virtual time`)
+  })
 
 test.run()

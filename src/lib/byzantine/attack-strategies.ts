@@ -111,8 +111,11 @@ function changingVotes(tools: AttackContext, alter: (view: ArrivalView, batchId:
 /** Attack strategy: corrupts the signatures that it sends up the tree. */
 function badShare({ random }: AttackContext): Attack {
   return rewriteMessages((message) => {
-    if (message.type === 'vote' && message.votes)
-      return { ...message, votes: { ...message.votes, signature: corruptSignature(message.votes.signature) } }
+    if (message.type === 'vote' && message.votes) {
+      // In half of the batches, the parent cannot even add the signature to others.
+      const signature = message.batchId < '8' ? corruptSignature(message.votes.signature) : new Uint8Array(96)
+      return { ...message, votes: { ...message.votes, signature } }
+    }
     if (message.type === 'accept' && message.accepts)
       return {
         ...message,
