@@ -112,7 +112,7 @@ class Tally implements RunObserver {
  */
 function exchangeLogs({ hosts }: World): void {
   for (const host of hosts) {
-    const message = { type: 'sync', executed: 0, digest: host.journal?.logs.executedDigest ?? '', from: 0 } as const
+    const message = { type: 'sync', executed: 0, digest: host.journal?.executedSet.digest ?? '', from: 0 } as const
     for (const from of hosts.keys()) if (from !== host.index) host.deliver({ type: 'message', from, message })
   }
 }

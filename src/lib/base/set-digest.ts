@@ -9,6 +9,7 @@ import { getOrAdd } from './collections.js'
 import { sha256Id } from './hash.js'
 
 const [BRANCHES, LEAVES_PER_BRANCH] = [256, 16]
+export const SET_DIGEST_LEAVES = BRANCHES * LEAVES_PER_BRANCH
 
 /** Stores the ids of a set by their first three hex digits, which number the leaves. */
 export interface Leaves {

@@ -13,6 +13,7 @@ import type { SignerContext } from './shared-signer-state.js'
 import { closedMessageAt } from './sync/exchange-epoch-closing-certificates.js'
 import { buildReadBarrierResponse } from './sync/read-barrier.js'
 import { pageOf } from './sync/serve-log-pages.js'
+import { reportsSameBatches } from './sync/sync-digest.js'
 
 export class PeerService {
   readonly #subscribed = new Set<number>()
@@ -66,11 +67,10 @@ export class PeerService {
    * lacks nothing, so that the peer learns that it is caught up. The log length that the peer
    * reports is not recorded, because peers are not trusted.
    */
-  #respondToSync(peer: number, { executed, digest, from }: MessageOf<'sync'>): void {
+  #respondToSync(peer: number, message: MessageOf<'sync'>): void {
     const { journal } = this.ctx
-    const length = journal.logs.count
-    const isAlike = executed === length && digest === journal.logs.executedDigest
-    this.ctx.send(peer, pageOf(journal, isAlike ? length : from))
+    const { executed, from } = message
+    this.ctx.send(peer, pageOf(journal, reportsSameBatches(journal, message) ? executed : from))
     const closed = closedMessageAt(journal, executed)
     if (closed) this.ctx.send(peer, closed)
   }

@@ -237,7 +237,8 @@ test('a signer responds to every SYNC of a peer, even if the peer lacks nothing'
   const cluster = new SmallCluster({ n: 4 })
   assert.ok(cluster.settle(cluster.propose(0, ['k']).id))
   const logs = cluster.signers[0]?.journal.logs
-  assert.ok(logs)
+  const digest = cluster.signers[0]?.journal.executedSet.digest
+  assert.ok(logs && digest)
   cluster.forget()
   const answer = (message: MessageOf<'sync'>): MessageOf<'page'> | undefined => {
     const from = cluster.sent.length
@@ -247,7 +248,7 @@ test('a signer responds to every SYNC of a peer, even if the peer lacks nothing'
       .slice(from)
       .flatMap((sent) => (sent.to === PEER && sent.message.type === 'page' ? [sent.message] : []))[0]
   }
-  assert.equal(answer({ type: 'sync', executed: 1, digest: logs.executedDigest, from: 0 }), page(1, [], 1))
+  assert.equal(answer({ type: 'sync', executed: 1, digest, from: 0 }), page(1, [], 1))
   assert.equal(answer({ type: 'sync', executed: 0, digest: '0'.repeat(64), from: 0 })?.ids, logs.executed)
   assert.equal(answer({ type: 'sync', executed: 0, digest: '0'.repeat(64), from: 9 })?.ids, [])
 })

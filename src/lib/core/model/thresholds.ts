@@ -25,6 +25,8 @@ export const THRESHOLDS = {
    * outstanding after the logs were rebuilt.
    */
   batchesPerDigestUpdate: 8,
+  /** If completing that digest would hash more ids than this, SYNC does without it. */
+  idsHashedPerSync: 16 * 1024,
   /** How many results of `KeyLogs.without` are cached. */
   earlierStates: 8,
   /**

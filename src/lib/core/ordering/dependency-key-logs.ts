@@ -472,8 +472,8 @@ export class KeyLogs implements History {
   }
 
   /**
-   * The XOR of all executed batch ids: a cheap, insecure check of whether two nodes have executed
-   * the same set of batches.
+   * The XOR of all executed batch ids, for status reports. A Byzantine signer can make it equal for
+   * different batches, so nodes compare `Journal.executedSet` instead.
    */
   get executedDigest(): Id {
     return this.digestAt(this.count)
