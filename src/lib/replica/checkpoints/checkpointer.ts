@@ -101,7 +101,7 @@ export class Checkpointer {
     this.#firstRecordOfNewest = newest?.firstRecord
     this.#firstRecord = newest?.firstRecord ?? store.first
     this.#newest = work === Number.POSITIVE_INFINITY ? 'off' : 'idle'
-    this.#applied = new AppliedBatches(summaries, node.journal.logs)
+    this.#applied = new AppliedBatches(summaries, node, executor)
     this.#work = new ReplayWork(work)
     this.#work.onCheckpoint(node.journal.logs.unhashed)
     if (!newest) this.#work.onHistoryRestored(summaries.bytesFrom(0))
@@ -211,7 +211,7 @@ export class Checkpointer {
     const capture = captureIndexes(store.indexes, node.journal)
     const [count, firstRecord, { unhashed }] = [this.#records, this.#firstRecord, logs]
     this.#newest = 'in progress'
-    this.#applied.whenLevelWith(logs, (isSame) => {
+    this.#applied.whenLevel((isSame) => {
       if (this.#newest === 'off') return
       this.#newest = 'idle'
       if (!isSame || node.journal.logs !== logs || executor.runtime.canCapture === false) return
@@ -246,9 +246,9 @@ export class Checkpointer {
   }
 
   #captureCandidate(candidate: Candidate): void {
-    const { node, executor, store } = this.options
+    const { executor, store } = this.options
     const isWanted = () => this.#policy.candidates.includes(candidate)
-    this.#applied.whenLevelWith(node.journal.logs, (isSame) => {
+    this.#applied.whenLevel((isSame) => {
       if (!isSame || !isWanted() || executor.runtime.canCapture === false) return this.#policy.drop(candidate)
       const machine = captureCheckpointState(executor, true)
       const { epochStart, executed, journal } = candidate
