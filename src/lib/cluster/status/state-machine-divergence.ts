@@ -46,7 +46,8 @@ interface NodeHistory {
    * XOR of the ids of all transactions before it, and its digest.
    */
   states: { at: number; sum: Id; digest: Id }[]
-  digests: ReadonlyMap<Id, Id>
+  /** The latest of these states with each sum. */
+  bySum: ReadonlyMap<Id, { at: number; digest: Id }>
 }
 
 type Verdict = 'same' | 'unknown' | FirstDifference
@@ -95,16 +96,42 @@ function earliest(transactions: readonly HistoryEntry[], verdicts: readonly Verd
 function indexHistory({ node, history }: { node: ComparedNode; history: HistoryResponse }): NodeHistory {
   const sum = fromHex(history.before.sum)
   const states: NodeHistory['states'] = []
+  const [sums, repeated] = [new Set([toHex(sum)]), new Set<Id>()]
   if (history.before.digest !== null) states.push({ at: 0, sum: toHex(sum), digest: history.before.digest })
   history.transactions.forEach(({ txId, digest }, i) => {
     fromHex(txId).forEach((byte, k) => {
       sum[k] = (sum[k] ?? 0) ^ byte
     })
-    if (digest !== null) states.push({ at: i + 1, sum: toHex(sum), digest })
+    const text = toHex(sum)
+    if (sums.has(text)) repeated.add(text)
+    sums.add(text)
+    if (digest !== null) states.push({ at: i + 1, sum: text, digest })
   })
   states.push({ at: history.transactions.length, ...history.now })
   const byId = new Map(history.transactions.map((entry) => [entry.txId, entry]))
-  return { node, history, byId, states, digests: new Map(states.map(({ sum, digest }) => [sum, digest])) }
+  // A client can choose transactions whose ids cancel out. Their sum then identifies no state.
+  const unique = states.filter((state) => !repeated.has(state.sum))
+  return { node, history, byId, states: unique, bySum: new Map(unique.map((state) => [state.sum, state])) }
+}
+
+/**
+ * For each number of transactions at the start of the first list, returns how long a start of the
+ * second list must be to have all of them that it lists.
+ */
+function coveringLengths({ history }: NodeHistory, other: NodeHistory): number[] {
+  const ends = new Map(other.history.transactions.map(({ txId }, i) => [txId, i + 1]))
+  let length = 0
+  return [0, ...history.transactions.map(({ txId }) => (length = Math.max(length, ends.get(txId) ?? 0)))]
+}
+
+/** Returns the states with equal sums, unless the lists show that their transactions differ. */
+function commonStates(one: NodeHistory, other: NodeHistory): { at: number; isEqual: boolean }[] {
+  const [inOther, inOne] = [coveringLengths(one, other), coveringLengths(other, one)]
+  return one.states.flatMap(({ at, sum, digest }) => {
+    const theirs = other.bySum.get(sum)
+    const isSameSet = theirs && (inOther[at] ?? 0) <= theirs.at && (inOne[theirs.at] ?? 0) <= at
+    return isSameSet ? { at, isEqual: theirs.digest === digest } : []
+  })
 }
 
 /** Finds the first difference between two nodes, in the first node's execution order. */
@@ -113,9 +140,9 @@ function compare(one: NodeHistory, other: NodeHistory): Verdict {
   const pairs = transactions.map((entry) => ({ entry, theirs: other.byId.get(entry.txId) }))
   if (pairs.some(({ entry, theirs }) => theirs && theirs.order !== entry.order)) return 'unknown'
   const receiptAt = pairs.findIndex(({ entry, theirs }) => theirs && theirs.receipt !== entry.receipt)
-  const common = one.states.filter(({ sum }) => other.digests.has(sum))
-  const stateAt = common.find(({ sum, digest }) => other.digests.get(sum) !== digest)?.at ?? Number.POSITIVE_INFINITY
-  const equalAt = common.findLast(({ at, sum, digest }) => at < stateAt && other.digests.get(sum) === digest)?.at ?? -1
+  const common = commonStates(one, other)
+  const stateAt = common.find(({ isEqual }) => !isEqual)?.at ?? Number.POSITIVE_INFINITY
+  const equalAt = common.findLast(({ at, isEqual }) => at < stateAt && isEqual)?.at ?? -1
   // The first difference is a receipt, unless a state differed before it. It is exact if the state
   // just before that transaction was equal.
   if (receiptAt >= 0 && receiptAt < stateAt) return sinceAt(transactions, receiptAt, 'receipt', equalAt >= receiptAt)
