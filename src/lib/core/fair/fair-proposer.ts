@@ -9,6 +9,7 @@ import { refusalOf, type SubmitResult } from '../batching/check-submission.js'
 import type { ExecutedBatch, TransactionRequest } from '../events-and-effects.js'
 import { isReconfiguration } from '../model/dependency-keys.js'
 import type { MessageOf } from '../model/message.js'
+import { validateRetentionOnSubmission } from '../model/retention.js'
 import { type Transaction, transactionId } from '../model/transaction.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import { type Arrival, ArrivalPool, CLIENTS, isOver } from './arrival-pool.js'
@@ -49,9 +50,20 @@ export class FairProposer {
   start(): void {
     const { options, journal, isInSignerSet } = this.ctx
     for (const { txId, transaction, source, timeUs } of isInSignerSet ? (options.arrivals ?? []) : []) {
-      if (!isOver(journal, txId, transaction) && this.pool.hasRoom(source)) this.#add(txId, transaction, source, timeUs)
+      if (isOver(journal, txId, transaction) || !this.#fitsRetention(transaction)) continue
+      if (this.pool.hasRoom(source)) this.#add(txId, transaction, source, timeUs)
     }
     this.poll()
+  }
+
+  /**
+   * Whether this epoch or the next renewal allows a transaction. Any other one would end all later
+   * reports before its arrival (REPORT-4).
+   */
+  #fitsRetention(transaction: Transaction): boolean {
+    const { manifest, journal, time } = this.ctx
+    if (this.ctx.fitsEpoch(transaction)) return true
+    return validateRetentionOnSubmission(manifest, journal.epochs.renewedAt, transaction, time) === undefined
   }
 
   /** Accepts transactions from clients, and relays them unless the client sends them to all. */
