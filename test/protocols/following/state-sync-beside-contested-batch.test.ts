@@ -71,6 +71,17 @@ test('the snapshot is not trusted if the absent signer had a link meanwhile', ()
   assert.not.ok(beside.isOver)
 })
 
+test('a signer that has confirmed does not count as absent too', () => {
+  const linked = [1, 2, 3, AHEAD, 5]
+  const beside = join({ linked, ahead: [AHEAD, 5] })
+  beside.run(100_000, () => {
+    if (beside.beginning.progress.confirmed < 3 || !linked.includes(3)) return
+    linked.splice(linked.indexOf(3), 1)
+    beside.setLink(3, 'disconnected')
+  })
+  assert.equal([linked.includes(3), beside.isOver], [false, false])
+})
+
 test('a snapshot that is ahead of the other signers is given up long before verification expires', () => {
   const cluster = new SmallCluster({ n: 7, deltaMs: 50 })
   cluster.submit(1, cluster.transaction(['key']))

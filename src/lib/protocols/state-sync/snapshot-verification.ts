@@ -304,7 +304,9 @@ export class SnapshotVerification {
     const { ctx, trial, needed } = this.#options
     const { confirmed, contradicted } = this.#verdictsBySigner
     const { manifest, epochStartPosition } = trial.learner.journal
-    if (!absent?.size || contradicted.size > 0 || manifest.n > 2 * ctx.byzantineBound) return false
+    // A signer that has confirmed counts already, and a Byzantine one can close its link at will.
+    const isAnotherAbsent = [...(absent ?? [])].some((signer) => !confirmed.has(signer))
+    if (!isAnotherAbsent || contradicted.size > 0 || manifest.n > 2 * ctx.byzantineBound) return false
     // A response that has arrived meanwhile may contradict the trial.
     if ([...this.#responses.values()].some(({ executed }) => executed === this.executed)) return false
     return confirmed.size + 1 >= needed && this.executed >= epochStartPosition && trial.digests() !== undefined
