@@ -1,7 +1,38 @@
 /** Scenarios in which signers are killed, frozen or cut off, or find their files damaged. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import type { Write } from './simulation/client.js'
 import { scenario } from './simulation/scenario.js'
+
+test('all signers are killed at once under load, and each keeps every acknowledged transaction', () =>
+  scenario({ n: 4, lateShare: 0.2 }, async (s) => {
+    const acknowledged: Write[] = []
+    const load = async (to: number) => {
+      while (acknowledged.length < 20) acknowledged.push(await s.commit(to % 4, [`k${to % 3}`, `k${(to + 1) % 3}`]))
+    }
+    await Promise.race(Array.from({ length: 8 }, (_, to) => load(to)))
+    s.kill(0, 1, 2, 3)
+    await s.start(0, 1, 2, 3)
+    await s.commit(0, ['k0', 'k1', 'k2'])
+    await s.expectCaughtUp()
+    for (const write of acknowledged) for (const node of [0, 1, 2, 3]) s.checkResult(node, write)
+    assert.is(new Set([0, 1, 2, 3].map((node) => s.replica(node).journal.logs.orderDigest)).size, 1)
+  }))
+
+test('with n − q signers dead, each of the others commits on the fast path', () =>
+  scenario({}, async (s) => {
+    s.kill(2)
+    for (const to of [0, 1, 3, 4]) assert.is(s.checkResult(to, await s.commit(to, [`k${to}`])).path, 'fast')
+  }))
+
+test('concurrent conflicting transactions have one order and the same receipts at every signer', () =>
+  scenario({ n: 4, lateShare: 0.5 }, async (s) => {
+    for (let round = 0; round < 5; round++) {
+      const rivals = await Promise.all([s.commit(0, ['from', 'one']), s.commit(1, ['from', 'two'])])
+      await s.expectCaughtUp()
+      for (const write of rivals) for (const node of [0, 1, 2, 3]) s.checkResult(node, write)
+    }
+  }))
 
 for (const fault of ['freeze', 'cutOff'] as const)
   test(`${fault}: three of five signers execute nothing, and go on when the others return`, () =>

@@ -1,6 +1,9 @@
 // runs in CI
 // time limit: 240 s
-/** Peers on real sockets and disks answer every read while retention ends one epoch after another. */
+/**
+ * The API of a peer answers every read while retention ends an epoch. The scenario in
+ * `test/replica/reads-across-epochs.test.ts` passes through more epochs.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -11,10 +14,10 @@ import { until } from '../../until.js'
 import { clusterFiles, TOKEN } from '../cluster-fixture.js'
 import { peerStatus, type StartedPeer, startPeer, startSigner } from '../signers-fixture.js'
 
-const EPOCHS = 10
+const EPOCHS = 2
 const PAUSE_MS = { write: 500, read: 50, freshRead: 200 }
 
-test('peers answer every read across ten epochs, and never with an older value', async () => {
+test('peers answer every read over HTTP across two epochs, and never with an older value', async () => {
   const settings = { retentionSeconds: 3, timeBoundMs: 10_000, machine: 'documents/6' }
   const files = await clusterFiles(5, 'reads', undefined, 50, settings)
   const signers = await Promise.all(files.configs.map((_, index) => startSigner(files, index)))

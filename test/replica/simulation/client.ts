@@ -13,6 +13,7 @@ import { requestKey } from '../../../src/lib/client/request-key.js'
 import { ResultVerifier } from '../../../src/lib/client/result-verifier.js'
 import { readResult, verifyResults } from '../../../src/lib/client/verify-results.js'
 import type { KeyValue } from '../../../src/lib/contract/proofs.js'
+import type { TransactionResult } from '../../../src/lib/contract/transactions.js'
 import { type Transaction, transactionId } from '../../../src/lib/core/model/transaction.js'
 import { BatchTimeline } from '../../../src/lib/diagnostics/batch-timeline.js'
 import { proveResults } from '../../../src/lib/node/api/add-proofs.js'
@@ -115,16 +116,7 @@ export class Client {
     const { executor, results } = replica
     const isExecuted = () => isServing(host, replica) && executor.isExecuted(txId)
     if (!(await executor.queue.until(isExecuted, TIMEOUT_MS)) || !isExecuted()) return false
-    const { journal } = replica
-    const state = {
-      executor,
-      journal,
-      manifest: journal.manifest,
-      rounds: new Map(),
-      timeline: new BatchTimeline(),
-      sinks: () => [],
-    }
-    const [result, keys] = [transactionResponse(state, txId), this.#dice.pick(['bls', 'link'] as const)]
+    const [result, keys] = [resultAt(replica, txId), this.#dice.pick(['bls', 'link'] as const)]
     const proof = await proveResults({ certify: (subjects) => results.certify(subjects, keys) }, [result])
     const forgeries = [{ receipt: { ok: true } }, { index: Number(result.index) + 1 }, { position: { hot: 0 } }]
     return this.#verify(host, replica, forgeries, async (sender, forgery) => {
@@ -140,7 +132,7 @@ export class Client {
   }
 
   /** Reads a key. Resolves with undefined if the host does not answer. */
-  async read(host: Host, key: string, fresh: boolean): Promise<{ isVerified: boolean } | undefined> {
+  async read(host: Host, key: string, fresh: boolean): Promise<{ isVerified: boolean; height: number } | undefined> {
     const { history, totals } = this.cluster
     const [{ replica }, least] = [host, fresh ? history.heightOf(key) : 0]
     const keys = this.#readDice.chance(this.cluster.variation.moves.keylessReadShare) ? null : [key]
@@ -183,7 +175,7 @@ export class Client {
         return true
       },
     )
-    return { isVerified }
+    return { isVerified, height }
   }
 
   /** A result can be certified before any honest node commits its batch to the history. */
@@ -209,6 +201,13 @@ export class Client {
     if (this.#dice.chance(FORGED_SHARE)) await check(sender, this.#dice.pick(forgeries)).catch(refused)
     return host.identity.isByzantine ? check(sender).catch(refused) : check(sender)
   }
+}
+
+/** What the API of a replica says about a transaction. */
+export function resultAt({ executor, journal }: Replica, txId: Id): TransactionResult {
+  const { manifest } = journal
+  const state = { executor, journal, manifest, rounds: new Map(), timeline: new BatchTimeline(), sinks: () => [] }
+  return asJson(transactionResponse(state, txId))
 }
 
 function isServing(host: Host, replica: Replica): boolean {

@@ -122,11 +122,11 @@ export class Cluster implements World {
     const { dice, genesis } = this
     const publicKey = dice.bytes(32)
     const confirm = (index + this.variation.seed) % 2 === 0 ? 0 : genesis.syncByzantineBound + 1
-    const roleOf = (_: unknown, { starts }: Host) =>
+    const roleOf = (_: unknown, { starts, fromSnapshot }: Host) =>
       following({
         publicKey,
         confirm,
-        fromSnapshot: starts > 0 && dice.chance(0.5),
+        fromSnapshot: fromSnapshot ?? (starts > 0 && dice.chance(0.5)),
         firstSource: dice.upTo(genesis.n - 1),
       })
     return new Host({ name: `peer ${index}`, publicKey, isSigner: false, isByzantine: false, roleOf }, this)

@@ -61,6 +61,8 @@ export class Host<R extends Role = Role> {
   /** Whether the next start has `--accept-lost-history`. */
   acceptsLoss = false
   isArchive = false
+  /** Whether a peer starts with `--from-snapshot`. By default, the seed decides. */
+  fromSnapshot: boolean | undefined
   hasVoted = false
   /** Whether a test has damaged the store. The node may then warn, or fail and stay down. */
   isDamaged = false
@@ -68,6 +70,7 @@ export class Host<R extends Role = Role> {
   laterEpoch: Manifest | undefined
   starts = 0
   #content = new Folder()
+  #isCopy = false
   #process: { supervisor: NodeSupervisor; network: Plug; freezer: Freezer; unmount(): void } | undefined
   readonly #endings: Promise<unknown>[] = []
   readonly #durability: Durability
@@ -196,7 +199,7 @@ export class Host<R extends Role = Role> {
       this.replica = replica
       this.acceptsLoss = false
     }
-    await replica.start()
+    if (!this.#isCopy) await replica.start()
     return {
       removePidFile: () => {},
       stop: async () => {
@@ -268,6 +271,21 @@ export class Host<R extends Role = Role> {
     this.#content.sync()
     this.#durability.onStoreLost()
     this.hasLostStore = this.acceptsLoss = true
+  }
+
+  /** Shows what a start would find now. It opens a copy of the disk, and starts no protocol. */
+  async inspectCopy<T>(inspect: (replica: Replica<R>) => T): Promise<T> {
+    const copy = new Host({ ...this.identity, name: `copy of ${this.name}` }, this.world)
+    copy.#content = this.#content.copy()
+    copy.#isCopy = true
+    copy.starts = this.starts
+    copy.start()
+    await copy.#process?.supervisor.started
+    assert.ok(copy.replica)
+    this.#durability.onOpened(copy.replica)
+    const found = inspect(copy.replica)
+    await copy.stop()
+    return found
   }
 
   /** Stops cleanly, and waits until all earlier processes have wound down. */

@@ -5,12 +5,13 @@
 import assert from 'node:assert/strict'
 import { fakeEd25519 } from '../../../src/lib/bls/fake-signatures.js'
 import { platform } from '../../../src/lib/client/platform/node.js'
+import type { TransactionResult } from '../../../src/lib/contract/transactions.js'
 import type { ReplicaState } from '../../../src/lib/replica/life-cycle.js'
 import type { Replica } from '../../../src/lib/replica/replica.js'
 import type { Voting } from '../../../src/lib/replica/voting/voting.js'
 import type { TraceLine } from '../../../src/lib/simulator/format-event-trace.js'
 import { CACHE_PAGES } from '../../../src/lib/storage/index-file.js'
-import type { Client, Write } from './client.js'
+import { type Client, resultAt, type Write } from './client.js'
 import type { Cluster } from './cluster.js'
 import type { Host } from './host.js'
 import { Operator, type StepType } from './operator.js'
@@ -66,7 +67,7 @@ export async function scenario(settings: Partial<Variation>, script: (s: Scenari
   const { violations } = await simulateReplicas(variation, { course, trace: onLine })
   if (violations.length === 0) return
   const lastLines = played?.hosts.flatMap((host) => logOf(host, trace).slice(-SHOWN_LOG_LINES)) ?? []
-  assert.fail([...violations, 'The last lines of each log:', ...lastLines].join('\n  '))
+  throw new Error([...violations, 'The last lines of each log:', ...lastLines].join('\n  '))
 }
 
 function logOf({ name }: Host, trace: readonly TraceLine[]): string[] {
@@ -185,8 +186,8 @@ export class Scenario {
     file.sync()
   }
 
-  /** Kills a signer and deletes its store. Its next start has `--accept-lost-history`. */
-  loseStore(node: number): void {
+  /** Kills a node and deletes its store. A signer's next start has `--accept-lost-history`. */
+  loseStore(node: NodeName): void {
     this.host(node).loseStore()
   }
 
@@ -229,6 +230,14 @@ export class Scenario {
       const signers = this.#reachable(this.cluster.honestMembers, this.host(to)).filter(({ isArchive }) => !isArchive)
       return signers.every(({ replica }) => replica && replica.journal.pruned > executed)
     })
+  }
+
+  /** Returns a node's result for an executed transaction, which must match the history. */
+  checkResult(node: NodeName, { txId }: Write): TransactionResult {
+    const result = resultAt(this.replica(node), txId)
+    assert.equal(result.status, 'executed')
+    this.cluster.history.checkResult(txId, result)
+    return result
   }
 
   advance(delayMs: number): Promise<void> {

@@ -13,13 +13,19 @@ import { VirtualLevel } from './virtual-level.js'
 
 const MAX_DELAY_MS = 4
 
+interface Opened {
+  item: File | Folder
+  path: string
+  position: number
+}
+
 export class VirtualDisk implements Disk {
   readonly fs = this.#newFs() as unknown as Disk['fs']
   /** Called before and after each change that runs in the background. */
   onStep: ((operation: string) => void) | undefined
-  /** Called after each change to a name, as in `renamed store/base.new`. */
+  /** Reports a change such as `renamed store/base.new`. `wrote` comes just before a file's sync. */
   onChange: ((change: string) => void) | undefined
-  readonly #open = new Map<number, { item: File | Folder; position: number }>()
+  readonly #open = new Map<number, Opened>()
   #descriptors = 0
 
   constructor(
@@ -76,7 +82,10 @@ export class VirtualDisk implements Disk {
       ...blocking,
       constants,
       close: callbackify(close),
-      fdatasync: callbackify(sync),
+      fdatasync: callbackify((descriptor: number) => {
+        this.#report('wrote', this.#opened(descriptor).path)
+        return sync(descriptor)
+      }),
       writev: callbackify((descriptor: number, pieces: Uint8Array[], position: number) =>
         this.#later(() => ({ bytesWritten: blocking.writevSync(descriptor, pieces, position) })),
       ),
@@ -92,7 +101,7 @@ export class VirtualDisk implements Disk {
     }
   }
 
-  #report(action: 'created' | 'renamed' | 'deleted', path: string): void {
+  #report(action: 'created' | 'renamed' | 'deleted' | 'wrote', path: string): void {
     this.onChange?.(`${action} ${path.slice(this.mountPoint.length + 1)}`)
   }
 
@@ -147,11 +156,11 @@ export class VirtualDisk implements Disk {
     const item = this.#find(path) ?? (creates ? this.#link(path, new File()) : fail('ENOENT', path))
     if (truncates && item instanceof File) item.resize(0)
     if (truncates) this.#report('created', path)
-    this.#open.set(++this.#descriptors, { item, position: 0 })
+    this.#open.set(++this.#descriptors, { item, path, position: 0 })
     return this.#descriptors
   }
 
-  #opened(descriptor: number): { item: File | Folder; position: number } {
+  #opened(descriptor: number): Opened {
     return this.#open.get(descriptor) ?? fail('EBADF', descriptor)
   }
 
