@@ -21,8 +21,8 @@ const STEPS = [
 /** The disk's short delays take one turn of the event loop. */
 const CLOCK: Clock = {
   ...systemClock,
-  setTimer(delayMs, fire) {
-    if (delayMs >= 5) return systemClock.setTimer(delayMs, fire)
+  setTimer(delayMs, fire, isBackground) {
+    if (delayMs >= 5) return systemClock.setTimer(delayMs, fire, isBackground)
     const immediate = setImmediate(fire)
     return () => clearImmediate(immediate)
   },

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import type { Logger } from 'pino'
 import { Dice } from '../../../scripts/fault-tests/general/dice.js'
+import { MusigError } from '../../../src/lib/base/errors.js'
 import type { Crypto } from '../../../src/lib/bls/backend.js'
 import { fake, fakeEd25519 } from '../../../src/lib/bls/fake-signatures.js'
 import type { Effect } from '../../../src/lib/core/events-and-effects.js'
@@ -64,7 +65,7 @@ export class Host<R extends Role = Role> {
   /** Whether a peer starts with `--from-snapshot`. By default, the seed decides. */
   fromSnapshot: boolean | undefined
   hasVoted = false
-  /** Whether a test has damaged the store. The node may then warn, or fail and stay down. */
+  /** Whether a test has damaged the store. The node may then warn, or refuse its store and stay down. */
   isDamaged = false
   /** What the process has discovered about the current signers. */
   laterEpoch: Manifest | undefined
@@ -128,7 +129,8 @@ export class Host<R extends Role = Role> {
     })
     const failed = (cause: unknown) => {
       if (!isAlive()) return
-      if (isChecked() && !this.isDamaged) return world.fail(new Error(`${this.name} has failed: ${cause}`, { cause }))
+      const isExcused = this.isDamaged && cause instanceof MusigError && cause.code === 'STORE_FAILED'
+      if (isChecked() && !isExcused) return world.fail(new Error(`${this.name} has failed: ${cause}`, { cause }))
       world.log(this, `FAILS: ${cause}`)
       this.crash(false)
     }

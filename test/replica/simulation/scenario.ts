@@ -165,7 +165,7 @@ export class Scenario {
     return [...this.host(node).store.entries.keys()].sort()
   }
 
-  /** Damages a file of a node's store. From then on, the node may fail, which its log then says. */
+  /** Damages a file of a node's store. From then on, the node may refuse it, and logs `FAILS`. */
   damage(node: NodeName, name: string, how: 'flip a bit' | 'truncate' | 'delete' = 'flip a bit'): void {
     const host = this.host(node)
     const file = host.store.entries.get(name) ?? assert.fail(`${host.name} has no ${name}, only ${this.files(node)}`)
