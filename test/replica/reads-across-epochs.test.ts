@@ -1,3 +1,4 @@
+// runs in CI
 /** Peers answer every read while retention ends one epoch after another. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

@@ -1,3 +1,4 @@
+// runs in CI
 /** A kill at each step of checkpointing and pruning loses nothing. The store is on a virtual disk. */
 import { basename } from 'node:path'
 import { test } from 'uvu'

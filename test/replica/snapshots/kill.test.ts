@@ -1,3 +1,4 @@
+// runs in CI
 /** A signer that crashes while it installs a snapshot has either its old state or the new one. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

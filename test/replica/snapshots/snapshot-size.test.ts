@@ -1,3 +1,4 @@
+// runs in CI
 /** A node that starts from a snapshot does not receive the expired transactions of the period. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
