@@ -9,7 +9,7 @@
  * The cluster is configured like a deployment: retention, a keyed state machine, and clients that
  * verify results. The period is so short that signers prune between faults and need state sync
  * after some. `--retention SECONDS` sets it, and 0 turns it off, as `--snapshot-every 20` does.
- * `--losses 20` replaces the faults: it deletes two stores and restarts all signers, 20 times.
+ * `--losses 20` replaces the faults: it deletes one or two stores and restarts all signers, 20 times.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -251,6 +251,11 @@ const makers: IoFactories = {
 const { values } = parseArgs({ options: { pack: { type: 'string' }, 'accept-lost-history': { type: 'boolean' } } })
 if (values.pack === undefined) throw new Error('crashing-signer [--accept-lost-history] --pack FILE')
 const acceptLostHistory = values['accept-lost-history']
-const signers = (await readConfigs(values.pack)).map((config) => ({ ...config, acceptLostHistory }))
+const signers = (await readConfigs(values.pack)).map((config) => ({
+  ...config,
+  acceptLostHistory,
+  // Four signers cannot end an epoch without this one.
+  acceptForkRisk: true,
+}))
 process.umask(0o077)
 process.exit(await runSigners({ signers, makers }))

@@ -64,7 +64,7 @@ test('with pruning, a new signer, a signer that lost its store, and a peer start
 
   await cluster('kill', '1', '--cluster', 'prunes')
   rmSync(join(bench.home, 'clusters', 'prunes', 'signers', '1', 'store'), { recursive: true })
-  await cluster('restart', '1', '--accept-lost-history', '--cluster', 'prunes')
+  await cluster('restart', '1', '--accept-lost-history', '--accept-fork-risk', '--cluster', 'prunes')
   await until('the one without a store signs again', ready(1), 60_000)
   await load.grows(20)
   await load.end()

@@ -88,7 +88,7 @@ test('garbage collection removes expired transactions and keeps the others, also
   // A node that starts now can obtain only the data that garbage collection kept.
   await cluster('kill', '1', '--cluster', NAME)
   rmSync(join(bench.home, 'clusters', NAME, 'signers', '1', 'store'), { recursive: true })
-  await cluster('restart', '1', '--accept-lost-history', '--cluster', NAME)
+  await cluster('restart', '1', '--accept-lost-history', '--accept-fork-risk', '--cluster', NAME)
   // The admission needs all four votes, and waits only briefly for a signer that is recovering.
   const allSign = async () => (await ready(NAME)).signers.every(({ state }) => state === 'ready')
   await until('signer 1 signs again', allSign, 90_000)

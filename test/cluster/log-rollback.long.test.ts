@@ -125,7 +125,7 @@ test('a signer can also roll back after an accepted loss, and reports no missing
   const before = await untilAlike()
   await cluster.good(['cluster', 'kill', String(SIGNER)])
   await decideOtherwise(first.batchId, second.batchId, true)
-  await cluster.good(['cluster', 'restart', String(SIGNER), '--accept-lost-history'])
+  await cluster.good(['cluster', 'restart', String(SIGNER), '--accept-lost-history', '--accept-fork-risk'])
   const after = await untilAlike()
   assert.is(after.signers[SIGNER]?.orderDigest, before.signers[0]?.orderDigest)
   const log = await cluster.good(['cluster', 'logs', String(SIGNER)])

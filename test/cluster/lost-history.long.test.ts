@@ -99,9 +99,9 @@ test('the store is gone, the key is kept: the signer follows, signs nothing, als
   assert.ok(records.filter(({ type }) => type === 'certificate').length >= 7, 'it has followed')
   assert.is(records.filter(isSigned).length, 0, 'and has signed nothing')
 
-  const accepted = await cluster.good(['cluster', 'restart', '4', '--accept-lost-history'])
-  assert.match(accepted.stderr, /signer 4 has lost records and signs nothing yet; it will sign again/)
-  await until('the others have told what they hold of it', async () => (await stateOf(4)) === 'ready')
+  await cluster.good(['cluster', 'restart', '4', '--accept-lost-history'])
+  await until('it signs again', async () => (await stateOf(4)) === 'ready')
+  assert.is((await status()).signers[4]?.epoch, 1)
   await commit(4)
   await cluster.refused(
     ['cluster', 'restart', '4', '--accept-lost-history'],
@@ -132,7 +132,22 @@ test('a store that was restored to an older state is detected, through the other
   await cluster.good(['cluster', 'restart', '3'])
   await until('the others’ certificates tell it', async () => (await stateOf(3)) === 'follows')
   await cluster.good(['cluster', 'restart', '3', '--accept-lost-history'])
-  await until('the others have told what they hold of it', async () => (await stateOf(3)) === 'ready')
+  await until('it signs again', async () => (await stateOf(3)) === 'ready')
+  await commit(3)
+})
+
+test('two signers that a quorum needs sign again only once the risk of a fork is accepted', async () => {
+  for (const signer of [3, 4]) {
+    await kill(signer)
+    rmSync(storeOf(signer), { recursive: true })
+  }
+  await cluster.good(['cluster', 'restart', '3', '--accept-lost-history'])
+  const { stderr } = await cluster.good(['cluster', 'restart', '4', '--accept-lost-history'])
+  assert.match(stderr, /too few others are voting .* musig cluster restart 4 --accept-lost-history --accept-fork-risk/)
+  await cluster.refused(['cluster', 'restart', '4', '--accept-fork-risk'], 2, 'BAD_INPUT', /add --accept-lost-history/)
+  await cluster.good(['cluster', 'restart', '4', '--accept-lost-history', '--accept-fork-risk'])
+  // With signer 4, the others can end the epoch for signer 3.
+  await until('all sign again', async () => (await status()).signers.every(({ state }) => state === 'ready'))
   await commit(3)
 })
 

@@ -16,6 +16,7 @@ import {
   snapshotAfterStateSync,
   summarizeBatch,
 } from '../../src/lib/core/journal/snapshot.js'
+import { END_EPOCH } from '../../src/lib/core/membership/renewal-after-loss.js'
 import { type Tree, treeOf } from '../../src/lib/core/model/aggregation-tree.js'
 import { ExecutedWatermark } from '../../src/lib/core/model/executed-batches-watermark.js'
 import type { Manifest } from '../../src/lib/core/model/manifest.js'
@@ -26,6 +27,7 @@ import {
   type MessageOf,
   messageCodec,
 } from '../../src/lib/core/model/message.js'
+import { RenewalAllowance } from '../../src/lib/core/model/renewal-allowance.js'
 import { type Transaction, transactionId } from '../../src/lib/core/model/transaction.js'
 import {
   type DurableRecord,
@@ -66,6 +68,11 @@ export interface SmallClusterOptions extends Partial<SignersOptions> {
   /** An additional admission check that a signer applies to client transactions. */
   objection?: (signer: number, transaction: Transaction) => string | undefined
   earlyRenewal?: (signer: number) => EarlyRenewalPolicy | undefined
+  /**
+   * Whether a signer goes on in the next epoch, whose signers must be the same. Otherwise a signer's
+   * request to end the epoch after a loss of records is not delivered.
+   */
+  entersEpochs?: boolean
   /** Overrides that disable protocol rules at the signers. */
   rules?: Partial<Rules>
   /** The maximum number of transactions that a signer packs into one batch. */
@@ -106,6 +113,7 @@ export class SmallCluster {
   /** For each signer, the summaries of the batches that it has executed and not pruned. */
   readonly #outlines: ExecutedBatchSummary[][] = []
   readonly #taken: number[] = []
+  readonly #allowances: RenewalAllowance[] = []
   readonly executed: ExecutedBatch[][]
   readonly sent: Sent[] = []
   readonly done: Done[] = []
@@ -176,6 +184,7 @@ export class SmallCluster {
   #boot(self: number): void {
     const { crypto = FAKE, check = () => undefined, objection, rules = {}, batchSize } = this.#options
     const { bls, link } = this.keys[self] as SecretKeys
+    this.#allowances[self] ??= new RenewalAllowance()
     const signer = new Signer({
       self,
       manifest: this.manifest,
@@ -185,6 +194,7 @@ export class SmallCluster {
       check,
       objection: (transaction) => objection?.(self, transaction),
       earlyRenewal: this.#options.earlyRenewal?.(self),
+      renewalAllowance: this.#allowances[self],
       rules,
       ...(batchSize !== undefined && { batchSize }),
       memory: compactMemory({ records: this.#readerOf(self) }),
@@ -414,7 +424,7 @@ export class SmallCluster {
     const effects = this.signers[signer]?.step({ ...event, ...clock }) ?? []
     this.#take(signer, effects.filter(({ type }) => type === 'persist').length)
     // As with a real driver, all records of a step are written before a signer rolls back.
-    const isEnd = ({ type }: Effect) => type === 'start-over'
+    const isEnd = ({ type }: Effect) => type === 'start-over' || type === 'next-epoch'
     for (const effect of [...effects.filter((one) => !isEnd(one)), ...effects.filter(isEnd)])
       this.#carryOut(signer, effect)
   }
@@ -425,6 +435,10 @@ export class SmallCluster {
     if (effect.type === 'start-over') {
       this.crash(signer)
       this.executed[signer] = (this.executed[signer] ?? []).slice(0, this.bases[signer]?.history.length ?? 0)
+      this.restart(signer)
+    }
+    if (effect.type === 'next-epoch' && this.#options.entersEpochs) {
+      this.crash(signer)
       this.restart(signer)
     }
     if (effect.type === 'execute') {
@@ -439,6 +453,7 @@ export class SmallCluster {
       )
     if (effect.type !== 'send') return
     const { to, message } = effect
+    if (message.type === 'renewal-request' && message.time === END_EPOCH && !this.#options.entersEpochs) return
     const sent = { at: this.now, from: signer, to, message }
     this.sent.push(sent)
     const delay = this.signers[to] && !this.#cut.has(linkOf(signer, to)) ? this.delay(sent) : undefined

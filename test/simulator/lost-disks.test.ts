@@ -7,15 +7,13 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Rules } from '../../src/lib/core/rules-that-tests-can-disable.js'
-import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import { longTest } from '../long-run.js'
-import { begins, run } from './lost-disks.js'
+import { begins, run, type Variant } from './lost-disks.js'
 
 /** Found by running the seeds from 1 on. Other tests remove these rules in the short run. */
-const BROKEN: readonly [rule: keyof Rules, seed: number, more: Partial<Scenario>][] = [
-  ['lossRecalled', 7, {}],
+const BROKEN: readonly [rule: keyof Rules, seed: number, more: Variant][] = [
+  ['lossRecalled', 7, { acceptsForkRisk: true }],
   ['lateViews', 11, { losses: 2, contention: 1, hotKeys: 1 }],
-  ['numbersSkipped', 17, {}],
 ]
 
 for (const [rule, seed, more] of BROKEN) {
@@ -33,7 +31,7 @@ test('a signer starts from a snapshot although one of the others has not pruned'
 
 // The signer still had its vote on its own batch, and that vote had reached no other signer.
 longTest('a signer that lost some of its records and starts from a snapshot may vote again', () => {
-  const more = { n: 7, deltaMs: 50, delay: '1-20', liars: 2, txs: 25, windowMs: 10_000 }
+  const more = { n: 7, deltaMs: 50, delay: '1-20', liars: 2, txs: 25, windowMs: 10_000, acceptsForkRisk: true }
   assert.ok(begins(3_200_495, more, { shortWaits: false }))
 })
 

@@ -5,6 +5,7 @@
 import * as assert from 'uvu/assert'
 import type { Rules } from '../../src/lib/core/rules-that-tests-can-disable.js'
 import { DEFAULT_SCENARIO, type Scenario } from '../../src/lib/simulator/scenario.js'
+import type { RunOptions } from '../../src/lib/simulator/set-up-simulation.js'
 import { type RunResult, simulate } from '../../src/lib/simulator/simulate.js'
 
 const LOSING: Scenario = {
@@ -27,15 +28,25 @@ export const KINDS: readonly [name: string, more: Partial<Scenario>][] = [
   ['lost disks and liars under the guard', { n: 7, deltaMs: 50, delay: '1-20', losses: 1, liars: 2 }],
 ]
 
-export function run(seed: number, more: Partial<Scenario>, rules: Partial<Rules> = {}): RunResult {
-  return simulate({ ...LOSING, seed, snapshotEvery: 1 + (seed % 5), ...more }, { countBytes: false, rules })
+/** The settings that differ from those of every run. */
+export type Variant = Partial<Scenario> & Pick<RunOptions, 'acceptsForkRisk'>
+
+export function run(
+  seed: number,
+  { acceptsForkRisk = false, ...more }: Variant,
+  rules: Partial<Rules> = {},
+): RunResult {
+  return simulate(
+    { ...LOSING, seed, snapshotEvery: 1 + (seed % 5), ...more },
+    { countBytes: false, rules, acceptsForkRisk },
+  )
 }
 
 /**
  * Runs one scenario and returns whether a signer started from a snapshot. Fails if a checker
  * reports a violation.
  */
-export function begins(seed: number, more: Partial<Scenario>, rules: Partial<Rules> = {}): boolean {
+export function begins(seed: number, more: Variant, rules: Partial<Rules> = {}): boolean {
   const { violations, faults, command } = run(seed, more, rules)
   assert.equal(violations, [], command)
   return faults.some((fault) => fault.includes('begins from a snapshot'))

@@ -1,14 +1,12 @@
 /**
- * Repeatedly deletes the stores of two signers under load, accepts the loss, and restarts all
- * processes. The next round begins once all signers have caught up and sign again.
+ * Repeatedly deletes the stores of two signers or of one under load, accepts the loss, and restarts
+ * all processes. The next round begins once all signers have caught up and sign again.
  */
 import type { SeededRandom } from '../../../src/lib/base/prng.js'
 import type { Client } from '../../../src/lib/client/client.js'
 import { pickSigners } from './faults.js'
 import type { TemporaryCluster } from './temporary-cluster.js'
 
-/** Stores lost per round. With more, the remaining signers might not know every decision. */
-const LOST = 2
 /** The time under load before each loss. */
 const QUIET_MS = 4_000
 /** The time limit for all signers to catch up after a loss. */
@@ -26,7 +24,8 @@ export async function loseStores(
   for (let round = 1; round <= rounds; round++) {
     await wait(QUIET_MS)
     signal.throwIfAborted()
-    const signers = pickSigners(n, LOST, random)
+    // Of five signers, two must resume within the epoch, and one returns in the next epoch.
+    const signers = pickSigners(n, 1 + (round % 2), random)
     await cluster.lose(signers)
     await cluster.accept(signers)
     await cluster.down()

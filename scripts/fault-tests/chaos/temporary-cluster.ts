@@ -74,9 +74,14 @@ export class TemporaryCluster {
     for (const signer of signers) rmSync(this.folder.resolve(records[signer]?.store ?? ''), { recursive: true })
   }
 
-  /** Restarts signers whose stores are lost, and accepts the loss. */
+  /**
+   * Restarts signers whose stores are lost, and accepts the loss. If the others are too few to end
+   * the epoch, it accepts the risk of a fork too.
+   */
   async accept(signers: readonly number[]): Promise<void> {
-    for (const signer of signers) await this.#musig(['cluster', 'restart', String(signer), '--accept-lost-history'])
+    const { crashBound } = this.folder.manifest(this.folder.read())
+    const flags = ['--accept-lost-history', ...(signers.length > crashBound ? ['--accept-fork-risk'] : [])]
+    for (const signer of signers) await this.#musig(['cluster', 'restart', String(signer), ...flags])
   }
 
   /** Evicts a signer. */

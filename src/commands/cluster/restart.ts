@@ -1,5 +1,6 @@
 /** `musig cluster restart`: starts signers and peers again, whether they run or not. */
 import { Args, Flags } from '@oclif/core'
+import { MusigError } from '../../lib/base/errors.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { othersText, parseNodes, sentenceSubjectOf } from '../../lib/cli/parse-node-names.js'
 import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
@@ -32,8 +33,12 @@ export default class ClusterRestart extends MusigCommand {
     ...clusterFlag,
     'accept-lost-history': Flags.boolean({
       description:
-        'Let a signer that has lost records recover and vote again. The signer first catches up, from a snapshot if necessary, and waits until all other signers have sent back the statements that it signed before the loss.',
+        'Let a signer that has lost records recover and vote again. The signer first catches up, from a snapshot if necessary, asks the others to end the epoch, and votes in the next one.',
       default: false,
+    }),
+    'accept-fork-risk': Flags.boolean({
+      description:
+        'With --accept-lost-history: let the signer sign again within the current epoch, once all other signers have returned the statements that it signed earlier. Use this only if the others are too few to end the epoch. The signer counts as Byzantine until the epoch ends, so one Byzantine signer that withholds a statement may be able to fork the order.',
     }),
     byzantine: Flags.string({
       description: `Make one signer Byzantine with this attack strategy, as “cluster up --byzantine” does: ${SOLO_STRATEGIES.join(', ')}.`,
@@ -43,11 +48,14 @@ export default class ClusterRestart extends MusigCommand {
 
   async run(): Promise<Killed> {
     const { argv, flags } = await this.parse(ClusterRestart)
+    if (flags['accept-fork-risk'] && !flags['accept-lost-history'])
+      throw new MusigError('BAD_INPUT', '--accept-fork-risk applies only to a lost store; add --accept-lost-history')
     const home = this.home(flags)
     const nodes = parseNodes(argv)
     const restarted = await this.interruptible((signal) =>
       restartNodes(home, flags.cluster, nodes, signal, {
         acceptsLoss: flags['accept-lost-history'],
+        acceptsForkRisk: flags['accept-fork-risk'],
         lie: flags.byzantine,
       }),
     )

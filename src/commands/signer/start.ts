@@ -102,8 +102,13 @@ export default class SignerStart extends MusigCommand {
     }),
     'accept-lost-history': Flags.string({
       description:
-        'Accept, for this start only, that the signer’s records are lost. The signer resumes signing as soon as all other signers have returned the statements that it signed earlier. For a new signer, run “signer init” instead. If several signers share one command line, give SIGNER so that only that signer acts on the flag. SIGNER is a name or index in the manifest, or the first 6 or more digits of a public key.',
+        'Accept, for this start only, that the signer’s records are lost. The signer catches up, asks the others to end the epoch, and resumes signing in the next one. For a new signer, run “signer init” instead. If several signers share one command line, give SIGNER so that only that signer acts on the flag. SIGNER is a name or index in the manifest, or the first 6 or more digits of a public key.',
       helpValue: '[SIGNER]',
+    }),
+    'accept-fork-risk': Flags.boolean({
+      description:
+        'With --accept-lost-history: let the signer sign again within the current epoch, once all other signers have returned the statements that it signed earlier. Use this only if the others are too few to end the epoch. The signer counts as Byzantine until the epoch ends, so one Byzantine signer that withholds a statement may be able to fork the order.',
+      dependsOn: ['accept-lost-history'],
     }),
     'batch-size': Flags.integer({
       description: 'The maximum number of transactions in a batch that this signer proposes.',
@@ -151,7 +156,8 @@ export default class SignerStart extends MusigCommand {
     process.umask(0o077)
     await checkSinks(flags.sink ?? [])
     const configs = flags.pack === undefined ? [configFromFlags(flags)] : await readConfigs(flags.pack)
-    const signers = configs.map((config) => ({ ...config, ...named }))
+    const risk = flags['accept-fork-risk'] ? { acceptForkRisk: true } : {}
+    const signers = configs.map((config) => ({ ...config, ...named, ...risk }))
     process.exit(await runSigners({ signers, logLevel: flags['log-level'], bls: flags.bls }))
   }
 }

@@ -172,8 +172,8 @@ export interface Wait {
  * - `no quorum`: the signer reaches too few voting signers.
  * - `compares`: the signer has restarted, and signs nothing until it has verified its log.
  * - `follows`: the signer has lost records. It follows the other signers and signs nothing.
- * - `returns`: the signer is recovering from state loss. It signs again once the other signers have
- *   sent it its earlier statements and it has caught up.
+ * - `returns`: the signer is recovering from state loss. It normally signs again in the next
+ *   epoch. The field `returning` says what it waits for.
  * - `left behind`: the signer lacks batches that all connected signers have pruned.
  * - `begins`: the signer lacks pruned batches, and runs state sync.
  * - `evicted`: the signer was removed from the signer set.

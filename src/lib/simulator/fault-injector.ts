@@ -225,17 +225,17 @@ export class FaultInjector {
     if (host?.isUp) this.#stop(signer)
     lost(signer, host?.lose(kept) ?? [])
     timeline.after(backAfterMs, () => {
-      if (acceptedAfterMs === 0) return this.#accept(signer)
+      if (acceptedAfterMs === 0) return this.#accept(fault)
       if (!host?.isUp) this.#start(signer)
-      timeline.after(acceptedAfterMs, () => this.#accept(signer))
+      timeline.after(acceptedAfterMs, () => this.#accept(fault))
     })
   }
 
   /** Restarts a signer with its operator's confirmation that the records are lost. */
-  #accept(signer: number): void {
+  #accept({ signer, acceptsRisk }: Fault & { type: 'loss' }): void {
     this.#logEnd(`the loss of signer ${signer} is accepted`)
     if (this.#options.hosts[signer]?.isUp) this.#stop(signer)
-    this.#start(signer, true)
+    this.#start(signer, acceptsRisk ? 'risk' : 'loss')
   }
 
   #stop(signer: number): void {
@@ -328,7 +328,7 @@ export class FaultInjector {
   }
 
   /** Starts a host from its records and connects it to the running hosts. */
-  #start(signer: number, accepts = false): void {
+  #start(signer: number, accepts?: 'loss' | 'risk'): void {
     const { hosts } = this.#options
     this.#options.started(signer, hosts[signer]?.start(accepts) ?? [])
     for (const other of hosts) if (other.isUp && other.index !== signer) this.#connect(signer, other.index)

@@ -3,6 +3,7 @@
  * partitions, pauses, clock jumps and state loss. `fault-injector.ts` injects the planned faults.
  */
 import type { SeededRandom } from '../base/prng.js'
+import { boundsOf, parseTolerance } from '../core/model/manifest.js'
 import { hostName } from './queries-on-simulation-history.js'
 import { countNewSigners, type Scenario } from './scenario.js'
 
@@ -26,9 +27,18 @@ export type Fault =
     }
   /**
    * A signer goes down and loses its records, except for the oldest fraction `kept`. Its operator
-   * accepts the loss at the restart, or with a second restart after `acceptedAfterMs`.
+   * accepts the loss at the restart, or with a second restart after `acceptedAfterMs`. With
+   * `acceptsRisk`, the operator also lets it resume within the epoch.
    */
-  | { type: 'loss'; signer: number; atMs: number; backAfterMs: number; kept: number; acceptedAfterMs: number }
+  | {
+      type: 'loss'
+      signer: number
+      atMs: number
+      backAfterMs: number
+      kept: number
+      acceptedAfterMs: number
+      acceptsRisk?: boolean
+    }
   /**
    * A link is cut, and both ends notice. If `silent` is set, the link instead drops all messages in
    * one direction, and neither end notices.
@@ -125,8 +135,20 @@ export function planFaults(scenario: Scenario, roots: readonly number[], random:
   return faults
 }
 
-/** Plans state loss, only for signers that do not crash permanently. */
-export function planLosses({ n, losses, windowMs }: Scenario, faults: readonly Fault[], random: SeededRandom): Fault[] {
+/**
+ * Plans state loss, only for signers that do not crash permanently. Without `alwaysRisks`,
+ * operators accept the risk of a fork only if the other signers may be too few to end an epoch, and
+ * none of them is Byzantine.
+ */
+export function planLosses(
+  scenario: Scenario,
+  faults: readonly Fault[],
+  random: SeededRandom,
+  alwaysRisks = false,
+): Fault[] {
+  const { n, losses, windowMs, evicts, liars, tolerance } = scenario
+  const { crashBound } = boundsOf(Math.max(1, n - evicts), parseTolerance(tolerance))
+  const acceptsRisk = alwaysRisks || (liars === 0 && losses > crashBound)
   const gone = new Set(
     faults.flatMap((fault) => (fault.type === 'crash' && fault.backAfterMs === null ? [fault.signer] : [])),
   )
@@ -141,6 +163,7 @@ export function planLosses({ n, losses, windowMs }: Scenario, faults: readonly F
     backAfterMs: 20 + random.fraction() ** 3 * 8000,
     kept: random.upTo(2) === 0 ? random.fraction() : 0,
     acceptedAfterMs: random.upTo(2) === 0 ? random.fraction() ** 2 * 8000 : 0,
+    acceptsRisk,
   }))
 }
 

@@ -43,6 +43,8 @@ import { planWrongClocks, unreliableClocksOf } from './wrong-clocks.js'
 
 /** Options of a run that are not part of its scenario. */
 export interface RunOptions {
+  /** Whether every signer that loses records resumes within the epoch. */
+  acceptsForkRisk?: boolean
   /** The crypto backend. The default is fast but insecure. */
   crypto?: Crypto
   /** Called with every event and effect. */
@@ -114,7 +116,7 @@ export function startRun(settings: Scenario, options: RunOptions = {}): Run {
   const outages = planFaults(scenario, roots, new SeededRandom(`faults/${scenario.seed}`))
   const faults = [
     ...outages,
-    ...planLosses(scenario, outages, new SeededRandom(`losses/${scenario.seed}`)),
+    ...planLosses(scenario, outages, new SeededRandom(`losses/${scenario.seed}`), options.acceptsForkRisk),
     ...planPeers(scenario, new SeededRandom(`peers/${scenario.seed}`)),
     ...given,
   ]
@@ -236,8 +238,8 @@ function signersNeededForProgress(
 }
 
 /**
- * Whether progress is possible while `up` honest signers run. A signer that lost its records signs
- * again only after all others have responded (LOSS-8). If signers prune, so does an added signer.
+ * Whether progress is possible while `up` honest signers run. A signer that lost its records needs
+ * a quorum of the others (LOSS-33), or all of them (LOSS-8). If signers prune, so does an added one.
  */
 export function areEnoughForProgress(up: number, manifest: Manifest, scenario: Scenario): boolean {
   const recovering = scenario.losses + (scenario.snapshotEvery > 0 ? countNewSigners(scenario) : 0)
@@ -289,6 +291,7 @@ export function historyOf(run: Run): History {
   const pending = [
     ...world.outstandingReconfigurations.map((text) => `reconfiguration not completed: ${text}`),
     ...world.clients.unsettled.map(({ txId }) => `transaction ${shortId(txId)} has no response`),
+    ...world.recoveringSigners().map((signer) => `${hostName(signer, n)} does not sign again after its loss`),
     ...world
       .laggingNodes()
       .map(({ signer, batchIds }) => `${hostName(signer, n)} has not executed ${batchIds.map(shortId).join(', ')}`),

@@ -194,10 +194,20 @@ export class World {
 
   /**
    * Whether all transactions are settled, all reconfigurations are complete, and every running
-   * honest node has caught up.
+   * honest node has caught up and recovered.
    */
   get isDone(): boolean {
-    return this.clients.isDone && this.operators.isDone && this.laggingNodes().length === 0
+    if (!this.clients.isDone || !this.operators.isDone) return false
+    return this.recoveringSigners().length === 0 && this.laggingNodes().length === 0
+  }
+
+  /** Returns the running honest signers that have lost records, and do not sign again yet. */
+  recoveringSigners(): number[] {
+    return this.hosts.flatMap((host) => {
+      const isRecovering = host.journal?.isRecoveringState || host.journal?.isSuspended
+      const isHonest = !this.#options.byzantineSigners.has(host.index)
+      return isRecovering && isHonest && this.#mustCatchUp(host, this.latest()) ? [host.index] : []
+    })
   }
 
   /**
@@ -465,7 +475,7 @@ export class World {
    */
   #trackOwnTransactions(signer: number, { txIds, keys, initiator }: Batch): void {
     const { scenario, byzantineSigners } = this.#options
-    const isRenewal = scenario.retentionSeconds > 0 && isFence(keys)
+    const isRenewal = (scenario.retentionSeconds > 0 || this.recorder.signersWithStateLoss.size > 0) && isFence(keys)
     if (!isRenewal && !(byzantineSigners.has(signer) && initiator === this.#signerIndexOf(signer))) return
     for (const txId of txIds) if (!this.clients.transactions.has(txId)) this.clients.track(txId, keys)
   }

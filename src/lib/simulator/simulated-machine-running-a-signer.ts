@@ -208,10 +208,12 @@ export class Host {
 
   /**
    * Starts the signer from its durable records, and returns the executed batches that the records
-   * contain. `accepts` means that the operator accepts the loss of records.
+   * contain. `accepts` means that the operator accepts the loss of records, or also the risk of
+   * resuming within the epoch.
    */
-  start(accepts = false): ExecutedBatch[] {
+  start(accepts?: 'loss' | 'risk'): ExecutedBatch[] {
     if (accepts) this.#disk.records.push({ type: 'loss' })
+    if (accepts === 'risk') this.#disk.records.push({ type: 'risk' })
     if (accepts) this.#hasLostRecords = false
     this.incarnation++
     this.#offsetMs = this.#ports.clockOffsetMs()
@@ -269,7 +271,8 @@ export class Host {
   /** Whether the host runs an honest signer that may currently sign. */
   get isVoting(): boolean {
     const signer = this.#signer
-    return signer instanceof Signer && signer.isInSignerSet && !signer.hasLostRecords && !signer.isVerifyingLog
+    if (!(signer instanceof Signer)) return false
+    return signer.isInSignerSet && !signer.hasLostRecords && !signer.journal.isSuspended && !signer.isVerifyingLog
   }
 
   /** The batches that this signer has durably executed. */
@@ -283,7 +286,7 @@ export class Host {
    */
   copyStateFrom({ executed, manifest, journal }: Host): void {
     const { records } = this.#disk
-    const lossRecord = records.findLast(({ type }) => type === 'loss' || type === 'return')
+    const lossRecord = records.findLast(({ type }) => ['loss', 'risk', 'return', 'recovered'].includes(type))
     const reconfigurations = journal?.epochs.chain ?? []
     const begun = { records: records.length, executed: executed.length, changes: reconfigurations }
     const renewal = journal?.epochs.isRenewed && {
@@ -301,6 +304,7 @@ export class Host {
       journal: encodeSnapshot(manifest.clusterId, { ...snapshotAfterStateSync(begun), ...(isIntact && { isIntact }) }),
     }
     if (lossRecord?.type === 'loss') records.push(lossRecord)
+    if (lossRecord?.type === 'risk') records.push({ type: 'loss' }, lossRecord)
     this.#executed = [...executed]
   }
 

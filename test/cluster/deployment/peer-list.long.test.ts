@@ -117,7 +117,7 @@ test('a peer receives transactions only while it is listed', async () => {
 test('a joining signer fetches a snapshot without an entry, and an evicted one is refused', async () => {
   for (let i = 0; i < 10; i++) await run(`tx open account${i}`)
   const grown = await reconfigure('admit', `--admit=${await newSigner(2)}`)
-  const joiner = await deploy(2, '--accept-lost-history')
+  const joiner = await deploy(2, '--accept-lost-history', '--accept-fork-risk')
   await eventually('the new signer is ready', joiner.isReady)
   await connect(grown)
   assert.is((await run('tx open carol'))['status'], 'executed')

@@ -27,11 +27,11 @@ function damage(store: string): void {
 }
 
 /** Runs the recovery commands that `cluster up` printed, and returns their number. */
-async function followAdvice(stderr: string): Promise<number> {
+async function followAdvice(stderr: string, ...flags: string[]): Promise<number> {
   const commands = [...stderr.matchAll(/^Warning: .* run: rm -r (\S+) && musig (.*)$/gm)]
   for (const [, folder = '', words = ''] of commands) {
     rmSync(folder, { recursive: true })
-    await cluster.good(words.split(' '))
+    await cluster.good([...words.split(' '), ...flags])
   }
   await until('all signers are ready', async () => (await states()).every((state) => state === 'ready'), 90_000)
   return commands.length
@@ -60,7 +60,7 @@ test('without a quorum the command fails, and the healthy signers keep running',
     (await states()).map((state) => state === 'down'),
     [true, false, false, false, true],
   )
-  assert.is(await followAdvice(stderr), 2)
+  assert.is(await followAdvice(stderr, '--accept-fork-risk'), 2)
 })
 
 test('a signer whose key or store is unusable stays down, and the others start', async () => {

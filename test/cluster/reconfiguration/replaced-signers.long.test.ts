@@ -41,7 +41,7 @@ for (const [name, flags] of Object.entries(CLUSTERS))
 
     await run('kill', '2')
     rmSync(join(bench.home, 'clusters', name, 'signers', '2', 'store'), { recursive: true })
-    await run('restart', '2', '--accept-lost-history')
+    await run('restart', '2', '--accept-lost-history', '--accept-fork-risk')
     await untilReady(2)
 
     // All three signers are needed for a quorum, so this shows that the new ones vote.

@@ -51,7 +51,7 @@ function returns(cluster: SmallCluster): boolean {
 for (const deltaMs of [0, 50])
   test(`a signer that starts from a snapshot recovers and signs, with Δ = ${deltaMs}`, () => {
     const cluster = pruned(deltaMs)
-    cluster.records[LOST]?.push({ type: 'loss' })
+    cluster.records[LOST]?.push({ type: 'loss' }, { type: 'risk' })
     cluster.restart(LOST)
     cluster.run(10_000)
     assert.ok(cluster.signers[LOST]?.unobtainableBatch, 'the others have pruned what it lacks')
@@ -59,7 +59,7 @@ for (const deltaMs of [0, 50])
 
     cluster.crash(LOST)
     cluster.beginFrom(LOST, 0)
-    cluster.records[LOST]?.push({ type: 'loss' })
+    cluster.records[LOST]?.push({ type: 'loss' }, { type: 'risk' })
     cluster.restart(LOST)
     assert.ok(returns(cluster))
     for (let i = 0; i < 8; i++) assert.ok(cluster.settle(cluster.propose(LOST, [`k${i % 3}`]).id))
@@ -76,7 +76,7 @@ test('a signer that has completed state sync and one that cannot yet do so keep 
   const cluster = pruned(50)
   lose(cluster, 0)
   cluster.beginFrom(0, 1)
-  for (const signer of [0, LOST]) cluster.records[signer]?.push({ type: 'loss' })
+  for (const signer of [0, LOST]) cluster.records[signer]?.push({ type: 'loss' }, { type: 'risk' })
   for (const signer of [1, 2, 3]) cluster.crash(signer)
   for (const signer of cluster.signers.keys()) cluster.restart(signer)
   const isSure = (signer: number) => cluster.signers[signer]?.isVerifyingLog === false
@@ -102,7 +102,7 @@ test('after state sync a signer follows without signing unless its operator acce
 function proposes(rules: Partial<Rules>): string[] {
   const cluster = pruned(0, rules)
   cluster.beginFrom(LOST, 0)
-  cluster.records[LOST]?.push({ type: 'loss' })
+  cluster.records[LOST]?.push({ type: 'loss' }, { type: 'risk' })
   cluster.restart(LOST)
   assert.ok(returns(cluster))
   for (let i = 0; i < 4; i++) assert.ok(cluster.settle(cluster.propose(LOST, ['k0']).id))

@@ -1,7 +1,7 @@
 // runs in CI
 /**
- * Signers that lost their records resume signing automatically once their operators consent. They
- * contradict none of their earlier statements, and block no other signer.
+ * Signers that lost their records resume signing within the epoch if their operators accept the
+ * risk. They contradict none of their earlier statements, and block no other signer.
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -11,13 +11,13 @@ import { HOP_MS, SmallCluster } from '../small-cluster.js'
 
 /**
  * Deletes all but the first `left` records of signers that are down. Their operators accept the
- * loss.
+ * loss and the risk of a fork.
  */
 function lose(cluster: SmallCluster, signers: readonly number[], left = 0): void {
   for (const signer of signers) {
     const records = cluster.records[signer] ?? []
     records.length = left
-    records.push({ type: 'loss' })
+    records.push({ type: 'loss' }, { type: 'risk' })
     cluster.executed[signer] = []
   }
 }
@@ -102,7 +102,7 @@ test('a signer that lost its records signs nothing until all other signers have 
   lose(cluster, [6])
   cluster.restart(6)
   cluster.run(30_000)
-  assert.equal(cluster.signers[6]?.stateRecoveryProgress, { awaits: [5], lacks: 0 })
+  assert.equal(cluster.signers[6]?.stateRecoveryProgress, { stage: 'statements', awaits: [5], lacks: 0 })
   const { id } = cluster.propose(0, ['a'])
   assert.not.ok(
     cluster.runUntil(() => cluster.signers[0]?.journal.isExecuted(id) === true, 20_000),
@@ -126,7 +126,7 @@ test('a signer whose own loss is not accepted does not respond, because its reco
   cluster.restart(2)
   cluster.restart(3)
   cluster.run(20_000)
-  assert.equal(cluster.signers[3]?.stateRecoveryProgress, { awaits: [2], lacks: 0 })
+  assert.equal(cluster.signers[3]?.stateRecoveryProgress, { stage: 'statements', awaits: [2], lacks: 0 })
   cluster.crash(2)
   lose(cluster, [2])
   cluster.restart(2)

@@ -57,7 +57,7 @@ test('a peer that rebuilds its log keeps the numbers of its pruned batches', () 
 function recoverFromSnapshot(cluster: SmallCluster, signer: number): void {
   cluster.crash(signer)
   cluster.beginFrom(signer, 0)
-  cluster.records[signer]?.push({ type: 'loss' })
+  cluster.records[signer]?.push({ type: 'loss' }, { type: 'risk' })
   cluster.restart(signer)
   assert.ok(cluster.runUntil(() => cluster.signers[signer]?.hasLostRecords === false))
 }

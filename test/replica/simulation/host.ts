@@ -227,7 +227,7 @@ export class Host<R extends Role = Role> {
         if (state === replica.state || this.replica !== replica) return
         state = replica.state
         isRecovering ||= replica.journal.isRecoveringState
-        if (!replica.role.hasLostRecords) this.hasLostStore &&= isRecovering
+        if (!replica.role.hasLostRecords) this.hasLostStore &&= isRecovering || replica.journal.isSuspended
         else if (!this.hasMissedRetention)
           assert.ok(this.hasLostStore || !this.hasVoted, `${this.name} reports a loss of records`)
         world.log(this, `is ${state}`)
@@ -238,6 +238,8 @@ export class Host<R extends Role = Role> {
         for (const { type } of this.#durability.onAppended(count)) {
           this.hasVoted ||= type === 'vote'
           if (type === 'return') this.hasLostStore = isRecovering = false
+          if (type === 'recovered') isRecovering = false
+          if (type === 'epoch' && replica.role.passiveState === undefined) this.hasLostStore &&= isRecovering
           world.onMoment(this, `record ${type}`)
         }
       },

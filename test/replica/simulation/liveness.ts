@@ -70,7 +70,7 @@ export class Liveness {
   async #chooseDead(lastVictim: Host): Promise<Host[]> {
     const { cluster, faults } = this
     const lost = () => cluster.members.filter(({ hasLostStore }) => hasLostStore)
-    // Recovery from a lost store needs every signer. Until then, the signer counts as down.
+    // Recovery from a lost store needs a quorum of the others. Until then, the signer counts as down.
     if (lost().length > 0 && cluster.dice.chance(0.7)) {
       faults.heal([])
       await this.#expect(

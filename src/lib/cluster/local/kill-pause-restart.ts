@@ -21,7 +21,7 @@ import { logOf, processName, withChangedAttack } from './configure-byzantine-sig
 import { withAttackSeeds, writeAddresses } from './create-cluster.js'
 import { sendFaults } from './inject-network-faults.js'
 import { awaitPeersCaughtUp, launchPeers, peerProcessName } from './launch-peers.js'
-import { abortStart, launch, processGroups, withPortInUse } from './launch-signers.js'
+import { type AcceptedLoss, abortStart, launch, processGroups, withPortInUse } from './launch-signers.js'
 import { stopIsolatedSigners } from './move-signer-to-own-process.js'
 import {
   type ClusterProcess,
@@ -66,6 +66,8 @@ export interface PauseResult {
 export interface RestartOptions {
   /** Lets the signer recover and sign again although it has lost records. */
   acceptsLoss?: boolean
+  /** With `acceptsLoss`: lets the signer sign again before the epoch has ended. */
+  acceptsForkRisk?: boolean | undefined
   /** The signer's attack strategy from now on; `none` makes the signer honest. */
   lie?: string | undefined
 }
@@ -158,11 +160,11 @@ export function restartNodes(
   cluster: string,
   nodes: readonly NodeRef[],
   signal: AbortSignal,
-  { acceptsLoss = false, lie: strategy }: RestartOptions = {},
+  { acceptsLoss = false, acceptsForkRisk = false, lie: strategy }: RestartOptions = {},
 ): Promise<Killed> {
   return withLockedCluster(home, cluster, async (folder, record) => {
     for (const node of nodes) checkNotEvicted(record, node)
-    const accepting = acceptsLoss ? signerAcceptingLoss(nodes) : undefined
+    const accepting = acceptsLoss ? { signer: signerAcceptingLoss(nodes), acceptsForkRisk } : undefined
     if (strategy !== undefined)
       record.liars = withAttackSeeds(withChangedAttack(requireSingleSigner(nodes), strategy, record), undefined)
     const before = await findAll(folder, record, nodes)
@@ -219,7 +221,7 @@ async function start(
   record: ClusterRecord,
   found: readonly NodeProcess[],
   signal: AbortSignal,
-  accepting?: number,
+  accepting?: AcceptedLoss,
 ): Promise<void> {
   const started: StartedProcess[] = []
   const signers = found.flatMap((one) => one.signers)

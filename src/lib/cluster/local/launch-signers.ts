@@ -64,6 +64,12 @@ export function processGroups(record: ClusterRecord): Map<string, SignerRecord[]
   return groups
 }
 
+/** A signer whose loss of records the operator accepts. */
+export interface AcceptedLoss {
+  signer: number
+  acceptsForkRisk: boolean
+}
+
 /**
  * Starts the named processes and records their ids. Adds each process to `started`, so that an
  * interrupted command can stop it. `accepting` is the signer that may recover and sign again
@@ -74,7 +80,7 @@ export async function launch(
   record: ClusterRecord,
   names: readonly string[],
   started: StartedProcess[],
-  accepting?: number,
+  accepting?: AcceptedLoss,
 ): Promise<void> {
   const groups = processGroups(record)
   const faults = readFaults(folder)
@@ -82,7 +88,7 @@ export async function launch(
     const signers = groups.get(name) ?? []
     const configs = signers.map((signer) => ({
       ...configOf(folder, record, signer, faults),
-      ...(signer.index === accepting && { acceptLostHistory: true }),
+      ...(signer.index === accepting?.signer && { acceptLostHistory: true, acceptForkRisk: accepting.acceptsForkRisk }),
     }))
     await launchProcess(folder, name, configs, signers, started)
   }

@@ -15,10 +15,12 @@ export function nonVotingWarnings(
   { cluster, signers, peers, ready }: ClusterStatus,
   among?: readonly number[],
 ): string[] {
-  const acceptLoss = (index: number) =>
+  const accept = (index: number, what: string, flags: string) =>
     isRemoteCluster({ signers })
-      ? 'have its operator accept the loss, with: musig signer start --accept-lost-history'
-      : `accept the loss with: musig cluster restart ${index} --accept-lost-history${clusterFlagSuffix(cluster)}`
+      ? `have its operator accept ${what}, with: musig signer start ${flags}`
+      : `accept ${what} with: musig cluster restart ${index} ${flags}${clusterFlagSuffix(cluster)}`
+  const acceptLoss = (index: number) => accept(index, 'the loss', '--accept-lost-history')
+  const acceptRisk = (index: number) => accept(index, 'the risk of a fork', '--accept-lost-history --accept-fork-risk')
   const paused = [
     ...signers.flatMap(({ index, state }) => (state === 'paused' ? [String(index)] : [])),
     ...peers.flatMap(({ index, state }) => (state === 'paused' ? [`peer:${index}`] : [])),
@@ -26,6 +28,16 @@ export function nonVotingWarnings(
   const pausedLine = `paused, and unresponsive to the other nodes: ${paused.join(', ')}; resume with: musig cluster resume ${paused.join(' ')}${clusterFlagSuffix(cluster)}`
   const others = signers.flatMap(({ index, state, returning: recovery }) => {
     if (among?.includes(index) === false) return []
+    if (state === 'returns' && (recovery?.stage === 'epoch-check' || recovery?.stage === 'next-epoch')) {
+      const stalled = `but too few others are voting to end this one; bring them back, or else ${acceptRisk(index)}`
+      const running =
+        recovery.stage === 'epoch-check'
+          ? 'which it asks for once it has caught up'
+          : `which it has asked for; if that does not begin, run: musig cluster renew${clusterFlagSuffix(cluster)}`
+      return [
+        `signer ${index} has lost records and signs nothing yet; it will sign again in the next epoch, ${ready ? running : stalled}`,
+      ]
+    }
     if (state === 'returns' && recovery) {
       const gone = recovery.awaits.filter((awaited) => isGone(signers[awaited]))
       const orEvict = ready ? ', or evict the signers that will not return' : ''

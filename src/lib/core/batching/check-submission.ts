@@ -29,7 +29,7 @@ export function refusalOf(ctx: SignerContext, transaction: Transaction): SubmitR
     (isVersion1Reconfiguration(transaction.deps) ? validateVersion1Limits(journal) : undefined)
   if (problem !== undefined) return { status: 'rejected', reason: problem }
   if (!isInSignerSet) return busy(`this node is not a signer in epoch ${manifest.epoch}; submit to a node that is`)
-  if (hasLostRecords)
+  if (hasLostRecords || journal.isSuspended)
     return busy('this signer has lost part of its records and only follows the others; submit to another signer')
   return undefined
 }

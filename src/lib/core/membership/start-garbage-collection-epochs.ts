@@ -2,7 +2,7 @@
  * Starts garbage-collection epochs without an operator (protocol/retention.md). When one is due,
  * the signers take turns to request approvals of a cut-off time, and the first that has a quorum
  * submits the reconfiguration. Approvals never contradict each other, so nothing here is durable.
- * In a cluster without retention, this component sends nothing and sets no timer.
+ * In a cluster without retention, this component acts only after a signer has lost its records.
  */
 import { bitmapOf } from '../../base/bitmap.js'
 import type { BatchProposer } from '../batching/batch-proposer.js'
@@ -14,6 +14,7 @@ import type { MessageOf } from '../model/message.js'
 import { approvalDigest, makeReconfigurationTransaction, manifestAfter } from '../model/reconfiguration.js'
 import { clockMarginSeconds, cutOffAt, renewalDueAt } from '../model/retention.js'
 import type { SignerContext } from '../shared-signer-state.js'
+import { END_EPOCH, RenewalAfterLoss } from './renewal-after-loss.js'
 
 /** A reconfiguration is identified by its epoch, so it needs no random nonce. */
 const NONCE = Uint8Array.of(0)
@@ -38,31 +39,36 @@ export class AutomaticRenewal {
   #yieldsUntil = Number.NEGATIVE_INFINITY
   /** The signers to which this signer has yielded. It yields once to each in an epoch. */
   readonly #yieldedTo = new Set<number>()
+  readonly #afterLoss: RenewalAfterLoss
 
   constructor(
     private readonly ctx: SignerContext,
     private readonly proposer: BatchProposer,
-  ) {}
+  ) {
+    this.#afterLoss = new RenewalAfterLoss(ctx)
+  }
 
   /** Requests approvals if it is this signer's turn, and checks again periodically. */
   poll(): void {
     const { manifest, timers, now, connected } = this.ctx
     const { retentionSeconds, timing, quorum } = manifest
-    if (retentionSeconds === undefined) return
+    if (retentionSeconds === undefined && !this.#afterLoss.isWanted) return
     this.#startedAt ??= now
     timers.set('renewal', now + timing.hopTimeoutMs, () => this.poll())
+    this.#afterLoss.ask()
     if (this.#attempt && now >= this.#attempt.until) this.#attempt = undefined
     const early = this.ctx.options.earlyRenewal?.isWanted() ? this.#earlyCutOff : undefined
-    if ((early === undefined && !this.#isDue(retentionSeconds)) || connected.size + 1 < quorum) {
+    const time = early ?? this.#dueCutOff ?? this.#cutOffAfterLoss
+    if (time === undefined || connected.size + 1 < quorum) {
       this.#dueSince = undefined
       return
     }
     this.#dueSince ??= now
     // A signer with waiting clients does not wait for its turn, because other signers may be idle.
     const isUrgent = early !== undefined || this.proposer.awaitsRenewal
-    const ahead = isUrgent ? 0 : [...connected].filter((other) => this.#isAhead(other)).length
+    const isBefore = (other: number) => this.#isAhead(other) && !this.#afterLoss.isWantedBy(other)
+    const ahead = isUrgent ? 0 : [...connected].filter(isBefore).length
     if (now < Math.max(this.#yieldsUntil, this.#dueSince + ahead * this.#turnMs)) return
-    const time = early ?? cutOffAt(retentionSeconds, this.ctx.time)
     this.#attempt ??= { time, until: now + this.#turnMs, responded: new Set(), approvals: new Map() }
     const request = { type: 'renewal-request', epoch: manifest.epoch, time: this.#attempt.time } as const
     for (const signer of [this.ctx.self, ...connected])
@@ -74,11 +80,16 @@ export class AutomaticRenewal {
     if (!this.#attempt && this.proposer.awaitsRenewal) this.poll()
   }
 
-  /** Approves a cut-off time if this signer's own clock allows it. */
+  /** Approves a cut-off time if this signer's own clock allows it, or if a loss calls for it. */
   onRequest(from: number, { epoch, time }: MessageOf<'renewal-request'>): void {
-    const { manifest, isNonVoting, self, now } = this.ctx
-    const isEarly = !this.#isAcceptable(time)
-    if (epoch !== manifest.epoch || isNonVoting || (isEarly && !this.#isAcceptableEarly(time))) return
+    const { manifest, journal, isNonVoting, self, now } = this.ctx
+    if (epoch !== manifest.epoch) return
+    if (time === END_EPOCH) return this.#onAskedAfterLoss(from)
+    const isAfterLoss = time === journal.epochs.renewedAt && this.#afterLoss.isWanted
+    const isEarly = !isAfterLoss && !this.#isAcceptable(time)
+    // Approvals contradict nothing, so the signer that waits for the epoch gives one too.
+    if (isNonVoting && !(isAfterLoss && journal.isSuspended)) return
+    if (isEarly && !this.#isAcceptableEarly(time)) return
     if (!this.ctx.passesRateLimit('renewal', from, manifest.timing.hopTimeoutMs / 2)) return
     if (isEarly && !this.ctx.options.earlyRenewal?.isUseful(time)) return
     this.ctx.send(from, { type: 'renewal-approval', epoch, time, signature: this.ctx.sign(this.#digestOf(time)) })
@@ -88,6 +99,12 @@ export class AutomaticRenewal {
     this.#yieldedTo.add(from)
     this.#yieldsUntil = now + this.#turnMs
     this.#attempt = undefined
+  }
+
+  #onAskedAfterLoss(from: number): void {
+    const wasWanted = this.#afterLoss.isWanted
+    this.#afterLoss.onAsked(from)
+    if (!wasWanted && this.#afterLoss.isWanted) this.poll()
   }
 
   /** Counts an approval, and submits the reconfiguration when a quorum has approved. */
@@ -115,6 +132,19 @@ export class AutomaticRenewal {
   #isAhead(signer: number): boolean {
     const { epoch, n } = this.ctx.manifest
     return (signer + epoch) % n < (this.ctx.self + epoch) % n
+  }
+
+  get #dueCutOff(): number | undefined {
+    const { manifest, time } = this.ctx
+    const { retentionSeconds } = manifest
+    const isDue = retentionSeconds !== undefined && this.#isDue(retentionSeconds)
+    return isDue ? cutOffAt(retentionSeconds, time) : undefined
+  }
+
+  /** The epoch after a loss keeps the cut-off time, so it needs no clock and expires nothing. */
+  get #cutOffAfterLoss(): number | undefined {
+    const { journal, isNonVoting } = this.ctx
+    return this.#afterLoss.isWanted && !isNonVoting && !this.#isReconfiguring ? journal.epochs.renewedAt : undefined
   }
 
   #isDue(retentionSeconds: number): boolean {

@@ -66,7 +66,7 @@ export class StateRecoveryResponder {
       question: requestNumber,
       needs: latest.length > 0 ? first : journal.logs.count,
       batches: batches.length,
-      hasRecords: !isRecoveringState,
+      hasRecords: !isRecoveringState && !journal.isSuspended,
     }
     let statements: BatchStatements[] = []
     let bytes = 0

@@ -1,9 +1,10 @@
 /**
- * Recovers from a loss of records that the operator has acknowledged (protocol/loss.md). The
- * recovering signer asks every other signer for copies of the statements that it signed before the
- * loss. It signs nothing until all other signers have responded and it has received every batch
- * that they know of. This file sends the requests and decides when the responses suffice.
- * `record-rebuilder.ts` rebuilds the records from the responses.
+ * Recovers from a loss of records within the epoch, if the operator has accepted the risk of that
+ * (protocol/loss.md). Otherwise `epoch-check.ts` runs instead. The recovering signer asks every
+ * other signer for copies of the statements that it signed before the loss. It signs nothing until
+ * all other signers have responded and it has received every batch that they know of. This file
+ * sends the requests and decides when the responses suffice. `record-rebuilder.ts` rebuilds the
+ * records from the responses.
  */
 import { fromHex, type Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
@@ -19,6 +20,14 @@ import { RecordRebuilder } from './record-rebuilder.js'
 
 /** What a signer is still waiting for while it recovers from state loss. */
 export interface StateRecoveryProgress {
+  /**
+   * Absent in the status of earlier releases, where it is always `statements`.
+   * - `epoch-check`: the signer catches up, and enough others must confirm the current epoch.
+   * - `next-epoch`: the signer waits for the others to end the epoch.
+   * - `statements`: the operator has accepted the risk of a fork, and every other signer must
+   *   return this signer's earlier statements.
+   */
+  stage?: 'epoch-check' | 'next-epoch' | 'statements'
   /** The signers whose response is still incomplete. Empty if only batches are missing. */
   awaits: number[]
   /** The number of additional signers with intact records that recovery requires. */
@@ -49,7 +58,7 @@ interface ResponseState {
 }
 
 /** The interval at which the signer checks whether the responses suffice, in milliseconds. */
-const POLL_INTERVAL_MS = 100
+export const POLL_INTERVAL_MS = 100
 /**
  * Three durations, as multiples of `hopTimeoutMs`:
  * - the delay before the first request, which lets messages in flight arrive;
@@ -57,7 +66,7 @@ const POLL_INTERVAL_MS = 100
  * - the longest wait for a batch that a response lists.
  */
 const SETTLE_HOPS = 2
-const RETRY_HOPS = 4
+export const RETRY_HOPS = 4
 const MAX_WAIT_HOPS = 32
 /**
  * The size, in bytes, of the pseudo-random offset that a signer may add to its batch sequence
@@ -89,8 +98,12 @@ export class StateRecovery {
     private readonly onStateRecovered: () => void,
   ) {}
 
+  get isRunning(): boolean {
+    return this.ctx.isRecoveringState && this.ctx.journal.acceptsForkRisk
+  }
+
   begin(): void {
-    if (!this.ctx.isRecoveringState || !this.ctx.isInSignerSet) return
+    if (!this.isRunning || !this.ctx.isInSignerSet) return
     this.#beganAt = this.ctx.now
     this.#schedulePoll()
   }
@@ -116,7 +129,7 @@ export class StateRecovery {
 
   /** What the recovery is still waiting for. */
   get state(): StateRecoveryProgress {
-    return { awaits: this.#awaited(), lacks: this.#lacking }
+    return { stage: 'statements', awaits: this.#awaited(), lacks: this.#lacking }
   }
 
   /** Returns the signers whose response is still incomplete. */
@@ -219,7 +232,7 @@ export class StateRecovery {
     { question: requestNumber, needs, batches, hasRecords, said: statements }: MessageOf<'recalled'>,
   ): void {
     const response = this.#responses.get(from)
-    if (response?.requestNumber !== requestNumber || !this.ctx.isRecoveringState) return
+    if (response?.requestNumber !== requestNumber || !this.isRunning) return
     const ofSigner = getOrAdd(this.#statementsBySigner, from, () => new Map())
     for (const one of statements) {
       ofSigner.set(one.batchId, one)

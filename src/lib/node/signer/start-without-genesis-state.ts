@@ -4,9 +4,10 @@
  * The next incarnation starts from that snapshot.
  */
 
-import { decodeRecord, encodeRecord, recordCodec } from '../../core/model/write-ahead-log-records.js'
+import { decodeRecord, recordCodec } from '../../core/model/write-ahead-log-records.js'
 import { missingGenesisState } from '../../replica/genesis-loader.js'
 import { type ConfirmedSnapshot, SnapshotFetcher } from '../../replica/snapshots/snapshot-fetcher.js'
+import { lossRecordsOf } from '../../replica/voting/state-loss-handler.js'
 import { voting } from '../../replica/voting/voting.js'
 import { openStore } from '../../storage/leveldb-record-store.js'
 import { systemClock } from '../../system/clock.js'
@@ -23,14 +24,18 @@ export async function startWithoutGenesisState(options: RunningSignerOptions): P
   const { config, log, restart, failed } = options
   const { clusterId } = config.manifest
   const codec = recordCodec(clusterId)
-  const loss = encodeRecord(codec, { type: 'loss' })
+  let acceptsForkRisk = false
   const identity = { clusterId, publicKey: config.key.publicKey }
   const store = await openStore(config.store, identity, { rollbackFile: config.history, onDamage: failed })
   try {
-    for (const record of await store.read())
-      if (decodeRecord(codec, record).type !== 'loss') throw missingGenesisState(config)
+    for (const record of await store.read()) {
+      const { type } = decodeRecord(codec, record)
+      if (type !== 'loss' && type !== 'risk') throw missingGenesisState(config)
+      acceptsForkRisk = type === 'risk'
+    }
     if (config.acceptLostHistory) {
-      await store.append([loss])
+      acceptsForkRisk = config.acceptForkRisk
+      await store.append(lossRecordsOf(clusterId, acceptsForkRisk))
       store.acceptLoss()
     }
     if (store.lost !== undefined) throw missingGenesisState(config)
@@ -61,7 +66,7 @@ export async function startWithoutGenesisState(options: RunningSignerOptions): P
       if (snapshot) {
         // The record of the accepted loss must follow the snapshot, which replaces all before it.
         const records = store.written
-        if (records > 0) await store.append([loss])
+        if (records > 0) await store.append(lossRecordsOf(clusterId, acceptsForkRisk))
         const own = records === 0 && !snapshot.hasOwnBatch ? { open: [], isIntact: true as const } : undefined
         await store.installSnapshot(records, snapshot.makeBase(records, own))
         snapshot.release()

@@ -85,7 +85,7 @@ export class PruningPolicy {
     if (now === undefined || this.mode !== 'retention') return
     for (const earlier of this.candidates.filter(({ epochStart }) => !epochStart)) this.drop(earlier)
     // Records that reveal a state loss must be kept.
-    if (hasLostRecords) return
+    if (hasLostRecords || journal.isSuspended) return
     // After a rollback, the earlier records can hold statements of this epoch (PRUNE-13).
     if (journal.hasBatchFrom(journal.manifest.epoch)) return
     const reconfiguration = journal.get(journal.epochs.reconfigurations.at(-1)?.batchId ?? '')
@@ -193,7 +193,7 @@ export function intactSnapshotOf(journal: Journal): Snapshot {
 /** Whether a snapshot taken now, plus the later records, restores the same state as all records. */
 export function canSnapshot({ journal, hasLostRecords, isVerifyingLog }: PrunableNode): boolean {
   // Records that reveal a state loss must be kept, and so must a log that may still be rolled back.
-  if (hasLostRecords || isVerifyingLog) return false
+  if (hasLostRecords || journal.isSuspended || isVerifyingLog) return false
   // A snapshot does not record which batches the signer has yet to vote on.
   if (journal.unvoted.size > 0) return false
   // The local execution order of waiting batches depends on more than a snapshot holds, and other

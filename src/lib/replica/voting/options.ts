@@ -10,6 +10,8 @@ export interface VotingConfig extends ReplicaConfig {
   /** The path of the rollback-protection file. */
   history: string
   acceptLostHistory: boolean
+  /** With `acceptLostHistory`: whether the signer may resume within the epoch (LOSS-35). */
+  acceptForkRisk?: boolean
   batchSize: number
   snapshotEvery: number
 }

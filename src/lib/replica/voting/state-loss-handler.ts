@@ -4,6 +4,7 @@
  * signer may sign again.
  */
 import type { Logger } from 'pino'
+import type { Id } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
 import { encodeRecord, recordCodec } from '../../core/model/write-ahead-log-records.js'
@@ -22,6 +23,12 @@ const RETURN_MESSAGES = {
 
 const PRESUMED_LOSS = 'the other signers have pruned batches that this signer lacks'
 
+/** Returns the encoded records with which an operator accepts a loss of records. */
+export function lossRecordsOf(clusterId: Id, acceptsForkRisk = false): Uint8Array[] {
+  const types = acceptsForkRisk ? (['loss', 'risk'] as const) : (['loss'] as const)
+  return types.map((type) => encodeRecord(recordCodec(clusterId), { type }))
+}
+
 export class StateLossHandler {
   /** A description of how the loss was detected, or undefined if no loss is reported. */
   lost: string | undefined
@@ -34,7 +41,7 @@ export class StateLossHandler {
 
   /**
    * Reports lost records at startup, or accepts the loss if `--accept-lost-history` is given.
-   * `restore` replays the record of the accepted loss into the signer.
+   * `restore` replays the records of the accepted loss into the signer.
    *
    * Throws `BAD_INPUT` if the flag is given although nothing is lost, because a flag that stayed in
    * place would silently accept the next loss. An empty store is exempt: without a
@@ -44,18 +51,22 @@ export class StateLossHandler {
     const { config, log } = this.options
     if (!config.acceptLostHistory) return this.reportLoss(this.store.lost)
     const isEmpty = this.store.written === 0
-    if (this.store.lost === undefined && !this.role.signer.hasLostRecords && !isEmpty)
+    const { hasLostRecords, journal } = this.role.signer
+    if (this.store.lost === undefined && !hasLostRecords && !journal.isSuspended && !isEmpty)
       throw new MusigError(
         'BAD_INPUT',
         `no records of signer ${config.self} are lost; start it without --accept-lost-history`,
       )
     log.warn(
       { lost: this.store.lost },
-      'loss of records accepted: this signer resumes signing once the other signers have returned its earlier statements',
+      config.acceptForkRisk
+        ? 'loss of records and risk of a fork accepted: this signer resumes signing once all other signers have returned its earlier statements'
+        : 'loss of records accepted: this signer catches up, asks the others to end the epoch, and resumes signing in the next one',
     )
-    await this.store.append([this.#lossRecord])
+    const records = lossRecordsOf(config.manifest.clusterId, config.acceptForkRisk)
+    await this.store.append(records)
     this.store.acceptLoss()
-    restore([this.#lossRecord])
+    restore(records)
   }
 
   /**
@@ -97,7 +108,8 @@ export class StateLossHandler {
     // The signer has recovered in the meantime and no longer needs the snapshot.
     if (isInSignerSet && !hasLostRecords) return
     const records = this.store.written
-    if (this.role.signer.journal.isRecoveringState) await this.store.append([this.#lossRecord])
+    const { isRecoveringState, acceptsForkRisk, manifest } = this.role.signer.journal
+    if (isRecoveringState) await this.store.append(lossRecordsOf(manifest.clusterId, acceptsForkRisk))
     await this.store.installSnapshot(records, makeBase(records))
   }
 
@@ -112,9 +124,5 @@ export class StateLossHandler {
     const own = { open: ownUnexecutedBatches(journal, indexIn), isIntact: true as const }
     const records = this.store.written
     await this.store.installSnapshot(records, snapshot.makeBase(records, verdict === 'vote' ? own : undefined))
-  }
-
-  get #lossRecord(): Uint8Array {
-    return encodeRecord(recordCodec(this.options.config.manifest.clusterId), { type: 'loss' })
   }
 }

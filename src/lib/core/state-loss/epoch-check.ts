@@ -1,0 +1,125 @@
+/**
+ * Finds the last epoch in which a signer can have signed before it lost its records
+ * (protocol/loss.md, *Returning in the next epoch*). The signer asks the others which batches they
+ * hold. If enough of them hold no reconfiguration, no quorum has ended the current epoch, so the
+ * signer has signed nothing in a later one.
+ */
+import type { Id } from '../../base/bytes.js'
+import type { Certificates } from '../finality/handle-incoming-certificates.js'
+import { isReconfiguration } from '../model/dependency-keys.js'
+import type { MessageOf } from '../model/message.js'
+import type { SignerContext } from '../shared-signer-state.js'
+import type { LogSync } from '../sync/log-sync.js'
+import { POLL_INTERVAL_MS, RETRY_HOPS, type StateRecoveryProgress } from './state-recovery.js'
+
+/** A position beyond every log, so that a response lists only unexecuted batches. */
+const END_OF_LOG = 2 ** 48
+/** A response that lists more batches is discarded, and requested again. */
+const MAX_LISTED_BATCHES = 65_536
+
+/** One signer's response to RECALL, as far as it has arrived. */
+interface Response {
+  readonly requestNumber: number
+  retryAt: number
+  readonly unexecuted: Id[]
+  /** What the signer states about itself, once all parts have arrived. */
+  whole?: { executed: number; hasRecords: boolean }
+}
+
+export class EpochCheck {
+  readonly #responses = new Map<number, Response>()
+  #lastRequestNumber = 0
+
+  /** The callback is invoked once the signer has recorded that it signs from the next epoch on. */
+  constructor(
+    private readonly ctx: SignerContext,
+    private readonly certificates: Certificates,
+    private readonly logSync: LogSync,
+    private readonly onRecovered: () => void,
+  ) {}
+
+  get isRunning(): boolean {
+    return this.ctx.isRecoveringState && !this.ctx.journal.acceptsForkRisk
+  }
+
+  get state(): StateRecoveryProgress {
+    return { stage: 'epoch-check', awaits: this.#others().filter((signer) => !this.#confirms(signer)), lacks: 0 }
+  }
+
+  begin(): void {
+    const { timers, now, isInSignerSet } = this.ctx
+    if (!this.isRunning || !isInSignerSet) return
+    timers.set('epoch check', now + POLL_INTERVAL_MS, () => (this.#poll() ? this.#finish() : this.begin()))
+  }
+
+  /** Asks a signer again after it has reconnected, which also tells it of the loss (RESTART-15). */
+  onConnected(signer: number): void {
+    this.#responses.delete(signer)
+  }
+
+  onRecalled(from: number, { question, needs, batches, hasRecords, said }: MessageOf<'recalled'>): void {
+    const response = this.#responses.get(from)
+    if (response?.requestNumber !== question || response.whole || batches > MAX_LISTED_BATCHES) return
+    response.unexecuted.push(...said.map(({ batchId }) => batchId))
+    if (response.unexecuted.length < batches) return
+    response.whole = { executed: needs, hasRecords }
+    this.#fetch(from, response)
+  }
+
+  /** Repeats the requests that are due, and returns whether enough signers confirm the epoch. */
+  #poll(): boolean {
+    const { manifest, journal, connected, isVerifyingLog, byzantineBound } = this.ctx
+    if (isVerifyingLog || journal.closingReconfiguration !== undefined) return false
+    for (const signer of connected) this.#retryIfDue(signer)
+    // These signers and any quorum have an honest signer in common (LOSS-30).
+    const needed = manifest.n - manifest.quorum + byzantineBound + 1
+    const confirming = this.#others().filter((signer) => this.#confirms(signer))
+    return confirming.length >= needed && this.logSync.unobtainableBatch === undefined
+  }
+
+  #retryIfDue(signer: number): void {
+    const { now, manifest } = this.ctx
+    const response = this.#responses.get(signer)
+    if (response && now < response.retryAt) return
+    const retryAt = now + RETRY_HOPS * manifest.timing.hopTimeoutMs
+    if (response?.whole?.hasRecords) {
+      response.retryAt = retryAt
+      return this.#fetch(signer, response)
+    }
+    const requestNumber = ++this.#lastRequestNumber
+    this.#responses.set(signer, { requestNumber, retryAt, unexecuted: [] })
+    const { epoch } = manifest
+    this.ctx.send(signer, { type: 'recall', epoch, question: requestNumber, from: END_OF_LOG, about: [] })
+  }
+
+  #fetch(signer: number, { unexecuted, whole }: Response): void {
+    const missing = unexecuted.filter((batchId) => !this.ctx.journal.hasArrived(batchId))
+    if (missing.length > 0) this.certificates.missing.request(missing, [signer])
+    if (whole && this.logSync.cursorOf(signer) < whole.executed) this.logSync.catchUpFrom(signer)
+  }
+
+  /**
+   * Whether a signer with intact records held no reconfiguration of this epoch when it responded.
+   * If it had executed one, it would have more batches than this signer can execute without that
+   * reconfiguration.
+   */
+  #confirms(signer: number): boolean {
+    const { journal } = this.ctx
+    const response = this.#responses.get(signer)
+    if (!response?.whole?.hasRecords) return false
+    if (Math.min(journal.logs.count, this.logSync.cursorOf(signer)) < response.whole.executed) return false
+    return response.unexecuted.every((batchId) => {
+      const keys = journal.summaryOf(batchId)?.keys
+      return keys !== undefined && !isReconfiguration(keys)
+    })
+  }
+
+  #others(): number[] {
+    return [...this.ctx.manifest.signers.keys()].filter((signer) => signer !== this.ctx.self)
+  }
+
+  #finish(): void {
+    this.ctx.persist({ type: 'recovered' })
+    this.onRecovered()
+  }
+}

@@ -1,0 +1,47 @@
+// runs in CI
+/** A signer whose store is lost votes again by itself, in an epoch that began after the loss. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { type Scenario, scenario } from './simulation/scenario.js'
+
+const epochOf = (s: Scenario) => s.replica(0).journal.manifest.epoch
+
+/** Expects that signer 4 has returned after this epoch, and that a quorum can rely on it. */
+async function expectReturn(s: Scenario, epochOfLoss: number): Promise<void> {
+  await s.expectState(4, 'running')
+  assert.ok(s.replica(4).journal.manifest.epoch > epochOfLoss)
+  s.kill(3)
+  await s.commit(4)
+}
+
+for (const [name, settings] of [
+  ['under retention', { retentionSeconds: 3600 }],
+  ['without retention, from a snapshot, with the guard', { retentionSeconds: 0, snapshotEvery: 2, deltaMs: 50 }],
+] as const)
+  test(`the others end the epoch for a signer that has lost its store, ${name}`, () =>
+    scenario(settings, async (s) => {
+      await (settings.retentionSeconds === 0 ? s.commitUntilPruned(4) : s.commit(4))
+      const epoch = epochOf(s)
+      s.loseStore(4)
+      await s.start(4)
+      await expectReturn(s, epoch)
+    }))
+
+test('a signer that waits for the next epoch stays silent after a restart, and returns by state sync', () =>
+  scenario({ retentionSeconds: 4 }, async (s) => {
+    await s.commit(4)
+    s.loseStore(4)
+    await Promise.all([s.start(4), s.crashAt(4, 'record recovered')])
+    const epoch = epochOf(s)
+    s.cutOff(4)
+    await s.start(4)
+    await s.expectState(4, 'lost-records')
+    assert.ok(s.replica(4).journal.isSuspended)
+    await s.commitUntilPruned(0)
+    await s.commitUntilPruned(0)
+    s.reconnect()
+    await expectReturn(s, epoch)
+    assert.ok(s.replica(4).journal.stateSyncedCount > 0)
+  }))
+
+test.run()
