@@ -117,6 +117,23 @@ function defineContentTests(): void {
     await (await subscribe({ after: cursors[0] })).expect([wanted])
   })
 
+  test('a signer that leaves out the history cannot remove it from the cursor', async () => {
+    for (const isFirstToo of [true, false]) {
+      cluster.liar.lies = {
+        stream: (text) => {
+          const message = JSON.parse(text)
+          return [
+            isFirstToo || message.txId || message.batch ? JSON.stringify({ ...message, history: undefined }) : text,
+          ]
+        },
+        ...(!isFirstToo && { subscribe: withoutProofs }),
+      }
+      const { received, expect } = await subscribe()
+      await expect(await writeOn(`stripped-${names++}`))
+      for (const { cursor = '' } of received) assert.match(cursor, /^[^~]+~[0-9a-f]{32}/)
+    }
+  })
+
   test('with requirePayloads, a subscription leaves a signer that withholds them', async () => {
     cluster.liar.lies = { stream: changed({ payload: undefined }) }
     const { received, expect } = await subscribe({ requirePayloads: true })

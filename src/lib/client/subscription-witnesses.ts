@@ -100,17 +100,18 @@ export class Witnesses {
   }
 
   /**
-   * Returns the claimed cursor if enough witnesses have sent it, and nothing before it that the
-   * subscriber lacks. It has no history if some of them are too old to report one.
+   * Returns the claimed watermark with the history that a majority has sent for it, provided that
+   * they have sent nothing before it that the subscriber lacks. The server's history counts only as
+   * its own reply, so the cursor has no history only if a majority is too old to report one.
    */
   agreedCursor(claim: Cursor): Cursor | undefined {
     const cursors = [...this.#witnesses.values()].flatMap(({ cursor }) => cursor ?? [])
     const same = cursors.filter(({ reached }) => reached === claim.reached)
-    const count = (history: string | undefined) => same.filter((cursor) => cursor.history === history).length
-    const missing = this.#missing()
-    if (claim.history === undefined) return same.length >= missing ? claim : undefined
-    if (count(claim.history) >= missing) return claim
-    return count(claim.history) + count(undefined) >= missing ? { ...claim, history: undefined } : undefined
+    const isAgreed = ({ history }: Cursor) =>
+      same.filter((cursor) => cursor.history === history).length >=
+      (history === claim.history ? this.#missing() : this.#needed())
+    const agreed = [claim, ...same].find(isAgreed)
+    return agreed && { ...claim, history: agreed.history }
   }
 
   /** Tells the witnesses that the subscriber has received a transaction. */

@@ -5,7 +5,7 @@
  */
 import type { Id } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
-import { type Cursor, historyBits, historyText } from '../contract/cursor.js'
+import { type Cursor, historyBits, historyText, readCursor } from '../contract/cursor.js'
 import type { ProvedBatch } from '../contract/proofs.js'
 import { formatWatermark, parseWatermark } from '../contract/session-token.js'
 import { EPOCH_KEY } from '../core/model/dependency-keys.js'
@@ -32,6 +32,9 @@ const RETRY_WITNESSES_MS = 2_000
 const START_MS = 6_000
 /** The most delivered batches that may wait for a cursor on which the witnesses agree. */
 const MAX_UNSETTLED_BATCHES = 4096
+
+/** The watermark before the first batch, whose history is the cluster id. */
+const START = readCursor('start').reached
 
 /** What a subscription verifies with. `isPinned` is set if the caller has named the only node. */
 export interface StreamVerification extends Verification {
@@ -158,6 +161,9 @@ export class VerifiedStream {
         throw new Unproved('cannot verify its cursor: too few signers have executed the batches that it covers')
       if (this.#isClosed) return
       progress.advance(cursor, [])
+    } else if (progress.cursor.reached === START && !progress.cursor.history && claim.history) {
+      const history = historyText(historyBits(this.options.verifier.manifest.clusterId))
+      progress.advance({ ...progress.cursor, history }, [])
     }
     this.#hasStarted = true
     clearTimeout(this.#startTimer)
@@ -236,25 +242,29 @@ export class VerifiedStream {
    * Returns the cursor after a proved batch, or undefined if only witnesses can confirm it: the end
    * of an epoch covers all its batches, a Byzantine root signer may use a sequence number twice,
    * and only the node knows whether it has sent a `repeated` transaction to an earlier subscriber.
+   * A cursor without a history could not show later that a batch with a covered number is missing.
    */
   #cursorWith({ results, end }: StreamedBatch, batch: ProvedBatch): Cursor | undefined {
     const { progress } = this.options
     if (!progress.cursor || results.some(({ position }) => Object.hasOwn(position, EPOCH_KEY))) return undefined
     const { history, partial } = progress.cursor
     const reached = parseWatermark(progress.cursor.reached)
-    if (batch.epoch !== reached.epoch || reached.has(batch)) return undefined
+    if (!history || batch.epoch !== reached.epoch || reached.has(batch)) return undefined
+    const next = reached.with(batch)
+    // A watermark with too many gaps covers the oldest one, which the server may be withholding.
+    if (next.size > reached.size + 1) return undefined
     if (!end?.repeated.every(({ txId }) => progress.wasDelivered(txId))) return undefined
     return {
-      reached: formatWatermark(reached.with(batch)),
-      history: history && historyText(historyBits(history) ^ historyBits(batch.batchId)),
+      reached: formatWatermark(next),
+      history: historyText(historyBits(history) ^ historyBits(batch.batchId)),
       partial,
     }
   }
 
   /** Whether a proved batch needs no witness: it directly follows what each of its keys had. */
-  #isSelfEvident({ results, claim }: StreamedBatch, offset: number): boolean {
+  #isSelfEvident({ results }: StreamedBatch, offset: number): boolean {
     const { progress } = this.options
-    if (this.#unsettled.size > 0 || (claim?.history !== undefined && !progress.cursor?.history)) return false
+    if (this.#unsettled.size > 0) return false
     return results.every((result) => keysOf(result).length > 0 && progress.isNextOnKeys(result, offset))
   }
 
@@ -298,7 +308,7 @@ export class VerifiedStream {
   /** Moves the cursor past a batch: to an agreed cursor, or else to the one from its proof. */
   #settle(batchId: Id, built: Cursor | undefined, agreed: Cursor | undefined): void {
     const { progress, advanced } = this.options
-    const isBuiltEnough = built?.history !== undefined && this.#unsettled.size === 0
+    const isBuiltEnough = built !== undefined && this.#unsettled.size === 0
     if (agreed && !isBuiltEnough) {
       progress.advance(agreed, [...this.#unsettled, batchId])
       this.#unsettled.clear()

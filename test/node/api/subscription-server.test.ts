@@ -4,6 +4,9 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { type ClientOptions, WebSocket } from 'ws'
 import type { Endpoint } from '../../../src/lib/client/endpoints.js'
+import { historyBits } from '../../../src/lib/contract/cursor.js'
+import { MAX_GAPS } from '../../../src/lib/core/model/executed-batches-watermark.js'
+import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import { API_LIMITS } from '../../../src/lib/node/api/request-validation.js'
 import { until } from '../../until.js'
 import { afterTest, batchOf, cleanUp, honestNode, newBatch, OTHER_MANIFEST, txIdsOf } from '../subscription-fixture.js'
@@ -121,6 +124,56 @@ test('batches for which a Byzantine signer reused a sequence number are delivere
   first.execute(twin)
   await expectTransactions(live, txIdsOf(twin))
   await expectTransactions(await subscribe(await honestNode([twin, a, b, triplet]), cursor), txIdsOf(twin, b, triplet))
+})
+
+test('a cursor resumes exactly, however many batches repeat a number or follow them', async () => {
+  const many = (length: number, make: (i: number) => Batch) => Array.from({ length }, (_, i) => make(i))
+  const gapped = many(MAX_GAPS + 1, (i) => newBatch(2 * i + 1))
+  for (const [received, missed] of [
+    [[newBatch(0)], many(100, () => newBatch(0))],
+    [many(150, () => newBatch(0, 1, ['shared'])), many(150, () => newBatch(0, 1, ['shared']))],
+    [[newBatch(0)], [newBatch(0), ...many(70, (i) => newBatch(1 + Math.floor(i / 2)))]],
+    // The watermark has stopped tracking the gap at 0.
+    [gapped, [newBatch(0), ...many(70, () => newBatch(1))]],
+  ] satisfies Batch[][][]) {
+    const node = await honestNode(received)
+    const cursor = await presentCursor(node)
+    node.execute(...missed)
+    const subscriber = await subscribe(node, cursor)
+    await expectTransactions(subscriber, txIdsOf(...missed))
+    assert.is(subscriber.resume, await presentCursor(node))
+  }
+})
+
+test('batches whose ids cancel each other in the history are not skipped', async () => {
+  // Gaussian elimination finds such a set among any 129 ids.
+  const rows: { bits: bigint; batches: Set<Batch> }[] = []
+  while (rows.at(-1)?.bits !== 0n) {
+    const batch = newBatch(0)
+    const row = { bits: historyBits(batch.id), batches: new Set([batch]) }
+    for (const { bits, batches } of rows) {
+      if ((row.bits ^ bits) > row.bits) continue
+      row.bits ^= bits
+      for (const other of batches) if (!row.batches.delete(other)) row.batches.add(other)
+    }
+    rows.push(row)
+  }
+  const hidden = [...(rows.at(-1)?.batches ?? [])]
+  const node = await honestNode([newBatch(0)])
+  const cursor = await presentCursor(node)
+  const last = newBatch(1)
+  node.execute(...hidden, last)
+  const subscriber = await subscribe(node, cursor)
+  await until('the last batch has arrived', () => subscriber.txIds.at(-1) === last.txIds[0], 60_000, 5)
+  assert.equal(subscriber.txIds, txIdsOf(...hidden, last))
+  assert.is(subscriber.resume, await presentCursor(node))
+})
+
+test('a cursor without a history gets both batches with a number that it does not cover', async () => {
+  const [a, b, twin, c] = [newBatch(0), newBatch(1), newBatch(1), newBatch(2)]
+  const subscriber = await subscribe(await honestNode([a, b, twin, c]), '?after=0-1')
+  await until('the last batch has arrived', () => subscriber.txIds.at(-1) === c.txIds[0], 60_000, 5)
+  assert.equal(subscriber.txIds, txIdsOf(b, twin, c))
 })
 
 test('a batch of duplicates delivers nothing, and leaves the cursor valid', async () => {

@@ -5,9 +5,16 @@
 import { type Id, utf8 } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
 import { sha256Id } from '../../base/hash.js'
-import { type ExecutedWatermark, type Gap, isWithin, MAX_GAPS } from '../model/executed-batches-watermark.js'
+import {
+  boundsWithout,
+  type ExecutedWatermark,
+  type Gap,
+  isWithin,
+  MAX_GAPS,
+} from '../model/executed-batches-watermark.js'
 import type { Batch } from '../model/transaction.js'
 import type { IdList, Numbers, Tables } from '../ordering/tables.js'
+import { AmbiguousBatches } from './ambiguous-batches.js'
 
 /** The largest gap in a signer's sequence numbers that a list spans. */
 const MAX_SEQUENCE_GAP = 1024
@@ -108,10 +115,12 @@ export class SequenceIndex {
   /** The positions of executed batches and the starts of their lists, by epoch and root signer. */
   readonly #positions = new Map<string, Positions>()
   readonly #starts: Record<string, number[]>
+  readonly ambiguous: AmbiguousBatches
 
   constructor(private readonly tables: Tables) {
     this.#first = tables.group('first').state({})
     this.#starts = tables.group('starts').state({})
+    this.ambiguous = new AmbiguousBatches(tables.group('ambiguous'))
   }
 
   #positionsOf(key: string): Positions {
@@ -165,6 +174,15 @@ export class SequenceIndex {
     }
   }
 
+  /** Returns the positions of the batches of a watermark's epoch that it covers ambiguously. */
+  ambiguousWithin(reached: ExecutedWatermark): number[] {
+    return [...this.ambiguous.from(reached.epoch)].flatMap((batch) => {
+      if (!reached.has(batch)) return []
+      const first = this.first(batch)
+      return typeof first === 'number' ? [first, batch.position] : [batch.position]
+    })
+  }
+
   /** Records that the root signer will not use sequence numbers below `next` again. */
   skipTo({ epoch, initiator }: Omit<SequencedBatch, 'sequence'>, next: number): void {
     const from = this.next(epoch, initiator)
@@ -191,7 +209,9 @@ export class SequenceIndex {
   /** Replaces the id of an executed batch with its execution position. */
   markExecuted(batch: SequencedBatch & Pick<Batch, 'id'>, position: number): void {
     const { epoch, initiator, sequence } = batch
-    if (this.#first[mapKeyOf(batch)] !== batch.id) return
+    const isFirst = this.#first[mapKeyOf(batch)] === batch.id
+    this.ambiguous.onExecuted(batch, position, isFirst)
+    if (!isFirst) return
     delete this.#first[mapKeyOf(batch)]
     const { list, index } = this.#placeOf(batch) ?? this.#positionsOf(`${epoch}/${initiator}`).add(sequence)
     list.put(index, position + 1)
@@ -201,6 +221,7 @@ export class SequenceIndex {
   markRolledBack(batch: SequencedBatch & Pick<Batch, 'id'>): void {
     const place = this.#placeOf(batch)
     if (place?.list.at(place.index)) place.list.put(place.index, 0)
+    this.ambiguous.markUnexecuted(batch)
     this.markArrived(batch)
   }
 
@@ -216,6 +237,7 @@ export class SequenceIndex {
     for (const key of [...this.#next.keys()].filter(isOld)) {
       this.#next.delete(key)
       this.#gaps.delete(key)
+      this.ambiguous.drop(key)
       this.#positions.delete(key)
       delete this.#starts[key]
       this.tables.group(key).drop()
@@ -236,6 +258,12 @@ export class SequenceIndex {
       if (from === undefined) this.#next.set(place, next)
       else getOrAdd(this.#gaps, `${epoch}/${initiator}`, () => []).push([Number(from), next])
     }
+  }
+
+  /** After `restore`: counts every used number as executed, except those of these batches. */
+  restoreExecuted(unexecuted: readonly SequencedBatch[]): void {
+    for (const [key, next] of this.#next) this.ambiguous.restore(key, boundsWithout(this.#gaps.get(key) ?? [], next))
+    for (const batch of unexecuted) this.ambiguous.markUnexecuted(batch)
   }
 }
 

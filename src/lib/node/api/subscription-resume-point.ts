@@ -2,17 +2,15 @@
  * Finds the point at which a subscription starts on this node: checks that the subscriber's cursor
  * belongs to this node's history, and lists the executed batches that the subscriber lacks.
  */
-import type { Id } from '../../base/bytes.js'
+import { present } from '../../base/errors.js'
 import { type Cursor, cursorText, historyBits, historyText } from '../../contract/cursor.js'
 import { formatWatermark, isAhead, parseWatermark } from '../../contract/session-token.js'
 import { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
 import { decodeReconfiguration } from '../../core/model/reconfiguration.js'
+import { findHiddenPositions } from './hidden-batches.js'
 import type { AwaitCaughtUp } from './read-consistency.js'
 import { API_LIMITS, HttpError } from './request-validation.js'
 import type { NodeState } from './response-builders.js'
-
-/** How many of the latest batches under a watermark are searched for those the subscriber lacks. */
-const MAX_AMBIGUOUS_BATCHES = 64
 
 /** Where a subscription starts. Positions count batches in this node's order of execution. */
 export interface ResumePoint {
@@ -94,26 +92,25 @@ function locate(state: NodeState, cursor: Cursor | undefined, isCaughtUp: boolea
     if (journal.pruned > 0 || logs.first > 0 || mayLackPruned(state, reached)) throw new CursorGone('pruned')
     return { backlog: [], next: 0, received: { reached, history: origin } }
   }
-  const lacking = new Map<number, Id>()
-  for (const batchId of journal.executedOutside(reached)) {
-    const position = logs.positionOf(batchId) ?? next
-    if (position >= next) continue
+  const outside = [...journal.executedOutside(reached)].map((batchId) => logs.positionOf(batchId) ?? next)
+  const lacking = new Set([...outside, ...journal.ambiguousPositionsOutside(reached)].filter((at) => at < next))
+  const backlog: number[] = []
+  const addToBacklog = (position: number) => {
     if (position < journal.pruned) throw new CursorGone('pruned')
-    lacking.set(position, batchId)
-    history ^= historyBits(batchId)
+    backlog.push(position)
+    history ^= historyBits(present(logs.idAt(position), 'a batch that is not pruned'))
   }
-  const backlog = [...lacking.keys()]
+  for (const position of lacking) addToBacklog(position)
   if (cursor.history === undefined) {
     if (mayLackPruned(state, reached)) throw new CursorGone('pruned')
     if (isCaughtUp ? isAhead(reached, executor.reached) : !executor.reached.includes(reached)) return undefined
   } else {
-    const claimed = historyBits(cursor.history)
-    const hidden = claimed === history ? [] : hiddenPositions(state, lacking, claimed ^ history)
-    if (hidden ? hidden.some((position) => position < journal.pruned) : mayLackPruned(state, reached))
-      throw new CursorGone('pruned')
-    if (!hidden) return undefined
-    backlog.push(...hidden)
-    history = claimed
+    const difference = historyBits(cursor.history) ^ history
+    const hidden = findHiddenPositions(journal, { reached, lacking, next, difference })
+    if (!hidden && mayLackPruned(state, reached)) throw new CursorGone('pruned')
+    // Enough ambiguous batches explain any history, even one with batches that this node lacks.
+    if (!hidden || (hidden.length > 0 && !isCaughtUp && !executor.reached.includes(reached))) return undefined
+    for (const position of hidden) addToBacklog(position)
   }
   return { backlog: backlog.sort((a, b) => a - b), next, received: { reached, history } }
 }
@@ -126,35 +123,4 @@ function mayLackPruned({ journal, executor }: NodeState, reached: ExecutedWaterm
   if (journal.pruned > 0 && executor.restored && !reached.includes(executor.restored)) return true
   const renewal = journal.epochs.reconfigurations.find(({ batchId }) => journal.logs.horizonBatchIds.includes(batchId))
   return renewal !== undefined && reached.epoch < decodeReconfiguration(renewal.transaction).epoch
-}
-
-/**
- * Finds batches that the subscriber lacks although its watermark covers them. That happens when a
- * Byzantine signer uses a sequence number twice or fills an old gap. The ids of these batches make
- * up the `difference` of the history digests, so Gaussian elimination over GF(2) identifies them.
- * Returns undefined if no subset of the latest batches explains the difference.
- */
-function hiddenPositions(
-  { journal: { logs }, executor }: NodeState,
-  lacking: ReadonlyMap<number, Id>,
-  difference: bigint,
-): number[] | undefined {
-  /** `bits` is the exclusive or of the ids of the candidates whose bit is set in `subset`. */
-  type Row = { bits: bigint; subset: bigint }
-  const basis: Row[] = []
-  const reduce = (start: Row) =>
-    basis.reduce(
-      (row, { bits, subset }) =>
-        (row.bits ^ bits) < row.bits ? { bits: row.bits ^ bits, subset: row.subset ^ subset } : row,
-      start,
-    )
-  const candidates: number[] = []
-  for (let at = executor.executedBatches - 1; at >= logs.first && candidates.length < MAX_AMBIGUOUS_BATCHES; at--) {
-    const [batchId] = logs.from(at, at + 1)
-    if (batchId === undefined || lacking.has(at)) continue
-    basis.push(reduce({ bits: historyBits(batchId), subset: 1n << BigInt(candidates.length) }))
-    candidates.push(at)
-  }
-  const { bits, subset } = reduce({ bits: difference, subset: 0n })
-  return bits === 0n ? candidates.filter((_, i) => (subset >> BigInt(i)) & 1n) : undefined
 }

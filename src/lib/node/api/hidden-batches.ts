@@ -1,0 +1,104 @@
+/**
+ * Finds the batches that a subscriber lacks although its watermark covers them (protocol/reads.md,
+ * READ-18). That happens when a root signer uses a sequence number twice or fills an old gap. The
+ * exclusive or of their ids is the difference between the cursor's history and the expected one.
+ */
+import type { Id } from '../../base/bytes.js'
+import { historyBits } from '../../contract/cursor.js'
+import type { Journal } from '../../core/journal/journal.js'
+import type { ExecutedWatermark } from '../../core/model/executed-batches-watermark.js'
+
+/**
+ * How many of the latest batches are searched too if the recorded ones do not explain a cursor. An
+ * earlier release recorded none, and another node may have stopped tracking other gaps.
+ */
+const LATEST_BATCHES = 64
+
+/** What a node knows about a cursor. Positions count batches in its order of execution. */
+export interface CursorFacts {
+  reached: ExecutedWatermark
+  /** The positions before `next` that the watermark does not cover. */
+  lacking: ReadonlySet<number>
+  next: number
+  difference: bigint
+}
+
+/**
+ * Returns the positions of all covered batches that the subscriber may lack, or undefined if no set
+ * of batches explains the cursor.
+ */
+export function findHiddenPositions(journal: Journal, facts: CursorFacts): number[] | undefined {
+  const { logs, pruned } = journal
+  const { lacking, next, difference } = facts
+  const isCovered = (position: number) => position >= logs.first && position < next && !lacking.has(position)
+  const ambiguous = withoutReceived(journal, journal.ambiguousPositions(facts.reached).filter(isCovered), facts)
+  const explain = (positions: Iterable<number>) => {
+    const sorted = [...new Set(positions)].sort((a, b) => a - b)
+    const ids = sorted.map((position) => logs.idAt(position) ?? '')
+    const indexes = isChain(journal, ids) ? findSuffix(ids, difference) : findSubsets(ids, difference)
+    return indexes && sorted.filter((_, index) => indexes.has(index))
+  }
+  const hidden = explain(ambiguous.filter((position) => position >= pruned))
+  if (hidden) return hidden
+  const latest: number[] = []
+  for (let at = next - 1; at >= logs.first && latest.length < LATEST_BATCHES; at--) if (isCovered(at)) latest.push(at)
+  return explain([...ambiguous, ...latest])
+}
+
+/** Leaves out each batch that precedes, on one of its keys, a batch that the subscriber has. */
+function withoutReceived(journal: Journal, positions: number[], { reached, lacking, next }: CursorFacts): number[] {
+  const { logs } = journal
+  const history = journal.historyOf(reached)
+  const open = new Set(positions)
+  for (const position of [...open].sort((a, b) => b - a))
+    for (const [key, height] of logs.heightsOf(logs.idAt(position) ?? '') ?? []) {
+      const successor = logs.positionOf(history.batchAt(key, height + 1) ?? '') ?? next
+      if (successor < next && !lacking.has(successor) && !open.has(successor)) open.delete(position)
+    }
+  return [...open]
+}
+
+/** Whether each batch shares a key with the next one, so that a subscriber has some first ones. */
+function isChain({ logs }: Journal, ids: readonly Id[]): boolean {
+  return ids.slice(1).every((id, i) => logs.keysOf(id).some((key) => logs.heightsOf(ids[i] ?? '')?.has(key)))
+}
+
+/** Returns the indexes of the longest suffix of ids whose exclusive or is `difference`. */
+function findSuffix(ids: readonly Id[], difference: bigint): Set<number> | undefined {
+  let rest = ids.reduce((bits, id) => bits ^ historyBits(id), 0n)
+  for (const [start, id] of ids.entries()) {
+    if (rest === difference) return new Set([...ids.keys()].slice(start))
+    rest ^= historyBits(id)
+  }
+  return difference === 0n ? new Set() : undefined
+}
+
+/**
+ * Returns the indexes of the ids that are in some subset whose exclusive or is `difference`, by
+ * Gaussian elimination over GF(2). A Byzantine signer can make several subsets fit.
+ */
+function findSubsets(ids: readonly Id[], difference: bigint): Set<number> | undefined {
+  /** `bits` is the exclusive or of the ids of the rows whose bit is set in `rows`. */
+  type Sum = { bits: bigint; rows: bigint }
+  const basis: (Sum & { index: number })[] = []
+  const reduce = (start: bigint) =>
+    basis.reduce<Sum>(
+      (sum, { bits, rows }) => ((sum.bits ^ bits) < sum.bits ? { bits: sum.bits ^ bits, rows: sum.rows ^ rows } : sum),
+      { bits: start, rows: 0n },
+    )
+  const indexes = new Set<number>()
+  let usedRows = 0n
+  for (const [index, id] of ids.entries()) {
+    const { bits, rows } = reduce(historyBits(id))
+    if (bits === 0n) {
+      // These ids cancel each other, so the history cannot show whether the subscriber has them.
+      indexes.add(index)
+      usedRows |= rows
+    } else basis.push({ bits, rows: rows | (1n << BigInt(basis.length)), index })
+  }
+  const solution = reduce(difference)
+  if (solution.bits !== 0n) return undefined
+  for (const [row, { index }] of basis.entries())
+    if (((usedRows | solution.rows) >> BigInt(row)) & 1n) indexes.add(index)
+  return indexes
+}
