@@ -135,7 +135,7 @@ test('a cursor resumes exactly, however many batches repeat a number or follow t
     [[newBatch(0)], [newBatch(0), ...many(70, (i) => newBatch(1 + Math.floor(i / 2)))]],
     // The watermark has stopped tracking the gap at 0.
     [gapped, [newBatch(0), ...many(70, () => newBatch(1))]],
-  ] satisfies Batch[][][]) {
+  ] satisfies [Batch[], Batch[]][]) {
     const node = await honestNode(received)
     const cursor = await presentCursor(node)
     node.execute(...missed)
