@@ -54,7 +54,8 @@ byte forcedSets[2 * 3], unforcedFlags[2 * 3], forcedEver[2], slowCertificates[2]
 /*
  * SELECT-5, SELECT-6: the other batch may be added to a value for b, if a valid ORDER or
  * certificate of the other batch omits b. A Byzantine signer can always report such a blocker, and
- * a coordinator can always withhold its justification, so both choices are open.
+ * a coordinator can always withhold its justification, so both choices are open. The two batches
+ * conflict, as SELECT-6 requires. SELECT-18: a fetched justification counts like an attached one.
  * SELECT-11, SELECT-12: a stated base adds the other batch only if its certificate omits b.
  */
 #define isJustified(b) \

@@ -580,6 +580,9 @@ export function protocolVectors(crypto: Crypto) {
         ],
       },
     ],
+    blockers: [{ type: 'blockers', batchId: batch.id, ballot: 1, ids: [digest] }],
+    'justifications-request': [{ type: 'justifications-request', batchId: batch.id, ids: [digest] }],
+    justifications: [{ type: 'justifications', batchId: batch.id, backings: [{ type: 'order', order }] }],
     notice: [
       {
         type: 'notice',

@@ -304,7 +304,9 @@ export class Attack {
     for (const { from, to, message } of this.cluster.sentOf('promise', batch.id))
       if (this.#liars.has(to) && message.ballot === ballot) promises.set(from, message.promise)
     for (const liar of this.#liars) promises.set(liar, this.promise(liar, batch, ballot, liarsName, claims))
-    const set: PromiseSet | undefined = promiseSetOf(this.#ctx, batch.id, ballot, promises, claims.certificate ?? null)
+    const summed = promiseSetOf(this.#ctx, batch.id, ballot, promises, claims.certificate ?? null)
+    const backings = [...promises.values()].flatMap((promise) => promise.backings)
+    const set: PromiseSet | undefined = summed && { ...summed, backings }
     const reading = set && valueFromPromises(this.#ctx, batch, ballot, set)
     if (!set || reading?.type !== 'read')
       throw new Error(`no value follows from these ${promises.size} promises: ${JSON.stringify(reading)}`)

@@ -15,6 +15,7 @@ import {
 } from '../../../src/lib/core/model/promise-size-limits.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { timeoutDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
+import { MAX_LISTED_BATCHES } from '../../../src/lib/core/model/vote-tally.js'
 import { longTest } from '../../long-run.js'
 import { Attack } from '../attack.js'
 import { FAKE, HOP_MS, SmallCluster } from '../small-cluster.js'
@@ -96,39 +97,36 @@ test('a promise has one justification for each of its blockers, and all fit into
   assert.is(validateJustifications(promiseWith(0, some), 7), undefined)
 })
 
-longTest('promises that fill their size budgets and share no data fit into one order, with up to 12 signers', () => {
-  for (const n of [4, 7, 12]) {
-    const view = Array.from({ length: LIMITS.pendingPerView }, (_, k) => idOf('e', k))
-    const ids = (signer: number) =>
-      Array.from({ length: 20 }, (_, k) => backing(idOf(`${signer.toString(16)}b`, k), 60_000))
-    const promises = new Map(
-      Array.from({ length: n }, (_, signer) => [
-        signer,
-        promiseWith(signer, justificationsThatFit(ids(signer), n), view),
-      ]),
-    )
-    assert.is(promisesThatFit(promises).size, n)
-  }
+test('promises whose votes list more invented batches than a value can count are omitted', () => {
+  const real = Array.from({ length: 500 }, (_, k) => idOf('e', k))
+  const invented = (signer: number) => Array.from({ length: LIMITS.pendingPerChange }, (_, k) => idOf(`${signer}f`, k))
+  const promises = new Map(
+    Array.from({ length: 30 }, (_, signer) => [signer, promiseWith(signer, [], signer < 5 ? invented(signer) : real)]),
+  )
+  const fitting = promisesThatFit(promises, 23)
+  assert.ok(new Set([...fitting.values()].flatMap(({ view }) => view.pending)).size <= MAX_LISTED_BATCHES)
+  for (let signer = 5; signer < 30; signer++) assert.ok(fitting.has(signer), `honest signer ${signer} is left out`)
 })
 
-longTest(
-  'if the promises are too large for one order, the Byzantine promises are omitted, even if they share their data',
-  () => {
-    const n = 150
-    const common = Array.from({ length: 12 }, (_, k) => backing(idOf('b', k), 20_000))
-    // The Byzantine signers fill their budgets, in pairs with the same data, so that none of them is
-    // the only source of that data.
-    const ofLiars = (pair: number) =>
-      Array.from({ length: 5 }, (_, k) => backing(idOf(`${pair.toString(16)}c`, k), 64_000))
-    const backingsOf = (signer: number) => (signer < 50 ? justificationsThatFit(ofLiars(signer >> 1), n) : common)
-    const promises = new Map(
-      Array.from({ length: n }, (_, signer) => [signer, promiseWith(signer, backingsOf(signer))]),
-    )
-    const fitting = promisesThatFit(promises)
-    assert.ok(fitting.size < n, `${fitting.size} promises`)
-    for (let signer = 50; signer < n; signer++) assert.ok(fitting.has(signer), `honest signer ${signer} is left out`)
-  },
-)
+test('if the promises are too large for one order, the Byzantine promises are omitted', () => {
+  const blockersOf = (signer: number) => Array.from({ length: signer < 50 ? 4096 : 170 }, (_, k) => idOf('b', k))
+  const promises = new Map(
+    Array.from({ length: 250 }, (_, signer) => [signer, { ...promiseWith(signer, []), blockers: blockersOf(signer) }]),
+  )
+  const fitting = promisesThatFit(promises, 188)
+  assert.ok(fitting.size < 250, `${fitting.size} promises`)
+  for (let signer = 50; signer < 250; signer++) assert.ok(fitting.has(signer), `honest signer ${signer} is left out`)
+})
+
+test('different accepted values take no room in an order, because none of them is forced', () => {
+  const predecessors = Array.from({ length: 30_000 }, (_, k) => idOf('a', k))
+  const accepting = (signer: number): SignedPromise => ({
+    ...promiseWith(signer, []),
+    accepted: { ballot: 0, valueDigest: idOf('c', signer) },
+    value: { base: new Map(), predecessors, tallies: null },
+  })
+  assert.is(promisesThatFit(new Map(Array.from({ length: 9 }, (_, signer) => [signer, accepting(signer)])), 7).size, 9)
+})
 
 test('an order that is too large to be decoded is detected before it is recorded', () => {
   const story = new Attack({ n: 4, liars: [3] })
@@ -141,49 +139,41 @@ test('an order that is too large to be decoded is detected before it is recorded
   assert.not.ok(isOrderDecodable({ ...order, value: { ...order.value, predecessors } }))
 })
 
-longTest(
-  'nacks do not grow a signer’s promise beyond its size budget, and add nothing about batches that do not conflict',
-  () => {
-    const story = new Attack({ n: 7, liars: [6] })
-    const { cluster } = story
-    const { delay } = cluster
-    cluster.delay = () => HOP_MS
-    // Decided batches, on the key of the Byzantine signer's batch and on another key.
-    const certificates = (key: string, count: number) =>
-      Array.from({ length: count }, (): Justification => {
-        const { id } = cluster.propose(0, [key])
-        assert.ok(cluster.settle(id))
-        const certificate = cluster.signers[0]?.journal.get(id)?.committed?.certificate
-        if (!certificate) throw new Error('not committed')
-        return { type: 'certificate', certificate }
-      })
-    const [beside, before] = [certificates('beside', 8), certificates('k', 300)]
-    cluster.delay = delay
-    const batch = story.batch(6, [0, 1])
-    // The batch stays undecided: only the Byzantine signer nacks the order of signer 0, which then
-    // responds in the next ballot.
-    story.isHeld = ({ message }) => message.type === 'accept'
-    story.arrive(batch, story.honest)
-    assert.ok(cluster.runUntil(() => cluster.sentOf('order', batch.id).some(({ from }) => from === 0)))
-    for (const some of [before, beside]) {
-      for (let at = 0; at < some.length; at += 16)
-        cluster.inject(6, 0, { type: 'refuse', batchId: batch.id, ballot: 1, backings: some.slice(at, at + 16) })
-    }
-    const promises = () =>
-      cluster
-        .sentOf('promise', batch.id)
-        .flatMap(({ from, message }) => (from === 0 && message.ballot > 1 ? [message.promise] : []))
-    assert.ok(cluster.runUntil(() => promises().length > 0))
-    const [promise] = promises()
-    if (!promise) throw new Error('no promise')
-    const ids = (some: readonly Justification[]) =>
-      some.flatMap((one) => (one.type === 'certificate' ? [one.certificate.batchId] : []))
-    assert.is(promise.blockers.length, justificationsThatFit(before, 7).length)
-    assert.ok(promise.blockers.length < before.length)
-    assert.is(promise.blockers.filter((named) => ids(beside).includes(named)).length, 0)
-    assert.is(validateJustifications(promise, 7), undefined)
-  },
-)
+longTest('nacks add nothing to a promise about batches that do not conflict, or that the refused value lists', () => {
+  const story = new Attack({ n: 7, liars: [6] })
+  const { cluster } = story
+  const { delay } = cluster
+  cluster.delay = () => HOP_MS
+  // Decided batches, on the key of the Byzantine signer's batch and on another key.
+  const certificates = (key: string, count: number) =>
+    Array.from({ length: count }, (): Justification => {
+      const { id } = cluster.propose(0, [key])
+      assert.ok(cluster.settle(id))
+      const certificate = cluster.signers[0]?.journal.get(id)?.committed?.certificate
+      if (!certificate) throw new Error('not committed')
+      return { type: 'certificate', certificate }
+    })
+  const [beside, before] = [certificates('beside', 8), certificates('k', 32)]
+  cluster.delay = delay
+  const batch = story.batch(6, [0, 1])
+  // The batch stays undecided: only the Byzantine signer nacks the order of signer 0, which then
+  // responds in the next ballot.
+  story.isHeld = ({ message }) => message.type === 'accept'
+  story.arrive(batch, story.honest)
+  assert.ok(cluster.runUntil(() => cluster.sentOf('order', batch.id).some(({ from }) => from === 0)))
+  for (const some of [before, beside]) {
+    for (let at = 0; at < some.length; at += 16)
+      cluster.inject(6, 0, { type: 'refuse', batchId: batch.id, ballot: 1, backings: some.slice(at, at + 16) })
+  }
+  const promises = () =>
+    cluster
+      .sentOf('promise', batch.id)
+      .flatMap(({ from, message }) => (from === 0 && message.ballot > 1 ? [message.promise] : []))
+  assert.ok(cluster.runUntil(() => promises().length > 0))
+  const [promise] = promises()
+  if (!promise) throw new Error('no promise')
+  assert.equal(promise.blockers, [])
+})
 
 test('a Byzantine signer gets few ballots of an executed batch, and their notices are discarded', () => {
   const cluster = new SmallCluster({ n: 7, deltaMs: 50, timing: { recoveryTimeoutMs: 1000 } })

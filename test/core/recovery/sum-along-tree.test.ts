@@ -127,7 +127,7 @@ test('the signers of a sum are left out of an oversized ORDER together', () => {
   const sum = { ...small, blockers: manyIds(Math.ceil((0.6 * LIMITS.promisesBytes) / 34)) }
   const direct = { ...sum }
   const other = { ...small, blockers: manyIds(Math.ceil((0.45 * LIMITS.promisesBytes) / 34), 1) }
-  const kept = promisesThatFit(new Map([sum, sum, direct, other, other].entries()))
+  const kept = promisesThatFit(new Map([sum, sum, direct, other, other].entries()), 1)
   assert.is(kept.has(0), kept.has(1))
   assert.is(kept.has(3), kept.has(4))
   assert.ok(kept.size < 5)

@@ -4,7 +4,7 @@
  */
 import { type Bitmap, bitmapOf } from '../../base/bitmap.js'
 import type { KnownBatch } from '../journal/batch-state.js'
-import { type Certificate, digestsOf, type Justification, type Order } from '../model/certificate.js'
+import { type Certificate, digestsOf, type Justification, type Order, stripOrder } from '../model/certificate.js'
 import type { SignedStatement } from '../model/evidence-gossip-messages.js'
 import type { Manifest } from '../model/manifest.js'
 import type { Message, MessageOf } from '../model/message.js'
@@ -111,12 +111,13 @@ export function* statementsOfPromise(
 
 /**
  * Yields the signed statements in the certificates and ORDER messages that this signer has verified
- * and recorded for a batch. Any other signer can verify these statements too.
+ * and recorded for a batch. Any other signer can verify these statements too. The justifications in
+ * an ORDER message are left out, because an invalid one does not keep the message from being accepted.
  */
 export function* recordedStatementsOf(
   manifest: Manifest,
   { committed, lock, accepted, orders }: KnownBatch,
 ): Generator<SignedStatement> {
   for (const held of [committed, lock]) if (held) yield statementOfCertificate(manifest, held.certificate)
-  for (const order of [accepted, ...orders.values()]) if (order) yield* statementsOfOrder(manifest, order)
+  for (const order of [accepted, ...orders.values()]) if (order) yield* statementsOfOrder(manifest, stripOrder(order))
 }

@@ -47,7 +47,7 @@ import {
 } from './signed-statement-digests.js'
 import { encodedBatchCodec, transactionCodec } from './transaction.js'
 import { voteSetCodec } from './vote-set.js'
-import { valueCodec } from './vote-tally.js'
+import { MAX_LISTED_BATCHES, valueCodec } from './vote-tally.js'
 
 /** Heights that keep growing when the key logs restart, so they can exceed those in votes. */
 const heightsAcrossRestarts = mapOf(text(LIMITS.keyBytes, 1), uint(), LIMITS.keysPerBatch)
@@ -202,6 +202,12 @@ function variants(clusterId: Id) {
      * out.
      */
     refuse: object({ batchId: id, ballot: ballotCodec, backings: list(justificationCodec, 64) }),
+    /** Precedes a PROMISE, and names the blockers whose justifications do not fit into it. */
+    blockers: object({ batchId: id, ballot: ballotCodec, ids: list(id, MAX_LISTED_BATCHES) }),
+    /** Requests the justifications for these blockers of a batch. */
+    'justifications-request': object({ batchId: id, ids: list(id, LIMITS.idsPerFetch) }),
+    /** The response to JUSTIFICATIONS-REQUEST, with as many justifications as fit. */
+    justifications: object({ batchId: id, backings: list(justificationCodec, LIMITS.idsPerFetch) }),
     /**
      * Announces that a slow-path round has started for a batch. `round` proves this with the
      * coordinator's signature on its ORDER or PREPARE message.

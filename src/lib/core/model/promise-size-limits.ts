@@ -1,16 +1,23 @@
 /**
- * Limits the size of promises (protocol/recovery.md, *Recovery*), because the coordinator must fit
- * a quorum of promises into one ORDER message. Each promise has a byte budget for its
- * justifications, which prove that conflicting batches must be ordered first. If the promises
- * together are still too large, the largest promises are left out.
+ * Keeps the messages of recovery within their size limits (protocol/recovery.md, *Recovery*). A
+ * message carries the justifications that fit, and the others are fetched. If the promises together
+ * are too large for one ORDER message, the largest ones are left out.
  */
 import type { Id } from '../../base/bytes.js'
 import { toCbor } from '../../base/codec.js'
+import { getOrAdd } from '../../base/collections.js'
 import { viewCodec } from './arrival-view.js'
-import { type Justification, justificationCodec, justifiedBatchId, stripJustification } from './certificate.js'
+import {
+  type Certificate,
+  certificateCodec,
+  type Justification,
+  justificationCodec,
+  justifiedBatchId,
+  stripJustification,
+} from './certificate.js'
 import type { SignedPromise } from './message.js'
 import { LIMITS } from './protocol-limits.js'
-import { valueCodec } from './vote-tally.js'
+import { MAX_LISTED_BATCHES, type Value, valueCodec } from './vote-tally.js'
 
 /**
  * The estimated encoded sizes of a promise, in bytes: its fixed part, and each conflicting batch
@@ -18,6 +25,12 @@ import { valueCodec } from './vote-tally.js'
  */
 const STATEMENT_BYTES = 256
 const BLOCKER_BYTES = 34
+
+/** The most batches that votes may list together. The heights of the votes can imply the rest. */
+const MAX_COUNTED_BATCHES = MAX_LISTED_BATCHES - LIMITS.batchesBack
+
+/** The bytes of an ORDER message that its justifications may take. */
+export const ORDER_JUSTIFICATION_BYTES = LIMITS.promisesBytes / 2
 
 /**
  * When the size of a promise is computed, each justification in it counts as at least this many
@@ -33,7 +46,7 @@ const MIN_JUSTIFICATION_BYTES = LIMITS.promisesBytes / LIMITS.signers
  * send the same justifications and the message stores each only once.
  */
 export function justificationBudget(n: number): number {
-  return Math.max(LIMITS.backingBytes, Math.floor(LIMITS.promisesBytes / 2 / n))
+  return Math.max(LIMITS.backingBytes, Math.floor(ORDER_JUSTIFICATION_BYTES / n))
 }
 
 /**
@@ -50,7 +63,12 @@ function justificationSize(justification: Justification): number {
  * cluster of n signers.
  */
 export function justificationsThatFit(justifications: Iterable<Justification>, n: number): Justification[] {
-  let left = justificationBudget(n)
+  return justificationsWithin(justifications, justificationBudget(n))
+}
+
+/** Selects, in the given order, the justifications that fit into this many bytes. */
+export function justificationsWithin(justifications: Iterable<Justification>, bytes: number): Justification[] {
+  let left = bytes
   return [...justifications].filter((justification) => {
     const room = justificationSize(justification)
     if (room > left) return false
@@ -78,58 +96,73 @@ export function validateJustifications(
 }
 
 /**
- * Returns the size in bytes of each part of a promise (vote, statement, value, justifications),
- * keyed by an identifier. If parts of different promises have the same identifier, an ORDER message
- * stores only one copy.
+ * Selects the promises that fit into one ORDER message beside this certificate, but at least a
+ * quorum of them (SELECT-2).
  */
-function partsOf({
-  voteDigest,
-  view,
-  accepted,
-  value,
-  blockers,
-  backings: justifications,
-}: SignedPromise): Map<Id, number> {
-  const parts = new Map<Id, number>([
+export function promisesThatFit<P extends SignedPromise>(
+  promises: ReadonlyMap<number, P>,
+  quorum: number,
+  certificate: Certificate | null = null,
+): Map<number, P> {
+  const countable = withoutLargest(promises, quorum, MAX_COUNTED_BATCHES, ({ view }) =>
+    view.pending.map((named) => [named, 1]),
+  )
+  // An ORDER holds a forced or certified value twice: as its own value, and in its proof.
+  const certified = certificate ? toCbor(certificateCodec, certificate).length : 0
+  const room = LIMITS.promisesBytes - 2 * (certified + forcedValueBytes(countable.values(), quorum))
+  return withoutLargest(countable, quorum, room, partsOf)
+}
+
+/** Returns the size of the largest value that a subset of these promises could force. */
+function forcedValueBytes(promises: Iterable<SignedPromise>, quorum: number): number {
+  const reports = new Map<Id, Value[]>()
+  for (const { accepted, value } of promises)
+    if (accepted && value) getOrAdd(reports, accepted.valueDigest, () => []).push(value)
+  const sizes = [...reports.values()].map(([value, ...others]) =>
+    value && 2 * (others.length + 1) > quorum ? toCbor(valueCodec, value).length : 0,
+  )
+  return Math.max(0, ...sizes)
+}
+
+/** A part of a promise: its name and its size. An ORDER message holds equally named parts once. */
+type Part = readonly [name: string, size: number]
+
+function partsOf({ voteDigest, view, accepted, blockers }: SignedPromise): Part[] {
+  return [
     [`vote ${voteDigest}`, toCbor(viewCodec, view).length],
     [
       `statement ${[voteDigest, accepted?.ballot, accepted?.valueDigest, ...blockers].join()}`,
       STATEMENT_BYTES + BLOCKER_BYTES * blockers.length,
     ],
-  ])
-  if (accepted && value) parts.set(`value ${accepted.valueDigest}`, toCbor(valueCodec, value).length)
-  for (const justification of justifications)
-    parts.set(`backing ${justifiedBatchId(justification)}`, justificationSize(justification))
-  return parts
+  ]
 }
 
 /**
- * Selects the promises that fit into one ORDER message, by dropping the largest promise until the
- * rest fit. When promises are compared by size, data that k promises share adds 1/k of its size to
- * each.
+ * Drops the largest promise until the parts of the rest fit into `room`, or only a quorum is left.
+ * A part that k promises share adds 1/k of its size to each.
  */
-export function promisesThatFit<P extends SignedPromise>(promises: ReadonlyMap<number, P>): Map<number, P> {
-  const fitting = new Map(promises)
-  const partsBySigner = new Map([...promises].map(([signer, promise]) => [signer, partsOf(promise)]))
-  for (;;) {
-    const contributorCounts = new Map<Id, number>()
-    const sizes = new Map<Id, number>()
-    for (const signer of fitting.keys()) {
-      for (const [part, size] of partsBySigner.get(signer) ?? []) {
-        contributorCounts.set(part, (contributorCounts.get(part) ?? 0) + 1)
-        sizes.set(part, Math.max(sizes.get(part) ?? 0, size))
+function withoutLargest<P extends SignedPromise>(
+  promises: ReadonlyMap<number, P>,
+  quorum: number,
+  room: number,
+  toParts: (promise: P) => Part[],
+): Map<number, P> {
+  const partsBySigner = new Map([...promises].map(([signer, promise]) => [signer, toParts(promise)]))
+  while (partsBySigner.size > quorum) {
+    const shares = new Map<string, number>()
+    let total = 0
+    for (const parts of partsBySigner.values())
+      for (const [name, size] of parts) {
+        if (!shares.has(name)) total += size
+        shares.set(name, (shares.get(name) ?? 0) + 1)
       }
-    }
-    if ([...sizes.values()].reduce((sum, size) => sum + size, 0) <= LIMITS.promisesBytes) return fitting
-    const weightOf = (signer: number): number =>
-      [...(partsBySigner.get(signer) ?? [])].reduce(
-        (sum, [part, size]) => sum + size / (contributorCounts.get(part) ?? 1),
-        0,
-      )
-    const heaviest = [...fitting.keys()].reduce((heaviest, signer) =>
-      weightOf(signer) > weightOf(heaviest) ? signer : heaviest,
-    )
+    if (total <= room) break
+    const weights = [...partsBySigner].map(([signer, parts]) => ({
+      signer,
+      weight: parts.reduce((sum, [name, size]) => sum + size / (shares.get(name) ?? 1), 0),
+    }))
     // Equal promises become the heaviest next, so the signers of a sum are left out together.
-    fitting.delete(heaviest)
+    partsBySigner.delete(weights.reduce((heaviest, one) => (one.weight > heaviest.weight ? one : heaviest)).signer)
   }
+  return new Map([...promises].filter(([signer]) => partsBySigner.has(signer)))
 }

@@ -17,6 +17,8 @@ export type SigningDomain = Pick<Manifest, 'clusterId' | 'epoch'>
 
 /** The highest valid ballot number. */
 export const MAX_BALLOT = 2 ** 32
+/** The most blockers that one promise lists. */
+export const MAX_BLOCKERS = 4096
 export const epochCodec = uint(2 ** 32)
 export const ballotCodec = uint(MAX_BALLOT)
 export const bitmapCodec = bytes({ min: 1, max: 512 })
@@ -36,7 +38,7 @@ const orderContent = object({ ...inBallot, valueDigest: id, proofDigest: id })
 export const promiseFields = {
   voteDigest: id,
   accepted: nullable(object({ ballot: ballotCodec, valueDigest: id })),
-  blockers: list(id, 4096),
+  blockers: list(id, MAX_BLOCKERS),
 }
 const promiseContent = object({ ...inBallot, ...promiseFields })
 

@@ -1,0 +1,31 @@
+/**
+ * Finds content that no honest coordinator puts into an ORDER message (protocol/ballot-0.md,
+ * ACCEPT-13). A signer has to store and show each ORDER that it accepts, so it accepts none with
+ * such content. A justification is not checked in this way, because its ORDER may have been
+ * accepted by a release without the rule.
+ */
+import { toCbor } from '../../base/codec.js'
+import { coversOnlyKeys } from './arrival-view.js'
+import { MAX_ORDER_BYTES, type Order, orderCodec, stripOrder } from './certificate.js'
+import type { Manifest } from './manifest.js'
+import { valueDigest } from './signed-statement-digests.js'
+import type { BatchSummary } from './transaction.js'
+
+/** Describes the padding of an ORDER message, or returns undefined if it has none. */
+export function findPadding(manifest: Manifest, { id, keys }: BatchSummary, order: Order): string | undefined {
+  const { proof } = order
+  for (const { view } of (proof.type === 'votes' ? proof : proof.promises).votes.entries) {
+    if (view.pending.includes(id)) return 'a vote that lists the batch itself'
+    if (!coversOnlyKeys(keys, view.heights)) return 'a vote with a height for a key that the batch does not have'
+  }
+  if (proof.type === 'promises') {
+    const { statements, values, certificate } = proof.promises
+    const reported = new Set(statements.map(({ accepted }) => accepted?.valueDigest))
+    if (!values.every((value) => reported.delete(valueDigest(manifest.clusterId, value))))
+      return 'a value that is repeated, or that no promise reports'
+    if (certificate && manifest.deltaMs === 0) return 'a certificate without the synchrony guard'
+  }
+  return toCbor(orderCodec, stripOrder(order)).length > MAX_ORDER_BYTES
+    ? `more than ${MAX_ORDER_BYTES} bytes`
+    : undefined
+}

@@ -1,0 +1,174 @@
+/**
+ * Finds, verifies and keeps the justifications of a batch's blockers (protocol/recovery.md,
+ * *Fetching justifications*). Only the first ones fit into a PROMISE or an ORDER. The others are
+ * named by the id of their batch, and the signer that needs one fetches it.
+ */
+import type { Id } from '../../base/bytes.js'
+import { getOrAdd } from '../../base/collections.js'
+import type { Certificates } from '../finality/handle-incoming-certificates.js'
+import type { SynchronyGuard } from '../finality/synchrony-guard.js'
+import type { KnownBatch } from '../journal/batch-state.js'
+import type { RequiredHeight } from '../model/arrival-view.js'
+import { type Justification, justifiedBatchId, rankOf, stripOrder } from '../model/certificate.js'
+import type { MessageOf } from '../model/message.js'
+import { justificationsWithin } from '../model/promise-size-limits.js'
+import { LIMITS } from '../model/protocol-limits.js'
+import type { Batch } from '../model/transaction.js'
+import { omitsBatch, type Value } from '../model/vote-tally.js'
+import type { SignerContext } from '../shared-signer-state.js'
+import { type Evaluation, VerifiedJustification } from '../voting/derive-value-from-votes.js'
+
+/** The bytes of justifications in one response. Every ORDER that a signer accepts is smaller. */
+const RESPONSE_BYTES = LIMITS.messageBytes - 256
+
+interface PendingRequest {
+  readonly ballot: number
+  /** The blockers for which the response may still supply a justification. */
+  readonly ids: Set<Id>
+  /** The response, which may have to wait for batches to arrive or to be executed. */
+  response: Justification[]
+  retry: () => void
+}
+
+/** What this signer knows about the blockers of one batch. */
+class Blockers {
+  readonly verified = new Map<Id, VerifiedJustification>()
+  /** The received justifications that prove nothing, so that none is verified twice. */
+  readonly rejected = new WeakSet<Justification>()
+  /** The latest request to each signer. */
+  readonly requests = new Map<number, PendingRequest>()
+}
+
+export class Justifications {
+  readonly #blockers = new Map<Id, Blockers>()
+
+  constructor(
+    private readonly ctx: SignerContext,
+    private readonly certificates: Certificates,
+    private readonly guard: SynchronyGuard,
+  ) {}
+
+  /**
+   * Returns the value that this signer currently assumes for a batch. For a committed batch, that
+   * is the committed value. Otherwise it is the value of the provisional certificate (the lock) or
+   * the value that this signer last accepted, whichever comes from the higher ballot.
+   */
+  standingValueOf(known: KnownBatch | undefined): { value: Value; justification: Justification } | undefined {
+    if (!known) return undefined
+    const { accepted } = known
+    const binding = this.guard.bindingOf(known)
+    const holds = binding && (known.committed || !accepted || rankOf(binding.certificate) >= accepted.ballot)
+    if (holds) return { value: binding.value, justification: { type: 'certificate', certificate: binding.certificate } }
+    return accepted && { value: accepted.value, justification: { type: 'order', order: stripOrder(accepted) } }
+  }
+
+  /** Returns the justifications that this signer has verified for the blockers of a batch. */
+  verifiedFor(batchId: Id): VerifiedJustification[] {
+    return [...(this.#blockers.get(batchId)?.verified.values() ?? [])].filter((one) => !one.isOutdated(this.ctx))
+  }
+
+  /** Returns a justification for a blocker of a batch, if this signer holds one. */
+  find(batch: Batch, blockerId: Id): VerifiedJustification | undefined {
+    const { verified } = this.#blockersOf(batch.id)
+    if (verified.get(blockerId)?.isOutdated(this.ctx)) verified.delete(blockerId)
+    const held = verified.has(blockerId) ? undefined : this.#findHeld(batch.id, blockerId)
+    if (held) this.#verify(batch, held)
+    return verified.get(blockerId)
+  }
+
+  /**
+   * Looks in the journal, and among the ORDER messages that justify this blocker of other batches.
+   * A Byzantine coordinator could otherwise make this signer keep a large ORDER once for each batch.
+   */
+  #findHeld(batchId: Id, blockerId: Id): Justification | undefined {
+    const { journal } = this.ctx
+    const standing = this.standingValueOf(journal.get(blockerId))
+    if (standing && omitsBatch(standing.value, batchId, journal.logs)) return standing.justification
+    for (const { verified } of this.#blockers.values()) {
+      const held = verified.get(blockerId)?.justification
+      if (held?.type === 'order' && omitsBatch(held.order.value, batchId, journal.logs)) return held
+    }
+    return undefined
+  }
+
+  #verify(batch: Batch, justification: Justification): Evaluation<VerifiedJustification> {
+    const evaluation = VerifiedJustification.of(this.ctx, justification, batch)
+    if (evaluation.type === 'read')
+      this.#blockersOf(batch.id).verified.set(evaluation.value.blockerId, evaluation.value)
+    return evaluation
+  }
+
+  /**
+   * Verifies the justifications that a signer has sent, and keeps the valid ones. Returns false if
+   * this signer must first receive or execute batches to evaluate some. It then calls `retry`.
+   */
+  receive(from: number, batch: Batch, justifications: readonly Justification[], retry?: () => void): boolean {
+    const { rejected } = this.#blockersOf(batch.id)
+    const missing: Id[] = []
+    let behindOn: RequiredHeight | undefined
+    for (const justification of justifications) {
+      const held = this.find(batch, justifiedBatchId(justification))?.justification
+      // A certificate replaces an ORDER message, because only it can void a lock (GUARD-26).
+      if (rejected.has(justification) || held?.type === 'certificate' || held?.type === justification.type) continue
+      const evaluation = this.#verify(batch, justification)
+      if (evaluation.type === 'fault') rejected.add(justification)
+      else if (evaluation.type === 'missing') missing.push(...evaluation.ids)
+      else if (evaluation.type === 'behind' && !held) behindOn ??= evaluation.on
+    }
+    this.certificates.missing.request(missing, [from])
+    if (retry) this.certificates.missing.afterArrival(missing.slice(-1), [from], retry)
+    if (retry && behindOn) this.certificates.afterExecution(batch.id, behindOn, from, retry)
+    return missing.length === 0 && !behindOn
+  }
+
+  /**
+   * Asks a signer for the first of these justifications, and calls `retry` when it has supplied
+   * one. Until then, that signer is not asked again in the same ballot.
+   */
+  request(holder: number, batchId: Id, ballot: number, blockerIds: readonly Id[], retry: () => void): void {
+    const { requests } = this.#blockersOf(batchId)
+    const pending = requests.get(holder)
+    if (pending?.ballot === ballot) {
+      pending.retry = retry
+      return
+    }
+    const ids = blockerIds.slice(0, LIMITS.idsPerFetch)
+    requests.set(holder, { ballot, ids: new Set(ids), response: [], retry })
+    this.ctx.send(holder, { type: 'justifications-request', batchId, ids })
+  }
+
+  onRequest(from: number, { batchId, ids }: MessageOf<'justifications-request'>): void {
+    if (!this.ctx.journal.hasArrived(batchId)) return
+    const verified = this.#blockers.get(batchId)?.verified
+    const held = [...new Set(ids)].flatMap(
+      (blockerId) => verified?.get(blockerId)?.justification ?? this.#findHeld(batchId, blockerId) ?? [],
+    )
+    this.ctx.send(from, { type: 'justifications', batchId, backings: justificationsWithin(held, RESPONSE_BYTES) })
+  }
+
+  onResponse(from: number, { batchId, backings }: MessageOf<'justifications'>): void {
+    const request = this.#blockers.get(batchId)?.requests.get(from)
+    if (!request) return
+    request.response = backings.filter((justification) => request.ids.delete(justifiedBatchId(justification)))
+    this.#evaluateResponse(from, batchId)
+  }
+
+  #evaluateResponse(from: number, batchId: Id): void {
+    const requests = this.#blockers.get(batchId)?.requests
+    const request = requests?.get(from)
+    const batch = this.ctx.journal.get(batchId)?.batch
+    if (!requests || !request || !batch) return
+    this.receive(from, batch, request.response, () => this.#evaluateResponse(from, batchId))
+    if (!request.response.some((justification) => this.find(batch, justifiedBatchId(justification)))) return
+    requests.delete(from)
+    request.retry()
+  }
+
+  discard(batchId: Id): void {
+    this.#blockers.delete(batchId)
+  }
+
+  #blockersOf(batchId: Id): Blockers {
+    return getOrAdd(this.#blockers, batchId, () => new Blockers())
+  }
+}
