@@ -1,6 +1,6 @@
 /** Decides whether a signer may accept a new transaction from a client, apart from its load. */
 import { validateVersion1Limits } from '../journal/legacy-reconfiguration-limits.js'
-import { isVersion1Reconfiguration } from '../model/dependency-keys.js'
+import { isReconfiguration, isVersion1Reconfiguration } from '../model/dependency-keys.js'
 import { isFutureReconfiguration } from '../model/reconfiguration.js'
 import { validateRetentionOnSubmission } from '../model/retention.js'
 import type { Transaction } from '../model/transaction.js'
@@ -34,7 +34,8 @@ export function refusalOf(ctx: SignerContext, transaction: Transaction): SubmitR
   return undefined
 }
 
-function validateExpiry({ journal, time }: SignerContext, { expiry }: Transaction): string | undefined {
+function validateExpiry({ journal, time }: SignerContext, { deps, expiry }: Transaction): string | undefined {
+  if (expiry !== null && isReconfiguration(deps)) return 'a reconfiguration must not have an expiry'
   const { renewedAt } = journal.epochs
   if (expiry === null || expiry >= Math.max(time, renewedAt)) return undefined
   return expiry < time

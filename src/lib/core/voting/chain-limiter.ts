@@ -5,7 +5,7 @@
  */
 import type { Id } from '../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../base/collections.js'
-import { isFence } from '../model/dependency-keys.js'
+import { isFence, isReconfiguration } from '../model/dependency-keys.js'
 import type { Batch } from '../model/transaction.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
@@ -70,19 +70,26 @@ export class ChainLimiter {
    * Whether to turn a batch away for now. `isExcess` means that it exceeds the limit on its root
    * signer's undecided batches.
    */
-  refuses({ id, keys, initiator }: Batch, from: number, isExcess: boolean): boolean {
+  refuses(batch: Batch, from: number, isExcess: boolean): boolean {
+    // Nodes of earlier releases admit such a reconfiguration, so it may be needed (EPOCH-59).
+    const isExpiring = isReconfiguration(batch.keys) && batch.transactions.some(({ expiry }) => expiry !== null)
+    const isRefused = !this.isNeeded(batch.id) && (isExpiring || this.#exceedsLimits(batch, from, isExcess))
+    if (isRefused) dropOldest(this.#refused.add(batch.id), MAX_REMEMBERED_BATCHES)
+    return isRefused
+  }
+
+  #exceedsLimits({ keys, initiator }: Batch, from: number, isExcess: boolean): boolean {
     const { journal, manifest, rules } = this.ctx
     const holdsFence = journal.fences.length > 0
     // The first fence always passes. So do the ordinary batches after it, because an accept of the
     // fence may wait for them (EPOCH-43), and the end of the epoch ends their chains.
-    if (!rules.chainsLimited || isFence(keys) !== holdsFence || this.isNeeded(id)) return false
+    if (!rules.chainsLimited || isFence(keys) !== holdsFence) return false
     // An honest root signer proposes one fence in an epoch.
     const isRationed = isExcess || journal.fences.some((fenceId) => journal.get(fenceId)?.batch.initiator === initiator)
-    const isRefused =
+    return (
       (holdsFence ? this.#hasCertifiedFence() : this.#prolongsChain(initiator)) ||
       (isRationed && !this.ctx.passesRateLimit('excess batch', from, manifest.timing.hopTimeoutMs))
-    if (isRefused) dropOldest(this.#refused.add(id), MAX_REMEMBERED_BATCHES)
-    return isRefused
+    )
   }
 
   #hasCertifiedFence(): boolean {
