@@ -175,6 +175,8 @@ export class AttackRun {
       const to = (k: number) => this.#honest[(3 * i + k) % this.#honest.length] ?? 0
       const { liars } = this.#size
       const isMeasured = this.#isMeasured
+      // With the synchrony guard, a reversed vote is evidence only on a new key (EVID-5).
+      const shared = `shared-${i}`
       const submit = async (id: string, signer: number) => {
         const result = await client
           .submit(put(id, signer), { to: signer, timeoutMs: TIMEOUT_MS })
@@ -184,8 +186,8 @@ export class AttackRun {
       }
       for (const liar of liars)
         if (this.#turn || (i % 4 === 0 && liar === liars[(i / 4) % liars.length]))
-          this.#submitToByzantine(client, liar, put(this.#turn === 'batch' ? `of-${liar}` : 'shared', liar))
-      await Promise.all([submit(`own-${i}`, to(0)), submit('shared', to(1)), submit('shared', to(2))])
+          this.#submitToByzantine(client, liar, put(this.#turn === 'batch' ? `of-${liar}` : shared, liar))
+      await Promise.all([submit(`own-${i}`, to(0)), submit(shared, to(1)), submit(shared, to(2))])
     }
   }
 

@@ -44,11 +44,11 @@ export class ConflictingLoad {
   readonly interrupted = new Set<number>()
   #rounds = 0
 
-  /** `signal` ends the current round early. */
+  /** `newTransaction` gets the number of the round. `signal` ends the current round early. */
   constructor(
     private readonly connection: ClusterConnection,
     private readonly participants: Participants,
-    private readonly newTransaction: () => Transaction,
+    private readonly newTransaction: (round: number) => Transaction,
     private readonly signal: AbortSignal,
   ) {}
 
@@ -94,7 +94,7 @@ export class ConflictingLoad {
   #submit(roots: readonly number[], timeouts: number): { submitted: Submitted[]; finished: Promise<unknown> } {
     const { client, manifest } = this.connection
     const timeoutMs = Math.min(MAX_ROUND_MS, timeouts * manifest.timing.recoveryTimeoutMs)
-    const requests = roots.map((root) => ({ root, transaction: this.newTransaction() }))
+    const requests = roots.map((root) => ({ root, transaction: this.newTransaction(this.#rounds) }))
     this.submitted += requests.length
     const results = requests.map(({ root, transaction }) =>
       client.submit(transaction, { to: root, timeoutMs }).catch((error: unknown) => {

@@ -79,7 +79,8 @@ export function provoke({ home, cluster, ...options }: ProvokeOptions): Promise<
         proved: false,
       }),
     )
-    const newTransaction = await transactionMaker(connection, options.draft ?? builtInDraft(connection))
+    const { draft } = options
+    const newTransaction = await transactionMaker(connection, draft ? () => draft : builtInDrafts(connection))
     const crypto = loadCrypto()
     const collector = new FaultReportCollector(client, record.signers.length, record.peers.length)
     const faults = new FaultCollector(crypto, verifiedEpochs({ home, cluster }, crypto.bls), collector)
@@ -149,29 +150,36 @@ async function runUntilProved(
 }
 
 /**
- * Returns a transaction that does not change users' data: an empty transaction or, in earlier state
- * machine versions, an operation on unused names. Throws `BAD_INPUT` for a user's own state
- * machine.
+ * Returns, for each round, a transaction that does not change users' data: an empty transaction or,
+ * in earlier state machine versions, an operation on unused names. Each round has new keys, because
+ * with the synchrony guard only those expose a reversed vote (protocol/evidence.md, EVID-5). Throws
+ * `BAD_INPUT` for a user's own state machine.
  */
-function builtInDraft({ manifest, folder }: ClusterConnection): Draft {
+function builtInDrafts({ manifest, folder }: ClusterConnection): (round: number) => Draft {
   if (isMachineFile(manifest.machine))
     throw new MusigError(
       'BAD_INPUT',
       `this cluster runs your own state machine, so give a transaction that it accepts: musig cluster provoke PAYLOAD --deps KEY${clusterFlagSuffix(folder.name)}`,
     )
   const name = parseMachineName(manifest.machine)
-  const unused = `provoke.${randomBytes(4).toString('hex')}`
-  if (hasEmptyTransactions(name)) return { deps: [unused], payload: new Uint8Array() }
-  if (name.machine === 'ledger') return transferPayload(`${unused}.from`, `${unused}.to`, 1)
-  return name.machine === 'documents' ? deletePayload(unused) : { deps: [unused], payload: utf8('provoke') }
+  const prefix = `provoke.${randomBytes(4).toString('hex')}`
+  return (round) => {
+    const unused = `${prefix}.${round}`
+    if (hasEmptyTransactions(name)) return { deps: [unused], payload: new Uint8Array() }
+    if (name.machine === 'ledger') return transferPayload(`${unused}.from`, `${unused}.to`, 1)
+    return name.machine === 'documents' ? deletePayload(unused) : { deps: [unused], payload: utf8('provoke') }
+  }
 }
 
-async function transactionMaker({ folder, manifest }: ClusterConnection, draft: Draft): Promise<() => Transaction> {
+async function transactionMaker(
+  { folder, manifest }: ClusterConnection,
+  draftOf: (round: number) => Draft,
+): Promise<(round: number) => Transaction> {
   const { secretKey } = await clusterClientKey(folder)
-  return () => {
+  return (round) => {
     const nonce = Uint8Array.from(randomBytes(NONCE_BYTES))
     const expiry = defaultExpiry(manifest, Math.floor(Date.now() / 1000))
-    const unsigned: Transaction = { ...draft, client: null, nonce, expiry, signature: null }
+    const unsigned: Transaction = { ...draftOf(round), client: null, nonce, expiry, signature: null }
     return signTransaction(nodeEd25519, manifest.clusterId, secretKey, unsigned)
   }
 }

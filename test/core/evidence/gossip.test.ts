@@ -268,6 +268,22 @@ test('a proof is forwarded once, also to signers that connect later; senders of 
   assert.is(verified, LIMITS.unsoundParts)
 })
 
+test('votes that a rollback explains accuse nobody, and are not held against their sender', () => {
+  const small = new SmallCluster({ n: N, deltaMs: 50 })
+  const guarded = new Liars(FAKE, small)
+  const send = (nonce: number, heights: [string, number][]) => {
+    const [first, second] = [0, 1]
+      .map((sequence) => guarded.batch(0, ['k'], sequence, `${nonce}`))
+      .sort((a, b) => (a.id < b.id ? -1 : 1))
+      .map((batch) => ({ batch, votes: guarded.votes(batch.id, [[LIAR, view([], heights)]]) }))
+    assert.ok(first && second)
+    small.inject(2, A, { type: 'proof', evidence: { type: 'incoherent-votes', first, second } })
+    return small.done.some(({ effect }) => effect.type === 'accuse')
+  }
+  for (let i = 0; i < LIMITS.unsoundParts; i++) assert.not.ok(send(i, [['k', 1]]))
+  assert.ok(send(0, []))
+})
+
 test('only a limited number of proofs is checked for each sender', () => {
   let verified = 0
   const verify = (...args: Parameters<typeof FAKE.bls.verify>): boolean => {

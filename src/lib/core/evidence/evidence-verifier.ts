@@ -7,7 +7,7 @@
 import { setBitsOf } from '../../base/bitmap.js'
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
-import { type Evidence, verifyEvidence } from '../model/evidence.js'
+import { type Evidence, EXPLAINED_BY_ROLLBACK, verifyEvidence } from '../model/evidence.js'
 import { isValidSignedStatement } from '../model/evidence-gossip-messages.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import type { SignerContext } from '../shared-signer-state.js'
@@ -92,7 +92,9 @@ export class EvidenceVerifier {
   verifyAndReport(evidence: Evidence, isForwarded = false): boolean {
     const { crypto, manifest, faultySigners } = this.ctx
     const verdict = verifyEvidence(crypto, manifest, evidence)
-    if (verdict.type === 'fault') return this.#isValidInEarlierEpoch(evidence)
+    // An honest signer of an earlier release may send votes that a rollback explains (EVID-21).
+    if (verdict.type === 'fault')
+      return verdict.fault === EXPLAINED_BY_ROLLBACK || this.#isValidInEarlierEpoch(evidence)
     const { signers, batchIds } = verdict
     if (this.isAlreadyReported(evidence.type, batchIds, signers)) return true
     for (const signer of signers)

@@ -85,7 +85,10 @@ export function* findContradictoryVotes(
       // key.
       if (held.length === 0 || isBefore !== statement.view.pending.includes(batch.id)) continue
       const summary = journal.summaryOf(otherId)
-      if (!summary || findVoteContradiction({ batch, view }, { batch: summary, view: statement.view }) === undefined)
+      if (
+        !summary ||
+        !findVoteContradiction(journal.manifest, { batch, view }, { batch: summary, view: statement.view })
+      )
         continue
       // Load the full batch, possibly from disk, only once a contradiction has been found.
       const other = journal.get(otherId)?.batch

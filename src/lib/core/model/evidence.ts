@@ -157,9 +157,14 @@ export interface Voted {
  * A vote can report an earlier batch by listing its id, or implicitly as part of a prefix of a
  * dependency key's log. If neither vote lists the other batch's id, that is a contradiction only if
  * both votes state the same prefixes on all shared keys. A vote's prefixes never contain the batch
- * being voted on, so equal prefixes contain neither batch.
+ * being voted on, so equal prefixes contain neither batch. With the synchrony guard, a rollback can
+ * put another batch at the same height, so only empty prefixes prove anything (EVID-5).
  */
-export function findVoteContradiction(one: Voted, other: Voted): string | undefined {
+export function findVoteContradiction(
+  { deltaMs }: Pick<Manifest, 'deltaMs'>,
+  one: Voted,
+  other: Voted,
+): string | undefined {
   const names = one.view.pending.includes(other.batch.id)
   const isNamed = other.view.pending.includes(one.batch.id)
   if (names && isNamed) return 'each of two batches before the other one'
@@ -171,10 +176,40 @@ export function findVoteContradiction(one: Voted, other: Voted): string | undefi
   for (const key of one.batch.keys) {
     while (at < other.batch.keys.length && compareText(other.batch.keys[at] ?? '', key) < 0) at++
     if (other.batch.keys[at] !== key) continue
-    if ((one.view.heights.get(key) ?? 0) !== (other.view.heights.get(key) ?? 0)) return undefined
+    const height = one.view.heights.get(key) ?? 0
+    if (height !== (other.view.heights.get(key) ?? 0) || (height > 0 && deltaMs > 0)) return undefined
     conflict = true
   }
   return conflict ? 'neither of two conflicting batches before the other one' : undefined
+}
+
+/** Why votes that releases up to 0.3.0 accepted as evidence prove nothing. */
+export const EXPLAINED_BY_ROLLBACK =
+  'its votes only give equal heights, which an honest signer can sign after a rollback under the synchrony guard'
+
+/** Names the signers whose votes on the two batches contradict each other. */
+function compareVotes(
+  manifest: Pick<Manifest, 'deltaMs'>,
+  { first, second }: EvidenceOf<'incoherent-votes'>,
+): EvidenceVerdict {
+  const why = new Set<string>()
+  const named = first.votes.entries.flatMap((one) =>
+    second.votes.entries.flatMap((other) => {
+      const both = commonSigners(one, other)
+      const reason =
+        both.length === 0
+          ? undefined
+          : findVoteContradiction(
+              manifest,
+              { batch: first.batch, view: one.view },
+              { batch: second.batch, view: other.view },
+            )
+      if (reason === undefined) return []
+      why.add(reason)
+      return both
+    }),
+  )
+  return provablyFaulty(named, [first.batch.id, second.batch.id], `voted for ${[...why].join(', and for ')}`)
 }
 
 function validateBatchSignature({ ed25519 }: Crypto, manifest: Manifest, batch: Batch): string | undefined {
@@ -217,27 +252,17 @@ const VERIFIERS: {
     )
     return provablyFaulty(named, [batchId], 'signed two different views for one batch')
   },
-  'incoherent-votes'(crypto, manifest, { first, second }) {
+  'incoherent-votes'(crypto, manifest, evidence) {
+    const { first, second } = evidence
     if (first.batch.id >= second.batch.id)
       return invalidVerdict('its two batches are identical or not in canonical order')
     const wrong =
       validateBoth(first, second, 'batch', ({ batch }) => validateBatchSignature(crypto, manifest, batch)) ??
       validateBoth(first, second, 'votes', ({ batch, votes }) => validateVoteSet(crypto, manifest, batch.id, votes))
     if (wrong) return wrong
-    const why = new Set<string>()
-    const named = first.votes.entries.flatMap((one) =>
-      second.votes.entries.flatMap((other) => {
-        const both = commonSigners(one, other)
-        const reason =
-          both.length === 0
-            ? undefined
-            : findVoteContradiction({ batch: first.batch, view: one.view }, { batch: second.batch, view: other.view })
-        if (reason === undefined) return []
-        why.add(reason)
-        return both
-      }),
-    )
-    return provablyFaulty(named, [first.batch.id, second.batch.id], `voted for ${[...why].join(', and for ')}`)
+    const verdict = compareVotes(manifest, evidence)
+    const restsOnHeights = verdict.type === 'fault' && compareVotes({ deltaMs: 0 }, evidence).type === 'guilty'
+    return restsOnHeights ? invalidVerdict(EXPLAINED_BY_ROLLBACK) : verdict
   },
   'double-accept'(crypto, manifest, { batchId, ballot, first, second }) {
     if (first.valueDigest >= second.valueDigest)
