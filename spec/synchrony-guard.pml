@@ -531,7 +531,10 @@ inline verifyLog() {
   }
 }
 
-/* RESTART-9 to RESTART-11: roll back, keep the accepts and promises, and start again. */
+/*
+ * RESTART-9 to RESTART-11, RESTART-21: roll back, keep the accepts and promises, and start again.
+ * This may happen at any time during verification, so also as soon as a replacement arrives.
+ */
 inline rollBack() {
   d_step {
     b == 0 && status(s) == VERIFYING ->

@@ -25,6 +25,7 @@ import { countSteps } from '../count-steps.js'
 import { heldMb, newId, newIds } from '../held-memory.js'
 import { longTest } from '../long-run.js'
 import { Attack } from './attack.js'
+import { fastWith } from './finality/votes-with-heights.js'
 import { batchOf, FAKE, HOP_MS, SmallCluster } from './small-cluster.js'
 
 const NO_KEY = new Uint8Array(32)
@@ -336,7 +337,7 @@ test('the guard holds if a response contains data that the signer cannot interpr
   offer(cluster, 4, 0, { type: 'propose', batch: u, reference: { heights: new Map([['k', 1]]), pending: [] } })
   story.arrive(u, [1])
   story.arrive(b, [1])
-  story.give({ type: 'fast', epoch: 0, batchId: u.id, votes: story.votes(u, [0, 1, 3, 4], [p]) }, [0])
+  story.give(fastWith(story, u, [0, 1, 3, 4], { heights: new Map([['k', 1]]), pending: [] }), [0])
   assert.equal(cluster.orderAt(0), [p.id, u.id])
   const order = story.orderOfVotes(b, story.votes(b, [1, 2, 3, 4], [p]))
   story.order(order, [1, 2], 150)

@@ -12,7 +12,9 @@ import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import type { Rules } from '../../../src/lib/core/rules-that-tests-can-disable.js'
 import { newIds } from '../../held-memory.js'
 import { Attack } from '../attack.js'
+import { view } from '../model/evidence-samples.js'
 import { HOP_MS } from '../small-cluster.js'
+import { fastWith } from './votes-with-heights.js'
 
 const test = suite('lost objections')
 const DELTA_MS = 50
@@ -30,7 +32,8 @@ function awaitExecution(story: Attack, { id }: Batch): void {
 
 /** Signer 4 commits a value that is then replaced. Its links open some time after its restart. */
 function forksAfterRestart(rules: Partial<Rules>, linkDelayMs: number): boolean {
-  const story = new Attack({ n: 7, liars: [5, 6], deltaMs: DELTA_MS, rules })
+  // A later rollback must not hide that the signer has executed the replaced value.
+  const story = new Attack({ n: 7, liars: [5, 6], deltaMs: DELTA_MS, rules: { ...rules, replacementsTaken: false } })
   const [u, b] = [story.batch(5), story.batch(6, [5])]
   const [all, others] = [
     [...story.honest, 5, 6],
@@ -146,8 +149,7 @@ attack('noticeAnsweredAgain', 'signers that restart in turn get no second answer
     story.order(alone, [signer], 2 * DELTA_MS)
   }
   story.give(story.certified(alone), [0])
-  story.cluster.run(3 * DELTA_MS)
-  return story.disagree(b)
+  return story.cluster.runUntil(() => story.disagree(b), 3 * DELTA_MS)
 })
 
 attack('objectionsReadAtOnce', 'a false log makes signers postpone the answer to their NOTICE', (rules) => {
@@ -168,8 +170,7 @@ attack('objectionsReadAtOnce', 'a false log makes signers postpone the answer to
   const behind = story.orderOfVotes(b, story.votes(b, [1, 2, 3, 4], [u]))
   story.order(behind, [1, 2], 3 * DELTA_MS)
   story.give(story.certified(behind), [1, 2])
-  cluster.run(3 * cluster.manifest.timing.hopTimeoutMs)
-  return story.disagree(b)
+  return cluster.runUntil(() => story.disagree(b), 3 * cluster.manifest.timing.hopTimeoutMs)
 })
 
 attack('unevaluatedKept', 'votes that decide nothing displace a certificate that cannot be evaluated yet', (rules) => {
@@ -190,18 +191,13 @@ attack('unevaluatedKept', 'votes that decide nothing displace a certificate that
   story.arrive(u, [0, 1])
   story.arrive(b, story.honest)
   story.arrive(u, [2])
-  const votesOnU = (named: Batch[]): Certificate => ({
-    type: 'fast',
-    epoch: 0,
-    batchId: u.id,
-    votes: story.votes(u, [0, 1, 3, 4], named),
-  })
-  story.give(votesOnU([w]), [0])
+  const votesOnU = (named: string[]) => fastWith(story, u, [0, 1, 3, 4], view(named, [['j', 1]]))
+  story.give(votesOnU([]), [0])
   assert.equal(cluster.orderAt(0), [w.id, u.id])
   const alone = story.orderOfVotes(b, story.votes(b, [1, 2, 3, 4]))
   story.order(alone, [1, 2], 2 * DELTA_MS - 1)
   // Signer 0 has just objected. These votes suggest that U follows B in any case.
-  story.give(votesOnU([w, b]), [1, 2])
+  story.give(votesOnU([b.id]), [1, 2])
   cluster.run(HOP_MS)
   story.give(story.certified(alone), [1, 2])
   return story.fork(b, u)
@@ -220,7 +216,7 @@ attack(
     const alone = story.orderOfVotes(b, story.votes(b, [1, 2, 3, 4]))
     story.order(alone, [1, 2], 3 * DELTA_MS)
     const replaced = story.certified(alone)
-    story.prepare(b, 1, [0, 2])
+    story.prepare(b, 1, story.honest)
     const later = story.orderOfPromises(b, 1, [u])
     story.order(later, [0, 2], 3 * DELTA_MS)
     story.give(story.certified(later), [0])

@@ -95,9 +95,12 @@ function forks(rules: Partial<Rules>, isSwapped: boolean): boolean | undefined {
   story.arrive(a, [3, 4])
   const [oldA, oldB] = [story.orderOfVotes(a, story.votes(a, all)), story.orderOfVotes(b, story.votes(b, all))]
   for (const order of [oldA, oldB]) story.order(order, [0, 1, 2, 3], 3 * DELTA_MS)
+  // Signer 0 crashes before it can pass the certificates on.
+  story.isHeld = ({ from }) => from === 0
   for (const order of [oldA, oldB]) story.give(story.certified(order), [0])
   assert.equal(cluster.orderAt(0), [a.id, b.id])
   cluster.crash(0)
+  story.isHeld = () => false
   for (const batch of [a, b]) story.prepare(batch, 1, others)
   const [newA, newB] = [story.orderOfPromises(a, 1, [b]), story.orderOfPromises(b, 1, [a])]
   for (const order of [newA, newB]) story.order(order, others, 3 * DELTA_MS)

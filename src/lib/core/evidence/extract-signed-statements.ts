@@ -94,7 +94,7 @@ export function* statementsOfPromise(
   signers: Bitmap,
   { batchId, ballot, promise }: MessageOf<'promise'>,
 ): Generator<SignedStatement> {
-  const { voteDigest, accepted, blockers, signature } = promise
+  const { voteDigest, accepted, blockers, restated, signature } = promise
   yield {
     type: 'votes',
     batchId,
@@ -103,7 +103,11 @@ export function* statementsOfPromise(
   yield {
     type: 'promises',
     batchId,
-    promises: { ballot, statements: [{ voteDigest, accepted, blockers, signers }], signature },
+    promises: {
+      ballot,
+      statements: [{ voteDigest, accepted, blockers, ...(restated && { restated }), signers }],
+      signature,
+    },
   }
   if (promise.certificate) yield statementOfCertificate(manifest, promise.certificate)
   yield* statementsOfJustifications(manifest, promise.backings)

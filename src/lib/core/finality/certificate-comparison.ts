@@ -33,7 +33,7 @@ export class CertificateComparison {
 
   /** Sends or repeats the current request. */
   request(signer: number): void {
-    inquireAboutExecuted(this.ctx, signer, this.#differing)
+    inquireAboutCommitted(this.ctx, signer, this.#differing)
     this.ctx.send(signer, { type: 'certified-request', ids: this.#requested })
   }
 
@@ -61,7 +61,7 @@ export class CertificateComparison {
 }
 
 /** Asks a signer whether it knows of anything that overrides the certificates of these batches. */
-export function inquireAboutExecuted(ctx: SignerContext, signer: number, ids: Iterable<Id>): void {
+export function inquireAboutCommitted(ctx: SignerContext, signer: number, ids: Iterable<Id>): void {
   const items = [...ids].flatMap((batchId) => {
     const certificate = ctx.journal.batches.certificateOf(batchId)
     return certificate ? [{ batchId, rank: rankOf(certificate) + 1 }] : []

@@ -110,6 +110,7 @@ export class GuardMessages implements NoticeUpcalls {
     if (noticed.sightedAt.has(ballot)) return
     noticed.sightedAt.set(ballot, this.ctx.now)
     const have = { type: 'have', batch, certificate: null } as const
+    const finals = { type: 'finals', items: this.#finalsOf(known) } as const
     for (let signer = 0; signer < this.ctx.manifest.n; signer++) {
       if (signer === this.ctx.self) continue
       // Send the batch before the NOTICE to each signer that may not have the batch. The recipient
@@ -117,6 +118,8 @@ export class GuardMessages implements NoticeUpcalls {
       // the batch within the message delay bound Δ.
       const holds = signer === batch.initiator || holders.some((signers) => hasBit(signers, signer))
       if (!holds) this.ctx.send(signer, have)
+      // A NOTICE without this report says that its sender holds no final value (GUARD-39).
+      if (finals.items.length > 0) this.ctx.send(signer, finals)
       this.ctx.send(signer, notice)
     }
   }
@@ -369,6 +372,7 @@ export class GuardMessages implements NoticeUpcalls {
       items.push({ batchId, rank: rankOf(lock.certificate) + 1 })
     }
     this.#sendInquiries([signer], items)
+    this.certificates.missedBallots.onConnected(signer)
   }
 }
 

@@ -27,6 +27,7 @@ import {
   bitmapCodec,
   blsSignatureCodec,
   linkSignatureCodec,
+  optionalPromiseFields,
   promiseFields,
   voteDigest,
 } from './signed-statement-digests.js'
@@ -37,7 +38,7 @@ import { type VoteSet, voteSetCodec } from './vote-set.js'
 /** The aggregated promises of one ballot. Identical statements share one entry. */
 export const promisesCodec = object({
   ballot: ballotCodec,
-  statements: list(object({ ...promiseFields, signers: bitmapCodec }), LIMITS.signers),
+  statements: list(object({ ...promiseFields, signers: bitmapCodec }, optionalPromiseFields), LIMITS.signers),
   signature: blsSignatureCodec,
 })
 

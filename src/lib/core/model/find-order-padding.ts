@@ -14,7 +14,9 @@ import type { BatchSummary } from './transaction.js'
 /** Describes the padding of an ORDER message, or returns undefined if it has none. */
 export function findPadding(manifest: Manifest, { id, keys }: BatchSummary, order: Order): string | undefined {
   const { proof } = order
-  for (const { view } of (proof.type === 'votes' ? proof : proof.promises).votes.entries) {
+  const voted = (proof.type === 'votes' ? proof : proof.promises).votes.entries.map(({ view }) => view)
+  const restated = proof.type === 'votes' ? [] : proof.promises.statements.flatMap((one) => one.restated ?? [])
+  for (const view of [...voted, ...restated]) {
     if (view.pending.includes(id)) return 'a vote that lists the batch itself'
     if (!coversOnlyKeys(keys, view.heights)) return 'a vote with a height for a key that the batch does not have'
   }

@@ -40,6 +40,7 @@ import {
   epochCodec,
   linkSignatureCodec,
   MAX_BALLOT,
+  optionalPromiseFields,
   promiseFields,
   type SigningDomain,
   stateFields,
@@ -65,19 +66,22 @@ const acceptSetCodec = object({
  * message adds the data that they refer to: the signer's arrival view, its accepted value, and the
  * proofs that certain conflicting batches must be ordered first.
  */
-const promiseCodec = object({
-  ...promiseFields,
-  view: viewCodec,
-  voteSignature: blsSignatureCodec,
-  value: nullable(valueCodec),
-  backings: list(justificationCodec, LIMITS.signers),
-  /**
-   * The highest-ranked certificate that the signer holds for the batch. Used only when the
-   * synchrony guard is on.
-   */
-  certificate: nullable(certificateCodec),
-  signature: blsSignatureCodec,
-})
+const promiseCodec = object(
+  {
+    ...promiseFields,
+    view: viewCodec,
+    voteSignature: blsSignatureCodec,
+    value: nullable(valueCodec),
+    backings: list(justificationCodec, LIMITS.signers),
+    /**
+     * The highest-ranked certificate that the signer holds for the batch. Used only when the
+     * synchrony guard is on.
+     */
+    certificate: nullable(certificateCodec),
+    signature: blsSignatureCodec,
+  },
+  optionalPromiseFields,
+)
 
 /** The aggregate signature of the TIMEOUT messages for one ballot. */
 const timeoutsCodec = object({ signers: bitmapCodec, signature: blsSignatureCodec })

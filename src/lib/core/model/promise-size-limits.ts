@@ -6,6 +6,7 @@
 import type { Id } from '../../base/bytes.js'
 import { toCbor } from '../../base/codec.js'
 import { getOrAdd } from '../../base/collections.js'
+import { sha256Id } from '../../base/hash.js'
 import { viewCodec } from './arrival-view.js'
 import {
   type Certificate,
@@ -104,8 +105,8 @@ export function promisesThatFit<P extends SignedPromise>(
   quorum: number,
   certificate: Certificate | null = null,
 ): Map<number, P> {
-  const countable = withoutLargest(promises, quorum, MAX_COUNTED_BATCHES, ({ view }) =>
-    view.pending.map((named) => [named, 1]),
+  const countable = withoutLargest(promises, quorum, MAX_COUNTED_BATCHES, ({ view, restated = view }) =>
+    restated.pending.map((named) => [named, 1]),
   )
   // An ORDER holds a forced or certified value twice: as its own value, and in its proof.
   const certified = certificate ? toCbor(certificateCodec, certificate).length : 0
@@ -127,12 +128,13 @@ function forcedValueBytes(promises: Iterable<SignedPromise>, quorum: number): nu
 /** A part of a promise: its name and its size. An ORDER message holds equally named parts once. */
 type Part = readonly [name: string, size: number]
 
-function partsOf({ voteDigest, view, accepted, blockers }: SignedPromise): Part[] {
+function partsOf({ voteDigest, view, accepted, blockers, restated }: SignedPromise): Part[] {
+  const restatedBytes = restated ? toCbor(viewCodec, restated) : new Uint8Array()
   return [
     [`vote ${voteDigest}`, toCbor(viewCodec, view).length],
     [
-      `statement ${[voteDigest, accepted?.ballot, accepted?.valueDigest, ...blockers].join()}`,
-      STATEMENT_BYTES + BLOCKER_BYTES * blockers.length,
+      `statement ${[voteDigest, accepted?.ballot, accepted?.valueDigest, restated && sha256Id(restatedBytes), ...blockers].join()}`,
+      STATEMENT_BYTES + BLOCKER_BYTES * blockers.length + restatedBytes.length,
     ],
   ]
 }

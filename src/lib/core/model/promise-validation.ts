@@ -10,6 +10,7 @@ import { signersOf } from '../../bls/multi-signature.js'
 import { type PromiseSet, validateVoteSet } from './certificate.js'
 import { type Manifest, validateSignatures } from './manifest.js'
 import { promiseDigest, valueDigest, voteDigest } from './signed-statement-digests.js'
+import type { VoteSet } from './vote-set.js'
 import type { Value } from './vote-tally.js'
 
 /** Verifies the aggregate signature of promises. Returns the reason if it is invalid. */
@@ -37,6 +38,8 @@ export function validatePromiseSet(
   promises: PromiseSet,
 ): string | undefined {
   const { manifest, crypto } = ctx
+  if (manifest.deltaMs === 0 && promises.statements.some(({ restated }) => restated))
+    return 'a restated view without the synchrony guard'
   const voteError = validateVoteSet(crypto, manifest, batchId, promises.votes)
   if (voteError !== undefined) return `votes: ${voteError}`
   const promiseError = validatePromiseSignatures(crypto, manifest, batchId, { ...promises, ballot })
@@ -51,6 +54,19 @@ export function validatePromiseSet(
     }
   }
   return undefined
+}
+
+/**
+ * Returns the votes of a valid promise set as they are counted: a restated view takes the place of
+ * its signer's vote (RESTART-22). The signature of the result no longer verifies.
+ */
+export function votesToCount({ votes, statements }: PromiseSet): VoteSet {
+  if (!statements.some(({ restated }) => restated)) return votes
+  const entries = statements.flatMap(({ restated, signers }) => {
+    const view = restated ?? votes.entries.find((entry) => overlaps(entry.signers, signers))?.view
+    return view ? [{ view, signers }] : []
+  })
+  return { ...votes, entries }
 }
 
 /**

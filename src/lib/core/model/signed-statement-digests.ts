@@ -40,7 +40,9 @@ export const promiseFields = {
   accepted: nullable(object({ ballot: ballotCodec, valueDigest: id })),
   blockers: list(id, MAX_BLOCKERS),
 }
-const promiseContent = object({ ...inBallot, ...promiseFields })
+/** The view that counts in place of the vote, whose heights a rollback has undone (RESTART-22). */
+export const optionalPromiseFields = { restated: viewCodec }
+const promiseContent = object({ ...inBallot, ...promiseFields }, optionalPromiseFields)
 
 /**
  * The fields of a signer's statement about its state: the number of executed batches, and digests

@@ -24,9 +24,10 @@ export function sumOf(response: Response, signers: Bitmap): ResponseSum | undefi
       ? { type: 'accept', signers, signature: accepts.signature, valueDigest: accepts.valueDigest }
       : undefined
   }
-  const { view, voteSignature, signature, blockers, value, accepted: named } = response.promise
+  const { view, voteSignature, signature, blockers, restated, value, accepted: named } = response.promise
   const accepted = named && value && { ballot: named.ballot, value }
-  return blockers.length > 0 ? undefined : { type: 'promise', signers, signature, view, voteSignature, accepted }
+  if (blockers.length > 0 || restated) return undefined
+  return { type: 'promise', signers, signature, view, voteSignature, accepted }
 }
 
 /** Returns the response for which a sum stands, with the summed signatures. */

@@ -43,6 +43,7 @@ export function promiseSetOf(
       voteDigest: promise.voteDigest,
       accepted: promise.accepted,
       blockers: promise.blockers,
+      ...(promise.restated && { restated: promise.restated }),
     })
     const vote = voteDigest(manifest, batchId, promise.view)
     votes.push({ entries: [{ message: vote, signers }], signature: promise.voteSignature })

@@ -1,0 +1,60 @@
+/**
+ * Brings a replacement certificate to a signer that missed its ballot without restarting, because
+ * it was cut off or frozen (protocol/guard.md, *Replaced certificates*). `replaced-certificates.ts`
+ * handles the certificate there.
+ */
+import type { Id } from '../../base/bytes.js'
+import { dropOldest, getOrAdd } from '../../base/collections.js'
+import type { KnownBatch } from '../journal/batch-state.js'
+import type { Certificate } from '../model/certificate.js'
+import type { SignerContext } from '../shared-signer-state.js'
+import { inquireAboutCommitted } from './certificate-comparison.js'
+import type { SynchronyGuard } from './synchrony-guard.js'
+
+/** The most certificates that are repeated for one signer. The oldest are dropped first. */
+const MAX_REPEATED = 16_384
+
+export class MissedBallots {
+  /** For each signer, the batches whose certificates are sent again after its next SYNC. */
+  readonly #toRepeat = new Map<number, Set<Id>>()
+
+  constructor(
+    private readonly ctx: SignerContext,
+    private readonly guard: SynchronyGuard,
+  ) {}
+
+  /** Asks whether the others have decided a batch again while there was no link (GUARD-38). */
+  onConnected(signer: number): void {
+    const { journal, isInSignerSet, isVerifyingLog, rules } = this.ctx
+    this.#toRepeat.delete(signer)
+    if (!isInSignerSet || !rules.replacementsTaken) return
+    // Log verification compares the certificates of executed batches by itself.
+    const unsettled = isVerifyingLog ? [] : journal.logs.from(Math.max(journal.settled, journal.epochStartPosition))
+    inquireAboutCommitted(this.ctx, signer, [...unsettled, ...journal.waiting.keys()])
+  }
+
+  /**
+   * Sends a certificate to the signers that may hold another value as final (GUARD-39). Call it
+   * before the batch is committed, which may discard its NOTICE messages.
+   */
+  beforeCommit({ batch, accepted }: KnownBatch, certificate: Certificate): void {
+    const { connected, isGuarded, rules } = this.ctx
+    if (!isGuarded || !rules.replacementsTaken || certificate.type !== 'slow') return
+    if (!accepted && !this.guard.noticeOf(batch.id)) return
+    const message = { type: 'certificate', certificate } as const
+    for (const signer of connected) {
+      if (!this.guard.mayHoldOtherValue(signer, certificate)) continue
+      this.ctx.send(signer, message)
+      dropOldest(getOrAdd(this.#toRepeat, signer, () => new Set()).add(batch.id), MAX_REPEATED)
+    }
+  }
+
+  /** The signer is running again. While it was frozen, the full queue of its link lost messages. */
+  onSync(from: number): void {
+    for (const batchId of this.#toRepeat.get(from) ?? []) {
+      const certificate = this.ctx.journal.batches.certificateOf(batchId)
+      if (certificate) this.ctx.send(from, { type: 'certificate', certificate })
+    }
+    this.#toRepeat.delete(from)
+  }
+}

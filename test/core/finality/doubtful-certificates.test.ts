@@ -1,0 +1,81 @@
+// not a unit test: it runs adversarial cases
+/** A fast certificate in which too few votes give the highest height (GUARD-40). */
+import { suite } from 'uvu'
+import * as assert from 'uvu/assert'
+import { bitmapOf } from '../../../src/lib/base/bitmap.js'
+import { Attack } from '../attack.js'
+import { Liars, view } from '../model/evidence-samples.js'
+import { FAKE, HOP_MS } from '../small-cluster.js'
+import { executesOnKey, fastWith, propose } from './votes-with-heights.js'
+
+const test = suite('doubtful certificates')
+const DELTA_MS = 50
+const AT_HEIGHT_1 = view([], [['k', 1]])
+
+for (const [n, voters] of [
+  [5, [0, 1, 2, 4]],
+  [5, [0, 1, 2, 3, 4]],
+  [7, [0, 1, 2, 3, 4, 6]],
+] as const)
+  test(`a height that no log reaches does not stop a key: n = ${n}, ${voters.length} votes`, () => {
+    const story = new Attack({ n, liars: [n - 1], deltaMs: DELTA_MS })
+    const b = story.batch(n - 1)
+    story.arrive(b, story.honest)
+    story.give(fastWith(story, b, voters, AT_HEIGHT_1), story.honest)
+    assert.ok(executesOnKey(story))
+  })
+
+test('a certificate that the others may disregard is not final for lack of a NOTICE', () => {
+  const story = new Attack({ n: 5, liars: [3, 4], deltaMs: DELTA_MS })
+  const { cluster } = story
+  const [w, u] = [
+    story.batchWith(3, 0, cluster.transaction(['j'])),
+    story.batchWith(3, 1, cluster.transaction(['j', 'k'])),
+  ]
+  const b = story.batch(4)
+  // Only signer 0 executes W, and only its vote on U names W by a height.
+  story.isHeld = ({ message }) => message.type === 'page'
+  story.arrive(w, story.honest)
+  story.give(story.fast(w, [0, 1, 3, 4]), [0])
+  propose(story, u, [0], view([], [['j', 1]]))
+  story.arrive(u, [1])
+  story.arrive(b, story.honest)
+  story.arrive(u, [2])
+  story.give(fastWith(story, u, [0, 1, 3, 4], view([w.id])), [0])
+  const alone = story.orderOfVotes(b, story.votes(b, [1, 2, 3, 4]))
+  story.order(alone, [1, 2], 3 * DELTA_MS)
+  story.give(story.certified(alone), [1, 2])
+  assert.equal(cluster.orderAt(1), [b.id])
+  assert.not.ok(story.fork(b, u))
+})
+
+/** All honest signers have just executed U, so they still list it by its id. */
+function afterFirstBatch() {
+  const story = new Attack({ n: 5, liars: [4], deltaMs: DELTA_MS })
+  const u = story.batch(4)
+  story.arrive(u, story.honest)
+  story.give(story.fast(u, story.honest), story.honest)
+  return { story, u }
+}
+
+test('a doubtful copy does not keep the original certificate from becoming final', () => {
+  const { story, u } = afterFirstBatch()
+  const b = story.batchWith(4, 1, story.cluster.transaction(['k']))
+  propose(story, b, story.honest, view([u.id]))
+  story.give(fastWith(story, b, [0, 1, 2, 4], AT_HEIGHT_1), [0])
+  assert.equal(story.cluster.orderAt(0), [u.id])
+  story.give(story.fast(b, story.honest), [0])
+  assert.equal(story.cluster.orderAt(0), [u.id, b.id])
+})
+
+test('a root signer does without a vote that would make its fast certificate doubtful', () => {
+  const { story } = afterFirstBatch()
+  const { cluster } = story
+  const { id } = cluster.propose(0, ['k'])
+  const votes = new Liars(FAKE, cluster).votes(id, [[4, AT_HEIGHT_1]])
+  cluster.inject(4, 0, { type: 'vote', batchId: id, votes, postponed: bitmapOf(5, []) })
+  cluster.run(3 * HOP_MS)
+  for (const signer of story.honest) assert.is(cluster.executed[signer]?.[1]?.certificate.type, 'fast')
+})
+
+test.run()

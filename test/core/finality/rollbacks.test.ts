@@ -1,0 +1,234 @@
+// not a unit test: it runs adversarial cases
+/**
+ * Signer 0 executes a batch, and the others decide it again while signer 0 is down, cut off or
+ * frozen. Signer 4 is Byzantine, so at most f_s of the five signers are faulty at any moment.
+ */
+import { suite } from 'uvu'
+import * as assert from 'uvu/assert'
+import type { Certificate } from '../../../src/lib/core/model/certificate.js'
+import { findVoteContradiction } from '../../../src/lib/core/model/evidence.js'
+import type { Batch } from '../../../src/lib/core/model/transaction.js'
+import { Attack } from '../attack.js'
+import { view } from '../model/evidence-samples.js'
+import { executesOnKey, fastWith, propose, voteOf } from './votes-with-heights.js'
+
+const test = suite('rollbacks')
+const DELTA_MS = 50
+const OTHERS = [1, 2, 3]
+const AT_HEIGHT_1 = view([], [['k', 1]])
+
+/** The order in a signer's log. Unlike `orderAt`, it also covers a restart after a rollback. */
+const logAt = ({ cluster }: Attack, signer: number) => cluster.signers[signer]?.journal.logs.from(0) ?? []
+const hasRolledBack = ({ cluster }: Attack) => cluster.recordsOf(0, 'forget').length > 0
+
+/** Returns two batches of which B wins a tie. */
+function start(): { story: Attack; a: Batch; b: Batch } {
+  const story = new Attack({ n: 5, liars: [4], deltaMs: DELTA_MS })
+  const [b, a] = [story.batch(4), story.batch(4)].sort((x, y) => (x.id < y.id ? -1 : 1))
+  assert.ok(a && b)
+  return { story, a, b }
+}
+
+/** Signer 0 alone executes A on a fast certificate, and then names it by a height in its vote on B. */
+function executeAlone() {
+  const { story, a, b } = start()
+  story.arrive(a, [0, 1, 2])
+  story.arrive(b, OTHERS)
+  story.arrive(a, [3])
+  story.give(story.fast(a, [0, 1, 2, 4]), [0])
+  propose(story, b, [0], AT_HEIGHT_1)
+  assert.equal([logAt(story, 0), voteOf(story, 0, b)], [[a.id], AT_HEIGHT_1])
+  return { story, a, b }
+}
+
+/** Runs the slow path without signer 0. The Byzantine signer votes that `earlier` came first. */
+function certify(story: Attack, batch: Batch, earlier: Batch[] = []): Certificate {
+  const order = story.orderOfVotes(batch, story.votes(batch, [...OTHERS, 4], earlier))
+  story.order(order, OTHERS, 3 * DELTA_MS)
+  const certificate = story.certified(order)
+  assert.ok(certificate)
+  return certificate
+}
+
+function assertCommonOrder(story: Attack, ...batches: Batch[]): void {
+  const expected = batches.map(({ id }) => id)
+  story.cluster.runUntil(() => story.honest.every((signer) => `${logAt(story, signer)}` === `${expected}`))
+  for (const signer of story.honest) assert.equal(logAt(story, signer), expected, `signer ${signer}`)
+}
+
+/** Closes the links of signer 0, and returns the function that opens them again. */
+function cutOff({ cluster }: Attack, others: readonly number[]): () => void {
+  for (const other of others) cluster.cut(0, other)
+  return () => {
+    for (const other of others) cluster.join(0, other)
+  }
+}
+
+/** The ways in which signer 0 can miss a ballot. Each returns the function that brings it back. */
+const ABSENCES: Record<string, (story: Attack) => () => void> = {
+  down({ cluster }) {
+    cluster.crash(0)
+    return () => cluster.restart(0)
+  },
+  'cut off': (story) => cutOff(story, OTHERS),
+  'frozen, and its links keep the messages'(story) {
+    const frozen = story.cluster.signers[0]
+    const first = story.cluster.sent.length
+    story.cluster.signers[0] = undefined
+    return () => {
+      story.cluster.signers[0] = frozen
+      // Without a SYNC, the others cannot tell that signer 0 is back.
+      story.isHeld = ({ message }) => message.type === 'sync' && !hasRolledBack(story)
+      for (const { from, to, message } of story.cluster.sent.slice(first))
+        if (to === 0 && from !== 4) story.cluster.inject(from, 0, message)
+    }
+  },
+  'frozen, and its links drop the messages'({ cluster }) {
+    const frozen = cluster.signers[0]
+    cluster.signers[0] = undefined
+    return () => {
+      cluster.signers[0] = frozen
+    }
+  },
+}
+
+for (const [name, leave] of Object.entries(ABSENCES)) {
+  test(`a signer returns to the common order after it was ${name}`, () => {
+    const { story, a, b } = executeAlone()
+    const comeBack = leave(story)
+    for (const certificate of [certify(story, a, [b]), certify(story, b)]) story.give(certificate, OTHERS)
+    assert.equal(logAt(story, 1), [b.id, a.id])
+    comeBack()
+    assertCommonOrder(story, b, a)
+  })
+
+  test(`a key goes on although a vote names a rolled-back height, after its signer was ${name}`, () => {
+    const { story, a, b } = executeAlone()
+    const comeBack = leave(story)
+    story.give(certify(story, a, [b]), OTHERS)
+    comeBack()
+    assert.ok(executesOnKey(story))
+    assert.ok(hasRolledBack(story))
+    assert.equal(logAt(story, 0), logAt(story, 1))
+  })
+}
+
+test('a signer that verifies its log rolls back as soon as it holds a replacement', () => {
+  const { story, a, b } = executeAlone()
+  story.cluster.crash(0)
+  const replacement = certify(story, a, [b])
+  story.isHeld = ({ to }) => to === 0
+  story.cluster.restart(0)
+  story.give(replacement, [0])
+  assert.equal(logAt(story, 0), [])
+})
+
+test('a committed batch that is not executed takes the value that replaced it during a partition', () => {
+  const { story, a, b } = start()
+  const w = story.batch(4)
+  story.arrive(w, story.honest)
+  story.arrive(a, [0, 1, 2])
+  story.arrive(b, story.honest)
+  story.arrive(a, [3])
+  story.give(fastWith(story, a, [0, 1, 2, 4], view([w.id])), [0])
+  assert.is(story.committed(a)[0], w.id)
+  const comeBack = cutOff(story, OTHERS)
+  story.give(certify(story, a, [w, b]), OTHERS)
+  comeBack()
+  story.cluster.run(10 * DELTA_MS)
+  assert.not.ok(story.disagree(a))
+  assert.ok(executesOnKey(story))
+  assert.not.ok(hasRolledBack(story))
+})
+
+/** Signer 0 executes the cycle A, B. A new ballot changes only the tallies of B, which then wins. */
+function replaceTallies(leave: (story: Attack) => () => void, beforeCommit = (_story: Attack, _b: Batch) => {}): void {
+  const story = new Attack({ n: 7, liars: [5, 6], deltaMs: DELTA_MS })
+  const [b, a] = [story.batch(5, [6]), story.batch(6, [5])].sort((x, y) => (x.id < y.id ? -1 : 1))
+  assert.ok(a && b)
+  const others = [1, 2, 3, 4]
+  story.arrive(a, [0, 1, 2])
+  story.arrive(b, story.honest)
+  story.arrive(a, [3, 4])
+  const ofA = story.orderOfVotes(a, story.votes(a, [...others, 5, 6], [b]))
+  const ofB = story.orderOfVotes(b, story.votes(b, [0, ...others, 5, 6], [a]))
+  story.order(ofA, story.honest, 0)
+  story.order(ofB, [0, 1, 2, 3], 3 * DELTA_MS)
+  story.give(story.certified(ofA), story.honest)
+  story.isHeld = ({ from }) => from === 0
+  story.give(story.certified(ofB), [0])
+  const comeBack = leave(story)
+  assert.equal(logAt(story, 0), [a.id, b.id])
+  story.prepare(b, 1, others)
+  const again = story.orderOfPromises(b, 1, [a])
+  story.order(again, others, 3 * DELTA_MS)
+  beforeCommit(story, b)
+  story.give(story.certified(again), others)
+  story.isHeld = () => false
+  comeBack()
+  assertCommonOrder(story, b, a)
+  assert.equal(story.cluster.recordsOf(0, 'forget'), [{ type: 'forget', stands: 0 }])
+}
+
+test('a replacement that changes only the tallies of a cycle rolls back the whole cycle', () =>
+  replaceTallies((story) => cutOff(story, [1, 2, 3, 4])))
+
+test('a signer that announces a ballot and hears nothing else still gets the replacement', () =>
+  replaceTallies(
+    (story) => {
+      story.isHeld = ({ from, to, message }) => to === 0 || (from === 0 && message.type === 'certificate')
+      return () => {}
+    },
+    (story, b) => story.prepare(b, 1, [0]),
+  ))
+
+test('a rebuilt view is signed at once, and lists no later arrival', () => {
+  const { story, a, b } = start()
+  const { cluster } = story
+  // Signer 0 receives A first, but does not vote on it, so the archive keeps no view of A.
+  propose(story, a, [0], view([], [['k', 5000]]))
+  story.arrive(b, story.honest)
+  story.arrive(a, OTHERS)
+  story.give(story.fast(b, [...OTHERS, 4]), story.honest)
+  story.give(fastWith(story, a, [...OTHERS, 4], view([b.id])), [0])
+  assert.equal([logAt(story, 0), voteOf(story, 0, b)?.pending], [[b.id, a.id], [a.id]])
+  // A later batch moves A to the archive.
+  const later = cluster.propose(1, ['j'])
+  assert.ok(cluster.runUntil(() => logAt(story, 0).includes(later.id)))
+  cluster.crash(0)
+  assert.ok(cluster.runUntil(() => cluster.sentOf('notice', a.id).length > 0))
+  cluster.restart(0)
+  assert.ok(cluster.runUntil(() => hasRolledBack(story)))
+  const known = cluster.signers[0]?.journal.get(a.id)
+  assert.ok(known?.isForgotten)
+  propose(story, a, [0], view())
+  // A snapshot could otherwise hold the rebuilt view, which would pass for the one from the arrival.
+  assert.ok(cluster.runUntil(() => !known.isForgotten))
+  assert.equal(voteOf(story, 0, a), AT_HEIGHT_1)
+  assert.is(contradictionAt0(story, a, b), undefined)
+  assert.ok(executesOnKey(story))
+})
+
+test('votes with equal heights from before and after a rollback do not contradict each other', () => {
+  const { story, a, b } = executeAlone()
+  story.cluster.crash(0)
+  for (const certificate of [certify(story, a, [b]), certify(story, b)]) story.give(certificate, OTHERS)
+  story.cluster.restart(0)
+  assertCommonOrder(story, b, a)
+  const next = story.batchWith(4, 1, story.cluster.transaction(['k']))
+  propose(story, next, [0], AT_HEIGHT_1)
+  assert.equal(voteOf(story, 0, next), view([a.id], [['k', 1]]))
+  assert.is(contradictionAt0(story, b, next), undefined)
+})
+
+function contradictionAt0(story: Attack, ...batches: [Batch, Batch]): string | undefined {
+  const [one, other] = batches.map((batch) => {
+    const signed = voteOf(story, 0, batch)
+    assert.ok(signed)
+    return { batch, view: signed }
+  })
+  assert.ok(one && other)
+  return findVoteContradiction(story.cluster.manifest, one, other)
+}
+
+test.run()
