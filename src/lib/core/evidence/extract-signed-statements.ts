@@ -116,7 +116,7 @@ export function* statementsOfPromise(
 /**
  * Yields the signed statements in the certificates and ORDER messages that this signer has verified
  * and recorded for a batch. Any other signer can verify these statements too. The justifications in
- * an ORDER message are left out, because an invalid one does not keep the message from being accepted.
+ * an ORDER message are left out, because an invalid one does not prevent an accept.
  */
 export function* recordedStatementsOf(
   manifest: Manifest,

@@ -1,5 +1,5 @@
 /**
- * Lets a coordinator turn the blockers that signers report into verified ones (protocol/recovery.md,
+ * Lets a coordinator verify the blockers that signers report (protocol/recovery.md,
  * *Fetching justifications*). A report that cannot be verified never reaches the ORDER message.
  */
 import type { Id } from '../../base/bytes.js'
@@ -64,7 +64,7 @@ export class BlockerCollector {
     return { verified: [...verified.values()], isComplete }
   }
 
-  /** Returns whether the value from these votes omits a batch, or true if they cannot be counted. */
+  /** Returns whether the value from these votes omits a batch. Uncountable votes omit all. */
   #omittedBy({ keys }: Batch, votes: readonly CountedView[]): (batchId: Id) => boolean {
     const { journal, manifest } = this.ctx
     const { logs } = journal

@@ -78,7 +78,7 @@ export class Justifications {
 
   /**
    * Looks in the journal, and among the ORDER messages that justify this blocker of other batches.
-   * A Byzantine coordinator could otherwise make this signer keep a large ORDER once for each batch.
+   * A Byzantine coordinator could otherwise make this signer keep a large ORDER for each batch.
    */
   #findHeld(batchId: Id, blockerId: Id): Justification | undefined {
     const { journal } = this.ctx
