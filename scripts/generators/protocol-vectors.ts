@@ -77,6 +77,8 @@ import { KeyLogs } from '../../src/lib/core/ordering/dependency-key-logs.js'
 import { type DecidedBatch, rankedOrder } from '../../src/lib/core/ordering/ranked-pairs.js'
 import { framed } from '../../src/lib/protocols/state-sync/frames.js'
 import { HistoryDigest } from '../../src/lib/protocols/state-sync/history-digest.js'
+import { SnapshotHistory } from '../../src/lib/protocols/state-sync/snapshot-history.js'
+import { newFile } from '../../test/protocols/state-sync/memory-file.js'
 import { fairOrderVectors } from './fair-order-vectors.js'
 import { priorityVectors } from './priority-vectors.js'
 import { changeVectors, closingVectors, evidenceVectors, handshakeVectors } from './rare-message-vectors.js'
@@ -508,6 +510,7 @@ export function protocolVectors(crypto: Crypto) {
 
   const newcomer = [secret('newcomer'), secret('link key of the newcomer')] as const
   const changes = changeVectors(crypto, { manifest, keys }, newcomer, 1)
+  const epochs = epochsVectors(clusterId, past.entries)
   const closing = closingVectors(crypto, { manifest, keys }, ids, other.id)
   const results = resultVectors(crypto, { manifest, keys }, batch)
   const fairOrder = fairOrderVectors(crypto, { manifest, keys })
@@ -651,7 +654,7 @@ export function protocolVectors(crypto: Crypto) {
     fetch: [{ type: 'fetch', ids: [batch.id, other.id] }],
     'fetch-sequence': [{ type: 'fetch-sequence', initiator: 5, from: 0, to: 2 }],
     have: [{ type: 'have', batch, certificate: slow }],
-    sync: [{ type: 'sync', executed: 3, digest: logs.executedDigest, from: 0 }],
+    sync: [{ type: 'sync', executed: 3, digest: closing.certificate.digest, from: 0 }],
     page: [{ type: 'page', from: 0, ids, executed: 3, pruned: 1 }],
     'heads-request': [{ type: 'heads-request', heights: new Map([['acct:alice', 2]]) }],
     heads: [{ type: 'heads', heads: logs.headsAt(new Map(logs.keys().map((key) => [key, 2]))) }],
@@ -686,6 +689,7 @@ export function protocolVectors(crypto: Crypto) {
         ids: ids.slice(1),
       },
     ],
+    'state-epochs': [{ type: 'state-epochs', epochsDigest: epochs.digest }],
     snapshot: [
       {
         type: 'snapshot',
@@ -808,6 +812,7 @@ export function protocolVectors(crypto: Crypto) {
     past: {
       entries: past.entries.map((entry) => ({ json: entryAsJson(entry), cbor: toHex(encodeEntry(entry)) })),
       digest: past.digest,
+      epochs,
     },
     tallies: [counted('fast', fastVotes), counted('slow', slowVotes)],
     certificates: [fast, slow].map((certificate) => ({
@@ -851,6 +856,14 @@ function pastVectors(clusterId: Id, { id, initiator, keys, transactions: [first,
   const digest = new HistoryDigest(clusterId)
   for (const entry of entries) digest.add(encodeEntry(entry))
   return { entries, digest: digest.digest(), body: concat(...entries.map((entry) => framed(encodeEntry(entry)))) }
+}
+
+/** The `epochsDigest` of these entries if one reconfiguration precedes them and none has an expiry. */
+function epochsVectors(clusterId: Id, entries: readonly HistoryEntry[]) {
+  const history = new SnapshotHistory(clusterId, newFile)
+  history.append(new Uint8Array(), true)
+  for (const entry of entries) history.append(encodeEntry(entry))
+  return { reconfigurationsBefore: 1, digest: finishSteps(history.captureEpochsDigest([])) }
 }
 
 /** Converts a history entry to the JSON form of the specification, with columns as hex bytes. */

@@ -220,6 +220,16 @@ test('the entries of the history are those of the vectors, and their digest does
   assert.is(part?.bytes, hex(body))
 })
 
+test('the digest of the epochs of these entries is that of the vectors', () => {
+  const { entries, epochs } = vectors.past
+  const hashOf = (tag: string, parts: Uint8Array[]) =>
+    sha256(Buffer.concat([Buffer.from(`musig/v1/${tag}\0`), unhex(clusterId), ...parts]))
+  const leaves = entries.map(({ cbor }) =>
+    hex(sha256(Buffer.concat([u32(epochs.reconfigurationsBefore), sha256(unhex(cbor))]))),
+  )
+  assert.is(hex(hashOf('epochs', [hashOf('past', leaves.sort().map(unhex))])), epochs.digest)
+})
+
 test('counts, predecessors, score and value are those of the vectors', () => {
   const { quorum, inclusion } = vectors.bounds
   for (const { m, inc, fast, score, predecessors, value, valueDigest } of vectors.tallies) {
@@ -320,7 +330,7 @@ test('the orders of the vectors are signed by the coordinator over value and pro
 test('the vectors have messages of every type, which give the same bytes after decoding', () => {
   const codec = messageCodec(clusterId)
   const types = new Set(vectors.messages.map(({ type }) => type))
-  assert.is(types.size, 70)
+  assert.is(types.size, 71)
   for (const { type, json: message, cbor } of vectors.messages as unknown as {
     type: string
     json: Json

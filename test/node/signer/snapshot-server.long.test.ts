@@ -441,6 +441,7 @@ test('a halted signer makes statements, but takes no snapshot', async () => {
     serving.sent.map(({ peer, message }) => [peer, message.type]),
     [
       [ALICE, SNAPSHOT_REFUSAL.type],
+      [BOB, 'state-epochs'],
       [BOB, 'state'],
     ],
   )

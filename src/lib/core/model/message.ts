@@ -312,6 +312,8 @@ function variants(clusterId: Id) {
     changes: object({ changes: list(transactionCodec, LIMITS.changesTold) }),
     /** The sender's signed state digests, and the batch ids in its log from position `from`. */
     state: object({ ...stateCodec, from: uint(), ids: list(id, LIMITS.idsPerState) }),
+    /** Precedes STATE, and covers the epoch to which each entry of the history belongs. */
+    'state-epochs': object({ epochsDigest: id }),
     /**
      * Gossips digests of the signed statements that the sender has seen about contested batches, in
      * order to detect equivocation. A receiver that holds a contradicting statement sends it back

@@ -27,6 +27,8 @@ const ID_BYTES = 32
 export class ReconfigurationChain {
   /** The manifest that results from the verified reconfigurations. */
   manifest: Manifest
+  /** Whether `matchWithHistory` has found every reconfiguration in the history. */
+  isListed = false
   /** The manifest before the last of them, if there is one. */
   #previous: Manifest | undefined
   readonly #first: Manifest
@@ -70,23 +72,28 @@ export class ReconfigurationChain {
   matchWithHistory(history: Iterable<EntrySummary>): ExecutedReconfiguration[] {
     const { clusterId, epoch } = this.#first
     const claimed = this.#transactions.map((transaction) => transactionId(clusterId, transaction))
-    const batchOf = new Map(claimed.map((txId) => [txId, '']))
+    const batchOf = new Map<Id, Id | undefined>(claimed.map((txId) => [txId, undefined]))
     const inHistory: Id[] = []
     let isRenewed = false
+    let lastInHistory: Id | undefined
     for (const one of history) {
       isRenewed ||= one.type === 'renewal'
+      if (one.type === 'batch' && isReconfiguration(one.keys)) lastInHistory = one.id
       if ((one.type !== 'batch' && one.type !== 'before') || one.transactions.txIds.length !== ID_BYTES) continue
       const txId = toHex(one.transactions.txIds)
       if (batchOf.has(txId)) batchOf.set(txId, one.id)
       if (one.type === 'batch' && isReconfiguration(one.keys)) inHistory.push(txId)
     }
-    // Reconfigurations never expire, so garbage collection keeps the earlier ones, although only
-    // the ids of their batches remain.
-    const isComplete = isRenewed
-      ? inHistory.at(-1) === (claimed.at(-1) ?? inHistory.at(-1))
-      : `${inHistory.slice(epoch)}` === `${claimed}`
-    if (!isComplete || [...batchOf.values()].includes(''))
-      rejectValue(ERROR_PATH, 'they differ from the reconfigurations in the snapshot')
-    return this.#transactions.map((transaction, i) => ({ batchId: batchOf.get(claimed[i] ?? '') ?? '', transaction }))
+    const reject = (): never => rejectValue(ERROR_PATH, 'they differ from the reconfigurations in the snapshot')
+    if (!isRenewed && `${inHistory.slice(epoch)}` !== `${claimed}`) reject()
+    this.isListed = ![...batchOf.values()].includes(undefined)
+    return this.#transactions.map((transaction, i) => {
+      const txId = transactionId(clusterId, transaction)
+      const lastBatchId = i === claimed.length - 1 ? (lastInHistory ?? reject()) : undefined
+      // Garbage collection drops a reconfiguration that has an expiry (SNAP-33). Only the batch id
+      // of the last one is ever looked up, so the others just need ids that no batch has.
+      const batchId = batchOf.get(txId) ?? (transaction.expiry === null ? reject() : (lastBatchId ?? txId))
+      return batchId === (lastBatchId ?? batchId) ? { batchId, transaction } : reject()
+    })
   }
 }

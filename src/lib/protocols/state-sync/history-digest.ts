@@ -22,8 +22,10 @@ export class HistoryDigest {
     private readonly file?: TemporaryFile,
   ) {}
 
-  add(encoded: Uint8Array): void {
-    if (this.#leaves.push(sha256Id(encoded)) < LEAVES_PER_RUN || !this.file) return
+  /** Returns the leaf of the added entry. */
+  add(encoded: Uint8Array): Id {
+    const leaf = sha256Id(encoded)
+    if (this.#leaves.push(leaf) < LEAVES_PER_RUN || !this.file) return leaf
     const offsets = [this.file.length]
     for (const bucket of inBuckets(this.#leaves)) {
       this.file.append(bytesOfIds(bucket.sort()))
@@ -31,6 +33,7 @@ export class HistoryDigest {
     }
     this.#runs.push(offsets)
     this.#leaves = []
+    return leaf
   }
 
   digest(): Id {

@@ -10,7 +10,7 @@ import { LIMITS } from '../../core/model/protocol-limits.js'
 import { HEAD_BYTES } from '../../core/ordering/storage-for-dependency-key-logs.js'
 import { FrameReader } from './frames.js'
 import { sizeOf } from './offered-sizes.js'
-import type { SnapshotHistory } from './snapshot-history.js'
+import { endsEpoch, type SnapshotHistory } from './snapshot-history.js'
 
 const ERROR_PATH = 'snapshot'
 
@@ -20,6 +20,7 @@ export type EntryValidator = (key: string, value: string) => string | undefined
 export class SnapshotParser {
   readonly #frames = new FrameReader()
   #batches = 0
+  #isAfterReconfiguration = false
   /**
    * The last key seen in the entries that list key heights. Keys must arrive in ascending order.
    */
@@ -114,7 +115,10 @@ export class SnapshotParser {
       this.#batches++
     } else if (entry.type !== 'keyless') this.#addHorizonEntry(entry)
     else if (entry.place !== null) rejectValue(ERROR_PATH, 'a transaction without keys that has a place')
-    this.history.append(encoded)
+    // No digest says which batch has such a transaction, but the reconfiguration must stay alone.
+    else if (this.#isAfterReconfiguration) rejectValue(ERROR_PATH, 'a transaction in the batch of a reconfiguration')
+    this.#isAfterReconfiguration = endsEpoch(entry)
+    this.history.append(encoded, this.#isAfterReconfiguration)
   }
 
   #addHorizonEntry(entry: HistoryEntry & { type: 'keys' | 'restart' | 'renewal' | 'before' }): void {

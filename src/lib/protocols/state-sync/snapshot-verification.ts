@@ -16,6 +16,14 @@ import { type StateStatement, stateDigest } from '../../core/model/signed-statem
 import type { NodeContext } from '../../core/node-context.js'
 import type { Learner } from '../following/learner.js'
 
+export interface TrialDigests extends StateStatement {
+  epochsDigest: Id
+}
+
+/** A STATE message, with the digest from the preceding STATE-EPOCHS. Earlier releases send none. */
+type StateResponse = MessageOf<'state'> & { epochsDigest: Id | undefined }
+type ReportedDigests = Omit<StateResponse, 'type' | 'from' | 'ids'>
+
 /** A downloaded snapshot that runs apart from the node's own state, and that no reader sees. */
 export interface Trial {
   readonly learner: Pick<Learner, 'journal' | 'beyondReach' | 'distrusted' | 'reportedCounts' | 'wakeAt'>
@@ -24,7 +32,7 @@ export interface Trial {
   /** Queues a batch that the learner has ordered. */
   execute(executed: ExecutedBatch): void
   /** Returns the digests after all queued batches, or undefined while some are being executed. */
-  digests(): StateStatement | undefined
+  digests(): TrialDigests | undefined
 }
 
 export interface SnapshotVerificationOptions {
@@ -38,6 +46,8 @@ export interface SnapshotVerificationOptions {
   needed: number
   /** How many the node's operator requires, even where fewer than `needed` would do. */
   confirm: number
+  /** Whether the history lists every reconfiguration of the chain, as it normally does. */
+  isChainListed: boolean
   /** How many signers must have executed a batch before the trial does. */
   witnesses: number
   /** Returns the signers from which the node may request a state digest. */
@@ -67,7 +77,7 @@ interface Target {
    * The signer's signed state digests at that point. Undefined if the signer had executed more
    * batches than it could list, so that this target is only an intermediate step.
    */
-  statement: (StateStatement & { signature: Uint8Array }) | undefined
+  statement: ReportedDigests | undefined
 }
 
 /**
@@ -101,7 +111,7 @@ export class SnapshotVerification {
     unsound: new Set<number>(),
   }
   readonly #requestedAt = new Map<number, number>()
-  readonly #responses = new Map<number, MessageOf<'state'>>()
+  readonly #responses = new Map<number, StateResponse>()
   /** The signers whose latest point lacks a batch that the trial has executed. */
   readonly #behind = new Set<number>()
   /** The batches that each signer has listed as executed in its latest response. */
@@ -224,7 +234,7 @@ export class SnapshotVerification {
   }
 
   /** Handles a signer's signed statement of its state digests. */
-  onState(from: number, message: MessageOf<'state'>): void {
+  onState(from: number, message: StateResponse): void {
     if (this.#isFinished || !this.#requestedAt.delete(from)) return
     this.#listed.set(from, new Set(message.ids))
     this.#responses.set(from, message)
@@ -364,6 +374,8 @@ export class SnapshotVerification {
       ctx.suspect(signer, 'a statement of its state that it did not sign')
       return this.#finishTarget(() => unsound.add(signer))
     }
+    // Only the `epochsDigest` covers a reconfiguration that the history lacks (SNAP-33).
+    if (statement.epochsDigest === undefined && !this.#options.isChainListed) return this.#finishTarget(() => {})
     const own = trial.digests()
     if (own) return this.#finishTarget(() => (isSameState(own, statement) ? confirmed : contradicted).add(signer))
     ctx.timers.set('target', ctx.now + POLL_MS, () => {
@@ -405,6 +417,7 @@ export class SnapshotVerification {
   }
 }
 
-function isSameState(own: StateStatement, other: StateStatement): boolean {
+function isSameState(own: TrialDigests, other: ReportedDigests): boolean {
+  if (other.epochsDigest !== undefined && other.epochsDigest !== own.epochsDigest) return false
   return (['orderDigest', 'machineDigest', 'pastDigest'] as const).every((digest) => own[digest] === other[digest])
 }

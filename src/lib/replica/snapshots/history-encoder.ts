@@ -5,7 +5,7 @@
 import { decodeEntry, encodeEntry, type HistoryEntry } from '../../core/journal/execution-history-entries.js'
 import type { Journal } from '../../core/journal/journal.js'
 import type { TemporaryFile } from '../../protocols/state-sync/frames.js'
-import { SnapshotHistory } from '../../protocols/state-sync/snapshot-history.js'
+import { endsEpoch, SnapshotHistory } from '../../protocols/state-sync/snapshot-history.js'
 import { type HistoryFilter, stateSyncEntryFilter } from '../checkpoints/retained-history.js'
 
 export class HistoryEncoder {
@@ -30,7 +30,7 @@ export class HistoryEncoder {
   advance(shouldYield: () => boolean): boolean {
     for (;;) {
       for (let step = this.#entries.next(); !step.done; step = this.#entries.next()) {
-        if (step.value) this.history.append(encodeEntry(step.value))
+        if (step.value) this.history.append(encodeEntry(step.value), endsEpoch(step.value))
         if (shouldYield()) return false
       }
       const summary = this.next()

@@ -5,6 +5,7 @@
 import { shorten } from '../../base/bytes.js'
 import { rejectValue } from '../../base/codec.js'
 import type { MusigError } from '../../base/errors.js'
+import { finishSteps } from '../../base/interruptible-computation.js'
 import type { Effect, Event, ExecutedBatch } from '../../core/events-and-effects.js'
 import {
   decodeSummaries,
@@ -14,15 +15,14 @@ import {
   toRestorableSummaries,
 } from '../../core/journal/execution-history-entries.js'
 import { encodeSnapshot, type Snapshot, snapshotAfterStateSync } from '../../core/journal/snapshot.js'
-import type { StateStatement } from '../../core/model/signed-statement-digests.js'
 import type { DurableRecord } from '../../core/model/write-ahead-log-records.js'
 import type { Executor } from '../../execution/executor.js'
 import type { ReconfigurationChain } from '../../protocols/following/chain-verification.js'
 import type { Learner } from '../../protocols/following/learner.js'
 import type { Download } from '../../protocols/state-sync/download.js'
 import type { TemporaryFile } from '../../protocols/state-sync/frames.js'
-import type { SnapshotHistory } from '../../protocols/state-sync/snapshot-history.js'
-import type { Trial } from '../../protocols/state-sync/snapshot-verification.js'
+import { endsEpoch, type SnapshotHistory } from '../../protocols/state-sync/snapshot-history.js'
+import type { Trial, TrialDigests } from '../../protocols/state-sync/snapshot-verification.js'
 import type { MachineState } from '../../storage/checkpoint-files.js'
 import type { StateSyncBase } from '../../storage/leveldb-record-store.js'
 import { summarizeBatch } from '../checkpoints/checkpoint.js'
@@ -78,7 +78,7 @@ export class SnapshotTrial implements Trial {
     executor.queue.attach({ journal: () => this.learner.journal, failed })
     executor.queue.onCommit((executed, outcomes) => {
       for (const entry of retainedHistoryEntries(summarizeBatch(executed, outcomes)))
-        this.#history.append(encodeEntry(entry))
+        this.#history.append(encodeEntry(entry), endsEpoch(entry))
     })
   }
 
@@ -124,7 +124,7 @@ export class SnapshotTrial implements Trial {
     this.options.executor.queue.add(executed)
   }
 
-  digests(): StateStatement | undefined {
+  digests(): TrialDigests | undefined {
     const { executor } = this.options
     if (executor.queue.isHalted) rejectValue('snapshot', 'the state machine halts on the batches after it')
     if (executor.queue.lag > 0) return undefined
@@ -135,6 +135,7 @@ export class SnapshotTrial implements Trial {
       // An empty digest matches that of no signer.
       machineDigest: executor.reportedDigest ?? '',
       pastDigest: this.#history.digest.digest(),
+      epochsDigest: finishSteps(this.#history.captureEpochsDigest(this.learner.journal.epochs.chain)),
     }
   }
 
