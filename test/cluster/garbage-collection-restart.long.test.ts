@@ -86,12 +86,14 @@ test('garbage collection removes expired transactions and keeps the others, also
   assert.equal(position, { a: 3 })
 
   // A node that starts now can obtain only the data that garbage collection kept.
+  const epochOfLoss = (await ready(NAME)).signers[0]?.epoch ?? 0
   await cluster('kill', '1', '--cluster', NAME)
   rmSync(join(bench.home, 'clusters', NAME, 'signers', '1', 'store'), { recursive: true })
   await cluster('restart', '1', '--accept-lost-history', '--accept-fork-risk', '--cluster', NAME)
   // The admission needs all four votes, and waits only briefly for a signer that is recovering.
-  const allSign = async () => (await ready(NAME)).signers.every(({ state }) => state === 'ready')
-  await until('signer 1 signs again', allSign, 90_000)
+  const allSign = async () =>
+    (await ready(NAME)).signers.every(({ state, epoch }) => state === 'ready' && (epoch ?? 0) > epochOfLoss)
+  await until('signer 1 signs again, and the epoch of its loss has ended', allSign, 90_000)
   assert.is((await cluster<SignerSetChange>('admit', '--cluster', NAME)).n, COUNT + 1)
   await cluster('up', '--peers', '1', '--cluster', NAME)
   await until('all sign again', allSign, 90_000)

@@ -60,7 +60,7 @@ export class StateLossHandler {
     log.warn(
       { lost: this.store.lost },
       config.acceptForkRisk
-        ? 'loss of records and risk of a fork accepted: this signer resumes signing once all other signers have returned its earlier statements'
+        ? 'loss of records accepted, with the risk of a fork: this signer resumes signing once all other signers have returned its earlier statements'
         : 'loss of records accepted: this signer catches up, asks the others to end the epoch, and resumes signing in the next one',
     )
     const records = lossRecordsOf(config.manifest.clusterId, config.acceptForkRisk)
