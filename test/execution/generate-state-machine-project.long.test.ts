@@ -25,8 +25,10 @@ import { writeMachineProject } from '../../src/lib/execution/starter-project.js'
 import { checkMachineFile } from '../../src/lib/execution/state-machine-loader.js'
 import { Project } from '../library/packed.js'
 import { skipped } from '../skip.js'
+import { evaluator } from './sandbox/load-sandbox.js'
 
 const templates = fileURLToPath(new URL('../../templates/machine', import.meta.url))
+const BIN = fileURLToPath(new URL('../../node_modules/.bin', import.meta.url))
 const own = JSON.parse(readFileSync(fileURLToPath(new URL('../../package.json', import.meta.url)), 'utf8'))
 const parent = mkdtempSync(join(tmpdir(), 'musig-new-'))
 const write = (name: string, more: Partial<Parameters<typeof writeMachineProject>[0]> = {}) =>
@@ -56,7 +58,7 @@ function musig(...args: string[]) {
 
 /** Runs `npm test` in the TypeScript project. */
 function npmTest() {
-  const PATH = `${fileURLToPath(new URL('../../node_modules/.bin', import.meta.url))}:${process.env['PATH']}`
+  const PATH = `${BIN}:${process.env['PATH']}`
   return spawnSync('npm', ['test'], {
     cwd: join(project.folder, 'counters'),
     env: { ...process.env, PATH },
@@ -86,6 +88,7 @@ test('TypeScript: the project builds, passes its tests, and signers accept the r
     'src/machine.ts',
     'src/sandbox.d.ts',
     'tsconfig.json',
+    'tsconfig.test.json',
   ])
   assert.match(
     next.join(' '),
@@ -102,6 +105,21 @@ test('TypeScript: the project builds, passes its tests, and signers accept the r
   assert.is(tested.status, 0, tested.stdout + tested.stderr)
   assert.match(tested.stdout, /^. pass 8\n. fail 0/m)
   assert.match(await checkMachineFile(join(folder, 'dist/machine.js')), /^sha256:.*quickjs/)
+})
+
+test('the types declare exactly the globals of the sandbox', async () => {
+  const folder = join(project.folder, 'counters')
+  const names = evaluator()('Object.getOwnPropertyNames(globalThis)') as string[]
+  const probe = join(folder, 'src/probe.ts')
+  writeFileSync(
+    probe,
+    `const names = ${JSON.stringify(names)} as const
+    const missing: never = null as unknown as Exclude<keyof typeof globalThis, (typeof names)[number]>
+    export const all = [missing, ${names}]`,
+  )
+  const checked = await project.node([join(BIN, 'tsc'), '-p', folder])
+  rmSync(probe)
+  assert.is(checked.code, 0, checked.stdout)
 })
 
 test('the tests of the project detect a broken state machine', () => {

@@ -112,7 +112,7 @@ test('the name of a file says whether it is keyed, and whether it comes in by an
   const [keyed, error] = [`echo '{"id":1,"value":{"interface":"keyed"}}'`, `echo '{"id":1,"error":"no"}'`]
   for (const [path, suffix, upgraded] of [
     [withMethods('whole.mjs', 'apply() {}'), '', '/3'],
-    [file('keyed.mjs', 'export function apply() {}'), '/5/keyed', '/5/keyed'],
+    [file('keyed.mjs', 'export function apply() {}'), '/6/keyed', '/5/keyed'],
     [program('whole', 'exit 1', `echo '{"id":1,"value":"${'00'.repeat(32)}"}'`), '/2', '/3'],
     [program('no-digest', 'exit 1', error), '/2', '/3'],
     [program('keyed', keyed, error), '/5/keyed', '/5/keyed'],

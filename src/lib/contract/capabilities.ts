@@ -29,6 +29,7 @@ export const CAPABILITIES = {
   'dry-run': 'dry runs of transactions',
   'keyed-rules-4': 'version 4 of the rules for keyed state machines',
   'keyed-rules-5': 'version 5 of the rules for keyed state machines',
+  'keyed-rules-6': 'the sandbox engine quickjs2',
 } as const
 
 /** The name of a capability. */

@@ -38,6 +38,8 @@ export interface SignerSetResponse {
   peersWithoutUpgrades?: ConnectedPeer[]
   /** The peers that lack the capability `keyed-rules-5`. */
   peersWithOlderRules?: ConnectedPeer[]
+  /** The peers that lack the capability `keyed-rules-6`. */
+  peersWithOlderEngine?: ConnectedPeer[]
   /**
    * Null unless the history is too large for a [version 1
    * reconfiguration](docs/operating/reconfiguration.md).

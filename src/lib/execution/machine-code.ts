@@ -9,7 +9,7 @@ import { access, stat } from 'node:fs/promises'
 import { extname, resolve } from 'node:path'
 import { MusigError, shellWord } from '../base/errors.js'
 import type { SandboxBudgets } from '../machines/sandbox-budgets.js'
-import { keyedName, parseMachineName } from '../machines/state-machine-versions.js'
+import { keyedName, parseMachineName, SYNCHRONOUS_RULES } from '../machines/state-machine-versions.js'
 import { systemCode } from '../system/private-files.js'
 import { readLimited } from '../system/size-limited-read.js'
 import { readDeclaration } from './sandbox/declaration.js'
@@ -54,7 +54,7 @@ export async function machineFileName(file: string): Promise<string> {
  * the file has another digest or cannot be run.
  */
 export async function readMachineCode(name: string, file: string): Promise<MachineCode> {
-  const { machine: wanted, version, sandbox: agreed } = parseMachineName(name)
+  const { machine: wanted, version: stated, sandbox: agreed } = parseMachineName(name)
   const content = await read(file)
   const digest = nameOf(content)
   if (digest !== wanted)
@@ -69,6 +69,7 @@ export async function readMachineCode(name: string, file: string): Promise<Machi
       'BAD_INPUT',
       `the manifest names ${name}, but ${file} ${sandbox ? `declares itself as ${keyedName(digest, sandbox)}` : 'is not a module that asks for the sandbox'}; create the manifest or the proposal again from the file`,
     )
+  const version = sandbox && name === digest ? SYNCHRONOUS_RULES : stated
   return kind === 'module'
     ? { file, digest, version, kind, content: new Uint8Array(content), ...(sandbox && { sandbox }) }
     : { file: resolve(file), digest, version, kind, content: new Uint8Array() }

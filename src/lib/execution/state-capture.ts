@@ -5,6 +5,7 @@ import { invariant, MusigError } from '../base/errors.js'
 import type { ExportHeader, OpenState } from '../contract/state-export.js'
 import type { Manifest } from '../core/model/manifest.js'
 import type { StateMachine } from '../machines/state-machine.js'
+import { compatibleName } from '../machines/state-machine-versions.js'
 import { captureSnapshotOf, slicedDigestOf } from '../machines/table.js'
 import { runInSlices } from '../system/run-in-slices.js'
 import type { Executor } from './executor.js'
@@ -34,7 +35,7 @@ export async function captureCommittedState(
     const cursor = cursorNow()
     captured = captureNow(executor, {
       // The manifest names the next version before execution reaches it.
-      machine: runtime.name ?? machine,
+      machine: compatibleName(runtime.name ?? machine),
       source: { cluster, clusterId, epoch, batches, transactions, isCurrent },
     }).then((state) => ({ ...state, cursor }))
     // The caller gets the error, but only after the queue has reported its progress.

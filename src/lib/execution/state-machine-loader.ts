@@ -10,7 +10,9 @@ import {
   isMachineFile,
   keyedName,
   newestName,
+  PORTABLE_RULES,
   parseMachineName,
+  SYNCHRONOUS_RULES,
   upgradeName,
 } from '../machines/state-machine-versions.js'
 import { BlockingMachine, type LoadOptions } from './blocking-state-machine.js'
@@ -41,7 +43,8 @@ export async function newMachineName(file: string): Promise<string> {
   // The whole-state interface is tried first, because older programs do not know `describe`.
   const trial = new MachineThread<WholeStateCalls>(code, 'whole-state')
   const digest = trial.call('initialDigest').finally(() => trial.close())
-  if (!(await digest.catch(() => undefined)) && (await isKeyed(code))) return keyedName(code.digest)
+  if (!(await digest.catch(() => undefined)) && (await isKeyed(code)))
+    return keyedName(code.digest, undefined, code.kind === 'module' ? SYNCHRONOUS_RULES : PORTABLE_RULES)
   await digest
   return code.kind === 'module' ? code.digest : newestName(code.digest)
 }

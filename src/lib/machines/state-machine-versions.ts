@@ -12,7 +12,7 @@
  */
 
 import { MusigError } from '../base/errors.js'
-import type { SandboxBudgets } from './sandbox-budgets.js'
+import type { SandboxBudgets, SandboxEngine } from './sandbox-budgets.js'
 
 /** The newest version of a built-in state machine, and the first version with each feature. */
 interface BuiltInVersions {
@@ -40,6 +40,16 @@ const CHECKED_AT_EXECUTION = 3
 export const CALLS_TO_JSON = 4
 /** The version from which a keyed file runs in UTC, and its `dataVersion` decides on migrations. */
 export const PORTABLE_RULES = 5
+/**
+ * The version from which a call of a keyed module fails if it leaves asynchronous work unfinished,
+ * and a sandboxed one runs in the engine `quickjs2`.
+ */
+export const SYNCHRONOUS_RULES = 6
+/**
+ * Clients of release 0.3.0 refuse a step or an export with another engine than `quickjs1`. These
+ * therefore name `quickjs2` by adding this number to the stack budget (SANDBOX-14).
+ */
+const QUICKJS2_OFFSET = 2_000_000
 
 /** A state machine as a manifest names it. */
 export interface MachineName {
@@ -64,9 +74,9 @@ export function isMachineFile(name: string): boolean {
  * unknown version.
  */
 export function parseMachineName(name: string): MachineName {
-  const sandbox = sandboxOf(name)
-  if (sandbox) return { machine: name.slice(0, name.indexOf('/')), version: PORTABLE_RULES, isKeyed: true, sandbox }
-  const [, keyed, rules] = /^(sha256:[0-9a-f]+)(?:\/([45]))?\/keyed$/.exec(name) ?? []
+  const sandboxed = parseSandboxedName(name)
+  if (sandboxed) return sandboxed
+  const [, keyed, rules] = /^(sha256:[0-9a-f]+)(?:\/([456]))?\/keyed$/.exec(name) ?? []
   if (keyed !== undefined)
     return { machine: keyed, version: rules ? Number(rules) : CHECKED_AT_EXECUTION, isKeyed: true }
   const [, machine, digits] = /^(sha256:[0-9a-f]+|[a-z]+)\/(\d+)$/.exec(name) ?? []
@@ -99,9 +109,34 @@ export function nameWithoutTimeBound(name: string): string {
 }
 
 /** The name of the keyed state machine in the file with this digest. */
-export function keyedName(digest: string, sandbox?: SandboxBudgets): string {
-  if (sandbox) return `${digest}/quickjs1-${sandbox.steps}-${sandbox.memoryMiB}-${sandbox.stackKiB}/keyed`
-  return `${digest}/${PORTABLE_RULES}/keyed`
+export function keyedName(digest: string, sandbox?: SandboxBudgets, version = SYNCHRONOUS_RULES): string {
+  if (!sandbox) return `${digest}/${version}/keyed`
+  return `${digest}/${engineOf(version)}-${sandbox.steps}-${sandbox.memoryMiB}-${sandbox.stackKiB}/keyed`
+}
+
+/** The engine of a sandboxed file with this version of the rules. */
+export function engineOf(version: number): SandboxEngine {
+  return version < SYNCHRONOUS_RULES ? 'quickjs1' : 'quickjs2'
+}
+
+/** The engine of a manifest's state machine, if it is sandboxed. */
+export function engineIn(name: string): SandboxEngine | undefined {
+  const sandboxed = parseSandboxedName(name)
+  return sandboxed && engineOf(sandboxed.version)
+}
+
+/**
+ * The name under which a version runs in a cluster that began with the state machine `genesis`. No
+ * step can name version 6 outside the sandbox, so a cluster that began with it keeps it (UPGRADE-22).
+ */
+export function nameInCluster(name: string, genesis = name): string {
+  const hasNewestRules = isMachineFile(genesis) && parseMachineName(genesis).version >= SYNCHRONOUS_RULES
+  return hasNewestRules ? withSynchronousRules(name) : name
+}
+
+/** Raises the name of a file outside the sandbox from version 5 of the rules to version 6. */
+export function withSynchronousRules(name: string): string {
+  return name.replace(`/${PORTABLE_RULES}/keyed`, `/${SYNCHRONOUS_RULES}/keyed`)
 }
 
 /** The name of a keyed file under the earlier rules of the state machine `current`. */
@@ -121,7 +156,14 @@ export function callsToJson(name: string): boolean {
 /** Converts a state machine's name for a new cluster to its name for an upgrade or a repair. */
 export function upgradeName(name: string): string {
   const { machine, isKeyed } = parseMachineName(name)
-  return isMachineFile(name) && !isKeyed ? `${machine}/${CHECKED_AT_EXECUTION}` : name
+  return isMachineFile(name) && !isKeyed ? `${machine}/${CHECKED_AT_EXECUTION}` : compatibleName(name)
+}
+
+/** Converts a name to the one for steps and exports, which clients of release 0.3.0 must parse. */
+export function compatibleName(name: string): string {
+  const { machine, version, sandbox } = parseMachineName(name)
+  if (!isMachineFile(name) || version < SYNCHRONOUS_RULES) return name
+  return keyedName(machine, sandbox && { ...sandbox, stackKiB: sandbox.stackKiB + QUICKJS2_OFFSET }, PORTABLE_RULES)
 }
 
 /** Whether a manifest's state machine is a keyed one. */
@@ -167,6 +209,18 @@ function newestVersion(machine: string): number {
 
 /** The budgets in the name of a sandboxed file (protocol/sandbox.md). */
 export function sandboxOf(name: string): SandboxBudgets | undefined {
-  const [, steps, memory, stack] = /^sha256:[0-9a-f]+\/quickjs1-(\d+)-(\d+)-(\d+)\/keyed$/.exec(name) ?? []
-  return steps ? { steps: Number(steps), memoryMiB: Number(memory), stackKiB: Number(stack) } : undefined
+  return parseSandboxedName(name)?.sandbox
+}
+
+function parseSandboxedName(name: string): MachineName | undefined {
+  const [, machine, engine, steps, memory, stack] =
+    /^(sha256:[0-9a-f]+)\/(quickjs[12])-(\d+)-(\d+)-(\d+)\/keyed$/.exec(name) ?? []
+  if (machine === undefined) return undefined
+  const added = engine === 'quickjs1' && Number(stack) > QUICKJS2_OFFSET ? QUICKJS2_OFFSET : 0
+  return {
+    machine,
+    version: engine === 'quickjs2' || added > 0 ? SYNCHRONOUS_RULES : PORTABLE_RULES,
+    isKeyed: true,
+    sandbox: { steps: Number(steps), memoryMiB: Number(memory), stackKiB: Number(stack) - added },
+  }
 }

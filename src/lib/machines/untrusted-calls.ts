@@ -32,3 +32,7 @@ export function messageOf(error: unknown): string {
     return 'a value that cannot be converted to text'
   }
 }
+
+/** The error of a call that has left asynchronous work unfinished. It is in no receipt. */
+export const UNFINISHED_WORK =
+  'the call left asynchronous work unfinished, but state machines must be synchronous; remove its async functions, promises and timers'

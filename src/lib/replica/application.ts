@@ -62,7 +62,7 @@ export async function openVersion(
   config: ApplicationConfig,
   version: Omit<VersionOptions, 'file' | 'folder' | 'workers'>,
 ): Promise<RunningVersion> {
-  const options = { ...version, folder: config.store, workers: config.machineWorkers }
+  const options = { ...version, folder: config.store, workers: config.machineWorkers, genesis: config.manifest.machine }
   if (config.openVersion) return config.openVersion(options)
   return InstalledVersion.open({ ...options, file: await requireVersionFile(config, version.name) })
 }

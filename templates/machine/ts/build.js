@@ -11,6 +11,8 @@ await build({
   platform: 'neutral',
   mainFields: ['module', 'main'],
   target: 'es2023',
+  // Libraries read this variable, and the sandbox has no `process`.
+  define: { 'process.env.NODE_ENV': '"production"' },
   // With this map, exceptions name the lines of the TypeScript files.
   sourcemap: 'inline',
   sourcesContent: false,

@@ -9,6 +9,7 @@ import { validateMachineStep } from '../../../src/lib/core/model/state-machine-s
 import { machineFileName, readMachineCode } from '../../../src/lib/execution/machine-code.js'
 import { readDeclaration } from '../../../src/lib/execution/sandbox/declaration.js'
 import { newMachineName } from '../../../src/lib/execution/state-machine-loader.js'
+import { engineOf, upgradeName } from '../../../src/lib/machines/state-machine-versions.js'
 import { newFolder } from '../keyed/runtime-bench.js'
 
 const APPLY = 'export const apply = () => ({ ok: true })'
@@ -47,9 +48,17 @@ test('the name holds the engine and the budgets, and must agree with the file', 
   const source = `import 'musig:sandbox?stackKiB=64&steps=2000000000'\n${APPLY}`
   const [file, plain] = [fileOf(source), fileOf(APPLY)]
   const [machine, digest] = [await newMachineName(file), await machineFileName(file)]
-  assert.is(machine, `${digest}/quickjs1-2000000000-32-64/keyed`)
-  assert.is(validateMachineStep('ledger/4', { type: 'upgrade', machine }), undefined)
-  assert.is(capabilityFor([{ type: 'upgrade', machine }]), 'keyed-rules-5')
+  assert.is(machine, `${digest}/quickjs2-2000000000-32-64/keyed`)
+  for (const [budgets, engine, capability] of [
+    ['2000000000-32-2000064', 'quickjs2', 'keyed-rules-6'],
+    ['2000000000-32-64', 'quickjs1', 'keyed-rules-5'],
+  ]) {
+    const step = { type: 'upgrade', machine: `${digest}/quickjs1-${budgets}/keyed` } as const
+    const { version, sandbox } = await readMachineCode(step.machine, file)
+    assert.equal([engineOf(version), sandbox?.stackKiB, capabilityFor([step])], [engine, 64, capability])
+    assert.is(validateMachineStep('ledger/4', step), undefined)
+    assert.is(upgradeName(machine) === step.machine, engine === 'quickjs2')
+  }
   for (const name of [`${digest}/4/keyed`, machine.replace('-64/', '-65/')])
     assert.match(await failureOf(readMachineCode(name, file)), 'declares itself as')
   for (const other of [plain, fileOf(source, 'program')]) {

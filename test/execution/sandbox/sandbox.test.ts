@@ -4,13 +4,15 @@ import * as assert from 'uvu/assert'
 import { utf8 } from '../../../src/lib/base/bytes.js'
 import { keyedFunctionsOf } from '../../../src/lib/execution/keyed/keyed-functions.js'
 import { DIRTY_MAP, MemoryImage } from '../../../src/lib/execution/sandbox/memory-image.js'
-import { PRELUDE } from '../../../src/lib/execution/sandbox/prelude.js'
+import { PRELUDES } from '../../../src/lib/execution/sandbox/prelude.js'
 import { meteredBuild } from '../../../src/lib/execution/sandbox/quickjs-build.js'
-import { Sandbox } from '../../../src/lib/execution/sandbox/sandbox.js'
+import type { Sandbox } from '../../../src/lib/execution/sandbox/sandbox.js'
 import type { MachineHost } from '../../../src/lib/execution/threads/machine-host.js'
 import { guardKeyedMachine } from '../../../src/lib/machines/guard-keyed-machine.js'
 import { type KeyedApplication, readEntries } from '../../../src/lib/machines/keyed-application.js'
 import type { KeyedStateMachine } from '../../../src/lib/machines/keyed-state-machine.js'
+import { engineOf, PORTABLE_RULES, SYNCHRONOUS_RULES } from '../../../src/lib/machines/state-machine-versions.js'
+import { loadSandbox } from './load-sandbox.js'
 import { RUNAWAYS } from './runaways.js'
 
 /** Each function evaluates the code that it is given. */
@@ -36,23 +38,16 @@ const POSITION = {
 }
 const TIMED = { ...POSITION, timeMs: 1_720_000_000_123 }
 
+const BUDGETS = 'steps=20000000&memoryMiB=4&stackKiB=128'
+
 const printed: string[] = []
 const errors: Error[] = []
 const guard = (exports: object) =>
   guardKeyedMachine(exports as KeyedStateMachine, (_, error) => errors.push(error as Error))
 const digestOf = (data: string | Uint8Array) => createHash('sha256').update(data).digest('hex').slice(0, 32)
 
-function load(source: string, budgets = 'steps=20000000&memoryMiB=4&stackKiB=128'): Sandbox {
-  const content = utf8(`import 'musig:sandbox?${budgets}'\n${source}`)
-  return new Sandbox(
-    { file: 'test', content },
-    {
-      print: (text) => printed.push(text),
-      abort(error) {
-        throw new Error(`aborted: ${error}`)
-      },
-    },
-  )
+function load(source: string, budgets = BUDGETS, version = SYNCHRONOUS_RULES): Sandbox {
+  return loadSandbox(source, { budgets, version, print: (text) => void printed.push(text) })
 }
 
 /** The memory of each engine, which it shows to nobody. */
@@ -166,7 +161,12 @@ test('no byte of memory outlives a call', () => {
   const [fresh, probe] = [guard(load(SOURCE).exports), '[++calls, typeof leak, typeof [].leak]']
   assert.equal(apply(probe, fresh).receipt, { ok: true, result: [1, 'undefined', 'undefined'] })
   const expected = Buffer.from(memories.at(-1) ?? [])
-  const leaks = ['globalThis.leak = Array.prototype.leak = 1', 'void Promise.resolve().then(() => calls++)']
+  const leaks = [
+    'globalThis.leak = Array.prototype.leak = 1',
+    'void Promise.resolve().then(() => calls++)',
+    'void Promise.reject(1)',
+    CYCLES,
+  ]
   for (const code of [...leaks, 'new Uint8Array(1e5).toHex().length', ...EXCESSES.map(([runaway]) => runaway)]) {
     apply(code)
     apply(probe)
@@ -201,13 +201,13 @@ test('the clock gives the time of the transaction in UTC, and nothing else of th
   process.env.TZ = 'Asia/Kathmandu'
   assert.equal(resultOf('[Date.now(), Date(), +new Date(1970, 0, 2)]'), [
     TIMED.timeMs,
-    'Wed Jul 03 2024 09:46:40 GMT+0000',
+    'Wed Jul 03 2024 09:46:40 GMT+0000 (Coordinated Universal Time)',
     86_400_000,
   ])
   assert.throws(() => query('Date.now()'), /works only in apply/)
   assert.throws(() => inside.migrate?.('a', '"[[key, Date.now()]]"'), /works only in apply/)
   assert.throws(() => query('Math.random()'), /put one into the transaction/)
-  const names = ['process', 'require', 'fetch', 'performance', 'setTimeout', 'crypto', 'Intl', 'std', 'os', 'host']
+  const names = ['process', 'require', 'fetch', 'performance', 'setTimeout', 'crypto', 'std', 'os', 'host']
   assert.equal(
     resultOf(`${JSON.stringify(names)}.filter((name) => name in state.get.constructor('return this')())`),
     [],
@@ -239,7 +239,6 @@ test('a module whose top level fails does not load', () => {
     ["await 0; throw new Error('late')", /^late$/],
     ['await new Promise(() => {})', /never settles/],
     ['new Uint8Array(5e6)', /4 MiB of memory/],
-    ['Date.now()', /works only in apply/],
   ] as const)
     assert.throws(() => load(source), message)
 })
@@ -249,15 +248,28 @@ test('a host whose own stack is too small aborts', () => {
   assert.throws(() => query("eval('!'.repeat(1e5))", new Map()), /^aborted: RangeError/)
 })
 
-// Stored histories depend on these values. A change needs a new engine beside `quickjs1`.
-test('the engine quickjs1 never changes', () => {
-  const floats = '[...new Uint8Array(Float32Array.of(0 / 0, Math.sqrt(-1)).buffer), Math.sin(1e22), 1.1 ** 0.3]'
-  const costs = [...PROGRAMS, floats, ...EXCESSES.map(([code]) => code)].map((code) => [apply(code), sandbox.usage()])
-  assert.is(
-    [meteredBuild(), PRELUDE, JSON.stringify(costs)].map(digestOf).join(' '),
+const FLOATS = '[...new Uint8Array(Float32Array.of(0 / 0, Math.sqrt(-1)).buffer), Math.sin(1e22), 1.1 ** 0.3]'
+const CYCLES = 'for (let i = 0; i < 99; i++) { const a = [sha256(""), new ArrayBuffer(1e5)]; a.push(a) }'
+
+// Stored histories depend on these values. A change needs a new engine beside these.
+for (const [version, more, digests] of [
+  [
+    PORTABLE_RULES,
+    [],
     '915da263e9cf9ed734a738456f8d9c98 c3444aa4d7f7e71ac66c7ea02c3bd40c 73b324dbeecf67bdaf379d21828a8556',
-  )
-})
+  ],
+  [
+    SYNCHRONOUS_RULES,
+    [CYCLES, 'void Promise.reject(1)', 'void Promise.resolve().then()'],
+    '638a29736b0207359c689c0567c9c9ea f9b38051f8fd06bd6e86e7c5b221e5a4 f7183b4bda48ffbe8f359d9e4348e41c',
+  ],
+] as const)
+  test(`the engine ${engineOf(version)} never changes`, () => {
+    const [engine, loaded] = [engineOf(version), load(SOURCE, BUDGETS, version)]
+    const programs = [...PROGRAMS, FLOATS, ...EXCESSES.map(([code]) => code), ...more]
+    const costs = programs.map((code) => [apply(code, guard(loaded.exports)), loaded.usage()])
+    assert.is([meteredBuild(engine), PRELUDES[engine], JSON.stringify(costs)].map(digestOf).join(' '), digests)
+  })
 
 test('a receipt of more than 64 KiB fails its transaction', async () => {
   const host = { code: sandbox, version: 5, begin() {}, failed() {} }

@@ -9,8 +9,9 @@ import { listOf } from '../../base/normalize-user-input.js'
 import type { FatalTransaction } from '../../contract/machine-status.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { MachineStep } from '../../core/model/state-machine-steps.js'
-import { parseMachineName } from '../../machines/state-machine-versions.js'
+import { engineIn, parseMachineName } from '../../machines/state-machine-versions.js'
 import { knownOutdatedNodes } from './choose-compatible-version.js'
+import { unconfirmedSigners } from './choose-keyed-rules.js'
 import type { Report, Survey } from './probe-signers.js'
 
 const INSTALL_COMMAND = 'musig machine install FILE --store DIR'
@@ -70,11 +71,19 @@ export function checkAgainstFatalTransactions(step: MachineStep, manifest: Manif
  * (`NOT_FOUND`), unless `force` is set. Returns warnings.
  */
 export function checkNodesAreReady(step: MachineStep, manifest: Manifest, survey: Survey, force = false): string[] {
+  const engine = engineIn(step.machine)
   const outdated = knownOutdatedNodes({ manifest, steps: [step] }, survey)
   if (outdated.length > 0 && !force)
     throw new MusigError(
       'UNSUPPORTED',
-      `the release of ${listOf(outdated)} does not support ${parseMachineName(step.machine).sandbox ? 'the sandbox' : 'upgrades and repairs of the state machine'}. No step was submitted. Install a newer musig there, or add --force, at which older nodes stop until they are upgraded`,
+      `the release of ${listOf(outdated)} does not support ${engine ? `the sandbox engine ${engine}` : 'upgrades and repairs of the state machine'}. No step was submitted. Install a newer musig there, or add --force, at which older nodes stop until they are upgraded`,
+    )
+  const isNewEngine = engine === 'quickjs2' && engineIn(manifest.machine) !== engine
+  const unconfirmed = isNewEngine ? unconfirmedSigners(manifest, survey, 'keyed-rules-6') : []
+  if (unconfirmed.length > 0 && !force)
+    throw new MusigError(
+      'UNSUPPORTED',
+      `this ${step.type} needs the sandbox engine ${engine}, and the release of ${listOf(unconfirmed)} is unknown. No step was submitted. Start the signers that are down, or add --force, at which older nodes stop until they are upgraded`,
     )
   const { lacking, unknown } = missingFileLines(step, manifest, survey.reports)
   if (lacking !== undefined && !force)

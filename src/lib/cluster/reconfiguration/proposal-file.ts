@@ -24,7 +24,7 @@ import {
   validateStepVersion,
 } from '../../core/model/reconfiguration.js'
 import { isMachineStep } from '../../core/model/state-machine-steps.js'
-import { parseMachineName } from '../../machines/state-machine-versions.js'
+import { engineIn } from '../../machines/state-machine-versions.js'
 import { type ApprovalSubject, type Approvals, genesisSubject } from '../../node/keys/manifest-approvals.js'
 import { checkAddresses } from '../../node/process/validate-advertised-addresses.js'
 import { linkUrl } from '../../system/address-validation.js'
@@ -53,7 +53,9 @@ export function leavingKeysOf(steps: readonly ReconfigurationStep[]): string[] {
 
 /** Returns the capability that a node needs to follow these steps in version 2. */
 export function capabilityFor(steps: readonly ReconfigurationStep[]): Capability {
-  if (steps.filter(isMachineStep).some(({ machine }) => parseMachineName(machine).sandbox)) return 'keyed-rules-5'
+  const engines = steps.filter(isMachineStep).map(({ machine }) => engineIn(machine))
+  if (engines.includes('quickjs2')) return 'keyed-rules-6'
+  if (engines.includes('quickjs1')) return 'keyed-rules-5'
   return steps.some(isMachineStep) ? 'machine-upgrade' : 'reconfiguration-v2'
 }
 

@@ -12,7 +12,7 @@ import type { ClusterStatus, SignerStatus } from './collect-status.js'
 import type { NodeFaultReport } from './fault-reports.js'
 import { orderWarnings } from './order-divergence.js'
 import { overdueLines } from './stall.js'
-import { divergedWarnings, machineWarnings } from './state-machine-warnings.js'
+import { divergedWarnings, engineWarnings, machineWarnings } from './state-machine-warnings.js'
 import { nonVotingWarnings } from './warn-about-non-participating-nodes.js'
 
 type Tone = 'good' | 'warn' | 'bad'
@@ -111,7 +111,7 @@ export function healthOf({ status, faults, reports }: Poll): ClusterHealth {
     verdict: failure ?? (isDegraded ? 'Degraded' : 'Healthy'),
     tone: isGrave ? 'bad' : isDegraded ? 'warn' : 'good',
     causes,
-    warnings,
+    warnings: [...warnings, ...engineWarnings(status)],
     signers,
     groups,
     voters,

@@ -5,6 +5,7 @@
 
 import type { MachineStatus } from '../../contract/machine-status.js'
 import { SLOW_APPLY_MS } from '../../execution/state-machine-monitor.js'
+import { engineIn } from '../../machines/state-machine-versions.js'
 import { DIVERGENCE_FILE, describeDifference } from '../../replica/results/divergence-state.js'
 import { clusterFlagSuffix } from '../cluster-folder.js'
 import { formatSignerRanges } from '../local/saved-network-faults.js'
@@ -33,6 +34,18 @@ export function machineWarnings(status: NodeStates & Pick<ClusterStatus, 'machin
     ...divergedWarnings(status),
     ...failureLines(reports),
     ...slowLines(reports),
+  ]
+}
+
+/** Tells the owners of an application in `quickjs1` what to check. The cluster is still healthy. */
+export function engineWarnings(status: NodeStates & Pick<ClusterStatus, 'machine'>): string[] {
+  if (engineIn(status.machine.name) !== 'quickjs1') return []
+  const upgrade = isRemoteCluster(status)
+    ? 'musig manifest propose --machine FILE'
+    : `musig machine upgrade FILE${clusterFlagSuffix(status.cluster)}`
+  return [
+    'The application runs in the sandbox engine quickjs1, which can give wrong results. Check its code and its values if it compares a negative bigint with a number, or uses BigInt.asUintN, async functions, localeCompare, toLocale… methods or a library that needs URL (docs/compatibility.md has the full list).',
+    `The next upgrade moves it to quickjs2, even with the same file: ${upgrade}`,
   ]
 }
 

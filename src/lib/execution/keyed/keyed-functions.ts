@@ -20,10 +20,11 @@ import type {
 import { MAX_SANDBOXED_RECEIPT_BYTES } from '../../machines/receipt-validation.js'
 import type { SandboxBudgets } from '../../machines/sandbox-budgets.js'
 import type { Position, Receipt } from '../../machines/state-machine.js'
-import { CALLS_TO_JSON } from '../../machines/state-machine-versions.js'
+import { CALLS_TO_JSON, SYNCHRONOUS_RULES } from '../../machines/state-machine-versions.js'
 import type { MachineHost } from '../threads/machine-host.js'
 import type { Program } from '../threads/program.js'
 import type { StepCall } from '../threads/thread-protocol.js'
+import { callWatched } from './unfinished-work.js'
 
 const OPTIONAL_FUNCTIONS = ['check', 'keysOf', 'query', 'migrate', 'migrateSnapshot'] as const
 /** The name of a function that a keyed state machine may omit. */
@@ -33,6 +34,8 @@ export type OptionalFunction = (typeof OPTIONAL_FUNCTIONS)[number]
 const MAX_RESPONSE_BYTES = 16 * 1024 * 1024
 /** The maximum size of a program's response to `migrateSnapshot`, in bytes. */
 const MAX_MIGRATED_SNAPSHOT_BYTES = 256 * 1024 * 1024
+
+const RESULT_STANDS = 'Under the rules of this cluster, its result stands'
 
 type Eventually<T> = T | Promise<T>
 
@@ -56,7 +59,7 @@ export async function keyedFunctionsOf(host: MachineHost): Promise<KeyedFunction
   const onFailure: FailureListener = (call, error, txId) => host.failed(call, error, txId ?? undefined)
   // The first step of a thread has a longer time limit, which no transaction may get.
   host.begin('describe')
-  if (host.code.kind === 'module') return moduleFunctions(host.code.exports, host.version, onFailure)
+  if (host.code.kind === 'module') return moduleFunctions(watched(host.code.exports, host), host.version, onFailure)
   if (host.code.kind === 'sandbox')
     return {
       ...moduleFunctions(host.code.exports, host.version, onFailure, MAX_SANDBOXED_RECEIPT_BYTES),
@@ -66,6 +69,20 @@ export async function keyedFunctionsOf(host: MachineHost): Promise<KeyedFunction
   const description = await program.call('describe', {})
   const fields = isObject(description) ? description : {}
   return new ProgramFunctions(program, readDescription(fields), fields.dataVersion, onFailure)
+}
+
+/** Under earlier rules, unfinished work is only reported, because stored results must not change. */
+function watched(exports: Record<string, unknown>, host: MachineHost): Record<string, unknown> {
+  const wrappers = (['apply', ...OPTIONAL_FUNCTIONS] as const).flatMap((name) => {
+    if (typeof exports[name] !== 'function') return []
+    function onUnfinished(error: Error): void {
+      if (host.version >= SYNCHRONOUS_RULES) throw error
+      if (name === 'apply' || name === 'check') host.failed(name, new Error(`${error.message}. ${RESULT_STANDS}`))
+    }
+    const call = (args: unknown[]) => Reflect.apply(exports[name] as () => unknown, exports, args)
+    return [[name, (...args: unknown[]) => callWatched(() => call(args), onUnfinished)]]
+  })
+  return { ...exports, ...Object.fromEntries(wrappers) }
 }
 
 function moduleFunctions(

@@ -3,12 +3,13 @@
  * and no address from the engine is trusted.
  */
 import type { MemoryImage } from './memory-image.js'
-import { OBJECT, type QuickJs, RUNTIME, STRING, TAG, trap, UINT8_ARRAY_CLASS, VALUE_BYTES } from './quickjs-build.js'
+import { OBJECT, RUNTIME, STRING, TAG, UINT8_ARRAY_CLASS, VALUE_BYTES } from './memory-layout.js'
+import { type QuickJs, trap } from './quickjs-build.js'
 
 /** Bytes leave the engine as a `Uint8Array`, and enter it as an `ArrayBuffer`. */
 export type Value = undefined | null | number | string | Uint8Array
 
-/** What QuickJS counts for each allocation in this build, whatever its size. */
+/** What `quickjs1` counts for each allocation, whatever its size. */
 const COUNTED_BYTES = 8
 const IS_WIDE = 1 << 31
 const WIDE_CHARACTER = /[\u0100-\uffff]/
@@ -22,6 +23,8 @@ export class EngineHeap {
     private readonly quickJs: QuickJs,
     private readonly memory: Buffer,
     private readonly image: MemoryImage,
+    /** Whether the engine counts the real size of its allocations. */
+    private readonly countsSizes: boolean,
   ) {
     this.#words = new Int32Array(memory.buffer)
   }
@@ -72,17 +75,24 @@ export class EngineHeap {
 
   /** Returns the address of a new value. */
   newValue(value: Value): number {
-    if (typeof value === 'string') return this.#newTagged(TAG.string, this.#newString(value))
+    if (typeof value === 'string') return this.newTagged(TAG.string, this.#newString(value))
     if (typeof value === 'number') return this.quickJs.newFloat64(this.context, value)
-    if (value) return this.quickJs.newArrayBuffer(this.context, this.newBytes(value), value.length)
-    return this.#newTagged(value === null ? TAG.null : TAG.undefined, 0)
+    if (value) return this.#newArrayBuffer(value)
+    return this.newTagged(value === null ? TAG.null : TAG.undefined, 0)
   }
 
-  #newTagged(tag: number, content: number): number {
+  newTagged(tag: number, content: number): number {
     const address = this.#allocate(VALUE_BYTES)
     this.setWord(address, content)
     this.setWord(address + 4, tag)
     return address
+  }
+
+  #newArrayBuffer(bytes: Uint8Array): number {
+    // QuickJS does not count these bytes, so they bring the next collection closer instead.
+    const threshold = this.runtime + RUNTIME.collectionThreshold
+    if (this.countsSizes) this.setWord(threshold, Math.max(0, this.word(threshold) - bytes.length))
+    return this.quickJs.newArrayBuffer(this.context, this.newBytes(bytes), bytes.length)
   }
 
   #readString(address: number): string {
@@ -107,7 +117,10 @@ export class EngineHeap {
     this.image.mark(address, size + 1)
     // QuickJS subtracts these when it frees the string.
     this.addToWord(this.runtime + RUNTIME.allocations, 1)
-    this.addToWord(this.runtime + RUNTIME.allocatedBytes, COUNTED_BYTES)
+    this.addToWord(
+      this.runtime + RUNTIME.allocatedBytes,
+      this.countsSizes ? this.word(address - 4) & ~7 : COUNTED_BYTES,
+    )
     return address
   }
 

@@ -2,12 +2,14 @@
  * One metered instance of QuickJS with a loaded module (protocol/sandbox.md, *Calls*). Every call
  * starts from the same memory, so its result and its cost follow from its input alone.
  */
-import { BudgetExceeded, type SandboxBudgets } from '../../machines/sandbox-budgets.js'
+import { BudgetExceeded, type SandboxBudgets, type SandboxEngine } from '../../machines/sandbox-budgets.js'
+import { UNFINISHED_WORK } from '../../machines/untrusted-calls.js'
 import { MAX_BUDGETS } from './declaration.js'
 import { EngineHeap, type Value } from './engine-heap.js'
 import { MemoryImage } from './memory-image.js'
-import { ENTRY, PRELUDE } from './prelude.js'
-import { HEAP_START, instantiate, isTrap, type QuickJs, RUNTIME, TAG, trap, VALUE_BYTES } from './quickjs-build.js'
+import { HEAP_START, RUNTIME, TAG, VALUE_BYTES } from './memory-layout.js'
+import { ENTRY, PRELUDES } from './prelude.js'
+import { instantiate, isTrap, type QuickJs, trap } from './quickjs-build.js'
 
 const KIB = 1024
 const MIB = 1024 * KIB
@@ -17,8 +19,10 @@ const BYTE_STEPS = 16
 /** What the engine may use beyond the budgets to describe where a call has ended. */
 const FOR_TRACE: SandboxBudgets = { steps: 50_000_000, memoryMiB: 1, stackKiB: 64 }
 const MAX_TRACE_LINES = 20
-/** Keeps a garbage collection that is nearly due in the image from running in every call. */
+/** In `quickjs1`, keeps a collection that is nearly due in the image from running in every call. */
 const COLLECTION_HEADROOM = 256 * KIB
+/** What `quickjs2` adds to the memory budget, so that its larger prelude takes none of it. */
+const PRELUDE_BYTES = 512 * KIB
 const EVAL = { script: 0, module: 1 }
 
 /** An exception that the application did not catch. */
@@ -42,6 +46,9 @@ export class Engine {
   readonly #quickJs: QuickJs
   readonly #image: MemoryImage
   readonly #heap: EngineHeap
+  /** The address from which the heap counts towards the memory budget. */
+  readonly #budgetStart: number
+  #isLoaded = false
   /** Undefined while the engine starts, and while it describes where a call has ended. */
   #host: EngineHost | undefined
   #limits: SandboxBudgets
@@ -52,19 +59,26 @@ export class Engine {
   #entry = { function: 0, selector: 0, list: 0 }
 
   constructor(
+    private readonly name: SandboxEngine,
     private readonly budgets: SandboxBudgets,
     private readonly host: EngineHost,
   ) {
     this.#limits = { ...MAX_BUDGETS, memoryMiB: budgets.memoryMiB }
-    const { quickJs, memory } = instantiate((budgets.memoryMiB + FOR_TRACE.memoryMiB) * MIB, {
+    this.#budgetStart = HEAP_START + (this.#isCorrected ? PRELUDE_BYTES : 0)
+    const heapBytes = this.#budgetStart - HEAP_START + (budgets.memoryMiB + FOR_TRACE.memoryMiB) * MIB
+    const { quickJs, memory } = instantiate(name, heapBytes, {
       growHeap: (end) => this.#growHeap(end),
-      now: () => (this.#host ? this.#host.now() : 0),
+      now: () => (this.#host && (this.#isLoaded || !this.#isCorrected) ? this.#host.now() : 0),
       clear: (address, length) => this.#heap.write(address, new Uint8Array(length)),
       callHost: (count, values) => this.#serve(count, values),
     })
     this.#quickJs = quickJs
     this.#image = new MemoryImage(memory)
-    this.#heap = new EngineHeap(quickJs, memory, this.#image)
+    this.#heap = new EngineHeap(quickJs, memory, this.#image, this.#isCorrected)
+  }
+
+  get #isCorrected(): boolean {
+    return this.name !== 'quickjs1'
   }
 
   /** Runs the top level of a module, and saves the image. Throws like `call`. */
@@ -81,7 +95,11 @@ export class Engine {
     } catch (error) {
       throw this.#explain(error)
     }
-    heap.addToWord(heap.runtime + RUNTIME.collectionThreshold, COLLECTION_HEADROOM)
+    if (this.#isCorrected) {
+      this.#scheduleCollection()
+      heap.setWord(heap.runtime + RUNTIME.rejectedPromise, 0)
+    } else heap.addToWord(heap.runtime + RUNTIME.collectionThreshold, COLLECTION_HEADROOM)
+    this.#isLoaded = true
     this.#image.save()
     this.#imageEnd = this.#heapEnd
   }
@@ -94,7 +112,10 @@ export class Engine {
     this.#limits = this.budgets
     this.#resetMeters()
     try {
-      return this.#enter(entry, argument === undefined ? undefined : this.#heap.newValue(this.#charged(argument)))
+      const input = argument === undefined ? undefined : this.#heap.newValue(this.#charged(argument))
+      const result = this.#enter(entry, input)
+      if (this.#isCorrected) this.#requireFinished()
+      return result
     } catch (error) {
       throw this.#explain(error)
     }
@@ -112,7 +133,7 @@ export class Engine {
     return (
       this.#usageAtFailure ?? {
         steps: this.#limits.steps - this.#quickJs.get_stepsLeft(),
-        memoryMiB: Math.ceil((this.#heapEnd - HEAP_START) / MIB),
+        memoryMiB: Math.max(1, Math.ceil((this.#heapEnd - this.#budgetStart) / MIB)),
         stackKiB: Math.ceil(this.#quickJs.get_peak() / KIB),
       }
     )
@@ -124,12 +145,32 @@ export class Engine {
     heap.runtime = quickJs.newRuntime()
     // This removes the engine's own limit, whose error the application could catch.
     quickJs.setMaxStackSize(heap.runtime, 0)
+    if (this.#isCorrected) this.#scheduleCollection()
     heap.context = quickJs.newContext(heap.runtime, 0)
     const [selector, list] = [heap.newValue(0), heap.newBytes(new Uint8Array(8))]
-    const prelude = this.#evaluate(PRELUDE, 'sandbox.js', EVAL.script)
+    const prelude = this.#evaluate(PRELUDES[this.name], 'sandbox.js', EVAL.script)
     heap.setWord(list, quickJs.newFunction(heap.context, 0, 0, 0, 1))
     this.#entry = { function: quickJs.call(heap.context, prelude, selector, 1, list), selector, list }
     heap.setWord(list, selector)
+  }
+
+  /** Cycles are collected when half of the remaining memory is used (SANDBOX-16). */
+  #scheduleCollection(): void {
+    const heap = this.#heap
+    const limit = this.#budgetStart - HEAP_START + this.budgets.memoryMiB * MIB
+    const allocated = heap.word(heap.runtime + RUNTIME.allocatedBytes)
+    heap.setWord(heap.runtime + RUNTIME.heapLimit, limit)
+    heap.setWord(heap.runtime + RUNTIME.collectionThreshold, (allocated + limit) >>> 1)
+  }
+
+  /** Fails a call that has left a job or an unhandled rejection (SANDBOX-15). */
+  #requireFinished(): void {
+    const heap = this.#heap
+    const jobs = heap.runtime + RUNTIME.jobs
+    if (heap.word(jobs) !== jobs) throw new ApplicationError('TypeError', UNFINISHED_WORK, '')
+    const promise = heap.word(heap.runtime + RUNTIME.rejectedPromise)
+    if (promise)
+      this.#enter(ENTRY.throw, this.#quickJs.promiseResult(heap.context, heap.newTagged(TAG.object, promise)))
   }
 
   #evaluate(source: string, name: string, type: number): number {
@@ -164,7 +205,7 @@ export class Engine {
 
   #growHeap(end: number): void {
     this.#heapEnd = Math.max(this.#heapEnd, end)
-    if (end > HEAP_START + this.#limits.memoryMiB * MIB) trap('no memory is left')
+    if (end > this.#budgetStart + this.#limits.memoryMiB * MIB) trap('no memory is left')
   }
 
   #serve(count: number, values: number): number {

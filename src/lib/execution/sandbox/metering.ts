@@ -69,8 +69,15 @@ interface Signature {
   result: number
 }
 
-/** Returns the metered module. It handles only the instructions that the pinned engine contains. */
-export function addMetering(module: Uint8Array, importedFunctions: number): Uint8Array {
+/**
+ * Returns the metered module, with the function bodies that `correct` returns. It handles only the
+ * instructions that the pinned build contains.
+ */
+export function addMetering(
+  module: Uint8Array,
+  importedFunctions: number,
+  correct = (body: Uint8Array, _index: number) => body,
+): Uint8Array {
   const reader = new WasmReader(module)
   const header = reader.take(HEADER_BYTES)
   const sections = new Map<number, Uint8Array>()
@@ -81,7 +88,9 @@ export function addMetering(module: Uint8Array, importedFunctions: number): Uint
   const [types, functions, bodies] = [read(SECTION.type), read(SECTION.function), read(SECTION.code)]
   const signatures = types.list(() => readSignature(types))
   const declared = functions.list(() => present(signatures[functions.unsigned()]))
-  const metered = bodies.list((index) => sized(meterFunction(bodies.sized(), present(declared[index]))))
+  const metered = bodies.list((index) =>
+    sized(meterFunction(correct(bodies.sized(), importedFunctions + index), present(declared[index]))),
+  )
 
   extend(SECTION.type, [
     [TYPE.function, 0, 1, TYPE.i32],

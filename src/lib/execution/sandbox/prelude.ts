@@ -3,8 +3,11 @@
  * the arguments and results of calls. The host does not trust it, and validates every result again.
  *
  * The script is text because no compiler may touch it: each character is part of the memory image,
- * and so of the engine `quickjs1`. It must never change.
+ * and so of an engine. It must never change.
  */
+import type { SandboxEngine } from '../../machines/sandbox-budgets.js'
+import { BUILT_INS } from './prelude-built-ins.js'
+import { URLS } from './prelude-url.js'
 
 /** What the host can ask of the prelude. */
 export const ENTRY = {
@@ -285,5 +288,8 @@ return (entry, input) => {
   } catch (error) { fail(error) }
 }`
 
-/** Evaluates to a function that takes the host's function, and returns the one that it calls. */
-export const PRELUDE = `(host) => { 'use strict';${HELPERS}${GLOBALS}${VALUES}${ARGUMENTS}${CALLS} }`
+/** Each evaluates to a function that takes the host's function, and returns the one that it calls. */
+export const PRELUDES: Record<SandboxEngine, string> = {
+  quickjs1: `(host) => { 'use strict';${HELPERS}${GLOBALS}${VALUES}${ARGUMENTS}${CALLS} }`,
+  quickjs2: `(host) => { 'use strict';${HELPERS}${GLOBALS}${BUILT_INS}${URLS}${VALUES}${ARGUMENTS}${CALLS} }`,
+}

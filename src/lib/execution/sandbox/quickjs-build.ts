@@ -1,12 +1,15 @@
 /**
- * The exact build of QuickJS that the engine `quickjs1` uses: its digest, the minified names of its
- * imports and exports, and the layout of its memory. The package's own JavaScript is not used,
- * because it passes the host's clock, time zone and environment to the engine.
+ * The exact build of QuickJS that both engines use: its digest, and the minified names of its
+ * imports and exports. The package's own JavaScript is not used, because it passes the host's clock,
+ * time zone and environment to the engine.
  */
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { MusigError } from '../../base/errors.js'
+import type { SandboxEngine } from '../../machines/sandbox-budgets.js'
+import { correctFunction } from './build-corrections.js'
+import { HEAP_START } from './memory-layout.js'
 import { addMetering, type Meters } from './metering.js'
 
 /** Node's type declarations lack WebAssembly. */
@@ -23,17 +26,6 @@ const IMPORTED_FUNCTIONS = [...'bcdefghijklmnopqrst']
 const WASM_PAGE_BYTES = 65_536
 const MIN_WASM_PAGES = 256
 
-/** The stack of 5 MiB grows down from this address, and the heap grows up from it. */
-export const HEAP_START = 5_333_088
-/** Offsets in the structures `JSRuntime`, `JSString` and `JSObject`. */
-export const RUNTIME = { allocations: 16, allocatedBytes: 20, collectionThreshold: 108 }
-export const STRING = { references: 0, length: 4, hash: 8, next: 12, characters: 16 }
-export const OBJECT = { flagsAndClass: 4, elements: 36, length: 40 }
-export const UINT8_ARRAY_CLASS = 23
-/** A `JSValue` is a 32-bit integer or pointer, followed by one of these tags. */
-export const TAG = { string: -7, object: -1, integer: 0, null: 2, undefined: 3, exception: 6 }
-export const VALUE_BYTES = 8
-
 /** Except for the first two, these are the functions `QTS_…` of quickjs-emscripten. */
 const EXPORTS = {
   initialize: 'u',
@@ -48,6 +40,7 @@ const EXPORTS = {
   call: 'ma',
   resolveException: 'na',
   eval: 'pa',
+  promiseResult: 'xa',
   newFunction: 'Da',
 }
 
@@ -63,19 +56,23 @@ interface Imports {
   callHost(count: number, values: number): number
 }
 
-let compiled: object | undefined
+const compiled: Partial<Record<SandboxEngine, object>> = {}
 
 /** Returns the metered WebAssembly. Throws `BAD_INPUT` if another build is installed. */
-export function meteredBuild(): Uint8Array {
+export function meteredBuild(engine: SandboxEngine): Uint8Array {
   const path = createRequire(import.meta.url).resolve(FILE)
   const build = readFileSync(path)
   if (createHash('sha256').update(build).digest('hex') !== DIGEST)
     throw new MusigError('BAD_INPUT', `${path} is not the build of QuickJS that the sandbox needs; install musig again`)
-  return addMetering(build, IMPORTED_FUNCTIONS.length)
+  return addMetering(build, IMPORTED_FUNCTIONS.length, engine === 'quickjs1' ? undefined : correctFunction)
 }
 
 /** Reserves all memory at once, so that no later allocation depends on the host. */
-export function instantiate(heapBytes: number, imports: Imports): { quickJs: QuickJs; memory: Buffer } {
+export function instantiate(
+  engine: SandboxEngine,
+  heapBytes: number,
+  imports: Imports,
+): { quickJs: QuickJs; memory: Buffer } {
   const pages = Math.max(MIN_WASM_PAGES, Math.ceil((HEAP_START + heapBytes) / WASM_PAGE_BYTES))
   const memory = new WebAssembly.Memory({ initial: pages, maximum: pages })
   const provided = {
@@ -97,8 +94,8 @@ export function instantiate(heapBytes: number, imports: Imports): { quickJs: Qui
     p: imports.now,
     s: (_context: number, _this: number, count: number, values: number) => imports.callHost(count, values),
   }
-  compiled ??= new WebAssembly.Module(meteredBuild())
-  const { exports } = new WebAssembly.Instance(compiled, { a: provided })
+  compiled[engine] ??= new WebAssembly.Module(meteredBuild(engine))
+  const { exports } = new WebAssembly.Instance(compiled[engine], { a: provided })
   const meters = Object.entries(exports).filter(([name]) => /^[gs]et_/.test(name))
   const named = Object.entries(EXPORTS).map(([name, minified]) => [name, exports[minified]])
   return { quickJs: Object.fromEntries([...meters, ...named]), memory: Buffer.from(memory.buffer) }

@@ -10,6 +10,7 @@ import type { Transaction } from '../../core/model/transaction.js'
 import type { KeyedState } from '../../machines/keyed-state-machine.js'
 import type { SandboxBudgets } from '../../machines/sandbox-budgets.js'
 import type { Position } from '../../machines/state-machine.js'
+import { engineOf } from '../../machines/state-machine-versions.js'
 import type { MachineCode } from '../machine-code.js'
 import { convert } from './conversions.js'
 import { readDeclaration } from './declaration.js'
@@ -48,12 +49,12 @@ export class Sandbox {
 
   /** Throws if the top level of the module throws or exceeds a budget. */
   constructor(
-    { content, file }: Pick<MachineCode, 'content' | 'file'>,
+    { content, file, version }: Pick<MachineCode, 'content' | 'file' | 'version'>,
     private readonly options: SandboxOptions,
   ) {
     const declared = readDeclaration(content, file)
     invariant(declared, 'the module asks for the sandbox')
-    this.#engine = new Engine(declared.budgets, {
+    this.#engine = new Engine(engineOf(version), declared.budgets, {
       serve: (request, first, second) => {
         const result = this.#serve(request, first, second)
         const isSlow = result instanceof Error || request === REQUEST.log || request === REQUEST.sha256

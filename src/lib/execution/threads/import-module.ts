@@ -4,6 +4,7 @@ import { threadId } from 'node:worker_threads'
 import { shorten } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import { messageOf } from '../../machines/untrusted-calls.js'
+import { watchAsynchronousWork } from '../keyed/unfinished-work.js'
 import type { MachineCode } from '../machine-code.js'
 import type { MachineOutput } from './machine-output.js'
 
@@ -13,6 +14,7 @@ import type { MachineOutput } from './machine-output.js'
  */
 export function importModule({ file, content, clockShiftMs }: MachineCode): Promise<Record<string, unknown>> {
   if (clockShiftMs) shiftClock(clockShiftMs)
+  watchAsynchronousWork(Buffer.from(content))
   const named = Buffer.concat([content, Buffer.from(`\n//# sourceURL=${encodeURI(resolve(file))}?${threadId}\n`)])
   const url = `data:text/javascript;base64,${named.toString('base64')}`
   return import(url)

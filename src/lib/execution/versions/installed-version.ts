@@ -4,7 +4,7 @@
  */
 
 import { invariant, MusigError, shellWord } from '../../base/errors.js'
-import { isKeyedMachine, parseMachineName } from '../../machines/state-machine-versions.js'
+import { isKeyedMachine, nameInCluster, parseMachineName } from '../../machines/state-machine-versions.js'
 import { captureSnapshotOf } from '../../machines/table.js'
 import type { DurableValueStore } from '../../storage/value-store.js'
 import { runInSlices } from '../../system/run-in-slices.js'
@@ -21,6 +21,8 @@ import type { RunningVersion, StepPosition } from './running-version.js'
 
 /** The options of the first runtime, which also apply to the later ones. */
 export interface VersionOptions extends RuntimeOptions {
+  /** The state machine of the genesis manifest, whose rules later versions may inherit. */
+  genesis?: string
   /** Replaces the function that starts the first runtime, in tests. */
   openRuntime?: typeof openRuntime | undefined
 }
@@ -35,7 +37,8 @@ export class InstalledVersion implements RunningVersion {
 
   /** Starts the version with this name. Throws the same errors as `openRuntime`. */
   static async open(options: VersionOptions): Promise<InstalledVersion> {
-    return new InstalledVersion(await (options.openRuntime ?? openRuntime)(options), options)
+    const name = nameInCluster(options.name, options.genesis)
+    return new InstalledVersion(await (options.openRuntime ?? openRuntime)({ ...options, name }), options)
   }
 
   private constructor(
@@ -119,7 +122,8 @@ export class InstalledVersion implements RunningVersion {
   async #read(name: string, migrates: boolean): Promise<MachineCode> {
     if (isKeyedMachine(name) !== this.#isKeyed && (this.#isKeyed || !migrates))
       throw new MusigError('BAD_INPUT', `the state needs a ${this.#isKeyed ? 'keyed' : 'whole-state'} machine`)
-    return readMachineCode(name, (await findMachineFile(this.options.folder, name)) ?? name)
+    const { folder, genesis } = this.options
+    return readMachineCode(nameInCluster(name, genesis), (await findMachineFile(folder, name)) ?? name)
   }
 
   async #snapshot(): Promise<Uint8Array> {

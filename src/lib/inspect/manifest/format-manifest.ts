@@ -6,7 +6,7 @@ import { retentionText } from '../../base/retention-period.js'
 import { timeBoundText } from '../../base/time.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { describeBudgets } from '../../machines/sandbox-budgets.js'
-import { isMachineFile, sandboxOf } from '../../machines/state-machine-versions.js'
+import { engineIn, isMachineFile, sandboxOf } from '../../machines/state-machine-versions.js'
 import { boundsText } from './format-fault-bounds.js'
 
 /** States what fair order means for a cluster's transactions. */
@@ -74,6 +74,9 @@ export function signerRows({ signers }: Manifest): (string | number)[][] {
 /** Says whether a user's file is sandboxed. A built-in state machine gets no line. */
 export function sandboxLines(subject: string, machine: string): string[] {
   const budgets = sandboxOf(machine)
-  if (budgets) return [`${subject} is sandboxed, with ${describeBudgets(budgets)} for each call`]
+  if (budgets)
+    return [
+      `${subject} is sandboxed, with ${describeBudgets(budgets)} for each call, in the engine ${engineIn(machine)}`,
+    ]
   return isMachineFile(machine) ? [`${subject} is not sandboxed: it can read the files and the key of each node`] : []
 }

@@ -46,6 +46,7 @@ export function signerSetResponse({
     outdatedPeers: peersWithout('reconfiguration-v2'),
     peersWithoutUpgrades: peersWithout('machine-upgrade'),
     peersWithOlderRules: peersWithout('keyed-rules-5'),
+    peersWithOlderEngine: peersWithout('keyed-rules-6'),
     version1Problem: validateVersion1Limits(journal) ?? null,
   }
 }

@@ -6,6 +6,7 @@
 import { type Cursor, readCursor } from '../../contract/cursor.js'
 import type { StateDigestResponse } from '../../contract/state.js'
 import { RecentStates } from '../../execution/recent-states.js'
+import { compatibleName } from '../../machines/state-machine-versions.js'
 import { runInSlices } from '../../system/run-in-slices.js'
 import { createSerialQueue } from '../../system/serial-queue.js'
 import type { AwaitCaughtUp } from './read-consistency.js'
@@ -43,7 +44,7 @@ export class StateWitness {
   }
 
   get #machine(): string {
-    return this.state.executor.runtime.name ?? this.state.manifest.machine
+    return compatibleName(this.state.executor.runtime.name ?? this.state.manifest.machine)
   }
 
   async #at(cursor: Cursor, isAbandoned: () => boolean): Promise<StateDigestResponse | undefined> {

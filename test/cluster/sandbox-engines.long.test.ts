@@ -1,0 +1,63 @@
+// runs in CI
+/** A cluster passes through both engines, and a replay gives each transaction its own rules again. */
+import { rmSync } from 'node:fs'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { withReconfiguration } from '../../src/lib/cluster/reconfiguration/local-reconfiguration.js'
+import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.js'
+import { installMachineFile } from '../../src/lib/execution/machine-files.js'
+import { withCounters } from './reconfiguration/counter-cluster.js'
+import { bench } from './reconfiguration-fixture.js'
+
+const SOURCE = `export function apply({ deps: [key], payload }, state) {
+  state.set(key, (state.get(key) ?? 0) + 1)
+  if (payload.length > 0) Promise.resolve().then(() => state.set(key, 0))
+  return { ok: true, result: -100n < -5e9 }
+}`
+
+test.after(() => bench.remove())
+
+test('an application in quickjs1 is told to upgrade, and its history keeps its results', () =>
+  withCounters('engines', async (cluster) => {
+    /** Returns the result of the comparison, and whether a call with unfinished work succeeds. */
+    async function behaviour(): Promise<unknown[]> {
+      const { receipt } = await cluster.count('a')
+      return [receipt?.ok && receipt.result, (await cluster.count('a', 'late')).receipt?.ok]
+    }
+    const status = () => cluster.musig<ClusterStatus & { health: { warnings: string[] } }>('cluster', 'status')
+    await cluster.musig('cluster', 'up', '-n', '1', '--machine', bench.file('first.mjs', SOURCE))
+    // Clients of release 0.3.0 cannot read an export with a later name.
+    assert.match(
+      (await cluster.musig<{ machine: string }>('state', 'export', `${bench.home}/state`)).machine,
+      /\/5\/keyed$/,
+    )
+    await cluster.musig('machine', 'upgrade', bench.file('second.mjs', `${SOURCE}\n`))
+    assert.equal(await behaviour(), [false, false])
+
+    // This is the step that release 0.3.0 submits.
+    const [file, store] = [
+      bench.file('third.mjs', `import 'musig:sandbox'\n${SOURCE}`),
+      cluster.path('signers/0/store'),
+    ]
+    const { digest } = await installMachineFile(store, file)
+    await withReconfiguration(bench.home, cluster.name, { signal: new AbortController().signal }, (local) =>
+      local.apply([{ type: 'upgrade', machine: `${digest}/quickjs1-200000000-32-1024/keyed` }]),
+    )
+    assert.equal(await behaviour(), [true, true])
+    assert.match((await status()).health.warnings.join(), /engine quickjs1.*musig machine upgrade FILE/)
+
+    await cluster.musig('machine', 'upgrade', file)
+    assert.equal(await behaviour(), [false, false])
+    await cluster.refused(['machine', 'upgrade', file], 2, 'BAD_INPUT', /nothing would change/)
+    const before = await status()
+    assert.not.match(before.health.warnings.join(), 'quickjs1')
+
+    await cluster.musig('cluster', 'down')
+    rmSync(`${store}/values`, { recursive: true })
+    await cluster.musig('cluster', 'up')
+    cluster.reconnect()
+    await cluster.checkReceipts([0])
+    assert.is((await status()).signers[0]?.machineDigest, before.signers[0]?.machineDigest)
+  }))
+
+test.run()
