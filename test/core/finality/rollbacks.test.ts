@@ -29,7 +29,7 @@ function start(): { story: Attack; a: Batch; b: Batch } {
   return { story, a, b }
 }
 
-/** Signer 0 alone executes A on a fast certificate, and then names it by a height in its vote on B. */
+/** Signer 0 alone executes A, and then names it by a height in its vote on B. */
 function executeAlone() {
   const { story, a, b } = start()
   story.arrive(a, [0, 1, 2])
@@ -141,7 +141,7 @@ test('a committed batch that is not executed takes the value that replaced it du
   assert.not.ok(hasRolledBack(story))
 })
 
-/** Signer 0 executes the cycle A, B. A new ballot changes only the tallies of B, which then wins. */
+/** Signer 0 executes the cycle A, B. A new ballot changes the tallies of B, which then wins. */
 function replaceTallies(leave: (story: Attack) => () => void, beforeCommit = (_story: Attack, _b: Batch) => {}): void {
   const story = new Attack({ n: 7, liars: [5, 6], deltaMs: DELTA_MS })
   const [b, a] = [story.batch(5, [6]), story.batch(6, [5])].sort((x, y) => (x.id < y.id ? -1 : 1))
@@ -202,7 +202,7 @@ test('a rebuilt view is signed at once, and lists no later arrival', () => {
   const known = cluster.signers[0]?.journal.get(a.id)
   assert.ok(known?.isForgotten)
   propose(story, a, [0], view())
-  // A snapshot could otherwise hold the rebuilt view, which would pass for the one from the arrival.
+  // In a snapshot, an unsigned rebuilt view would pass for the one from the arrival.
   assert.ok(cluster.runUntil(() => !known.isForgotten))
   assert.equal(voteOf(story, 0, a), AT_HEIGHT_1)
   assert.is(contradictionAt0(story, a, b), undefined)
