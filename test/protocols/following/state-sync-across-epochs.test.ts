@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * Confirmations cover the epoch of each entry of a snapshot, and each reconfiguration that its
  * history lacks (SNAP-32 and SNAP-33).
