@@ -59,6 +59,22 @@ groups:
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the JavaScript heap of the process holds {{ $value | humanize1024 }}B"
           description: the process exits at the limit; restart it with a higher NODE_OPTIONS=--max-old-space-size=MEGABYTES
+      - alert: MusigMemory
+        expr: musig_limit_used{limit="memory"} >= musig_limit_warning_threshold{limit="memory"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the process has {{ $value | humanize1024 }}B of resident memory"
+          description: the system may kill the process at the limit; give it more memory, or lower --machine-workers
+      - alert: MusigFileDescriptors
+        expr: musig_limit_used{limit="file-descriptors"} >= musig_limit_warning_threshold{limit="file-descriptors"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the process has {{ $value | humanize }} open files and connections"
+          description: a node exits if it cannot open a file of its store; restart it with a higher ulimit -n or LimitNOFILE
       - alert: MusigRetainedBatches
         expr: musig_limit_used{limit="retained-batches"} >= musig_limit_warning_threshold{limit="retained-batches"}
         for: 5m

@@ -4,11 +4,13 @@ import type { Socket } from 'node:net'
 import { getOrAdd } from '../../base/collections.js'
 import { API_LIMITS } from '../../contract/api-constants.js'
 import { ByteBudget, type Lease } from '../../system/byte-budget.js'
+import { sharesOf } from '../../system/process-limits.js'
 
 export class BytesInFlight {
+  readonly #maxBytes = Math.min(API_LIMITS.inFlightBytes, sharesOf().inFlightBytes)
   /** The budgets are separate, so that a client that may only read cannot block submissions. */
-  readonly #reads = new ByteBudget(API_LIMITS.inFlightBytes, 'reads')
-  readonly #writes = new ByteBudget(API_LIMITS.inFlightBytes, 'writes')
+  readonly #reads = new ByteBudget(this.#maxBytes, 'reads')
+  readonly #writes = new ByteBudget(this.#maxBytes, 'writes')
   readonly #leases = new WeakMap<Socket, Set<Lease>>()
 
   /** Throws `BUSY` if there is no room for the request's body. */

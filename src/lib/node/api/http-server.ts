@@ -7,6 +7,7 @@ import { createServer as createSecureServer } from 'node:https'
 import type { Duplex } from 'node:stream'
 import { tlsOptionsFor } from '../../crypto/link-agent.js'
 import { preferWebCertificate, type SniCallback } from './browser-tls-certificate.js'
+import { limitConnections } from './connection-limit.js'
 import { API_LIMITS, errorResponse, HttpError } from './request-validation.js'
 
 /**
@@ -44,14 +45,18 @@ export function createApiServer(
     maxHeaderSize: API_LIMITS.headerBytes,
     connectionsCheckingInterval: API_LIMITS.lookMs,
   }
-  if (protocol !== 'https:' || !linkSecretKey) return createServer(common).on('clientError', rejectUnreadable)
-  return createSecureServer({
-    ...common,
-    // The timeout for headers starts only after the TLS handshake, so the handshake needs its own.
-    handshakeTimeout: API_LIMITS.headersMs,
-    ...tlsOptionsFor(linkSecretKey, hosts),
-    ...(byHost && preferWebCertificate(byHost)),
-  }).on('clientError', rejectUnreadable)
+  const server =
+    protocol !== 'https:' || !linkSecretKey
+      ? createServer(common)
+      : createSecureServer({
+          ...common,
+          // The timeout for headers starts after the TLS handshake, so the handshake needs its own.
+          handshakeTimeout: API_LIMITS.headersMs,
+          ...tlsOptionsFor(linkSecretKey, hosts),
+          ...(byHost && preferWebCertificate(byHost)),
+        })
+  limitConnections(server)
+  return server.on('clientError', rejectUnreadable)
 }
 
 /** The status and message for each error of the HTTP parser that stands for a limit. */

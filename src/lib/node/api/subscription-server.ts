@@ -9,6 +9,7 @@ import { WebSocketServer } from 'ws'
 import { MusigError } from '../../base/errors.js'
 import { readCursor } from '../../contract/cursor.js'
 import { keyFilter } from '../../contract/key-filter.js'
+import { sharesOf } from '../../system/process-limits.js'
 import { type Certifier, wantsProof } from './add-proofs.js'
 import { EventStreamChannel, lastEventIdOf } from './event-stream-channel.js'
 import { BatchProofs } from './prove-batches-for-subscribers.js'
@@ -130,11 +131,9 @@ export class SubscriptionServer {
   /** `after` is empty for a start at the present, and undefined if no cursors are wanted. */
   async #admit(request: IncomingMessage, after: string | undefined): Promise<Admitted> {
     const { state, awaitCaughtUp, failed } = this.options
-    if (this.#subscribers.size + this.#pending >= API_LIMITS.subscribers)
-      throw new HttpError(
-        503,
-        `this node has reached its limit of ${API_LIMITS.subscribers} subscribers; use another node`,
-      )
+    const limit = Math.min(API_LIMITS.subscribers, Math.floor(sharesOf().apiConnections / 2))
+    if (this.#subscribers.size + this.#pending >= limit)
+      throw new HttpError(503, `this node has reached its limit of ${limit} subscribers; use another node`)
     const url = urlOf(request)
     const cursor = after ? readCursor(after) : undefined
     const options: SubscriberOptions = {

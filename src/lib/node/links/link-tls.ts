@@ -14,6 +14,7 @@ import { equalBytes } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { provedKey, tlsOptionsFor } from '../../crypto/link-agent.js'
+import { sharesOf } from '../../system/process-limits.js'
 import { LINK_LIMITS, LINK_TIMING, type LinkServer } from './transport-options.js'
 
 export interface LinkServerOptions {
@@ -43,7 +44,8 @@ const TIMEOUT_CHECK_MS = 1000
  */
 export function createLinkServer(options: LinkServerOptions): LinkServer {
   const { linkSecretKey, handshakeMs = LINK_TIMING.handshakeMs } = options
-  const handshakes = options.handshakes ?? Math.max(LINK_LIMITS.unauthenticated, 2 * options.manifest.n)
+  const [{ linkConnections, linksOfAKind }, ofSigners] = [sharesOf(), 2 * options.manifest.n]
+  const handshakes = options.handshakes ?? Math.max(Math.min(LINK_LIMITS.unauthenticated, linksOfAKind), ofSigners)
   const server = createServer({
     ...tlsOptionsFor(linkSecretKey),
     requestCert: true,
@@ -53,6 +55,7 @@ export function createLinkServer(options: LinkServerOptions): LinkServer {
     maxHeaderSize: MAX_HEADER_BYTES,
     connectionsCheckingInterval: TIMEOUT_CHECK_MS,
   })
+  server.maxConnections = linkConnections + 2 * ofSigners
   const pending = new Map<string, Socket>()
   server.on('connection', (socket: Socket) => {
     const name = remoteEndpointOf(socket)
@@ -91,6 +94,7 @@ export function signerOfSocket(manifest: Manifest, socket: TLSSocket): number | 
   return signer < 0 ? undefined : signer
 }
 
-function remoteEndpointOf({ remoteAddress, remotePort }: Socket): string {
+/** Identifies a connection among those of one server. */
+export function remoteEndpointOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress} ${remotePort}`
 }

@@ -84,6 +84,18 @@ export const LIMIT_RULES = {
     describe: (used) => `the JavaScript heap of the process holds ${used}`,
     advice: 'the process exits at the limit; restart it with a higher NODE_OPTIONS=--max-old-space-size=MEGABYTES',
   },
+  memory: {
+    unit: 'bytes',
+    warnAt: fraction(0.8),
+    describe: (used) => `the process has ${used} of resident memory`,
+    advice: 'the system may kill the process at the limit; give it more memory, or lower --machine-workers',
+  },
+  'file-descriptors': {
+    unit: 'count',
+    warnAt: fraction(0.8),
+    describe: (used) => `the process has ${used} open files and connections`,
+    advice: 'a node exits if it cannot open a file of its store; restart it with a higher ulimit -n or LimitNOFILE',
+  },
   'retained-batches': {
     unit: 'count',
     warnAt: fraction(0.8),

@@ -7,6 +7,7 @@ import type { Executor } from '../../execution/executor.js'
 import { entryCountOf } from '../../machines/table.js'
 import type { PruningBlocker } from '../../replica/checkpoints/pruning-blockers.js'
 import { compactKeyLogsOf } from '../../storage/indexes/key-logs.js'
+import { countOpenDescriptors, processLimits } from '../../system/process-limits.js'
 import type { LimitMeasure } from './capacity-limit-monitor.js'
 import { usageOf } from './capacity-limit-warnings.js'
 
@@ -40,6 +41,8 @@ export function nodeLimitMeasures({ folder, journal, executor, checkpoints }: Me
       const heap = getHeapStatistics()
       return [usageOf('heap', heap.used_heap_size, heap.heap_size_limit)]
     },
+    () => [usageOf('memory', process.memoryUsage.rss(), processLimits().memoryBytes)],
+    () => [usageOf('file-descriptors', countOpenDescriptors(), processLimits().descriptors)],
     () => {
       const { logs, epochs, manifest } = journal()
       const { hashed, unhashed } = compactKeyLogsOf(logs)

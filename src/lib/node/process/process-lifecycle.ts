@@ -11,6 +11,7 @@ import { isHanging } from '../../storage/leveldb-record-store.js'
 import { delayOptimization } from '../../system/compiler-budget.js'
 import { forceExit } from '../../system/force-exit.js'
 import { packageVersion } from '../../system/package-folder.js'
+import { MIN_DESCRIPTORS, processLimits } from '../../system/process-limits.js'
 import type { NodeSupervisor } from './node-supervisor.js'
 
 export const LOG_LEVELS = ['fatal', 'error', 'warn', 'info', 'debug', 'trace'] as const
@@ -62,6 +63,12 @@ export async function runNodes(
     throw new MusigError(
       'BAD_INPUT',
       `“${bls}” is not a BLS implementation that a node can use; give --bls blst or --bls noble`,
+    )
+  const { descriptors } = processLimits()
+  if (descriptors < MIN_DESCRIPTORS)
+    throw new MusigError(
+      'BAD_INPUT',
+      `this process may open only ${descriptors} files, but a node needs at least ${MIN_DESCRIPTORS}; raise the limit with ulimit -n, or with LimitNOFILE in a systemd unit`,
     )
   delayOptimization(nodeCount)
   const out = pino.destination({ fd: 1, sync: true, maxLength: MAX_BUFFERED_LOG_BYTES })
