@@ -133,7 +133,7 @@ test('large receipts do not accumulate in one text', () => {
     outcomes.beginBatch(txId)
     outcomes.add(tables.generation.ids.add(txId), { batchId: txId, index: 0, receipt: receiptOf(txId) })
   }
-  assert.is(tables.rows('block-ranges').length, 4)
+  assert.is(tables.rows('block-ranges').length, 10)
   for (const txId of txIds) assert.equal(outcomes.get(txId)?.receipt, receiptOf(txId))
 })
 

@@ -126,6 +126,20 @@ const messageOf = (work: Promise<unknown>) =>
     (error: Error) => error.message,
   )
 
+test('slow queries let a batch go first, and those whose client is gone never run', async () => {
+  const slow = `query() { Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30); return ++this.queries }
+    queries = 0`
+  const { runtime, start, results } = await nodeOf(await codeOf('', slow))
+  const client = new AbortController()
+  const answers = Array.from({ length: 100 }, () => runtime.query('a', 0, client.signal).catch(() => undefined))
+  start(['a:1'])
+  await until('the receipt', () => 'a:1' in results())
+  client.abort()
+  const answered = (await Promise.all(answers)).filter(Boolean).length
+  assert.ok(answered < 100)
+  assert.is(await runtime.query('a'), answered + 1)
+})
+
 test('each commit shows the state after its batch, although later batches and queries have started', async () => {
   const { runtime, start, commits } = await nodeOf(await codeOf(''))
   const empty = toHex(runtime.digest())

@@ -54,14 +54,15 @@ async function errorOf(work: () => unknown): Promise<string> {
 const KEYS = ['a', 'a/1', 'a/2', 'a\0', 'b', '\uffff', '😀']
 const key = fc.constantFrom(...KEYS)
 const value = fc.constantFrom('1', '"é\\n"', `"${'x'.repeat(300)}"`)
+const writes = fc.array(fc.tuple(key, fc.option(value, { nil: undefined, freq: 3 })))
 const step = fc.oneof(
   {
     weight: 6,
-    arbitrary: fc.record({ writes: fc.array(fc.tuple(key, fc.option(value, { nil: undefined, freq: 3 }))) }),
+    arbitrary: fc.record({ writes, pieces: fc.constantFrom(0, 0, 2, 9) }),
   },
   fc.record({ replacement: fc.uniqueArray(fc.tuple(key, value), { selector: ([name]) => name }) }),
   fc.record({ checkpoint: fc.boolean() }),
-  fc.record({ rolledBack: fc.nat(3) }),
+  fc.record({ rolledBack: fc.nat(3), uncommitted: writes }),
   fc.record({
     range: fc.record({ prefix: fc.constantFrom('', 'a', 'a/'), after: key, limit: fc.integer({ min: 1, max: 4 }) }),
   }),
@@ -87,7 +88,12 @@ test('commits, replacements, checkpoints, restarts and rollbacks agree with a mo
           const values = new Map(current())
           for (const [key, value] of step.writes) value === undefined ? values.delete(key) : values.set(key, value)
           assert.is(store.replay(batch.number, batch.batchId), undefined)
-          store.commit({ ...batch, writes: new Map(step.writes) })
+          const [pieces, rest] = [step.writes.slice(0, step.pieces), step.writes.slice(step.pieces)]
+          for (const write of pieces) store.addPiece({ ...batch, receipts: [], writes: new Map([write]) })
+          for (const key of KEYS) assert.is(store.get(key), current().get(key))
+          assert.equal(await read(store.view()), sorted(current()))
+          const changed = store.commit({ ...batch, writes: new Map(rest) }).map(([key]) => key)
+          assert.equal(changed.sort(), KEYS.filter((key) => values.get(key) !== current().get(key)).sort())
           batches.push({ ...batch, values })
         } else if ('replacement' in step) {
           await store.replace([step.replacement], batch)
@@ -106,6 +112,7 @@ test('commits, replacements, checkpoints, restarts and rollbacks agree with a mo
           assert.equal(finishSteps(earlier.digest), digestOfEntries(earlier.values))
           earlier = { view: store.view(), digest: store.slicedDigest.capture(), values: current() }
         } else {
+          for (const write of step.uncommitted) store.addPiece({ ...batch, writes: new Map([write]) })
           await store.close()
           store = await start()
           if (checkpoint) assert.ok(store.resume(checkpoint.point))
@@ -212,6 +219,25 @@ test('large values fill the buffer, are read in groups, and are restored by a ro
   assert.is(store.replay(1, idOf('another')), undefined)
   assert.ok(JSON.stringify(await read(store.view())) === JSON.stringify(sorted(Object.entries(large('a')))))
   await store.close()
+})
+
+test('the receipts of pieces are replayed in order, and leave the disk with their batch', async () => {
+  const folder = newFolder()
+  let store = await open(folder)
+  const receipts = ['a\n', 'b'.repeat(500), 'c', 'd'].flatMap(receiptsOf)
+  const batch = { number: 0, batchId: idOf(0), writes: new Map() }
+  for (const start of [0, 2]) store.addPiece({ ...batch, receipts: receipts.slice(start, 2 + start / 2) })
+  store.commit({ ...batch, receipts: receipts.slice(3) })
+  await store.close()
+  store = await open(folder)
+  assert.equal(store.replay(0, idOf(0)), receipts)
+  await store.close()
+  store = await open(folder)
+  store.rewind()
+  await store.close()
+  const level = new ClassicLevel(join(folder, 'values'))
+  assert.match((await level.keys().all()).join(), /^h\w+$/)
+  await level.close()
 })
 
 test('only the latest overwritten values are kept, and a deeper rollback changes nothing', async () => {

@@ -69,7 +69,14 @@ for (; ; number++) {
     }
     await store.replace(migrated(), batchOf(number))
     await old.close()
-  } else store.commit({ ...batchOf(number), receipts: [], writes: writesOf(number, (key) => store.get(key)) })
+  } else {
+    const writes = [...writesOf(number, (key) => store.get(key))]
+    while (number % 2 === 1 && writes.length > 4) {
+      store.addPiece({ ...batchOf(number), receipts: [], writes: new Map(writes.splice(0, 4)) })
+      await store.flush()
+    }
+    store.commit({ ...batchOf(number), receipts: [], writes: new Map(writes) })
+  }
   await (store.isFull ? store.flush() : sleep(1))
   if (number % CHECKPOINT_EVERY > 0) continue
   const point = finishSteps(store.capturePoint(number + 1))

@@ -51,6 +51,14 @@ export function parseExactly(text: string): ReturnType<typeof JSON.parse> {
   return items[0]
 }
 
+/**
+ * Stands in for the value of a text until it is serialized. Parsed JSON can take thirty times the
+ * memory of its text, so a large document is built from one parsed value at a time.
+ */
+export function parseLater(text: string): ReturnType<typeof JSON.parse> {
+  return { toJSON: () => parseExactly(text) }
+}
+
 function objectOf(namesAndValues: unknown[]): object {
   const entries = []
   for (let at = 0; at < namesAndValues.length; at += 2) entries.push(namesAndValues.slice(at, at + 2))

@@ -33,7 +33,7 @@ export const API_LIMITS = {
   searched: 10_000,
   subscribers: 256,
   /** The most bytes that are buffered for a subscriber before the node waits for it to read. */
-  subscriberBytes: 1024 * 1024,
+  subscriberBytes: 256 * 1024,
   /** The time between two pings to a subscriber. Proxies close idle connections after 60 s. */
   subscriberPingMs: 15_000,
   /** How long a filter may skip batches before the subscriber gets a new cursor. */

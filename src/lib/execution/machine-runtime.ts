@@ -24,8 +24,8 @@ export interface Task {
 
 /** What a batch has done to the values of a keyed state machine. */
 export interface BatchValues {
-  /** The last value that the finished tasks wrote to each key. */
-  readonly writes: ReadonlyMap<string, StoredValue>
+  /** Until the commit, returns the last value that the finished tasks wrote to a key, if any. */
+  written(key: string): { value: StoredValue } | undefined
   /** Set at the commit. */
   changes?: readonly ValueChange[]
 }
@@ -79,6 +79,8 @@ export interface MachineRuntime {
   readonly canCapture?: boolean
   /** True while nothing can commit until later batches start. The queue then lifts its limits. */
   readonly needsLaterBatches?: boolean
+  /** True while the uncommitted batches hold so much memory that no further one should start. */
+  readonly isFull?: boolean
   /** The name of the running version, as in a manifest, if the runtime can switch versions. */
   readonly name?: string
   /** True if a user's keyed state machine has neither `keysOf` nor `query`. */
@@ -101,22 +103,30 @@ export interface MachineRuntime {
    */
   start(batch: BatchTasks): void
   /**
+   * Returns a promise if the oldest uncommitted batch, whose tasks all have receipts, must wait for
+   * the disk before its commit. Ask again once the promise has resolved. It never rejects.
+   */
+  prepareCommit?(batch: BatchTasks): Promise<void> | undefined
+  /**
    * Commits the oldest uncommitted batch, whose tasks all have receipts. Afterwards the digest and
    * the captured state include that batch and no later one.
    */
   commit(batch: BatchTasks): void
-  /** Returns for each transaction the reason to reject it from a client, or undefined. */
-  check(transactions: readonly Transaction[]): Promise<(string | undefined)[]>
+  /**
+   * Returns for each transaction the reason to reject it from a client, or undefined. This call and
+   * the next three may reject with `BUSY`, and with the reason of `signal` once that has aborted.
+   */
+  check(transactions: readonly Transaction[], signal?: AbortSignal): Promise<(string | undefined)[]>
   /** Runs a task on these values without any effect. A whole-state machine cannot do that. */
-  dryRun?(task: Task, entries: readonly StoredEntry[]): Promise<DryRunResult> | undefined
+  dryRun?(task: Task, entries: readonly StoredEntry[], signal?: AbortSignal): Promise<DryRunResult> | undefined
   /** Returns what a query path reads, or undefined if it may read any key. */
-  keysOf(path: string): Promise<readonly string[] | KeyRange | undefined>
+  keysOf(path: string, signal?: AbortSignal): Promise<readonly string[] | KeyRange | undefined>
   /**
    * Answers a query from a state that includes every started task that affects the path. Rejects
    * with `MACHINE_FAILED` if such a task is held. `timeMs` is the time of the read, by which the
    * built-in document store shows documents as expired.
    */
-  query(path: string, timeMs?: number): Promise<unknown>
+  query(path: string, timeMs?: number, signal?: AbortSignal): Promise<unknown>
   /**
    * The digest of the committed state. It may be called while tasks are running. A whole-state
    * machine has `UNKNOWN_DIGEST` in the middle of a replay or a repair.

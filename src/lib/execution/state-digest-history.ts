@@ -10,8 +10,8 @@
  */
 
 import { type Id, putHex, toHex, utf8 } from '../base/bytes.js'
-import { canonicalJson, type Json } from '../base/canonical-json.js'
 import { sha256, sha256OfText } from '../base/hash.js'
+import { canonicalReceipt } from '../base/receipt-text.js'
 import type { HistoryEntry, HistoryResponse } from '../contract/state.js'
 import type { KeyLogs } from '../core/ordering/dependency-key-logs.js'
 import type { Receipt } from '../machines/state-machine.js'
@@ -60,7 +60,7 @@ export class MachineHistory {
     receipt: Receipt,
   ): void {
     add(this.sum, txId)
-    const receiptDigest = sha256OfText(canonicalJson(receipt as Json)).slice(0, 2 * SHORT_DIGEST_BYTES)
+    const receiptDigest = sha256OfText(canonicalReceipt(receipt)).slice(0, 2 * SHORT_DIGEST_BYTES)
     this.#entries.push({ txId, batchId, index, heights, receipt: receiptDigest, digest: null })
     // Remove old entries in bulk, because each removal shifts the whole array.
     if (this.#entries.length < 2 * RETAINED_TRANSACTIONS) return

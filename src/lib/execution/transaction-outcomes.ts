@@ -6,14 +6,14 @@
 
 import type { Id } from '../base/bytes.js'
 import { invariant } from '../base/errors.js'
-import { parseJson } from '../base/json-depth.js'
-import { stringifyReceipt } from '../base/receipt-text.js'
+import { parseReceipt, stringifyReceipt } from '../base/receipt-text.js'
 import { type EntrySummary, type HistoryEntry, KEYLESS, receiptsIn } from '../core/journal/execution-history-entries.js'
 import { lastUpTo, type Numbers } from '../core/ordering/tables.js'
 import type { Receipt } from '../machines/state-machine.js'
 import { ID_WORDS, type IdTable, readId, writeId } from '../storage/indexes/id-table.js'
 import type { Rows } from '../storage/indexes/rows.js'
 import type { TableGroup } from '../storage/indexes/table-group.js'
+import { EncodedReceipts } from './encoded-receipts.js'
 
 /** The outcome of a transaction: its position in the order, and its receipt. */
 export interface Outcome {
@@ -36,7 +36,7 @@ export interface Outcome {
 /** The most transactions in a block. A checkpoint ends a block early. */
 export const BLOCK = 4096
 /** A block also ends once its receipts have this many characters, because they form one text. */
-const BLOCK_CHARACTERS = 4 * 1024 * 1024
+const BLOCK_CHARACTERS = 1024 * 1024
 /**
  * Byte offsets in the row of a transaction: its latency, the number of its batch, its index, and
  * the number of its receipt. In an encoded block, the receipts follow the rows as a JSON array.
@@ -46,18 +46,18 @@ const [LATENCY, BATCH, INDEX, RECEIPT, ROW_BYTES] = [0, 8, 12, 14, 16]
 class Block {
   /** The added receipts as JSON, each preceded by a comma. */
   #text = ''
+  readonly #receipts: Receipt[] = []
 
   /** `first` is the first transaction's position. Identical consecutive receipts are kept once. */
   constructor(
     readonly first: number,
     public size = 0,
     private readonly rows: DataView = new DataView(new ArrayBuffer(ROW_BYTES * BLOCK)),
-    private readonly receipts: Receipt[] = [],
+    private readonly encoded?: EncodedReceipts,
   ) {}
 
   static decode(first: number, size: number, { buffer }: Uint32Array): Block {
-    const receipts = parseJson(Buffer.from(buffer, ROW_BYTES * size).toString('utf8')) as Receipt[]
-    return new Block(first, size, new DataView(buffer), receipts)
+    return new Block(first, size, new DataView(buffer), new EncodedReceipts(Buffer.from(buffer, ROW_BYTES * size)))
   }
 
   encode(): Uint32Array {
@@ -80,20 +80,20 @@ class Block {
 
   add({ receipt, index, isKeyless, latencyMs }: Outcome, batch: number): void {
     const row = ROW_BYTES * this.size++
-    if (this.receipts.at(-1) !== receipt) {
-      this.receipts.push(receipt)
+    if (this.#receipts.at(-1) !== receipt) {
+      this.#receipts.push(receipt)
       this.#text += `,${stringifyReceipt(receipt)}`
     }
     this.rows.setFloat64(row + LATENCY, latencyMs ?? Number.NaN)
     this.rows.setUint32(row + BATCH, batch)
     this.rows.setUint16(row + INDEX, (index ?? 0) + (isKeyless ? KEYLESS : 0))
-    this.rows.setUint16(row + RECEIPT, this.receipts.length - 1)
+    this.rows.setUint16(row + RECEIPT, this.#receipts.length - 1)
   }
 
   at(position: number, outcomes: Outcomes): Outcome {
     const row = ROW_BYTES * (position - this.first)
     const [latencyMs, index] = [this.rows.getFloat64(row + LATENCY), this.rows.getUint16(row + INDEX)]
-    const receipt = this.receipts[this.rows.getUint16(row + RECEIPT)]
+    const receipt = (this.encoded ?? this.#receipts).at(this.rows.getUint16(row + RECEIPT))
     invariant(receipt !== undefined, 'a block has the receipts of its transactions')
     const batchId = outcomes.batchIdOf(this.rows.getUint32(row + BATCH)) ?? null
     const outcome: Outcome = { batchId, index: index % KEYLESS, receipt }
@@ -257,14 +257,14 @@ export class Outcomes {
       return {
         batchId: position?.batchId ?? null,
         index: position?.index ?? null,
-        receipt: parseJson(receipt) as Receipt,
+        receipt: parseReceipt(receipt),
         isKeyless: true,
       }
     }
     const i = at - this.#entryStarts.at(number)
     const [index, receipt] = [entry.transactions.indexes[i], receipts[i]]
     invariant(index !== undefined && receipt !== undefined, 'a history entry has the same content each time it is read')
-    const outcome = { batchId: entry.id, index: index % KEYLESS, receipt: parseJson(receipt) as Receipt }
+    const outcome = { batchId: entry.id, index: index % KEYLESS, receipt: parseReceipt(receipt) }
     return index < KEYLESS ? outcome : { ...outcome, isKeyless: true }
   }
 

@@ -36,7 +36,7 @@ export function startDefaultQuery(path: string): EntryReader<unknown> {
 }
 
 function startListing(prefix: string): EntryReader<unknown> {
-  const entries: { key: string; value: Json }[] = []
+  const entries: { key: string; value: string }[] = []
   let characters = 0
   let next: string | null = null
   return {
@@ -45,10 +45,11 @@ function startListing(prefix: string): EntryReader<unknown> {
         next = `${prefix}*,${entries.at(-1)?.key}`
         return false
       }
-      entries.push({ key, value: parseJson(value) })
+      entries.push({ key, value })
       characters += value.length
       return true
     },
-    finish: () => ({ entries, next }),
+    // A read may wait between two entries, and parsed values take far more memory than their text.
+    finish: () => ({ entries: entries.map(({ key, value }) => ({ key, value: parseJson(value) })), next }),
   }
 }

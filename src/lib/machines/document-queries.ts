@@ -152,22 +152,24 @@ function listByIds(found: Found, ids: readonly string[]): Page {
 
 /** Lists the existing documents whose ids start with a prefix and follow `after`, in id order. */
 function startListing(prefix: string, after: string): ReadEntryQuery {
-  const page: Page = { documents: [], next: null }
+  // A read may wait between two entries, and parsed documents take far more memory than their text.
+  const found: [id: string, entry: Entry][] = []
+  let next: string | null = null
   let [characters, examined, last] = [0, 0, '']
   return {
     // One more id shows whether there is a next page.
     reads: { prefix, after, limit: PAGE.ids + 1 },
     add(id, entry) {
-      if (page.documents.length === PAGE.documents || characters > PAGE.characters || examined === PAGE.ids) {
-        page.next = `docs:${prefix},${last}`
+      if (found.length === PAGE.documents || characters > PAGE.characters || examined === PAGE.ids) {
+        next = `docs:${prefix},${last}`
         return false
       }
-      if (entry.text !== null) page.documents.push(documentResult(id, entry))
+      if (entry.text !== null) found.push([id, entry])
       characters += entry.text?.length ?? 0
       examined++
       last = id
       return true
     },
-    finish: () => page,
+    finish: (): Page => ({ documents: found.map(([id, entry]) => documentResult(id, entry)), next }),
   }
 }

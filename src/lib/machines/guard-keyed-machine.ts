@@ -6,7 +6,7 @@
 import { type Id, shorten, utf8Length } from '../base/bytes.js'
 import type { Json } from '../base/canonical-json.js'
 import { MusigError } from '../base/errors.js'
-import { parseExactly } from '../base/json-depth.js'
+import { parseExactly, parseLater } from '../base/json-depth.js'
 import type { Transaction } from '../core/model/transaction.js'
 import { defaultKeysOf, startDefaultQuery } from './default-keyed-queries.js'
 import { IsolatedState } from './isolated-keyed-state.js'
@@ -19,7 +19,7 @@ import {
 } from './keyed-application.js'
 import type { KeyedResult, KeyedStateMachine, KeyRange, StoredEntry } from './keyed-state-machine.js'
 import { copyAnswer, queryFailure } from './query-answers.js'
-import { MAX_REASON, readReceipt } from './receipt-validation.js'
+import { MAX_REASON, MAX_SANDBOXED_RECEIPT_BYTES, readReceipt } from './receipt-validation.js'
 import { BudgetExceeded } from './sandbox-budgets.js'
 import { type Position, withTimeMs } from './state-machine.js'
 import {
@@ -54,6 +54,8 @@ export function guardKeyedMachine(
   maxReceiptBytes?: number,
 ): KeyedApplication {
   const { migrate, migrateSnapshot } = machine
+  // The sandbox serializes the values of a query again.
+  const parseValue = maxReceiptBytes === MAX_SANDBOXED_RECEIPT_BYTES ? parseLater : parseExactly
   const report: FailureListener = (call, error, txId) => {
     if (error instanceof MusigError && error.code === 'MACHINE_FAILED') throw error
     onFailure(call, error, txId)
@@ -75,7 +77,7 @@ export function guardKeyedMachine(
         return []
       }
     },
-    startQuery: (path) => startQuery(machine, path, report),
+    startQuery: (path) => startQuery(machine, path, report, parseValue),
     ...(migrate && {
       migrate: (key, value) => [...toEntries(migrate.call(machine, key, parseExactly(value)), callsToJson)],
     }),
@@ -163,7 +165,12 @@ function ownKeysOf(machine: KeyedStateMachine, path: string): QueryReads | undef
  * The state machine answers the paths for which its `keysOf` returns keys, or all paths if it has
  * `query` without `keysOf`. Without `query`, the answer is an object of the values by key.
  */
-function startQuery(machine: KeyedStateMachine, path: string, report: FailureListener): EntryReader<unknown> {
+function startQuery(
+  machine: KeyedStateMachine,
+  path: string,
+  report: FailureListener,
+  parseValue: (text: string) => Json,
+): EntryReader<unknown> {
   try {
     const isOwn = machine.keysOf ? ownKeysOf(machine, path) !== undefined : machine.query !== undefined
     if (!isOwn) return startDefaultQuery(path)
@@ -175,7 +182,7 @@ function startQuery(machine: KeyedStateMachine, path: string, report: FailureLis
   let bytes = 0
   return {
     add(key, value) {
-      values.set(key, parseExactly(value))
+      values.set(key, parseValue(value))
       bytes += utf8Length(value)
       return bytes <= MAX_QUERY_READ_BYTES
     },

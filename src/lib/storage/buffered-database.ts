@@ -4,7 +4,7 @@
  * with a hash, which is verified whenever the record is read from the disk.
  */
 
-import { ClassicLevel, type IteratorOptions } from 'classic-level'
+import { ClassicLevel, type GetOptions, type IteratorOptions } from 'classic-level'
 import { compareText } from '../base/bytes.js'
 import { MusigError } from '../base/errors.js'
 import { type CancelTimer, sleep } from '../system/clock.js'
@@ -14,7 +14,7 @@ import { CLOSE_MS, WRITE_MS, withDeadline } from './disk-timeouts.js'
 import { DamagedFile, verifyDatabase } from './leveldb-verification.js'
 import { DISK_ADVICE, damagedStoreError, isDamage, storeError } from './store-errors.js'
 import { OPEN_FILES } from './store-folder.js'
-import { HEAD_PREFIX, headKey, isIntact, recordOf, textIn } from './value-store-format.js'
+import { HEAD_PREFIX, headKey, isIntact, PIECE_PREFIX, recordOf, textIn } from './value-store-format.js'
 
 /** The recovery advice for a damaged value store. */
 const ADVICE =
@@ -54,6 +54,12 @@ export interface DatabaseOptions {
 
 /** The records as they were at one moment. */
 export interface DatabaseView {
+  /** The characters of unwritten records that the view keeps in memory. */
+  readonly heldLength: number
+  /** Throws `STORE_FAILED`. */
+  get(key: string): string | undefined
+  /** Returns the same view for a further user, who must close it too. */
+  share(): DatabaseView
   /**
    * Yields, in order, at most `limit` records whose keys start with `prefix` and follow `after`.
    */
@@ -110,7 +116,7 @@ export class BufferedDatabase {
    * head under a new key and deletes the previous one, so that a skipped group leaves two heads.
    */
   async #readHead(): Promise<void> {
-    const [found, second] = await this.level.iterator({ gte: HEAD_PREFIX, limit: 2 }).all()
+    const [found, second] = await this.level.iterator({ gte: HEAD_PREFIX, lt: PIECE_PREFIX, limit: 2 }).all()
     if (second) throw new DamagedFile('a write is missing from the write-ahead log')
     if (!found) {
       // Move the first head into a table, so that it is not skipped together with the next groups.
@@ -140,11 +146,14 @@ export class BufferedDatabase {
     if (this.#failure) throw this.#failure
     let found = this.#pending.get(key)
     if (found === undefined) found = this.#writing.get(key)
-    if (found !== undefined) return found ?? undefined
+    return found === undefined ? this.#read(key, KEY_AS_BYTES) : (found ?? undefined)
+  }
+
+  #read(key: string, options: GetOptions<Buffer, string>): string | undefined {
     try {
       // The key is passed as bytes, because `getSync` of classic-level 3.0.0 silently cuts a text
       // key if a character of several bytes crosses the end of its reused buffer.
-      const record = this.level.getSync<Buffer, string>(Buffer.from(key), KEY_AS_BYTES)
+      const record = this.level.getSync<Buffer, string>(Buffer.from(key), options)
       return record === undefined ? undefined : verified(key, record)
     } catch (error) {
       throw this.#fail('read', error)
@@ -209,21 +218,38 @@ export class BufferedDatabase {
     this.#writingBytes = 0
   }
 
-  /** The caller must close the view. */
-  view(): DatabaseView {
+  /** Returns a view of the keys that start with `scope`. The caller must close it. */
+  view(scope: string): DatabaseView {
     if (this.#failure) throw this.#failure
-    const [snapshot, unwritten] = [this.level.snapshot(), [this.#writing, new Map(this.#pending)]]
-    return {
-      records: (prefix, after, limit) => {
-        const isWanted = (key: string) => key.startsWith(prefix) && compareText(key, after) > 0
-        const start = compareText(after, prefix) < 0 ? { gte: prefix } : { gt: after }
-        const changes = new Map<string, Found>()
-        for (const records of unwritten) for (const [key, found] of records) if (isWanted(key)) changes.set(key, found)
-        const stored = this.#scan({ ...start, snapshot, limit: limit + changes.size }, prefix)
-        return withChanges(stored, changes, limit)
-      },
-      close: () => snapshot.close(),
+    const [snapshot, unwritten] = [this.level.snapshot(), new Map<string, Found>()]
+    for (const records of [this.#writing, this.#pending])
+      for (const [key, found] of records) if (key.startsWith(scope)) unwritten.set(key, found)
+    let [heldLength, users] = [0, 0]
+    for (const found of unwritten.values()) heldLength += found?.length ?? 0
+    const share = (): DatabaseView => {
+      let isOpen = true
+      users++
+      return {
+        heldLength,
+        share,
+        get: (key) =>
+          unwritten.has(key) ? (unwritten.get(key) ?? undefined) : this.#read(key, { ...KEY_AS_BYTES, snapshot }),
+        records: (prefix, after, limit) => {
+          const start = compareText(after, prefix) < 0 ? { gte: prefix } : { gt: after }
+          const changes = new Map<string, Found>()
+          for (const [key, found] of unwritten)
+            if (key.startsWith(prefix) && compareText(key, after) > 0) changes.set(key, found)
+          const stored = this.#scan({ ...start, snapshot, limit: limit + changes.size }, prefix)
+          return withChanges(stored, changes, limit)
+        },
+        close: async () => {
+          const isLast = isOpen && --users === 0
+          isOpen = false
+          if (isLast) await snapshot.close()
+        },
+      }
     }
+    return share()
   }
 
   async *#scan(range: IteratorOptions<string, string>, prefix: string): AsyncIterable<KeyedRecord[]> {

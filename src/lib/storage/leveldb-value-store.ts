@@ -3,6 +3,7 @@
  * and a log of the batches since the node's latest checkpoint. The log has each batch's receipts,
  * so that a restart does not execute it again, and the values that it overwrote, so that it can be
  * undone. The store's *position* is behind the end of its log only while a restart replays it.
+ * A large batch is written in *pieces*, which count only once its log entry follows them.
  */
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { fromHex, type Id, shorten, toHex } from '../base/bytes.js'
@@ -10,22 +11,26 @@ import { invariant, MusigError } from '../base/errors.js'
 import { nextChainHead } from '../base/hash.js'
 import type { Steps } from '../base/interruptible-computation.js'
 import { parseExactly } from '../base/json-depth.js'
+import { parseReceipt, stringifyReceipt } from '../base/receipt-text.js'
 import { KeyedStateDigest, valueHash } from '../machines/keyed-state-digest.js'
 import type { StoredValue } from '../machines/keyed-state-machine.js'
 import { ENTRY_OVERHEAD_BYTES } from '../machines/keyed-state-snapshot.js'
 import type { Receipt } from '../machines/state-machine.js'
 import { limitHeapGrowth } from '../system/heap-growth.js'
 import { createSerialQueue } from '../system/serial-queue.js'
-import { BufferedDatabase, type DatabaseOptions } from './buffered-database.js'
+import { BufferedDatabase, type DatabaseOptions, type DatabaseView } from './buffered-database.js'
 import { makeFolder, valuesPath } from './store-folder.js'
 import { ValueCache } from './value-cache.js'
-import type { BatchEffect, DurableValueStore, EntryGroups, ValuePoint, ValueView } from './value-store.js'
+import type { BatchEffect, DurableValueStore, EntryGroups, RangeView, ValuePoint, ValueView } from './value-store.js'
 import {
   generationPrefix,
   type Head,
   hashIn,
   type LoggedBatch,
+  type LoggedPiece,
   logKey,
+  pieceKey,
+  receiptKey,
   recordOf,
   stringifyLoggedBatch,
   textIn,
@@ -60,6 +65,24 @@ const NEW_HEAD: Head = {
   origin: { next: null, chain: EMPTY_ORIGIN, bytes: 0, sum: toHex(new KeyedStateDigest().encode()) },
 }
 
+/** What has been written of the next batch. */
+interface Written {
+  changes: LoggedBatch['changes']
+  growth: number
+  undoRecords: number
+  undoLength: number
+}
+
+interface Pieces extends Written {
+  count: number
+  receiptRecords: number
+  changeOf: Map<string, LoggedBatch['changes'][number]>
+  /** The values before the first piece. */
+  committed: DatabaseView
+}
+
+const nothingWritten = (): Written => ({ changes: [], growth: 0, undoRecords: 0, undoLength: 0 })
+
 export class LevelValueStore implements DurableValueStore {
   readonly #cache = new ValueCache((key) => {
     const databaseKey = this.#prefix + key
@@ -71,6 +94,7 @@ export class LevelValueStore implements DurableValueStore {
   #prefix: string
   #position: Omit<ValuePoint, 'sum'> | undefined
   #digest = new KeyedStateDigest()
+  #pieces: Pieces | undefined
   /** The generations that are being built. */
   readonly #unfinished = new Set<number>()
   readonly #deletions = createSerialQueue()
@@ -91,8 +115,21 @@ export class LevelValueStore implements DurableValueStore {
     await makeFolder(valuesPath(folder))
     const database = await BufferedDatabase.open(valuesPath(folder), options)
     const store = new LevelValueStore(database, options.undoLength ?? UNDO_LENGTH)
+    await store.#undoPieces().catch((error: unknown) => database.close().then(() => Promise.reject(error)))
     store.#deleteUnused()
     return store
+  }
+
+  /** Undoes the pieces of a batch that was not committed. Each write undoes one, newest first. */
+  async #undoPieces(): Promise<void> {
+    let count = 0
+    while (this.database.get(pieceKey(count)) !== undefined) count++
+    while (count-- > 0) {
+      const { changes, undoKeys, receiptKeys } = JSON.parse(this.#takeText(pieceKey(count))) as LoggedPiece
+      this.#restore(this.#prefix, changes, undoKeys)
+      for (const key of receiptKeys) this.database.put(key, undefined)
+      await this.flush()
+    }
   }
 
   /** Moves the position to a checkpoint. Returns false if the log does not pass through it. */
@@ -126,35 +163,76 @@ export class LevelValueStore implements DurableValueStore {
   }
 
   get(key: string): StoredValue {
+    if (!this.#pieces?.changeOf.has(key)) return this.getLatest(key)
+    const record = this.#pieces.committed.get(this.#prefix + key)
+    return record && textIn(record)
+  }
+
+  getLatest(key: string): StoredValue {
     this.rewind()
     return this.#cache.get(key).value
   }
 
+  addPiece({ number, receipts, writes }: BatchEffect): void {
+    this.rewind()
+    limitHeapGrowth()
+    this.#pieces ??= {
+      ...{ ...nothingWritten(), count: 0, receiptRecords: 0 },
+      changeOf: new Map(),
+      committed: this.database.view(this.#prefix),
+    }
+    const pieces = this.#pieces
+    const known = pieces.changes.length
+    const undoKeys = this.#write(number, writes, pieces)
+    const changes = pieces.changes.slice(known)
+    for (const change of changes) pieces.changeOf.set(change[0], change)
+    const receiptKeys = receipts.length > 0 ? [receiptKey(this.#head.log, number, pieces.receiptRecords++)] : []
+    for (const key of receiptKeys) this.#putText(key, receipts.map(stringifyReceipt).join('\n'))
+    this.#putText(pieceKey(pieces.count++), JSON.stringify({ changes, undoKeys, receiptKeys } satisfies LoggedPiece))
+  }
+
   commit({ number, batchId, receipts, writes }: BatchEffect): LoggedBatch['changes'] {
     this.rewind()
-    const changes: LoggedBatch['changes'] = []
+    const pieces = this.#pieces
+    const written = pieces ?? nothingWritten()
+    this.#write(number, writes, written)
+    const { changes, undoRecords, undoLength, growth } = written
+    const batch: LoggedBatch = { batchId, chain: this.#at.chain, receipts, changes, undoRecords, growth }
+    if (pieces?.receiptRecords) batch.receiptRecords = pieces.receiptRecords
+    this.#append(number, batch)
+    if (undoRecords > 0) this.#limitUndo(number, undoLength)
+    if (!pieces) return changes
+    for (let i = 0; i < pieces.count; i++) this.database.put(pieceKey(i), undefined)
+    pieces.committed.close().catch(() => {})
+    this.#pieces = undefined
+    // Nodes compare the changes, so these must not depend on where the pieces ended.
+    return changes.filter(([, before, after]) => before !== after)
+  }
+
+  /** Writes values and the undo records for them. Returns the keys of those records. */
+  #write(number: number, writes: BatchEffect['writes'], written: Written): string[] {
     const overwritten: string[] = []
-    let growth = 0
     for (const [key, value] of writes) {
       const entry = this.#cache.get(key)
       if (entry.value === value) continue
       const hash = valueHash(key, value)
       const bytes = entryBytes(key, value)
-      changes.push([key, entry.hash ?? null, hash ?? null])
-      if (entry.value !== undefined) overwritten.push(entry.value)
-      growth += bytes - entry.bytes
+      const earlier = this.#pieces?.changeOf.get(key)
+      if (earlier) earlier[2] = hash ?? null
+      else {
+        written.changes.push([key, entry.hash ?? null, hash ?? null])
+        if (entry.value !== undefined) overwritten.push(entry.value)
+      }
+      written.growth += bytes - entry.bytes
       this.database.put(entry.databaseKey, hash && hash + value)
       this.#cache.update(entry, value, hash, bytes)
     }
-    const undo = undoTexts(overwritten)
-    for (const [i, text] of undo.entries()) this.#putText(undoKey(this.#head.log, number, i), text)
-    this.#append(number, { batchId, chain: this.#at.chain, receipts, changes, undoRecords: undo.length, growth })
-    if (undo.length > 0)
-      this.#limitUndo(
-        number,
-        undo.reduce((sum, { length }) => sum + length, 0),
-      )
-    return changes
+    return undoTexts(overwritten).map((text) => {
+      const key = undoKey(this.#head.log, number, written.undoRecords++)
+      this.#putText(key, text)
+      written.undoLength += text.length
+      return key
+    })
   }
 
   /**
@@ -230,7 +308,9 @@ export class LevelValueStore implements DurableValueStore {
     const batch = number === this.#at.next ? this.#logged(number) : undefined
     if (batch?.batchId !== batchId) return void this.rewind()
     this.#advance(number, batch)
-    return batch.receipts
+    const linesOf = (key: string) => this.#getText(key).split('\n')
+    const earlier = receiptKeysOf(this.#head.log, number, batch).flatMap((key) => linesOf(key).map(parseReceipt))
+    return earlier.length === 0 ? batch.receipts : [...earlier, ...batch.receipts]
   }
 
   rewind(): void {
@@ -259,14 +339,16 @@ export class LevelValueStore implements DurableValueStore {
 
   /** Restores the values that a batch overwrote, and removes the batch from the log. */
   #undo(prefix: string, log: number, number: number): void {
+    const batch = JSON.parse(this.#takeText(logKey(log, number))) as LoggedBatch
+    const undoKeys = Array.from({ length: batch.undoRecords }, (_, i) => undoKey(log, number, i))
+    this.#restore(prefix, batch.changes, undoKeys)
+    for (const key of receiptKeysOf(log, number, batch)) this.database.put(key, undefined)
+  }
+
+  /** Reverses changes, and deletes their undo records. */
+  #restore(prefix: string, changes: LoggedBatch['changes'], undoKeys: readonly string[]): void {
     this.#cache.clear()
-    const take = (key: string) => {
-      const text = this.#getText(key)
-      this.database.put(key, undefined)
-      return text
-    }
-    const { changes, undoRecords } = JSON.parse(take(logKey(log, number))) as LoggedBatch
-    const overwritten = Array.from({ length: undoRecords }, (_, i) => take(undoKey(log, number, i)).split('\n')).flat()
+    const overwritten = undoKeys.flatMap((key) => this.#takeText(key).split('\n'))
     let next = 0
     for (const [key, before] of changes)
       this.database.put(prefix + key, before ? before + overwritten[next++] : undefined)
@@ -282,6 +364,12 @@ export class LevelValueStore implements DurableValueStore {
     const record = this.database.get(key)
     if (record === undefined) throw this.database.unusable(`is damaged: the record ${key} is missing`)
     return textIn(record)
+  }
+
+  #takeText(key: string): string {
+    const text = this.#getText(key)
+    this.database.put(key, undefined)
+    return text
   }
 
   #putText(key: string, text: string): void {
@@ -341,9 +429,18 @@ export class LevelValueStore implements DurableValueStore {
   }
 
   view(): ValueView {
+    return this.#pieces ? this.#entriesIn(this.#pieces.committed.share()) : this.viewLatest('')
+  }
+
+  viewLatest(prefix: string): RangeView {
     this.rewind()
-    const [start, view] = [this.#prefix, this.database.view()]
+    return this.#entriesIn(this.database.view(this.#prefix + prefix))
+  }
+
+  #entriesIn(view: DatabaseView): RangeView {
+    const start = this.#prefix
     return {
+      heldLength: view.heldLength,
       async *entries({ prefix, after = '', limit = Number.POSITIVE_INFINITY } = { prefix: '' }) {
         for await (const group of view.records(start + prefix, start + after, limit))
           yield group.map(([key, record]) => [key.slice(start.length), textIn(record)] as const)
@@ -387,6 +484,10 @@ function* pointBefore(
   for (const { changes } of later)
     for (const [key, before, after] of changes) digest.change(key, after ?? undefined, before ?? undefined)
   return { ...position, sum: toHex(yield* digest.captureEncoded()) }
+}
+
+function receiptKeysOf(log: number, number: number, { receiptRecords = 0 }: LoggedBatch): string[] {
+  return Array.from({ length: receiptRecords }, (_, i) => receiptKey(log, number, i))
 }
 
 function entryBytes(key: string, value: StoredValue): number {

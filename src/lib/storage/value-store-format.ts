@@ -1,7 +1,7 @@
 /**
  * The keys and records of the value store's database (reference/value-store.md).
  *
- * Every key except the head's starts with the number of a *generation*. A generation holds either
+ * Every key except those of the head and of pieces starts with the number of a *generation*. A generation holds either
  * one complete set of values or one log of batches. Its number is never used again, so a set of
  * values can be built, adopted and deleted without touching another.
  */
@@ -37,7 +37,10 @@ export interface LoggedBatch {
   batchId: Id
   /** The chain before this batch. */
   chain: Id
+  /** The receipts, except for those in the `receiptRecords`, which come first. */
   receipts: readonly Receipt[]
+  /** The number of records with one receipt a line, if the batch was stored in pieces. */
+  receiptRecords?: number
   /** Each key that the batch changed, with the hash of its value before and after. */
   changes: [key: string, before: Id | null, after: Id | null][]
   /** The number of undo records, whose lines are the earlier values of the keys that had one. */
@@ -48,12 +51,22 @@ export interface LoggedBatch {
   sum?: string
 }
 
+/** Says how to undo one piece of a batch. The commit of the batch deletes this record. */
+export interface LoggedPiece {
+  /** The keys that the batch first changed in this piece. */
+  changes: LoggedBatch['changes']
+  undoKeys: string[]
+  receiptKeys: string[]
+}
+
 export function stringifyLoggedBatch({ batchId, chain, receipts, ...others }: LoggedBatch): string {
   return `{"batchId":"${batchId}","chain":"${chain}","receipts":${stringifyReceipts(receipts)},${JSON.stringify(others).slice(1)}`
 }
 
 /** The start of the head's key, which sorts after all generations. */
 export const HEAD_PREFIX = 'h'
+/** A release that cannot undo pieces takes one for a second head, and so refuses the database. */
+export const PIECE_PREFIX = 'p'
 
 const HASH_DIGITS = 64
 const NUMBER_DIGITS = 12
@@ -77,6 +90,16 @@ export function valuePrefix(generation: number): string {
 /** The key of a batch in a log. */
 export function logKey(generation: number, batch: number): string {
   return `${hex(generation)}b${hex(batch)}`
+}
+
+/** The key of one of a batch's records of receipts. It sorts before the key of the next batch. */
+export function receiptKey(generation: number, batch: number, record: number): string {
+  return logKey(generation, batch) + hex(record)
+}
+
+/** The key of a piece of the batch that follows the log. */
+export function pieceKey(piece: number): string {
+  return `${PIECE_PREFIX}${hex(piece)}`
 }
 
 /** The key of one of a batch's undo records. */

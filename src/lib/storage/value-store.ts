@@ -5,7 +5,7 @@ import type { KeyRange, StoredEntry, StoredValue } from '../machines/keyed-state
 import type { Receipt } from '../machines/state-machine.js'
 import type { SlicedDigest } from '../machines/table-digest-interface.js'
 
-/** The effect of one batch. */
+/** The effect of one batch, or a piece of it. */
 export interface BatchEffect {
   batchId: Id
   /** The number of batches before this one in the node's order. */
@@ -26,12 +26,30 @@ export interface ValueView {
   close(): Promise<void>
 }
 
+/** The part of a view that a query reads. */
+export interface RangeView extends ValueView {
+  /** The characters of unwritten values that the view keeps in memory. */
+  readonly heldLength: number
+}
+
 export interface ValueStore {
+  /** Whether so much is unwritten that nothing should be added until `flush` has resolved. */
+  readonly isFull: boolean
+  /** Resolves when everything that was stored before this call is durable. */
+  flush(): Promise<void>
   /** Returns the committed value of a key. Throws `STORE_FAILED`, which is never a receipt. */
   get(key: string): StoredValue
+  /** Like `get`, but includes the pieces of the next batch. */
+  getLatest(key: string): StoredValue
   /**
-   * Commits the next batch. It is visible at once and written in the background; after a crash,
-   * the store contains a prefix of the committed batches. Returns what the batch changed.
+   * Stores some writes and the next receipts of the next batch ahead of its commit, so that they
+   * need not stay in memory. Only `getLatest` and `viewLatest` show them, and a restart undoes them.
+   */
+  addPiece(piece: BatchEffect): void
+  /**
+   * Commits the next batch, which consists of its pieces and `effect`. It is visible at once and
+   * written in the background; after a crash, the store contains a prefix of the committed batches.
+   * Returns what the batch changed.
    */
   commit(effect: BatchEffect): readonly ValueChange[]
   /**
@@ -43,6 +61,8 @@ export interface ValueStore {
   /** The digest of the committed values. */
   digest(): Uint8Array
   view(): ValueView
+  /** Like `view`, but includes the pieces of the next batch, and only keys with this prefix. */
+  viewLatest(prefix: string): RangeView
   close(): Promise<void>
 }
 
@@ -67,10 +87,6 @@ export interface DurableValueStore extends ValueStore {
   readonly slicedDigest: SlicedDigest
   /** The size of a snapshot of the committed values, in bytes. */
   readonly snapshotBytes: number
-  /** Whether so much is unwritten that no batch should start until `flush` has resolved. */
-  readonly isFull: boolean
-  /** Resolves when everything that was committed before this call is durable. */
-  flush(): Promise<void>
   /**
    * Returns steps that describe the state after the first `batches` batches, whatever is committed
    * later. These must be all committed batches, except for some that were just replayed.

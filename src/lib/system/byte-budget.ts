@@ -10,6 +10,9 @@ export interface Lease {
   /** Throws `BUSY` if the budget has no room for these further bytes. */
   take(bytes: number): void
   giveBack(bytes: number): void
+  /** Like `take`, for data that the response will replace. `release` gives all of that back. */
+  reserve(bytes: number): void
+  release(): void
   /** Gives everything back. The lease then takes nothing more. */
   end(): void
 }
@@ -25,14 +28,14 @@ export class ByteBudget {
 
   /** A lease must leave as much free as it holds, so there is always room for a smaller one. */
   lease(): Lease {
-    let held = 0
+    let [held, reserved] = [0, 0]
     let isEnded = false
     const add = (bytes: number) => {
       if (isEnded) return
       held += bytes
       this.#used += bytes
     }
-    return {
+    const lease: Lease = {
       take: (bytes) => {
         if (isEnded) throw new MusigError('BUSY', 'the request has ended')
         if (held + bytes <= Math.max(ALWAYS_ALLOWED_BYTES, this.maxBytes - this.#used - bytes)) return add(bytes)
@@ -40,10 +43,19 @@ export class ByteBudget {
         throw new MusigError('BUSY', message, { afterMs: RETRY_AFTER_MS })
       },
       giveBack: (bytes) => add(-bytes),
+      reserve: (bytes) => {
+        lease.take(bytes)
+        reserved += bytes
+      },
+      release: () => {
+        add(-reserved)
+        reserved = 0
+      },
       end: () => {
         add(-held)
         isEnded = true
       },
     }
+    return lease
   }
 }

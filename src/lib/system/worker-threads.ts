@@ -2,6 +2,7 @@
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { setFlagsFromString } from 'node:v8'
 import { Worker, type WorkerOptions } from 'node:worker_threads'
 import { isFromSources, packageFolder } from './package-folder.js'
 
@@ -22,6 +23,8 @@ export function commandOf(module: keyof typeof THREADS): string[] {
 
 /** Starts a worker thread from the build or, when running from sources, through the tsx loader. */
 export function startThread(module: keyof typeof THREADS, options: WorkerOptions): Worker {
+  // The flag of the main thread would otherwise override the option.
+  if (options.resourceLimits?.maxYoungGenerationSizeMb) setFlagsFromString('--max-semi-space-size=0')
   if (!isFromSources) return new Worker(join(packageFolder, `dist/${module}.js`), options)
   const [translator, source] = [
     import.meta.resolve('tsx/esm/api'),

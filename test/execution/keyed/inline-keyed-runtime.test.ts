@@ -48,4 +48,17 @@ test('receipts come at once, except behind a garbage collection, which a restart
   }
 })
 
+test('a batch with large writes waits until its earlier ones are in the store', async () => {
+  const bench = new Bench(
+    new InlineKeyedRuntime(application, await openValues(), new MachineMonitor('test'), assert.not),
+  )
+  const batch = bench.start([...'abcdefghijklmnopqrstuvwxyz'].map((key) => ({ deps: [key], script: { pad: 500_000 } })))
+  assert.ok(batch.finished.length < 20)
+  await until('the commit', () => bench.commitAll())
+  const serial = new InMemoryKeyedMachine(application)
+  for (const { transaction, position } of batch.tasks) serial.apply(transaction, position)
+  assert.equal(bench.runtime.digest(), serial.digest())
+  await bench.runtime.close()
+})
+
 test.run()

@@ -2,13 +2,16 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { CallGroupBuilder } from '../../../src/lib/execution/keyed/call-group.js'
-import { Job, JobQueue } from '../../../src/lib/execution/keyed/job-queue.js'
+import { Job, JobQueue, Line } from '../../../src/lib/execution/keyed/job-queue.js'
+
+/** The line of the jobs that name none. */
+let commonLine = new Line()
 
 class NamedJob extends Job {
   constructor(
     readonly name: string,
     after: readonly Job[] = [],
-    readonly isRead = false,
+    readonly line: Job['line'] = commonLine,
     private readonly value = '',
   ) {
     super()
@@ -30,12 +33,16 @@ function queueOf(jobs: readonly Job[]): JobQueue {
   return queue
 }
 
-const take = (queue: JobQueue) => queue.takeGroup()?.jobs.map((job) => (job as NamedJob).name)
+const take = (queue: JobQueue) => queue.takeWrites()?.jobs.map((job) => (job as NamedJob).name)
+
+test.before.each(() => {
+  commonLine = new Line()
+})
 
 test('a run of jobs that wait for each other is one group', () => {
   const jobs: Job[] = []
   while (jobs.length < 1000) jobs.push(new NamedJob(`${jobs.length}`, jobs.slice(-1)))
-  assert.equal(queueOf(jobs).takeGroup()?.jobs, jobs)
+  assert.equal(queueOf(jobs).takeWrites()?.jobs, jobs)
 })
 
 test('a job stays behind while it also waits for a job of another group', () => {
@@ -51,14 +58,25 @@ test('a job stays behind while it also waits for a job of another group', () => 
 })
 
 test('a group ends when its values reach 2 MiB', () => {
-  const queue = queueOf([...'abc'].map((name) => new NamedJob(name, [], false, 'x'.repeat(2 ** 20))))
+  const queue = queueOf([...'abc'].map((name) => new NamedJob(name, [], commonLine, 'x'.repeat(2 ** 20))))
   assert.equal([take(queue), take(queue)], [['a', 'b'], ['c']])
 })
 
-test('reads and other jobs take turns', () => {
-  const jobs = [...'abcxyz'].map((name) => Object.assign(new NamedJob(name, [], name >= 'x'), { maxGroupJobs: 1 }))
-  const queue = queueOf(jobs)
-  assert.is(jobs.flatMap(() => take(queue)).join(''), 'xaybzc')
+test('lines take turns, so a short one does not wait for a long one', () => {
+  const lines = [new Line(), new Line()]
+  const jobs = [...'abcdxy'].map((name) => new NamedJob(name, [], lines[Number(name >= 'x')]))
+  const queue = queueOf(jobs.map((job) => Object.assign(job, { maxGroupJobs: 1 })))
+  assert.is(jobs.flatMap(() => take(queue)).join(''), 'axbycd')
+})
+
+test('an abandoned job is dropped, and a paused line waits without stopping the others', () => {
+  let isPaused = true
+  const paused = Object.assign(new NamedJob('paused', [], new Line()), { isPaused: () => isPaused })
+  const queue = queueOf([paused, Object.assign(new NamedJob('gone'), { isAbandoned: () => true }), new NamedJob('a')])
+  assert.equal([take(queue), queue.isEmpty], [['a'], true])
+  isPaused = false
+  queue.retryPaused()
+  assert.equal(take(queue), ['paused'])
 })
 
 test.run()

@@ -88,19 +88,36 @@ test('results that do not fit into the shared memory arrive intact', async () =>
   assert.equal(bench.runtime.digest(), serial.digest())
 })
 
-test('above the limit of uncommitted writes, only the oldest batch runs until someone waits for idle', async () => {
+test('above the limit of uncommitted writes, later batches run only while their results are small', async () => {
   const bench = await newBench({ workers: 1, limits: { uncommittedBytes: 1000 } })
   const first = bench.start([on('a', { pad: 2000 })])
   await until('the first receipt', () => first.isComplete)
-  const [second, third] = [bench.start([on('b', { pad: 2000 })]), bench.start([on('c')])]
+  const [second, third] = [bench.start([on('b', { pad: 9000 }), on('b')]), bench.start([on('c')])]
+  await until('the small result', () => third.isComplete)
+  // An upgrade waits like this, and must not lift the limit.
+  const idle = bench.runtime.idle()
   // The only worker would have run the tasks between these two calls.
-  const roundTrips = async () => void [await bench.runtime.query('sum:a'), await bench.runtime.query('sum:a')]
-  await roundTrips()
-  assert.equal([second.finished, third.finished], [[], []])
+  for (const _ of [1, 2]) await bench.runtime.query('sum:a')
+  assert.equal(second.finished, [])
   bench.commitOne()
-  await until('the second receipt', () => second.isComplete)
+  await idle
+  const serial = await serialMachine(source)
+  for (const { tasks, receipts } of bench.batches)
+    assert.equal(
+      receipts,
+      tasks.map(({ transaction, position }) => serial.apply(transaction, position)),
+    )
+})
+
+test('a repair lifts the limit of uncommitted writes, because the oldest batch is held', async () => {
+  const bench = await newBench({ workers: 1, limits: { uncommittedBytes: 1000 } })
+  bench.runtime.hold([new TestBatch(0, [on('a')]).txId(0)])
+  const first = bench.start([on('a'), on('b', { pad: 2000 })])
+  await until('the first receipt', () => first.finished.length === 1)
+  const second = bench.start([on('c', { pad: 9000 })])
+  for (const _ of [1, 2]) await bench.runtime.query('sum:b')
   await bench.runtime.idle()
-  assert.ok(third.isComplete)
+  assert.ok(second.isComplete)
 })
 
 test('a fatal task is named exactly and holds its dependents, which a repair runs on the new code', async () => {

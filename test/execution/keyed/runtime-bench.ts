@@ -121,7 +121,7 @@ export class Bench<Runtime extends KeyedRuntime = PooledKeyedRuntime, Payload ex
   /** Commits the oldest batch if it is complete, and returns whether it was. */
   commitOne(): boolean {
     const batch = this.batches[this.committed]
-    if (!batch?.isComplete) return false
+    if (!batch?.isComplete || this.runtime.prepareCommit(batch)) return false
     this.runtime.commit(batch)
     this.committed++
     return true

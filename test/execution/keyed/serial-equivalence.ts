@@ -8,6 +8,7 @@ import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
 import type { Receipt } from '../../../src/lib/machines/state-machine.js'
+import { BUFFER_SIZES } from '../../../src/lib/storage/buffer-sizes.js'
 import { Bench, codeOf, newFolder, openValues, type Scripted, startPooled, TestBatch } from './runtime-bench.js'
 import { randomScript, scriptedMachine, serialMachine } from './scripted-machine.js'
 
@@ -39,6 +40,7 @@ export async function checkSerialEquivalence(seed: number, workers: number, batc
   const [code, folder, expected] = [await codeOf(source), newFolder(), await runSerially(source, random, batches)]
   const where = (number: number) => `seed ${seed}, ${workers} workers, batch ${number}`
   const limits = random.upTo(2) === 0 ? { uncommittedBytes: 1000 } : {}
+  Object.assign(BUFFER_SIZES, { valuePiece: random.pick([30, 100, 2 ** 22]) })
   let stored = 0
   // The first run is cut off while tasks are running, and the second one starts from its store.
   for (const end of [random.upTo(batches), batches]) {

@@ -59,8 +59,8 @@ export class VirtualLevel {
   readonly keys = (range: Range) => this.#iterate(this.#select(range).map(([key]) => this.#decode(key)))
   readonly iterator = (range: Range) => this.#iterate(this.#select(range).map((row) => row.map(this.#decode, this)))
 
-  getSync(key: Data): Data | undefined {
-    const value = this.rows.get(encode(key))
+  getSync(key: Data, { snapshot }: Pick<Range, 'snapshot'> = {}): Data | undefined {
+    const value = (snapshot?.rows ?? this.rows).get(encode(key))
     return value === undefined ? undefined : this.#decode(value)
   }
 

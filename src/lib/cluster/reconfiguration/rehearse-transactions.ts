@@ -6,7 +6,7 @@
 import { invariant } from '../../base/errors.js'
 import { parseExactly } from '../../base/json-depth.js'
 import type { StateContent } from '../../contract/state-export.js'
-import { type ApplyResult, CallGroupBuilder } from '../../execution/keyed/call-group.js'
+import { type ApplyResult, CallGroupBuilder, receiptIn } from '../../execution/keyed/call-group.js'
 import { GroupProgress } from '../../execution/keyed/group-progress.js'
 import type { KeyedCalls } from '../../execution/keyed/keyed-calls.js'
 import type { MachineCode } from '../../execution/machine-code.js'
@@ -65,7 +65,7 @@ async function onEntries(
       invariant(result, 'a call that ends has a result')
       const [receipt, writes] = result as ApplyResult
       for (const [key, value] of writes) values.set(key, value ?? undefined)
-      receipts.push(receipt)
+      receipts.push(receiptIn(receipt))
     }
     return receipts
   } finally {

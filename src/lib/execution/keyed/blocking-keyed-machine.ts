@@ -11,7 +11,7 @@ import type { LoadOptions } from '../blocking-state-machine.js'
 import type { MachineCode } from '../machine-code.js'
 import { MachineMonitor } from '../state-machine-monitor.js'
 import { MachineThread } from '../threads/machine-thread.js'
-import { type ApplyResult, answerIn, CallGroupBuilder } from './call-group.js'
+import { type ApplyResult, answerIn, CallGroupBuilder, receiptIn } from './call-group.js'
 import { GroupProgress } from './group-progress.js'
 import type { KeyedCalls } from './keyed-calls.js'
 
@@ -56,7 +56,11 @@ function remoteApplication(run: (addTo: (group: CallGroupBuilder) => void) => un
     check: (transaction) => read<string | undefined>((group) => group.addCheck(transaction)),
     apply(transaction, position, readValue) {
       const [receipt, writes] = run((group) => group.addApply({ transaction, position }, readValue)) as ApplyResult
-      return { receipt, writes: new Map(writes.map(([key, value]) => [key, value ?? undefined])) }
+      // The copy is a plain object, as the callers of a state machine expect.
+      return {
+        receipt: { ...receiptIn(receipt) },
+        writes: new Map(writes.map(([key, value]) => [key, value ?? undefined])),
+      }
     },
     keysOf: (path) => read<QueryReads>((group) => group.addKeysOf(path)),
     startQuery(path) {

@@ -3,6 +3,7 @@
  * spreads the cost of a message over all of them.
  */
 import { MusigError } from '../../base/errors.js'
+import { canonicalReceipt, isPackable, ReceiptText } from '../../base/receipt-text.js'
 import type { Transaction } from '../../core/model/transaction.js'
 import type { StoredEntry, StoredValue } from '../../machines/keyed-state-machine.js'
 import { type Position, type Receipt, withTimeMs } from '../../machines/state-machine.js'
@@ -11,14 +12,33 @@ import { type PackedTransactions, packTransactions, unpackTransactions } from '.
 
 /** One call of the state machine. */
 export type Call =
-  | { type: 'apply'; transaction: Transaction; position: Position }
+  | { type: 'apply'; transaction: Transaction; position: Position; maxLength: number }
   | { type: 'dryRun'; transaction: Transaction; position: Position; entries: readonly StoredEntry[] }
   | { type: 'check'; transaction: Transaction }
   | { type: 'keysOf'; path: string }
   | { type: 'query'; path: string; entries: readonly StoredEntry[] }
 
 /** The result of `apply`. A write without a value deletes its key. */
-export type ApplyResult = [receipt: Receipt, writes: [key: string, value: string | null][], microseconds: number]
+export type ApplyResult = [
+  receipt: SentReceipt,
+  writes: [key: string, value: string | null, lengthBefore: number][],
+  microseconds: number,
+]
+
+/** A long receipt travels as its text, followed by its canonical text if that differs. */
+type SentReceipt = Receipt | [text: string, canonical?: string]
+
+/** Returns the JSON of a `SentReceipt`. */
+export function encodeReceipt(receipt: Receipt): string {
+  const text = JSON.stringify(receipt)
+  if (!isPackable(text)) return text
+  const canonical = canonicalReceipt(receipt)
+  return JSON.stringify(canonical === text ? [text] : [text, canonical])
+}
+
+export function receiptIn(sent: SentReceipt): Receipt {
+  return Array.isArray(sent) ? ReceiptText.pack(sent[0], sent[1] ?? sent[0]) : sent
+}
 
 /** A group as a message. One flat list is several times cheaper to send than a list of objects. */
 export interface CallGroup {
@@ -27,6 +47,9 @@ export interface CallGroup {
   /** The transactions of the calls that have one, in order. */
   transactions: PackedTransactions
 }
+
+/** Exceeds the length of any result, and is still a small integer, which is cheap to send. */
+const ANY_LENGTH = 2 ** 30 - 1
 
 export class CallGroupBuilder {
   /** The approximate size of the payloads and values so far, in characters and bytes. */
@@ -37,10 +60,11 @@ export class CallGroupBuilder {
 
   /**
    * Every earlier task that shares a key with this one must have finished or be in the group. A
-   * value is sent only with the first task on its key, because the worker has the later ones.
+   * value is sent only with the first task on its key, because the worker has the later ones. If
+   * the result has more than `maxLength` characters, the worker discards it and ends the group.
    */
-  addApply({ transaction, position }: Task, read: (key: string) => StoredValue): void {
-    this.#fields.push('apply', position.txId, position.batchId, position.index, position.timeMs)
+  addApply({ transaction, position }: Task, read: (key: string) => StoredValue, maxLength = ANY_LENGTH): void {
+    this.#fields.push('apply', position.txId, position.batchId, position.index, position.timeMs, maxLength)
     for (const key of transaction.deps) {
       const value = this.#sentKeys.has(key) ? undefined : read(key)
       this.#sentKeys.add(key)
@@ -106,7 +130,7 @@ export function readCallGroup(group: CallGroup): { calls: Call[]; values: Map<st
       else {
         const heights = new Map<string, number>()
         const position: Position = { txId: next(), batchId: next(), index: next(), heights }
-        calls.push({ type, transaction, position: withTimeMs(position, next()) })
+        calls.push({ type, transaction, position: withTimeMs(position, next()), maxLength: next() })
         for (const key of transaction.deps) {
           heights.set(key, next())
           const value = next<StoredValue>()

@@ -1,22 +1,24 @@
 /**
  * Runs a built-in keyed state machine in the protocol's thread. Every task has its receipt when
- * `start` returns, except during a garbage collection, which reads the whole store.
+ * `start` returns, except during a garbage collection, which reads the whole store, and while large
+ * writes wait for the disk.
  */
 import { performance } from 'node:perf_hooks'
 import type { KeyedApplication, QueryReads } from '../../machines/keyed-application.js'
 import type { DurableValueStore } from '../../storage/value-store.js'
-import type { Lease } from '../../system/byte-budget.js'
+import { unlessAborted } from '../../system/unless-aborted.js'
 import type { BatchTasks, DryRunResult, Task } from '../machine-runtime.js'
 import type { MachineMonitor } from '../state-machine-monitor.js'
 import { committedKeyedMachine } from './committed-keyed-machine.js'
 import { KeyedRuntime } from './keyed-runtime.js'
-import { readConsistentEntries } from './read-consistent-entries.js'
+import { type ReadLimits, readConsistentEntries } from './read-consistent-entries.js'
+import type { OpenBatch } from './uncommitted-state.js'
 
 /** A built-in query may read all entries to count them, but keeps at most a page of this size. */
 const PAGE_BYTES = 2 * 1024 * 1024
 
 export class InlineKeyedRuntime extends KeyedRuntime {
-  /** The garbage collection that is running, followed by the batches that wait for it. */
+  /** The batch that has had to wait, followed by the batches that wait for it. */
   #backlog: Promise<unknown> | undefined
   #isStopped = false
 
@@ -46,18 +48,22 @@ export class InlineKeyedRuntime extends KeyedRuntime {
     this.#backlog = backlog
   }
 
-  /** Returns a promise if the batch starts a garbage collection. */
+  /** Returns a promise if the batch has to wait. */
   #execute(batch: BatchTasks): Promise<void> | undefined {
-    const { application, state } = this
     if (this.#isStopped) return Promise.reject(new Error('the runtime has stopped'))
-    const open = state.open(batch)
-    if (!open) return undefined
+    const open = this.state.open(batch)
+    return open && this.#executeFrom(batch, open, 0)
+  }
+
+  #executeFrom(batch: BatchTasks, open: OpenBatch, first: number): Promise<void> | undefined {
+    const { application, state } = this
     const { watch } = this.machine
     let startedAt = performance.now()
-    for (const [index, task] of batch.tasks.entries()) {
+    for (let index = first, task = batch.tasks[index]; task; task = batch.tasks[++index]) {
+      if (!state.hasRoomFor(open)) return this.#nextRoom().then(() => this.#executeFrom(batch, open, index))
       const { receipt, writes } = application.apply(task.transaction, task.position, state.get)
       for (const [key, value] of writes) state.write(open, key, value)
-      open.receipts[index] = receipt
+      state.addReceipt(open, index, receipt)
       const appliedAt = performance.now()
       watch.applied(task.position.txId, appliedAt - startedAt)
       startedAt = appliedAt
@@ -68,6 +74,12 @@ export class InlineKeyedRuntime extends KeyedRuntime {
     if (!collector) return undefined
     return readConsistentEntries(state, undefined, { prefix: '' }, collector).then((writes) => {
       for (const [key, value] of writes) state.write(open, key, value)
+    })
+  }
+
+  #nextRoom(): Promise<void> {
+    return new Promise((resolve) => {
+      this.state.onRoom = resolve
     })
   }
 
@@ -88,15 +100,17 @@ export class InlineKeyedRuntime extends KeyedRuntime {
     return this.application.keysOf(path)
   }
 
-  protected async answer(path: string, lease: Lease, timeMs?: number): Promise<unknown> {
+  protected async answer(path: string, limits: ReadLimits, timeMs?: number): Promise<unknown> {
     const { application, state } = this
-    if (this.#backlog) await this.#backlog
+    if (this.#backlog) await unlessAborted(this.#backlog, limits.signal)
     let read = 0
     const hold = (size: number) => {
       read += size
-      if (read <= PAGE_BYTES) lease.take(size)
+      if (read <= PAGE_BYTES) limits.hold(size)
     }
-    return readConsistentEntries(state, undefined, application.keysOf(path), application.startQuery(path, timeMs), hold)
+    return readConsistentEntries(state, undefined, application.keysOf(path), application.startQuery(path, timeMs), {
+      hold,
+    })
   }
 
   async stop(): Promise<void> {

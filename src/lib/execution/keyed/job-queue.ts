@@ -1,8 +1,10 @@
 /**
  * The calls that wait for a worker, and the order among them. A group for a worker consists of jobs
  * that can run now, followed by jobs that wait only for others in the same group. A run of
- * transactions on one key therefore needs only one message.
+ * transactions on one key therefore needs only one message. Each batch and each submission has a
+ * line of its own, and the lines take turns, so that a large one does not delay the others.
  */
+import { renewIfEmpty } from '../../base/collections.js'
 import { type CallGroup, CallGroupBuilder } from './call-group.js'
 
 /** The maximum number of jobs in a group. */
@@ -20,16 +22,23 @@ export abstract class Job {
   maxGroupJobs = MAX_GROUP_JOBS
   /** Whether a worker has the job. */
   isSent = false
-  /** Whether the job has a queue of its own, so that it does not wait behind transactions. */
-  abstract readonly isRead: boolean
+  /** Queries and dry runs share the line `reads`. */
+  abstract readonly line: Line | 'reads'
 
-  /** Whether the job must not start now. `JobQueue.retryPaused` asks again. */
+  /** Whether the jobs of this line must not start now. `JobQueue.retryPaused` asks again. */
   isPaused(): boolean {
+    return false
+  }
+
+  /** Whether nobody waits for the result any more. The job is then dropped without a call. */
+  isAbandoned(): boolean {
     return false
   }
 
   abstract addTo(group: CallGroupBuilder): void
   abstract onResult(result: unknown): void
+  /** Called instead if the result was longer than the job allowed. The job is queued again. */
+  onTooLong(): void {}
   /** Called instead if the job has ended two workers, the second of which ran nothing else. */
   abstract onFatal(error: Error): void
 }
@@ -46,27 +55,73 @@ export function groupOfOne(job: Job): JobGroup {
   return { jobs: [job], calls: builder.build() }
 }
 
+/** Collects the jobs of one group. */
+class GroupBuilder {
+  readonly jobs: Job[] = []
+  readonly #calls = new CallGroupBuilder()
+  #maxJobs = MAX_GROUP_JOBS
+
+  tryAdd(job: Job): boolean {
+    if (this.jobs.length >= Math.min(this.#maxJobs, job.maxGroupJobs) || this.#calls.size >= MAX_GROUP_BYTES)
+      return false
+    this.#maxJobs = Math.min(this.#maxJobs, job.maxGroupJobs)
+    job.isSent = true
+    job.addTo(this.#calls)
+    this.jobs.push(job)
+    return true
+  }
+
+  /** Moves jobs from a line. Returns false if some remain, because the group is full. */
+  tryAddAll(line: Line): boolean {
+    for (let job = line.peek(); job; job = line.peek()) {
+      if (!this.tryAdd(job)) return false
+      line.shift()
+    }
+    return true
+  }
+
+  /** Adds the jobs that wait only for others in the group. Returns undefined for an empty group. */
+  finish(): JobGroup | undefined {
+    const { jobs } = this
+    const awaitedInGroup = new Map<Job, number>()
+    // The loop also visits the jobs that it adds.
+    for (const job of jobs)
+      for (const follower of job.followers) {
+        const count = 1 + (awaitedInGroup.get(follower) ?? 0)
+        if (count < follower.waitsFor) awaitedInGroup.set(follower, count)
+        else if (!follower.isPaused()) this.tryAdd(follower)
+      }
+    return jobs.length > 0 ? { jobs, calls: this.#calls.build() } : undefined
+  }
+}
+
 export class JobQueue {
   readonly #reads = new Line()
-  readonly #others = new Line()
-  #paused: Job[] = []
-  #isTurnOfReads = false
+  /** The other lines that have jobs, in the order of their turns. */
+  #lines = new Set<Line>()
+  readonly #paused = new Set<Line>()
 
   /** The number of jobs that wait only for a worker. */
   get length(): number {
-    return this.#reads.length + this.#others.length
+    let length = this.#reads.length
+    for (const line of this.#lines) length += line.length
+    return length
+  }
+
+  get isEmpty(): boolean {
+    return this.#lines.size === 0 && this.#reads.peek() === undefined
   }
 
   /** Queues a job, unless it still waits for something else. */
   offer(job: Job): void {
-    if (job.waitsFor === 0 && !job.isSent) this.#lineOf(job).push(job)
+    if (job.waitsFor === 0 && !job.isSent) this.#enter(job).push(job)
   }
 
-  /** Returns jobs that a worker did not run to the front of the queue. */
+  /** Returns jobs that a worker did not run to the front of their lines. */
   putBack(jobs: readonly Job[]): void {
     for (const job of jobs.toReversed()) {
       job.isSent = false
-      if (job.waitsFor === 0) this.#lineOf(job).unshift(job)
+      if (job.waitsFor === 0) this.#enter(job).unshift(job)
     }
   }
 
@@ -80,61 +135,55 @@ export class JobQueue {
   }
 
   retryPaused(): void {
-    if (this.#paused.length > 0) this.putBack(this.#paused.splice(0))
+    if (this.#paused.size === 0) return
+    for (const line of this.#paused) this.#lines.add(line)
+    this.#paused.clear()
   }
 
-  /** Removes the next group. Reads and other jobs take turns, so that neither kind starves. */
-  takeGroup(): JobGroup | undefined {
-    this.#isTurnOfReads = !this.#isTurnOfReads
-    const [first, second] = this.#isTurnOfReads ? [this.#reads, this.#others] : [this.#others, this.#reads]
-    return this.#takeFrom(first) ?? this.#takeFrom(second)
+  /** Removes the next group of queries and dry runs. */
+  takeReads(): JobGroup | undefined {
+    if (this.#reads.length === 0) return undefined
+    const group = new GroupBuilder()
+    group.tryAddAll(this.#reads)
+    return group.finish()
+  }
+
+  /** Removes the next group of checks and transactions. */
+  takeWrites(): JobGroup | undefined {
+    if (this.#lines.size === 0) return undefined
+    const group = new GroupBuilder()
+    for (const line of this.#lines) {
+      const before = group.jobs.length
+      if (line.peek()?.isPaused()) this.#paused.add(line)
+      else if (!group.tryAddAll(line)) {
+        if (group.jobs.length > before && this.#lines.delete(line)) this.#lines.add(line)
+        break
+      }
+      this.#lines.delete(line)
+    }
+    this.#lines = renewIfEmpty(this.#lines)
+    return group.finish()
   }
 
   /** Removes and returns all jobs that wait only for a worker. */
   clear(): Job[] {
-    const jobs = this.#paused.splice(0)
-    for (const line of [this.#reads, this.#others]) for (let job = line.shift(); job; job = line.shift()) jobs.push(job)
+    const jobs: Job[] = []
+    for (const line of [this.#reads, ...this.#lines, ...this.#paused])
+      for (let job = line.shift(); job; job = line.shift()) jobs.push(job)
+    this.#lines.clear()
+    this.#paused.clear()
     return jobs
   }
 
-  #lineOf(job: Job): Line {
-    return job.isRead ? this.#reads : this.#others
-  }
-
-  #takeFrom(line: Line): JobGroup | undefined {
-    if (line.length === 0) return undefined
-    const builder = new CallGroupBuilder()
-    const jobs: Job[] = []
-    let maxJobs = MAX_GROUP_JOBS
-    const tryAdd = (job: Job): boolean => {
-      if (jobs.length >= Math.min(maxJobs, job.maxGroupJobs) || builder.size >= MAX_GROUP_BYTES) return false
-      maxJobs = Math.min(maxJobs, job.maxGroupJobs)
-      job.isSent = true
-      job.addTo(builder)
-      jobs.push(job)
-      return true
-    }
-    for (let job = line.shift(); job; job = line.shift()) {
-      if (job.isPaused()) this.#paused.push(job)
-      else if (!tryAdd(job)) {
-        line.unshift(job)
-        break
-      }
-    }
-    // The loop also visits the jobs that it adds.
-    const awaitedInGroup = new Map<Job, number>()
-    for (const job of jobs)
-      for (const follower of job.followers) {
-        const count = 1 + (awaitedInGroup.get(follower) ?? 0)
-        if (count < follower.waitsFor) awaitedInGroup.set(follower, count)
-        else if (!follower.isPaused()) tryAdd(follower)
-      }
-    return jobs.length > 0 ? { jobs, calls: builder.build() } : undefined
+  #enter({ line }: Job): Line {
+    if (line === 'reads') return this.#reads
+    if (line.length === 0) this.#lines.add(line)
+    return line
   }
 }
 
 /** A queue whose operations take constant time on average, unlike those of a long array. */
-class Line {
+export class Line {
   /** The oldest jobs, in reverse order. */
   #front: Job[] = []
   #back: Job[] = []
@@ -151,8 +200,16 @@ class Line {
     this.#front.push(job)
   }
 
+  /** Returns the oldest job, after dropping the abandoned ones before it. */
+  peek(): Job | undefined {
+    for (; ; this.#front.pop()) {
+      if (this.#front.length === 0) [this.#front, this.#back] = [this.#back.reverse(), this.#front]
+      const job = this.#front.at(-1)
+      if (!job?.isAbandoned()) return job
+    }
+  }
+
   shift(): Job | undefined {
-    if (this.#front.length === 0) [this.#front, this.#back] = [this.#back.reverse(), this.#front]
-    return this.#front.pop()
+    return this.peek() && this.#front.pop()
   }
 }

@@ -6,7 +6,14 @@ import type { KeyedResult, StoredEntry, StoredValue } from '../../machines/keyed
 import { PORTABLE_RULES } from '../../machines/state-machine-versions.js'
 import { messageOf } from '../../machines/untrusted-calls.js'
 import type { MachineHost } from '../threads/machine-host.js'
-import { type ApplyResult, type Call, type CallGroup, type QueryResult, readCallGroup } from './call-group.js'
+import {
+  type ApplyResult,
+  type Call,
+  type CallGroup,
+  encodeReceipt,
+  type QueryResult,
+  readCallGroup,
+} from './call-group.js'
 import { type DryRunnable, loadWithDryRuns } from './dry-run.js'
 import { GroupProgress } from './group-progress.js'
 import type { KeyedFunctions, OptionalFunction } from './keyed-functions.js'
@@ -68,7 +75,8 @@ async function runGroup(
     // A module's functions are synchronous, and need not pay for a promise.
     const result = pending instanceof Promise ? await pending : pending
     // Other results are wrapped in an object, in which undefined remains distinct from null.
-    const json = JSON.stringify(call.type === 'apply' ? applied(result as KeyedResult, values, startedAt) : { result })
+    const json = call.type === 'apply' ? applied(result as KeyedResult, values, startedAt) : JSON.stringify({ result })
+    if (call.type === 'apply' && json.length > call.maxLength) break
     if (!progress.publish(json)) return json
   }
   return undefined
@@ -105,14 +113,15 @@ async function runQuery(
   }
 }
 
-/** Also makes the writes of a transaction visible to the later ones in its group. */
-function applied({ receipt, writes }: KeyedResult, values: Map<string, StoredValue>, startedAt: number): ApplyResult {
+/** Returns the JSON of an `ApplyResult`, and shows its writes to the later calls of the group. */
+function applied({ receipt, writes }: KeyedResult, values: Map<string, StoredValue>, startedAt: number): string {
   const written: ApplyResult[1] = []
   for (const [key, value] of writes) {
+    written.push([key, value ?? null, values.get(key)?.length ?? 0])
     values.set(key, value)
-    written.push([key, value ?? null])
   }
-  return [receipt, written, Math.round(1000 * (performance.now() - startedAt))]
+  const microseconds = Math.round(1000 * (performance.now() - startedAt))
+  return `[${encodeReceipt(receipt)},${JSON.stringify(written)},${microseconds}]`
 }
 
 async function* migrate(

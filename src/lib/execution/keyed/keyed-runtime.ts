@@ -2,32 +2,42 @@
 import type { Transaction } from '../../core/model/transaction.js'
 import type { QueryReads } from '../../machines/keyed-application.js'
 import type { DurableValueStore } from '../../storage/value-store.js'
-import { ByteBudget, type Lease } from '../../system/byte-budget.js'
+import { ByteBudget } from '../../system/byte-budget.js'
+import { sharesOf } from '../../system/process-limits.js'
 import type { LoadedMachine } from '../loaded-machine.js'
 import type { BatchTasks, MachineRuntime } from '../machine-runtime.js'
+import type { ReadLimits } from './read-consistent-entries.js'
 import { UncommittedState } from './uncommitted-state.js'
 
 /** The most bytes of entries that all running queries hold. */
-const QUERY_BYTES = 128 * 1024 * 1024
+const QUERY_BYTES = 64 * 1024 * 1024
 
 export abstract class KeyedRuntime implements MachineRuntime {
   protected readonly state: UncommittedState
-  readonly #queries = new ByteBudget(QUERY_BYTES, 'queries')
+  readonly #queries = new ByteBudget(Math.min(QUERY_BYTES, sharesOf().queryBytes), 'queries')
 
   constructor(
     readonly values: DurableValueStore,
     readonly machine: LoadedMachine,
+    maxUncommittedBytes?: number,
   ) {
-    this.state = new UncommittedState(values)
+    this.state = new UncommittedState(values, maxUncommittedBytes)
+  }
+
+  /** A restart replays one batch at a time. */
+  get isFull(): boolean {
+    return this.state.isReplaying
   }
 
   start(batch: BatchTasks): void {
-    // Commits wait for a slow disk. The store itself reports a failure to write.
-    if (this.values.isFull) this.values.flush().then(batch.defer(), () => {})
     this.run(batch)
   }
 
   protected abstract run(batch: BatchTasks): void
+
+  prepareCommit(batch: BatchTasks): Promise<void> | undefined {
+    return this.state.prepareCommit(batch)
+  }
 
   commit(batch: BatchTasks): void {
     this.state.commit(batch)
@@ -36,13 +46,12 @@ export abstract class KeyedRuntime implements MachineRuntime {
   abstract check(transactions: readonly Transaction[]): Promise<(string | undefined)[]>
   abstract keysOf(path: string): Promise<QueryReads>
 
-  query(path: string, timeMs?: number): Promise<unknown> {
+  query(path: string, timeMs?: number, signal?: AbortSignal): Promise<unknown> {
     const lease = this.#queries.lease()
-    return this.answer(path, lease, timeMs).finally(lease.end)
+    return this.answer(path, { hold: lease.take, signal }, timeMs).finally(lease.end)
   }
 
-  /** Answers a query, and counts the entries that it holds in `lease`. */
-  protected abstract answer(path: string, lease: Lease, timeMs?: number): Promise<unknown>
+  protected abstract answer(path: string, limits: ReadLimits, timeMs?: number): Promise<unknown>
 
   digest(): Uint8Array {
     return this.values.digest()

@@ -46,6 +46,10 @@ export class PoolWorker {
     return this.#jobs.length === 0
   }
 
+  get isReading(): boolean {
+    return this.#jobs[0]?.line === 'reads'
+  }
+
   /** Whether the thread is in the middle of a job, rather than waiting for a message. */
   isComputing(): boolean {
     this.#collect()
@@ -64,6 +68,7 @@ export class PoolWorker {
     this.#collect()
     if (typeof outcome === 'string') this.#finishNext(parseExactly(outcome))
     const unfinished = this.#jobs.slice(this.#finished)
+    if (outcome === undefined && this.#progress.begun > this.#finished) unfinished[0]?.onTooLong()
     this.#jobs = []
     this.idleSince = performance.now()
     const job = outcome instanceof Error ? unfinished.shift() : undefined

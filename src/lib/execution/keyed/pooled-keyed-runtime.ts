@@ -10,16 +10,17 @@ import type { EntryReader, QueryReads } from '../../machines/keyed-application.j
 import type { StoredEntry } from '../../machines/keyed-state-machine.js'
 import { DEFAULT_MACHINE_WORKERS } from '../../machines/worker-counts.js'
 import type { DurableValueStore } from '../../storage/value-store.js'
-import type { Lease } from '../../system/byte-budget.js'
+import { sharesOf } from '../../system/process-limits.js'
 import type { MachineCode } from '../machine-code.js'
 import type { BatchTasks, DryRunResult, RepairableRuntime, Task } from '../machine-runtime.js'
 import type { MachineLog, MachineMonitor } from '../state-machine-monitor.js'
+import { MachineEnded } from '../threads/machine-thread.js'
 import type { MachineLimits } from '../threads/thread-protocol.js'
-import { answerIn, type CallGroupBuilder } from './call-group.js'
+import { answerIn } from './call-group.js'
+import { type AddCall, ClientCalls } from './client-calls.js'
 import { committedKeyedMachine } from './committed-keyed-machine.js'
-import { Job } from './job-queue.js'
 import { KeyedRuntime } from './keyed-runtime.js'
-import { readConsistentEntries } from './read-consistent-entries.js'
+import { type ReadLimits, readConsistentEntries } from './read-consistent-entries.js'
 import { TaskScheduler } from './task-scheduler.js'
 import { WorkerPool } from './worker-pool.js'
 
@@ -33,31 +34,14 @@ export interface PooledRuntimeOptions {
   limits?: Partial<MachineLimits & { uncommittedBytes: number }> | undefined
 }
 
-/** A call of `check`, `keysOf` or `query`, or a dry run. */
-class ReadJob extends Job {
-  readonly isRead = true
-
-  constructor(
-    readonly addTo: (group: CallGroupBuilder) => void,
-    private readonly resolve: (result: unknown) => void,
-    readonly onFatal: (error: Error) => void,
-  ) {
-    super()
-  }
-
-  onResult(wrapped: unknown): void {
-    this.resolve((wrapped as { result?: unknown }).result)
-  }
-}
-
 export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntime<MachineCode> {
   readonly #scheduler: TaskScheduler
+  readonly #calls: ClientCalls
   #isStopped = false
 
   /** Throws `BAD_INPUT` or `MACHINE_FAILED` if the code does not load. */
   static async start(options: PooledRuntimeOptions): Promise<PooledKeyedRuntime> {
-    const { min, max } = DEFAULT_MACHINE_WORKERS
-    const { code, monitor, log, limits, workers = Math.min(Math.max(availableParallelism(), min), max) } = options
+    const { code, monitor, log, limits, workers = defaultWorkers(code) } = options
     const onFailure = monitor.failed.bind(monitor)
     return new PooledKeyedRuntime(
       await WorkerPool.start(code, { maxWorkers: workers, log, limits, onFailure }),
@@ -69,8 +53,9 @@ export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntim
     private readonly pool: WorkerPool,
     { values, monitor, limits }: PooledRuntimeOptions,
   ) {
-    super(values, committedKeyedMachine(values, monitor))
-    this.#scheduler = new TaskScheduler(this.state, pool, monitor, limits?.uncommittedBytes)
+    super(values, committedKeyedMachine(values, monitor), limits?.uncommittedBytes)
+    this.#scheduler = new TaskScheduler(this.state, pool, monitor)
+    this.#calls = new ClientCalls(pool)
   }
 
   /** The number of workers that are running. */
@@ -86,30 +71,28 @@ export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntim
     this.#scheduler.start(batch)
   }
 
-  override commit(batch: BatchTasks): void {
-    super.commit(batch)
-    this.pool.retryPaused()
-  }
-
   /** A transaction on which `check` is fatal is rejected, so that it never halts the cluster. */
-  async check(transactions: readonly Transaction[]): Promise<(string | undefined)[]> {
+  async check(transactions: readonly Transaction[], signal?: AbortSignal): Promise<(string | undefined)[]> {
     if (!this.pool.provides('check')) return []
-    const checkOne = (transaction: Transaction) =>
-      this.#call<string | undefined>((group) => group.addCheck(transaction)).catch((error: unknown) => {
-        // During an upgrade, the next version checks the transaction before it applies it.
-        if (this.#isStopped) return undefined
-        this.machine.watch.failed('check', error, null)
-        return 'the state machine fails on it'
-      })
-    return Promise.all(transactions.map(checkOne))
+    const calls = transactions.map(
+      (transaction): AddCall =>
+        (group) =>
+          group.addCheck(transaction),
+    )
+    return this.#calls.check(calls, signal, (error) => {
+      // During an upgrade, the next version checks the transaction before it applies it.
+      if (this.#isStopped) return undefined
+      this.machine.watch.failed('check', error, null)
+      return 'the state machine fails on it'
+    })
   }
 
-  dryRun(task: Task, entries: readonly StoredEntry[]): Promise<DryRunResult> {
-    return this.#call((group) => group.addDryRun(task, entries))
+  dryRun(task: Task, entries: readonly StoredEntry[], signal?: AbortSignal): Promise<DryRunResult> {
+    return this.#calls.read((group) => group.addDryRun(task, entries), signal)
   }
 
-  async keysOf(path: string): Promise<QueryReads> {
-    if (this.pool.provides('keysOf')) return this.#callForQuery((group) => group.addKeysOf(path))
+  async keysOf(path: string, signal?: AbortSignal): Promise<QueryReads> {
+    if (this.pool.provides('keysOf')) return this.#callForQuery((group) => group.addKeysOf(path), signal)
     return this.hasDefaultQueries ? defaultKeysOf(path) : unpagedKeysOf(path)
   }
 
@@ -117,17 +100,12 @@ export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntim
     return !this.pool.provides('keysOf') && !this.pool.provides('query')
   }
 
-  protected async answer(path: string, { take }: Lease): Promise<unknown> {
-    if (this.hasDefaultQueries)
-      return readConsistentEntries(this.state, this.#scheduler, defaultKeysOf(path), startDefaultQuery(path), take)
-    const entries = await readConsistentEntries(
-      this.state,
-      this.#scheduler,
-      await this.keysOf(path),
-      collectEntries(),
-      take,
-    )
-    return answerIn(await this.#callForQuery((group) => group.addQuery(path, entries)))
+  protected async answer(path: string, limits: ReadLimits): Promise<unknown> {
+    const read = <Result>(reads: QueryReads, reader: EntryReader<Result>) =>
+      readConsistentEntries(this.state, this.#scheduler, reads, reader, limits)
+    if (this.hasDefaultQueries) return read(defaultKeysOf(path), startDefaultQuery(path))
+    const entries = await read(await this.keysOf(path, limits.signal), collectEntries())
+    return answerIn(await this.#callForQuery((group) => group.addQuery(path, entries), limits.signal))
   }
 
   hold(txIds: Iterable<Id>): void {
@@ -154,21 +132,20 @@ export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntim
     this.pool.close()
   }
 
-  /** Rejects with `MACHINE_FAILED` if the call is fatal. */
-  #call<Result>(addTo: (group: CallGroupBuilder) => void): Promise<Result> {
-    return new Promise((resolve, reject) =>
-      this.pool.offer(new ReadJob(addTo, (result) => resolve(result as Result), reject)),
-    )
-  }
-
-  async #callForQuery<Result>(addTo: (group: CallGroupBuilder) => void): Promise<Result> {
+  async #callForQuery<Result>(call: AddCall, signal: AbortSignal | undefined): Promise<Result> {
     try {
-      return await this.#call<Result>(addTo)
+      return await this.#calls.read<Result>(call, signal)
     } catch (error) {
-      if (!this.#isStopped) this.machine.watch.failed('query', error, null)
+      if (error instanceof MachineEnded && !this.#isStopped) this.machine.watch.failed('query', error, null)
       throw error
     }
   }
+}
+
+function defaultWorkers({ sandbox }: MachineCode): number {
+  const { min, max } = DEFAULT_MACHINE_WORKERS
+  const fitting = sharesOf().workers((sandbox?.memoryMiB ?? 0) * 1024 * 1024)
+  return Math.min(Math.max(availableParallelism(), min), max, fitting)
 }
 
 /** Collects entries until they exceed what a query may read. The worker then reports the excess. */

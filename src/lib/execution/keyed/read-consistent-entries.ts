@@ -4,97 +4,147 @@
  * it actually reads, and no task waits for the query.
  */
 import { compareText } from '../../base/bytes.js'
+import type { MusigError } from '../../base/errors.js'
 import { MAX_QUERY_READ_BYTES } from '../../machines/guard-keyed-machine.js'
 import { type EntryReader, isKeyRange, type QueryReads } from '../../machines/keyed-application.js'
 import type { KeyRange, StoredValue } from '../../machines/keyed-state-machine.js'
+import { unlessAborted } from '../../system/unless-aborted.js'
 import type { UncommittedState } from './uncommitted-state.js'
+
+/** About the memory that a query needs to wait for one key, in bytes. */
+const WAIT_BYTES = 256
+
+/** Called when a task has finished, or with an error if it is held. */
+export type TaskListener = (error?: MusigError) => void
 
 /** The keys on which tasks have started but not finished. */
 export interface BusyKeys {
+  isBusy(key: string): boolean
   busyKeys(): Iterable<string>
   /**
-   * Returns the value of a key after the tasks that have started on it, or undefined if there are
-   * none. The promise rejects if one of these tasks is held.
+   * Calls the listener directly after the last task that has started on a busy key, before the next
+   * task can change its value. Returns a function that cancels the call.
    */
-  valueAfterTasks(key: string): Promise<StoredValue> | undefined
+  afterTasks(key: string, listener: TaskListener): () => void
 }
 
-type LaterEntry = readonly [key: string, value: StoredValue | Promise<StoredValue>]
+export interface ReadLimits {
+  /** Gets the size of everything that the read keeps in memory, and may throw to end the read. */
+  hold(size: number): void
+  /** Ends the waits for tasks. */
+  signal?: AbortSignal | undefined
+}
 
-/**
- * Passes the entries that exist among `reads` to a reader, and returns its result. `hold` gets the
- * size of each entry that is read, and may throw to end the read.
- */
+/** A value as it is after the started tasks, or why the query cannot have it. */
+type Outcome = { value: StoredValue } | { error: unknown }
+type LaterEntry = readonly [key: string, outcome: Outcome | Promise<Outcome>]
+
+/** Passes the entries that exist among `reads` to a reader, and returns its result. */
 export async function readConsistentEntries<Result>(
   state: UncommittedState,
   tasks: BusyKeys | undefined,
   reads: QueryReads,
   reader: EntryReader<Result>,
-  hold: (size: number) => void = () => {},
+  limits: ReadLimits = { hold() {} },
 ): Promise<Result> {
-  const entryOf = (key: string): LaterEntry => [key, tasks?.valueAfterTasks(key) ?? state.get(key)]
-  const add = (key: string, value: string) => {
-    hold(key.length + value.length)
-    return reader.add(key, value)
+  const read = new Read(state, tasks, limits)
+  try {
+    await (isKeyRange(reads) ? read.range(reads, reader) : read.list(reads, reader))
+  } finally {
+    read.end()
   }
-  if (isKeyRange(reads)) {
-    const changed = new Set([...state.writtenKeys(), ...(tasks?.busyKeys() ?? [])].filter((key) => isIn(reads, key)))
-    await readRange(state, reads, [...changed].sort(compareText).map(entryOf), { add })
-  } else
-    for (const [key, later] of takeListed(reads, entryOf, hold)) {
-      const value = later instanceof Promise ? await later : later
-      if (value !== undefined && !(later instanceof Promise ? add(key, value) : reader.add(key, value))) break
-    }
   return reader.finish()
+}
+
+class Read {
+  readonly #cancels: (() => void)[] = []
+
+  constructor(
+    private readonly state: UncommittedState,
+    private readonly tasks: BusyKeys | undefined,
+    private readonly limits: ReadLimits,
+  ) {}
+
+  async list(keys: readonly string[], reader: EntryReader<unknown>): Promise<void> {
+    const entries: LaterEntry[] = []
+    let characters = 0
+    for (const key of keys) {
+      const outcome = this.#outcomeOf(key)
+      entries.push([key, outcome])
+      if ('value' in outcome) characters += outcome.value?.length ?? 0
+      // Every reader stops or fails at the limit, so the limit does not change any answer.
+      if ('error' in outcome || characters > MAX_QUERY_READ_BYTES) break
+    }
+    for (const [key, outcome] of entries) {
+      const value = valueIn(outcome instanceof Promise ? await this.#await(outcome) : outcome)
+      if (value !== undefined && !reader.add(key, value)) return
+    }
+  }
+
+  /** Merges the stored entries of a range with those that tasks have changed or will change. */
+  async range({ limit, ...range }: KeyRange, reader: EntryReader<unknown>): Promise<void> {
+    const keys = [...this.state.writtenKeys(), ...(this.tasks?.busyKeys() ?? [])].filter((key) => isIn(range, key))
+    const changed = [...new Set(keys)].sort(compareText).map((key): LaterEntry => [key, this.#outcomeOf(key)])
+    let left = limit ?? Number.POSITIVE_INFINITY
+    const add = (key: string, value: StoredValue) => value === undefined || (reader.add(key, value) && --left > 0)
+    const addChanged = async ([key, outcome]: LaterEntry) => add(key, valueIn(await this.#await(outcome)))
+    let next = 0
+    const view = this.state.store.viewLatest(range.prefix)
+    try {
+      if (this.#cancels.length > 0) this.limits.hold(view.heldLength)
+      // Each changed entry hides at most one stored entry.
+      const stored = view.entries(limit === undefined ? range : { ...range, limit: limit + changed.length })
+      for await (const group of stored)
+        for (const [key, value] of group) {
+          let isReplaced = false
+          for (let entry = changed[next]; entry && compareText(entry[0], key) <= 0; entry = changed[++next]) {
+            if (!(await addChanged(entry))) return
+            isReplaced = entry[0] === key
+          }
+          if (isReplaced) continue
+          this.limits.hold(key.length + value.length)
+          if (!add(key, value)) return
+        }
+      for (const entry of changed.slice(next)) if (!(await addChanged(entry))) return
+    } finally {
+      await view.close()
+    }
+  }
+
+  end(): void {
+    for (const cancel of this.#cancels) cancel()
+  }
+
+  /** An error ends the query only if it gets as far as this key. */
+  #outcomeOf(key: string): Outcome | Promise<Outcome> {
+    const { tasks } = this
+    if (!tasks?.isBusy(key)) return this.#take(key)
+    this.limits.hold(WAIT_BYTES)
+    return new Promise((resolve) => {
+      this.#cancels.push(tasks.afterTasks(key, (error) => resolve(error ? { error } : this.#take(key))))
+    })
+  }
+
+  #take(key: string): Outcome {
+    try {
+      const value = this.state.get(key)
+      if (value !== undefined) this.limits.hold(key.length + value.length)
+      return { value }
+    } catch (error) {
+      return { error }
+    }
+  }
+
+  #await(outcome: Outcome | Promise<Outcome>): Outcome | Promise<Outcome> {
+    return outcome instanceof Promise ? unlessAborted(outcome, this.limits.signal) : outcome
+  }
+}
+
+function valueIn(outcome: Outcome): StoredValue {
+  if ('error' in outcome) throw outcome.error
+  return outcome.value
 }
 
 function isIn({ prefix, after }: KeyRange, key: string): boolean {
   return key.startsWith(prefix) && (after === undefined || compareText(key, after) > 0)
-}
-
-/** Every reader stops or fails at the limit, so the limit does not change any answer. */
-function takeListed(
-  keys: readonly string[],
-  entryOf: (key: string) => LaterEntry,
-  hold: (size: number) => void,
-): LaterEntry[] {
-  const entries: LaterEntry[] = []
-  let characters = 0
-  for (const key of keys) {
-    const entry = entryOf(key)
-    entries.push(entry)
-    if (typeof entry[1] !== 'string') continue
-    hold(key.length + entry[1].length)
-    characters += entry[1].length
-    if (characters > MAX_QUERY_READ_BYTES) break
-  }
-  return entries
-}
-
-/** Merges the committed entries of a range with the `changed` ones, which are sorted. */
-async function readRange(
-  state: UncommittedState,
-  { limit, ...range }: KeyRange,
-  changed: readonly LaterEntry[],
-  reader: Pick<EntryReader<unknown>, 'add'>,
-): Promise<void> {
-  let left = limit ?? Number.POSITIVE_INFINITY
-  const add = (key: string, value: StoredValue) => value === undefined || (reader.add(key, value) && --left > 0)
-  let next = 0
-  const view = state.store.view()
-  try {
-    // Each changed entry hides at most one committed entry.
-    for await (const group of view.entries(limit === undefined ? range : { ...range, limit: limit + changed.length }))
-      for (const [key, value] of group) {
-        let isReplaced = false
-        for (let entry = changed[next]; entry && compareText(entry[0], key) <= 0; entry = changed[++next]) {
-          if (!add(entry[0], await entry[1])) return
-          isReplaced = entry[0] === key
-        }
-        if (!isReplaced && !add(key, value)) return
-      }
-    for (const [key, value] of changed.slice(next)) if (!add(key, await value)) return
-  } finally {
-    await view.close()
-  }
 }

@@ -5,28 +5,36 @@
 
 import type { Id } from '../../base/bytes.js'
 import { getOrAdd } from '../../base/collections.js'
-import { MusigError } from '../../base/errors.js'
-import type { StoredValue } from '../../machines/keyed-state-machine.js'
+import { MusigError, present } from '../../base/errors.js'
 import type { BatchTasks, Task } from '../machine-runtime.js'
 import type { MachineMonitor } from '../state-machine-monitor.js'
 import { MachineEnded } from '../threads/machine-thread.js'
-import type { ApplyResult, CallGroupBuilder } from './call-group.js'
-import { Job } from './job-queue.js'
-import type { BusyKeys } from './read-consistent-entries.js'
+import { type ApplyResult, type CallGroupBuilder, receiptIn } from './call-group.js'
+import { Job, Line } from './job-queue.js'
+import type { BusyKeys, TaskListener } from './read-consistent-entries.js'
 import type { OpenBatch, UncommittedState } from './uncommitted-state.js'
 import type { WorkerPool } from './worker-pool.js'
 
-/** Above this size of uncommitted writes, in bytes, only the tasks of the oldest batch start. */
-const MAX_UNCOMMITTED_BYTES = 64 * 1024 * 1024
+/**
+ * While the memory is full, a task of a later batch may have a result of this many characters, or
+ * its share of the second number if that is more. The limits of the execution queue bound the sum.
+ */
+const SMALL_RESULT = { perTask: 512, perBatch: 8192 }
+
+/** The tasks of one batch that wait for a worker. */
+class BatchLine extends Line {
+  /** Whether a result of this batch has been discarded because it was not small. */
+  hasLongResults = false
+}
 
 class TaskJob extends Job {
-  readonly isRead = false
   declare readonly followers: TaskJob[]
   /** The held transaction that this task is, or that it depends on. */
   heldBy: Id | undefined
 
   constructor(
     private readonly scheduler: TaskScheduler,
+    readonly line: BatchLine,
     readonly batch: BatchTasks,
     readonly open: OpenBatch,
     readonly index: number,
@@ -40,7 +48,11 @@ class TaskJob extends Job {
   }
 
   addTo(group: CallGroupBuilder): void {
-    group.addApply(this.task, this.scheduler.state.get)
+    group.addApply(this.task, this.scheduler.state.get, this.scheduler.maxResultLength(this))
+  }
+
+  override onTooLong(): void {
+    this.line.hasLongResults = true
   }
 
   onResult(result: unknown): void {
@@ -55,8 +67,8 @@ class TaskJob extends Job {
 export class TaskScheduler implements BusyKeys {
   /** The last unfinished task on each key. */
   readonly #last = new Map<string, TaskJob>()
-  /** The queries that wait for each task. They are called without an error when it finishes. */
-  readonly #readers = new Map<TaskJob, ((error?: MusigError) => void)[]>()
+  /** The queries that wait for each task. */
+  readonly #readers = new Map<TaskJob, Set<TaskListener>>()
   /** The transactions that are to be held when they start. */
   readonly #toHold = new Set<Id>()
   /** The tasks that are held for their own sake, without those that depend on them. */
@@ -70,14 +82,16 @@ export class TaskScheduler implements BusyKeys {
     readonly state: UncommittedState,
     private readonly pool: WorkerPool,
     private readonly monitor: MachineMonitor,
-    private readonly maxUncommittedBytes = MAX_UNCOMMITTED_BYTES,
-  ) {}
+  ) {
+    state.onRoom = () => pool.retryPaused()
+  }
 
   start(batch: BatchTasks): void {
     const open = this.state.open(batch)
     if (!open) return
+    const line = new BatchLine()
     for (const [index, task] of batch.tasks.entries()) {
-      const job = new TaskJob(this, batch, open, index, task)
+      const job = new TaskJob(this, line, batch, open, index, task)
       for (const key of task.transaction.deps) {
         const previous = this.#last.get(key)
         this.#last.set(key, job)
@@ -92,16 +106,27 @@ export class TaskScheduler implements BusyKeys {
     }
   }
 
-  /** While someone waits for `idle`, the limit is lifted, because the oldest batch may be held. */
-  isPaused({ open }: TaskJob): boolean {
-    return this.state.bytes > this.maxUncommittedBytes && this.#idleWaiters.length === 0 && !this.state.isOldest(open)
+  isPaused({ open, line }: TaskJob): boolean {
+    return !this.#hasRoom(open) && (line.hasLongResults || this.state.isOldest(open))
   }
 
-  onResult(job: TaskJob, [receipt, writes, microseconds]: ApplyResult): void {
+  /** A task has no side effects, so a result for which there is no room can be computed again. */
+  maxResultLength({ open, batch }: TaskJob): number | undefined {
+    if (this.#hasRoom(open)) return undefined
+    return Math.max(SMALL_RESULT.perTask, Math.floor(SMALL_RESULT.perBatch / batch.tasks.length))
+  }
+
+  /** A repair lifts the limit, because it waits for the batches behind a held one. */
+  #hasRoom(open: OpenBatch): boolean {
+    return this.state.hasRoomFor(open) || (this.#idleWaiters.length > 0 && this.#held.size > 0)
+  }
+
+  onResult(job: TaskJob, [sent, writes, microseconds]: ApplyResult): void {
     if (this.#isClosed) return
+    const receipt = receiptIn(sent)
     const { task, open } = job
-    for (const [key, value] of writes) this.state.write(open, key, value ?? undefined)
-    open.receipts[job.index] = receipt
+    for (const [key, value, before] of writes) this.state.write(open, key, value ?? undefined, before)
+    this.state.addReceipt(open, job.index, receipt)
     for (const key of task.transaction.deps) if (this.#last.get(key) === job) this.#last.delete(key)
     this.#wakeReaders(job)
     this.monitor.applied(task.position.txId, microseconds / 1000)
@@ -115,21 +140,19 @@ export class TaskScheduler implements BusyKeys {
     job.batch.onFatal(job.task, error instanceof MachineEnded ? error.publicMessage : error.message)
   }
 
+  isBusy(key: string): boolean {
+    return this.#last.has(key)
+  }
+
   busyKeys(): Iterable<string> {
     return this.#last.keys()
   }
 
-  valueAfterTasks(key: string): Promise<StoredValue> | undefined {
-    const job = this.#last.get(key)
-    if (!job) return undefined
-    const value = new Promise<StoredValue>((resolve, reject) => {
-      if (job.heldBy !== undefined) return reject(heldError(job.heldBy))
-      // The value is read at once, before the next task on the key can change it.
-      getOrAdd(this.#readers, job, () => []).push((error) => (error ? reject(error) : resolve(this.state.get(key))))
-    })
-    // A query may be complete before it reaches this key.
-    value.catch(() => {})
-    return value
+  afterTasks(key: string, listener: TaskListener): () => void {
+    const job = present(this.#last.get(key), 'the last task on a busy key')
+    if (job.heldBy !== undefined) listener(heldError(job.heldBy))
+    else getOrAdd(this.#readers, job, () => new Set()).add(listener)
+    return () => this.#readers.get(job)?.delete(listener)
   }
 
   hold(txIds: Iterable<Id>): void {
@@ -173,6 +196,7 @@ export class TaskScheduler implements BusyKeys {
     job.waitsFor++
     this.#held.set(txId, job)
     this.#deactivate(this.#markFrom([job], txId))
+    if (this.#idleWaiters.length > 0) this.pool.retryPaused()
   }
 
   /**

@@ -40,6 +40,7 @@ export class WorkerPool {
   #starting = 0
   #loaded: LoadedThread
   #isDispatchDue = false
+  #isTurnOfReads = false
   #growTimer: NodeJS.Timeout | undefined
   readonly #shrinkTimer = setInterval(() => this.#shrink(), IDLE_PERIOD_MS).unref()
   #closed: MusigError | undefined
@@ -118,14 +119,29 @@ export class WorkerPool {
     if (this.#closed) for (const job of this.#queue.clear()) job.onFatal(this.#closed)
     this.#workers = this.#workers.filter(({ thread }) => !thread.isEnded)
     for (const worker of this.#workers) {
-      const group = worker.isIdle ? this.#queue.takeGroup() : undefined
+      const group = worker.isIdle ? this.#takeGroup() : undefined
       if (group) void this.#run(worker, group)
     }
-    if (this.#queue.length === 0) {
+    if (this.#queue.isEmpty) {
       clearTimeout(this.#growTimer)
       this.#growTimer = undefined
     } else if (this.#workers.length + this.#starting < this.options.maxWorkers)
       this.#growTimer ??= setTimeout(() => this.#grow(), GROW_AFTER_MS)
+  }
+
+  /**
+   * Writes go first, and reads leave them one worker. So that reads do not starve, they get every
+   * second turn while none of them runs.
+   */
+  #takeGroup(): JobGroup | undefined {
+    const queue = this.#queue
+    let readers = 0
+    for (const worker of this.#workers) if (worker.isReading) readers++
+    if (readers >= Math.max(1, this.options.maxWorkers - 1)) return queue.takeWrites()
+    const first = this.#isTurnOfReads && readers === 0 ? queue.takeReads() : undefined
+    const group = first ?? queue.takeWrites() ?? queue.takeReads()
+    if (group) this.#isTurnOfReads = group.jobs[0]?.line !== 'reads'
+    return group
   }
 
   /** `isRetry` means that the group is one job that has already ended another worker. */
@@ -171,7 +187,7 @@ export class WorkerPool {
     this.#starting--
     if (loaded && !this.#closed && current === this.#loaded) {
       const worker = this.#addWorker(loaded)
-      if (suspect) void this.#run(worker, groupOfOne(suspect), true)
+      if (suspect && !suspect.isAbandoned()) void this.#run(worker, groupOfOne(suspect), true)
     } else {
       loaded?.thread.close()
       if (suspect) this.#queue.putBack([suspect])

@@ -68,8 +68,11 @@ interface PendingCall {
 const TICK_MS = 100
 /** The stack of Node's main thread, so that a module overflows it at the same depth as there. */
 const STACK_MB = 1.15
-/** The largest stack budget allows 32,768 frames, each of which gets 2 KiB here. */
-const SANDBOX_STACK_MB = 64
+/**
+ * The largest stack budget allows 32,768 frames, each of which gets 2 KiB here. The application
+ * does not use the thread's heap, so a small young generation suffices.
+ */
+const SANDBOX_RESOURCES = { stackSizeMb: 64, maxYoungGenerationSizeMb: 12 }
 
 export class MachineThread<Calls> {
   /** Resolves when the code is loaded. Rejects with `BAD_INPUT` or `MACHINE_FAILED`. */
@@ -105,7 +108,7 @@ export class MachineThread<Calls> {
       workerData,
       transferList: [port],
       argv: process.argv.slice(2),
-      resourceLimits: { stackSizeMb: code.sandbox ? SANDBOX_STACK_MB : STACK_MB },
+      resourceLimits: code.sandbox ? SANDBOX_RESOURCES : { stackSizeMb: STACK_MB },
     })
     this.#worker.on('error', (error) => this.#onWorkerGone(`crashed: ${error.message}`))
     this.#worker.on('exit', (exitCode) => this.#onWorkerGone(`exited with code ${exitCode}`))
@@ -173,6 +176,8 @@ export class MachineThread<Calls> {
   }
 
   #tick(): void {
+    // Budgets end every call in the sandbox, however slow the host is (SANDBOX-9).
+    if (this.code.sandbox) return
     const { changes, step } = this.#progress
     this.#stall = { changes, ms: changes === this.#stall.changes ? this.#stall.ms + TICK_MS : 0 }
     const limitMs = step?.limitMs ?? this.#limits.stateMs

@@ -4,6 +4,7 @@
  * them back while a step before them has not taken effect.
  */
 
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { type Id, toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import type { DataFormat, UpgradeResult } from '../../contract/machine-status.js'
@@ -40,6 +41,9 @@ interface Stall {
 
 /** How often a node looks for a missing file, in milliseconds. */
 export const FILE_POLL_MS = 1000
+
+/** How often a query that waits for a step checks whether its client is gone, in milliseconds. */
+const ABORT_POLL_MS = 1000
 
 export class VersionedRuntime implements MachineRuntime {
   upgrade: UpgradeResult | undefined
@@ -102,6 +106,10 @@ export class VersionedRuntime implements MachineRuntime {
     return needed !== undefined && !needed.batch
   }
 
+  get isFull(): boolean {
+    return this.version.runtime.isFull === true
+  }
+
   get #isHolding(): boolean {
     return this.#held.size > 0 || (this.version.repairable?.held().length ?? 0) > 0
   }
@@ -134,12 +142,17 @@ export class VersionedRuntime implements MachineRuntime {
     if (!this.#isDraining) this.#drain().catch((error: unknown) => this.#isClosed || this.options.failed(error))
   }
 
+  prepareCommit(batch: BatchTasks): Promise<void> | undefined {
+    return batch === this.#migrated ? undefined : this.version.runtime.prepareCommit?.(batch)
+  }
+
   commit(batch: BatchTasks): void {
+    const wasFull = this.isFull
     if (batch !== this.#migrated) this.version.runtime.commit(batch)
     this.#steps.onCommitted(batch.number)
     this.#committed = batch.number + 1
     if (batch.number === this.#replacedAt) this.upgrade = { machine: this.name, digest: toHex(this.digest()) }
-    if (this.#waiting[0]?.batch.number === this.#committed) this.#changes.notify()
+    if (wasFull || this.#waiting[0]?.batch.number === this.#committed) this.#changes.notify()
   }
 
   #startTasks(batch: BatchTasks): void {
@@ -175,6 +188,11 @@ export class VersionedRuntime implements MachineRuntime {
     this.#isDraining = true
     await Promise.resolve()
     for (let [next] = this.#waiting; next && !this.#isClosed; [next] = this.#waiting) {
+      if (this.isFull) {
+        await this.#changes.next()
+        await yieldToEventLoop()
+        continue
+      }
       const { batch, release } = next
       const step = this.#steps.at(batch.number)
       if (step && (!(await this.#advance(step, batch)) || this.#isClosed)) continue
@@ -278,32 +296,32 @@ export class VersionedRuntime implements MachineRuntime {
     if (hasChanged) this.#changes.notify()
   }
 
-  async check(transactions: readonly Transaction[]): Promise<(string | undefined)[]> {
+  async check(transactions: readonly Transaction[], signal?: AbortSignal): Promise<(string | undefined)[]> {
     const { runtime } = this.version
     try {
-      return await runtime.check(transactions)
+      return await runtime.check(transactions, signal)
     } catch (error) {
       if (runtime === this.version.runtime) throw error
-      return this.check(transactions)
+      return this.check(transactions, signal)
     }
   }
 
-  dryRun(task: Task, entries: readonly StoredEntry[]): Promise<DryRunResult> | undefined {
-    return this.version.runtime.dryRun?.(task, entries)
+  dryRun(task: Task, entries: readonly StoredEntry[], signal?: AbortSignal): Promise<DryRunResult> | undefined {
+    return this.version.runtime.dryRun?.(task, entries, signal)
   }
 
   /** While a step is pending, the path may come to read other keys. */
-  async keysOf(path: string): ReturnType<MachineRuntime['keysOf']> {
+  async keysOf(path: string, signal?: AbortSignal): ReturnType<MachineRuntime['keysOf']> {
     const { runtime } = this.version
     try {
-      return this.#steps.size === 0 ? await runtime.keysOf(path) : undefined
+      return this.#steps.size === 0 ? await runtime.keysOf(path, signal) : undefined
     } catch (error) {
       if (runtime === this.version.runtime) throw error
       return undefined
     }
   }
 
-  async query(path: string, timeMs?: number): Promise<unknown> {
+  async query(path: string, timeMs?: number, signal?: AbortSignal): Promise<unknown> {
     const needed = this.#waiting.at(-1)?.batch.number ?? -1
     // Reading a value ends the value store's replay, which must not happen before a stored repair.
     const mustWait = () =>
@@ -312,13 +330,14 @@ export class VersionedRuntime implements MachineRuntime {
     while (mustWait()) {
       const reason = this.#isClosed ? 'it is stopping' : this.#stall?.reason
       if (reason !== undefined) throw new MusigError('MACHINE_FAILED', `this node is halted: ${reason}`)
-      await this.#changes.next()
+      await this.#changes.next(signal && ABORT_POLL_MS)
+      signal?.throwIfAborted()
     }
     const replacedAt = this.#replacedAt
-    const answer = this.version.runtime.query(path, timeMs)
+    const answer = this.version.runtime.query(path, timeMs, signal)
     await answer.catch(() => {})
     // If an upgrade began meanwhile, the old code may have read the migrated state.
-    return !this.#isSwitching && replacedAt === this.#replacedAt ? answer : this.query(path, timeMs)
+    return !this.#isSwitching && replacedAt === this.#replacedAt ? answer : this.query(path, timeMs, signal)
   }
 
   /** The runtime has the migrated state shortly before the upgrade's batch is committed. */

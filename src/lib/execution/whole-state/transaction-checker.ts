@@ -39,10 +39,11 @@ export class TransactionChecker {
   }
 
   /** Returns for each transaction the reason why it is invalid, or undefined. */
-  async check(transactions: readonly Transaction[]): Promise<(string | undefined)[]> {
+  async check(transactions: readonly Transaction[], signal?: AbortSignal): Promise<(string | undefined)[]> {
     for (let attempts = 0, rest = this.#unchecked(transactions); rest.length > 0; rest = this.#unchecked(rest)) {
       const asked = rest
       const done = this.#turn.then(async () => {
+        signal?.throwIfAborted()
         try {
           this.#busyThread = this.#liveThread()
           this.#record(asked, await this.#busyThread.call('check', packTransactions(asked)))

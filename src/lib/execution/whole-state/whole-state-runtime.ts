@@ -15,6 +15,7 @@ import { MachineMonitor } from '../state-machine-monitor.js'
 import { MachineEnded } from '../threads/machine-thread.js'
 import { packTransactions } from '../threads/packed-transactions.js'
 import type { ApplyRequest } from '../threads/whole-state-calls.js'
+import { WaitingCalls } from '../waiting-calls.js'
 import { CommittedMachine } from './committed-machine.js'
 import { type InstanceOptions, type Instances, startInstances } from './start-instances.js'
 import { type Turn, UncommittedBatches } from './uncommitted-batches.js'
@@ -27,12 +28,17 @@ export interface WholeStateOptions extends InstanceOptions {
 /** Work other than a batch. It waits until the batch with the number `after` has had its turn. */
 interface Errand {
   after: number
+  /** Present for the read of a client. */
+  signal?: AbortSignal | undefined
   run(): Promise<void>
   reject(error: unknown): void
 }
 
 /** The delay before an idle state machine that has ended is started again, in milliseconds. */
 const REVIVE_DELAY_MS = 1000
+
+/** After reads have taken this many milliseconds, the remaining ones let a batch go first. */
+const READS_PER_TURN_MS = 20
 
 export class WholeStateRuntime implements RepairableRuntime<MachineCode> {
   readonly machine: LoadedMachine
@@ -46,6 +52,9 @@ export class WholeStateRuntime implements RepairableRuntime<MachineCode> {
   /** The numbers of the newest batch of which a task has run, and of the last committed batch. */
   #newestRun = -1
   #lastCommitted = -1
+  readonly #waiting = new WaitingCalls()
+  /** For how long reads have run since the last batch. */
+  #readMs = 0
   #isWorking = false
   #stopped: MusigError | undefined
 
@@ -104,27 +113,29 @@ export class WholeStateRuntime implements RepairableRuntime<MachineCode> {
     this.#wake()
   }
 
-  async check(transactions: readonly Transaction[]): Promise<(string | undefined)[]> {
+  async check(transactions: readonly Transaction[], signal?: AbortSignal): Promise<(string | undefined)[]> {
     const { checker, state } = this.#instances
     try {
-      const reasons = await checker.check(transactions)
+      const reasons = await this.#waiting.count('checks', transactions.length, () =>
+        checker.check(transactions, signal),
+      )
       // Otherwise the protocol core rejects them, with these results and without blocking.
       return isCheckedAtExecution(state.code.version) ? reasons : []
     } catch (error) {
       if (checker === this.#instances.checker) throw error
-      return this.check(transactions)
+      return this.check(transactions, signal)
     }
   }
 
-  async keysOf(path: string): Promise<readonly string[] | undefined> {
+  async keysOf(path: string, signal?: AbortSignal): Promise<readonly string[] | undefined> {
     if (this.#instances.state.code.kind === 'program') return undefined
     // Let one batch go first, so that a stream of reads cannot starve execution.
     const { next, newest } = this.#batches
-    return this.#enqueue(Math.min(next, newest), () => this.#instances.state.thread.call('keysOf', path))
+    return this.#read(Math.min(next, newest), signal, () => this.#instances.state.thread.call('keysOf', path))
   }
 
-  query(path: string): Promise<unknown> {
-    return this.#enqueue(this.#batches.newest, async () => {
+  query(path: string, _timeMs?: number, signal?: AbortSignal): Promise<unknown> {
+    return this.#read(this.#batches.newest, signal, async () => {
       const { thread } = this.#instances.state
       if (this.#batches.affects(undefined) && this.#batches.affects(await thread.call('keysOf', path)))
         throw new MusigError(
@@ -182,12 +193,16 @@ export class WholeStateRuntime implements RepairableRuntime<MachineCode> {
     for (const errand of this.#errands.splice(0)) errand.reject(error)
   }
 
-  #enqueue<T>(after: number, work: () => Promise<T>): Promise<T> {
+  #read<T>(after: number, signal: AbortSignal | undefined, work: () => Promise<T>): Promise<T> {
+    return this.#waiting.count('reads', 1, () => this.#enqueue(after, work, signal))
+  }
+
+  #enqueue<T>(after: number, work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     if (this.#stopped) return Promise.reject(this.#stopped)
     return new Promise((resolve, reject) => {
       const fail = (error: unknown) =>
         reject(error instanceof MachineEnded ? new MusigError(error.code, error.publicMessage) : error)
-      this.#errands.push({ after, reject, run: () => work().then(resolve, fail) })
+      this.#errands.push({ after, signal, reject, run: () => work().then(resolve, fail) })
       this.#wake()
     })
   }
@@ -203,6 +218,9 @@ export class WholeStateRuntime implements RepairableRuntime<MachineCode> {
     this.#isWorking = true
     try {
       while (!this.#stopped && !this.#batches.awaitsCommit) {
+        for (const errand of this.#errands.splice(0))
+          if (errand.signal?.aborted) errand.reject(errand.signal.reason)
+          else this.#errands.push(errand)
         const { next } = this.#batches
         const due = this.#errands.findIndex(({ after }) => after < next)
         const turn = due < 0 ? this.#batches.nextTurn() : undefined
@@ -229,7 +247,11 @@ export class WholeStateRuntime implements RepairableRuntime<MachineCode> {
   }
 
   async #runErrand(index: number): Promise<undefined> {
+    const startedAt = performance.now()
     await this.#errands.splice(index, 1)[0]?.run()
+    this.#readMs += performance.now() - startedAt
+    const first = this.#readMs > READS_PER_TURN_MS ? Math.min(this.#batches.next, this.#batches.newest) : -1
+    for (const errand of this.#errands) if (errand.signal) errand.after = Math.max(errand.after, first)
     const { state } = this.#instances
     if (!state.thread.isEnded) return
     // Execution catches up after each fatal query, so that a series of them cannot starve it.
@@ -244,6 +266,7 @@ export class WholeStateRuntime implements RepairableRuntime<MachineCode> {
    */
   async #runTurn(turn: Turn): Promise<(() => void) | undefined> {
     const { entry, tasks } = turn
+    this.#readMs = 0
     const { state } = this.#instances
     const mayHalt = tasks.length < entry.remaining.length || this.#suspects.size > 0
     if (mayHalt && this.#isAtCommittedState && !this.#digests.current) {

@@ -19,6 +19,7 @@ export async function acceptCopies(
   state: NodeState,
   transactions: readonly Transaction[],
   submit: (transactions: readonly Transaction[]) => Promise<Reply[]>,
+  signal: AbortSignal,
 ): Promise<JsonResponse> {
   const { clusterId, order } = state.manifest
   if (order !== 'fair')
@@ -26,7 +27,7 @@ export async function acceptCopies(
   if (transactions.some(({ deps }) => isReconfiguration(deps)))
     throw new MusigError('BAD_INPUT', 'a reconfiguration cannot be a copy; submit it to one signer')
   const txIds = transactions.map((transaction) => transactionId(clusterId, transaction))
-  const refusals = await refusalsOf(state, transactions, txIds)
+  const refusals = await refusalsOf(state, transactions, txIds, signal)
   const admitted = refusals.size === 0 ? transactions : transactions.filter((_, index) => !refusals.has(index))
   const replies = (await submit(admitted)).values()
   const refused = [...txIds.keys()].filter(

@@ -34,11 +34,18 @@ function whyClosed(queue: ExecutionQueue): MusigError | undefined {
   )
 }
 
+/** Checks that find no room, or whose client is gone, refuse their transactions. */
+const refusalIn = (signal: AbortSignal | undefined) => (error: unknown) => {
+  if (error instanceof MusigError && (error.code === 'BUSY' || error === signal?.reason)) return error
+  throw error
+}
+
 /** Returns the errors of the refused transactions, by their indexes. */
 export async function refusalsOf(
   { executor, journal }: Pick<NodeState, 'executor' | 'journal'>,
   transactions: readonly Transaction[],
   txIds: readonly Id[],
+  signal?: AbortSignal,
 ): Promise<Map<number, MusigError>> {
   const { queue, runtime, waiting } = executor
   const refusals = new Map<number, MusigError>()
@@ -50,12 +57,12 @@ export async function refusalsOf(
     if (!isKnown) refusals.set(index, error)
     return !isKnown
   }
-  const closed = whyClosed(queue)
-  if (closed) {
-    for (const index of indexes) refuse(index, closed)
+  const checked = indexes.map((index) => transactions[index] as Transaction)
+  const reasons = whyClosed(queue) ?? (await runtime.check(checked, signal).catch(refusalIn(signal)))
+  if (reasons instanceof MusigError) {
+    for (const index of indexes) refuse(index, reasons)
     return refusals
   }
-  const reasons = await runtime.check(indexes.map((index) => transactions[index] as Transaction))
   reasons.forEach((reason, at) => {
     const index = indexes[at] ?? 0
     if (reason !== undefined && refuse(index, new MusigError('REJECTED', `the transaction was rejected: ${reason}`)))

@@ -1,7 +1,7 @@
 /** Shows what a transaction would do, without ordering it (api.md, *Dry runs*). */
 import { rejectValue } from '../../base/codec.js'
 import { invariant, MusigError } from '../../base/errors.js'
-import { parseExactly } from '../../base/json-depth.js'
+import { parseLater } from '../../base/json-depth.js'
 import type { DryRunResponse } from '../../contract/dry-run.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import { type Transaction, transactionId } from '../../core/model/transaction.js'
@@ -51,9 +51,8 @@ async function run(context: RequestContext, transaction: Transaction, held: Held
   const { name = manifest.machine, pendingSteps } = executor.runtime
   if (pendingSteps) throw new MusigError('BUSY', 'this signer is changing its state machine; try again later')
   const before = new Map(values.flatMap(({ key, text }) => (text === null ? [] : [[key, text]])))
-  const result = await executor.runtime.dryRun?.({ transaction, position: nextPosition(context, transaction) }, [
-    ...before,
-  ])
+  const task = { transaction, position: nextPosition(context, transaction) }
+  const result = await executor.runtime.dryRun?.(task, [...before], context.caller().signal)
   invariant(result, 'a keyed runtime has dry runs')
   const { receipt, writes, exception = null, used } = result
   const limit = parseMachineName(name).sandbox
@@ -63,8 +62,8 @@ async function run(context: RequestContext, transaction: Transaction, held: Held
       .filter(([key, after]) => (after ?? undefined) !== before.get(key))
       .map(([key, after]) => ({
         key,
-        before: parseExactly(before.get(key) ?? 'null'),
-        after: parseExactly(after ?? 'null'),
+        before: parseLater(before.get(key) ?? 'null'),
+        after: parseLater(after ?? 'null'),
       })),
     undeclaredKey: receipt.ok ? null : (undeclaredKeyIn(receipt.reason) ?? null),
     exception,

@@ -51,7 +51,7 @@ export const ROUTES: readonly Route[] = [
     method: 'POST',
     path: '/api/transactions',
     summary: 'Submit one or more transactions.',
-    handler: ({ node, request, url, waiter }) => node.writes.post('transactions', request, url, waiter()),
+    handler: (context) => context.node.writes.post('transactions', context),
     servesResults: true,
   },
   {
@@ -214,7 +214,7 @@ export const ROUTES: readonly Route[] = [
     method: 'POST',
     path: '/api/faults',
     summary: 'Replace the faults injected into the links of a signer in a test cluster.',
-    handler: ({ node, request, url, waiter }) => node.writes.post('faults', request, url, waiter()),
+    handler: (context) => context.node.writes.post('faults', context),
   },
   {
     method: 'GET',

@@ -1,5 +1,5 @@
 /** Writes JSON responses, whole or in parts, within the limits on their size. */
-import type { ServerResponse } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { inChunks } from '../../base/collections.js'
 import { MusigError } from '../../base/errors.js'
 import { API_LIMITS, PARTS_TYPE } from '../../contract/api-constants.js'
@@ -51,9 +51,17 @@ export async function sendParts(
   response.end()
 }
 
+/** Converts the error of a response that does not fit. A submission has had its effect by then. */
+export function unsentError({ method }: IncomingMessage, error: unknown): unknown {
+  if (!(error instanceof MusigError) || method !== 'POST') return error
+  const message = `the transactions were submitted, but their results cannot be sent: ${error.message}`
+  return new MusigError('BUSY', message, { isMaybe: true })
+}
+
 function encodeLine({ req: request }: ServerResponse, document: object, lease: Lease | undefined): Buffer {
   const chunks: Buffer[] = []
   let [text, bytes] = ['', 0]
+  lease?.release()
   try {
     for (const piece of piecesOf(document)) {
       text += piece
@@ -70,9 +78,7 @@ function encodeLine({ req: request }: ServerResponse, document: object, lease: L
       text = ''
     }
   } catch (error) {
-    if (!(error instanceof MusigError) || request.method !== 'POST') throw error
-    const message = `the transactions were submitted, but their results cannot be sent: ${error.message}`
-    throw new MusigError('BUSY', message, { isMaybe: true })
+    throw unsentError(request, error)
   }
   return chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks)
 }

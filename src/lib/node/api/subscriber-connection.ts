@@ -25,10 +25,14 @@ const PROOFS_AHEAD = 32
 /** A subscriber is dropped when it has not responded to this many pings in a row. */
 const MAX_UNANSWERED_PINGS = 2
 
+/** The cache of results is emptied when it has this many characters. */
+const MAX_CACHED_LENGTH = 8 * 1024 * 1024
+
 /** Formats results, and caches those of one batch so that subscribers who keep up share them. */
 export class ResultLines {
   #batchId: Id | undefined
   readonly #lines = new Map<Id, string>()
+  #length = 0
   readonly #shared = new Map<Id, SharedBatchFields>()
 
   /** With `isBrief`, results do not say what their transactions were. */
@@ -39,8 +43,9 @@ export class ResultLines {
 
   /** Returns the message for a transaction. `extra` holds fields for one subscriber only. */
   of(batchId: Id, txId: Id, extra?: object): string {
-    if (batchId !== this.#batchId) {
+    if (batchId !== this.#batchId || this.#length > MAX_CACHED_LENGTH) {
       this.#batchId = batchId
+      this.#length = 0
       this.#lines.clear()
       this.#shared.clear()
     }
@@ -49,6 +54,7 @@ export class ResultLines {
       const result = transactionResponse(this.state, txId, this.#shared)
       line = JSON.stringify(this.isBrief ? result : withContent(this.state, result))
       this.#lines.set(txId, line)
+      this.#length += line.length
     }
     return extra ? `${line.slice(0, -1)},${JSON.stringify(extra).slice(1)}` : line
   }

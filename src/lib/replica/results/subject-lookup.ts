@@ -2,10 +2,11 @@
 import { compareText, type Id } from '../../base/bytes.js'
 import { dropOldest } from '../../base/collections.js'
 import { unreachable } from '../../base/errors.js'
+import { ReceiptText } from '../../base/receipt-text.js'
 import type { Subject, SubjectSummary } from '../../core/model/result-messages.js'
 import type { Batch } from '../../core/model/transaction.js'
 import type { StartedBatch } from '../../execution/started-batch.js'
-import type { OwnReceiptFact } from '../../protocols/results/facts.js'
+import type { Fact, OwnReceiptFact } from '../../protocols/results/facts.js'
 import { receiptsSubtree, type Subtree, valueSubtree, writesSubtree } from '../../protocols/results/subjects.js'
 import { type ExecutedState, receiptFactsOf, type Unavailable } from './receipt-facts.js'
 import { ValuesByHeight } from './values-by-height.js'
@@ -85,7 +86,19 @@ export class SubjectLookup {
 type BatchHeader = Pick<Batch, 'id' | 'epoch' | 'initiator' | 'sequence'>
 
 function hashReceipts({ id, epoch, initiator, sequence }: BatchHeader, receipts: readonly OwnReceiptFact[]): Subtree {
-  return receiptsSubtree({ batchId: id, epoch, rootSigner: initiator, sequence }, receipts)
+  const subtree = receiptsSubtree({ batchId: id, epoch, rootSigner: initiator, sequence }, receipts)
+  return receipts.some(isLong) ? { ...subtree, facts: subtree.facts.map(withoutContent) } : subtree
+}
+
+function isLong({ receipt }: OwnReceiptFact): boolean {
+  return ReceiptText.packedLengthOf(receipt) > 0
+}
+
+/** A proof needs only the place of a hashed fact, so caches and certificates keep no long receipts. */
+function withoutContent(fact: Fact): Fact {
+  if (fact.type !== 'receipt') return fact
+  const { type, batchId, index, txId } = fact
+  return { type, batchId, index, txId, position: {}, receipt: null }
 }
 
 export function summarizeReceipts(batch: BatchHeader, receipts: readonly OwnReceiptFact[]): SubjectSummary {

@@ -107,7 +107,7 @@ export class ValuesByHeight {
       if (position === undefined || !counts(height + 1, position)) break
       const started = executor.queue.startedAt(position)
       if (!started?.values || started.executed.batch.epoch !== epoch || !started.hasReceipts(key)) return undefined
-      if (started.values.writes.has(key)) written = { value: started.values.writes.get(key) }
+      written = started.values.written(key) ?? written
     }
     return { key, epoch, height, text: (written ? written.value : values.get(key)) ?? null }
   }

@@ -1,0 +1,87 @@
+/** Queries and checks never keep transactions from the workers, and a slow host halts nothing. */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import type { MusigError } from '../../../src/lib/base/errors.js'
+import { machineFileName, readMachineCode } from '../../../src/lib/execution/machine-code.js'
+import { MAX_WAITING } from '../../../src/lib/execution/waiting-calls.js'
+import { until } from '../../until.js'
+import { Bench, codeOf, newFolder, startPooled, TestBatch } from './runtime-bench.js'
+
+const codeIn = (work: Promise<unknown>) =>
+  work.then(String, ({ code, name }: MusigError) => (name === 'AbortError' ? name : code))
+
+/** Its queries and checks append a character to a file, and then block until `open` is called. */
+async function gatedMachine(workers: number) {
+  const [calls, gate] = [join(newFolder(), 'calls'), join(newFolder(), 'gate')]
+  writeFileSync(calls, '')
+  const code = await codeOf(`import { appendFileSync, existsSync } from 'node:fs'
+    function block() {
+      appendFileSync(${JSON.stringify(calls)}, '.')
+      while (!existsSync(${JSON.stringify(gate)})) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5)
+    }
+    export const check = ({ deps }) => (deps[0] === 'slow' ? block() : undefined)
+    export const apply = () => ({ ok: true })
+    export const query = () => block() ?? 'answer'`)
+  const runtime = await startPooled(code, { workers, limits: { callMs: 600_000 } })
+  return { runtime, calls: () => readFileSync(calls).length, open: () => writeFileSync(gate, '') }
+}
+
+const transactionsOn = (key: string, length: number) =>
+  new TestBatch(0, Array(length).fill({ deps: [key] })).tasks.map(({ transaction }) => transaction)
+
+test('queries leave a worker to checks and transactions, are limited, and end with their client', async () => {
+  const { runtime, calls, open } = await gatedMachine(2)
+  try {
+    const first = runtime.query('a')
+    await until('the first query', () => calls() === 1)
+    const clients = Array.from({ length: MAX_WAITING.reads }, () => new AbortController())
+    const outcomes = clients.map(({ signal }) => codeIn(runtime.query('a', 0, signal)))
+    assert.is(await outcomes.at(-1), 'BUSY')
+    assert.equal(await runtime.check(transactionsOn('a', 1)), [undefined])
+    const bench = new Bench(runtime)
+    bench.start([{ deps: ['a'] }])
+    await until('the commit', () => bench.commitAll())
+    for (const client of clients) client.abort()
+    assert.equal(new Set(await Promise.all(outcomes)), new Set(['AbortError', 'BUSY']))
+    open()
+    assert.equal([await first, await runtime.query('a'), calls()], ['answer', 'answer', 2])
+  } finally {
+    await runtime.close()
+  }
+})
+
+test('waiting checks are limited except for small submissions, and end with their client', async () => {
+  const { runtime, calls, open } = await gatedMachine(1)
+  try {
+    const first = runtime.check(transactionsOn('slow', 1))
+    await until('the first check', () => calls() === 1)
+    const client = new AbortController()
+    const abandoned = codeIn(runtime.check(transactionsOn('slow', MAX_WAITING.checks - 1), client.signal))
+    assert.is(await codeIn(runtime.check(transactionsOn('a', 17))), 'BUSY')
+    const small = runtime.check(transactionsOn('a', 16))
+    client.abort()
+    assert.is(await abandoned, 'AbortError')
+    open()
+    assert.equal([(await first).length, (await small).length, calls()], [1, 16, 1])
+  } finally {
+    await runtime.close()
+  }
+})
+
+test('a call in the sandbox runs until it has used its budget, however long that takes', async () => {
+  const file = join(newFolder(), 'machine.mjs')
+  writeFileSync(file, "import 'musig:sandbox?steps=1000000000'\nexport function apply() { for (;;); }")
+  const code = await readMachineCode(await machineFileName(file), file)
+  const runtime = await startPooled(code, { workers: 1, limits: { callMs: 1, stateMs: 1 } })
+  try {
+    const batch = new Bench(runtime).start([{ deps: ['a'] }])
+    await runtime.idle()
+    assert.equal(batch.receipts, [{ ok: false, reason: 'the state machine exceeded its budget of 1000000000 steps' }])
+  } finally {
+    await runtime.close()
+  }
+})
+
+test.run()
