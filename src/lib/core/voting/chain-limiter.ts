@@ -1,16 +1,29 @@
 /**
  * Decides which valid batches a signer turns away for now, so that Byzantine root signers cannot
- * prolong a chain of dependencies without end (protocol/ballot-0.md, *Pausing admission*). Nothing
- * here is durable: after a restart, the same chain causes the same pause again.
+ * prolong a chain of dependencies without end, or pile up more batches than a vote can list
+ * (protocol/ballot-0.md, *Pausing admission*). Nothing here is durable: after a restart, the same
+ * chain causes the same pause again.
  */
 import type { Id } from '../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../base/collections.js'
+import type { Journal } from '../journal/journal.js'
 import { isFence, isReconfiguration } from '../model/dependency-keys.js'
+import { LIMITS } from '../model/protocol-limits.js'
 import type { Batch } from '../model/transaction.js'
 import type { SignerContext } from '../shared-signer-state.js'
 
 /** How many missing batches are remembered for each holder, and how many refused ones in all. */
 const MAX_REMEMBERED_BATCHES = 16_384
+
+/** A signer that holds this many unexecuted batches of a root signer turns further ones away. */
+export const MAX_UNEXECUTED_PER_ROOT = 256
+
+/** Whether the journal holds at least `count` unexecuted batches of a root signer. */
+export function holdsUnexecuted(journal: Journal, root: number, count: number): boolean {
+  const { undecided, waiting } = journal
+  if (undecided.size + waiting.size < count) return false
+  return [...undecided, ...waiting.keys()].filter((id) => journal.get(id)?.batch.initiator === root).length >= count
+}
 
 export class ChainLimiter {
   /** When each unexecuted batch arrived, or when this signer started if that was later. */
@@ -20,6 +33,8 @@ export class ChainLimiter {
   /** For each signer, the missing batches that it claims to hold. */
   readonly #heldBy = new Map<number, Set<Id>>()
   readonly #refused = new Set<Id>()
+  /** By supplier and root signer, the excess batches that have passed since the first fence. */
+  readonly #suppliedAfterFence = new Map<string, Set<Id>>()
 
   constructor(private readonly ctx: SignerContext) {}
 
@@ -78,18 +93,28 @@ export class ChainLimiter {
     return isRefused
   }
 
-  #exceedsLimits({ keys, initiator }: Batch, from: number, isExcess: boolean): boolean {
+  #exceedsLimits({ id, keys, initiator }: Batch, from: number, isExcess: boolean): boolean {
     const { journal, manifest, rules } = this.ctx
     const holdsFence = journal.fences.length > 0
-    // The first fence always passes. So do the ordinary batches after it, because an accept of the
+    if (!rules.chainsLimited) return false
+    // The first fence always passes. So do most ordinary batches after it, because an accept of the
     // fence may wait for them (EPOCH-43), and the end of the epoch ends their chains.
-    if (!rules.chainsLimited || isFence(keys) !== holdsFence) return false
+    if (isFence(keys) && !holdsFence) return false
+    const isAfterFence = holdsFence && !isFence(keys)
+    if (isAfterFence && (!isExcess || this.#fitsAllowance(from, initiator, id))) return false
     // An honest root signer proposes one fence in an epoch.
     const isRationed = isExcess || journal.fences.some((fenceId) => journal.get(fenceId)?.batch.initiator === initiator)
-    return (
-      (holdsFence ? this.#hasCertifiedFence() : this.#prolongsChain(initiator)) ||
-      (isRationed && !this.ctx.passesRateLimit('excess batch', from, manifest.timing.hopTimeoutMs))
-    )
+    const isPaused = holdsFence
+      ? !isAfterFence && this.#hasCertifiedFence()
+      : holdsUnexecuted(journal, initiator, MAX_UNEXECUTED_PER_ROOT) || this.#prolongsChain(initiator)
+    return isPaused || (isRationed && !this.ctx.passesRateLimit('excess batch', from, manifest.timing.hopTimeoutMs))
+  }
+
+  /** An honest signer may be the only one to hold as many batches as a root signer's limit. */
+  #fitsAllowance(supplier: number, root: number, batchId: Id): boolean {
+    const supplied = getOrAdd(this.#suppliedAfterFence, `${supplier} ${root}`, () => new Set())
+    if (supplied.size < LIMITS.undecidedPerInitiator) supplied.add(batchId)
+    return supplied.has(batchId)
   }
 
   #hasCertifiedFence(): boolean {
