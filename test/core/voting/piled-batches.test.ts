@@ -1,9 +1,10 @@
 // runs in CI
 /**
- * No pile of unexecuted batches keeps the signers from voting (protocol/why.md, *Pausing admission*).
+ * No pile of unexecuted batches keeps the signers from voting (protocol/why.md, *Votes fit*).
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { pendingLimitInPromise } from '../../../src/lib/core/model/arrival-view.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import type { Rules } from '../../../src/lib/core/rules-that-tests-can-disable.js'
@@ -13,6 +14,7 @@ import { change } from '../membership/eviction.js'
 
 const LIAR = 5
 const { pendingPerView, undecidedPerInitiator } = LIMITS
+test.after.each(() => void Object.assign(LIMITS, { pendingPerView }))
 
 class PileAttack extends Attack {
   #sequence = 0
@@ -39,7 +41,35 @@ class PileAttack extends Attack {
   holds(batch: Batch): boolean {
     return this.cluster.signers[0]?.journal.hasArrived(batch.id) === true
   }
+
+  executesEverywhere({ id }: Batch): boolean {
+    return this.cluster.runUntil(() => this.honest.every((signer) => this.cluster.orderAt(signer).includes(id)))
+  }
 }
+
+for (const hasFence of [false, true])
+  test(`a batch is decided although more batches wait for it than a vote lists in ballot 0${hasFence ? ', and its epoch ends' : ''}`, () => {
+    Object.assign(LIMITS, { pendingPerView: 10 })
+    const story = new PileAttack()
+    const keys = Array.from({ length: LIMITS.pendingPerView + 2 }, (_, i) => `k${i}`)
+    const wide = story.batchOn(...keys)
+    // The pile is ordered after the wide batch, which a quorum cannot decide without signers 3 and 4.
+    story.deliver(wide, [0, 1, 2])
+    for (const key of keys) story.deliver(story.batchOn(key))
+    story.deliver(wide, [3, 4])
+    const last = hasFence ? story.fence() : wide
+    story.deliver(last)
+    assert.ok(story.executesEverywhere(last))
+    assert.ok(story.cluster.orderAt(0).includes(wide.id))
+    assert.is(
+      story.cluster.recordsOf(3, 'vote').find(({ batchId }) => batchId === wide.id)?.view.pending.length,
+      keys.length,
+    )
+    assert.equal(
+      story.cluster.suspicions.filter(({ signer }) => signer !== LIAR),
+      [],
+    )
+  })
 
 test('a Byzantine root signer cannot pile up decided batches, and is served again once they are executed', () => {
   const story = new PileAttack()
@@ -83,6 +113,13 @@ test('an honest root signer stops proposing while many of its batches wait, and 
   assert.is(cluster.signers[0]?.journal.waiting.size, MAX_UNEXECUTED_PER_ROOT / 2)
   story.give(story.fast(undecided, story.honest), story.honest)
   assert.ok(cluster.runUntil(() => cluster.signers[0]?.journal.hasExecuted(lastTxId) === true, 100))
+})
+
+test('a quorum of the longest votes fits into an ORDER', () => {
+  for (let quorum = 1; quorum <= LIMITS.promisesBytes / LIMITS.viewBytes; quorum++) {
+    const bytes = LIMITS.viewBytes + 34 * (pendingLimitInPromise(['k'], quorum) - pendingPerView)
+    assert.ok(quorum * bytes <= LIMITS.promisesBytes, `a quorum of ${quorum}`)
+  }
 })
 
 test.run()

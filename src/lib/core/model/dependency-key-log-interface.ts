@@ -31,4 +31,9 @@ export interface History {
    * and the log entries needed to count it may have been garbage-collected.
    */
   isBeforeEpoch(heights: ReadonlyMap<string, number>, keys: readonly string[]): boolean
+  /**
+   * Whether a batch is in these logs although other nodes may have garbage-collected it, and so can
+   * no longer tell it from an invented one. Logs that nobody collects need not have this method.
+   */
+  isCollectable?(batchId: Id): boolean
 }

@@ -34,7 +34,7 @@ export const LIMITS = {
   relayBytes: 512 * 1024,
   /** Maximum size of an encoded arrival view, in bytes. */
   viewBytes: 64 * 1024,
-  /** Maximum number of batch ids listed in an arrival view. */
+  /** Maximum number of batch ids in an arrival view in ballot 0. A promise may list more. */
   pendingPerView: 960,
   /**
    * Limits on a vote on a reconfiguration: the number of dependency keys, the number of batch ids,

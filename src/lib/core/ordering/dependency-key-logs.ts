@@ -72,6 +72,8 @@ export class KeyLogs implements History {
   readonly #state: LogsState
   /** The number of batches executed before the current epoch (protocol/epochs.md). */
   #epochStart = 0
+  /** Whether nodes may garbage-collect those batches. */
+  #isRenewed = false
   /**
    * Caches, for recently queried batches, the batch's position in the log of each of its dependency
    * keys. The oldest entry comes first. The same batch is queried often: once for each of its
@@ -225,9 +227,10 @@ export class KeyLogs implements History {
   /**
    * Starts the epoch that follows a reconfiguration. From now on, a vote counts as belonging to an
    * earlier epoch if it reports a shorter log for a dependency key than existed at that
-   * reconfiguration.
+   * reconfiguration. `isRenewed` tells whether the cluster has had a garbage-collection epoch.
    */
-  beginEpoch(reconfigurationId: Id): void {
+  beginEpoch(reconfigurationId: Id, isRenewed = true): void {
+    this.#isRenewed = isRenewed
     this.#epochStart = this.countThrough(reconfigurationId)
     this.#current = this.segmentAt(this.#epochStart)
   }
@@ -265,6 +268,11 @@ export class KeyLogs implements History {
       const height = heights.get(key) ?? 0
       return height < this.heightOf(key) && first + (store.batchAt(key, height + 1) ?? -1) < this.#epochStart
     })
+  }
+
+  isCollectable(batchId: Id): boolean {
+    if (!this.#isRenewed || this.#current.isRestarted) return false
+    return (this.positionOf(batchId) ?? this.#epochStart) < this.#epochStart
   }
 
   /** The total number of executed batches, including garbage-collected ones. */

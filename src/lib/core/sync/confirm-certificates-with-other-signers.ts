@@ -77,6 +77,25 @@ export class CertificateAttestations {
     this.#restartTimeout()
   }
 
+  /**
+   * Asks about a fast certificate that is not decisive, and calls `onAttested` if enough signers
+   * have executed it all the same. Releases up to 0.3.0 accepted some such certificates (CERT-8).
+   */
+  askAbout(from: number, certificate: Certificate, onAttested: () => void): void {
+    const { journal, manifest, connected } = this.ctx
+    const { batchId } = certificate
+    const open = this.#queries.get(batchId)
+    if (!journal.epochs.isRenewed || !this.ctx.passesRateLimit('attest', from, manifest.timing.hopTimeoutMs)) return
+    const check = () => {
+      if (this.isAttested(certificate, () => {})) onAttested()
+    }
+    if (open && !this.#isSettled(open)) return void this.isAttested(certificate, check)
+    const query = { awaited: new Set(connected), holders: new Map(), retries: [check], isRepeated: true }
+    dropOldest(this.#queries.set(batchId, query), MAX_ENTRIES)
+    for (const signer of connected) this.#request(signer, [batchId])
+    if (!this.ctx.timers.has('vouchers')) this.#restartTimeout()
+  }
+
   #request(signer: number, ids: Id[]): void {
     this.ctx.send(signer, { type: 'certified-request', ids })
   }

@@ -6,7 +6,7 @@
 import { present } from '../../base/errors.js'
 import type { KnownBatch } from '../journal/batch-state.js'
 import type { Journal } from '../journal/journal.js'
-import { type ArrivalView, heightsOn, pendingLimit } from '../model/arrival-view.js'
+import { type ArrivalView, heightsOn, pendingLimitInPromise } from '../model/arrival-view.js'
 import { isVersion1Reconfiguration } from '../model/dependency-keys.js'
 
 /**
@@ -19,7 +19,7 @@ export function rebuildView(journal: Journal, known: KnownBatch): ArrivalView | 
     (named) => named !== id && hasArrivedBefore(present(journal.get(named), 'a pending batch'), known),
   )
   const pending = [...earlier, ...(isVersion1Reconfiguration(keys) ? journal.keyless() : [])].sort()
-  if (pending.length > pendingLimit(keys)) return undefined
+  if (pending.length > pendingLimitInPromise(keys, journal.manifest.quorum)) return undefined
   return { heights: heightsOn(journal.scopeOf(keys), journal.logs), pending }
 }
 

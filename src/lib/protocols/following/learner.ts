@@ -14,6 +14,7 @@ import type { Journal } from '../../core/journal/journal.js'
 import { decodeSnapshot } from '../../core/journal/snapshot.js'
 import type { RequiredHeight } from '../../core/model/arrival-view.js'
 import { type Certificate, certificateId, certifiedValue, validateCertificate } from '../../core/model/certificate.js'
+import type { History } from '../../core/model/dependency-key-log-interface.js'
 import { isSameSet } from '../../core/model/epoch-closing-certificate.js'
 import type { Message, MessageOf } from '../../core/model/message.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
@@ -331,8 +332,11 @@ export class Learner implements Steppable {
     const { from, batch, certificate } = certified
     if (journal.isDecided(batch.id)) return
     const value = certifiedValue(manifest, certificate, batch.keys, journal.logs)
-    if (value === 'undecided') return this.#distrust(from, 'a fast certificate that is not decisive', batch.id)
-    if ('behindOn' in value) return this.#hold({ ...certified, behindOn: value.behindOn })
+    const isDecisive =
+      value !== 'undecided' ||
+      certifiedValue(manifest, certificate, batch.keys, uncollected(journal.logs)) !== 'undecided'
+    if (!isDecisive) return this.#distrust(from, 'a fast certificate that is not decisive', batch.id)
+    if (value !== 'undecided' && 'behindOn' in value) return this.#hold({ ...certified, behindOn: value.behindOn })
     this.#release(batch.id)
     if (!journal.get(batch.id)) this.#ctx.persist({ type: 'batch', batch })
     const executed = this.#ctx.persistAndExecute({ type: 'certificate', certificate })
@@ -340,7 +344,8 @@ export class Learner implements Steppable {
     this.#logSync.onBatchCommitted(batch.id)
     this.#fetchPredecessors([batch.id], [from])
     if (!journal.isExecuted(batch.id))
-      for (const [key, height] of value.base) if (journal.logs.heightOf(key) < height) this.#logSync.catchUpFrom(from)
+      for (const [key, height] of journal.get(batch.id)?.committed?.value.base ?? [])
+        if (journal.logs.heightOf(key) < height) this.#logSync.catchUpFrom(from)
     this.#onOrdered(executed)
   }
 
@@ -484,5 +489,15 @@ export class Learner implements Steppable {
 
   #newMissingBatches(): BatchFetcher {
     return new BatchFetcher(this.#ctx, (batchId) => this.#ctx.journal.isDecided(batchId) || this.#held.has(batchId))
+  }
+}
+
+/** The logs as releases up to 0.3.0 read them, whose certificates are still in use (CERT-8). */
+function uncollected(logs: History): History {
+  return {
+    heightOf: (key) => logs.heightOf(key),
+    batchAt: (key, height) => logs.batchAt(key, height),
+    isBelow: (batchId, heights) => logs.isBelow(batchId, heights),
+    isBeforeEpoch: (heights, keys) => logs.isBeforeEpoch(heights, keys),
   }
 }

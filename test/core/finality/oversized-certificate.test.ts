@@ -1,0 +1,52 @@
+// runs in CI
+/** A signer records no certificate that it could not supply to a signer that is catching up. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { toHex } from '../../../src/lib/base/bytes.js'
+import { present } from '../../../src/lib/base/errors.js'
+import { mergeMultiSignatures, singleSignature } from '../../../src/lib/bls/multi-signature.js'
+import { encodeMessage, messageCodec } from '../../../src/lib/core/model/message.js'
+import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
+import { voteDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
+import { voteSetOf } from '../../../src/lib/core/model/vote-set.js'
+import { FAKE, SmallCluster } from '../small-cluster.js'
+
+const N = 4
+
+test('a padded certificate that fits into a message only without its batch is refused', () => {
+  const cluster = new SmallCluster({ n: N })
+  const { manifest } = cluster
+  // Votes can be padded with the heights of any keys that exist.
+  const keys = Array.from({ length: 15_400 }, (_, i) => `${i}`.padStart(LIMITS.keyBytes, 'k'))
+  for (let from = 0; from < keys.length; from += LIMITS.keysPerTransaction)
+    cluster.submit(0, cluster.transaction(keys.slice(from, from + LIMITS.keysPerTransaction)))
+  const { journal } = present(cluster.signers[1], 'a signer')
+  assert.ok(cluster.runUntil(() => journal.logs.heightOf(keys.at(-1) ?? '') > 0))
+  cluster.delay = ({ message }) => (message.type === 'vote' ? undefined : 1)
+  cluster.submitAll(
+    0,
+    ['a', 'b', 'c'].map((key) => cluster.transaction([key], 'x'.repeat(200_000))),
+  )
+  cluster.run(50)
+  const { batch } = present(journal.get([...journal.undecided][0] ?? ''), 'the batch')
+  const views = cluster.keys.map((_, signer) => ({
+    heights: new Map(keys.slice(signer).map((key) => [key, 1])),
+    pending: [],
+  }))
+  const digests = views.map((view) => voteDigest(manifest, batch.id, view))
+  const shares = digests.map((digest, signer) =>
+    singleSignature(N, signer, digest, FAKE.bls.sign(present(cluster.keys[signer], 'keys').bls, digest)),
+  )
+  const votes = voteSetOf(
+    present(mergeMultiSignatures(FAKE.bls, shares), 'the sum of the votes'),
+    new Map(views.map((view, signer) => [toHex(present(digests[signer], 'a digest')), view])),
+  )
+  const message = { type: 'certificate', certificate: { type: 'fast', epoch: 0, batchId: batch.id, votes } } as const
+  const { length } = encodeMessage(messageCodec(manifest.clusterId), message)
+  assert.ok(length < LIMITS.messageBytes && length + batch.bytes.length > LIMITS.messageBytes, `${length} bytes`)
+  cluster.inject(0, 1, message)
+  assert.not.ok(journal.isDecided(batch.id))
+  assert.ok(cluster.settle(batch.id))
+})
+
+test.run()

@@ -1,0 +1,237 @@
+/**
+ * A certificate means the same at every signer and after every restart, whichever batches the signer
+ * has garbage-collected (protocol/votes.md, *Garbage-collected batches*).
+ */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { type Id, toHex } from '../../../src/lib/base/bytes.js'
+import { present } from '../../../src/lib/base/errors.js'
+import { mergeMultiSignatures, singleSignature } from '../../../src/lib/bls/multi-signature.js'
+import {
+  CompactedJournal,
+  findGcHorizon,
+  horizonEntryOf,
+  keyEntriesAtHorizon,
+} from '../../../src/lib/core/journal/garbage-collection.js'
+import { Journal } from '../../../src/lib/core/journal/journal.js'
+import { decodeSnapshot, encodeSnapshot } from '../../../src/lib/core/journal/snapshot.js'
+import type { ArrivalView } from '../../../src/lib/core/model/arrival-view.js'
+import { type Certificate, certifiedValue, signOrder } from '../../../src/lib/core/model/certificate.js'
+import { voteDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
+import { type Batch, makeBatch } from '../../../src/lib/core/model/transaction.js'
+import { countedViews, type VoteSet, voteSetOf } from '../../../src/lib/core/model/vote-set.js'
+import { slowValue, tallyOf } from '../../../src/lib/core/model/vote-tally.js'
+import { Learner } from '../../../src/lib/protocols/following/learner.js'
+import { change } from '../membership/eviction.js'
+import { FAKE, HOP_MS, SmallCluster } from '../small-cluster.js'
+
+const LIAR = 5
+const HONEST = [0, 1, 2, 3, 4]
+
+/** Six signers that have executed the batch `old` on the key k. The last one is silent afterwards. */
+class Story extends SmallCluster {
+  readonly old: Id
+
+  constructor() {
+    super({ n: 6, fanout: 5 })
+    this.old = this.propose(0, ['k']).id
+    this.run(1000)
+    this.delay = ({ from, to }) => (from === LIAR || to === LIAR ? undefined : HOP_MS)
+  }
+
+  journalOf(signer: number): Journal {
+    return present(this.signers[signer], 'a running signer').journal
+  }
+
+  /** Starts the next epoch, and calls `behindFence` once the fence has arrived everywhere. */
+  renew(behindFence = (_fenceId: Id) => {}): this {
+    this.submit(1, change(this, { type: 'renew', time: 1 }, this.manifest, 2).transaction)
+    assert.ok(this.runUntil(() => HONEST.every((signer) => this.journalOf(signer).fences.length > 0)))
+    behindFence(present(this.journalOf(0).fences[0], 'the fence'))
+    this.run(3000)
+    this.restartEach()
+    this.run(1000)
+    assert.is(this.journalOf(0).manifest.epoch, 1)
+    return this
+  }
+
+  /** Returns the journal that a signer would have if it collected the first epoch and restarted. */
+  collected(signer: number): Journal {
+    const journal = this.journalOf(signer)
+    const { clusterId } = this.manifest
+    const restored = new Journal(this.manifest)
+    restored.restore(
+      historyAtHorizon(journal),
+      decodeSnapshot(clusterId, encodeSnapshot(clusterId, journal.snapshot())),
+    )
+    return restored
+  }
+
+  /** Lets a running signer collect the first epoch. */
+  collect(signer: number): void {
+    const journal = this.journalOf(signer)
+    const compacted = new CompactedJournal(this.manifest.clusterId, undefined, journal.epochs)
+    for (const entry of historyAtHorizon(journal)) compacted.addEntry(entry)
+    journal.prune(journal.logs.count)
+    journal.garbageCollect(compacted)
+  }
+
+  /** Hands a batch of the Byzantine signer to the honest ones, which vote on it. */
+  handOut(): Batch {
+    const { clusterId, epoch } = this.journalOf(0).manifest
+    const body = { epoch, initiator: LIAR, sequence: 0, time: 1, transactions: [this.transaction(['k'])] }
+    const batch = makeBatch(FAKE.ed25519, clusterId, present(this.keys[LIAR], 'keys').link, body)
+    for (const to of HONEST) this.inject(LIAR, to, { type: 'have', batch, certificate: null })
+    return batch
+  }
+
+  /** Signs these views in the name of the last signers, and adds the real votes of the others. */
+  votes(batchId: Id, views: ArrivalView[], honest = 5 - views.length): VoteSet {
+    const { manifest } = this.journalOf(0)
+    const real = HONEST.slice(0, honest).map((signer) => ({
+      signer,
+      view: present(this.journalOf(signer).get(batchId)?.vote, 'a vote').view,
+    }))
+    const all = [...real, ...views.map((view, i) => ({ signer: LIAR - i, view }))].map((vote) => ({
+      ...vote,
+      digest: voteDigest(manifest, batchId, vote.view),
+    }))
+    const shares = all.map(({ signer, digest }) =>
+      singleSignature(6, signer, digest, FAKE.bls.sign(present(this.keys[signer], 'keys').bls, digest)),
+    )
+    const merged = present(mergeMultiSignatures(FAKE.bls, shares), 'the sum of the votes')
+    return voteSetOf(merged, new Map(all.map(({ digest, view }) => [toHex(digest), view])))
+  }
+
+  fast(batchId: Id, view: ArrivalView): Certificate {
+    return { type: 'fast', epoch: this.journalOf(0).manifest.epoch, batchId, votes: this.votes(batchId, [view]) }
+  }
+
+  /** A view that names `old` twice: by its height and by its id. */
+  get paddedView(): ArrivalView {
+    return { heights: new Map([['k', 1]]), pending: [this.old] }
+  }
+
+  /** Restarts signers with a certificate in their records, as an earlier release has left them. */
+  store(certificate: Certificate, signers: readonly number[]): void {
+    for (const signer of signers) {
+      this.crash(signer)
+      this.records[signer]?.push({ type: 'certificate', certificate })
+      this.restart(signer)
+    }
+  }
+
+  executesEverywhere(batchId: Id): boolean {
+    return this.runUntil(() => HONEST.every((signer) => this.journalOf(signer).isExecuted(batchId)))
+  }
+}
+
+function historyAtHorizon(journal: Journal) {
+  const horizon = present(findGcHorizon(journal, journal.logs.count), 'the horizon')
+  return [...keyEntriesAtHorizon(journal.logs, horizon), horizonEntryOf(journal.logs, horizon, 0)]
+}
+
+test('votes that list a batch of the previous epoch are counted alike before and after its collection', () => {
+  const story = new Story().renew()
+  const { id, keys } = story.handOut()
+  const certificate = story.fast(id, story.paddedView)
+  const verdictOf = ({ manifest, logs }: Journal) => [
+    certifiedValue(manifest, certificate, keys, logs),
+    tallyOf(keys, countedViews(story.votes(id, [story.paddedView])), logs),
+  ]
+  assert.equal(verdictOf(story.journalOf(0)), verdictOf(story.collected(0)))
+})
+
+test('such a certificate of a Byzantine root signer strands no signer', () => {
+  const story = new Story().renew()
+  for (const signer of HONEST.slice(1)) story.collect(signer)
+  const { id } = story.handOut()
+  for (const to of HONEST)
+    story.inject(LIAR, to, { type: 'certificate', certificate: story.fast(id, story.paddedView) })
+  assert.ok(story.executesEverywhere(id))
+})
+
+test('a root signer leaves such a vote out, because earlier releases would count it differently', () => {
+  const story = new Story().renew()
+  const { id } = story.propose(0, ['k'])
+  const votes = story.votes(id, [story.paddedView], 0)
+  story.inject(LIAR, 0, { type: 'vote', batchId: id, votes, postponed: new Uint8Array(1) })
+  assert.ok(story.executesEverywhere(id))
+  const certificate = story.journalOf(0).get(id)?.committed?.certificate
+  assert.equal(certificate?.type === 'fast' && countedViews(certificate.votes).map(({ count }) => count), [5])
+})
+
+test('no signer accepts a value whose predecessor is of the previous epoch', () => {
+  const story = new Story().renew()
+  const { id, keys } = story.handOut()
+  const { manifest, logs } = story.journalOf(0)
+  const votes = story.votes(id, [story.paddedView, story.paddedView, story.paddedView])
+  const tally = tallyOf(keys, countedViews(votes), logs)
+  assert.ok(tally && 'inc' in tally)
+  const content = {
+    batchId: id,
+    ballot: 0,
+    value: slowValue(tally, manifest),
+    proof: { type: 'votes', votes },
+  } as const
+  assert.equal(content.value.predecessors, [story.old])
+  story.inject(LIAR, 0, {
+    type: 'order',
+    order: signOrder(FAKE, manifest, present(story.keys[LIAR], 'keys').link, content),
+  })
+  assert.is(story.journalOf(0).get(id)?.accepted, undefined)
+})
+
+test('a certificate that an earlier release has recorded replays, with and without the collected batch', () => {
+  const story = new Story().renew()
+  const { id } = story.handOut()
+  const [collected, certificate] = [story.collected(0), story.fast(id, story.paddedView)]
+  collected.apply({ type: 'certificate', certificate })
+  story.store(certificate, [0])
+  for (const journal of [collected, story.journalOf(0)]) {
+    assert.ok(journal.isExecuted(id))
+    assert.equal(journal.get(id)?.committed?.value, { base: new Map([['k', 1]]), predecessors: [], tallies: null })
+  }
+})
+
+test('the other signers adopt that certificate once more than f have executed it', () => {
+  const story = new Story().renew()
+  story.collect(4)
+  const { id } = story.handOut()
+  const certificate = story.fast(id, story.paddedView)
+  story.store(certificate, [0])
+  story.run(20_000)
+  assert.not.ok(story.journalOf(2).isDecided(id))
+  story.store(certificate, [1])
+  assert.ok(story.executesEverywhere(id))
+})
+
+test('a peer follows a history with that certificate', () => {
+  const story = new Story().renew()
+  const learner = new Learner({ manifest: story.manifest, crypto: FAKE })
+  learner.restore(
+    story.records[0]?.filter(({ type }) => ['batch', 'certificate', 'closing', 'epoch'].includes(type)) ?? [],
+  )
+  learner.step({ type: 'start', now: 0 })
+  learner.step({ type: 'connected', now: 0, signer: 0 })
+  const batch = story.handOut()
+  const supply = (view: ArrivalView) => {
+    const message = { type: 'have', batch, certificate: story.fast(batch.id, view) } as const
+    return learner.step({ type: 'message', now: 0, from: 0, message }).some(({ type }) => type === 'execute')
+  }
+  assert.ok(supply(story.paddedView))
+})
+
+test('a batch that was decided behind the fence does not keep a signer from restarting', () => {
+  const story = new Story()
+  let abandoned = ''
+  story.renew((fenceId) => {
+    abandoned = story.handOut().id
+    // This valid vote gives a lower height than the others, so counting needs the old log.
+    const certificate = story.fast(abandoned, { heights: new Map(), pending: [story.old, fenceId].sort() })
+    for (const to of HONEST) story.inject(LIAR, to, { type: 'certificate', certificate })
+  })
+  assert.ok(story.collected(0).get(abandoned)?.committed)
+})
+
+test.run()
