@@ -48,7 +48,11 @@ async function level(peer: StartedPeer): Promise<void> {
   const status = () => peerStatus(peer).catch(() => undefined)
   await until(
     'the peer is level',
-    async () => (await status())?.transactions === made && (await client.status({ from: 0 })).transactions === made,
+    async () => {
+      // Each lost store ends an epoch, which takes one more transaction.
+      const { transactions, epoch } = await client.status({ from: 0 })
+      return transactions === made + epoch && (await status())?.transactions === transactions
+    },
     60_000,
   )
   const [own, signer] = [await peerStatus(peer), await client.status({ from: 0 })]
