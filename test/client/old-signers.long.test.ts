@@ -10,7 +10,7 @@ import type { ClientResult } from '../../src/lib/client/verify-results.js'
 import { newTransaction } from '../../src/lib/library/transactions.js'
 import { documentKey, putPayload } from '../../src/lib/machines/json-document-store.js'
 import { bench, cluster } from '../cluster/reconfiguration-fixture.js'
-import { hasOldRelease, OLD_RELEASE, startOldCluster } from '../old-release.js'
+import { hasRelease, startOldCluster } from '../old-release.js'
 import { until } from '../until.js'
 
 const SIGNERS = [0, 1, 2, 3, 4]
@@ -75,9 +75,9 @@ test.after(async () => {
   bench.remove()
 })
 
-if (hasOldRelease(1))
-  test(`results are verified while all, most or some signers run ${OLD_RELEASE}`, async () => {
-    const clusterFile = startOldCluster(bench, ['-n', '5', '--pack', '1', '--machine', 'documents'])
+if (hasRelease('0.2.0', 1))
+  test('results are verified while all, most or some signers run 0.2.0', async () => {
+    const clusterFile = startOldCluster(bench, '0.2.0', ['-n', '5', '--pack', '1', '--machine', 'documents'])
     await useEverySigner(clusterFile, 'all-old')
     // Two signers offer link proofs, but a link proof needs three.
     for (const signer of ['0', '1']) await cluster('restart', signer)

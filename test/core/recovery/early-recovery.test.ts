@@ -1,3 +1,4 @@
+// runs in CI
 /** A batch that holds up others is recovered early, but only a few such batches at a time. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

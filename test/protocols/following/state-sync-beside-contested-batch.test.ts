@@ -1,3 +1,4 @@
+// runs in CI
 /** SNAP-31: signer 0 needs a snapshot, signer 5 is dead, and only signer 4 is a batch ahead. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
