@@ -24,7 +24,19 @@ export interface Codec<T> {
   write(value: T, to: CborWriter): void
   /** Reads what `write` wrote; throws on anything else. */
   read(from: CborReader): T
+  /** The structure of the encoded values, from which the sweeps derive their attacks. */
+  readonly shape?: Shape | undefined
 }
+
+/** The structure and the limits of a codec's JSON form. A codec may reject further values. */
+export type Shape =
+  | { type: 'id' | 'bool' }
+  | { type: 'uint' | 'text' | 'bytes'; max: number }
+  | { type: 'word'; words: readonly string[] }
+  | { type: 'nullable'; item: Codec<unknown> }
+  | { type: 'list' | 'map'; item: Codec<unknown>; max: number }
+  | { type: 'object'; fields: readonly Field[] }
+  | { type: 'union'; variants: Readonly<Record<string, Codec<unknown>>> }
 
 /** A field of an object in CBOR. */
 export interface Field {
