@@ -6,18 +6,27 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { BUGS } from '../../scripts/fault-tests/bugs.js'
 import { simulateGeneral } from '../../scripts/fault-tests/general/core-cluster.js'
-import { variationOf } from '../../scripts/fault-tests/general/variation.js'
+import { type Moves, variationOf } from '../../scripts/fault-tests/general/variation.js'
 import { runSweep } from '../../scripts/fault-tests/sweep-runner.js'
 import { SWEEPS } from '../../scripts/fault-tests/sweeps.js'
+import { bitmapOf } from '../../src/lib/base/bitmap.js'
+import { fakeEd25519 } from '../../src/lib/bls/fake-signatures.js'
+import { emptyView } from '../../src/lib/core/model/arrival-view.js'
+import { makeBatch } from '../../src/lib/core/model/transaction.js'
+import { WriteAheadChecker } from '../../src/lib/simulator/persist-before-send-checker.js'
 import type { RunOptions } from '../../src/lib/simulator/simulate.js'
 import { freshSeed } from '../fresh-seed.js'
 
-const run = (seed: number, options?: RunOptions) =>
-  simulateGeneral(variationOf(seed).scenario, { countBytes: false, ...options })
+/** The seeds below have found their bugs without these moves. */
+const NO_MOVES = { hasMutations: false, cutShare: 0, hasFollowers: false, checksStores: false }
+
+const runWithMoves = (seed: number, options?: RunOptions, moves?: Moves) =>
+  simulateGeneral(variationOf(seed).scenario, { countBytes: false, ...options }, moves)
+const run = (seed: number, options?: RunOptions) => runWithMoves(seed, options, NO_MOVES)
 const seeds = (count: number, first = 1) => Array.from({ length: count }, (_, i) => first + i)
 
 test('no run is unsafe or stuck', () => {
-  for (const { violations, command } of seeds(8, freshSeed()).map((seed) => run(seed)))
+  for (const { violations, command } of seeds(8, freshSeed()).map((seed) => runWithMoves(seed)))
     assert.equal(violations, [], command)
 })
 
@@ -60,7 +69,17 @@ test('the arrivals of an evicted signer count towards fairness', () => {
 })
 
 test('a forwarded ORDER that falsely claims the forwarder’s vote is not taken for that vote', () => {
-  assert.equal(run(941_650_365).violations, [])
+  const [clusterId, signature] = ['c'.repeat(64), new Uint8Array(96)]
+  const body = { epoch: 0, initiator: 0, sequence: 0, time: 0, transactions: [] }
+  const batch = makeBatch(fakeEd25519, clusterId, new Uint8Array(32).fill(1), body)
+  const votes = { entries: [{ view: emptyView(), signers: bitmapOf(5, [0, 1]) }], signature }
+  const value = { base: new Map(), predecessors: [], tallies: null }
+  const order = { epoch: 0, batchId: batch.id, ballot: 0, value, proof: { type: 'votes', votes } as const, signature }
+  const checker = new WriteAheadChecker(clusterId)
+  checker.onDurable({ type: 'batch', batch })
+  const countEarly = (signerIndex: number) =>
+    checker.findUndurableStatements({ type: 'order', order }, { epoch: 0, signerIndex }, 5).length
+  assert.equal([countEarly(0), countEarly(1)], [1, 0])
 })
 
 test('two abstentions of a signer on one key do not contradict each other', () => {
@@ -94,7 +113,7 @@ test('a new signer asks again for attestations that it has missed', () => {
 test('a seed gives the same run again', () => {
   const [one, other] = [0, 1].map(() => {
     const steps: string[] = []
-    run(11, { trace: ({ at, signer, what }) => steps.push(`${at} ${signer} ${what}`) })
+    runWithMoves(11, { trace: ({ at, signer, what }) => steps.push(`${at} ${signer} ${what}`) })
     return steps.join()
   })
   assert.ok(one && one === other)

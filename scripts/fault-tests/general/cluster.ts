@@ -15,6 +15,8 @@ import type { Timeline } from '../../../src/lib/simulator/virtual-clock.js'
 export interface Observer {
   onDurable?(host: number, record: DurableRecord): void
   onSent?(from: number, to: number, message: Message): void
+  /** Returns whether the observer takes a message over, so that it is not delivered. */
+  intercept?(from: number, to: number, message: Message): boolean
 }
 
 export interface Cluster {
@@ -29,8 +31,10 @@ export interface Cluster {
   keysOf(host: number, manifest: Manifest): Attacker
   /** Returns undefined while the node is down. */
   journalOf(host: number): Journal | undefined
-  /** Whether an honest signer runs, and has verified its log. */
+  /** Whether an honest signer runs, is not absent, and has verified its log. */
   isVoting(host: number): boolean
+  /** The signers that are cut off, or have not caught up since. They count as faulty. */
+  readonly absent: Set<number>
   kill(host: number): void
   start(host: number): void
   /** Cuts these links, and restores all others. */

@@ -24,7 +24,7 @@ const MOVES = {
   tellOutsiderLate: 0.3,
   /** The insiders see a certificate only just before their next decision. */
   tellInsidersLate: 0.4,
-  /** The outsider is down while the insiders decide. */
+  /** The outsider is down or cut off while the insiders decide. */
   crashOutsider: 0.45,
   /** The receivers of an ORDER crash in turn while they wait, and get it again. */
   crashAcceptors: 0.4,
@@ -53,6 +53,7 @@ export class Contest {
     private readonly forger: Forger,
     private readonly faults: Faults,
     private readonly scheduler: Scheduler,
+    private readonly hasFollowers: boolean,
   ) {
     const { dice, honest } = forger
     this.#moves = new Set(Object.entries(MOVES).flatMap(([move, share]) => (dice.chance(share) ? move : [])))
@@ -81,7 +82,7 @@ export class Contest {
     for (const [aim, camp] of this.#plan()) {
       const isInside = camp === this.#insiders
       if (isInside) {
-        if (this.#uses('crashOutsider') && this.#certificates.length > 0) this.faults.crash(this.#outsider)
+        if (this.#uses('crashOutsider') && this.#certificates.length > 0) this.faults.remove(this.#outsider)
         if (this.#uses('falseLog')) this.#sendFalseLog(camp)
         this.#release(camp)
       }
@@ -91,6 +92,7 @@ export class Contest {
       this.#withheld.set(certificate, camp)
       if (!this.#uses(isInside ? 'tellInsidersLate' : 'tellOutsiderLate')) this.#release(camp)
       yield dice.pick([3, 3, 3, 3, DELTA_MS, 3 * DELTA_MS])
+      this.#supplyFollower(camp)
       checkAgreement(cluster, this.#pair)
     }
     this.#release(this.#insiders)
@@ -103,7 +105,14 @@ export class Contest {
     scheduler.endContest()
     yield 3 * DELTA_MS
     yield* until(() => cluster.isVoting(this.#outsider), 10 * DELTA_MS)
+    this.#supplyFollower(honest)
     checkAgreement(cluster, this.#pair)
+  }
+
+  #supplyFollower(receivers: readonly number[]): void {
+    const { forger } = this
+    if (this.hasFollowers && forger.dice.chance(0.6))
+      forger.supply(forger.batch(forger.transaction([...this.#pair[1].keys])), receivers)
   }
 
   /** Most signers get the batches in the same order, which can therefore take the fast path. */

@@ -2,12 +2,13 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Id } from '../../../src/lib/base/bytes.js'
+import type { Codec } from '../../../src/lib/base/codec.js'
 import { present } from '../../../src/lib/base/errors.js'
 import type { Attacker } from '../../../src/lib/byzantine/byzantine-signer.js'
 import type { Journal } from '../../../src/lib/core/journal/journal.js'
 import { rankOf } from '../../../src/lib/core/model/certificate.js'
 import type { Manifest } from '../../../src/lib/core/model/manifest.js'
-import type { Message } from '../../../src/lib/core/model/message.js'
+import { decodeMessage, encodeMessage, type Message, messageCodec } from '../../../src/lib/core/model/message.js'
 import { transactionId } from '../../../src/lib/core/model/transaction.js'
 import { chooseByzantineSigners } from '../../../src/lib/simulator/choose-byzantine-signers.js'
 import type { Execution, History, Violation } from '../../../src/lib/simulator/history-of-simulated-run.js'
@@ -25,16 +26,19 @@ import type { RunResult } from '../../../src/lib/simulator/simulate.js'
 import { START_UNIX_SECONDS, type World } from '../../../src/lib/simulator/simulated-cluster.js'
 import type { Timeline } from '../../../src/lib/simulator/virtual-clock.js'
 import { compactMemory } from '../../../src/lib/storage/indexes/indexes.js'
+import { unlessRejected } from '../mutator/mutation.js'
 import { type Cluster, honestHosts, type Observer, type Script, spawn } from './cluster.js'
 import { course } from './course.js'
 import { Dice } from './dice.js'
+import { addMutators } from './mutators.js'
 import { Scheduler } from './scheduler.js'
-import { type Variation, variationOf, withThresholds } from './variation.js'
+import { type Moves, type Variation, variationOf, withThresholds } from './variation.js'
 
 export type SweptRun = Pick<RunResult, 'verdict' | 'violations' | 'unknown' | 'command' | 'faults'>
 
 class CoreCluster implements Cluster {
   readonly observers = new Set<Observer>()
+  readonly absent = new Set<number>()
   readonly violations: Violation[] = []
   readonly byzantine: ReadonlySet<number>
   readonly timeline: Timeline
@@ -43,6 +47,7 @@ class CoreCluster implements Cluster {
   readonly #run: Run
   readonly #dice: Dice
   #nextHost: number
+  #codec: Codec<Message> | undefined
 
   constructor(
     private readonly variation: Variation,
@@ -58,7 +63,13 @@ class CoreCluster implements Cluster {
       timing,
       ...(variation.hasIndexes && { memory: compactMemory }),
       reconfigurations: [],
-      delayMs: (from, to, message) => this.scheduler.delayMs(from, to, message),
+      delayMs: (from, to, message) => {
+        const delayMs = this.scheduler.delayMs(from, to, message)
+        // A response may repeat a mutated number that its own codec rejects. A link would drop it.
+        if (scenario.bytes && this.byzantine.has(to) && !this.#isDecodable(message)) return undefined
+        if (delayMs === undefined || !this.byzantine.has(from)) return delayMs
+        return [...this.observers].some((observer) => observer.intercept?.(from, to, message)) ? undefined : delayMs
+      },
       wrap: (signer, host) => {
         // Otherwise a Byzantine signer would take the forged signatures for a loss of its records.
         if (this.byzantine.has(host)) signer.journal?.apply({ type: 'rejoin' })
@@ -75,6 +86,12 @@ class CoreCluster implements Cluster {
     })
     this.world = this.#run.world
     this.timeline = this.world.timeline
+  }
+
+  #isDecodable(message: Message): boolean {
+    this.#codec ??= messageCodec(this.manifest.clusterId)
+    const codec = this.#codec
+    return unlessRejected(() => decodeMessage(codec, encodeMessage(codec, message))) !== undefined
   }
 
   get manifest(): Manifest {
@@ -100,7 +117,7 @@ class CoreCluster implements Cluster {
   }
 
   isVoting(host: number): boolean {
-    return this.world.hosts[host]?.isVoting === true
+    return this.world.hosts[host]?.isVoting === true && !this.absent.has(host)
   }
 
   kill(host: number): void {
@@ -118,10 +135,10 @@ class CoreCluster implements Cluster {
 
   inject(from: number, to: number, message: Message): void {
     const { clients, hosts } = this.world
-    if (message.type === 'have')
+    if ('batch' in message)
       for (const txId of message.batch.txIds)
         if (!clients.transactions.has(txId)) clients.track(txId, message.batch.keys)
-    for (const transaction of message.type === 'relay' ? message.transactions : []) {
+    for (const transaction of 'transactions' in message ? message.transactions : []) {
       const txId = transactionId(this.manifest.clusterId, transaction)
       if (!clients.transactions.has(txId)) clients.track(txId, transaction.deps)
     }
@@ -198,10 +215,11 @@ class CoreCluster implements Cluster {
   }
 }
 
-export function simulateGeneral(scenario: Scenario, options: RunOptions): SweptRun {
-  const variation = { ...variationOf(scenario.seed), scenario }
+export function simulateGeneral(scenario: Scenario, options: RunOptions, moves?: Moves): SweptRun {
+  const variation = { ...variationOf(scenario.seed), scenario, ...(moves && { moves }) }
   return withThresholds(variation, () => {
     const cluster = new CoreCluster(variation, options)
+    if (variation.moves.hasMutations) addMutators(cluster, scenario.seed, options.trace)
     let isOver = false
     function* whole(): Script {
       yield* course(cluster, variation, cluster.scheduler)

@@ -9,7 +9,6 @@ import { Dice } from './dice.js'
 import { Faults } from './faults.js'
 import { Monitor } from './monitor.js'
 import type { Scheduler } from './scheduler.js'
-import { Tamperer } from './tamperer.js'
 import type { Variation } from './variation.js'
 
 /** The time for each step of the liveness check, in recovery timeouts. Backoff reaches 16. */
@@ -24,7 +23,6 @@ export function* course(cluster: Cluster, variation: Variation, scheduler: Sched
   const faults = new Faults(cluster, variation, diceFor('crashes'))
   const adversary = new Adversary(cluster, diceFor('adversary'), scheduler)
   cluster.observers.add(new Monitor(cluster)).add(adversary)
-  if (variation.hasTampering) cluster.observers.add(new Tamperer(cluster, diceFor('tamperer')))
   const anySigner = () => dice.pick(cluster.hostsOf(cluster.manifest))
   for (let i = 0; i < variation.transactions; i++) {
     const keys = dice.pick([[HOT_KEY], [HOT_KEY], [HOT_KEY, 'hot:1'], ['hot:1'], [`own:${i}`], []])
@@ -33,12 +31,13 @@ export function* course(cluster: Cluster, variation: Variation, scheduler: Sched
   if (step) timeline.after(dice.upTo(faultsMs - 1), () => cluster.reconfigure(step, anySigner()))
   for (let i = 0; i < variation.crashes; i++) spawn(cluster, faults.crashAtTransition())
   for (let i = 0; i < variation.partitions; i++) spawn(cluster, faults.partition())
+  if (variation.moves.checksStores) spawn(cluster, faults.restartAfterCollections())
   // Under retention, the first epoch ends at once.
   if (scenario.retentionSeconds > 0) yield* until(() => cluster.manifest.epoch > 0, 2500, 50)
   yield 500
   if (variation.hasReplays) spawn(cluster, adversary.replay())
   for (let i = 0; i < variation.contests && adversary.forger; i++)
-    yield* new Contest(adversary.forger, faults, scheduler).run()
+    yield* new Contest(adversary.forger, faults, scheduler, variation.moves.hasFollowers).run()
   yield Math.max(0, faultsMs - timeline.now)
   scheduler.heal()
   const dead = faults.end()
@@ -47,13 +46,14 @@ export function* course(cluster: Cluster, variation: Variation, scheduler: Sched
     spawn(cluster, adversary.endlessChain(HOT_KEY))
     yield 5
   }
-  if (variation.isLive) yield* checkLiveness(cluster, dead, scenario.n, dice)
+  yield* until(() => cluster.absent.size === 0, faultsMs + 1000)
+  if (variation.isLive) yield* checkLiveness(cluster, dead, variation, dice)
 }
 
-function* checkLiveness(cluster: Cluster, dead: readonly number[], founderCount: number, dice: Dice): Script {
+function* checkLiveness(cluster: Cluster, dead: readonly number[], { scenario, moves }: Variation, dice: Dice): Script {
+  const boundMs = BOUND_TIMEOUTS * cluster.manifest.timing.recoveryTimeoutMs
   function* serves(when: string): Script<boolean> {
     cluster.submit(dice.pick(honestHosts(cluster).filter((host) => !dead.includes(host))), [HOT_KEY])
-    const boundMs = BOUND_TIMEOUTS * cluster.manifest.timing.recoveryTimeoutMs
     if (yield* until(() => cluster.pending().length === 0, boundMs, 200)) return true
     for (const text of cluster.pending()) cluster.report({ id: 'L1', text: `${when}, ${text}` })
     return false
@@ -61,8 +61,19 @@ function* checkLiveness(cluster: Cluster, dead: readonly number[], founderCount:
   if (!(yield* serves('after the faults'))) return
   const missing = cluster.hostsOf(cluster.manifest).filter((host) => dead.includes(host) || cluster.byzantine.has(host))
   // The operators would admit a signer again that they had added in this run.
-  const founders = missing.filter((host) => host < founderCount)
-  if (founders.length === 0 || dice.chance(0.4)) return
-  cluster.reconfigure('replace', dice.pick(founders))
-  if (yield* serves('during the replacement')) yield* serves('after the replacement')
+  const founders = missing.filter((host) => host < scenario.n)
+  const attackers = founders.filter((host) => moves.hasMutations && cluster.byzantine.has(host))
+  if (attackers.length > 0 || (founders.length > 0 && !dice.chance(0.4))) {
+    cluster.reconfigure('replace', dice.pick(attackers.length > 0 ? attackers : founders))
+    if (!(yield* serves('during the replacement')) || !(yield* serves('after the replacement'))) return
+  }
+  if (!moves.checksStores) return
+  // One signer at a time, because a restarted signer counts as faulty.
+  for (const host of honestHosts(cluster).filter((one) => cluster.journalOf(one))) {
+    cluster.kill(host)
+    cluster.start(host)
+    if (!(yield* until(() => cluster.isVoting(host), boundMs, 50)))
+      return cluster.report({ id: 'L1', text: `signer ${host} does not vote after its last restart` })
+  }
+  yield* serves('after the last restarts')
 }

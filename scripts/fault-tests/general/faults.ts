@@ -1,8 +1,9 @@
 /** Crashes honest signers at the transitions of their life cycle, and cuts links. */
+import type { Id } from '../../../src/lib/base/bytes.js'
 import type { Message } from '../../../src/lib/core/model/message.js'
 import type { DurableRecord } from '../../../src/lib/core/model/write-ahead-log-records.js'
-import { type Cluster, honestHosts, type Observer, type Script, until } from './cluster.js'
-import type { Dice } from './dice.js'
+import { type Cluster, honestHosts, type Observer, type Script, spawn, until } from './cluster.js'
+import { Dice } from './dice.js'
 import { DELTA_MS, type Variation } from './variation.js'
 
 /** The records and messages that mark a transition. */
@@ -11,16 +12,59 @@ const TRANSITIONS: readonly (DurableRecord | Message)['type'][] = [
   ...(['executed', 'closed', 'finals', 'epoch', 'logs-request', 'renewal-approval'] as const),
 ]
 
+/** The time that a signer gets after a cut, to learn of certificates that replace its own. */
+const CATCH_UP_MS = 10 * DELTA_MS
+
 export class Faults {
   /** For each crashed signer, the earliest time at which it counts as correct again. */
   readonly #faultyUntil = new Map<number, number>()
+  readonly #cutOff = new Set<number>()
+  readonly #cutDice: Dice
   #isOver = false
 
   constructor(
     private readonly cluster: Cluster,
     private readonly variation: Variation,
     private readonly dice: Dice,
-  ) {}
+  ) {
+    this.#cutDice = new Dice(`cuts/${variation.scenario.seed}`)
+  }
+
+  /** Like `crash`, but the signer may instead be cut off from the honest ones, and keep running. */
+  remove(host: number): void {
+    const { cluster, variation } = this
+    const isCut = variation.isSynchronous && this.#cutDice.chance(variation.moves.cutShare)
+    if (!isCut) return void this.crash(host)
+    if (this.#isOver || !cluster.isVoting(host) || !this.mayCrash(host)) return
+    cluster.absent.add(host)
+    this.#cutOff.add(host)
+    this.#cutLinks()
+  }
+
+  /** A signer that was cut off counts as faulty until it has executed what the others have. */
+  *#awaitCatchUp(host: number): Script {
+    const { cluster } = this
+    const hasCaughtUp = (): boolean => {
+      const own = cluster.journalOf(host)
+      const others = honestHosts(cluster).flatMap(
+        (other) => (cluster.isVoting(other) && cluster.journalOf(other)) || [],
+      )
+      const lacks = (batchId: Id) => own?.logs.positionOf(batchId) === undefined
+      return (
+        !own || others.every(({ logs }) => !logs.from(Math.max(logs.first, own.logs.first), logs.count).some(lacks))
+      )
+    }
+    yield CATCH_UP_MS
+    yield* until(hasCaughtUp, Number.POSITIVE_INFINITY, DELTA_MS)
+    cluster.absent.delete(host)
+  }
+
+  #cutLinks(): void {
+    const honest = honestHosts(this.cluster)
+    this.cluster.cut(
+      [...this.#cutOff].flatMap((a) => honest.flatMap((b): [number, number][] => (a === b ? [] : [[a, b]]))),
+    )
+  }
 
   /** Crashes a signer if the bound on faults allows it, and returns whether it did. */
   crash(host: number): boolean {
@@ -38,7 +82,12 @@ export class Faults {
     return suspects.filter((other) => other !== host && isFaulty(other)).length < this.variation.maxDown
   }
 
+  /** Brings back a signer that has crashed or is cut off. */
   restart(host: number): void {
+    if (this.#cutOff.delete(host)) {
+      this.#cutLinks()
+      spawn(this.cluster, this.#awaitCatchUp(host))
+    }
     if (this.#isOver || this.cluster.journalOf(host)) return
     this.#faultyUntil.set(host, this.cluster.timeline.now + 2 * DELTA_MS)
     this.cluster.start(host)
@@ -81,6 +130,18 @@ export class Faults {
       cluster.timeline.after(dice.pick([1, 200, 2000, variation.faultsMs]), () => this.restart(host))
   }
 
+  /** Makes signers replay the records that remain after each of their garbage collections. */
+  *restartAfterCollections(): Script {
+    const horizons = new Map<number, number>()
+    for (; !this.#isOver; yield 100)
+      for (const host of honestHosts(this.cluster)) {
+        const horizon = this.cluster.journalOf(host)?.logs.first ?? 0
+        if (horizon <= (horizons.get(host) ?? 0) || !this.crash(host)) continue
+        horizons.set(host, horizon)
+        this.restart(host)
+      }
+  }
+
   *partition(): Script {
     const { cluster, dice, variation } = this
     yield dice.upTo(variation.faultsMs - 1)
@@ -96,7 +157,7 @@ export class Faults {
     const { cluster, dice, variation } = this
     const dead = dice.shuffled(honestHosts(cluster)).slice(0, variation.dead)
     cluster.cut([])
-    for (const host of this.#faultyUntil.keys()) if (!dead.includes(host)) this.restart(host)
+    for (const host of [...this.#faultyUntil.keys(), ...this.#cutOff]) if (!dead.includes(host)) this.restart(host)
     for (const host of dead) cluster.kill(host)
     this.#isOver = true
     return dead
