@@ -1,10 +1,10 @@
 // time limit: 600 s
 // runs in CI
-/** Seeds with which the sweep `replicas`, with all its moves, has failed. */
+/** Seeds with which the sweep `replicas`, without its mutations, has failed. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { runSweep } from '../../scripts/fault-tests/sweep-runner.js'
-import { replicaSweep } from './simulation/run.js'
+import { simulateReplicas } from './simulation/run.js'
+import { variationOf, withMoves } from './simulation/variation.js'
 
 const REGRESSIONS = {
   20377300: 'all signers roll back a batch on which the votes of a later fast certificate depend',
@@ -26,7 +26,7 @@ const REGRESSIONS = {
 
 for (const [seed, situation] of Object.entries(REGRESSIONS))
   test(`seed ${seed}: ${situation}`, async () => {
-    assert.equal((await runSweep(replicaSweep, { first: Number(seed), seeds: 1, priority: 'epoch' })).failures, [])
+    assert.equal((await simulateReplicas(withMoves(variationOf(Number(seed))))).violations, [])
   })
 
 test.run()

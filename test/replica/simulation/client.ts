@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { Dice } from '../../../scripts/fault-tests/general/dice.js'
 import type { Id } from '../../../src/lib/base/bytes.js'
 import { MusigError } from '../../../src/lib/base/errors.js'
-import { Culprits, FalseResponse } from '../../../src/lib/client/culprits.js'
+import { Culprits, FalseResponse, Unproved } from '../../../src/lib/client/culprits.js'
 import type { Endpoint } from '../../../src/lib/client/endpoints.js'
 import type { NodeConnections } from '../../../src/lib/client/node-connections.js'
 import { requestKey } from '../../../src/lib/client/request-key.js'
@@ -17,7 +17,7 @@ import type { TransactionResult } from '../../../src/lib/contract/transactions.j
 import { type Transaction, transactionId } from '../../../src/lib/core/model/transaction.js'
 import { BatchTimeline } from '../../../src/lib/diagnostics/batch-timeline.js'
 import { proveResults } from '../../../src/lib/node/api/add-proofs.js'
-import { transactionResponse } from '../../../src/lib/node/api/response-builders.js'
+import { type NodeState, transactionResponse } from '../../../src/lib/node/api/response-builders.js'
 import { reconfigurationsResponse } from '../../../src/lib/node/api/serve-chain-of-reconfigurations.js'
 import type { Replica } from '../../../src/lib/replica/replica.js'
 import type { Voting } from '../../../src/lib/replica/voting/voting.js'
@@ -28,6 +28,7 @@ import { FAKE, type Host } from './host.js'
 export const KEYS = ['hot', 'other', 'rare', TOGGLED_KEY]
 const LIFETIME_SECONDS = 58
 const TIMEOUT_MS = 5_000
+const COMMIT_MS = 30_000
 const FORGED_SHARE = 0.2
 const NODE_URL = new URL('http://node.invalid')
 
@@ -47,6 +48,8 @@ export class Client {
   isLoading = false
   readonly #dice: Dice
   readonly #readDice: Dice
+  /** The verified results that no honest node has committed yet. */
+  readonly #uncommitted = new Map<() => boolean, string>()
   readonly #nodes = {
     culprits: new Culprits(() => {}),
     session: { recordProved: () => {} },
@@ -121,10 +124,11 @@ export class Client {
     const forgeries = [{ receipt: { ok: true } }, { index: Number(result.index) + 1 }, { position: { hot: 0 } }]
     return this.#verify(host, replica, forgeries, async (sender, forgery) => {
       const verification = { nodes: this.#nodes, verifier: this.#verifier }
-      const read = readResult(verification, sender, asJson({ ...result, ...forgery }), txId)
-      await verifyResults(verification, sender, [read], asJson(proof ?? {}), TIMEOUT_MS)
+      const sent = this.cluster.responseOf(host, 'receipt', asJson({ result: { ...result, ...forgery }, proof }))
+      const read = readResult(verification, sender, sent?.result ?? {}, txId)
+      await verifyResults(verification, sender, [read], sent?.proof ?? {}, TIMEOUT_MS)
       if (!read.verified) return false
-      await this.#awaitCommit(() => this.cluster.history.results.has(txId))
+      await this.#awaitCommit(`the receipt of ${txId}`, () => this.cluster.history.results.has(txId))
       this.cluster.history.checkResult(txId, read)
       this.cluster.totals['verified receipts']++
       return true
@@ -159,7 +163,8 @@ export class Client {
       replica,
       [{ text: '1' }, { text: null }, { height: 0 }],
       async (sender, forgery) => {
-        sender.response = asJson({ values: [{ ...value, ...forgery }], proof })
+        sender.response =
+          this.cluster.responseOf(host, 'value', asJson({ values: [{ ...value, ...forgery }], proof })) ?? {}
         const reply = await requestKey(this.#nodes, this.#verifier, sender, {
           key,
           fresh,
@@ -169,7 +174,8 @@ export class Client {
         if (!reply.isProved) return false
         const hasCommitted = (member: Host) =>
           member.replica?.state === 'running' && member.replica.executor.heightOf(key) >= reply.stored.height
-        if (host.identity.isByzantine) await this.#awaitCommit(() => this.cluster.honestMembers.some(hasCommitted))
+        if (host.identity.isByzantine)
+          await this.#awaitCommit(`a value of ${key}`, () => this.cluster.honestMembers.some(hasCommitted))
         history.checkValue(reply.stored)
         totals['verified reads']++
         return true
@@ -179,9 +185,18 @@ export class Client {
   }
 
   /** A result can be certified before any honest node commits its batch to the history. */
-  async #awaitCommit(isCommitted: () => boolean): Promise<void> {
+  async #awaitCommit(what: string, isCommitted: () => boolean): Promise<void> {
     const { cluster } = this
-    if (cluster.variation.moves.maxCommitDelayMs > 0) await cluster.within(Number.POSITIVE_INFINITY, isCommitted)
+    if (cluster.variation.moves.maxCommitDelayMs === 0) return
+    this.#uncommitted.set(isCommitted, what)
+    await cluster.within(Number.POSITIVE_INFINITY, isCommitted)
+    this.#uncommitted.delete(isCommitted)
+  }
+
+  /** Throws if a verified result is still not committed. The honest nodes must have caught up. */
+  async checkCommitted(): Promise<void> {
+    for (const [isCommitted, what] of [...this.#uncommitted])
+      assert.ok(await this.cluster.within(COMMIT_MS, isCommitted), `${what} was verified, but is never committed`)
   }
 
   /** Checks a response, sometimes after a forged copy. An honest node must never be blamed. */
@@ -194,7 +209,7 @@ export class Client {
     if (!isServing(host, replica)) return false
     const sender = { name: host.name, url: NODE_URL, replica } as Responder
     const refused = (error: unknown): false => {
-      if (!(error instanceof FalseResponse)) throw error
+      if (!(error instanceof (host.identity.isByzantine ? Unproved : FalseResponse))) throw error
       this.cluster.totals['refused forgeries']++
       return false
     }
@@ -204,17 +219,27 @@ export class Client {
 }
 
 /** What the API of a replica says about a transaction. */
-export function resultAt({ executor, journal }: Replica, txId: Id): TransactionResult {
-  const { manifest } = journal
-  const state = { executor, journal, manifest, rounds: new Map(), timeline: new BatchTimeline(), sinks: () => [] }
-  return asJson(transactionResponse(state, txId))
+export function resultAt(replica: Replica, txId: Id): TransactionResult {
+  return asJson(transactionResponse(stateOf(replica), txId))
 }
 
-function isServing(host: Host, replica: Replica): boolean {
+export function stateOf(replica: Replica): NodeState {
+  return {
+    ...{ executor: replica.executor, rounds: new Map(), timeline: new BatchTimeline(), sinks: () => [] },
+    get journal() {
+      return replica.journal
+    },
+    get manifest() {
+      return replica.journal.manifest
+    },
+  }
+}
+
+export function isServing(host: Host, replica: Replica): boolean {
   return host.replica === replica && replica.state !== 'stopped'
 }
 
-function asJson<T>(value: T): T {
+export function asJson<T>(value: T): T {
   return JSON.parse(JSON.stringify(value))
 }
 

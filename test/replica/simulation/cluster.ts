@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { Dice } from '../../../scripts/fault-tests/general/dice.js'
 import { makeByzantine } from '../../../src/lib/byzantine/attack-catalog.js'
+import { ByzantineSigner } from '../../../src/lib/byzantine/byzantine-signer.js'
 import { verifyEvidence } from '../../../src/lib/core/model/evidence.js'
 import { type Manifest, makeManifest } from '../../../src/lib/core/model/manifest.js'
 import type { Message } from '../../../src/lib/core/model/message.js'
@@ -18,7 +19,9 @@ import { mkdirSync, writeFileSync } from '../../../src/lib/system/disk.js'
 import { syncFolderBlocking } from '../../../src/lib/system/fsync-folder.js'
 import { machineName } from './application.js'
 import { History } from './history.js'
+import { HonestVotes } from './honest-votes.js'
 import { FAKE, Host, type Identity, type World } from './host.js'
+import { MutatingSigner } from './mutating-signer.js'
 import type { Variation } from './variation.js'
 import { VirtualNetwork } from './virtual-network.js'
 import { VirtualTime } from './virtual-time.js'
@@ -36,6 +39,7 @@ function newSigningThread(secretKey: Uint8Array, clock: Clock): Signing {
 export class Cluster implements World {
   readonly time = new VirtualTime()
   readonly history = new History()
+  readonly votes = new HonestVotes()
   readonly dice: Dice
   readonly network: VirtualNetwork
   readonly genesis: Manifest
@@ -45,7 +49,14 @@ export class Cluster implements World {
   readonly signers: Host<Voting>[]
   readonly keys: SecretKeys[]
   readonly peers: Host[]
-  readonly totals = { 'state syncs': 0, 'verified receipts': 0, 'verified reads': 0, 'refused forgeries': 0 }
+  readonly totals = {
+    'state syncs': 0,
+    'verified receipts': 0,
+    'verified reads': 0,
+    'refused forgeries': 0,
+    'streamed transactions': 0,
+    mutations: 0,
+  }
   /** What has happened in this run, for the summary of a sweep. */
   readonly traits: Record<string, boolean> = {}
   /** The documented exceptions to liveness that this run has met. */
@@ -55,6 +66,9 @@ export class Cluster implements World {
   readonly failure: Promise<never>
   fail: (error: unknown) => void = () => {}
   isOver = false
+  /** What to undo when the run is over. */
+  readonly cleanUps: (() => void)[] = []
+  readonly #mutating: MutatingSigner | undefined
 
   constructor(
     readonly variation: Variation,
@@ -73,6 +87,8 @@ export class Cluster implements World {
     const byzantine = attack && this.dice.upTo(n - 1)
     this.signers = keys.map((secrets, index) => this.#newSigner(secrets, index, index === byzantine))
     this.peers = Array.from({ length: variation.peers }, (_, index) => this.#newPeer(index))
+    const mutating = attack === 'mutate' && this.signers.find(({ identity }) => identity.isByzantine)
+    this.network.interceptor = this.#mutating = mutating ? new MutatingSigner(this, mutating) : undefined
     this.failure = new Promise((_, reject) => {
       this.fail = reject
     })
@@ -89,6 +105,20 @@ export class Cluster implements World {
 
   get honestMembers(): Host<Voting>[] {
     return this.members.filter(({ identity }) => !identity.isByzantine)
+  }
+
+  /** Starts a further peer from a snapshot. */
+  addPeer(): Host {
+    const peer = this.#newPeer(this.peers.length)
+    this.peers.push(peer)
+    peer.fromSnapshot = true
+    peer.start()
+    return peer
+  }
+
+  /** Returns what a host sends a client in place of a true response, or undefined for nothing. */
+  responseOf<T>({ identity }: Host, kind: string, response: T): T | undefined {
+    return identity.isByzantine && this.#mutating ? this.#mutating.mutator.respond(kind, response) : response
   }
 
   #newSigner({ bls, link }: SecretKeys, index: number, isByzantine: boolean): Host<Voting> {
@@ -113,6 +143,12 @@ export class Cluster implements World {
 
   #newAttack(): VotingOptions['corrupt'] {
     const { attack: strategy, seed } = this.variation
+    if (strategy === 'mutate')
+      return (signer) => {
+        // Otherwise the signer would take its mutated statements for a loss of its records.
+        signer.journal.apply({ type: 'rejoin' })
+        return new ByzantineSigner(signer, (_, effects) => effects)
+      }
     const shared = { random: new Dice(`attack/${seed}`), sentMessages: [] as Message[], twinsKeepSigning: true }
     const misleadsPeers = shared.random.chance(0.5)
     return strategy && ((signer, options) => makeByzantine(signer, options, { ...shared, strategy, misleadsPeers }))
@@ -121,7 +157,8 @@ export class Cluster implements World {
   #newPeer(index: number): Host {
     const { dice, genesis } = this
     const publicKey = dice.bytes(32)
-    const confirm = (index + this.variation.seed) % 2 === 0 ? 0 : genesis.syncByzantineBound + 1
+    const { seed, isSynchronous } = this.variation
+    const confirm = (index + seed) % 2 === 0 && !isSynchronous ? 0 : genesis.syncByzantineBound + 1
     const roleOf = (_: unknown, { starts, fromSnapshot }: Host) =>
       following({
         publicKey,
@@ -139,9 +176,13 @@ export class Cluster implements World {
   }
 
   onMoment(host: Host, moment: string): void {
-    const manifest = moment === 'epoch' && host.replica?.journal.manifest
-    if (manifest) this.history.onManifest(manifest)
-    if (manifest && manifest.epoch > this.manifest.epoch) this.manifest = manifest
+    const journal = host.replica?.journal
+    if (journal && moment === 'epoch') {
+      this.history.onEpoch(journal.manifest, journal.epochStartPosition)
+      if (journal.manifest.epoch > this.manifest.epoch) this.manifest = journal.manifest
+    }
+    if (journal && moment === 'record vote')
+      this.votes.add(journal.manifest, host.identity.publicKey, journal.unexecutedBatches())
     for (const watcher of this.watchers) watcher(host, moment)
   }
 

@@ -13,6 +13,7 @@ import type { Faults } from './faults.js'
 import type { Host } from './host.js'
 import type { Operator } from './operator.js'
 import { DELTA_MS } from './variation.js'
+import { contestedBatches, needsWithheldReport } from './withheld-report.js'
 
 /** The time for each step. One silent source of a snapshot costs 90 s. */
 const BOUND_MS = 200_000
@@ -166,7 +167,7 @@ export class Liveness {
 
   /** Recognizes a row of protocol/waiting.md, *Where a quorum is not enough*, and does what it says. */
   #takeWayOut(): string | undefined {
-    const { members, honestMembers } = this.cluster
+    const { members, honestMembers, manifest } = this.cluster
     if (this.#isHandoverLost) {
       const exception = 'a running signer was removed while another was left behind, and a third failed'
       if (this.#dead.every(({ hasLostStore }) => hasLostStore)) throw new QuorumLost(exception)
@@ -175,12 +176,8 @@ export class Liveness {
       return exception
     }
     const attacker = members.find(({ identity, isUp }) => identity.isByzantine && isUp)
-    const open = honestMembers.flatMap(({ replica }) => [...(replica?.journal.unexecutedBatches() ?? [])])
-    if (
-      !attacker ||
-      !open.some(({ batch, lock, committed }) => lock && !committed && this.cluster.history.batches.has(batch.id))
-    )
-      return undefined
+    const contested = contestedBatches(honestMembers.flatMap(({ replica }) => replica ?? []))
+    if (!attacker || !contested.some((standings) => needsWithheldReport(manifest, standings))) return undefined
     attacker.crash(false)
     return 'a connected signer withholds its report about a contested batch'
   }

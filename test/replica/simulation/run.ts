@@ -12,9 +12,12 @@ import { Client } from './client.js'
 import { Cluster } from './cluster.js'
 import { Faults } from './faults.js'
 import type { Host } from './host.js'
+import { checkJoining, checkStores } from './last-checks.js'
 import { Liveness, QuorumLost, Stuck } from './liveness.js'
 import { Operator } from './operator.js'
-import { applyOverrides, type Variation, variationOf, withMoves } from './variation.js'
+import { runSingleFaults } from './single-faults.js'
+import { Subscriber } from './subscriber.js'
+import { applyOverrides, type Variation, variationOf, withMoves, withMutations } from './variation.js'
 
 const RUN_LIMIT_MS = 3_600_000
 
@@ -23,20 +26,30 @@ export const replicaSweep: Sweep = {
   goal: 'executed transactions',
   run(seed, { trace, without }) {
     if (without) throw new MusigError('BAD_INPUT', `replicas cannot run without “${without}”; use npm run sweep:bugs`)
-    return simulateReplicas(withMoves(variationOf(seed)), { trace })
+    return simulateReplicas(withMutations(withMoves(variationOf(seed))), { trace })
   },
 }
 
 async function generalCourse(cluster: Cluster, client: Client): Promise<void> {
+  const { isSynchronous, hasSubscriber, hasLastChecks, attack } = cluster.variation
+  const subscriber = hasSubscriber ? new Subscriber(cluster, client) : undefined
   const operator = new Operator(cluster)
   const faults = new Faults(cluster, operator)
   cluster.spawn(operator.attend())
   cluster.spawn(client.load())
-  const lastVictim = await faults.run()
+  const lastVictim = await (isSynchronous ? runSingleFaults(cluster, operator) : faults.run())
+  // This peer can get its snapshot from the attacker, and must then follow its replacement.
+  if (attack === 'mutate') cluster.addPeer()
   void cluster.sleep(cluster.dice.pick([0, 3_000])).then(() => {
     client.isLoading = false
   })
   await new Liveness(cluster, client, operator, faults).check(lastVictim)
+  await client.checkCommitted()
+  await subscriber?.check()
+  cluster.votes.check()
+  if (!hasLastChecks) return
+  await checkStores(cluster)
+  await checkJoining(cluster)
 }
 
 export async function simulateReplicas(
@@ -44,7 +57,7 @@ export async function simulateReplicas(
   { course = generalCourse, trace }: { course?: typeof generalCourse; trace?: SweepOptions['trace'] } = {},
 ): Promise<Outcome> {
   const cluster = new Cluster(variation, trace)
-  const { time, hosts, exceptions } = cluster
+  const { time, exceptions } = cluster
   const restore = applyOverrides(variation)
   // This would end a node's process.
   process.on('unhandledRejection', cluster.fail)
@@ -65,7 +78,7 @@ export async function simulateReplicas(
     if (error instanceof QuorumLost)
       return { ...summarize(cluster), verdict: 'unknown', reasons: [error.message], violations: [] }
     const isStuck = error instanceof Stuck
-    const nodes = hosts.filter(({ starts }) => starts > 0).map(describe)
+    const nodes = cluster.hosts.filter(({ starts }) => starts > 0).map(describe)
     const violations = [`at ${Math.round(time.now)} ms: ${(error as Error).message}`, nodes.join('\n  ')]
     return {
       ...summarize(cluster),
@@ -73,7 +86,9 @@ export async function simulateReplicas(
       violations: isStuck ? violations : [...violations, inspect(error)],
     }
   } finally {
+    const { hosts } = cluster
     cluster.isOver = true
+    for (const cleanUp of cluster.cleanUps) cleanUp()
     for (const host of hosts) host.crash(false)
     await time.run(Promise.all(hosts.map((host) => host.stop())), RUN_LIMIT_MS).finally(() => {
       process.off('unhandledRejection', cluster.fail)
@@ -98,6 +113,8 @@ function summarize({
       ...traits,
       'the synchrony guard': variation.deltaMs > 0,
       [BYZANTINE]: variation.attack !== undefined,
+      'more than f_a Byzantine signers': variation.isSynchronous,
+      'a subscriber': variation.hasSubscriber,
       // A run without an honest quorum is inconclusive.
       [PROGRESS_REQUIRED]: true,
       'fair order': variation.isFair,

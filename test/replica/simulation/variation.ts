@@ -20,7 +20,7 @@ export function variationOf(seed: number) {
   const dice = new Dice(`replicas/${seed}`)
   const isFair = dice.chance(0.15)
   const attacks = dice.pick<readonly SoloAttackName[]>([RANDOM_ATTACKS, isFair ? FAIR_ORDER_ATTACKS : OTHER_ATTACKS])
-  const attack = dice.chance(0.2) ? dice.pick(attacks) : undefined
+  const attack = (dice.chance(0.2) ? dice.pick(attacks) : undefined) as SoloAttackName | 'mutate' | undefined
   const retentionSeconds = dice.pick([2, 2, 2, 3, 3, 4, 3600, 3600, 0])
   const snapshotEvery = retentionSeconds === 0 ? dice.pick([0, 4, 4]) : 0
   const shrink = <T extends object>(table: T, choices: { [Name in keyof T]?: number[] }): [object, object] => {
@@ -48,6 +48,8 @@ export function variationOf(seed: number) {
     checkpointWork: [20, 200, undefined],
     /** `withMoves` chooses these. */
     moves: { maxCommitDelayMs: 0, keylessReadShare: 0, hasDeceiver: false },
+    /** `withMutations` chooses these. `isSynchronous` means more than f_a Byzantine signers. */
+    ...{ isSynchronous: false, hasSubscriber: false, hasLastChecks: false },
     /** Tables of the product, each with the entries that this run replaces. */
     overrides: [
       shrink(LIMITS, { idsPerPage: [4, 16], idsPerFetch: [2, 8], partBytes: [1024, 4096] }),
@@ -83,6 +85,23 @@ export function withMoves(variation: Variation): Variation {
   const keylessReadShare = variation.attack ? 0 : 0.4
   const moves = { maxCommitDelayMs: dice.pick([0, 0, 50, 1_000]), keylessReadShare, hasDeceiver }
   return { ...variation, moves, ...(hasDeceiver && { attack: 'mislead-peers', n: Math.max(6, variation.n) }) }
+}
+
+/** Adds the mutating attacker, runs beyond f_a and further checks, again with their own dice. */
+export function withMutations(variation: Variation): Variation {
+  const dice = new Dice(`mutations/${variation.seed}`)
+  const { moves, deltaMs, n } = variation
+  const checked = { ...variation, hasSubscriber: dice.chance(0.3), hasLastChecks: dice.chance(0.5) }
+  const attack = variation.attack ?? (dice.chance(0.55) ? 'mutate' : undefined)
+  if (!attack || moves.hasDeceiver) return checked
+  // With five signers, f_a is 0.
+  const isSynchronous = deltaMs > 0 && dice.chance(0.4)
+  return {
+    ...checked,
+    ...{ attack, isSynchronous, moves: { ...moves, keylessReadShare: 0 } },
+    ...(isSynchronous ? { n: 5, stallShare: 0 } : { n: Math.max(6, n) }),
+    ...(attack === 'mutate' && { hasSubscriber: dice.chance(0.6), hasLastChecks: true }),
+  }
 }
 
 /** Applies the overrides, and returns a function that undoes this. */

@@ -34,6 +34,12 @@ interface Node {
 /** The network of one process. An abrupt end loses the frames in flight, and is noticed late. */
 export type Plug = Network & { unplug(isAbrupt: boolean): void }
 
+/** An attacker that sees every message, and may take over those of the Byzantine signer. */
+export interface Interceptor {
+  observe(message: Message): void
+  intercept(to: number, message: Message): boolean
+}
+
 /** One direction of a connection. */
 interface Wire {
   to: Endpoint
@@ -65,6 +71,7 @@ const HEAD_START_MS = 700
 export class VirtualNetwork {
   /** The share of frames that hold up their link for much longer than Δ. */
   stallShare: number
+  interceptor: Interceptor | undefined
   readonly #open = new Set<Endpoint>()
   readonly #dice: Dice
   readonly #codec: ReturnType<typeof messageCodec>
@@ -95,7 +102,8 @@ export class VirtualNetwork {
           const isSigner = node.isSigner && isOwn
           own = { node, freezer, isSigner, manifest, handlers, wires: new Map(), nextPeer: manifest.n }
           started.add(own)
-          const isLured = !isOwn && this.variation.moves.hasDeceiver && this.#dice.chance(0.7)
+          const mayBeLured = this.interceptor ? !isSigner : !isOwn && this.variation.moves.hasDeceiver
+          const isLured = mayBeLured && this.#dice.chance(0.7)
           for (const other of this.#open)
             this.#dial(own, other, isLured && !other.node.isByzantine ? HEAD_START_MS : undefined)
           this.#open.add(own)
@@ -106,6 +114,8 @@ export class VirtualNetwork {
           const message = this.#decode(frame)
           this.trace?.({ at: this.time.now, signer: null, what: `${node.name} to ${wire.to.node.name}`, data: message })
           if (message && this.#isDeceiver(node)) return this.#sendDeceit(wire, message)
+          if (message) this.interceptor?.observe(message)
+          if (message && node.isByzantine && own?.isSigner && this.interceptor?.intercept(to, message)) return
           this.#send(wire, frame, this.#delayOf(message, wire.to.node))
           if (message) onSend(message, sender)
         },
@@ -122,6 +132,28 @@ export class VirtualNetwork {
         for (const endpoint of started) this.#close(endpoint, isAbrupt)
       },
     }
+  }
+
+  /** The numbers of a signer's open links. */
+  linksOf(node: Node): number[] {
+    return [...(this.#wiresOf(node)?.keys() ?? [])]
+  }
+
+  /** Sends a message of a Byzantine signer at once. */
+  inject(node: Node, to: number, message: Message): void {
+    const wire = this.#wiresOf(node)?.get(to)
+    if (!wire) return
+    this.trace?.({
+      at: this.time.now,
+      signer: null,
+      what: `${node.name} injects to ${wire.to.node.name}`,
+      data: message,
+    })
+    this.#send(wire, encodeMessage(this.#codec, message), AT_ONCE_MS)
+  }
+
+  #wiresOf(node: Node): Map<number, Wire> | undefined {
+    return [...this.#open].find((endpoint) => endpoint.node === node && endpoint.isSigner)?.wires
   }
 
   /** Separates these nodes from all others, and ends any earlier partition. */
