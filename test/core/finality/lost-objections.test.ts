@@ -77,7 +77,8 @@ attack('quorumAwaited', 'a restarted signer takes silence for consent before it 
 )
 
 attack('inquiryWarned', 'a restarted signer executes a fast certificate that became void in its absence', (rules) => {
-  const story = new Attack({ n: 6, liars: [4, 5], deltaMs: DELTA_MS, rules })
+  // A rollback would repair the fork afterwards (GUARD-41).
+  const story = new Attack({ n: 6, liars: [4, 5], deltaMs: DELTA_MS, rules: { ...rules, replacementsTaken: false } })
   story.delayOf = () => DELTA_MS - 1
   const [u, b] = [story.batch(4), story.batch(5)]
   story.arrive(u, [0, 1, 3])

@@ -113,6 +113,26 @@ for (const [name, leave] of Object.entries(ABSENCES)) {
   })
 }
 
+test('a signer that was cut off rolls back a batch that a later one omits, although nobody replaces it', () => {
+  const story = new Attack({ n: 6, liars: [4, 5], deltaMs: DELTA_MS })
+  const [a, b] = [story.batch(4), story.batch(4)]
+  story.arrive(a, [0, 1, 2])
+  story.arrive(b, story.honest)
+  story.arrive(a, [3])
+  const comeBack = cutOff(story, OTHERS)
+  story.give(story.fast(a, [0, 1, 2, 4, 5]), [0])
+  story.cluster.run(3 * DELTA_MS)
+  assert.equal(logAt(story, 0), [a.id])
+  const order = story.orderOfVotes(b, story.votes(b, [...OTHERS, 4, 5], []))
+  story.order(order, OTHERS, 3 * DELTA_MS)
+  story.give(story.certified(order), OTHERS)
+  story.cluster.run(3 * DELTA_MS)
+  assert.equal(logAt(story, 1), [b.id])
+  comeBack()
+  story.cluster.runUntil(() => logAt(story, 0).includes(b.id))
+  assert.equal(logAt(story, 0), [b.id])
+})
+
 test('a signer that verifies its log rolls back as soon as it holds a replacement', () => {
   const { story, a, b } = executeAlone()
   story.cluster.crash(0)
