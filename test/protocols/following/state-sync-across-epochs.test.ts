@@ -13,7 +13,7 @@ import type { ReconfigurationStep } from '../../../src/lib/core/model/reconfigur
 import { FrameReader, framed } from '../../../src/lib/protocols/state-sync/frames.js'
 import { endsEpoch } from '../../../src/lib/protocols/state-sync/snapshot-history.js'
 import { change } from '../../core/membership/eviction.js'
-import { supplyWithExpiry } from '../../core/membership/supply-with-expiry.js'
+import { withExpiry } from '../../core/membership/with-expiry.js'
 import { SmallCluster } from '../../core/small-cluster.js'
 import { BeginningBeside, type BesideOptions } from './joining-peer.js'
 
@@ -29,7 +29,10 @@ const approved = (cluster: SmallCluster, step: ReconfigurationStep) =>
 function reconfigure(cluster: SmallCluster, step: ReconfigurationStep, expiry?: number): void {
   const { epoch } = journalOf(cluster).manifest
   if (expiry === undefined) cluster.submit(0, approved(cluster, step))
-  else supplyWithExpiry(cluster, approved(cluster, step), expiry, [4, 5])
+  else {
+    const batch = withExpiry(cluster, approved(cluster, step), expiry)
+    cluster.inject(batch.initiator, 0, { type: 'have', batch, certificate: null })
+  }
   assert.ok(cluster.runUntil(() => cluster.signers.every((signer) => signer?.journal.closingReconfiguration)))
   cluster.restartEach()
   cluster.run(1000)

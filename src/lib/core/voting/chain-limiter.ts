@@ -7,7 +7,7 @@
 import type { Id } from '../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../base/collections.js'
 import type { Journal } from '../journal/journal.js'
-import { isFence, isReconfiguration } from '../model/dependency-keys.js'
+import { isFence } from '../model/dependency-keys.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import type { Batch } from '../model/transaction.js'
 import type { SignerContext } from '../shared-signer-state.js'
@@ -86,9 +86,7 @@ export class ChainLimiter {
    * signer's undecided batches.
    */
   refuses(batch: Batch, from: number, isExcess: boolean): boolean {
-    // Nodes of earlier releases admit such a reconfiguration, so it may be needed (EPOCH-59).
-    const isExpiring = isReconfiguration(batch.keys) && batch.transactions.some(({ expiry }) => expiry !== null)
-    const isRefused = !this.isNeeded(batch.id) && (isExpiring || this.#exceedsLimits(batch, from, isExcess))
+    const isRefused = !this.isNeeded(batch.id) && this.#exceedsLimits(batch, from, isExcess)
     if (isRefused) dropOldest(this.#refused.add(batch.id), MAX_REMEMBERED_BATCHES)
     return isRefused
   }
