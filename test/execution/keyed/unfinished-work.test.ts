@@ -10,7 +10,9 @@ import { codeOf } from './runtime-bench.js'
 const TIMERS = ['setTimeout', 'setImmediate', 'queueMicrotask', 'process.nextTick'].map(
   (schedule) => `${schedule}(() => state.set('b', 10))`,
 )
-const CASES = [...UNFINISHED, ...TIMERS, ...FINISHED]
+/** Node creates promises when it loads this global, at its first use. */
+const SUCCEEDING = [...FINISHED, 'state instanceof FormData']
+const CASES = [...UNFINISHED, ...TIMERS, ...SUCCEEDING]
 const SOURCE = `const CASES = [${CASES.map((code) => `(state) => ${code}`)}]
 export function apply({ payload }, state) {
   state.set('a', (state.get('a') ?? 0) + 1)
@@ -29,7 +31,7 @@ async function run(version: number) {
 
 test('such a call fails, and changes nothing', async () => {
   const { machine, succeeded } = await run(SYNCHRONOUS_RULES)
-  assert.equal([succeeded, machine.query('a')], [FINISHED, FINISHED.length])
+  assert.equal([succeeded, machine.query('a')], [SUCCEEDING, SUCCEEDING.length])
   assert.throws(() => machine.query('late'), /asynchronous work unfinished/)
   machine.close()
 })
@@ -37,7 +39,7 @@ test('such a call fails, and changes nothing', async () => {
 test('under earlier rules its result stands, and the node reports it', async () => {
   const { machine, succeeded } = await run(PORTABLE_RULES)
   assert.equal([succeeded, machine.query('a'), machine.query('late')], [CASES, CASES.length, 1])
-  assert.is(machine.watch.report().failures.apply, CASES.length - FINISHED.length)
+  assert.is(machine.watch.report().failures.apply, CASES.length - SUCCEEDING.length)
   machine.close()
 })
 

@@ -27,6 +27,27 @@ export function watchAsynchronousWork(source: Buffer): void {
   for (const name of SCHEDULERS) watch(globalThis, name, () => true)
   // Node itself also calls this function, as in `console.log`.
   watch(process, 'nextTick', (callback) => source.includes(String(callback)))
+  for (const name of Object.getOwnPropertyNames(globalThis)) ignoreGetter(name)
+}
+
+/**
+ * Node loads some globals, such as `FormData`, at their first use, and creates promises meanwhile.
+ * That would fail only the first such call in each thread, so nodes would differ.
+ */
+function ignoreGetter(name: string): void {
+  const { get, configurable } = Object.getOwnPropertyDescriptor(globalThis, name) ?? {}
+  if (!get || !configurable) return
+  Object.defineProperty(globalThis, name, {
+    get() {
+      const work = started
+      started = undefined
+      try {
+        return get.call(this)
+      } finally {
+        started = work
+      }
+    },
+  })
 }
 
 /** Returns the result of a call. Calls `onUnfinished`, which may throw, if it has left work. */
