@@ -1,13 +1,19 @@
 // runs in CI
 /** A cluster passes through both engines, and a replay gives each transaction its own rules again. */
-import { rmSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { withReconfiguration } from '../../src/lib/cluster/reconfiguration/local-reconfiguration.js'
 import type { ClusterStatus } from '../../src/lib/cluster/status/collect-status.js'
 import { installMachineFile } from '../../src/lib/execution/machine-files.js'
+import { engineIn } from '../../src/lib/machines/state-machine-versions.js'
+import { skipped } from '../skip.js'
 import { withCounters } from './reconfiguration/counter-cluster.js'
 import { bench } from './reconfiguration-fixture.js'
+
+const STORED = fileURLToPath(new URL('../../../shared/released/beed22a5/sandboxed', import.meta.url))
 
 const SOURCE = `export function apply({ deps: [key], payload }, state) {
   state.set(key, (state.get(key) ?? 0) + 1)
@@ -59,5 +65,26 @@ test('an application in quickjs1 is told to upgrade, and its history keeps its r
     await cluster.checkReceipts([0])
     assert.is((await status()).signers[0]?.machineDigest, before.signers[0]?.machineDigest)
   }))
+
+if (existsSync(STORED))
+  test('a stored cluster of release 0.3.0 replays to the same digests, and moves to quickjs2', () =>
+    withCounters('sandboxed', async (cluster) => {
+      mkdirSync(`${bench.home}/clusters`, { recursive: true, mode: 0o700 })
+      execFileSync('tar', ['xzf', `${STORED}/cluster.tgz`, '--no-same-owner', '-C', `${bench.home}/clusters`])
+      const stored = JSON.parse(readFileSync(`${STORED}/status.json`, 'utf8')) as ClusterStatus
+      const signers = stored.signers.map(({ index }) => index)
+      const digestsOf = (status: ClusterStatus) =>
+        status.signers.map(({ executed, orderDigest, machineDigest }) => [executed, orderDigest, machineDigest])
+      // Without its values, a signer executes every transaction again.
+      for (const index of signers) rmSync(cluster.path(`signers/${index}/store/values`), { recursive: true })
+      await cluster.musig('cluster', 'up')
+      const replayed = await cluster.awaitOneState(signers)
+      assert.equal([engineIn(replayed.machine.name), digestsOf(replayed)], ['quickjs1', digestsOf(stored)])
+
+      await cluster.musig('machine', 'upgrade', cluster.path('machine/metered.mjs'))
+      assert.equal((await cluster.count('tally:new', '10')).receipt, { ok: true, result: 1 })
+      assert.is(engineIn((await cluster.awaitOneState([...signers, { peer: 0 }])).machine.name), 'quickjs2')
+    }))
+else skipped(1, 'the stored cluster of release 0.3.0 is not on this machine')
 
 test.run()
