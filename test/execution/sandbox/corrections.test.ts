@@ -21,11 +21,20 @@ test('the known wrong results are corrected', () => {
     '((bytes) => (new Uint16Array(bytes.buffer).set(bytes.subarray(0, 2)), [...bytes]))(Uint8Array.of(1, 2, 3, 4))',
     "JSON.stringify([1], null, ' '.repeat(9000) + '-'.repeat(600))",
     'typeof new WeakRef({}).deref()',
+    '((fs) => { for (let i = 0; i < 3; i++) { fs.push(() => i); continue } return fs.map((f) => f()) })([])',
+    '((fs) => { for (const i of [1, 2]) try { const j = i; fs.push(() => j); throw i } catch {} return fs.map((f) => f()) })([])',
   ]) {
     const expected = new Function(`return ${code}`)()
     assert.equal(evaluate(code), expected, code)
     assert.not.equal(inOldEngine(code), expected, code)
   }
+})
+
+test('a generator can end at a yield in the head of a loop', () => {
+  const code =
+    'function* g() { try { for (const _ of yield); } finally { yield 1 } } const i = g(); i.next(); i.return().value'
+  assert.is(evaluate(code), 1)
+  assert.throws(() => inOldEngine(code), /stack underflow/)
 })
 
 test('a call that leaves a job or an unhandled rejection fails', () => {
@@ -36,7 +45,24 @@ test('a call that leaves a job or an unhandled rejection fails', () => {
   assert.throws(() => evaluate(`${UNFINISHED[0]}`), /asynchronous work unfinished/)
   assert.throws(() => evaluate(`${UNFINISHED[1]}, 1`), /^not allowed$/)
   for (const code of FINISHED) assert.is(evaluate(`${code}, 1`), 1)
-  assert.is(evaluator('await Promise.reject(1).catch(() => {})')('1'), 1)
+})
+
+test('a module does not load if its top level leaves an unhandled rejection', () => {
+  const handled = 'const early = Promise.reject(1); await 0; await early.catch(() => {}); early.catch(() => {});'
+  assert.is(evaluator(`${handled} new Promise(() => {}).then()`)('1'), 1)
+  const forgotten = `${handled} const table = {}; (async () => { await 0; table.limit = null.limit })()`
+  assert.throws(() => evaluator(forgotten), /rejected promise without a handler/)
+  assert.equal(evaluator(forgotten, { version: PORTABLE_RULES })('table'), {})
+})
+
+test('the added globals treat unusual objects as Node does', () => {
+  for (const code of [
+    '[...structuredClone(new (class extends Map { [Symbol.iterator]() { return this.values() } })([[1, [2, 3]]]))]',
+    '[...structuredClone(new (class extends Set { *[Symbol.iterator]() {} })([1]))]',
+    'Object.keys(structuredClone({ get a() { delete this.b }, b: 1 }))',
+    "((keys) => { const [first] = keys; return [first, ...keys] })(new URLSearchParams('a&b').keys())",
+  ])
+    assert.equal(evaluate(code), new Function(`return ${code}`)(), code)
 })
 
 test('garbage with cycles does not exhaust the memory budget', () => {

@@ -8,6 +8,7 @@ import { SeededRandom } from '../../../src/lib/base/prng.js'
 import { PORTABLE_RULES } from '../../../src/lib/machines/state-machine-versions.js'
 import { freshSeed } from '../../fresh-seed.js'
 import { Expressions } from './generate-expressions.js'
+import { generateProgram } from './generate-programs.js'
 import { evaluator } from './load-sandbox.js'
 
 process.env.TZ = 'UTC'
@@ -92,6 +93,14 @@ test(`${COUNT} generated expressions give the results of Node`, () => {
   console.log(`${differences.length} differ, ${refused} are refused, and ${thrown} throw the same error`)
   assert.is(differences.slice(0, 20).join('\n'), '')
   assert.ok(refused < COUNT / 50 && thrown < COUNT / 3, 'most expressions have a value')
+})
+
+test(`${COUNT / 50} generated programs give the results of Node`, () => {
+  const [random, inSandbox] = [new SeededRandom(freshSeed()), evaluator('', { budgets: 'steps=2000000000' })]
+  for (let done = 0; done < COUNT; done += 50) {
+    const program = generateProgram(random)
+    assert.is(inSandbox(program), inNode(program), program)
+  }
 })
 
 test('the comparison finds the faults of quickjs1', () => {

@@ -261,7 +261,7 @@ for (const [version, more, digests] of [
   [
     SYNCHRONOUS_RULES,
     [CYCLES, 'void Promise.reject(1)', 'void Promise.resolve().then()'],
-    '638a29736b0207359c689c0567c9c9ea f9b38051f8fd06bd6e86e7c5b221e5a4 f7183b4bda48ffbe8f359d9e4348e41c',
+    '55143471d8399d3d27229c26ab6f88e3 e7e1bc7e0e60dc1866dd8961a85cf2e4 ddfe532a4ffec47fc3382717966d8bc5',
   ],
 ] as const)
   test(`the engine ${engineOf(version)} never changes`, () => {

@@ -8,6 +8,7 @@ export const UNFINISHED = [
   'new Promise((resolve) => resolve(Promise.resolve()))',
   'Promise.reject()',
   '(async function* () { yield 1 })().next()',
+  "['b'].forEach(async (key) => state.set(key, await new Promise(() => {})))",
   "import('none').catch(() => {})",
 ]
 

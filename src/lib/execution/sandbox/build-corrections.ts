@@ -27,6 +27,21 @@ const count = (op: number, size: number[]) => [...get(0), ...get(0), ...load(4),
 /** Whether a class is `BigInt64Array` or `BigUint64Array`, whose numbers are 28 and 29. */
 const holdsBigints = (classId: number[]) => [...classId, ...constant(-2), OP.and, ...constant(28), OP.equal]
 
+/** Changes the number of unhandled rejections in the runtime that a local holds. */
+const countRejection = (op: number, runtime: number) => [
+  ...[...get(runtime), ...get(runtime), ...load(RUNTIME.unhandledRejections)],
+  ...[...constant(1), op, ...store(RUNTIME.unhandledRejections)],
+]
+/** Emits an instruction for the scope in the local 4 of `push_scope`, whose function is on the stack. */
+const emitForScope = (instruction: number) => [
+  ...[...constant(instruction), ...call(20), ...get(0), ...load(52), ...constant(256), OP.add],
+  ...[...get(4), ...constant(0xffff), OP.and, ...call(26)],
+]
+
+const [ENTER_SCOPE, LEAVE_SCOPE] = [178, 179]
+/** Adds the flag `has_iterator` to the loop that `js_parse_for_in_of` compiles, if the value is 1. */
+const markIterator = (value: number[]) => [...get(3), ...get(3), OP.load8, 0, 108, ...value, OP.or, OP.store8, 0, 108]
+const START_ITERATION = [...constant(123), ...constant(124)]
 const BY_EXPONENTS = [...constant(-1), ...constant(1), ...get(0), ...get(2), OP.lessThan, OP.select]
 const REALLOCATE = [...get(1), ...get(2), ...call(775)]
 const IF_SOURCE_IS_PRIMITIVE = [...get(2), OP.i64Const, 0x80, 0x80, 0x80, 0x80, 0x70, OP.i64Below, OP.if, TYPE.none]
@@ -35,6 +50,24 @@ const UNDEFINED = [OP.i64Const, 0x80, 0x80, 0x80, 0x80, 0x30]
 const [TO_OBJECT, FREE_VALUE, COPY_DATA_PROPERTIES] = [38, 19, 739]
 
 const CORRECTIONS: Correction[] = [
+  // `js_parse_statement_or_decl`: `continue` leaves the scope of `for (let …; …; …)` too, so that the
+  // closures of the next iteration get new variables. The local 7 holds the scope around the loop.
+  { function: 229, from: [...get(3), ...get(2), ...store(52)], to: [...get(3), ...get(7), ...store(52)] },
+  // `js_parse_for_in_of`: a generator that ends at the `yield` of `for (… of yield)` has no iterator to
+  // close yet. The local 7 tells `of` from `in`.
+  { function: 229, from: markIterator(constant(1)), to: [] },
+  {
+    function: 229,
+    from: START_ITERATION,
+    to: [...markIterator([...get(7), OP.isZero, OP.isZero]), ...START_ITERATION],
+  },
+  // `push_scope`: an exception does not detach the closures of the scopes that it leaves, so do that
+  // before a scope is entered again.
+  {
+    function: 113,
+    from: emitForScope(ENTER_SCOPE),
+    to: [...emitForScope(LEAVE_SCOPE), ...get(0), ...load(52), ...emitForScope(ENTER_SCOPE)],
+  },
   // `js_bigint_float64_cmp`: of two negative values, the one with the greater exponent is less.
   {
     function: 707,
@@ -116,8 +149,8 @@ const CORRECTIONS: Correction[] = [
     from: [...tee(4), ...constant(1), OP.shiftRight, ...get(4), OP.add],
     to: [...get(4), ...load(RUNTIME.heapLimit), OP.add, ...constant(1), OP.shiftRight],
   },
-  // `fulfill_or_reject_promise`: keep the first promise that is rejected without a handler. This
-  // takes the place of the call of a tracker, which the build does not let the host set.
+  // `fulfill_or_reject_promise`: count the promises that are rejected without a handler, and keep the
+  // first. This takes the place of the call of a tracker, which the build does not let the host set.
   {
     function: 649,
     from: [
@@ -125,11 +158,39 @@ const CORRECTIONS: Correction[] = [
       ...[...get(0), ...get(1), ...get(2), ...constant(0), ...get(5), ...load(164), ...get(7), OP.callIndirect, 65, 0],
     ],
     to: [
-      ...[...load(RUNTIME.rejectedPromise), OP.brIf, 0],
+      ...[...set(5), ...countRejection(OP.add, 5), ...get(5), ...load(RUNTIME.rejectedPromise), OP.brIf, 0],
       ...[...get(5), ...get(1), OP.wrap, ...tee(7), ...store(RUNTIME.rejectedPromise)],
       // The promise gains a reference.
       ...[...get(7), ...get(7), ...load(0), ...constant(1), OP.add, ...store(0)],
     ],
+  },
+  // `perform_promise_then`: a rejected promise gets its first handler, again in place of the tracker.
+  {
+    function: 324,
+    from: [
+      ...[
+        ...tee(2),
+        ...load(160),
+        ...tee(3),
+        OP.isZero,
+        OP.brIf,
+        0,
+        ...get(0),
+        ...get(1),
+        ...get(7),
+        OP.i64Load,
+        3,
+        24,
+      ],
+      ...[...constant(1), ...get(2), ...load(164), ...get(3), OP.callIndirect, 65, 0],
+    ],
+    to: [...set(2), ...countRejection(OP.subtract, 2)],
+  },
+  // `perform_promise_then`: note that code waits for a promise, even one that never leads to a job.
+  {
+    function: 324,
+    from: set(7),
+    to: [...set(7), ...get(0), ...load(16), ...constant(1), ...store(RUNTIME.hasWaited)],
   },
 ]
 

@@ -24,6 +24,7 @@ const COLLECTION_HEADROOM = 256 * KIB
 /** What `quickjs2` adds to the memory budget, so that its larger prelude takes none of it. */
 const PRELUDE_BYTES = 512 * KIB
 const EVAL = { script: 0, module: 1 }
+const UNHANDLED_AT_TOP_LEVEL = 'its top level left a rejected promise without a handler; add await to see the error'
 
 /** An exception that the application did not catch. */
 export class ApplicationError extends Error {
@@ -96,8 +97,10 @@ export class Engine {
       throw this.#explain(error)
     }
     if (this.#isCorrected) {
+      if (heap.word(heap.runtime + RUNTIME.unhandledRejections) > 0)
+        throw new ApplicationError('Error', UNHANDLED_AT_TOP_LEVEL, '')
       this.#scheduleCollection()
-      heap.setWord(heap.runtime + RUNTIME.rejectedPromise, 0)
+      for (const field of [RUNTIME.hasWaited, RUNTIME.rejectedPromise]) heap.setWord(heap.runtime + field, 0)
     } else heap.addToWord(heap.runtime + RUNTIME.collectionThreshold, COLLECTION_HEADROOM)
     this.#isLoaded = true
     this.#image.save()
@@ -163,11 +166,12 @@ export class Engine {
     heap.setWord(heap.runtime + RUNTIME.collectionThreshold, (allocated + limit) >>> 1)
   }
 
-  /** Fails a call that has left a job or an unhandled rejection (SANDBOX-15). */
+  /** Fails a call that has left a job, waiting code or an unhandled rejection (SANDBOX-15). */
   #requireFinished(): void {
     const heap = this.#heap
     const jobs = heap.runtime + RUNTIME.jobs
-    if (heap.word(jobs) !== jobs) throw new ApplicationError('TypeError', UNFINISHED_WORK, '')
+    if (heap.word(jobs) !== jobs || heap.word(heap.runtime + RUNTIME.hasWaited))
+      throw new ApplicationError('TypeError', UNFINISHED_WORK, '')
     const promise = heap.word(heap.runtime + RUNTIME.rejectedPromise)
     if (promise)
       this.#enter(ENTRY.throw, this.#quickJs.promiseResult(heap.context, heap.newTagged(TAG.object, promise)))

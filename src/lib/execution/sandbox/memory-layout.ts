@@ -9,8 +9,10 @@ export const RUNTIME = {
   collectionThreshold: 108,
   /** The list of pending jobs. Its first word points to itself if it is empty. */
   jobs: 168,
-  /** The build leaves these two fields unused, and the corrections of `quickjs2` take them. */
+  /** The build leaves these fields unused, and the corrections of `quickjs2` take them. */
   heapLimit: 28,
+  hasWaited: 156,
+  unhandledRejections: 160,
   rejectedPromise: 164,
 }
 export const STRING = { references: 0, length: 4, hash: 8, next: 12, characters: 16 }

@@ -212,6 +212,7 @@ const ENCODINGS = `
 const STRUCTURED_CLONE = `
 {
   const ERRORS = { __proto__: null, EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError }
+  const { entries } = Map.prototype, { values } = Set.prototype, { hasOwn } = Object
   const refusal = (what) => namedError('DataCloneError', what + ' could not be cloned')
   function emptyCopy(value, kind, clone) {
     switch (kind) {
@@ -240,14 +241,15 @@ const STRUCTURED_CLONE = `
         if (copies.has(value)) return copies.get(value)
         const kind = tagOf(value).slice(8, -1), copy = emptyCopy(value, kind, clone)
         copies.set(value, copy)
-        if (kind === 'Map') for (const [key, item] of [...value]) copy.set(clone(key), clone(item))
-        else if (kind === 'Set') for (const item of [...value]) copy.add(clone(item))
+        if (kind === 'Map') for (const [key, item] of [...apply(entries, value, [])]) copy.set(clone(key), clone(item))
+        else if (kind === 'Set') for (const item of [...apply(values, value, [])]) copy.add(clone(item))
         else if (kind === 'Error') {
           provide(copy, { stack: value.stack })
           if (getOwnPropertyDescriptor(value, 'cause')) provide(copy, { cause: clone(value.cause) })
         } else if (kind === 'Array' || kind === 'Object')
           for (const name of keys(value))
-            if (name in copy) defineProperty(copy, name, { value: clone(value[name]), writable: true, enumerable: true, configurable: true })
+            if (!hasOwn(value, name)) continue
+            else if (name in copy) defineProperty(copy, name, { value: clone(value[name]), writable: true, enumerable: true, configurable: true })
             else copy[name] = clone(value[name])
         return copy
       }

@@ -229,6 +229,7 @@ class URL {
 }
 for (const name of ['protocol', 'username', 'password', 'host', 'hostname', 'port'])
   defineProperty(URL.prototype, name, { set() { unsupported('the ' + name + ' of a URL is read-only in the sandbox; create another URL') } })
+for (const name of ['entries', 'keys', 'values']) provide(URLSearchParams.prototype[name].prototype, { return: undefined })
 provideClass(URL)
 provideClass(URLSearchParams)`
 
