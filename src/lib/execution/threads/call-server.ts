@@ -123,8 +123,7 @@ export class CallServer {
   #begin(call: StepCall, index: number, txId: Id | undefined): void {
     if (this.#hasEnded) throw new Error('the state machine has ended')
     const { stateMs, callMs } = this.data.limits
-    // Budgets end a call in the sandbox, so a slow host must get the time to reach them.
-    const isLong = this.data.code.sandbox || this.#isFirstStep || CALLS_ON_WHOLE_STATE.has(call)
+    const isLong = this.#isFirstStep || CALLS_ON_WHOLE_STATE.has(call)
     this.#isFirstStep = false
     this.#progress.beginStep(call, index, txId, isLong ? stateMs : callMs)
   }
