@@ -21,6 +21,11 @@ import { type Evaluation, VerifiedJustification } from '../voting/derive-value-f
 /** The bytes of justifications in one response. Every ORDER that a signer accepts is smaller. */
 const RESPONSE_BYTES = LIMITS.messageBytes - 256
 
+/** Whether this signer could supply a justification to the signers that request it (SELECT-15). */
+function fitsIntoResponse(justification: Justification): boolean {
+  return justificationsWithin([justification], RESPONSE_BYTES).length > 0
+}
+
 interface PendingRequest {
   readonly ballot: number
   /** The blockers for which the response may still supply a justification. */
@@ -110,8 +115,8 @@ export class Justifications {
       const held = this.find(batch, justifiedBatchId(justification))?.justification
       // A certificate replaces an ORDER message, because only it can void a lock (GUARD-26).
       if (rejected.has(justification) || held?.type === 'certificate' || held?.type === justification.type) continue
-      const evaluation = this.#verify(batch, justification)
-      if (evaluation.type === 'fault') rejected.add(justification)
+      const evaluation = fitsIntoResponse(justification) ? this.#verify(batch, justification) : undefined
+      if (!evaluation || evaluation.type === 'fault') rejected.add(justification)
       else if (evaluation.type === 'missing') missing.push(...evaluation.ids)
       else if (evaluation.type === 'behind' && !held) behindOn ??= evaluation.on
     }
