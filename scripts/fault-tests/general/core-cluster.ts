@@ -46,6 +46,8 @@ class CoreCluster implements Cluster {
   readonly scheduler: Scheduler
   readonly #run: Run
   readonly #dice: Dice
+  /** The hosts that have ever crashed or been cut off. */
+  readonly #disturbed = new Set<number>()
   #nextHost: number
   #codec: Codec<Message> | undefined
 
@@ -78,6 +80,7 @@ class CoreCluster implements Cluster {
       viewer: {
         sent: () => undefined,
         onEffect: (host, effect) => {
+          if (effect.type === 'start-over') this.#checkRollback(host)
           for (const observer of this.observers)
             if (effect.type === 'persist') observer.onDurable?.(host, effect.record)
             else if (effect.type === 'send') observer.onSent?.(host, effect.to, effect.message)
@@ -86,6 +89,13 @@ class CoreCluster implements Cluster {
     })
     this.world = this.#run.world
     this.timeline = this.world.timeline
+  }
+
+  /** A rollback erases a fork from the history, so a signer that was never faulty must not need one. */
+  #checkRollback(host: number): void {
+    const wasCorrect = !this.byzantine.has(host) && !this.#disturbed.has(host)
+    if (this.variation.isSynchronous && this.manifest.epoch === 0 && host < this.variation.scenario.n && wasCorrect)
+      this.report({ id: 'A1', text: `signer ${host} rolls back although it was never faulty` })
   }
 
   #isDecodable(message: Message): boolean {
@@ -121,6 +131,7 @@ class CoreCluster implements Cluster {
   }
 
   kill(host: number): void {
+    this.#disturbed.add(host)
     this.world.faultInjector.kill(host)
   }
 
@@ -129,6 +140,7 @@ class CoreCluster implements Cluster {
   }
 
   cut(links: readonly [number, number][]): void {
+    for (const [host] of links) this.#disturbed.add(host)
     this.world.faultInjector.heal()
     this.world.faultInjector.sever(links)
   }

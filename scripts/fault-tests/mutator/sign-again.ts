@@ -159,7 +159,9 @@ function signStatement(signing: Signing, message: Message, path: readonly string
 
 /** Signs a batch's content, or a copy of it with other fields. */
 export function signBatch(own: Attacker, batch: Batch, fields: Partial<Parameters<typeof makeBatch>[3]> = {}): Batch {
-  const { epoch, initiator, sequence, time, ms, transactions } = batch
+  const { epoch, initiator, time, ms, transactions } = batch
+  // The attacker's own core counts on from this number, and must still be able to encode it.
+  const sequence = Math.min(batch.sequence, 2 ** 51)
   const body = { epoch, initiator, sequence, time, ms, transactions, reports: encodedReportsOf(batch), ...fields }
   return makeBatch(own.crypto.ed25519, own.manifest.clusterId, own.linkSecretKey, body)
 }

@@ -176,7 +176,7 @@ export function conflict(a: readonly string[], b: readonly string[]): boolean {
 
 /** Whether a batch with these keys is a fence, that is, a version 2 reconfiguration. */
 export function isFence(keys: readonly string[] = []): boolean {
-  return keys.includes('musig:fence')
+  return keys.includes('musig:epoch') && keys.includes('musig:fence')
 }
 
 function compareText(a: string, b: string): number {
