@@ -124,6 +124,12 @@ test('the contests break a guard that does not wait', () => {
   assert.ok(contested.some((seed) => run(seed, { rules: { noticeWait: false } }).verdict === 'unsafe'))
 })
 
+test('a rollback does not hide the fork of a signer that was never faulty', () => {
+  const contested = seeds(200).filter((seed) => !variationOf(seed).isLive)
+  const failureOf = (seed: number) => runWithMoves(seed, { rules: { noHigherNotice: false } }).violations[0]?.text
+  assert.ok(contested.some((seed) => failureOf(seed)?.includes('never faulty')))
+})
+
 test('every listed bug can still be planted', () => {
   for (const [name, file, right] of BUGS) assert.ok(readFileSync(`src/lib/${file}`, 'utf8').includes(right), name)
 })
