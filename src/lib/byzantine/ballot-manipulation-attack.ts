@@ -20,7 +20,7 @@ import {
 import type { Batch } from '../core/model/transaction.js'
 import { promiseSetOf } from '../core/recovery/aggregate-promises-into-proof.js'
 import { SignerContext } from '../core/shared-signer-state.js'
-import { valueFromPromises } from '../core/voting/derive-value-from-votes.js'
+import { VerifiedJustification, valueFromPromises } from '../core/voting/derive-value-from-votes.js'
 import { type Attacker, signedVote } from './byzantine-signer.js'
 
 /**
@@ -97,7 +97,11 @@ export class RiggedBallot {
     for (const attacker of this.#attackers)
       promises.set(attacker.self, blankPromise(attacker, batch.id, this.number, view))
     const ctx = new SignerContext({ ...this.#coordinator, check: () => undefined })
-    const set = promiseSetOf(ctx, batch.id, this.number, promises, null)
+    // Honest signers refuse a value that leaves out the blockers that they have reported.
+    const verified = [...promises.values()]
+      .flatMap(({ backings }) => backings.map((justification) => VerifiedJustification.of(ctx, justification, batch)))
+      .flatMap((evaluation) => (evaluation.type === 'read' ? evaluation.value : []))
+    const set = promiseSetOf(ctx, batch.id, this.number, promises, null, verified)
     if (!set) return undefined
     const reading = valueFromPromises(ctx, batch, this.number, set)
     // With too few attackers, the promises reveal a value that was accepted earlier, and the
