@@ -3,9 +3,11 @@
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
 import { bitmapOf } from '../../../src/lib/base/bitmap.js'
+import { signerEntry } from '../../../src/lib/core/model/manifest.js'
 import { Attack } from '../attack.js'
+import { change } from '../membership/eviction.js'
 import { Liars, view } from '../model/evidence-samples.js'
-import { FAKE, HOP_MS } from '../small-cluster.js'
+import { FAKE, HOP_MS, SmallCluster } from '../small-cluster.js'
 import { executesOnKey, fastWith, propose } from './votes-with-heights.js'
 
 const test = suite('doubtful certificates')
@@ -76,6 +78,34 @@ test('a root signer does without a vote that would make its fast certificate dou
   cluster.inject(4, 0, { type: 'vote', batchId: id, votes, postponed: bitmapOf(5, []) })
   cluster.run(3 * HOP_MS)
   for (const signer of story.honest) assert.is(cluster.executed[signer]?.[1]?.certificate.type, 'fast')
+})
+
+test('a certificate does not become doubtful when a later epoch raises f_s', () => {
+  const cluster = new SmallCluster({ n: 1, deltaMs: DELTA_MS, entersEpochs: true })
+  // Signer 1 of this cluster stands for the newcomer, which has executed nothing yet.
+  const empty = new SmallCluster({ n: 2, deltaMs: DELTA_MS })
+  for (let i = 0; i < 2; i++) {
+    cluster.propose(0, ['k'])
+    cluster.run(cluster.manifest.timing.reachBackMs + 10 * DELTA_MS)
+  }
+  // These keys give the newcomer the index 1.
+  const keys = { bls: new Uint8Array(32).fill(12), link: new Uint8Array(32).fill(8) }
+  const step = { type: 'admit', signer: signerEntry(FAKE, keys.bls, keys.link, 'newcomer') } as const
+  cluster.submit(0, change(cluster, step, cluster.manifest, 2).transaction)
+  assert.ok(cluster.runUntil(() => cluster.signers[0]?.journal.manifest.epoch === 1))
+  cluster.join(0, 1)
+  const isOver = () => {
+    for (const { message } of cluster.sent.splice(0)) {
+      if (!/^(logs|heads|certified)-request$/.test(message.type)) continue
+      empty.forget()
+      empty.inject(0, 1, message)
+      for (const response of empty.sent) cluster.inject(1, 0, response.message)
+    }
+    return cluster.signers[0]?.isVerifyingLog === false || cluster.recordsOf(0, 'forget').length > 0
+  }
+  assert.ok(cluster.signers[0]?.isVerifyingLog)
+  assert.ok(cluster.runUntil(isOver))
+  assert.equal(cluster.recordsOf(0, 'forget'), [])
 })
 
 test.run()

@@ -7,6 +7,7 @@ import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
 import type { Certificate } from '../../../src/lib/core/model/certificate.js'
 import { findVoteContradiction } from '../../../src/lib/core/model/evidence.js'
+import { valueDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import { Attack } from '../attack.js'
 import { view } from '../model/evidence-samples.js'
@@ -133,6 +134,74 @@ test('a signer that was cut off rolls back a batch that a later one omits, altho
   assert.equal(logAt(story, 0), [b.id])
 })
 
+/** Signer 0 alone executes A. Returns the certificate, and a batch B that most received later. */
+function executeFast(story: Attack, a: Batch): { b: Batch; fast: Certificate } {
+  const b = story.batch(4)
+  story.arrive(a, [0, 1, 2])
+  story.arrive(b, story.honest)
+  story.arrive(a, [3])
+  const fast = story.fast(a, [0, 1, 2, 4])
+  story.give(fast, [0])
+  return { b, fast }
+}
+
+for (const [name, leave] of Object.entries(ABSENCES))
+  test(`a replacement that was replaced itself rolls nothing back at a signer that was ${name}`, () => {
+    const story = new Attack({ n: 5, liars: [4], deltaMs: DELTA_MS })
+    const a = story.batch(4, [1])
+    const { b, fast } = executeFast(story, a)
+    const comeBack = leave(story)
+    const hidden = certify(story, a, [b])
+    // Ballot 1 decides the value of the fast certificate again.
+    story.give(fast, OTHERS)
+    story.helpCoordinator(a, 1, [])
+    assert.equal(logAt(story, 1), [a.id])
+    comeBack()
+    story.isHeld = () => false
+    story.cluster.run(4 * story.cluster.manifest.timing.syncIntervalMs)
+    assert.ok(executesOnKey(story))
+    story.give(hidden, [0])
+    assert.not.ok(hasRolledBack(story))
+  })
+
+test('a replacement that was replaced itself rolls nothing back if the signer returned before', () => {
+  const story = new Attack({ n: 5, liars: [4], deltaMs: DELTA_MS })
+  const a = story.batch(4, [1])
+  const { b } = executeFast(story, a)
+  const comeBack = cutOff(story, OTHERS)
+  const hidden = certify(story, a, [b])
+  comeBack()
+  assertCommonOrder(story, a, b)
+  story.cluster.run(DELTA_MS)
+  story.give(hidden, [0])
+  assert.not.ok(hasRolledBack(story))
+})
+
+test('a signer that is never absent cannot be rolled back through reports of the final value', () => {
+  const story = new Attack({ n: 5, liars: [3, 4], deltaMs: DELTA_MS })
+  const { cluster, honest } = story
+  const [a, b] = [story.batch(4, [3]), story.batch(3)]
+  story.arrive(a, honest)
+  story.arrive(b, honest)
+  const fast = story.fast(a, [0, 1, 2, 4])
+  const order = story.orderOfVotes(a, story.votes(a, [1, 2, 3, 4], [b]))
+  story.order(order, [1, 2], 3 * DELTA_MS)
+  const hidden = story.certified(order)
+  assert.ok(hidden)
+  story.give(fast, honest)
+  story.prepare(a, 1, [0, 2])
+  const again = story.orderOfPromises(a, 1, [], { certificate: fast })
+  story.order(again, [0, 2], 3 * DELTA_MS)
+  story.give(story.certified(again), [1])
+  // Signer 1 reports the value with its late NOTICE. Both Byzantine signers report it too.
+  story.prepare(a, 1, [1])
+  const items = [{ batchId: a.id, valueDigest: valueDigest(cluster.manifest.clusterId, again.value) }]
+  for (const from of [3, 4]) cluster.inject(from, 0, { type: 'finals', items })
+  assert.equal(logAt(story, 0), [a.id])
+  story.give(hidden, [0])
+  assert.not.ok(hasRolledBack(story))
+})
+
 test('a signer that verifies its log rolls back as soon as it holds a replacement', () => {
   const { story, a, b } = executeAlone()
   story.cluster.crash(0)
@@ -227,6 +296,34 @@ test('a rebuilt view is signed at once, and lists no later arrival', () => {
   assert.equal(voteOf(story, 0, a), AT_HEIGHT_1)
   assert.is(contradictionAt0(story, a, b), undefined)
   assert.ok(executesOnKey(story))
+})
+
+test('a restated view keeps the order of arrival when the records of the arrivals are pruned', () => {
+  const story = new Attack({ n: 6, liars: [5], deltaMs: DELTA_MS })
+  const { cluster } = story
+  const batches = [0, 1, 2].map((sequence) => story.batchWith(5, sequence, cluster.transaction(['k'])))
+  const [w, a, b] = batches
+  assert.ok(w && a && b)
+  // Signer 0 alone executes the three batches, and names the earlier ones by their heights.
+  story.isHeld = ({ from }) => from === 0
+  for (const [height, batch] of batches.entries()) {
+    story.arrive(batch, [1, 2, 3, 4])
+    propose(story, batch, [0], height === 0 ? view() : view([], [['k', height]]))
+    const earlier = batches.slice(0, height).map(({ id }) => id)
+    story.give(fastWith(story, batch, [1, 2, 3, 4, 5], view(earlier.sort())), [0])
+  }
+  assert.equal([logAt(story, 0), voteOf(story, 0, a)], [[w.id, a.id, b.id], AT_HEIGHT_1])
+  const signer = cluster.signers[0]
+  assert.ok(signer)
+  const { journal, components } = signer
+  journal.apply({ type: 'forget', stands: 0 })
+  journal.batches.prepareRecordDeletion(journal.recordCount, [])
+  const restated = [a, b].map(({ id }) => {
+    const known = journal.get(id)
+    assert.ok(known?.vote && !known.records)
+    return components.voter.restate(known, known.vote.view)
+  })
+  assert.equal(restated, [view([w.id]), view([w.id, a.id].sort())])
 })
 
 test('votes with equal heights from before and after a rollback do not contradict each other', () => {

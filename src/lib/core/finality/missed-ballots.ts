@@ -34,7 +34,7 @@ export class MissedBallots {
   }
 
   /**
-   * Sends a certificate to the signers that may hold another value as final (GUARD-39). Call it
+   * Sends a certificate to the signers that may hold a lower one as final (GUARD-39). Call it
    * before the batch is committed, which may discard its NOTICE messages.
    */
   beforeCommit({ batch, accepted }: KnownBatch, certificate: Certificate): void {
@@ -43,7 +43,7 @@ export class MissedBallots {
     if (!accepted && !this.guard.noticeOf(batch.id)) return
     const message = { type: 'certificate', certificate } as const
     for (const signer of connected) {
-      if (!this.guard.mayHoldOtherValue(signer, certificate)) continue
+      if (!this.guard.mayHoldLowerCertificate(signer, batch.id, certificate.ballot)) continue
       this.ctx.send(signer, message)
       dropOldest(getOrAdd(this.#toRepeat, signer, () => new Set()).add(batch.id), MAX_REPEATED)
     }

@@ -110,7 +110,6 @@ export class GuardMessages implements NoticeUpcalls {
     if (noticed.sightedAt.has(ballot)) return
     noticed.sightedAt.set(ballot, this.ctx.now)
     const have = { type: 'have', batch, certificate: null } as const
-    const finals = { type: 'finals', items: this.#finalsOf(known) } as const
     for (let signer = 0; signer < this.ctx.manifest.n; signer++) {
       if (signer === this.ctx.self) continue
       // Send the batch before the NOTICE to each signer that may not have the batch. The recipient
@@ -119,7 +118,7 @@ export class GuardMessages implements NoticeUpcalls {
       const holds = signer === batch.initiator || holders.some((signers) => hasBit(signers, signer))
       if (!holds) this.ctx.send(signer, have)
       // A NOTICE without this report says that its sender holds no final value (GUARD-39).
-      if (finals.items.length > 0) this.ctx.send(signer, finals)
+      if (known.committed) this.sendCertificate(signer, known)
       this.ctx.send(signer, notice)
     }
   }
