@@ -13,8 +13,8 @@ import { Attack } from '../attack.js'
 import { change } from '../membership/eviction.js'
 
 const LIAR = 5
-const { pendingPerView, undecidedPerInitiator } = LIMITS
-test.after.each(() => void Object.assign(LIMITS, { pendingPerView }))
+const { pendingPerChange, pendingPerView, undecidedPerInitiator } = LIMITS
+test.after.each(() => void Object.assign(LIMITS, { pendingPerChange, pendingPerView }))
 
 class PileAttack extends Attack {
   #sequence = 0
@@ -97,6 +97,24 @@ test('after a fence, a second Byzantine signer can supply only a limited number 
   assert.is(batches.filter((batch) => story.holds(batch)).length, 2 * undecidedPerInitiator)
 })
 
+test('after a fence, Byzantine signers that supply each other’s batches do not fill a signer’s vote', () => {
+  Object.assign(LIMITS, { pendingPerView: 10, pendingPerChange: 3 * undecidedPerInitiator })
+  const liars = [LIAR, 10]
+  const story = new PileAttack(11, liars)
+  const { cluster } = story
+  // The other signers order the pile after this batch, and its quorum needs the vote of signer 0.
+  const first = story.batchOn('k')
+  story.deliver(first, story.honest.slice(1))
+  story.deliver(story.fence())
+  for (const root of liars)
+    for (const from of [root, ...liars.filter((liar) => liar !== root)])
+      for (let i = 0; i < undecidedPerInitiator; i++) {
+        const batch = story.batchWith(root, 0, cluster.transaction(['k']))
+        cluster.inject(from, 0, { type: 'have', batch, certificate: null })
+      }
+  assert.ok(cluster.runUntil(() => cluster.signers[0]?.journal.isDecided(first.id) === true, 20_000))
+})
+
 test('an honest root signer stops proposing while many of its batches wait, and then continues', () => {
   // Early recovery would decide the batch for which the others wait.
   const story = new PileAttack(6, [LIAR], { shortWaits: false })
@@ -113,6 +131,33 @@ test('an honest root signer stops proposing while many of its batches wait, and 
   assert.is(cluster.signers[0]?.journal.waiting.size, MAX_UNEXECUTED_PER_ROOT / 2)
   story.give(story.fast(undecided, story.honest), story.honest)
   assert.ok(cluster.runUntil(() => cluster.signers[0]?.journal.hasExecuted(lastTxId) === true, 100))
+})
+
+test('a root signer that may propose no ordinary batch still proposes a fence', () => {
+  const story = new PileAttack(6, [LIAR], { shortWaits: false })
+  const { cluster } = story
+  story.delayOf = () => 1
+  const keys = Array.from({ length: LIMITS.keysPerTransaction }, (_, i) => `k${i}`)
+  story.deliver(story.batchOn(...keys))
+  for (let i = 0; i < MAX_UNEXECUTED_PER_ROOT / 2 + 5; i++) {
+    cluster.submit(0, cluster.transaction([`k${i % keys.length}`]))
+    cluster.run(2)
+  }
+  const journal = cluster.signers[0]?.journal
+  cluster.submit(0, change(cluster, { type: 'renew', time: 1 }, cluster.manifest, 2).transaction)
+  assert.ok(cluster.runUntil(() => journal?.fences.length === 1))
+  assert.is(journal?.waiting.size, MAX_UNEXECUTED_PER_ROOT / 2)
+})
+
+test('the admission limits let every vote fit in the cluster sizes that the guarantees state', () => {
+  const honest = MAX_UNEXECUTED_PER_ROOT / 2
+  const byzantine = MAX_UNEXECUTED_PER_ROOT + 3 * undecidedPerInitiator
+  for (let n = 1; n <= 23; n++) {
+    // The limit is lowest if the quorum needs all signers.
+    const limit = pendingLimitInPromise(['k'], n)
+    assert.ok(n * honest <= limit, `${n} honest signers`)
+    assert.ok(n > 12 || (n - 1) * (honest + byzantine) <= limit, `one Byzantine signer of ${n}`)
+  }
 })
 
 test('a quorum of the longest votes fits into an ORDER', () => {

@@ -7,6 +7,7 @@
 import type { Id } from '../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../base/collections.js'
 import type { Journal } from '../journal/journal.js'
+import { pendingLimitInPromise } from '../model/arrival-view.js'
 import { isFence } from '../model/dependency-keys.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import type { Batch } from '../model/transaction.js'
@@ -91,7 +92,8 @@ export class ChainLimiter {
     return isRefused
   }
 
-  #exceedsLimits({ id, keys, initiator }: Batch, from: number, isExcess: boolean): boolean {
+  #exceedsLimits(batch: Batch, from: number, isExcess: boolean): boolean {
+    const { keys, initiator } = batch
     const { journal, manifest, rules } = this.ctx
     const holdsFence = journal.fences.length > 0
     if (!rules.chainsLimited) return false
@@ -99,7 +101,7 @@ export class ChainLimiter {
     // fence may wait for them (EPOCH-43), and the end of the epoch ends their chains.
     if (isFence(keys) && !holdsFence) return false
     const isAfterFence = holdsFence && !isFence(keys)
-    if (isAfterFence && (!isExcess || this.#fitsAllowance(from, initiator, id))) return false
+    if (isAfterFence && (!isExcess || this.#fitsAllowance(from, initiator, batch))) return false
     // An honest root signer proposes one fence in an epoch.
     const isRationed = isExcess || journal.fences.some((fenceId) => journal.get(fenceId)?.batch.initiator === initiator)
     const isPaused = holdsFence
@@ -108,8 +110,13 @@ export class ChainLimiter {
     return isPaused || (isRationed && !this.ctx.passesRateLimit('excess batch', from, manifest.timing.hopTimeoutMs))
   }
 
-  /** An honest signer may be the only one to hold as many batches as a root signer's limit. */
-  #fitsAllowance(supplier: number, root: number, batchId: Id): boolean {
+  /**
+   * An honest signer may be the only one to hold as many batches as a root signer's limit. Each pair
+   * of Byzantine signers has this allowance too, so it ends well before a vote is full.
+   */
+  #fitsAllowance(supplier: number, root: number, { id: batchId, keys }: Batch): boolean {
+    const { journal, manifest } = this.ctx
+    if (journal.undecided.size + journal.waiting.size >= pendingLimitInPromise(keys, manifest.quorum) / 2) return false
     const supplied = getOrAdd(this.#suppliedAfterFence, `${supplier} ${root}`, () => new Set())
     if (supplied.size < LIMITS.undecidedPerInitiator) supplied.add(batchId)
     return supplied.has(batchId)
