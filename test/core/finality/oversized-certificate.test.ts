@@ -13,7 +13,8 @@ import { FAKE, SmallCluster } from '../small-cluster.js'
 
 const N = 4
 
-test('a padded certificate that fits into a message only without its batch is refused', () => {
+/** Returns an undecided batch, and a certificate for it that fits into a message only by itself. */
+function padCertificate() {
   const cluster = new SmallCluster({ n: N })
   const { manifest } = cluster
   // Votes can be padded with the heights of any keys that exist.
@@ -44,9 +45,26 @@ test('a padded certificate that fits into a message only without its batch is re
   const message = { type: 'certificate', certificate: { type: 'fast', epoch: 0, batchId: batch.id, votes } } as const
   const { length } = encodeMessage(messageCodec(manifest.clusterId), message)
   assert.ok(length < LIMITS.messageBytes && length + batch.bytes.length > LIMITS.messageBytes, `${length} bytes`)
+  return { cluster, journal, batch, message }
+}
+
+test('a padded certificate that fits into a message only without its batch is refused', () => {
+  const { cluster, journal, batch, message } = padCertificate()
   cluster.inject(0, 1, message)
   assert.not.ok(journal.isDecided(batch.id))
   assert.ok(cluster.settle(batch.id))
+})
+
+test('it is adopted once more than f signers have executed it under an earlier release', () => {
+  const { cluster, journal, batch, message } = padCertificate()
+  // A HAVE message with that certificate is too large for a link.
+  cluster.delay = (sent) => (sent.message.type === 'have' ? undefined : 1)
+  for (const signer of [2, 3]) {
+    cluster.crash(signer)
+    cluster.records[signer]?.push(message)
+    cluster.restart(signer)
+  }
+  assert.ok(cluster.runUntil(() => journal.isExecuted(batch.id), 2 * cluster.manifest.timing.recoveryTimeoutMs))
 })
 
 test.run()

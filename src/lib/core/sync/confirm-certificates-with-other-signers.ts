@@ -78,14 +78,14 @@ export class CertificateAttestations {
   }
 
   /**
-   * Asks about a fast certificate that is not decisive, and calls `onAttested` if enough signers
+   * Asks about a fast certificate that this signer rejects, and calls `onAttested` if enough signers
    * have executed it all the same. Releases up to 0.3.0 accepted some such certificates (CERT-8).
    */
   askAbout(from: number, certificate: Certificate, onAttested: () => void): void {
-    const { journal, manifest, connected } = this.ctx
+    const { manifest, connected } = this.ctx
     const { batchId } = certificate
     const open = this.#queries.get(batchId)
-    if (!journal.epochs.isRenewed || !this.ctx.passesRateLimit('attest', from, manifest.timing.hopTimeoutMs)) return
+    if (!this.ctx.passesRateLimit('attest', from, manifest.timing.hopTimeoutMs)) return
     const check = () => {
       if (this.isAttested(certificate, () => {})) onAttested()
     }
