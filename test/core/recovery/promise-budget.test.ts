@@ -193,7 +193,8 @@ test('a Byzantine signer gets few ballots of an executed batch, and their notice
   // Ballots are granted after 0, 1, 3, 7 and 15 timeouts.
   assert.ok(prepared >= 1 && prepared <= 5, `${prepared} ballots`)
   const most = Math.max(...cluster.records.map((records, i) => records.length - (before[i] ?? 0)))
-  assert.ok(most <= 3 * 5, `${most} records`)
+  // A ballot costs at most a promise, an order, an accept and the adopted certificate.
+  assert.ok(most <= 4 * 5, `${most} records`)
   const repeated = () => {
     cluster.forget()
     cluster.cut(0, 1)
