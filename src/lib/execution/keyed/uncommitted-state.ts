@@ -192,6 +192,8 @@ export class UncommittedState {
     do {
       await (this.store.isFull ? this.store.flush() : yieldToEventLoop())
       if (this.#oldest?.hasPiece) this.#storePiece(this.#oldest)
+      // There may be room without a piece, because running tasks can shorten earlier writes.
+      this.onRoom()
     } while (this.store.isFull || this.#oldest?.hasPiece)
     this.#storing = undefined
   }
@@ -221,7 +223,6 @@ export class UncommittedState {
       writes,
       receipts: open.receipts.splice(0, count),
     })
-    this.onRoom()
   }
 
   /** Moves the effect of the oldest batch to the store, unless the store had it already. */
