@@ -6,38 +6,81 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { limitConnections } from '../../../src/lib/node/api/connection-limit.js'
 import { MIN_DESCRIPTORS, sharesOf } from '../../../src/lib/system/process-limits.js'
-import { until } from '../../until.js'
 
 const MIB = 2 ** 20
+const UPGRADE = 'Connection: Upgrade\r\nUpgrade: websocket'
 
-test('a new connection displaces idle ones, then the newest read, and never a submission', async () => {
-  const server = createServer()
+/** A server for four connections. It answers only subscriptions, and requests for `/refused`. */
+async function smallServer() {
+  const server = createServer(({ url }, response) => {
+    if (url === '/api/events') response.write('retry: 1\n')
+    // The response never finishes, as if its client did not read it.
+    if (url === '/refused') response.writeHead(401)
+  })
   limitConnections(server, { apiConnections: 4, linkConnections: 2 })
+  server.on('upgrade', ({ url }, socket) => (url === '/refused' ? socket.end() : undefined))
+  const accepted = new Map<string, Socket>()
+  const clients: Socket[] = []
   await once(server.listen(0, '127.0.0.1'), 'listening')
-  const clients = new Map<string, Socket>()
-  const closed: string[] = []
-  async function open(name: string, method?: string, missingBytes = 0): Promise<void> {
-    const socket = connect((server.address() as AddressInfo).port, '127.0.0.1').resume()
-    clients.set(
-      name,
-      socket.on('error', () => {}).once('close', () => closed.push(name)),
-    )
-    if (method) socket.write(`${method} / HTTP/1.1\r\nHost: a\r\nContent-Length: ${missingBytes}\r\n\r\n`)
-    await once(server, method ? 'request' : 'connection')
+  return {
+    /** Opens a connection, and returns the names of those that the server closes because of it. */
+    async open(name: string, request?: string, header = 'Content-Length: 0'): Promise<string[]> {
+      const { port } = server.address() as AddressInfo
+      const client = connect({ port, host: '127.0.0.1', allowHalfOpen: true }).on('error', () => {})
+      clients.push(client)
+      accepted.set(name, (await once(server, 'connection'))[0])
+      const closed = [...accepted].flatMap(([other, { destroyed }]) => (destroyed ? [other] : []))
+      for (const other of closed) accepted.delete(other)
+      if (!request || closed.includes(name)) return closed
+      client.write(`${request} HTTP/1.1\r\nHost: a\r\n${header}\r\n\r\n`)
+      await once(server, header === UPGRADE ? 'upgrade' : 'request')
+      return closed
+    },
+    close() {
+      for (const socket of [...clients, ...accepted.values()]) socket.destroy()
+      server.close()
+    },
   }
-  await open('old read', 'GET')
-  await open('idle')
-  await open('slow body', 'POST', 1)
-  await open('new read', 'GET')
-  for (const name of ['a', 'b', 'c', 'd', 'refused']) {
-    const before = closed.length
-    await open(name, name === 'refused' ? undefined : 'POST')
-    await until(`the connection that ${name} displaces`, () => closed.length > before)
-  }
-  assert.equal(closed, ['idle', 'slow body', 'new read', 'old read', 'refused'])
-  for (const socket of clients.values()) socket.destroy()
-  server.close()
-})
+}
+
+/** Opens four connections and then submissions, and expects these to close others in this order. */
+function testDisplacement(title: string, first: [string, string?, string?][], expected: string[]): void {
+  test(title, async () => {
+    const { open, close } = await smallServer()
+    try {
+      for (const connection of first) assert.equal(await open(...connection), [])
+      const closed: string[] = []
+      for (const name of expected) closed.push(...(await open(`instead of ${name}`, 'POST /')))
+      assert.equal(closed, expected)
+      assert.equal(await open('one too many'), ['one too many'])
+    } finally {
+      close()
+    }
+  })
+}
+
+testDisplacement(
+  'a new connection displaces the oldest idle one or the newest read, and never a submission',
+  [['old read', 'GET /'], ['idle'], ['slow body', 'POST /', 'Content-Length: 1'], ['new read', 'GET /']],
+  ['idle', 'new read', 'slow body', 'old read'],
+)
+
+testDisplacement(
+  'a server full of reads lets a writer finish its request',
+  [['read 1', 'GET /'], ['read 2', 'GET /'], ['read 3', 'GET /'], ['writer']],
+  ['read 3', 'read 2', 'writer', 'read 1'],
+)
+
+testDisplacement(
+  'subscribers stay, but refused subscribers and refused submissions do not',
+  [
+    ['refused WebSocket', 'GET /refused', UPGRADE],
+    ['refused submission', 'POST /refused'],
+    ['WebSocket', 'GET /', UPGRADE],
+    ['events', 'GET /api/events'],
+  ],
+  ['refused WebSocket', 'refused submission'],
+)
 
 test('connections and workers fit into the descriptors and the memory of the process', () => {
   for (const descriptors of [MIN_DESCRIPTORS, 256, 1024, 65_536]) {

@@ -8,6 +8,7 @@ import { API_LIMITS } from '../../contract/api-constants.js'
 import { type Shares, sharesOf } from '../../system/process-limits.js'
 import { isLinkTarget } from '../links/accept-incoming-connections.js'
 import { remoteEndpointOf } from '../links/link-tls.js'
+import { isEventsRequest } from './event-stream-channel.js'
 
 interface Connection {
   socket: Socket
@@ -15,7 +16,8 @@ interface Connection {
   usedAt: number
   /** The response to the latest request, until it has been sent. */
   response?: ServerResponse | undefined
-  isWebSocket?: true
+  /** The socket after a request for a WebSocket. A refusal ends it. */
+  upgraded?: Socket
 }
 
 /** The signers of one process share its descriptors. */
@@ -60,23 +62,36 @@ export function limitConnections(
     // Nobody else would close the socket of a node that is stopping.
     if (server.listenerCount('upgrade') === 1) socket.destroy()
     else if (isLinkTarget(url)) forget(endpoint, connection)
-    else if (connection) connection.isWebSocket = true
+    else if (connection) connection.upgraded = socket
   })
 }
 
 /**
- * Returns the connection that has waited longest for its client, or else the one with the newest
- * read. A submission that waits for its results and a WebSocket are never displaced.
+ * Returns the connection that has waited longest for its client, or the one with the newest read if
+ * reads are more numerous: every writer is idle until its request has arrived. A submission that
+ * waits for its results and a subscription are never displaced.
  */
 function leastNeeded(connections: Iterable<Connection>): Connection | undefined {
   let idle: Connection | undefined
   let reading: Connection | undefined
+  let excessOfReads = 0
   for (const connection of connections) {
-    const { response, usedAt, isWebSocket } = connection
-    if (isWebSocket) continue
-    if (!response?.req.complete) {
-      if (!idle || usedAt < idle.usedAt) idle = connection
-    } else if (response.req.method !== 'POST' && (!reading || usedAt > reading.usedAt)) reading = connection
+    if (isKept(connection)) continue
+    if (connection.response?.req.complete) {
+      excessOfReads++
+      if (!reading || connection.usedAt > reading.usedAt) reading = connection
+    } else {
+      excessOfReads--
+      if (!idle || connection.usedAt < idle.usedAt) idle = connection
+    }
   }
-  return idle ?? reading
+  return excessOfReads > 0 ? reading : idle
+}
+
+/** A refused request is not kept, because anyone can send one. */
+function isKept({ response, upgraded }: Connection): boolean {
+  if (upgraded) return !upgraded.writableEnded
+  if (!response?.req.complete || response.statusCode >= 400) return false
+  const isSubscription = isEventsRequest(response.req) && response.headersSent && !response.writableEnded
+  return isSubscription || response.req.method === 'POST'
 }
