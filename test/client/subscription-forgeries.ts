@@ -4,6 +4,8 @@ import * as assert from 'uvu/assert'
 import type { MusigError } from '../../src/lib/base/errors.js'
 import type { ReceivedTransaction } from '../../src/lib/client/subscription.js'
 import type { SubscribeFilter } from '../../src/lib/client/subscription-filter.js'
+import { formatWatermark, parseWatermark } from '../../src/lib/contract/session-token.js'
+import { ExecutedWatermark, MAX_GAPS } from '../../src/lib/core/model/executed-batches-watermark.js'
 import { putDocument } from '../node/cluster-fixture.js'
 import type { Lies } from '../node/lying-proxy.js'
 import { until } from '../until.js'
@@ -27,7 +29,7 @@ async function subscribe(options: { after?: string | undefined; from?: number } 
     warning: (problem) => warnings.push(problem),
   })
   const expect = async (expected: Shown[]) => {
-    await until('all transactions have arrived', () => received.length >= expected.length, 30_000, 5)
+    await until('all transactions have arrived', () => received.length >= expected.length, 90_000, 5)
     assert.equal(received.map(shown), expected.map(shown))
     assert.equal([missed, received.filter(({ verified }) => !verified)], [[], []])
   }
@@ -39,6 +41,23 @@ async function writeOn(id: string): Promise<Shown[]> {
   const transactions = [1, 2, 3].map((content) => putDocument(cluster.files.manifest, id, content))
   const results = (await cluster.writer.submitAll(transactions, { to: 1 })) as Shown[]
   return [...results, await cluster.put(id, 4), await cluster.put(id, 5)]
+}
+
+/**
+ * Returns the present cursor, as if its holder also had some batches of signer 1 that are not
+ * executed. `next` is the sequence number of the batch that `cluster.put` will make.
+ */
+async function cursorWith(boundsFrom: (next: number) => number[]): Promise<{ after: string; next: number }> {
+  const { received, expect } = await subscribe()
+  await expect([await cluster.put(`present-${names++}`, 0)])
+  cluster.reset()
+  const [reached = '', history] = (received[0]?.cursor ?? '').split('~')
+  const { epoch, bounds } = parseWatermark(reached)
+  const [next = 0] = bounds[1] ?? []
+  return {
+    after: `${formatWatermark(new ExecutedWatermark(epoch, bounds.with(1, boundsFrom(next))))}~${history}`,
+    next,
+  }
 }
 
 /** Collects the messages of each batch, and sends what `change` makes of them. */
@@ -132,6 +151,18 @@ function defineContentTests(): void {
       await expect(await writeOn(`stripped-${names++}`))
       for (const { cursor = '' } of received) assert.match(cursor, /^[^~]+~[0-9a-f]{32}/)
     }
+  })
+
+  test('a proved batch does not make the cursor cover an old gap whose batch is withheld', async () => {
+    const farGaps = Array.from({ length: 2 * MAX_GAPS }, (_, i) => 1000 + i)
+    const { after, next } = await cursorWith((next) => [next, ...farGaps])
+    cluster.liar.lies = { stream: inFirstBatch(() => [])() }
+    const { received } = await subscribe({ after, from: 0 })
+    await cluster.put('in-the-gap', 1)
+    const later = await cluster.put('after-the-gap', 1)
+    await until('the later transaction has arrived', () => received.length > 0)
+    assert.is(received[0]?.txId, later.txId)
+    assert.not.ok(parseWatermark(received[0]?.cursor ?? '').has({ epoch: 0, initiator: 1, sequence: next }))
   })
 
   test('with requirePayloads, a subscription leaves a signer that withholds them', async () => {
@@ -261,6 +292,13 @@ function defineOtherTests(): void {
         )
         cluster.reset()
       }
+  })
+
+  test('a subscription leaves a signer that withholds a batch whose number the cursor covers', async () => {
+    const { after } = await cursorWith((next) => [next + 1])
+    cluster.liar.lies = { stream: inFirstBatch(() => [])() }
+    const { expect } = await subscribe({ after })
+    await expect([await cluster.put('covered', 1)])
   })
 
   test('a false 410 does not cost the cursor', async () => {

@@ -9,6 +9,7 @@ import { LIMITS } from '../core/model/protocol-limits.js'
 import { OPT_OUT_ADVICE } from './culprits.js'
 import type { Endpoint } from './endpoints.js'
 import { platform } from './platform/node.js'
+import { watchForHiddenBatches } from './subscription-hidden-batch-check.js'
 import { type ReceivedTransaction, SubscriptionProgress } from './subscription-progress.js'
 import { type Disconnection, SubscriptionSocket } from './subscription-socket.js'
 import { StallDetector } from './subscription-stall-detector.js'
@@ -23,6 +24,8 @@ const TIMING = {
   lastPauseMs: 2_000,
   /** The time between two checks for a stalled node. */
   stallCheckMs: 1_500,
+  /** The time between two checks for a withheld batch that no watermark shows. */
+  hiddenBatchCheckMs: 30_000,
   /** How long the other nodes are retried when only some say that they have pruned the cursor. */
   prunedPatienceMs: 5_000,
   /** How long no node must accept the subscription before a process warning reports it. */
@@ -154,7 +157,7 @@ export class Subscription {
       prove: stream !== undefined,
       opened: (cannotCheckHistory) => {
         isUnverified = cannotCheckHistory
-        unwatch = this.#stalls.watch(endpoint, (reason) => socket.close(reason))
+        unwatch = this.#watch(endpoint, (reason) => socket.close(reason))
         if (!stream) this.#opened(endpoint, isUnverified)
       },
       received: (message) => {
@@ -174,6 +177,25 @@ export class Subscription {
       },
     })
     this.#socket = socket
+  }
+
+  /** Calls `leave` if the node withholds transactions. Returns a function that stops watching. */
+  #watch(server: Endpoint, leave: (reason: string) => void): () => void {
+    const unwatchStalls = this.#stalls.watch(server, leave)
+    if (!this.verification) return unwatchStalls
+    const unwatchHidden = watchForHiddenBatches(
+      {
+        others: () => this.#refreshEndpoints().filter((other) => other !== server),
+        progress: () => this.#progress,
+        intervalMs: this.#timing.hiddenBatchCheckMs,
+        listenMs: this.#timing.witnessPatienceMs,
+      },
+      () => leave('the node withholds a batch whose sequence number the cursor covers'),
+    )
+    return () => {
+      unwatchStalls()
+      unwatchHidden()
+    }
   }
 
   /** Returns the verifier of the next connection, unless the subscription believes its nodes. */
