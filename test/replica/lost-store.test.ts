@@ -44,4 +44,24 @@ test('a signer that waits for the next epoch stays silent after a restart, and r
     assert.ok(s.replica(4).journal.stateSyncedCount > 0)
   }))
 
+test('a copy of a store that was recovering does not accept a later loss, even in the next epoch', () =>
+  scenario({}, async (s) => {
+    await s.commit(4)
+    s.loseStore(4)
+    s.cutOff(4)
+    await s.start(4)
+    await s.stop(4)
+    const backup = s.host(4).store.copy()
+    s.reconnect()
+    await s.start(4)
+    await s.expectState(4, 'running')
+    await s.commit(4)
+    const epoch = epochOf(s)
+    s.host(4).restoreStore(backup)
+    await s.start(4)
+    await s.advance(20_000)
+    const { state, journal } = s.replica(4)
+    assert.equal([state, journal.manifest.epoch, epochOf(s)], ['lost-records', epoch, epoch])
+  }))
+
 test.run()

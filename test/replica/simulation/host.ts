@@ -277,6 +277,14 @@ export class Host<R extends Role = Role> {
     this.hasLostStore = this.acceptsLoss = true
   }
 
+  /** Replaces the store with an older copy. The operator does not accept the loss. */
+  restoreStore(backup: Folder): void {
+    this.loseStore()
+    this.#content.entries.set('store', backup)
+    this.#content.sync()
+    this.acceptsLoss = false
+  }
+
   /** Shows what a start would find now. It opens a copy of the disk, and starts no protocol. */
   async inspectCopy<T>(inspect: (replica: Replica<R>) => T): Promise<T> {
     const copy = new Host({ ...this.identity, name: `copy of ${this.name}` }, this.world)
