@@ -108,12 +108,13 @@ export class CrashRun {
     return { batchId, lost }
   }
 
-  /** Starts the stopped cluster, accepts the signer's loss, and waits until it signs again. */
+  /** Starts the stopped cluster, accepts the signer's loss, and waits for the next epoch. */
   async acceptLoss(): Promise<void> {
     await this.#bench.musig('up')
+    const { epoch } = await this.#bench.status(this.#signer)
     await this.#bench.musig('kill', String(this.#signer))
     this.#crashing = await this.#bench.start(this.#signer, { flags: ['--accept-lost-history'] })
-    await poll('the signer signs again', async () => (await this.#bench.status(this.#signer)).returning === null)
+    await poll('the next epoch begins', async () => (await this.#bench.status(this.#signer)).epoch > epoch)
     await this.#bench.settled()
   }
 

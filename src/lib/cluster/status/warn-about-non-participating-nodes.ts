@@ -30,9 +30,10 @@ export function nonVotingWarnings(
     if (among?.includes(index) === false) return []
     if (state === 'returns' && (recovery?.stage === 'epoch-check' || recovery?.stage === 'next-epoch')) {
       const stalled = `but too few others are voting to end this one; bring them back, or else ${acceptRisk(index)}`
+      const unconfirmed = recovery.awaits.length > 0 ? ` (not yet confirmed by: ${recovery.awaits.join(', ')})` : ''
       const running =
         recovery.stage === 'epoch-check'
-          ? 'which it asks for once it has caught up'
+          ? `which it asks for once it has caught up and enough others have confirmed the current one${unconfirmed}`
           : `which it has asked for; if that does not begin, run: musig cluster renew${clusterFlagSuffix(cluster)}`
       return [
         `signer ${index} has lost records and signs nothing yet; it will sign again in the next epoch, ${ready ? running : stalled}`,
