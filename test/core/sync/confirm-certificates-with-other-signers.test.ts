@@ -83,7 +83,8 @@ test('a signer that was offline verifies none of the certificates that other sig
   const cluster = back(() => undefined)
   assert.ok(cluster.runUntil(() => cluster.orderAt(AWAY).length === MISSED, 50 * HOP_MS))
   assert.is(verified.count, 0)
-  assert.is(cluster.sentOf('inquire').length, 0)
+  // The others ask about their own unsettled batches on each new connection (GUARD-38).
+  assert.is(cluster.sentOf('inquire').filter(({ from }) => from === AWAY).length, 0)
   assert.equal([...cluster.orderAt(AWAY)].sort(), [...cluster.orderAt(0)].sort())
 })
 
