@@ -134,6 +134,40 @@ test('a signer that was cut off rolls back a batch that a later one omits, altho
   assert.equal(logAt(story, 0), [b.id])
 })
 
+/** Signer 0 is cut off and commits A, which waits for W. The others decide B, and it returns. */
+function commitBehindW(isOmitted: boolean) {
+  const story = new Attack({ n: 6, liars: [4, 5], deltaMs: DELTA_MS })
+  const [w, a, b] = [story.batch(5), story.batch(4), story.batch(4)]
+  story.arrive(w, story.honest)
+  story.arrive(a, [0, 1, 2])
+  story.arrive(b, story.honest)
+  story.arrive(a, [3])
+  const comeBack = cutOff(story, OTHERS)
+  story.give(fastWith(story, a, [0, 1, 2, 4, 5], view([w.id])), [0])
+  story.cluster.run(3 * DELTA_MS)
+  assert.is(story.committed(a)[0], w.id)
+  const order = story.orderOfVotes(b, story.votes(b, [...OTHERS, 4, 5], isOmitted ? [w] : [w, a]))
+  story.order(order, OTHERS, 3 * DELTA_MS)
+  story.give(story.certified(order), OTHERS)
+  comeBack()
+  assert.ok(story.cluster.runUntil(() => story.committed(b)[0] !== undefined))
+  return { story, w, a, b }
+}
+
+test('a signer that was cut off does not execute a committed batch that a later one omits', () => {
+  const { story, w, b } = commitBehindW(true)
+  story.give(story.fast(w, [0, ...OTHERS, 4]), story.honest)
+  story.cluster.run(10 * DELTA_MS)
+  assert.equal(logAt(story, 0), [w.id, b.id])
+  assert.not.ok(hasRolledBack(story))
+})
+
+test('a signer that was cut off keeps a committed batch that a later one lists', () => {
+  const { story, w, a } = commitBehindW(false)
+  assert.is(story.committed(a)[0], w.id)
+  assert.equal(story.cluster.recordsOf(0, 'certificate').length, 2)
+})
+
 /** Signer 0 alone executes A. Returns the certificate, and a batch B that most received later. */
 function executeFast(story: Attack, a: Batch): { b: Batch; fast: Certificate } {
   const b = story.batch(4)
