@@ -51,7 +51,8 @@ for (const [what, more] of TOO_MANY)
       const base = { ...DEFAULT_SCENARIO, txs: 5, lie: 'collude', limitMs: 90_000, ...more }
       const { violations } = simulate(
         { ...scenarioForSeed({ base, crashes: 0 }, seed), liars: base.liars ?? 0 },
-        { countBytes: false },
+        // A rollback would repair the fork, and these runs are not all timely enough to report it.
+        { countBytes: false, rules: { replacementsTaken: false } },
       )
       assert.equal(
         violations.filter(({ id }) => id === 'K2'),

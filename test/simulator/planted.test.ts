@@ -27,6 +27,14 @@ for (const one of PLANTED) {
   })
 }
 
+test('a rollback does not hide the fork of a signer that was never faulty', () => {
+  const one = PLANTED.find(({ rule }) => rule === 'noHigherNotice')
+  assert.ok(one)
+  const violations = planted(one, { rules: { noHigherNotice: false, replacementsTaken: true } })
+  assert.ok(violations.some(({ id, text }) => id === 'A1' && text.includes('never faulty')))
+  assert.equal(planted(one, { rules: { replacementsTaken: true } }), [])
+})
+
 /**
  * A signer that sends the messages of a step before it writes the step's records, if one record is
  * of this kind.

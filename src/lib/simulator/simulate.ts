@@ -9,6 +9,7 @@ import { findViolations } from './invariant-checkers.js'
 import { type LoadResult, measureLoad } from './measure-throughput-and-latency.js'
 import { faultFreeLatencyBound, isFaultFree } from './performance-bounds-checker.js'
 import { quantile } from './quantile.js'
+import { rollbackViolations } from './rollback-checker.js'
 import { replayCommand, type Scenario } from './scenario.js'
 import {
   areEnoughForProgress,
@@ -108,6 +109,7 @@ export function simulateWithPlainMemory(scenario: Scenario, options: RunOptions 
   const violations: Violation[] = [
     ...(bug === undefined ? [] : [{ id: 'BUG' as const, text: bug }]),
     ...findViolations(history),
+    ...rollbackViolations(run, options),
   ]
   return {
     ...resultOf(scenario, world, violations, history, faults.length, virtualMs),

@@ -139,6 +139,9 @@ export class World {
   /** When an honest signer with a correct clock first proposed or admitted each batch. */
   readonly firstArrivals = new Map<Id, number>()
   suspicions = 0
+  /** The hosts that rolled back in the first epoch although they had never been down. */
+  readonly rolledBackWithoutCrash: number[] = []
+  readonly #hostsEverDown = new Set<number>()
   readonly #options: WorldOptions
   readonly #network: Network<Packet>
   readonly #random: SeededRandom
@@ -363,6 +366,7 @@ export class World {
         this.#options.trace?.({ at: this.timeline.now, signer: null, what: 'fault', data: fault })
       },
       onHostDown: (signer) => {
+        this.#hostsEverDown.add(signer)
         this.#network.clear(signer)
         this.clients.onSignerCrashed(signer)
       },
@@ -614,6 +618,7 @@ export class World {
    * its earlier responses to clients are invalidated.
    */
   #rollBack(signer: number): void {
+    if (!this.#hostsEverDown.has(signer) && this.latest().epoch === 0) this.rolledBackWithoutCrash.push(signer)
     this.clients.invalidateAcknowledgements(signer)
     this.recorder.discardExecutions(signer)
     this.faultInjector.rollBack(signer)
