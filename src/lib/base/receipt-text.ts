@@ -6,7 +6,7 @@
  * machine is therefore *packed*: it consists of its text, and parses its result at each access.
  */
 import { Given } from './attach-data-to-objects.js'
-import { utf8 } from './bytes.js'
+import { fromUtf8, utf8 } from './bytes.js'
 import { canonicalJson, type Json } from './canonical-json.js'
 import { parseExactly } from './json-depth.js'
 
@@ -16,9 +16,8 @@ const MAX_HEAP_LENGTH = 4096
 
 type Text = string | Uint8Array
 
-const decoder = new TextDecoder()
 const stored = (text: string): Text => (text.length > MAX_HEAP_LENGTH ? utf8(text) : text)
-const loaded = (text: Text | undefined) => (typeof text === 'object' ? decoder.decode(text) : text)
+const loaded = (text: Text | undefined) => (typeof text === 'object' ? fromUtf8(text) : text)
 
 export class ReceiptText extends Given {
   #text: Text = ''
