@@ -5,11 +5,13 @@
  */
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
+import { treeOf } from '../../../src/lib/core/model/aggregation-tree.js'
 import type { Certificate } from '../../../src/lib/core/model/certificate.js'
 import { findVoteContradiction } from '../../../src/lib/core/model/evidence.js'
 import { valueDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import { Attack } from '../attack.js'
+import { change } from '../membership/eviction.js'
 import { view } from '../model/evidence-samples.js'
 import { executesOnKey, fastWith, propose, voteOf } from './votes-with-heights.js'
 
@@ -231,6 +233,36 @@ test('a signer that is never absent cannot be rolled back through reports of the
   story.prepare(a, 1, [1])
   const items = [{ batchId: a.id, valueDigest: valueDigest(cluster.manifest.clusterId, again.value) }]
   for (const from of [3, 4]) cluster.inject(from, 0, { type: 'finals', items })
+  assert.equal(logAt(story, 0), [a.id])
+  story.give(hidden, [0])
+  assert.not.ok(hasRolledBack(story))
+})
+
+test('nor through the reports that follow a reconfiguration', () => {
+  const liars = [4, 5, 6]
+  const story = new Attack({ n: 7, liars, deltaMs: DELTA_MS })
+  const { cluster, honest } = story
+  const a = Array.from({ length: 40 }, (_, i) => change(cluster, { type: 'renew', time: i + 1 }).transaction)
+    .map((transaction) => story.batchWith(4, 0, transaction))
+    .find(({ id }) => treeOf(id, 4, cluster.manifest).permutation[1] === 5)
+  assert.ok(a)
+  const b = story.batch(5)
+  story.arrive(a, honest)
+  story.arrive(b, honest)
+  const fast = story.fast(a, [...honest, 4, 5])
+  const order = story.orderOfVotes(a, story.votes(a, [...OTHERS, ...liars], [b]))
+  story.order(order, OTHERS, 3 * DELTA_MS)
+  const hidden = story.certified(order)
+  assert.ok(hidden)
+  story.give(fast, honest)
+  story.prepare(a, 1, honest)
+  const again = story.orderOfPromises(a, 1, [], { certificate: fast })
+  story.order(again, [0, 2, 3], 3 * DELTA_MS)
+  // Signer 1 executes the reconfiguration and reports it to all, without a NOTICE.
+  story.give(story.certified(again), [1])
+  cluster.run(2 * DELTA_MS)
+  const items = [{ batchId: a.id, valueDigest: valueDigest(cluster.manifest.clusterId, again.value) }]
+  for (const from of liars) cluster.inject(from, 0, { type: 'finals', items })
   assert.equal(logAt(story, 0), [a.id])
   story.give(hidden, [0])
   assert.not.ok(hasRolledBack(story))

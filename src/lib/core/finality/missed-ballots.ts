@@ -7,6 +7,7 @@ import type { Id } from '../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../base/collections.js'
 import type { KnownBatch } from '../journal/batch-state.js'
 import type { Certificate } from '../model/certificate.js'
+import { isReconfiguration } from '../model/dependency-keys.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import { inquireAboutCommitted } from './certificate-comparison.js'
 import type { SynchronyGuard } from './synchrony-guard.js'
@@ -42,8 +43,10 @@ export class MissedBallots {
     if (!isGuarded || !rules.replacementsTaken || certificate.type !== 'slow') return
     if (!accepted && !this.guard.noticeOf(batch.id)) return
     const message = { type: 'certificate', certificate } as const
+    // Every signer gets a report of a reconfiguration, and could finalize a lower certificate on it.
+    const isForAll = isReconfiguration(batch.keys)
     for (const signer of connected) {
-      if (!this.guard.mayHoldLowerCertificate(signer, batch.id, certificate.ballot)) continue
+      if (!isForAll && !this.guard.mayHoldLowerCertificate(signer, batch.id, certificate.ballot)) continue
       this.ctx.send(signer, message)
       dropOldest(getOrAdd(this.#toRepeat, signer, () => new Set()).add(batch.id), MAX_REPEATED)
     }
