@@ -8,6 +8,7 @@ import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { measureSlowestLoneMs, measureThroughput } from '../../scripts/benchmarks/faulty-signer-run.js'
 import { timingFor } from '../../src/lib/cluster/default-timeouts.js'
+import { quantile } from '../../src/lib/simulator/quantile.js'
 
 const FAULTS_BY_ORDER = [
   ['default', ['slow-links', 'abandon', 'split', 'boast', 'censor', 'front-run', 'false-time']],
@@ -15,7 +16,12 @@ const FAULTS_BY_ORDER = [
 ] as const
 
 for (const [order, faults] of FAULTS_BY_ORDER) {
-  const throughputWith = (fault: string) => measureThroughput({ n: 7, seed: 1, seconds: 6, order, fault })
+  const throughputWith = (fault: string) => {
+    // The races of `front-run` make single seeds differ by a third.
+    const seeds = fault === 'front-run' ? [1, 2, 3] : [1]
+    const rates = seeds.map((seed) => measureThroughput({ n: 7, seed, seconds: 6, order, fault }))
+    return quantile(rates, 0.5)
+  }
   const faultFree = throughputWith('none')
   for (const fault of faults)
     test(`${fault} leaves half of the throughput`, () => {
