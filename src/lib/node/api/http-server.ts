@@ -6,6 +6,7 @@ import { createServer, IncomingMessage, type Server, type ServerResponse, STATUS
 import { createServer as createSecureServer } from 'node:https'
 import type { Duplex } from 'node:stream'
 import { tlsOptionsFor } from '../../crypto/link-agent.js'
+import { closeLateHandshakes } from '../links/link-tls.js'
 import { preferWebCertificate, type SniCallback } from './browser-tls-certificate.js'
 import { limitConnections } from './connection-limit.js'
 import { API_LIMITS, errorResponse, HttpError } from './request-validation.js'
@@ -56,6 +57,7 @@ export function createApiServer(
           ...(byHost && preferWebCertificate(byHost)),
         })
   limitConnections(server)
+  closeLateHandshakes(server)
   return server.on('clientError', rejectUnreadable)
 }
 

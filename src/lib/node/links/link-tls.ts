@@ -8,7 +8,7 @@
 
 import type { IncomingMessage } from 'node:http'
 import { createServer } from 'node:https'
-import type { Socket } from 'node:net'
+import type { Server as NetServer, Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { equalBytes } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
@@ -84,7 +84,18 @@ export function createLinkServer(options: LinkServerOptions): LinkServer {
   // limit.
   server.prependListener('upgrade', ({ socket }: IncomingMessage) => pending.delete(remoteEndpointOf(socket)))
   server.on('request', (_request, response) => response.writeHead(404, { connection: 'close' }).end())
+  closeLateHandshakes(server)
   return server
+}
+
+/**
+ * Closes each connection whose TLS handshake ends after the server has stopped. Nothing else would:
+ * `closeAllConnections` misses it, and a stopped server checks no timeouts for requests.
+ */
+export function closeLateHandshakes(server: NetServer): void {
+  server.on('secureConnection', (socket: TLSSocket) => {
+    if (!server.listening) socket.destroy()
+  })
 }
 
 /** Returns the index of the signer that TLS authenticated on this socket, or undefined if none. */
