@@ -14,6 +14,9 @@ import { BIN } from '../commands/musig.js'
 /** The API address in the generated files. */
 const API = 'https://0.0.0.0:7443'
 
+/** A probe that gets no response in this time has failed. */
+const PROBE_MS = 10_000
+
 /** How a signer is started. */
 export interface Service {
   name: string
@@ -31,9 +34,11 @@ const below = (root: string, text: string) => text.replace(/^(--[\w-]+=)?\//, `$
 /** Whether a signer passes the Kubernetes probe at this URL. */
 function answers(url: string): Promise<boolean> {
   return new Promise((done) => {
-    const asked = request(url, { rejectUnauthorized: false }, ({ statusCode = 0 }) =>
-      done(statusCode >= 200 && statusCode < 400),
-    )
+    const options = { rejectUnauthorized: false, agent: false, signal: AbortSignal.timeout(PROBE_MS) }
+    const asked = request(url, options, (response) => {
+      const { statusCode = 0 } = response.resume()
+      done(statusCode >= 200 && statusCode < 400)
+    })
     asked.on('error', () => done(false)).end()
   })
 }

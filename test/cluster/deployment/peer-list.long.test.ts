@@ -37,7 +37,7 @@ async function newSigner(i: number): Promise<string> {
 }
 
 /** Starts the deployment of a signer, with a free API port and a shared access file. It prunes. */
-async function deploy(i: number, ...flags: string[]): Promise<Service> {
+async function deploy(i: number, isAdded = false): Promise<Service> {
   const out = at(`deployed-${i}`)
   const written = await run('deploy systemd --retention off', ...files, `--keys=${at(`keys-${i}`)}`, `--out=${out}`)
   const environment = join(out, (written['signers'] as [Service])[0].name, 'environment')
@@ -45,7 +45,8 @@ async function deploy(i: number, ...flags: string[]): Promise<Service> {
   const [service] = installedServices(out, at(`host-${i}`)).services
   assert.ok(service)
   const args = service.args.map((word) => (word.endsWith('access.json') ? access : word))
-  services.start({ ...service, args: [...args, '--snapshot-every=5', ...flags] })
+  if (isAdded) await run('signer init', `--store=${args[args.indexOf('--store') + 1]}`)
+  services.start({ ...service, args: [...args, '--snapshot-every=5'] })
   signers.push(service)
   return service
 }
@@ -117,8 +118,9 @@ test('a peer receives transactions only while it is listed', async () => {
 test('a joining signer fetches a snapshot without an entry, and an evicted one is refused', async () => {
   for (let i = 0; i < 10; i++) await run(`tx open account${i}`)
   const grown = await reconfigure('admit', `--admit=${await newSigner(2)}`)
-  const joiner = await deploy(2, '--accept-lost-history', '--accept-fork-risk')
+  const joiner = await deploy(2, true)
   await eventually('the new signer is ready', joiner.isReady)
+  assert.match(services.logOf(joiner), 'starting from a snapshot that enough signers have confirmed')
   await connect(grown)
   assert.is((await run('tx open carol'))['status'], 'executed')
 
