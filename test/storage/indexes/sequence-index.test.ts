@@ -2,7 +2,7 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SequenceIndex } from '../../../src/lib/core/journal/batches-by-sequence-number.js'
-import { ExecutedWatermark } from '../../../src/lib/core/model/executed-batches-watermark.js'
+import { ExecutedWatermark, MAX_GAPS } from '../../../src/lib/core/model/executed-batches-watermark.js'
 import { Indexes } from '../../../src/lib/storage/indexes/indexes.js'
 import { TinyDisk } from './tiny-disk.js'
 
@@ -20,7 +20,11 @@ function execute(sequenceAt: (position: number) => number): void {
     if (position % 111 === 0) assert.equal([...index.outside(reached)], reached.has(batch) ? [] : [position])
     reached = reached.with(batch)
   }
-  assert.ok(JSON.stringify([...tables.catalog.states]).length < 2000)
+  const states = [...tables.catalog.states]
+  const isAmbiguous = ([name]: readonly [string, unknown]) => name.includes('ambiguous')
+  assert.ok(JSON.stringify(states.filter((state) => !isAmbiguous(state))).length < 2000)
+  // The ambiguous batches keep the bounds of one watermark, each of up to 16 digits.
+  assert.ok(JSON.stringify(states.filter(isAmbiguous)).length < 100 + 17 * (2 * MAX_GAPS + 1))
   assert.ok(tables.catalog.tables.size < 100)
   const reopened = new SequenceIndex(tables)
   assert.ok(batches.every((batch, position) => reopened.first(batch) === position))

@@ -25,7 +25,7 @@ export function watchAsynchronousWork(source: Buffer): void {
     Reflect.set(owner, name, new Proxy(Reflect.get(owner, name), { apply }))
   }
   for (const name of SCHEDULERS) watch(globalThis, name, () => true)
-  // Node itself also calls this function, as in `console.log`.
+  // Node itself also calls this function, for example when the module prints a line.
   watch(process, 'nextTick', (callback) => source.includes(String(callback)))
   for (const name of Object.getOwnPropertyNames(globalThis)) ignoreGetter(name)
 }
