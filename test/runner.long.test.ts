@@ -95,9 +95,9 @@ test('--ci runs the files and the slow cases that are marked for CI, and npm tes
   assert.match(all.text, 'with-cases.test.ts  1 passed')
 })
 
-test('a file that is named runs once, whatever its tier', () => {
+test('a file that is named runs whatever its tier, and with --long again with its slow cases', () => {
   assert.is(run('marked.test', 'with-cases').last, '2 passed, 0 failed')
-  assert.is(run('with-cases', '--long').last, '2 passed, 0 failed')
+  assert.is(run('with-cases', '--long').last, '3 passed, 0 failed')
 })
 
 test('files that share a process get their own verdicts, also after one of them has ended it', () => {
