@@ -1,3 +1,4 @@
+// runs in CI
 // time limit: 300 s
 // slow cases run in CI
 /**

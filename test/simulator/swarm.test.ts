@@ -1,3 +1,4 @@
+// runs in CI
 // time limit: 400 s
 /** A small swarm (swarm-seeds.ts), with one seed for each kind of run. */
 import { test } from 'uvu'

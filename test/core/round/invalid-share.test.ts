@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * An invalid share does not keep the honest signers from deciding a batch in ballot 0. The root
  * signer suspects its author only if the author itself has sent it.

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * A signer that has lost its records signs again only in an epoch that began after the loss. The
  * others start that epoch by themselves, and a Byzantine signer can neither hide the epoch of the

@@ -1,3 +1,4 @@
+// runs in CI
 /** Queries and checks never keep transactions from the workers, and a slow host halts nothing. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,3 +1,4 @@
+// runs in CI
 /** What `quickjs2` corrects, beyond the generated expressions. `quickjs1` must keep each fault. */
 import { buildSync } from 'esbuild'
 import { test } from 'uvu'

@@ -1,3 +1,4 @@
+// runs in CI
 /**
  * The engine gives the same result as Node for generated expressions, or says that the sandbox does
  * not support one. `MUSIG_EXPRESSIONS` sets their number.

@@ -1,3 +1,4 @@
+// runs in CI
 import { createHash } from 'node:crypto'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
