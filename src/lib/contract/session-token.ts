@@ -4,12 +4,19 @@
  */
 import { MusigError } from '../base/errors.js'
 import { excerpt } from '../base/normalize-user-input.js'
-import { areValidBounds, ExecutedWatermark } from '../core/model/executed-batches-watermark.js'
+import { areValidBounds, ExecutedWatermark, MAX_GAPS } from '../core/model/executed-batches-watermark.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
+import { API_LIMITS } from './api-constants.js'
 
-/** Formats a watermark using only characters that need no escaping in URLs and headers. */
+/**
+ * Formats a watermark using only characters that need no escaping in URLs and headers. If the text
+ * would not fit into a header, it covers the oldest gaps (protocol/reads.md, READ-20).
+ */
 export function formatWatermark({ epoch, bounds }: ExecutedWatermark): string {
-  return `${epoch}-${bounds.map((numbers) => numbers.join('.')).join('_')}`
+  for (let gaps = MAX_GAPS; ; gaps >>= 1) {
+    const text = `${epoch}-${bounds.map((numbers) => numbers.slice(-2 * gaps - 1).join('.')).join('_')}`
+    if (text.length <= API_LIMITS.reachedBytes || gaps === 0) return text
+  }
 }
 
 /**

@@ -4,8 +4,10 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { SeededRandom } from '../../../src/lib/base/prng.js'
+import { API_LIMITS } from '../../../src/lib/contract/api-constants.js'
+import { readCursor } from '../../../src/lib/contract/cursor.js'
 import { formatWatermark, parseWatermark } from '../../../src/lib/contract/session-token.js'
-import { ExecutedWatermark } from '../../../src/lib/core/model/executed-batches-watermark.js'
+import { ExecutedWatermark, MAX_GAPS } from '../../../src/lib/core/model/executed-batches-watermark.js'
 import { freshSeed } from '../../fresh-seed.js'
 
 const seed = freshSeed(1_000_000)
@@ -51,6 +53,18 @@ test('a signer that keeps skipping sequence numbers adds only a few entries to o
   assert.ok(formatWatermark(odd).length < 700)
   assert.not(odd.has(batchOf('0/998')))
   assert.ok(odd.has(batchOf('0/0')), 'taken for executed')
+})
+
+test('the gaps of 42 Byzantine signers of 127 do not make the text too long for a header or a cursor', () => {
+  const longest = Array.from({ length: 2 * MAX_GAPS + 1 }, (_, i) => 2 ** 51 + i)
+  const honest = [70_000, 70_002, 70_003]
+  const bounds = Array.from({ length: 127 }, (_, signer) => (signer < 42 ? longest : honest))
+  const text = formatWatermark(new ExecutedWatermark(2, bounds))
+  assert.ok(text.length <= API_LIMITS.reachedBytes)
+  const read = parseWatermark(readCursor(text).reached)
+  assert.ok(read.includes(new ExecutedWatermark(2, bounds)))
+  assert.equal(read.bounds.slice(42), bounds.slice(42))
+  assert.is(formatWatermark(read), text)
 })
 
 test('malformed text is rejected', () => {
