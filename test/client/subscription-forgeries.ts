@@ -301,6 +301,45 @@ function defineOtherTests(): void {
     await expect([await cluster.put('covered', 1)])
   })
 
+  test('a first cursor that covers a gap is refused, unless every node offers one', async () => {
+    const [root, gap] = [1, 1000]
+    // Signer 1 seems to have skipped a number, and the first cursor of a liar covers it.
+    const withGap = (text = '', isCovered = false) => {
+      const { epoch, bounds } = parseWatermark(text)
+      const [next = 0] = bounds[root] ?? []
+      const numbers = [next, isCovered ? gap : gap + 1, gap + 2]
+      return formatWatermark(new ExecutedWatermark(epoch, bounds.with(root, numbers)))
+    }
+    const withoutGap = (text: string) => text.replace(/\.100[01]\.1002/, '')
+    for (const liars of [1, 3]) {
+      for (const [index, proxy] of cluster.proxies.entries()) {
+        const asked: string[] = []
+        proxy.lies = {
+          respond: async (_, forward) => {
+            const { headers, ...response } = await forward()
+            return { ...response, headers: { ...headers, 'musig-reached': withGap(String(headers['musig-reached'])) } }
+          },
+          subscribe: (url) => {
+            asked.push(url.searchParams.get('after') ?? '')
+            return new URL(withoutGap(url.href))
+          },
+          stream: (text) => {
+            const message = JSON.parse(text)
+            if (message.txId || message.batch) return [text]
+            return [JSON.stringify({ ...message, reached: asked.at(-1) || withGap(message.reached, index < liars) })]
+          },
+        }
+      }
+      const { received, expect } = await subscribe()
+      await expect([await cluster.put(`gap-${names++}`, 1)])
+      assert.is(
+        parseWatermark(received[0]?.cursor ?? '').has({ epoch: 0, initiator: root, sequence: gap }),
+        liars === 3,
+      )
+      cluster.reset()
+    }
+  })
+
   test('a false 410 does not cost the cursor', async () => {
     const { received, expect } = await subscribe()
     await expect([await cluster.put('gone', 1)])

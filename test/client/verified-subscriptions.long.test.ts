@@ -1,4 +1,5 @@
 /** Subscriptions at signers that withhold proofs or batches, or that forge cursors. */
+// runs in CI
 // time limit: 300 s
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'

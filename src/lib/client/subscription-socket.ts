@@ -28,7 +28,8 @@ export interface Disconnection {
    * - `ended`: the node had accepted the subscription.
    * - `pruned`, `diverged`: the node says that it can never serve the cursor.
    * - `denied`: the node does not admit the caller.
-   * - `unverified`: the node is too old to check the history of the cursor.
+   * - `unverified`: the node is too old to check the history of the cursor, or its first cursor
+   *   covers gaps that other signers track.
    * - `rejected`: the node rejects the subscription for another reason.
    * - `unavailable`: the node did not respond to the handshake.
    * - `unconfirmed`: the node sent something that is false, or that the client cannot verify.

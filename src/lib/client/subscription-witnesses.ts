@@ -83,12 +83,15 @@ export class Witnesses {
     return this.#await({ ...claim, history: undefined }, () => this.#verdictOn(claim))
   }
 
-  /** Whether enough signers have executed what a cursor covers. Old ones accept any cursor. */
-  async haveExecuted({ reached }: Cursor): Promise<boolean> {
+  /**
+   * Whether enough signers have executed what a cursor covers. A witness accepts a cursor that
+   * covers a gap, and an old one, which sends no history, accepts any cursor.
+   */
+  async haveExecuted({ reached, history }: Cursor): Promise<boolean> {
     const hasExecuted = async (signer: Endpoint, timeoutMs: number) => {
       const health = await healthOf(signer, '/healthz', timeoutMs)
       // A signer that is behind matches no other signer, and is therefore asked again.
-      return health?.watermark?.includes(parseWatermark(reached)) || signer.name
+      return (health?.watermark?.includes(parseWatermark(reached)) ?? history !== undefined) || signer.name
     }
     const agreed = readMajorityValue(this.#signers(), hasExecuted, this.options.patienceMs, { needed: this.#needed() })
     return (await agreed.catch(() => false)) === true

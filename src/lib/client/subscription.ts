@@ -83,7 +83,7 @@ export class Subscription {
   #isClosed = false
   /** How the connection to each node ended in this round. A new transaction starts a new round. */
   readonly #round = new Map<Endpoint, Disconnection>()
-  /** Whether to use a node that cannot check the cursor, because no other node accepted. */
+  /** Whether to accept a cursor that cannot be checked, because no node offered a better one. */
   #allowUnverified = false
   /** When a round first found the cursor pruned at several nodes. */
   #prunedSince: number | undefined
@@ -207,6 +207,7 @@ export class Subscription {
         server,
         progress: this.#progress,
         patienceMs: this.#timing.witnessPatienceMs,
+        allowUnverified: this.#allowUnverified,
         started,
         advanced: () => this.#stalls.progressed(),
         deliver: (result) => this.#deliver(result),
@@ -219,7 +220,7 @@ export class Subscription {
           this.#restart(reason)
           this.#socket?.close(reason, 'unconfirmed')
         },
-        failed: (reason) => this.#socket?.close(reason, 'unconfirmed'),
+        failed: (reason, type = 'unconfirmed') => this.#socket?.close(reason, type),
       })
     )
   }

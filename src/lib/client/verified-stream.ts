@@ -49,6 +49,8 @@ export interface StreamOptions extends StreamVerification {
   progress: SubscriptionProgress
   /** How long the witnesses may take to confirm something, in milliseconds. */
   patienceMs: number
+  /** Whether the first cursor may cover gaps that other signers track (READ-21). */
+  allowUnverified: boolean
   /** Called once the subscription has a cursor that it can rely on. */
   started: () => void
   advanced: () => void
@@ -59,7 +61,7 @@ export interface StreamOptions extends StreamVerification {
   /** Called instead of `failed` if the subscriber turns out to have missed a transaction. */
   missed: (reason: string) => void
   /** Called if the connection must end. Nothing is delivered afterwards. */
-  failed: (reason: string) => void
+  failed: (reason: string, type?: 'unconfirmed' | 'unverified') => void
 }
 
 /** The messages of one batch. */
@@ -157,9 +159,14 @@ export class VerifiedStream {
       const verdict = await this.#ask(() => this.#witnesses.confirmStart(claim))
       if (verdict.type !== 'confirmed' && !this.#mayTrust(verdict)) throw this.#errorFor(verdict, 'its cursor')
       const cursor = verdict.type === 'confirmed' ? verdict.value : claim
-      if (verdict.type === 'confirmed' && !cursor.history && !(await this.#witnesses.haveExecuted(cursor)))
-        throw new Unproved('cannot verify its cursor: too few signers have executed the batches that it covers')
+      const mayCoverGaps = cursor.history !== undefined && this.options.allowUnverified
+      const isAccepted = verdict.type !== 'confirmed' || mayCoverGaps || (await this.#witnesses.haveExecuted(cursor))
       if (this.#isClosed) return
+      if (!isAccepted)
+        return this.options.failed(
+          'cannot verify its cursor: too few signers have executed the batches that it covers',
+          cursor.history ? 'unverified' : 'unconfirmed',
+        )
       progress.advance(cursor, [])
     } else if (progress.cursor.reached === START && !progress.cursor.history && claim.history) {
       const history = historyText(historyBits(this.options.verifier.manifest.clusterId))
@@ -250,12 +257,12 @@ export class VerifiedStream {
     const { history, partial } = progress.cursor
     const reached = parseWatermark(progress.cursor.reached)
     if (!history || batch.epoch !== reached.epoch || reached.has(batch)) return undefined
-    const next = reached.with(batch)
-    // A watermark with too many gaps covers the oldest one, which the server may be withholding.
-    if (next.size > reached.size + 1) return undefined
+    const next = formatWatermark(reached.with(batch))
+    // A watermark with too many gaps covers the oldest ones, which the server may be withholding.
+    if (parseWatermark(next).size > reached.size + 1) return undefined
     if (!end?.repeated.every(({ txId }) => progress.wasDelivered(txId))) return undefined
     return {
-      reached: formatWatermark(next),
+      reached: next,
       history: historyText(historyBits(history) ^ historyBits(batch.batchId)),
       partial,
     }
