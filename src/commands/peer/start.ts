@@ -2,15 +2,18 @@
 
 import { Flags } from '@oclif/core'
 import { MusigCommand } from '../../lib/cli/base-command.js'
-import { machineWorkersFlag } from '../../lib/cli/machine-workers-flag.js'
+import { flagsOf, settingsFromFlags } from '../../lib/cli/flags-from-table.js'
 import { signersFlag } from '../../lib/cli/parse-node-names.js'
 import { fileFlag, folderFlag } from '../../lib/cli/path-flags.js'
-import { machineFilesFlag } from '../../lib/cli/state-machine-flag.js'
 import { sinkFlag } from '../../lib/cli/transaction-sink-flag.js'
 import { LIMITS } from '../../lib/core/model/protocol-limits.js'
 import { runPeer } from '../../lib/node/peer/run-peer-until-shutdown.js'
 import { LOG_LEVELS } from '../../lib/node/process/process-lifecycle.js'
+import { SIGNER_SETTINGS } from '../../lib/replica/signer-settings.js'
 import { checkSinks } from '../../lib/replica/sinks/sink-flag-parser.js'
+
+/** The settings that a peer shares with a signer. */
+const MACHINE_SETTINGS = { machineWorkers: SIGNER_SETTINGS.machineWorkers, machineFiles: SIGNER_SETTINGS.machineFiles }
 
 export default class PeerStart extends MusigCommand {
   static override summary =
@@ -63,8 +66,7 @@ export default class PeerStart extends MusigCommand {
       description: 'Keep the whole history, although the manifest has a retention period.',
     }),
     ...sinkFlag,
-    ...machineWorkersFlag,
-    ...machineFilesFlag,
+    ...flagsOf(MACHINE_SETTINGS),
     genesis: fileFlag({
       description:
         'The genesis state, if the manifest has one (default: genesis.jsonl beside the manifest). It is read only at the first start with an empty store. With --from-snapshot, the peer does not need it.',
@@ -82,10 +84,11 @@ export default class PeerStart extends MusigCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(PeerStart)
+    const { machineWorkers, machineFiles = [] } = settingsFromFlags(MACHINE_SETTINGS, flags)
     // Files and folders of the store must be readable by their owner only.
     process.umask(0o077)
     const { manifest, addresses, store, api, confirm, follow = null, sink: sinks = [] } = flags
-    const { 'machine-file': machineFiles = [], 'from-snapshot': fromSnapshot, archive, genesis = null } = flags
+    const { 'from-snapshot': fromSnapshot, archive, genesis = null } = flags
     await checkSinks(sinks)
     const peer = {
       manifest,
@@ -96,7 +99,7 @@ export default class PeerStart extends MusigCommand {
       follow,
       fromSnapshot,
       machineFile: null,
-      machineWorkers: flags['machine-workers'] ?? null,
+      machineWorkers: machineWorkers ?? null,
       name: null,
       sinks,
     }

@@ -1,10 +1,10 @@
-/** The flags that select state machines: `--machine` for a cluster, `--machine-file` for a node. */
+/** Parses the flag `--machine`, which selects a cluster's state machine. */
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { MusigError } from '../base/errors.js'
 import { MACHINE_NAMES } from '../machines/built-in-machines.js'
 import { isBuiltInVersion } from '../machines/state-machine-versions.js'
-import { fileFlag, pathOf } from './path-flags.js'
+import { pathOf } from './path-flags.js'
 
 /**
  * Returns a built-in state machine by name, optionally with a version (`ledger/1`), or a custom one
@@ -16,14 +16,4 @@ export function machineOf(typed: string | undefined): { machine?: string | undef
   if (isBuiltInVersion(typed) && !existsSync(file)) return { machine: typed }
   if (existsSync(file) || /[/\\.]/.test(file)) return { machineFile: resolve(file) }
   throw new MusigError('BAD_INPUT', `--machine ${typed} is neither ${MACHINE_NAMES.join(' nor ')} nor an existing file`)
-}
-
-/** The flag that gives a node its state machine files. */
-export const machineFilesFlag = {
-  'machine-file': fileFlag({
-    description:
-      'A state machine’s JavaScript module or executable, which is installed in the node’s store. A node needs the file of the genesis manifest, unless that state machine is built in, and the file of every upgrade and repair. Repeat the flag for several files.',
-    multiple: true,
-    multipleNonGreedy: true,
-  }),
 }

@@ -24,14 +24,15 @@ import {
 } from '../base/codec.js'
 import { MusigError, reasonOf } from '../base/errors.js'
 import { homeFlagSuffix } from '../base/home-flag-for-suggested-commands.js'
+import { codecsOf, having, lacking, settingsOf } from '../base/settings.js'
 import { readJsonText, readText } from '../base/text-decoding.js'
 import type { NodeRef } from '../client/client.js'
 import { type Manifest, readManifest } from '../core/model/manifest.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import { manifestOfEpoch } from '../core/model/reconfiguration.js'
 import { listMachineFiles } from '../execution/machine-files.js'
-import { machineWorkersCodec } from '../machines/worker-counts.js'
-import { attackFields, MAX_SNAPSHOT_EVERY } from '../node/process/common-signer-and-cluster-settings.js'
+import { attackFields } from '../node/process/common-signer-and-cluster-settings.js'
+import { SHARED_SETTINGS } from '../replica/signer-settings.js'
 import { sinksCodec } from '../replica/sinks/sink-flag-parser.js'
 import { makePrivateFolder, systemCode, writePrivateFile } from '../system/private-files.js'
 import { readLimitedSync } from '../system/size-limited-read.js'
@@ -60,13 +61,7 @@ const recordFields = {
    * keep their own process until the whole cluster is stopped.
    */
   apart: list(uint(LIMITS.signers), LIMITS.signers),
-  /** The maximum number of transactions in a batch. */
-  batchSize: uint(LIMITS.transactionsPerBatch),
-  /**
-   * The number of executed batches between two snapshots. Signers prune their records after each
-   * snapshot; with 0 they keep all records.
-   */
-  snapshotEvery: uint(MAX_SNAPSHOT_EVERY),
+  ...codecsOf(having(SHARED_SETTINGS, 'default')),
   /** The signers that keep their whole history, whatever the others prune. */
   archive: list(uint(LIMITS.signers), LIMITS.signers),
   signers: list(
@@ -106,10 +101,7 @@ const recordFields = {
   createdAt: text(40, 1),
 }
 /** These fields are written only if they are set, so that older releases can read other records. */
-const optionalFields = {
-  /** The maximum number of workers in which each node runs a user's keyed state machine. */
-  machineWorkers: machineWorkersCodec,
-}
+const optionalFields = codecsOf(lacking(SHARED_SETTINGS, 'default'))
 const recordCodec = (source: unknown) => objectWith(recordFields, optionalFields, source)
 
 /** The content of cluster.json. */
@@ -263,8 +255,7 @@ export class ClusterFolder {
         apart: [],
         archive: [],
         liars: [],
-        batchSize: LIMITS.transactionsPerBatch,
-        snapshotEvery: 0,
+        ...settingsOf(SHARED_SETTINGS, {}),
         epochs: [],
         ...rest,
         signers,

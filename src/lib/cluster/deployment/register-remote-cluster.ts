@@ -4,12 +4,13 @@
  */
 import { equalBytes, toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
+import { settingsOf } from '../../base/settings.js'
 import type { Bls } from '../../bls/backend.js'
 import { Client } from '../../client/client.js'
 import { readToken } from '../../client/cluster-file.js'
 import { loadManifest, type Manifest, manifestToJson } from '../../core/model/manifest.js'
-import { LIMITS } from '../../core/model/protocol-limits.js'
 import { checkAddressFile, readAddresses, readJsonFile } from '../../node/process/config-files.js'
+import { SHARED_SETTINGS } from '../../replica/signer-settings.js'
 import { apiUrl } from '../../system/address-validation.js'
 import { makePrivateFolder, writePrivateFile } from '../../system/private-files.js'
 import { ClusterFolder, type ClusterRecord, clusterFlagSuffix, writeJson } from '../cluster-folder.js'
@@ -97,8 +98,7 @@ function newRecord(name: string, { clusterId, n }: Manifest): ClusterRecord {
     addresses: 'addresses.json',
     pack: 1,
     apart: [],
-    batchSize: LIMITS.transactionsPerBatch,
-    snapshotEvery: 0,
+    ...settingsOf(SHARED_SETTINGS, {}),
     archive: [],
     signers: [],
     peers: [],

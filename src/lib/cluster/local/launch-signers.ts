@@ -7,11 +7,13 @@
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs'
 import { toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
+import { settingsOf } from '../../base/settings.js'
 import type { Client, NodeRef } from '../../client/client.js'
 import { Unauthorized } from '../../client/http-call.js'
 import type { Brief, SignerStatusResponse } from '../../contract/status.js'
 import type { SignerConfig } from '../../node/signer/signer-config.js'
 import { LEGACY_RESTORING, RESTORING } from '../../replica/checkpoints/restore-progress.js'
+import { SHARED_SETTINGS } from '../../replica/signer-settings.js'
 import {
   activeSigners,
   type ClusterFolder,
@@ -219,6 +221,7 @@ function configOf(
   const own = record.epochs.length > 0 ? [] : faultsOf(faults, index, record.n)
   const [machineFile, machineFiles] = [folder.machineFile(), folder.laterMachineFiles()]
   const strategy = attackOf(index, record)
+  const { snapshotEvery, ...shared } = settingsOf(SHARED_SETTINGS, record)
   return {
     manifest: at(record.manifest),
     key: at(key),
@@ -230,14 +233,13 @@ function configOf(
     ...(machineFile !== undefined && { machineFile }),
     ...(machineFiles.length > 0 && { machineFiles }),
     ...(own.length > 0 && { faults: own }),
-    ...(record.machineWorkers !== undefined && { machineWorkers: record.machineWorkers }),
-    batchSize: record.batchSize,
+    ...shared,
     // Byzantine signers never prune.
     ...(strategy
       ? { lie: { strategy: strategy.strategy, seed: strategy.seed } }
       : record.archive.includes(index)
         ? { archive: true }
-        : { snapshotEvery: record.snapshotEvery }),
+        : { snapshotEvery }),
   }
 }
 

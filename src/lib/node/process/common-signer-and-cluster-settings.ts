@@ -4,9 +4,6 @@
  */
 import { type Decoded, object, text } from '../../base/codec.js'
 
-/** The maximum snapshot interval, in executed batches. */
-export const MAX_SNAPSHOT_EVERY = 1_000_000_000
-
 /** The name of a Byzantine signer's attack strategy, and the seed for its random choices. */
 export const attackFields = { strategy: text(64, 1), seed: text(128, 1) }
 export const attackCodec = object(attackFields)

@@ -2,8 +2,9 @@
 import type { Signer, SignerOptions } from '../../core/signer.js'
 import type { Signing } from '../../storage/interfaces.js'
 import type { ReplicaConfig } from '../options.js'
+import type { SharedSettings } from '../signer-settings.js'
 
-export interface VotingConfig extends ReplicaConfig {
+export interface VotingConfig extends ReplicaConfig, SharedSettings {
   /** The signer's index in the genesis manifest, or −1 if it was added later. */
   self: number
   key: { publicKey: Uint8Array; secretKey: Uint8Array; linkSecretKey: Uint8Array }
@@ -12,8 +13,6 @@ export interface VotingConfig extends ReplicaConfig {
   acceptLostHistory: boolean
   /** With `acceptLostHistory`: whether the signer may resume within the epoch (LOSS-35). */
   acceptForkRisk?: boolean
-  batchSize: number
-  snapshotEvery: number
 }
 
 /** What the driver steps: a signer, or its Byzantine wrapper. */
