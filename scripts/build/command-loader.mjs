@@ -10,6 +10,7 @@ const require = createRequire(import.meta.url)
 const { accessSync, constants, readFileSync, renameSync, rmSync, writeFileSync } = require('node:fs')
 const { fileURLToPath } = require('node:url')
 const { Script } = require('node:vm')
+const { crc32 } = require('node:zlib')
 
 /** The build inserts the bundle's digest, because V8 compares only the length of the source. */
 const digest = 'BUNDLE_DIGEST'
@@ -18,9 +19,21 @@ const filename = fileURLToPath(new URL('BUNDLE_NAME', import.meta.url))
 const command = /^(tx submit|query|cluster status)\b/.exec(process.argv.slice(2, 4).join(' '))?.[0] ?? 'other'
 const cacheFile = `${filename}.${[digest, process.version, process.arch, ...command.split(' ')].join('-')}.cache`
 
+/**
+ * The four bytes with which a cache file ends. V8 crashes on a damaged cache.
+ * @param {Buffer} data
+ */
+function checksumOf(data) {
+  const checksum = Buffer.alloc(4)
+  checksum.writeUInt32BE(crc32(data, crc32(digest)))
+  return checksum
+}
+
 function readCache() {
   try {
-    return readFileSync(cacheFile)
+    const content = readFileSync(cacheFile)
+    const data = content.subarray(0, -4)
+    return checksumOf(data).equals(content.subarray(-4)) ? data : undefined
   } catch {
     return undefined
   }
@@ -31,7 +44,8 @@ function writeCache() {
   try {
     accessSync(filename, constants.W_OK)
     try {
-      writeFileSync(temporary, script.createCachedData(), { flag: 'wx', flush: true, mode: 0o644 })
+      const data = script.createCachedData()
+      writeFileSync(temporary, Buffer.concat([data, checksumOf(data)]), { flag: 'wx', flush: true, mode: 0o644 })
       renameSync(temporary, cacheFile)
     } finally {
       rmSync(temporary, { force: true })
