@@ -5,6 +5,7 @@
  */
 import { type Id, putHex } from './bytes.js'
 import { invariant } from './errors.js'
+import { type AddElement, loadSimdAddition } from './lattice-hash-simd.js'
 
 /** The number of 32-bit words that hold the 1,024 lanes. */
 const WORDS = 512
@@ -51,9 +52,17 @@ export class LatticeHash {
   }
 }
 
-const stream = new Int32Array(WORDS)
+let addition: AddElement | undefined
 
 function addTo(sum: Int32Array, element: Id): void {
+  addition ??= loadSimdAddition() ?? addWithoutSimd
+  addition(sum, element)
+}
+
+const stream = new Int32Array(WORDS)
+
+/** The addition in plain JavaScript, which is several times slower. */
+export function addWithoutSimd(sum: Int32Array, element: Id): void {
   const words = stream
   chachaStream(element, ROUNDS, words)
   for (let i = 0; i < words.length; i++) {
