@@ -7,7 +7,7 @@ export default class MachineRepair extends ChangeMachineCommand {
     'Finds the transactions that a quorum of signers reports as fatal, and runs them on the fixed version with a copy of the state. Then installs the file at every signer and peer, orders the repair, and waits until execution has resumed. If further fatal transactions appear, it repairs them too. Receipts that were already given do not change. The fixed version must have the same interface and the same format of the state. Between operators, use “musig manifest propose --machine FILE --repair”.'
   static override examples = ['<%= config.bin %> machine repair fixed.py --cluster counters']
 
-  run(): Promise<object> {
-    return this.change('repair')
+  async run(): Promise<object> {
+    return this.change('repair', await this.parse(ChangeMachineCommand))
   }
 }

@@ -1,6 +1,7 @@
 /** `musig machine upgrade`: replaces the state machine of a running local cluster. */
-import { Flags } from '@oclif/core'
+import { Flags, type Interfaces } from '@oclif/core'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
+import { confirm, isInteractive } from '../../lib/cli/confirm.js'
 import { fileArg } from '../../lib/cli/path-flags.js'
 import { executionTimeoutFlag, skipRehearsalFlag } from '../../lib/cli/upgrade-and-repair-flags.js'
 import {
@@ -8,6 +9,9 @@ import {
   type MachineChange,
 } from '../../lib/cluster/reconfiguration/change-local-state-machine.js'
 import { preparationLines } from '../../lib/cluster/reconfiguration/describe-prepared-step.js'
+
+type ChangeFlags = Interfaces.InferredFlags<typeof ChangeMachineCommand.flags>
+type BaseFlags = Interfaces.InferredFlags<typeof MusigCommand.baseFlags>
 
 /** The base of `machine upgrade` and `machine repair`. */
 export abstract class ChangeMachineCommand extends MusigCommand {
@@ -25,8 +29,11 @@ export abstract class ChangeMachineCommand extends MusigCommand {
     ...clusterFlag,
   }
 
-  protected async change(type: 'upgrade' | 'repair'): Promise<MachineChange> {
-    const { args, flags } = await this.parse(ChangeMachineCommand)
+  protected async change(
+    type: 'upgrade' | 'repair',
+    { args, flags }: Pick<Interfaces.ParserOutput<ChangeFlags, BaseFlags, { file: string }>, 'args' | 'flags'>,
+    asks = false,
+  ): Promise<MachineChange> {
     const change = await this.interruptible((signal) =>
       changeLocalStateMachine(this.home(flags), flags.cluster, {
         ...{ type, file: args.file, signal, force: flags.force, timeoutMs: flags.timeout },
@@ -34,12 +41,14 @@ export abstract class ChangeMachineCommand extends MusigCommand {
         skipRehearsal: flags['skip-rehearsal'],
         warn: (line) => this.warn(line),
         progress: (line) => (this.jsonEnabled() ? undefined : this.note(line)),
+        confirm: asks ? (prepared) => confirm(upgradeQuestion(prepared.rehearsal), signal) : undefined,
         onPrepared: (prepared) => {
           for (const line of preparationLines(prepared)) this.log(line)
         },
       }),
     )
     const { cluster, machine, epoch } = change
+    if (epoch === null && !flags['dry-run']) this.stopped(undefined, 'nothing was installed or ordered')
     this.log(
       epoch === null ? 'Nothing was ordered (--dry-run).' : `Since epoch ${epoch}, “${cluster}” runs ${machine}.`,
     )
@@ -50,13 +59,31 @@ export abstract class ChangeMachineCommand extends MusigCommand {
 export default class MachineUpgrade extends ChangeMachineCommand {
   static override summary = 'Upgrade the state machine of a running local cluster, and migrate its state.'
   static override description =
-    'Rehearses the migration twice on a copy of the state, shows what it changes, and orders nothing if it fails or the two runs differ. Then installs the file at every signer and peer, orders the upgrade with the keys in the cluster’s folder, and waits until the signers have executed it and agree on the result. Transactions that are ordered before the upgrade run on the old version, and later ones on the new version. The history, the certificates and the cluster id stay. Between operators, use “musig manifest propose --machine FILE”.'
+    'Rehearses the migration twice on a copy of the state, shows what it changes, and orders nothing if it fails or the two runs differ. On a terminal, it asks before it goes on. Then installs the file at every signer and peer, orders the upgrade with the keys in the cluster’s folder, and waits until the signers have executed it and agree on the result. Transactions that are ordered before the upgrade run on the old version, and later ones on the new version. The history, the certificates and the cluster id stay. Between operators, use “musig manifest propose --machine FILE”.'
   static override examples = [
     '<%= config.bin %> machine upgrade dist/machine.js --cluster counters',
     '<%= config.bin %> machine upgrade machine.py --dry-run',
   ]
-
-  run(): Promise<object> {
-    return this.change('upgrade')
+  // The parser does not see inherited arguments.
+  static override args = ChangeMachineCommand.args
+  static override flags = {
+    ...ChangeMachineCommand.flags,
+    yes: Flags.boolean({
+      char: 'y',
+      description: 'Do not ask. The command also never asks with --json, or if an input or output is redirected.',
+    }),
   }
+
+  async run(): Promise<object> {
+    const parsed = await this.parse(MachineUpgrade)
+    return this.change('upgrade', parsed, !parsed.flags.yes && !this.jsonEnabled() && isInteractive())
+  }
+}
+
+/** Asks whether to order an upgrade, and repeats what it would destroy. */
+function upgradeQuestion(rehearsal: MachineChange['rehearsal']): string {
+  if (!rehearsal) return 'The upgrade was not rehearsed. Order it?'
+  const removed = rehearsal.migration?.changes?.removed
+  const loss = removed ? `The migration removes ${removed} of ${rehearsal.before.entries} values. ` : ''
+  return `${loss}Order the upgrade?`
 }
