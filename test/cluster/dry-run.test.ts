@@ -1,4 +1,4 @@
-/** A dry run explains a transaction without ordering it, and an exception names its source line. */
+/** A dry run explains a transaction or finds its keys, and an exception names its source line. */
 import { transformSync } from 'esbuild'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
@@ -11,9 +11,10 @@ import { bench } from './reconfiguration-fixture.js'
 const SOURCE = `interface Unused {
   field: number
 }
-export function apply({ payload }, state) {
+export function apply({ payload, deps }, state) {
   const key: string = new TextDecoder().decode(payload) || 'a'
   if (key === 'bug') throw new Error('no such thing')
+  if (key === 'named') return { ok: deps.length === 1, reason: 'name one key' }
   state.set(key, (state.get(key) ?? 0) + 1)
   return { ok: true, result: state.get(key) }
 }`
@@ -38,6 +39,17 @@ test('a dry run shows changes, budget, undeclared key and exception, and leaves 
     const { transactions, machine } = await cluster.client.briefStatus()
     assert.equal([transactions, machine.failures, await cluster.client.query('a')], [1, {}, 1])
     assert.match((await submit('bug')).stdout, exception)
+
+    const auto = (...args: string[]) => bench.musig(['tx', 'submit', ...args, '--deps', 'auto', '--cluster', 'dry'])
+    assert.match((await auto('b', '--dry-run')).stdout, 'Keys: b\nSucceeds with 1')
+    const { deps, attempts, verified, receipt } = jsonOf(await auto('b', '--json'))
+    assert.equal([deps, attempts, verified, receipt], [['b'], 1, true, { ok: true, result: 1 }])
+    assert.match((await auto('bug')).stdout, exception)
+    // An application that takes its key from `deps` still gets a key that is named auto.
+    const named = await auto('named', '--json')
+    assert.equal(jsonOf(named).position, { auto: 2 })
+    assert.match(named.stderr, 'write --deps auto,auto')
+    assert.match((await auto('b', '--deps', 'auto')).stdout, 'not among its')
   }))
 
 test('a malformed source map leaves the positions of the bundle', () => {

@@ -46,6 +46,7 @@ const LANGUAGE = new Set([
   'Extract',
   'Error',
   'P',
+  'T',
 ])
 
 test('every type that an export refers to is also exported', () => {

@@ -27,6 +27,8 @@ export class LyingProxy {
   lies: Lies = {}
   /** The path and parameters of each request and subscription so far. */
   readonly requests: string[] = []
+  /** The body of each of those requests. */
+  readonly bodies: string[] = []
   readonly #sockets = new Set<Duplex>()
   readonly #webSockets = new WebSocketServer({ noServer: true })
   readonly #headersOf = new WeakMap<IncomingMessage, IncomingHttpHeaders>()
@@ -61,6 +63,7 @@ export class LyingProxy {
   reset(): void {
     this.lies = {}
     this.requests.length = 0
+    this.bodies.length = 0
     for (const socket of this.#sockets) socket.destroy()
   }
 
@@ -70,9 +73,10 @@ export class LyingProxy {
   }
 
   async #respond(incoming: IncomingMessage): Promise<ProxiedResponse> {
-    this.requests.push(incoming.url ?? '')
+    const index = this.requests.push(incoming.url ?? '') - 1
     const asked = new URL(incoming.url ?? '', this.target)
     const content = await buffer(incoming)
+    this.bodies[index] = String(content)
     const forward = async (url = asked): Promise<ProxiedResponse> => {
       const { method, headers } = incoming
       const sent = request(url, { method, headers: { ...headers, host: url.host }, agent: false }).end(content)

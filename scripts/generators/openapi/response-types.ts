@@ -9,7 +9,12 @@ import type {
   GroupResponse,
   TimelineResponse,
 } from '../../../src/lib/contract/batches.js'
-import type { BudgetAmounts, DryRunResponse } from '../../../src/lib/contract/dry-run.js'
+import type {
+  BudgetAmounts,
+  DepsCheckResponse,
+  DryRunResponse,
+  SuggestedDepsResponse,
+} from '../../../src/lib/contract/dry-run.js'
 import type { DivergenceReport, MachineStatus } from '../../../src/lib/contract/machine-status.js'
 import type { PackedResults } from '../../../src/lib/contract/packed-results.js'
 import type {
@@ -118,6 +123,10 @@ export interface ResponseTypes {
   StateDigest: StateDigestResponse
   /** What a transaction would do. */
   DryRun: DryRunResponse
+  /** The keys that a transaction would use. */
+  SuggestedDeps: SuggestedDepsResponse
+  /** Whether a transaction lacked a key. */
+  DepsCheck: DepsCheckResponse
   /** An amount of each of the sandbox's budgets. */
   BudgetAmounts: BudgetAmounts
   /**

@@ -33,6 +33,8 @@ export default class TxSubmit extends MusigCommand {
   static override description =
     `The payload is text or JSON, in the format that the state machine expects. Transactions that share a dependency key are executed in the same order on every node. With --deps and no payload, a built-in state machine orders an empty transaction on these keys, which changes no state; clusters created by earlier releases need a payload.
 
+With --deps auto, one signer first runs the transaction to find its keys. If the verified receipt then shows that a key was missing, the command tries again a few times. Do not use this with a state machine that acts on transaction.deps. If there are no keys to find, “auto” is taken as the name of a key.
+
 Exit code 1 means that the transaction was rejected (it is invalid and was never ordered) or that it failed (it was ordered, and the state machine declined it). Exit code 3 means that the cluster was unreachable or the wait timed out; the transaction may still be executed, so check with “musig tx show ID”.
 
 With --batch, each line of a file, or each item of a JSON list, is a transaction: {"deps":[…],"payload":…} or an operation {"op":…} of a built-in state machine. By default, the transactions are sent concurrently to one signer, the same one that other clients use at that time; --to any spreads them over all signers. A transaction that gets no response in time is submitted again, and is still executed only once. The command stops sending if no result arrives for the duration of --timeout. Unsuccessful transactions are listed first. With --json there is one line for each transaction and a summary line, in which “refused” counts the transactions that the state machine declined and “failed” those without a result.
@@ -40,6 +42,7 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
 --rest saves the transactions that did not succeed in a file that you can pass to --batch. A transaction whose outcome is unknown is saved with the same id, so it cannot be executed twice. A rejected or failed transaction is saved as you wrote it. The file is written before anything is sent, and is deleted when no transaction remains.`
   static override examples = [
     `<%= config.bin %> tx submit '{"op":"open","account":"alice","amount":100}' --deps acct:alice`,
+    `<%= config.bin %> tx submit '{"op":"transfer","from":"alice","to":"bob","amount":1}' --deps auto`,
     '<%= config.bin %> tx submit --deps acct:alice   # an empty transaction',
     '<%= config.bin %> tx submit hello --deps greetings --cluster log   # after cluster up --machine append --cluster log',
     '<%= config.bin %> tx submit --payload order.json --deps stock:17 --as shop --json',
@@ -50,11 +53,12 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
   static override args = { payload: Args.string({ ignoreStdin: true, description: 'The payload: text or JSON.' }) }
   static override flags = {
     deps: Flags.string({
-      description: 'Dependency keys.',
+      description:
+        'Dependency keys, or “auto” to let a signer find them. Write auto,auto for a single key that is named auto.',
       multiple: true,
       multipleNonGreedy: true,
       delimiter: ',',
-      helpValue: 'K,K…',
+      helpValue: 'K,K…|auto',
     }),
     payload: fileFlag({ description: 'Read the payload unchanged from this file, - for stdin.' }),
     batch: fileFlag({
@@ -99,19 +103,24 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
     const payload =
       flags.payload === undefined ? utf8(args.payload ?? '') : Uint8Array.from(await readInput(flags.payload))
     const draft = plainDraft(flags.deps ?? [], payload)
+    const content = flags.deps?.join() === 'auto' ? { deps: 'auto' as const, payload } : draft
     // An empty argument, file or pipe is more likely a mistake than a request for no effect.
     if (sources.length > 0 && isEmptyTransaction(draft) && acceptsEmpty())
       this.warn('the payload is empty, so this transaction changes no state')
     preferOpenssl()
     if (flags['dry-run']) {
-      const trial = await this.interruptible((signal) => dryRunOne({ ...sending, signal }, draft))
+      const trial = await this.interruptible((signal) => dryRunOne({ ...sending, signal }, content))
       if (!trial.receipt.ok) this.markCheckFailed()
       for (const line of dryRunLines(trial)) this.log(line)
       return trial
     }
-    const result = await this.interruptible((signal) => submitOne({ ...sending, signal }, draft))
+    const result = await this.interruptible((signal) => submitOne({ ...sending, signal }, content))
+    if (isAccepted(result) && result.deps?.join() === 'auto')
+      this.warn('no other key was found, so the transaction has the key “auto”; write --deps auto,auto to mean that')
     if (!isAccepted(result)) this.markCheckFailed()
     this.draw((options) => transactionText(result, options))
+    const { attempts = 1 } = result
+    if (attempts > 1) this.log(`This was attempt ${attempts}; the others lacked a key and changed nothing.`)
     if (result.exception) for (const line of exceptionLines(result.exception)) this.log(line)
     else if (result.status === 'rejected' && !this.jsonEnabled())
       this.note(`Example of a valid transaction for this cluster: ${first()}`)

@@ -13,6 +13,7 @@ import type { ProofFile } from '../protocols/results/proof-file.js'
 import { type ClientOptions, DEFAULT_TIMEOUT_MS, type ReadOptions, resolveOptions } from './client-options.js'
 import { collectPages } from './collect-pages.js'
 import { CopySender } from './copy-sender.js'
+import { DepsFinder } from './deps-finder.js'
 import { FailureDetector } from './failure-detector.js'
 import { ProofFileFetcher } from './fetch-proof-file.js'
 import { InspectionClient } from './inspection-client.js'
@@ -20,9 +21,17 @@ import { NodeConnections, type NodeRef } from './node-connections.js'
 import type { SubmittedTransaction } from './pending-transaction.js'
 import { ReadFailover, type StateRead } from './read-failover.js'
 import { ResultVerifier } from './result-verifier.js'
-import { clientClosedError } from './retry-policy.js'
+import { clientClosedError, ignoreFailure } from './retry-policy.js'
 import { SignerSelector } from './signer-selection.js'
 import { linearizableRead, plainRead, type ReadResponse } from './state-queries.js'
+import {
+  type JsonResult,
+  jsonPayload,
+  prepareTransaction,
+  type Submission,
+  type SubmissionResult,
+  submitNew,
+} from './submit-new.js'
 import { type ReceivedTransaction, type SubscribeOptions, Subscription } from './subscription.js'
 import { type SubscribeFilter, SubscriptionFilter } from './subscription-filter.js'
 import { TransactionSender, type TransactionSenderOptions } from './transaction-sender.js'
@@ -175,6 +184,53 @@ export class Client extends InspectionClient {
     { to, timeoutMs = DEFAULT_TIMEOUT_MS, wait = 'executed', again = false }: SubmitOptions = {},
   ): Promise<SubmittedTransaction> {
     return this.#sender.submit(transaction, { to, timeoutMs, wait, again })
+  }
+
+  /**
+   * Creates a transaction like `newTransaction`, and submits it like `submit`. An error of the
+   * submission itself is a `SubmissionError`, which holds the transaction.
+   *
+   * With `deps: 'auto'`, a signer first runs the transaction to find its keys. If a verified receipt
+   * shows that it has failed for lack of a key, the client tries again with the keys from another
+   * signer, and returns the last result. It never tries again after any other outcome. `timeoutMs`
+   * applies to each of these steps. Throws `UNSUPPORTED` if the signers are too old to find keys.
+   */
+  async submitNew(content: Submission, options: Omit<SubmitOptions, 'again'> = {}): Promise<SubmissionResult> {
+    const submit = (transaction: Transaction) => this.submit(transaction, options)
+    return submitNew({ ...(await this.#submitter(options)), submit }, content)
+  }
+
+  /**
+   * Submits a JSON payload like `submitNew`, and waits for its receipt. Throws `BAD_INPUT` if the
+   * payload is not JSON, such as `NaN` or a `Map`.
+   *
+   * @example
+   * const { receipt } = await client.submitJson<{ value: number }>({ op: 'add' }, { deps: 'auto', secretKey })
+   * if (receipt.ok) console.log(receipt.result.value)
+   */
+  async submitJson<T = unknown>(
+    payload: unknown,
+    { to, timeoutMs, ...content }: Omit<Submission, 'payload'> & Pick<SubmitOptions, 'to' | 'timeoutMs'>,
+  ): Promise<JsonResult<T>> {
+    const result = await this.submitNew({ ...content, payload: jsonPayload(payload) }, { to, timeoutMs })
+    if (result.receipt) return result as JsonResult<T>
+    throw new MusigError('CHECK_FAILED', `transaction ${result.txId} was executed, but its receipt is pruned`, {
+      isMaybe: true,
+    })
+  }
+
+  /** Returns the transaction that `submitNew` would submit first, for example for `dryRun`. */
+  async prepare(content: Submission, options: Pick<SubmitOptions, 'timeoutMs'> = {}): Promise<Transaction> {
+    return prepareTransaction(await this.#submitter(options), content)
+  }
+
+  async #submitter({ timeoutMs = DEFAULT_TIMEOUT_MS }: SubmitOptions) {
+    const verifier = this.#verifier
+    // A node may know a later manifest than the trusted one, but must not be able to hold this up.
+    const reported = verifier && (await this.manifest({ timeoutMs: timeoutMs / 5 }).catch(ignoreFailure))
+    const known = verifier?.manifest ?? (await this.manifest({ timeoutMs }))
+    const manifest = reported?.clusterId === known.clusterId && reported.epoch > known.epoch ? reported : known
+    return { manifest, timeoutMs, finder: new DepsFinder(this.#nodes, verifier) }
   }
 
   /** Whether this client verifies results. */

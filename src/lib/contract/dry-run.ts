@@ -1,4 +1,4 @@
-/** The response to POST /api/dry-run. */
+/** The responses to POST /api/dry-run, and to the routes of /api/deps. */
 import type { Receipt } from '../machines/state-machine.js'
 
 /** An error that the state machine threw. */
@@ -49,4 +49,21 @@ export interface DryRunResponse {
     /** What one call may use. */
     limit: BudgetAmounts
   } | null
+}
+
+/** The keys that a transaction would use on the state of one signer. Nothing in it is proved. */
+export interface SuggestedDepsResponse {
+  /** The dependency keys, sorted. */
+  deps: string[]
+  /** The age of the state in milliseconds, as in a query. Null if the signer does not know it. */
+  ageMs: number | null
+}
+
+/** Whether an executed transaction lacked a key, according to one node. */
+export interface DepsCheckResponse {
+  /**
+   * True if the node failed the transaction because it used an undeclared key. False for any other
+   * result, and if the node no longer remembers.
+   */
+  usedUndeclaredKey: boolean
 }

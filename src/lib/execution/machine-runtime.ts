@@ -65,6 +65,7 @@ export interface BatchTasks {
 export interface DryRunResult {
   receipt: Receipt
   writes: [key: string, value: string | null | undefined][]
+  undeclaredKey?: string | undefined
   exception?: MachineException | undefined
   used?: BudgetAmounts | undefined
 }
@@ -119,6 +120,11 @@ export interface MachineRuntime {
   check(transactions: readonly Transaction[], signal?: AbortSignal): Promise<(string | undefined)[]>
   /** Runs a task on these values without any effect. A whole-state machine cannot do that. */
   dryRun?(task: Task, entries: readonly StoredEntry[], signal?: AbortSignal): Promise<DryRunResult> | undefined
+  /**
+   * Whether this runtime recently failed a transaction because it used an undeclared key. The
+   * receipt cannot show that, because an application may return the same reason.
+   */
+  usedUndeclaredKey?(txId: Id): boolean
   /** Returns what a query path reads, or undefined if it may read any key. */
   keysOf(path: string, signal?: AbortSignal): Promise<readonly string[] | KeyRange | undefined>
   /**

@@ -2,14 +2,11 @@
  * Library functions that create, sign, identify and serialize transactions. The state machine
  * defines the format of their payloads.
  */
-import { randomBytes } from '@noble/hashes/utils.js'
 import type { Id } from '../base/bytes.js'
 import { fromJson, toJson } from '../base/codec.js'
-import { MusigError } from '../base/errors.js'
-import { defaultExpiry } from '../core/model/retention.js'
 import * as core from '../core/model/transaction.js'
 import { type Transaction, transactionCodec } from '../core/model/transaction.js'
-import { plainDraft } from '../machines/transaction-file-parser.js'
+import { unsignedTransaction } from '../machines/new-transaction.js'
 import { type CryptoOptions, type ForCluster, nobleCrypto } from './offline-verification.js'
 
 /** The fields from which `newTransaction` creates a transaction. */
@@ -34,10 +31,6 @@ export interface NewTransaction {
   expiresIn?: number | undefined
 }
 
-const NONCE_BYTES = 16
-/** The longest time until a transaction expires: 100 years. */
-const MAX_EXPIRY_SECONDS = 3_155_760_000
-
 /**
  * Creates a transaction for a cluster. A random nonce makes each new transaction unique. A
  * transaction is executed at most once, however often it is submitted. Throws `BAD_INPUT` if the
@@ -47,27 +40,8 @@ const MAX_EXPIRY_SECONDS = 3_155_760_000
  * newTransaction(manifest, { ...transferPayload('alice', 'bob', 10), secretKey })
  */
 export function newTransaction(cluster: ForCluster, content: NewTransaction, options: CryptoOptions = {}): Transaction {
-  const { secretKey, expiresIn } = content
-  // Catch common mistakes of callers that use plain JavaScript.
-  if (!Array.isArray(content.deps) || content.deps.some((key) => typeof key !== 'string'))
-    throw new MusigError('BAD_INPUT', 'deps must be an array of strings')
-  if (!(content.payload instanceof Uint8Array))
-    throw new MusigError(
-      'BAD_INPUT',
-      'the payload must be a Uint8Array; for JSON, use new TextEncoder().encode(JSON.stringify(…))',
-    )
-  const { deps, payload } = plainDraft(content.deps, content.payload)
-  if (expiresIn !== undefined && !(expiresIn >= 0 && expiresIn <= MAX_EXPIRY_SECONDS))
-    throw new MusigError('BAD_INPUT', `expiresIn is ${expiresIn}, not from 0 to ${MAX_EXPIRY_SECONDS} seconds`)
-  const now = Math.floor(Date.now() / 1000)
-  const transaction: Transaction = {
-    deps,
-    payload: new Uint8Array(payload),
-    client: null,
-    nonce: randomBytes(NONCE_BYTES),
-    expiry: expiresIn === undefined ? defaultExpiry(cluster, now) : now + Math.round(expiresIn),
-    signature: null,
-  }
+  const { secretKey } = content
+  const transaction = unsignedTransaction(cluster, content)
   return secretKey ? signTransaction(cluster, transaction, secretKey, options) : transaction
 }
 

@@ -66,7 +66,9 @@ export function guardKeyedMachine(
       const reason = check(machine, transaction, report)
       if (reason !== undefined) return failedResult(reason)
       const state = new IsolatedState(transaction.deps, read, callsToJson)
-      return apply(machine, transaction, position, state, report, maxReceiptBytes)
+      const result = apply(machine, transaction, position, state, report, maxReceiptBytes)
+      const { undeclaredKey } = state
+      return undeclaredKey === undefined ? result : { ...result, undeclaredKey }
     },
     keysOf(path) {
       if (machine.query && !machine.keysOf) return unpagedKeysOf(path)

@@ -9,9 +9,9 @@ import { LIMITS } from '../core/model/protocol-limits.js'
 import type { KeyedState, StoredValue } from './keyed-state-machine.js'
 import { exceedsBytes, isStorableKey, MAX_VALUE_BYTES, MAX_WRITTEN_BYTES, toStoredText } from './stored-values.js'
 
-/** Returns the key that a receipt's reason names as undeclared, if it names one. */
-export function undeclaredKeyIn(reason: string): string | undefined {
-  return /^the transaction uses the key “(.*)”, which is not among its dependency keys$/s.exec(reason)?.[1]
+/** Whether a reason names an undeclared key. An application can return the same text. */
+export function namesUndeclaredKey(reason: string): boolean {
+  return /^the transaction uses the key “.*”, which is not among its dependency keys$/s.test(reason)
 }
 
 /** The reasons in this class are in receipts, so they must never change. */
@@ -23,6 +23,8 @@ export class IsolatedState {
     set: (key, value) => this.#set(key, value),
     delete: (key) => this.#set(key, null),
   }
+  /** The valid key that the transaction used without declaring it, if that is why it must fail. */
+  undeclaredKey: string | undefined
   #violation: string | undefined
 
   constructor(
@@ -55,6 +57,7 @@ export class IsolatedState {
 
   #requireDeclared(key: unknown): void {
     if (typeof key === 'string' && this.keys.includes(key)) return
+    if (this.#violation === undefined && isStorableKey(key)) this.undeclaredKey = key
     const name = isStorableKey(key) ? `the key “${shorten(key, LIMITS.keyBytes)}”` : 'an invalid key'
     this.#fail(`the transaction uses ${name}, which is not among its dependency keys`)
   }

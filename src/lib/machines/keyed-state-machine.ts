@@ -62,4 +62,6 @@ export type StoredEntry = readonly [key: string, value: string]
 export interface KeyedResult {
   receipt: Receipt
   writes: ReadonlyMap<string, StoredValue>
+  /** The key whose use failed the transaction, because the transaction does not declare it. */
+  undeclaredKey?: string
 }

@@ -127,7 +127,8 @@ function payloadText(payload: Json, { machine }: MachineName): string {
   return machine === 'documents' ? executable(text) : text
 }
 
-function operationDraft(operation: { [field: string]: Json }, { machine, version }: MachineName): Draft {
+/** Returns the payload and keys of an operation of a built-in state machine. Throws `BAD_INPUT`. */
+export function operationDraft(operation: { [field: string]: Json }, { machine, version }: MachineName): Draft {
   if (!Object.hasOwn(operation, 'op'))
     throw new MusigError('BAD_INPUT', 'the object needs a “payload” or an “op” field')
   if (machine === 'ledger') return ledgerDraft(operation)

@@ -43,6 +43,14 @@ export async function namedClientKey(
   return requireClientKey(await ring.open(stored, CRYPTO, getPassphrase), stored.name)
 }
 
+/** Like `namedClientKey`, for the path of a key file. */
+export async function clientKeyInFile(
+  path: string,
+  getPassphrase: (key: LockedKey) => Promise<Passphrase>,
+): Promise<ClientKey> {
+  return requireClientKey(await openKeyFile(path, CRYPTO, () => getPassphrase({ name: path, path })), path)
+}
+
 /**
  * Opens the cluster's default client key, and generates it if it is missing. The key is an
  * unencrypted file (0600) in the cluster's folder.

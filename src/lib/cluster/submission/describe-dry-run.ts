@@ -6,12 +6,14 @@ import { describeBudgets } from '../../machines/sandbox-budgets.js'
 /** `--json` has the whole values. */
 const VALUE_CHARACTERS = 200
 
-export function dryRunLines({ receipt, changes, undeclaredKey, exception, budget }: DryRunResponse): string[] {
+export function dryRunLines(trial: DryRunResponse & { deps?: string[] }): string[] {
+  const { receipt, changes, undeclaredKey, exception, budget, deps } = trial
   const show = (value: unknown) => shorten(JSON.stringify(value ?? undefined) ?? 'nothing', VALUE_CHARACTERS)
   return [
     'Dry run on the state of one signer; nothing was ordered or verified.',
+    ...(deps ? [`Keys: ${deps.join(', ')}`] : []),
     receipt.ok ? `Succeeds with ${show(receipt.result)}` : `Fails: ${receipt.reason}`,
-    ...(undeclaredKey === null ? [] : [`Undeclared key: ${undeclaredKey} (add it to --deps)`]),
+    ...(undeclaredKey === null ? [] : [`Undeclared key: ${undeclaredKey} (add it to --deps, or use --deps auto)`]),
     ...(exception ? exceptionLines(exception) : []),
     changes.length === 0 ? 'Changes: none' : 'Changes:',
     ...changes.map(({ key, before, after }) => `  ${key}: ${show(before)} → ${show(after)}`),

@@ -8,6 +8,7 @@ import { randomBytes } from 'node:crypto'
 import { MusigError } from '../../base/errors.js'
 import type { LockedKey, Passphrase } from '../../base/passphrase.js'
 import type { SubmitOptions } from '../../client/client.js'
+import { canFindDeps, type Submission, SubmissionError } from '../../client/submit-new.js'
 import type { ClientResult } from '../../client/verify-results.js'
 import type { DryRunResponse, MachineException } from '../../contract/dry-run.js'
 import { defaultExpiry } from '../../core/model/retention.js'
@@ -29,6 +30,15 @@ import { exampleSubmitCommand } from './suggest-command-for-first-transaction.js
 
 /** The user-supplied part of a transaction: dependency keys and payload. */
 export type TransactionInput = Pick<Transaction, 'deps' | 'payload'>
+
+/** Like `TransactionInput`, but a signer may have to find the keys. */
+export type OpenInput = Pick<Submission, 'payload'> & { deps: string[] | 'auto' }
+
+/** The keys that were found for a transaction, and how many transactions were submitted. */
+interface Found {
+  deps?: string[]
+  attempts?: number
+}
 
 /** How transactions are submitted. */
 export interface SubmitSettings extends ClusterLocation, VerifySettings {
@@ -54,28 +64,64 @@ const NONCE_BYTES = 16
  */
 export function submitOne(
   settings: SubmitSettings,
-  content: TransactionInput,
+  content: OpenInput,
   machine?: string,
-): Promise<ClientResult & { exception?: MachineException }> {
+): Promise<ClientResult & Found & { exception?: MachineException }> {
   return withCluster(settings, async (connection) => {
     const { manifest, folder } = connection
     const mismatch = machine === undefined ? undefined : findMismatch(machine, manifest.machine, folder)
     if (mismatch && !isMachineFile(await findCurrentMachine(connection))) throw mismatch
-    const make = await createTransactionSigner(connection, settings)
-    const transaction = make(content)
-    const result = await submitSigned(connection, transaction, settings)
+    const { transaction, ...result } = await submitContent(connection, settings, content)
     if (isAccepted(result) || isRemoteCluster(folder.read())) return result
     const exception = await findException(connection.client, transaction, result)
     return { ...result, ...(exception && { exception }) }
   })
 }
 
+async function submitContent(
+  connection: ClusterConnection,
+  settings: SubmitSettings,
+  content: OpenInput,
+): Promise<ClientResult & Found & { transaction: Transaction }> {
+  const submission = await submissionOf(connection, settings, content)
+  if ('nonce' in submission)
+    return { ...(await submitSigned(connection, submission, settings)), transaction: submission }
+  const { to, wait, timeoutMs } = settings
+  try {
+    const result = await connection.client.submitNew(submission, { to, wait, timeoutMs })
+    return { ...result, deps: result.transaction.deps }
+  } catch (error) {
+    if (!(error instanceof SubmissionError)) throw error
+    return { ...rejectionOrThrow(connection, error.transaction, error), transaction: error.transaction }
+  }
+}
+
+/**
+ * Returns the signed transaction, or what the client needs to find its keys. Where there are no
+ * keys to find, `auto` is the name of a key.
+ */
+async function submissionOf(
+  connection: ClusterConnection,
+  settings: SubmitSettings,
+  { deps, payload }: OpenInput,
+): Promise<Transaction | Submission> {
+  if (deps === 'auto' && canFindDeps(await findCurrentMachine(connection), payload)) {
+    const { secretKey } = await openSigningKey(connection, settings)
+    return { deps, depsIfNone: [deps], payload, secretKey }
+  }
+  const make = await createTransactionSigner(connection, settings)
+  return make({ deps: deps === 'auto' ? [deps] : deps, payload })
+}
+
 /** Asks one signer what a transaction would do. */
-export function dryRunOne(settings: SubmitSettings, content: TransactionInput): Promise<DryRunResponse> {
+export function dryRunOne(settings: SubmitSettings, content: OpenInput): Promise<DryRunResponse & Found> {
   const { to, timeoutMs } = settings
   return withCluster(settings, async (connection) => {
-    const make = await createTransactionSigner(connection, settings)
-    return readDryRun(connection.client, make(content), { from: to === 'any' ? undefined : to, timeoutMs })
+    const { client } = connection
+    const submission = await submissionOf(connection, settings, content)
+    const transaction = 'nonce' in submission ? submission : await client.prepare(submission, { timeoutMs })
+    const trial = await readDryRun(client, transaction, { from: to === 'any' ? undefined : to, timeoutMs })
+    return content.deps === 'auto' ? { ...trial, deps: transaction.deps } : trial
   })
 }
 
@@ -108,10 +154,11 @@ export function isAccepted({ status, receipt }: Pick<ClientResult, 'status' | 'r
  * key.
  */
 export async function createTransactionSigner(
-  { folder, manifest }: ClusterConnection,
-  { home, as, getPassphrase }: SubmitSettings,
+  connection: ClusterConnection,
+  settings: SubmitSettings,
 ): Promise<(content: TransactionInput) => Transaction> {
-  const key = as === undefined ? await clusterClientKey(folder) : await namedClientKey(home, as, getPassphrase)
+  const { manifest } = connection
+  const key = await openSigningKey(connection, settings)
   return ({ deps, payload }) => {
     const bare: Transaction = {
       deps,
@@ -125,24 +172,35 @@ export async function createTransactionSigner(
   }
 }
 
+function openSigningKey({ folder }: ClusterConnection, { home, as, getPassphrase }: SubmitSettings) {
+  return as === undefined ? clusterClientKey(folder) : namedClientKey(home, as, getPassphrase)
+}
+
 /**
  * Submits a signed transaction. A rejection is returned as a result, not thrown. Throws the
  * client's errors, with the command that looks up the outcome.
  */
 export async function submitSigned(
-  { client, manifest, folder }: ClusterConnection,
+  connection: ClusterConnection,
   transaction: Transaction,
   { to, wait, timeoutMs, again }: Pick<SubmitSettings, 'to' | 'wait' | 'timeoutMs'> & Pick<SubmitOptions, 'again'>,
 ): Promise<ClientResult & { via?: number }> {
-  const txId = transactionId(manifest.clusterId, transaction)
   try {
-    return await client.submit(transaction, { to, wait, timeoutMs, again })
+    return await connection.client.submit(transaction, { to, wait, timeoutMs, again })
   } catch (error) {
     if (!(error instanceof MusigError)) throw error
-    if (error.code === 'REJECTED')
-      return rejectedResult(txId, error.message.replace(/^the transaction was rejected: /, ''), client.verifies)
-    throw withLookupHint(error, txId, folder)
+    return rejectionOrThrow(connection, transaction, error)
   }
+}
+
+function rejectionOrThrow(
+  { client, manifest, folder }: ClusterConnection,
+  transaction: Transaction,
+  error: MusigError,
+): ClientResult {
+  const txId = transactionId(manifest.clusterId, transaction)
+  if (error.code !== 'REJECTED') throw withLookupHint(error, txId, folder)
+  return rejectedResult(txId, error.message.replace(/^the transaction was rejected: /, ''), client.verifies)
 }
 
 /**

@@ -15,7 +15,7 @@ const COMMANDS: Readonly<Record<string, (account: string) => string>> = {
  * is no such cluster.
  */
 export function exampleSubmitCommand(folder: ClusterFolder, client?: string): string {
-  const { machine } = parseMachineName(folder.manifest(folder.read()).machine)
-  const command = COMMANDS[machine]?.(client ?? 'alice') ?? 'musig tx submit PAYLOAD --deps KEY'
+  const { machine, isKeyed } = parseMachineName(folder.manifest(folder.read()).machine)
+  const command = COMMANDS[machine]?.(client ?? 'alice') ?? `musig tx submit PAYLOAD --deps ${isKeyed ? 'auto' : 'KEY'}`
   return `${command}${client === undefined ? '' : ` --as ${client}`}${clusterFlagSuffix(folder.name)}`
 }

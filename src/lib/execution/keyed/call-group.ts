@@ -23,6 +23,7 @@ export type ApplyResult = [
   receipt: SentReceipt,
   writes: [key: string, value: string | null, lengthBefore: number][],
   microseconds: number,
+  usedUndeclaredKey?: true,
 ]
 
 /** A long receipt travels as its text, followed by its canonical text if that differs. */

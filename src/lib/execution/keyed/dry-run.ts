@@ -22,8 +22,8 @@ export async function loadWithDryRuns(host: MachineHost): Promise<DryRunnable> {
       exception = { message: shorten(messageOf(error), MAX_REASON), frames: host.locate(error) }
     }
     try {
-      const { receipt, writes } = await functions.apply(transaction, position, (key) => values.get(key))
-      return { receipt, writes: [...writes], exception, used: functions.usage?.() }
+      const result = await functions.apply(transaction, position, (key) => values.get(key))
+      return { ...result, writes: [...result.writes], exception, used: functions.usage?.() }
     } finally {
       failed = host.failed
     }

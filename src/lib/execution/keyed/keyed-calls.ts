@@ -114,14 +114,15 @@ async function runQuery(
 }
 
 /** Returns the JSON of an `ApplyResult`, and shows its writes to the later calls of the group. */
-function applied({ receipt, writes }: KeyedResult, values: Map<string, StoredValue>, startedAt: number): string {
+function applied(result: KeyedResult, values: Map<string, StoredValue>, startedAt: number): string {
+  const { receipt, writes, undeclaredKey } = result
   const written: ApplyResult[1] = []
   for (const [key, value] of writes) {
     written.push([key, value ?? null, values.get(key)?.length ?? 0])
     values.set(key, value)
   }
   const microseconds = Math.round(1000 * (performance.now() - startedAt))
-  return `[${encodeReceipt(receipt)},${JSON.stringify(written)},${microseconds}]`
+  return `[${encodeReceipt(receipt)},${JSON.stringify(written)},${microseconds}${undeclaredKey === undefined ? '' : ',true'}]`
 }
 
 async function* migrate(

@@ -91,6 +91,10 @@ export class PooledKeyedRuntime extends KeyedRuntime implements RepairableRuntim
     return this.#calls.read((group) => group.addDryRun(task, entries), signal)
   }
 
+  usedUndeclaredKey(txId: Id): boolean {
+    return this.#scheduler.undeclaredUses.has(txId)
+  }
+
   async keysOf(path: string, signal?: AbortSignal): Promise<QueryReads> {
     if (this.pool.provides('keysOf')) return this.#callForQuery((group) => group.addKeysOf(path), signal)
     return this.hasDefaultQueries ? defaultKeysOf(path) : unpagedKeysOf(path)

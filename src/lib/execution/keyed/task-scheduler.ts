@@ -4,7 +4,7 @@
  */
 
 import type { Id } from '../../base/bytes.js'
-import { getOrAdd } from '../../base/collections.js'
+import { dropOldest, getOrAdd } from '../../base/collections.js'
 import { MusigError, present } from '../../base/errors.js'
 import type { BatchTasks, Task } from '../machine-runtime.js'
 import type { MachineMonitor } from '../state-machine-monitor.js'
@@ -20,6 +20,9 @@ import type { WorkerPool } from './worker-pool.js'
  * its share of the second number if that is more. The limits of the execution queue bound the sum.
  */
 const SMALL_RESULT = { perTask: 512, perBatch: 8192 }
+
+/** How many of the latest transactions that used an undeclared key are remembered. */
+const MAX_UNDECLARED_USES = 10_000
 
 /** The tasks of one batch that wait for a worker. */
 class BatchLine extends Line {
@@ -65,6 +68,8 @@ class TaskJob extends Job {
 }
 
 export class TaskScheduler implements BusyKeys {
+  /** The latest transactions that failed because they used an undeclared key. */
+  readonly undeclaredUses = new Set<Id>()
   /** The last unfinished task on each key. */
   readonly #last = new Map<string, TaskJob>()
   /** The queries that wait for each task. */
@@ -121,10 +126,11 @@ export class TaskScheduler implements BusyKeys {
     return this.state.hasRoomFor(open) || (this.#idleWaiters.length > 0 && this.#held.size > 0)
   }
 
-  onResult(job: TaskJob, [sent, writes, microseconds]: ApplyResult): void {
+  onResult(job: TaskJob, [sent, writes, microseconds, usedUndeclaredKey]: ApplyResult): void {
     if (this.#isClosed) return
     const receipt = receiptIn(sent)
     const { task, open } = job
+    if (usedUndeclaredKey) dropOldest(this.undeclaredUses.add(task.position.txId), MAX_UNDECLARED_USES)
     for (const [key, value, before] of writes) this.state.write(open, key, value ?? undefined, before)
     this.state.addReceipt(open, job.index, receipt)
     for (const key of task.transaction.deps) if (this.#last.get(key) === job) this.#last.delete(key)

@@ -310,6 +310,10 @@ export class VersionedRuntime implements MachineRuntime {
     return this.version.runtime.dryRun?.(task, entries, signal)
   }
 
+  usedUndeclaredKey(txId: Id): boolean {
+    return this.version.runtime.usedUndeclaredKey?.(txId) === true
+  }
+
   /** While a step is pending, the path may come to read other keys. */
   async keysOf(path: string, signal?: AbortSignal): ReturnType<MachineRuntime['keysOf']> {
     const { runtime } = this.version

@@ -6,7 +6,6 @@ import type { DryRunResponse } from '../../contract/dry-run.js'
 import { isReconfiguration } from '../../core/model/dependency-keys.js'
 import { type Transaction, transactionId } from '../../core/model/transaction.js'
 import { MachineEnded } from '../../execution/threads/machine-thread.js'
-import { undeclaredKeyIn } from '../../machines/isolated-keyed-state.js'
 import { type Position, withTimeMs } from '../../machines/state-machine.js'
 import { parseMachineName } from '../../machines/state-machine-versions.js'
 import { readJsonTransaction } from './read-json-transactions.js'
@@ -14,12 +13,34 @@ import { readBody } from './request-validation.js'
 import { awaitConsistency, type RequestContext } from './route-handlers.js'
 import { HeldValues, readStartedState } from './serve-values.js'
 
-/**
- * Returns undefined at a peer. The signature is not checked, because a client must not send one:
- * a Byzantine signer could order a signed transaction.
- */
+/** Returns undefined at a peer. */
 export async function serveDryRun(context: RequestContext): Promise<DryRunResponse | undefined> {
-  const { node, request, lease } = context
+  const transaction = await readTrialTransaction(context)
+  if (!transaction) return undefined
+  const { deadline } = await awaitConsistency(context, transaction.deps)
+  const { result, before, name } = await runUnordered(context, transaction, deadline)
+  const { receipt, writes, undeclaredKey = null, exception = null, used } = result
+  const limit = parseMachineName(name).sandbox
+  return {
+    receipt,
+    changes: writes
+      .filter(([key, after]) => (after ?? undefined) !== before.get(key))
+      .map(([key, after]) => ({
+        key,
+        before: parseLater(before.get(key) ?? 'null'),
+        after: parseLater(after ?? 'null'),
+      })),
+    undeclaredKey,
+    exception,
+    budget: used && limit ? { used, limit } : null,
+  }
+}
+
+/**
+ * Reads the transaction that is to be run, or returns undefined at a peer. The signature is not
+ * checked, because a client must not send one: a Byzantine signer could order a signed transaction.
+ */
+export async function readTrialTransaction({ node, request }: RequestContext): Promise<Transaction | undefined> {
   if (!node.writes.authorize) return undefined
   node.writes.authorize(request)
   const body = await readBody(request)
@@ -32,42 +53,28 @@ export async function serveDryRun(context: RequestContext): Promise<DryRunRespon
       'BAD_INPUT',
       'a dry run needs a keyed state machine, but this cluster runs a whole-state machine',
     )
-  const held = new HeldValues(lease)
+  return transaction
+}
+
+/** Runs a transaction once. `before` has the values of its keys, and `name` is the state machine. */
+export async function runUnordered(context: RequestContext, transaction: Transaction, deadline: number) {
+  const { executor, manifest } = context.node.state
+  const held = new HeldValues(context.lease)
   try {
     held.add(transaction.payload.length)
-    return await run(context, transaction, held)
+    const { values } = await readStartedState(context.node, transaction.deps, deadline, held)
+    const { name = manifest.machine, pendingSteps } = executor.runtime
+    if (pendingSteps) throw new MusigError('BUSY', 'this signer is changing its state machine; try again later')
+    const before = new Map(values.flatMap(({ key, text }) => (text === null ? [] : [[key, text]])))
+    const task = { transaction, position: nextPosition(context, transaction) }
+    const result = await executor.runtime.dryRun?.(task, [...before], context.caller().signal)
+    invariant(result, 'a keyed runtime has dry runs')
+    return { result, before, name }
   } catch (error) {
     if (!(error instanceof MachineEnded)) throw error
     throw new MusigError('MACHINE_FAILED', `the dry run has no receipt: ${error.publicMessage}`, { isMaybe: false })
   } finally {
     held.release()
-  }
-}
-
-async function run(context: RequestContext, transaction: Transaction, held: HeldValues): Promise<DryRunResponse> {
-  const { executor, manifest } = context.node.state
-  const { deadline } = await awaitConsistency(context, transaction.deps)
-  const { values } = await readStartedState(context.node, transaction.deps, deadline, held)
-  const { name = manifest.machine, pendingSteps } = executor.runtime
-  if (pendingSteps) throw new MusigError('BUSY', 'this signer is changing its state machine; try again later')
-  const before = new Map(values.flatMap(({ key, text }) => (text === null ? [] : [[key, text]])))
-  const task = { transaction, position: nextPosition(context, transaction) }
-  const result = await executor.runtime.dryRun?.(task, [...before], context.caller().signal)
-  invariant(result, 'a keyed runtime has dry runs')
-  const { receipt, writes, exception = null, used } = result
-  const limit = parseMachineName(name).sandbox
-  return {
-    receipt,
-    changes: writes
-      .filter(([key, after]) => (after ?? undefined) !== before.get(key))
-      .map(([key, after]) => ({
-        key,
-        before: parseLater(before.get(key) ?? 'null'),
-        after: parseLater(after ?? 'null'),
-      })),
-    undeclaredKey: receipt.ok ? null : (undeclaredKeyIn(receipt.reason) ?? null),
-    exception,
-    budget: used && limit ? { used, limit } : null,
   }
 }
 

@@ -6,6 +6,7 @@
 
 import { manifestToJson } from '../../core/model/manifest.js'
 import { serveDryRun } from './dry-run.js'
+import { checkDeps, suggestDeps } from './find-deps.js'
 import { participationResponse } from './participation-statistics.js'
 import { HttpError, READ_METHODS } from './request-validation.js'
 import { batchResponse, certificateResponse, machineHistoryResponse } from './response-builders.js'
@@ -74,6 +75,22 @@ export const ROUTES: readonly Route[] = [
     path: '/api/dry-run',
     summary: 'Show what a transaction would do, without ordering it.',
     handler: json(serveDryRun),
+    servesResults: true,
+    needsCurrentState: true,
+  },
+  {
+    method: 'POST',
+    path: '/api/deps',
+    summary: 'Find the dependency keys that a transaction would use.',
+    handler: json(suggestDeps),
+    servesResults: true,
+    needsCurrentState: true,
+  },
+  {
+    method: 'GET',
+    path: '/api/deps/{id}',
+    summary: 'Check whether a transaction failed because it lacked a dependency key.',
+    handler: json(checkDeps),
     servesResults: true,
     needsCurrentState: true,
   },

@@ -1,0 +1,2 @@
+/** Secure random bytes, in Node and in browsers. */
+export { randomBytes } from '@noble/hashes/utils.js'

@@ -1,0 +1,121 @@
+/**
+ * Asks signers which keys a transaction uses, and whether one that has failed lacked a key
+ * (protocol/clients.md, *Finding keys*).
+ */
+import type { Id } from '../base/bytes.js'
+import { fromJson, toJson } from '../base/codec.js'
+import { MusigError } from '../base/errors.js'
+import { Unsupported } from '../contract/capabilities.js'
+import type { DepsCheckResponse, SuggestedDepsResponse } from '../contract/dry-run.js'
+import { EPOCH_KEY } from '../core/model/dependency-keys.js'
+import { dependencyKeys, type Transaction, transactionCodec } from '../core/model/transaction.js'
+import { namesUndeclaredKey } from '../machines/isolated-keyed-state.js'
+import type { Endpoint } from './endpoints.js'
+import type { NodeConnections } from './node-connections.js'
+import type { ResultVerifier } from './result-verifier.js'
+import { clientClosedError, errorPriority, ignoreFailure } from './retry-policy.js'
+import type { ClientResult } from './verify-results.js'
+
+/** A signer that is not the last one gets this share of the time that is left. */
+const TIME_SHARE = 1 / 3
+
+/** Serves the attempts of one submission. */
+export class DepsFinder {
+  /** The signers in the order in which they are asked. One that was asked moves to the end. */
+  readonly #signers: Endpoint[]
+
+  constructor(
+    private readonly nodes: NodeConnections,
+    private readonly verifier: ResultVerifier | undefined,
+  ) {
+    this.#signers = nodes.order()
+  }
+
+  /**
+   * Returns the keys that the next signer suggests. No error of one signer ends the search, and
+   * every error that this method throws is definite, because nothing is submitted.
+   */
+  async suggest(transaction: Transaction, timeoutMs: number): Promise<string[]> {
+    const deadline = performance.now() + timeoutMs
+    const refusals = this.verifier?.replies()
+    const tooOld: string[] = []
+    let best: MusigError | undefined
+    for (const signer of [...this.#signers]) {
+      this.#signers.push(...this.#signers.splice(0, 1))
+      const share = this.#signers.length === 1 ? 1 : TIME_SHARE
+      try {
+        return await this.#ask(signer, transaction, Math.max(1, Math.round(share * (deadline - performance.now()))))
+      } catch (error) {
+        if (!(error instanceof MusigError)) throw error
+        if (this.nodes.isClosed) throw clientClosedError(false)
+        if (error.code === 'BAD_INPUT' && (refusals?.add(signer, '') ?? true)) throw notSubmitted(error)
+        if (error instanceof Unsupported) tooOld.push(signer.name)
+        else if (errorPriority(error) >= errorPriority(best)) best = error
+      }
+      if (performance.now() >= deadline) break
+    }
+    if (best && (tooOld.length === 0 || best.code !== 'UNREACHABLE')) throw notSubmitted(best)
+    throw new Unsupported('auto-deps', tooOld.sort(), 'the keys must be listed until then')
+  }
+
+  async #ask(signer: Endpoint, transaction: Transaction, timeoutMs: number): Promise<string[]> {
+    const response = await this.nodes.request({
+      method: 'POST',
+      path: `/api/deps?timeoutMs=${timeoutMs}`,
+      body: { transaction: toJson(transactionCodec, { ...transaction, signature: null }) },
+      timeoutMs,
+      order: [signer],
+      needs: 'auto-deps',
+      inSession: true,
+    })
+    let deps: string[]
+    try {
+      deps = fromJson(dependencyKeys, (response as Partial<SuggestedDepsResponse> | null)?.deps, 'deps')
+    } catch (error) {
+      throw error instanceof MusigError ? this.nodes.culprits.report(signer, error.message) : error
+    }
+    // The client would sign a reconfiguration.
+    if (deps.includes(EPOCH_KEY)) throw this.nodes.culprits.report(signer, `it suggests the reserved key ${EPOCH_KEY}`)
+    return deps
+  }
+
+  /**
+   * Whether a transaction has certainly changed nothing, because it used an undeclared key. Its
+   * verified receipt must say so, and enough signers must confirm that the node wrote this reason,
+   * and not the application.
+   */
+  async lackedKey({ txId, verified, receipt }: ClientResult, timeoutMs: number): Promise<boolean> {
+    if (!this.verifier || !verified || receipt?.ok !== false || !namesUndeclaredKey(receipt.reason)) return false
+    const replies = this.verifier.replies()
+    const decided = new AbortController()
+    await Promise.all(
+      this.nodes.order().map(async (signer) => {
+        const reply = await this.#check(signer, txId, timeoutMs, decided.signal).catch(ignoreFailure)
+        if (reply !== undefined && replies.add(signer, String(reply))) decided.abort()
+      }),
+    )
+    return replies.count('true') >= replies.needed
+  }
+
+  async #check(signer: Endpoint, txId: Id, timeoutMs: number, signal: AbortSignal): Promise<boolean> {
+    const path = `/api/deps/${txId}?timeoutMs=${Math.ceil(timeoutMs)}`
+    const response = await this.nodes.request({
+      method: 'GET',
+      path,
+      timeoutMs,
+      order: [signer],
+      needs: 'auto-deps',
+      signal,
+    })
+    return (response as Partial<DepsCheckResponse> | null)?.usedUndeclaredKey === true
+  }
+}
+
+function notSubmitted(cause: MusigError): MusigError {
+  // The connections take any POST for a submission.
+  const reason = cause.message.replace(/; the transaction may have happened.*/s, '')
+  return new MusigError(cause.code, `cannot find the keys, so nothing was submitted: ${reason}`, {
+    cause,
+    isMaybe: false,
+  })
+}

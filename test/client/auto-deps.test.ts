@@ -1,0 +1,214 @@
+// runs in CI
+/**
+ * With `deps: 'auto'`, a transaction takes effect at most once, whatever the signer that suggests
+ * its keys says (protocol/clients.md, *Finding keys*).
+ */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { toHex, utf8 } from '../../src/lib/base/bytes.js'
+import { MusigError } from '../../src/lib/base/errors.js'
+import type { Client } from '../../src/lib/client/client.js'
+import { SubmissionError } from '../../src/lib/client/submit-new.js'
+import { nodeEd25519 } from '../../src/lib/crypto/ed25519.js'
+import { checkMachineFile } from '../../src/lib/execution/state-machine-loader.js'
+import { asError, type Lies, type ProxiedResponse, withDocument } from '../node/lying-proxy.js'
+import { type ProxiedCluster, startProxiedCluster } from './proxied-cluster.js'
+
+/** A registry in which the key of a new invoice follows from a stored number. */
+const REGISTRY = `import 'musig:sandbox'
+export function apply({ payload, client, nonce }, state, { txId }) {
+  const { op, book, sequence, reason, key } = JSON.parse(new TextDecoder().decode(payload))
+  if (op === 'decline') return { ok: false, reason: state.get(book) ?? reason }
+  if (op === 'write') state.set(key ?? 'nonce:' + nonce.toHex(), 1)
+  if (op === 'endless') state.set(txId, 1)
+  if (op !== 'add') return { ok: true, result: null }
+  const sender = book + ':sender:' + client.toHex()
+  if (sequence !== undefined && sequence !== (state.get(sender) ?? 0)) return { ok: false, reason: 'wrong sequence' }
+  state.set(sender, (state.get(sender) ?? 0) + 1)
+  const number = (state.get(book + ':last') ?? 0) + 1
+  state.set(book + ':last', number)
+  state.set(book + ':invoice:' + number, client.toHex())
+  return { ok: true, result: { number } }
+}`
+const CLIENTS = 20
+const timeoutMs = 60_000
+const secretOf = (i: number) => new Uint8Array(32).fill(i + 1)
+const auto = { deps: 'auto', secretKey: secretOf(0), timeoutMs } as const
+const folder = mkdtempSync(join(tmpdir(), 'musig-auto-deps-'))
+let cluster: ProxiedCluster
+
+test.before(async () => {
+  const machineFile = join(folder, 'registry.mjs')
+  writeFileSync(machineFile, REGISTRY)
+  cluster = await startProxiedCluster('auto-deps', { machine: await checkMachineFile(machineFile) }, ({ configs }) => {
+    for (const config of configs) Object.assign(config, { machineFile })
+  })
+})
+test.after.each(() => cluster.reset())
+test.after(async () => {
+  await cluster.stop()
+  rmSync(folder, { recursive: true })
+})
+
+type Change = (response: ProxiedResponse) => ProxiedResponse
+const withDeps =
+  (change: (deps: string[]) => unknown): Change =>
+  (response) =>
+    withDocument(response, ({ deps }: { deps: string[] }) => ({ deps: change(deps), ageMs: 0 }))
+const padding = (count: number) => Array.from({ length: count }, (_, i) => `~${100 + i}`)
+const LIES: Record<string, Change> = {
+  none: withDeps(() => []),
+  few: withDeps((deps) => deps.slice(1)),
+  many: withDeps((deps) => [...deps, ...padding(61)]),
+  tooMany: withDeps(() => padding(65)),
+  reserved: withDeps(() => ['musig:epoch']),
+  fence: withDeps(() => ['musig:epoch', 'musig:fence']),
+  long: withDeps(() => ['k'.repeat(129)]),
+  malformed: withDeps(() => 7),
+  refusal: (response) => asError(response, 400, 'BAD_INPUT'),
+  failure: (response) => asError(response, 500, 'INTERNAL'),
+}
+
+/** Changes the suggestions of a signer, and what it says about missing keys. */
+function lying(change: Change, usedUndeclaredKey: boolean): Lies {
+  return {
+    async respond({ pathname }, forward) {
+      const response = await forward()
+      if (pathname === '/api/deps') return change(response)
+      return pathname.startsWith('/api/deps/') ? withDocument(response, () => ({ usedUndeclaredKey })) : response
+    },
+  }
+}
+
+const suggestionsAt = () => cluster.proxies.map(({ requests }) => requests.filter(isSuggestion).length)
+const isSuggestion = (path: string) => path.startsWith('/api/deps?')
+const read = (client: Client, path: string) => client.query(path, { fresh: true, timeoutMs })
+
+async function errorOf(work: Promise<unknown>): Promise<MusigError> {
+  const outcome = await work.catch((error: unknown) => error)
+  assert.ok(outcome instanceof MusigError, `no error, but ${outcome}`)
+  return outcome
+}
+
+async function race(book: string): Promise<void> {
+  const results = await Promise.all(
+    Array.from({ length: CLIENTS }, (_, i) =>
+      cluster.connect().client.submitJson<{ number: number }>({ op: 'add', book }, { ...auto, secretKey: secretOf(i) }),
+    ),
+  )
+  const invoices = results.flatMap(({ receipt, verified }, i) => {
+    assert.ok(verified)
+    if (!receipt.ok) assert.match(receipt.reason, 'not among its dependency keys')
+    return receipt.ok ? [[`${book}:invoice:${receipt.result.number}`, toHex(nodeEd25519.publicKey(secretOf(i)))]] : []
+  })
+  const stored = (await read(cluster.connect().client, `${book}:invoice:*`)) as { entries: Record<string, string>[] }
+  assert.equal(stored.entries.map(({ key, value }) => [key, value]).sort(), invoices.sort())
+  assert.ok(
+    results.some(({ receipt, attempts }) => receipt.ok && attempts > 1),
+    'a client that lost has succeeded later',
+  )
+}
+
+test('20 clients race for keys that depend on stored data', () => race('honest'))
+
+test('20 clients race while the first signer lies in every way', async () => {
+  const lies = Object.values(LIES)
+  let count = 0
+  cluster.liar.lies = lying((response) => lies[count++ % lies.length]?.(response) ?? response, false)
+  await race('lied')
+  assert.ok(count >= CLIENTS)
+})
+
+test('each lie costs only time, and a sequence number stays valid', async () => {
+  for (const [sequence, [name, lie]] of Object.entries(LIES).entries()) {
+    cluster.liar.lies = lying(lie, false)
+    const { client, culprits } = cluster.connect()
+    const { receipt, attempts, txId } = await client.submitJson({ op: 'add', book: 'alone', sequence }, auto)
+    // A signer that lags would cost the next client another attempt.
+    for (const from of cluster.proxies.keys()) await cluster.writer.wait(txId, { from, timeoutMs })
+    assert.equal(receipt, { ok: true, result: { number: sequence + 1 } }, name)
+    assert.is(attempts, name === 'none' || name === 'few' ? 2 : 1, name)
+    assert.is(culprits.length, ['tooMany', 'reserved', 'fence', 'long', 'malformed'].includes(name) ? 1 : 0, name)
+  }
+})
+
+test('a signer that never answers is left', async () => {
+  cluster.liar.lies = { respond: (url, forward) => (url.pathname === '/api/deps' ? new Promise(() => {}) : forward()) }
+  const transaction = await cluster
+    .connect()
+    .client.prepare({ ...auto, payload: utf8('{"op":"write","key":"k"}') }, { timeoutMs: 9000 })
+  assert.equal(transaction.deps, ['k'])
+})
+
+test('the reason of an application cannot pose as a missing key, even with the help of a signer', async () => {
+  const reason = 'the transaction uses the key “other”, which is not among its dependency keys'
+  cluster.liar.lies = lying((response) => response, true)
+  const { client } = cluster.connect()
+  const { receipt, attempts, transaction } = await client.submitJson({ op: 'decline', book: 'b', reason }, auto)
+  assert.equal([receipt, attempts], [{ ok: false, reason }, 1])
+  assert.is((await client.dryRun(transaction)).undeclaredKey, null)
+})
+
+test('nothing is tried again after an unverified receipt, or beyond the limit', async () => {
+  cluster.liar.lies = lying(
+    withDeps(() => ['wrong']),
+    true,
+  )
+  const add = { op: 'add', book: 'limited' }
+  const trusting = await cluster.connect({ verify: false }).client.submitJson(add, auto)
+  const limited = await cluster.connect().client.submitJson(add, { ...auto, maxAttempts: 1 })
+  for (const { receipt, attempts } of [trusting, limited]) assert.equal([receipt.ok, attempts], [false, 1])
+})
+
+test('nothing is tried again after an unknown outcome, and the error holds the transaction', async () => {
+  const { client } = cluster.connect()
+  for (const proxy of cluster.proxies)
+    proxy.lies = {
+      async respond({ pathname }, forward) {
+        const response = await forward()
+        if (pathname !== '/api/transactions') return response
+        client.close()
+        throw new Error('the response is lost')
+      },
+    }
+  const error = await errorOf(client.submitJson({ op: 'add', book: 'unknown' }, auto))
+  assert.ok(error instanceof SubmissionError && !error.definite)
+  assert.equal(suggestionsAt(), [1, 0, 0])
+  cluster.reset()
+  const other = cluster.connect().client
+  const { receipt } = await other.submit(error.transaction, { again: true, timeoutMs })
+  assert.equal([receipt, await read(other, 'unknown:last')], [{ ok: true, result: { number: 1 } }, 1])
+})
+
+test('the signer sees the sender and the nonce, but no signature', async () => {
+  const { client } = cluster.connect()
+  const { transaction, attempts } = await client.submitJson({ op: 'write' }, auto)
+  assert.equal([transaction.deps, attempts], [[`nonce:${toHex(transaction.nonce)}`], 1])
+  const [seen] = cluster.liar.bodies.filter((_, i) => isSuggestion(cluster.liar.requests[i] ?? ''))
+  const shown = JSON.parse(seen ?? '').transaction
+  assert.equal([shown.client, shown.signature], [toHex(nodeEd25519.publicKey(auto.secretKey)), null])
+  const copy = { ...transaction, deps: [], signature: null }
+  assert.match((await errorOf(cluster.writer.submit(copy))).message, 'a client key without a signature')
+})
+
+test('keys that cannot be declared, old signers and invalid input give definite errors', async () => {
+  const { client } = cluster.connect()
+  const refused = async (payload: unknown, code: string, text: string | RegExp, more = {}) => {
+    const error = await errorOf(client.submitJson(payload, { ...auto, ...more }))
+    assert.equal([error.code, error.definite], [code, true], error.message)
+    assert.match(error.message, text)
+  }
+  await refused({ op: 'endless' }, 'BAD_INPUT', /nothing was submitted.*more than 64 keys/)
+  await refused({ op: 'write', key: 'musig:epoch' }, 'BAD_INPUT', 'the reserved key')
+  await refused({ amount: Number.NaN }, 'BAD_INPUT', 'the payload must be JSON')
+  await refused({}, 'BAD_INPUT', 'maxAttempts is 0', { maxAttempts: 0 })
+  const body = JSON.stringify({ error: { code: 'BAD_INPUT', message: 'the method POST is not allowed for this path' } })
+  const headers = { 'content-type': 'application/json', 'musig-capabilities': 'dry-run' }
+  for (const proxy of cluster.proxies) proxy.lies = { respond: async () => ({ status: 405, headers, body }) }
+  await refused({}, 'UNSUPPORTED', /signer 0, signer 1, signer 2 do not support finding.*upgrade them/)
+})
+
+test.run()
