@@ -463,6 +463,30 @@ test('passwd: changes the passphrase and keeps the key', async () => {
   rmSync(path)
 })
 
+test('passwd: of two commands at once, only the one whose passphrase is set succeeds', async () => {
+  const path = join(bench.folder, 'contended.json')
+  const key = openSecret('signer', fromHex('03'.repeat(32)), crypto)
+  writeFileSync(path, keyFileText(await encryptKey(key, PASSPHRASE, { kdf: QUICK })), { mode: 0o600 })
+  const old = bench.file('old-passphrase', PASSPHRASE)
+  const phrases = ['the first new passphrase', 'the second new passphrase']
+  const results = await Promise.all(
+    phrases.map((phrase, i) =>
+      bench.process([
+        'keys',
+        'passwd',
+        path,
+        '--passphrase-file',
+        old,
+        '--new-passphrase-file',
+        bench.file(`new-${i}`, phrase),
+      ]),
+    ),
+  )
+  const [set = '', ...others] = phrases.filter((_, i) => results[i]?.code === 0)
+  assert.equal(others, [])
+  assert.equal(await openKeyFile(path, crypto, async () => set), key)
+})
+
 test('prove: prints the stored proof, or a new one', async () => {
   const kept = await bench.musig(['keys', 'prove', 'fresh', '--json'])
   const proof = jsonOf(kept)

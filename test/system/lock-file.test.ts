@@ -2,12 +2,12 @@
  * Lock files: one holder at a time, between containers too, and none once its process has ended.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { processStartTime, takeLock } from '../../src/lib/system/lock-file.js'
+import { processStartTime, takeLock, withFileLock } from '../../src/lib/system/lock-file.js'
 import { skipped } from '../skip.js'
 import { until } from '../until.js'
 
@@ -92,6 +92,20 @@ test('the process named in the file counts only for a lock of 0.1.0, and only wh
   // A lock file that another container left may name a process of this container.
   writeFileSync(path, JSON.stringify({ ...me, isLocked: true }))
   await (await taken(path))()
+})
+
+test('a change waits for the holder of its file, through a link too, until the holder dies', async () => {
+  const [file, link] = [join(folder, 'changed.json'), join(folder, 'link.json')]
+  writeFileSync(file, '')
+  symlinkSync(file, link)
+  const holder = await holding(`${file}.lock`)
+  const waiting = withFileLock(file, async () => holder.killed)
+  const refused = await withFileLock(link, async () => 'it ran', 50).catch((error: Error) => error.message)
+  await killed(holder)
+  assert.is(refused, `${link} is being changed by process ${holder.pid}; try again when that has ended`)
+  assert.is(await waiting, true)
+  await withFileLock(file, () => Promise.reject(new Error('failed'))).catch(() => {})
+  assert.not(existsSync(`${file}.lock`))
 })
 
 const CONTAINER = ['unshare', '--pid', '--fork', '--kill-child', '--mount-proc']

@@ -3,6 +3,7 @@
 import { basename, join } from 'node:path'
 import { Args } from '@oclif/core'
 import { toHex } from '../../lib/base/bytes.js'
+import { MusigError } from '../../lib/base/errors.js'
 import { MusigCommand } from '../../lib/cli/base-command.js'
 import { keysFlag, passphraseFlag } from '../../lib/cli/keyring-flag.js'
 import { readNewPassphrase, readPassphrase } from '../../lib/cli/passphrase-prompt.js'
@@ -17,6 +18,7 @@ import {
   unlockKey,
   writeKeyFile,
 } from '../../lib/node/keys/keystore.js'
+import { withFileLock } from '../../lib/system/lock-file.js'
 
 export default class KeysPasswd extends MusigCommand {
   static override summary = 'Change the passphrase of a key.'
@@ -65,7 +67,15 @@ export default class KeysPasswd extends MusigCommand {
       file.type === 'encrypted' ? file.keystore : { description: `musig ${key.kind} ${name}` },
     )
     await unlockKey(parseKeyFile(keyFileText(encrypted), path), crypto, passphrase, path)
-    await writeKeyFile(path, encrypted, { replace: true })
+    // The lock is taken only now, because a prompt may stay open for any time.
+    await withFileLock(path, async () => {
+      if (keyFileText(await readKeyFile(path)) !== keyFileText(file))
+        throw new MusigError(
+          'BUSY',
+          `another command has changed ${path} meanwhile, so this passphrase was not set; try again`,
+        )
+      await writeKeyFile(path, encrypted, { replace: true })
+    })
     if (!this.jsonEnabled()) this.log(`${path} is encrypted with the new passphrase`)
     return { file: path, kind: key.kind, publicKey: toHex(key.publicKey) }
   }

@@ -24,6 +24,7 @@ import {
 import { isEmptyTransaction } from '../../lib/machines/no-op-transaction.js'
 import { hasEmptyTransactions, parseMachineName } from '../../lib/machines/state-machine-versions.js'
 import { plainDraft, readTransactionLines, trimmedLines } from '../../lib/machines/transaction-file-parser.js'
+import { withFileLock } from '../../lib/system/lock-file.js'
 
 /** How many transactions of a file are listed individually. Unsuccessful ones are always listed. */
 const MAX_LISTED = 40
@@ -96,7 +97,10 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
           'BAD_INPUT',
           '--deps cannot be used with --batch; give the dependency keys on each line of the file',
         )
-      return this.submitFile(sending, flags.batch, flags.rest)
+      const { batch, rest } = flags
+      const submit = () => this.submitFile(sending, batch, rest)
+      // The lock also covers the reading of the input, which may be the same file.
+      return rest === undefined ? submit() : withFileLock(rest, submit)
     }
     if (flags.rest !== undefined)
       throw new MusigError('BAD_INPUT', '--rest needs --batch; to check on a single transaction, run: musig tx show ID')

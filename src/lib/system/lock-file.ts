@@ -6,7 +6,7 @@
 
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { type FileHandle, open, readFile, rm, stat } from 'node:fs/promises'
+import { type FileHandle, open, readFile, realpath, rm, stat } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { MusigError, reasonOf } from '../base/errors.js'
@@ -20,6 +20,9 @@ import { readLimited } from './size-limited-read.js'
  */
 const ATTEMPTS = 5
 const PAUSE_MS = 20
+
+/** How long `withFileLock` waits for other commands. */
+const WAIT_MS = 30_000
 
 /**
  * The content of a lock file. `begun` is the holder's start time. `isLocked` means that the holder
@@ -58,6 +61,32 @@ export async function takeLock(path: string, busy: (holder: string) => string): 
     if (claim.type === 'held') throw new MusigError('BUSY', busy(claim.holder))
     if (attempt === ATTEMPTS) throw new MusigError('BUSY', busy('another process'))
     await sleep(PAUSE_MS)
+  }
+}
+
+/**
+ * Runs `work`, which reads, changes and writes `file`, while holding the lock `FILE.lock`. Waits
+ * for other holders, and throws `BUSY` after `waitMs`, or `BAD_INPUT` if the folder is not writable.
+ */
+export async function withFileLock<T>(file: string, work: () => Promise<T>, waitMs = WAIT_MS): Promise<T> {
+  // All symbolic links to a file must lead to the same lock.
+  const path = `${await realpath(file).catch(() => file)}.lock`
+  const busy = (holder: string) => `${file} is being changed by ${holder}; try again when that has ended`
+  const deadline = performance.now() + waitMs
+  for (;;) {
+    const release = await takeLock(path, busy).catch((error: unknown) => {
+      if (error instanceof MusigError && error.code === 'BUSY' && performance.now() < deadline) return undefined
+      throw error
+    })
+    if (release) {
+      try {
+        return await work()
+      } finally {
+        await release()
+      }
+    }
+    // The pauses differ, so that waiting commands do not keep colliding.
+    await sleep(PAUSE_MS * (1 + 4 * Math.random()))
   }
 }
 

@@ -10,11 +10,12 @@ export class WatchedFile<T> {
   readonly #failed: (error: unknown, last: T) => T
   #content: T
   #version: string
+  #hasFailed = false
   #checkedAt = performance.now()
 
   /**
-   * `failed` returns the content to use if the changed file cannot be read. The constructor throws
-   * the errors of `read`.
+   * `failed` returns the content to use if the changed file cannot be read, and is called once for
+   * each change. The constructor throws the errors of `read`.
    */
   constructor(file: string, read: (file: string) => T, failed: (error: unknown, last: T) => T) {
     this.#file = file
@@ -28,23 +29,27 @@ export class WatchedFile<T> {
     if (performance.now() - this.#checkedAt < CHECK_INTERVAL_MS) return this.#content
     this.#checkedAt = performance.now()
     const version = versionOf(this.#file)
-    if (version === this.#version) return this.#content
+    const isChanged = version !== this.#version
+    // A failed read is repeated, because its cause may lie outside the file.
+    if (!isChanged && !this.#hasFailed) return this.#content
     this.#version = version
     try {
       this.#content = this.#read(this.#file)
+      this.#hasFailed = false
     } catch (error) {
-      this.#content = this.#failed(error, this.#content)
+      if (isChanged) this.#content = this.#failed(error, this.#content)
+      this.#hasFailed = true
     }
     return this.#content
   }
 }
 
-/** Returns a string that changes whenever the file does; empty if the file is inaccessible. */
+/** Returns a string that changes with the file's content, owner and mode, and its accessibility. */
 function versionOf(file: string): string {
   try {
-    const { ino, mtimeMs, size } = statSync(file)
-    return `${ino} ${mtimeMs} ${size}`
-  } catch {
-    return ''
+    const { ino, mtimeMs, ctimeMs, size, mode, uid, gid } = statSync(file)
+    return `${ino} ${mtimeMs} ${ctimeMs} ${size} ${mode} ${uid} ${gid}`
+  } catch (error) {
+    return String(error)
   }
 }

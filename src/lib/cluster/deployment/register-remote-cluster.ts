@@ -12,6 +12,7 @@ import { loadManifest, type Manifest, manifestToJson } from '../../core/model/ma
 import { checkAddressFile, readAddresses, readJsonFile } from '../../node/process/config-files.js'
 import { SHARED_SETTINGS } from '../../replica/signer-settings.js'
 import { apiUrl } from '../../system/address-validation.js'
+import { withFileLock } from '../../system/lock-file.js'
 import { makePrivateFolder, writePrivateFile } from '../../system/private-files.js'
 import { ClusterFolder, type ClusterRecord, clusterFlagSuffix, writeJson } from '../cluster-folder.js'
 import { withLock } from '../cluster-lock.js'
@@ -76,10 +77,9 @@ export async function registerRemoteCluster(
     if (!isKnown) await writeJson(folder.resolve(record.manifest), manifestToJson(manifest))
     else await recordEpoch(folder, record, manifest)
     recordAddresses(record, manifest, urls)
-    await writeJson(
-      folder.resolve(record.addresses),
-      record.signers.map(({ index, url, publicKey }) => ({ index, url, publicKey: toHex(publicKey) })),
-    )
+    const path = folder.resolve(record.addresses)
+    const addresses = record.signers.map(({ index, url, publicKey }) => ({ index, url, publicKey: toHex(publicKey) }))
+    await withFileLock(path, () => writeJson(path, addresses))
     await writePrivateFile(folder.resolve(record.tokenFile), `${token}\n`, { replace: true })
     await folder.write(record)
     return record

@@ -11,6 +11,7 @@ import { settingsOf } from '../../base/settings.js'
 import type { Client, NodeRef } from '../../client/client.js'
 import { Unauthorized } from '../../client/http-call.js'
 import type { Brief, SignerStatusResponse } from '../../contract/status.js'
+import { createAccessFile } from '../../node/api/token-file.js'
 import type { SignerConfig } from '../../node/signer/signer-config.js'
 import { LEGACY_RESTORING, RESTORING } from '../../replica/checkpoints/restore-progress.js'
 import { SHARED_SETTINGS } from '../../replica/signer-settings.js'
@@ -50,6 +51,7 @@ export class StartFailed extends MusigError {
  */
 export const STALL_MS = 60_000
 export const STATUS_TIMEOUT_MS = 5_000
+const ACCESS_FILE = 'access.json'
 const LAST_LINES = 15
 const LINE_BYTES = 1024
 /** The end of the log line about an executed batch. */
@@ -86,6 +88,8 @@ export async function launch(
 ): Promise<void> {
   const groups = processGroups(record)
   const faults = readFaults(folder)
+  // A signer warns if its access file is missing.
+  await createAccessFile(folder.resolve(ACCESS_FILE))
   for (const name of names) {
     const signers = groups.get(name) ?? []
     const configs = signers.map((signer) => ({
@@ -228,7 +232,7 @@ function configOf(
     store: at(store),
     addresses: at(record.addresses),
     tokenFile: at(record.tokenFile),
-    access: at('access.json'),
+    access: at(ACCESS_FILE),
     ...(joinedIn !== null && { joins: true }),
     ...(machineFile !== undefined && { machineFile }),
     ...(machineFiles.length > 0 && { machineFiles }),

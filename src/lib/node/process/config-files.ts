@@ -9,6 +9,7 @@ import { MusigError, reasonOf } from '../../base/errors.js'
 import { readJsonText, readText } from '../../base/text-decoding.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
+import { withFileLock } from '../../system/lock-file.js'
 import { writePrivateFile } from '../../system/private-files.js'
 import { readLimited } from '../../system/size-limited-read.js'
 import { checkAddresses, checkConnectable } from './validate-advertised-addresses.js'
@@ -91,24 +92,26 @@ async function readList(path: string): Promise<unknown[]> {
 
 /**
  * Adds signers to an addresses file, replacing earlier entries with the same public keys. Throws
- * like `readJsonFile`, or `BAD_INPUT`.
+ * like `readJsonFile`, or `BAD_INPUT` or `BUSY`.
  */
 export async function addAddresses(
   path: string,
   addresses: readonly { publicKey: Uint8Array; url: string }[],
 ): Promise<void> {
-  const entries = await readList(path)
-  const { mode } = await stat(path)
-  const keys = new Set<unknown>(addresses.map(({ publicKey }) => toHex(publicKey)))
-  const others = entries.filter((entry) => !keys.has((entry as { publicKey?: unknown } | null)?.publicKey))
-  const added = addresses.map(({ publicKey, url }, i) => ({
-    index: others.length + i,
-    url,
-    publicKey: toHex(publicKey),
-  }))
-  await writePrivateFile(path, `${JSON.stringify([...others, ...added], null, 2)}\n`, { replace: true })
-  // Restore the file's mode, because the signer may run as a different user than this command.
-  await chmod(path, mode)
+  await withFileLock(path, async () => {
+    const entries = await readList(path)
+    const { mode } = await stat(path)
+    const keys = new Set<unknown>(addresses.map(({ publicKey }) => toHex(publicKey)))
+    const others = entries.filter((entry) => !keys.has((entry as { publicKey?: unknown } | null)?.publicKey))
+    const added = addresses.map(({ publicKey, url }, i) => ({
+      index: others.length + i,
+      url,
+      publicKey: toHex(publicKey),
+    }))
+    await writePrivateFile(path, `${JSON.stringify([...others, ...added], null, 2)}\n`, { replace: true })
+    // Restore the file's mode, because the signer may run as a different user than this command.
+    await chmod(path, mode)
+  })
 }
 
 /**
