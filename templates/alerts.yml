@@ -11,6 +11,14 @@ groups:
         annotations:
           summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the disk of the store has {{ $value | humanize1024 }}B in use"
           description: a node exits when its disk is full; free some space, or enlarge the disk
+      - alert: MusigSlowDisk
+        expr: musig_limit_used{limit="slow-disk"} >= musig_limit_warning_threshold{limit="slow-disk"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.self }} at {{ $labels.instance }}: the disk of the store is slow: a durable write takes {{ $value }} ms"
+          description: every vote and every execution waits for such a write; stop other programs that use the disk, or move the store to a faster one
       - alert: MusigUnboundedStore
         expr: musig_limit_used{limit="unbounded-store"} >= musig_limit_warning_threshold{limit="unbounded-store"}
         for: 5m

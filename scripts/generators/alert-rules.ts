@@ -17,6 +17,7 @@ const HEADER = `# Prometheus alert rules for musig. List this file under rule_fi
 const NODE = 'Node {{ $labels.self }} at {{ $labels.instance }}'
 const VALUES: Record<LimitRule['unit'], string> = {
   bytes: '{{ $value | humanize1024 }}B',
+  milliseconds: '{{ $value }} ms',
   count: '{{ $value | humanize }}',
   seconds: '{{ $value | humanizeDuration }}',
 }

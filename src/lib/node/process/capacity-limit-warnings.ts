@@ -16,7 +16,7 @@ export interface LimitWarning extends LimitUsage {
 /** How one limit is measured and described. */
 export interface LimitRule {
   /** A limit in seconds measures a delay, and its maximum is the longest delay that is normal. */
-  unit: 'bytes' | 'count' | 'seconds'
+  unit: 'bytes' | 'count' | 'seconds' | 'milliseconds'
   /** Set if the seconds lie in the future instead. */
   isLead?: true
   /** Returns the usage from which the limit causes a warning. */
@@ -41,6 +41,13 @@ export const LIMIT_RULES = {
     warnAt: (max) => Math.max(fraction(0.8)(max), max - 10 * GIB),
     describe: (used) => `the disk of the store has ${used} in use`,
     advice: 'a node exits when its disk is full; free some space, or enlarge the disk',
+  },
+  'slow-disk': {
+    unit: 'milliseconds',
+    warnAt: fraction(1),
+    describe: (used) => `the disk of the store is slow: a durable write takes ${used}`,
+    advice:
+      'every vote and every execution waits for such a write; stop other programs that use the disk, or move the store to a faster one',
   },
   'unbounded-store': {
     unit: 'bytes',
@@ -172,6 +179,7 @@ export function warningsOf(limits: readonly LimitUsage[], now: number): LimitWar
 export const USAGE_FORMATS: Record<LimitRule['unit'], (value: number) => string> = {
   bytes: (value) => scaled(value, { bytes: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: GIB, TiB: 2 ** 40 }),
   seconds: (value) => scaled(value, { s: 1, min: 60, h: 3600, d: 86_400 }),
+  milliseconds: (value) => scaled(value, { ms: 1, s: 1000 }),
   count: (value) => value.toLocaleString('en-US'),
 }
 

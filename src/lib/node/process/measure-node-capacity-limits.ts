@@ -17,6 +17,7 @@ export interface MeasuredNode {
   folder: string
   journal: () => Journal
   executor: Executor
+  disk: { readonly medianMs: number }
   /** Undefined if the node writes no checkpoints. */
   checkpoints: { readonly blockers: readonly PruningBlocker[] } | undefined
 }
@@ -29,14 +30,17 @@ const UINT32_RANGE = 2 ** 32
 const MAX_KEYS = Math.floor(UINT32_RANGE / (LIMITS.keyBytes / 2 + 2))
 /** Pruning normally waits a few seconds for sinks and signers, and a restart takes longer. */
 const MAX_BLOCKED_SECONDS = 60
+/** A solid-state disk needs a few milliseconds for a durable write, and a hard disk some tens. */
+const MAX_WRITE_MS = 100
 
 /** Returns the measures that apply to every node. */
-export function nodeLimitMeasures({ folder, journal, executor, checkpoints }: MeasuredNode): LimitMeasure[] {
+export function nodeLimitMeasures({ folder, journal, executor, disk, checkpoints }: MeasuredNode): LimitMeasure[] {
   return [
     () => {
       const { used, free } = diskSpaceOf(folder)
       return [usageOf('disk-space', used, used + free)]
     },
+    () => [usageOf('slow-disk', disk.medianMs, MAX_WRITE_MS)],
     () => {
       const heap = getHeapStatistics()
       return [usageOf('heap', heap.used_heap_size, heap.heap_size_limit)]

@@ -12,6 +12,7 @@ import type { Role } from '../../replica/role.js'
 import { diskUsageOf } from '../../storage/store-folder.js'
 import { writePidFile } from './bind-server.js'
 import type { LimitMonitor } from './capacity-limit-monitor.js'
+import { DiskLatency } from './disk-latency.js'
 import { droppedMessageLog } from './dropped-message-log.js'
 import type { MeasuredNode } from './measure-node-capacity-limits.js'
 import type { Metrics } from './metrics.js'
@@ -23,6 +24,7 @@ export abstract class RunningNode<R extends Role> implements Incarnation {
   protected abstract readonly api: { close(): void }
   protected abstract readonly servers: readonly Pick<Server, 'close' | 'closeAllConnections'>[]
   protected readonly services: { start(): void; stop(): void }[] = []
+  readonly #disk = new DiskLatency()
 
   /** Creates and starts a node around an open replica. After a failure, nothing stays open. */
   protected static async launch<N extends RunningNode<Role>>(replica: Replica, create: () => N): Promise<N> {
@@ -43,7 +45,7 @@ export abstract class RunningNode<R extends Role> implements Incarnation {
     protected readonly metrics: Metrics,
   ) {
     const { log } = replica.options
-    replica.observe(metrics, droppedMessageLog(log))
+    replica.observe(metrics, this.#disk, droppedMessageLog(log))
     reportCommits(replica.executor, metrics, log)
   }
 
@@ -59,7 +61,13 @@ export abstract class RunningNode<R extends Role> implements Incarnation {
 
   protected get measured(): MeasuredNode & Pick<Replica, 'checkpoints'> {
     const { executor, checkpoints, options } = this.replica
-    return { folder: options.config.store, executor, checkpoints, journal: () => this.replica.journal }
+    return {
+      folder: options.config.store,
+      executor,
+      checkpoints,
+      disk: this.#disk,
+      journal: () => this.replica.journal,
+    }
   }
 
   /** Returns the sources of the status that do not depend on the role. */
