@@ -2,7 +2,7 @@
  * The transport of a peer. It keeps one link to each signer that the peer follows, by dialling
  * them; it accepts no incoming connections.
  */
-import { equalBytes } from '../../base/bytes.js'
+import { equalBytes, toHex } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
 import type { Ed25519 } from '../../bls/backend.js'
 import type { Manifest } from '../../core/model/manifest.js'
@@ -13,6 +13,7 @@ import { PEER_PACK } from './framing.js'
 import { type HandshakeContext, peerIdentity } from './handshake.js'
 import { LinkDialler, type LinkDiallerOptions } from './link-dialler.js'
 import { LinkProblems } from './link-failure-reasons.js'
+import { REPLACED_REASON, SharedKeyWarning } from './shared-key-warning.js'
 import { LinkTable } from './table-of-open-connections.js'
 import { LINK_LIMITS, LINK_TIMING, type LinkTiming, type TransportLog } from './transport-options.js'
 import { newMetrics, type TransportMetrics, WebSocketLink } from './websocket-link.js'
@@ -60,6 +61,7 @@ export class PeerTransport implements Transport {
     const timing = { ...LINK_TIMING, ...given }
     const problems = new LinkProblems(log)
     this.problems = problems
+    const sharedKey = new Map(follow.map((signer) => [signer, new SharedKeyWarning(log)]))
     this.#links = new LinkTable({
       end: 'signer',
       caps: LINK_LIMITS,
@@ -74,7 +76,8 @@ export class PeerTransport implements Transport {
         problems.clear(signer)
         this.#handlers?.connected(signer)
       },
-      closed: (signer, wasHealthy) => {
+      closed: (signer, wasHealthy, reason) => {
+        if (reason === REPLACED_REASON) sharedKey.get(signer)?.onReplaced(toHex(self.key), { signer })
         this.#diallers.get(signer)?.onLinkClosed(wasHealthy)
         if (!this.#stopped) this.#handlers?.disconnected(signer)
       },
