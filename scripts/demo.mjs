@@ -1,10 +1,11 @@
 /**
  * Runs the demo: builds the clone, starts 31 signers in a temporary folder, submits transactions
- * through several signers at once, inspects the results with the CLI, verifies a certificate after
- * the cluster has stopped, and cleans up. `npm run demo -- -n 7` uses a smaller cluster.
+ * through several signers at once, inspects the results with the CLI, catches a Byzantine signer,
+ * verifies the evidence after the cluster has stopped, and cleans up. `npm run demo -- -n 7` uses a
+ * smaller cluster.
  */
 import { spawn } from 'node:child_process'
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { styleText } from 'node:util'
@@ -12,6 +13,8 @@ import { main, ready, root } from './build/ready.mjs'
 
 const musigBin = join(root, 'bin', 'run.js')
 const SIGNERS = 31
+/** The Byzantine signer. */
+const LIAR = '3'
 const COLOR = process.stdout.isTTY === true && !process.env['NO_COLOR'] && !process.argv.includes('--no-color')
 
 /** Six accounts, opened separately, so that no two transactions share a key. */
@@ -151,8 +154,10 @@ function writeLines(stage, name, lines) {
 /** @param {Stage} stage @param {number} n */
 async function play(stage, n) {
   const begun = Date.now()
-  say(`1. ${n} signers, each with its own key and store. There is no leader.`)
-  await stage.musig(['cluster', 'up', '-n', String(n)])
+  say(
+    `1. ${n} signers, each with its own key and store. There is no leader. Signer ${LIAR} is Byzantine: it tells different signers different things about the order. The others have not been told.`,
+  )
+  await stage.musig(['cluster', 'up', '-n', String(n), '--byzantine', `${LIAR}:equivocate`])
 
   say(
     '2. Six accounts are opened at once, through six signers. The transactions share no key, so they do not conflict: after one trip down the tree and one back up, the votes alone decide (the fast path).',
@@ -166,9 +171,9 @@ async function play(stage, n) {
     codes: [0, 1],
   })
   say(
-    'One of Alice’s two transfers failed, the same one at every signer. No money was created or lost, as the balances at signer 3 show:',
+    'One of Alice’s two transfers failed, the same one at every signer. No money was created or lost, as the balances at signer 2 show:',
   )
-  await stage.musig(['query', 'accounts', '--from', String(Math.min(3, n - 1))])
+  await stage.musig(['query', 'accounts', '--from', '2'])
 
   const { transactions } = await stage.document(['tx', 'list'])
   const contested = transactions.find((/** @type {any} */ tx) => tx.path === 'slow') ?? transactions[0]
@@ -187,12 +192,18 @@ async function play(stage, n) {
   await stage.musig(['inspect', 'sig', id])
 
   say(
-    '7. The certificate is saved and the cluster is stopped. The certificate still proves that the batch was committed: it is verified offline, with only the manifest, by a second BLS implementation (noble instead of blst).',
+    `7. Signer ${LIAR} could not stop the cluster. Can it be caught? It lies only when transactions race, so here are some more, until the others hold two of its statements that contradict each other.`,
   )
-  await stage.musig(['tx', 'show', id, '--certificate', 'certificate.json'])
+  await stage.musig(['cluster', 'provoke'])
+  await stage.musig(['inspect', 'faults', '--export', 'proofs'], { codes: [1] })
+
+  say(
+    '8. The cluster is stopped. The evidence still convicts the signer, and nobody has to be trusted: it is verified offline, with only the manifest.',
+  )
   copyFileSync(join(stage.env.MUSIG_HOME, 'clusters', 'demo', 'manifest.json'), join(stage.folder, 'manifest.json'))
   await stage.musig(['cluster', 'down'])
-  await stage.musig(['verify', 'cert', 'certificate.json', '--manifest', 'manifest.json', '--bls', 'noble'])
+  const [proof] = readdirSync(join(stage.folder, 'proofs'))
+  await stage.musig(['verify', 'evidence', `proofs/${proof}`, '--manifest', 'manifest.json'])
 
   const seconds = Math.round((Date.now() - begun) / 1000)
   say(`Done in ${seconds} s; nothing is left running. Try it yourself:`)

@@ -61,7 +61,7 @@ test('a node names the first differing transaction, serves no results, and can b
     assert.match(logged.stdout, new RegExp(`diverged: .*transaction ${txId}`))
     const { stdout, code } = await bench.musig(['cluster', 'status'])
     assert.is(code, 1)
-    assert.match(stdout, /: ready\n/)
+    assert.match(stdout, /^Diverged: /)
     assert.match(stdout, new RegExp(`DIVERGED at signer 0 and peer 0: the ${what} of .*transaction ${txId}`))
 
     await bench.good(['cluster', 'restart', '0'])

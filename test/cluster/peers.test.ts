@@ -70,7 +70,7 @@ test('after up, the peers are caught up, recorded, and have the digests of the s
   assert.equal([peer.orderDigest, peer.machineDigest], [signers[0]?.orderDigest, signers[0]?.machineDigest])
   assert.is(record().peers[0]?.pid, peer.pid)
   const text = await cluster.good(['cluster', 'status'])
-  assert.match(text.stdout, /^ {3}0 {2}level +\d+ +\d+ +2 +0 +[0-9a-f]{8} +[0-9a-f]{8}$/m)
+  assert.match(text.stdout, /^ {3}0 {2}caught up +\d+ +\d+ +2 +0 +[0-9a-f]{8} +[0-9a-f]{8}$/m)
   assert.ok(text.stdout.split('\n').every((line) => line.length <= 100))
 })
 

@@ -64,7 +64,7 @@ test('watching also works as text, and proofs are written once, not at every pol
     stopAfterMs: 3000,
   })
   assert.is(code, 1)
-  assert.match(stdout, /^Faults · 4 of 4 nodes responded\n/)
+  assert.match(stdout, /^Faults · 4 of 4 nodes responded\n/m)
   assert.match(stdout, new RegExp(`✗ signer ${LIAR} · `))
   assert.is(stderr.match(/Proofs written to /g)?.length, 1, stderr)
   assert.ok(readdirSync(folder).length > 0)

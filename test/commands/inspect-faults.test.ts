@@ -68,7 +68,7 @@ test('faults: only the Byzantine signer is proved faulty, with exit code 1; each
 
 test('cluster status names the faulty signer, and still exits with 0', async () => {
   const { stdout } = await cluster.good(['cluster', 'status'])
-  assert.match(stdout, /^Degraded: signer 3 is provably faulty$[\s\S]*musig cluster evict 3/m)
+  assert.match(stdout, /^Degraded: signer 3 is provably faulty\nCluster [\s\S]*musig cluster evict 3/)
 })
 
 test('faults: --since hides older entries, an invalid time is rejected, and there is text output', async () => {
@@ -82,7 +82,10 @@ test('faults: --since hides older entries, an invalid time is rejected, and ther
     /“yesterday” is not a valid time/,
   )
   const text = await cluster.musig(['inspect', 'faults'])
-  assert.match(text.stdout, /^Faults · 4 of 4 nodes responded\n\nProved: \d+ proofs?[\s\S]*✗ signer 3 · /)
+  assert.match(
+    text.stdout,
+    /^✗ Signer 3 is provably faulty\.\nFaults · 4 of 4 nodes responded\n\nProved: \d+ proofs?[\s\S]*✗ signer 3 · /,
+  )
   const [, printed = ''] = / · since (\S+)/.exec(text.stdout) ?? []
   assert.match(
     (await cluster.musig(['inspect', 'faults', '--since', printed])).stdout,

@@ -38,8 +38,8 @@ T1     ███████████┃░░ 4 of 5  its votes
 T3     ███████████┃░░ 4 of 5  its votes       T1
 T4     ███████████┃░░ 4 of 5  its votes       T3
 
-Score: how many votes agree on a batch’s most disputed pair. Below 4 (the tick),
-the batch needs a second round (phase 3).
+Score: the counted votes that agree on the most disputed pair; 4 (the tick) skip
+phase 3.
 `
   assert.equal(drawOrderText(seedOrder(), PLAIN), expected.slice(1))
 })

@@ -88,6 +88,7 @@ function report(more: Partial<ReportData> = {}): ReportData {
       },
     ],
     faults: FAULTS,
+    health: { verdict: 'Degraded', tone: 'bad', causes: 'signer 2 is provably faulty' },
     status: {
       cluster: 'default',
       id: 'ee'.repeat(32),
@@ -97,7 +98,6 @@ function report(more: Partial<ReportData> = {}): ReportData {
       asyncByzantineBound: 0,
       syncByzantineBound: 2,
       deltaMs: 50,
-      ready: true,
       signers: [
         {
           index: 0,
@@ -253,7 +253,9 @@ function hostile(evil: string): ReportData {
           last: evil,
           observers: [evil],
           batchIds: [evil],
+          kind: 'invalid',
           isShared: false,
+          isDismissed: false,
           advice: evil,
         },
       ],
@@ -339,6 +341,12 @@ test('a long payload is truncated with a count, a binary payload is shown in hex
   assert.equal(contentOf({ ...json, payload: 'ff00' }), { deps: ['acct:a'], payload: 'ff00', payloadBytes: 2 })
   for (const stranger of [undefined, null, 7, {}, { ...json, payload: 7 }, { ...json, payload: 'zz' }])
     assert.is(contentOf(stranger), undefined)
+})
+
+test('a report begins with the verdict and the proofs, and uses the ordinary names of states', () => {
+  const { text } = read(reportHtml(report()))
+  assert.match(text, /Degraded: signer 2 is provably faulty.*Proved: 1 proof.*Succeeded.*caught up/s)
+  assert.ok(text.indexOf('Degraded') < text.indexOf('Succeeded'))
 })
 
 test.run()

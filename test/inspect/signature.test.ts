@@ -39,7 +39,6 @@ after T1       ·  ·  ·  ·  ●  ·  ·     1  ffee0011
 missing        ·  ·  ·  ○  ·  ○  ·     2
 quorum    █████████████████░░░│░░░  5 of 7 signed, 6 make a quorum: too few
 pairings  3 pairings for 2 distinct messages, verified in 4.2 ms
-missing   3, 5
 
 Each row is one signed message. A vote names the batches that arrived earlier,
 beyond the past that is common to all votes; honest votes may differ.
@@ -100,6 +99,16 @@ test('messages and signers that are not drawn are counted in the text', () => {
 test('signers are listed as ranges', () => {
   assert.is(signerRanges([7, 0, 1, 2, 3, 9, 10, 7]), '0–3, 7, 9, 10')
   assert.is(signerRanges([]), '')
+})
+
+test('a signer that was not needed looks different from one that does not respond', () => {
+  const signature = { ...sampleSignature(7, 1), missing: [3, 5], isEnough: true, unresponsive: [5] }
+  const text = drawSignatureText([signature], { color: false, width: 100 })
+  assert.match(
+    text,
+    /^not needed +· {2}· {2}· {2}◇ {2}· {2}· {2}· +1\nnot responding +· {2}· {2}· {2}· {2}· {2}× {2}· +1$/m,
+  )
+  assert.match(drawSignatureSvg([signature]), /not needed: 3<.*not responding: 5</s)
 })
 
 test.run()

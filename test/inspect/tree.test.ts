@@ -40,32 +40,40 @@ const EXAMPLE: TreeData = {
 
 test('the terminal tree shows parents above children, states by mark and word, regions, names and times', () => {
   const expected = `
-Votes counted: 3 of 7; reported as invalid: signer 4; missing: signer 0;
-reported as late: signer 6.
+Votes counted: 3 of 7; reported as invalid: signer 4; missing: signer 0; late:
+signer 6.
 
 Tree of batch a1b2c3d4 · ballot 0 · root 3 · depth 3 · 7 signers
-
 ● signer 3 · A eu · root · 0 ms → 140 ms
-├─○ signer 0 · B us · silent
-│ ├─■ signer 2 · B us · 132 ms · adopted · contacted by 3
+├─○ signer 0 · B us · missing
+│ ├─■ signer 2 · B us · 132 ms · contacted by 3
 │ │ └─◆ signer 6 · 0.42 ms · late
 │ └─▲ signer 4 · invalid
 └─● signer 5 · berlin · 4.3 ms
   └─□ signer 1 · not known
 
-● voted 2   ◆ late 1   ■ adopted 1   ▲ invalid 1   ○ silent 1   □ not known 1
+● voted 2   ◆ late 1   ■ adopted 1   ▲ invalid 1   ○ missing 1
+□ not known 1
 The batch travels down the tree, and the votes travel up. Times: voted →
 executed.
 `
   assert.equal(drawTreeText(EXAMPLE, PLAIN), expected.slice(1))
 })
 
+test('votes beyond those that were enough are not needed, unless their signer does not respond', () => {
+  const textOf = (unresponsive: number[]) =>
+    drawTreeText({ ...EXAMPLE, counted: 3, hasEnoughVotes: true, unresponsive }, { ...PLAIN, width: 120 })
+  assert.match(textOf([]), /^Votes counted: 3 of 7, and 2 were not needed; reported as invalid: signer 4\.$/m)
+  assert.match(textOf([]), /◇ signer 0 .* not needed/)
+  assert.match(textOf([0]), /× signer 0 .* not responding/)
+})
+
 test('the SVG names every signer once, and shows states by shape and in a tooltip', () => {
   const { texts, titles } = readSvg(drawTreeSvg(EXAMPLE))
   for (const label of [
     'signer 3 · root · 0 ms → 140 ms',
-    'signer 0 · silent',
-    'signer 2 · 132 ms · adopted · contacted by 3',
+    'signer 0 · missing',
+    'signer 2 · 132 ms · contacted by 3',
     'signer 6 · 0.42 ms · late',
     'signer 4 · invalid',
     'signer 5 · berlin · 4.3 ms',
@@ -76,7 +84,7 @@ test('the SVG names every signer once, and shows states by shape and in a toolti
     assert.is(texts.filter(({ content }) => content === label).length, 1, label)
   for (const tip of [
     '4 · invalid',
-    '0 · us · silent',
+    '0 · us · missing',
     '1 · not known',
     '3 · root · eu · proposed 0 ms · voted 0 ms · executed 140 ms · voted',
   ])

@@ -34,7 +34,7 @@ function demo(stopAt?: string): Promise<{ code: number | null; text: string }> {
   return new Promise((resolve) => child.once('close', (code) => resolve({ code, text })))
 }
 
-test('every part is shown with its command, and the certificate verifies with the cluster down', async () => {
+test('every part is shown with its command, and the evidence verifies with the cluster down', async () => {
   const { code, text } = await demo()
   assert.is(code, 0, text)
   for (const command of [
@@ -44,8 +44,10 @@ test('every part is shown with its command, and the certificate verifies with th
     'inspect tree',
     'inspect order',
     'inspect sig',
+    'cluster provoke',
+    'inspect faults',
     'cluster down',
-    'verify cert',
+    'verify evidence',
   ])
     assert.ok(text.includes(`$ musig ${command}`), command)
   assert.match(text, /6 on the fast path, 0 on the slow path/)
@@ -55,7 +57,7 @@ test('every part is shown with its command, and the certificate verifies with th
   assert.match(text, /"sum": 603/)
   assert.match(text, /^Tree of batch [0-9a-f]{8} \(tx [0-9a-f]{8}\S*\) .* 4 signers$/m)
   assert.match(text, /^arrival position, first at the bottom$/m)
-  assert.match(text, /^Valid: batch [0-9a-f]{16} is committed/m)
+  assert.match(text, /^✗ Signer 3 is provably faulty\.$[\s\S]*^Valid: \S+, by signer 3$/m)
   assert.equal(readdirSync(folder), [])
 })
 

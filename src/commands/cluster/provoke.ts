@@ -75,7 +75,7 @@ export default class ClusterProvoke extends MusigCommand {
     this.log(`Submitted ${count(submitted, 'conflicting transaction')} in ${seconds} s.`)
     if (interrupted.length > 0)
       this.log(
-        `To force a recovery, messages of these honest signers were dropped, so they may be suspected of being late: ${interrupted.join(', ')}.`,
+        `To force a recovery, messages of these honest signers were dropped, so they may be reported as late: ${interrupted.join(', ')}.`,
       )
     if (byzantine.length === 0) this.log('No signer of this cluster was started with --byzantine.')
     for (const one of byzantine) this.log(`Signer ${one.signer} (${one.strategy}): ${outcomeText(one)}.`)

@@ -23,13 +23,16 @@ type FaultSource = FaultCollector<NodeFaultReport>
 
 /** The interval at which `--watch` queries all nodes. */
 const WATCH_MS = 1000
+/** The time that nodes get to respond when they are asked again. */
+const RETRY_MS = 5000
 
 export default class InspectFaults extends MusigCommand {
   static override summary = 'List the signers that are provably faulty or suspected, with advice on what to do.'
   static override description =
-    'Queries all signers and peers. Evidence is a proof that anyone can verify: this command fetches it from the nodes and verifies it against the manifest and its proofs of possession. --export writes each proof to a file for musig verify evidence. A suspicion is what a node reports to have observed: late or missing votes, invalid signature shares or rejected messages. It proves nothing, because a Byzantine node can accuse any signer. Each finding comes with the commands that show it. Exit code 1: at least one signer is provably faulty, even if it has been evicted.'
+    'Queries all signers and peers. Evidence is a proof that anyone can verify: this command fetches it from the nodes and verifies it against the manifest and its proofs of possession. --export writes each proof to a file for musig verify evidence. A suspicion is what a node reports to have observed: late or missing votes, invalid signature shares or rejected messages. It proves nothing, because a Byzantine node can accuse any signer. Reports that delays explain are dismissed: if most signers were late, the machine or the network is slow, and nobody is suspected for it. The output has one entry for each kind of fault; --details and --json have all. Exit code 1: at least one signer is provably faulty, even if it has been evicted.'
   static override examples = [
     '<%= config.bin %> inspect faults',
+    '<%= config.bin %> inspect faults --details',
     '<%= config.bin %> inspect faults --since 10m --json',
     '<%= config.bin %> inspect faults --export proofs',
     '<%= config.bin %> inspect faults --watch',
@@ -40,6 +43,7 @@ export default class InspectFaults extends MusigCommand {
         'Show only faults observed since this time: a duration (90s, 10m, 2h, 1d) or a timestamp, in UTC unless it names a zone.',
       helpValue: 'TIME',
     }),
+    details: Flags.boolean({ description: 'List every proof and every report, with advice.' }),
     watch: Flags.boolean({
       description: 'Query every second and print changes, until Ctrl-C. With --json, print one object per line.',
     }),
@@ -61,7 +65,7 @@ export default class InspectFaults extends MusigCommand {
       return new FaultCollector(
         crypto,
         verifiedEpochs(clusterLocation, crypto.bls),
-        new FaultReportCollector(client, signers.length, peers.length),
+        new FaultReportCollector(client, signers.length, peers.length, flags.watch ? undefined : RETRY_MS),
       )
     }
     if (flags.watch) {
@@ -71,7 +75,7 @@ export default class InspectFaults extends MusigCommand {
       return undefined
     }
     const data = await withCluster(clusterLocation, async (connection) => this.report(live(connection), flags))
-    this.draw((options) => faultsText(data, options, flags.since, clusterFlagSuffix(flags.cluster)))
+    this.draw((options) => faultsText(data, options, { ...flags, at: clusterFlagSuffix(flags.cluster) }))
     return data
   }
 
@@ -93,7 +97,7 @@ export default class InspectFaults extends MusigCommand {
   /** Prints all faults whenever they change. */
   private async watch(
     faults: FaultSource,
-    flags: { cluster: string; since?: number | undefined; export?: string | undefined },
+    flags: { cluster: string; details: boolean; since?: number | undefined; export?: string | undefined },
     signal: AbortSignal,
   ): Promise<void> {
     let shown = ''
@@ -113,7 +117,7 @@ export default class InspectFaults extends MusigCommand {
       if (state !== shown) {
         if (this.jsonEnabled()) this.logJsonLine(data)
         else {
-          this.draw((options) => faultsText(data, options, flags.since, clusterFlagSuffix(flags.cluster)))
+          this.draw((options) => faultsText(data, options, { ...flags, at: clusterFlagSuffix(flags.cluster) }))
           this.log()
         }
       }

@@ -19,10 +19,11 @@ import { type ArrivalTimes, NO_REPORTS } from '../../lib/inspect/arrivals/arriva
 import { drawArrivalsSvg } from '../../lib/inspect/arrivals/arrival-times-svg.js'
 import { drawArrivalsText } from '../../lib/inspect/arrivals/arrival-times-text.js'
 import { ArrivalTimesFetcher } from '../../lib/inspect/arrivals/fetch-arrival-times.js'
-import type { OrderData } from '../../lib/inspect/batch/diagram-data.js'
+import { DIAGRAM_LIMITS, type OrderData } from '../../lib/inspect/batch/diagram-data.js'
 import { fetchOrder } from '../../lib/inspect/batch/fetch-diagrams.js'
 import { sentenceLines, verdictOf } from '../../lib/inspect/batch/verdict.js'
 import { printLines, shortId } from '../../lib/inspect/drawing/terminal-formatting.js'
+import { nearestBatches } from '../../lib/inspect/order/order-layout.js'
 import { drawOrderSvg } from '../../lib/inspect/order/order-svg.js'
 import { drawOrderText } from '../../lib/inspect/order/order-text.js'
 import { explainOrderText } from '../../lib/inspect/order/tables-text.js'
@@ -48,7 +49,9 @@ export default class InspectOrder extends MusigCommand {
   static override flags = {
     votes: fileFlag({ description: 'Derive the order from the votes in this file, - for stdin.', exclusive: ['from'] }),
     svg: fileFlag({ description: 'Write the line diagram to this SVG file, - for stdout.' }),
-    details: Flags.boolean({ description: 'Also print the votes, pairs, predecessors and components.' }),
+    details: Flags.boolean({
+      description: 'Draw all nearby batches, and print the votes, pairs, predecessors and components.',
+    }),
     ...fromFlag,
     ...clusterFlag,
   }
@@ -82,7 +85,11 @@ export default class InspectOrder extends MusigCommand {
         ]),
       )
     } else if (!this.jsonEnabled()) {
-      this.draw((options) => drawOrderText(data, options))
+      const shown = flags.details ? data : nearestBatches(data, DIAGRAM_LIMITS.batchesOnScreen)
+      const more = data.batches.length - shown.batches.length
+      this.draw((options) => drawOrderText(shown, options))
+      if (more > 0)
+        this.log(`--details also draws ${more} more ${more === 1 ? 'batch' : 'batches'} with the same keys.`)
       if (flags.details) {
         this.log()
         this.draw((options) => explainOrderText(data, options))

@@ -11,6 +11,7 @@ import { fromFlag } from '../../lib/cli/transaction-flags.js'
 import { writeOutput } from '../../lib/cli/write-output-file.js'
 import type { NodeRef } from '../../lib/client/client.js'
 import { withCluster } from '../../lib/cluster/open-cluster-client.js'
+import { healthOf } from '../../lib/cluster/status/cluster-health.js'
 import type { TransactionResult } from '../../lib/contract/transactions.js'
 import { loadCrypto } from '../../lib/crypto/load-crypto.js'
 import { ClusterInspector } from '../../lib/explorer/cluster-data-source.js'
@@ -22,7 +23,7 @@ const MAX_TRANSACTIONS = 50
 export default class InspectReport extends MusigCommand {
   static override summary = 'Write a shareable HTML report on a transaction, a batch or the latest transactions.'
   static override description =
-    `The report shows the payload of each transaction and explains its position. It has diagrams of the order, signatures, timeline and tree of each batch, and lists faulty signers and the state of the cluster. The page needs no scripts and no network. It contains no keys, tokens or addresses, but it does contain the transactions’ payloads. A batch id selects the transactions of that batch, up to ${MAX_TRANSACTIONS}.`
+    `The report begins with the verdict of cluster status. It shows the payload of each transaction and explains its position. It has diagrams of the order, signatures, timeline and tree of each batch, and lists faulty signers and the state of the cluster. The page needs no scripts and no network. It contains no keys, tokens or addresses, but it does contain the transactions’ payloads. A batch id selects the transactions of that batch, up to ${MAX_TRANSACTIONS}.`
   static override examples = [
     '<%= config.bin %> inspect report 3f2a91 -o report.html',
     '<%= config.bin %> inspect report --last 10 -o report.html',
@@ -61,12 +62,15 @@ export default class InspectReport extends MusigCommand {
         id === undefined
           ? await connection.client.list({ limit: last ?? MAX_TRANSACTIONS, from })
           : await this.resultsOf(view, id, from)
+      const explained = await view.explain(results, from)
+      const poll = await view.poll()
       return {
         madeAt: new Date().toISOString(),
         version: this.config.version,
-        ...(await view.explain(results, from)),
-        faults: await view.faults(),
-        status: await view.status(),
+        ...explained,
+        faults: poll.faults,
+        status: poll.status,
+        health: healthOf(poll),
       }
     })
     const page = reportHtml(data)

@@ -14,9 +14,9 @@ import { readNumbers } from '../../lib/cluster/open-cluster-client.js'
 import { treeOf } from '../../lib/core/model/aggregation-tree.js'
 import { type Manifest, readManifest } from '../../lib/core/model/manifest.js'
 import { withBatch } from '../../lib/explorer/open-batch.js'
-import { roleOf, treeDataOf } from '../../lib/inspect/batch/build-diagram-data.js'
+import { roleOf } from '../../lib/inspect/batch/build-diagram-data.js'
 import type { TreeData } from '../../lib/inspect/batch/diagram-data.js'
-import { fetchTimeline } from '../../lib/inspect/batch/fetch-diagrams.js'
+import { fetchTimeline, treeWithFaults } from '../../lib/inspect/batch/fetch-diagrams.js'
 import { drawTreeDot } from '../../lib/inspect/tree/tree-graphviz.js'
 import { drawTreeSvg } from '../../lib/inspect/tree/tree-svg.js'
 import { drawTreeText } from '../../lib/inspect/tree/tree-text.js'
@@ -65,7 +65,7 @@ export default class InspectTree extends MusigCommand {
         async ({ source, asked, signers }) => {
           const batch = await source.rootView(asked.batchId)
           return {
-            ...treeDataOf(batch, source.manifestOf(batch.epoch), await fetchTimeline(source, batch)),
+            ...treeWithFaults(source, batch, await fetchTimeline(source, batch)),
             ...asked,
             ...signers,
           }

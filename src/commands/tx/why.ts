@@ -1,6 +1,7 @@
 /** `musig tx why`: explains why a transaction is not executed yet, or why it has its position. */
 import { Args } from '@oclif/core'
 import { idPrefix } from '../../lib/base/normalize-user-input.js'
+import { reasonOnOneLine } from '../../lib/base/sanitize-output.js'
 import { wrap } from '../../lib/base/terminal-width.js'
 import { clusterFlag, MusigCommand } from '../../lib/cli/base-command.js'
 import { textOptions } from '../../lib/cli/terminal-output.js'
@@ -48,7 +49,7 @@ export default class TxWhy extends MusigCommand {
     const details = why.details.flatMap((detail) =>
       wrap(detail, width - 4).map((line, i) => `${i === 0 ? '  ' : '    '}${line}`),
     )
-    for (const line of [...wrap(why.sentence, width), ...details]) this.log(line)
+    for (const line of [...wrap(reasonOnOneLine(why.sentence), width), ...details]) this.log(line)
     if (arrivalTimes) {
       this.log()
       this.draw((options) => drawArrivalsText(arrivalTimes, [], options))

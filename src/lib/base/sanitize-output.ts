@@ -38,6 +38,25 @@ export function plainLines(text: string): string {
 }
 
 /**
+ * Splits a reason that an application has written into lines that are safe to print. The caller
+ * must indent all but the first, so that they cannot pass for its own output.
+ */
+export function reasonLines(reason: string): string[] {
+  return reason
+    .trimEnd()
+    .split(/\r\n|[\n\r\u2028\u2029]/)
+    .map((line) => plain(line.replaceAll('\t', '  ')))
+}
+
+/** A reason of any number of lines on one line, for a table or a sentence. */
+export function reasonOnOneLine(reason: string): string {
+  return reasonLines(reason)
+    .map((line) => line.trim())
+    .filter((line) => line !== '')
+    .join(' ')
+}
+
+/**
  * Sanitizes the text with `plain`, and wraps it in the ANSI colour or style `code` if one is given.
  */
 export function paint(text: string, code?: number): Painted {

@@ -58,6 +58,7 @@ export function readResult(
     phases: hasOnly(phases, Number.isFinite) ? phases : {},
     verified: false,
   }
+  if (typeof claimed.n === 'number') result.n = claimed.n
   if (status === 'rejected') result.reason = typeof claimed.reason === 'string' ? claimed.reason : ''
   // A rejected transaction may name a sender who never signed it.
   if (claimed.payload === undefined || status === 'rejected') return result

@@ -61,6 +61,8 @@ export interface BatchResponse {
   score: number | null
   /** The number of votes that were counted for the decision. */
   votes: number | null
+  /** The number of signers in the batch’s epoch. Absent if `votes` is null. */
+  n?: number
   /**
    * For each conflicting batch that the votes list above the base heights, the number of votes that
    * put it before this batch.

@@ -13,7 +13,7 @@ import type { TransactionResult } from './transactions.js'
 type Row = [txId: string, shared: number, position: (string | number)[], index: number | null, receipt: number]
 type SharedFields = Pick<
   TransactionResult,
-  'batchId' | 'status' | 'path' | 'ballot' | 'score' | 'votes' | 'latencyMs' | 'phases'
+  'batchId' | 'status' | 'path' | 'ballot' | 'score' | 'votes' | 'n' | 'latencyMs' | 'phases'
 >
 
 /**
@@ -31,13 +31,13 @@ export function packResults(results: readonly object[]): PackedResults {
   const receipts: TransactionResult['receipt'][] = []
   const packed = results.map((result) => {
     if (!('status' in result) || result.status !== 'executed') return result
-    const { txId, batchId, position, index, status, path, ballot, score, votes, receipt, latencyMs, phases } =
+    const { txId, batchId, position, index, status, path, ballot, score, votes, n, receipt, latencyMs, phases } =
       result as TransactionResult
     // Compare only with the previous entry: transactions of one batch are usually adjacent, and a
     // state machine may return the same receipt many times in a row.
     const last = shared.at(-1)
     if (last?.batchId !== batchId || last.latencyMs !== latencyMs)
-      shared.push({ batchId, status, path, ballot, score, votes, latencyMs, phases })
+      shared.push({ batchId, status, path, ballot, score, votes, ...(n !== undefined && { n }), latencyMs, phases })
     if (receipts.length === 0 || receipts.at(-1) !== receipt) receipts.push(receipt)
     const heights: Row[2] = []
     for (const key in position) heights.push(key, position[key] ?? 0)
@@ -58,7 +58,7 @@ export function unpackResults({ results, shared, receipts }: PackedResults, via:
   return results.map((result) => {
     if (!Array.isArray(result)) return { ...result, via }
     const [txId, sharedIndex, heights, index, receipt] = result as Row
-    const { batchId, status, path, ballot, score, votes, latencyMs, phases } = shared[sharedIndex] as SharedFields
+    const { batchId, status, path, ballot, score, votes, n, latencyMs, phases } = shared[sharedIndex] as SharedFields
     // A dictionary, because V8 would create a hidden class for each new set of names.
     const position: Record<string, number> = Object.create(null)
     if (!Array.isArray(heights)) throw new TypeError('a packed position is not a list')
@@ -79,6 +79,7 @@ export function unpackResults({ results, shared, receipts }: PackedResults, via:
       phases,
       via,
     }
+    if (n !== undefined) unpacked.n = n
     return unpacked
   })
 }

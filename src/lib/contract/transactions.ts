@@ -39,6 +39,8 @@ export interface TransactionResult extends Partial<TransactionContent> {
   score: number | null
   /** The number of votes that were counted for the decision. */
   votes: number | null
+  /** The number of signers in the batch’s epoch. Absent if `votes` is null. */
+  n?: number
   /** The state machine’s result. Null until execution. */
   receipt: Receipt | null
   /**

@@ -6,10 +6,14 @@ import { MusigError } from '../base/errors.js'
 import type { NodeRef } from '../client/client.js'
 import { RESPONSE_TIMEOUT_MS, signerQueries } from '../client/query-all-nodes.js'
 import type { ClusterConnection } from '../cluster/open-cluster-client.js'
+import { countVotes } from '../inspect/batch/build-diagram-data.js'
 import type { BatchInEpoch } from '../inspect/batch/fetch-diagrams.js'
 import { numbersIn } from '../inspect/drawing/signer-numbers.js'
 import type { FaultsData } from '../inspect/faults/merge-fault-reports.js'
 import type { ReportSource } from '../inspect/report/fetch-report.js'
+
+/** The most signers that are asked for the votes which the first one lacks. */
+const MAX_ASKED_FOR_VOTES = 8
 
 /** A source of batches. `describe` asks any signer, and `rootView` prefers the root signer. */
 export interface ViewSource extends ReportSource {
@@ -42,7 +46,30 @@ export function batchSource(
     return otherwise()
   }
 
-  const describe = (id: string) => ask((options) => client.description(id, options))
+  const rootOf = ({ epoch, initiator }: BatchInEpoch) => numbering.numberOf(numbering.manifestOf(epoch), initiator)
+  const hasDecidingVotes = (batch: BatchInEpoch) =>
+    batch.status !== 'pending' && countVotes(batch) >= numbering.manifestOf(batch.epoch).quorum
+
+  /** Asks these signers in turn for the votes that decided a batch. */
+  function askForVotes(batch: BatchInEpoch, signers: number[]): Promise<BatchInEpoch> {
+    const query: Parameters<typeof ask<BatchInEpoch>>[0] = async (options) => {
+      const other = await client.description(batch.batchId, options)
+      if (other.batchId !== batch.batchId || !hasDecidingVotes(other))
+        throw new MusigError('NOT_FOUND', 'this signer lacks the votes')
+      return { ...batch, votes: other.votes, tree: other.tree }
+    }
+    return ask(query, [...new Set(signers)].filter(isUsable).slice(0, MAX_ASKED_FOR_VOTES), async () => batch)
+  }
+
+  // A signer that learned of a decision only from its slow certificate lacks the votes. Those that
+  // accepted have them.
+  async function describe(id: string): Promise<BatchInEpoch> {
+    const first = await ask((options) => client.description(id, options))
+    if (first.status === 'pending' || hasDecidingVotes(first)) return first
+    const numbers = numbersIn(numbering, first.epoch)
+    return askForVotes(first, [rootOf(first), ...(first.accepts?.signers ?? []).flatMap((i) => numbers[i] ?? [])])
+  }
+
   return {
     ...signerQueries(client, numbering),
     faults,
@@ -58,7 +85,8 @@ export function batchSource(
     // The root signer knows the most about a batch, because it also saw late and invalid votes.
     async rootView(id) {
       const first = await describe(id)
-      const root = numbering.numberOf(numbering.manifestOf(first.epoch), first.initiator)
+      const root = rootOf(first)
+      if (first.status !== 'pending') return askForVotes(first, [root])
       return ask<BatchInEpoch>(
         (options) => client.description(first.batchId, options),
         [root],

@@ -1,20 +1,69 @@
 /** Shows the proven and suspected faults, on the explorer's pages and in reports. */
 import { timeText } from '../base/time.js'
 import { Badge, Card, Table } from '../design/components.js'
-import { signerRanges } from '../inspect/drawing/signer-numbers.js'
+import { plainReason } from '../inspect/batch/verdict.js'
+import { signersText } from '../inspect/drawing/signer-numbers.js'
 import { count, shortId } from '../inspect/drawing/terminal-formatting.js'
-import type { FaultsData } from '../inspect/faults/merge-fault-reports.js'
+import { dismissalText, fewNodes, proofsByKind, summarizeReasons } from '../inspect/faults/fault-summary.js'
+import type { FaultsData, ProvedFault } from '../inspect/faults/merge-fault-reports.js'
+import type { SuspectedFault } from '../inspect/faults/weigh-suspicions.js'
 import { encoded, Fold, PageLink } from './values.js'
 
-/** The most nodes that are listed by name, and the most suspicions that are shown unfolded. */
-const MAX_LISTED = 9
-
-/** The card of faults, with links to the views of each batch and to each proof. */
+/** The card of faults: one row for each kind, and every proof and report in a fold. */
 export function FaultsCard({ faults }: { faults: FaultsData }) {
   const { evidence, suspicion, asked: queried, silent: unresponsive, advice, evicted = [] } = faults
-  const proved = evidence.map(({ signers, kind, reason, batchIds, since, heldBy, file }) => [
+  const suspected = suspicion.filter(({ isDismissed }) => !isDismissed)
+  const dismissed = suspicion.filter(({ isDismissed }) => isDismissed)
+  const suspects = suspected.map(({ signer }) => signer)
+  // The first proof of each kind against each signer.
+  const first = proofsByKind(evidence).flatMap((group) =>
+    group.filter((proof) => proof === group.find(({ signers }) => String(signers) === String(proof.signers))),
+  )
+  const further = evidence.filter((proof) => !first.includes(proof))
+  const nodes = `Queried: ${fewNodes(queried) || 'nobody'}. Unresponsive: ${fewNodes(unresponsive) || 'nobody'}.`
+  return (
+    <Card id="faults" title="Faults" aside={<small>{nodes}</small>}>
+      <div class="row">
+        <Badge tone={evidence.length > 0 ? 'bad' : 'good'}>
+          Proved: {evidence.length > 0 ? count(evidence.length, 'proof') : 'nothing'}
+        </Badge>
+        <Badge tone={suspects.length > 0 ? 'warn' : 'good'}>
+          Suspected: {suspects.length > 0 ? signersText(suspects) : 'nobody'}
+        </Badge>
+      </div>
+      {evidence.length > 0 && (
+        <>
+          <Proofs of={first} evicted={evicted} />
+          <small>Each proof was verified using only the manifest. {advice}</small>
+        </>
+      )}
+      {suspected.length > 0 && (
+        <>
+          <p>Suspicions have no proof, and the nodes that report them may be Byzantine.</p>
+          <Reasons of={suspected} />
+        </>
+      )}
+      {dismissed.length > 0 && (
+        <p class="faint">{`${count(dismissed.length, 'report')} dismissed: ${dismissalText(faults)}.`}</p>
+      )}
+      {further.length > 0 && (
+        <Fold title={count(further.length, 'more proof')}>
+          <Proofs of={further} evicted={evicted} />
+        </Fold>
+      )}
+      {suspicion.length > 0 && (
+        <Fold title="Every report, with advice">
+          <Reports of={[...suspected, ...dismissed]} />
+        </Fold>
+      )}
+    </Card>
+  )
+}
+
+function Proofs({ of, evicted }: { of: readonly ProvedFault[]; evicted: readonly number[] }) {
+  const rows = of.map(({ signers, kind, reason, batchIds, since, heldBy, file }) => [
     <Badge tone="bad">
-      signer {signerRanges(signers)}
+      {signersText(signers)}
       {signers.every((signer) => evicted.includes(signer)) && ' (evicted)'}
     </Badge>,
     <>
@@ -22,49 +71,42 @@ export function FaultsCard({ faults }: { faults: FaultsData }) {
     </>,
     <BatchLinks of={batchIds} />,
     <time>{timeText(since)}</time>,
-    nodeListText(heldBy),
+    fewNodes(heldBy),
     <PageLink to={`/evidence/${encoded(file)}`}>{file}</PageLink>,
   ])
-  const suspected = (
-    <Table
-      class="stacked"
-      head={['who', 'reason', 'batches', 'times', 'since', 'last', 'seen by', 'what to do']}
-      rows={suspicion.map((one) => [
-        <Badge tone="warn">signer {one.signer}</Badge>,
-        one.reason,
-        <BatchLinks of={one.batchIds.slice(0, 2)} />,
-        one.count,
-        <time>{timeText(one.since)}</time>,
-        <time>{timeText(one.last)}</time>,
-        `${nodeListText(one.observers)}${one.isShared ? '' : ' (too few to rule out a false report)'}`,
-        one.advice,
-      ])}
-    />
-  )
-  const suspects = signerRanges(suspicion.map(({ signer }) => signer))
-  const nodes = `Queried: ${nodeListText(queried)}. Unresponsive: ${nodeListText(unresponsive)}.`
+  return <Table class="stacked" head={['who', 'what', 'batches', 'since', 'held by', 'file']} rows={rows} />
+}
+
+function Reasons({ of }: { of: readonly SuspectedFault[] }) {
+  const { listed, omitted } = summarizeReasons(of)
+  const rows = listed.map(({ who, reason, times, seenBy, reports }) => [
+    <Badge tone="warn">{who}</Badge>,
+    reason,
+    <BatchLinks of={reports.flatMap(({ batchIds }) => batchIds).slice(0, 2)} />,
+    times,
+    seenBy,
+  ])
   return (
-    <Card id="faults" title="Faults" aside={<small>{nodes}</small>}>
-      <div class="row">
-        <Badge tone={proved.length > 0 ? 'bad' : 'good'}>
-          Proved: {proved.length > 0 ? count(proved.length, 'proof') : 'nothing'}
-        </Badge>
-        <Badge tone={suspects ? 'warn' : 'good'}>Suspected: {suspects ? `signer ${suspects}` : 'nobody'}</Badge>
-      </div>
-      {proved.length > 0 && (
-        <>
-          <Table class="stacked" head={['who', 'what', 'batches', 'since', 'held by', 'file']} rows={proved} />
-          <small>Each proof was verified using only the manifest. {advice}</small>
-        </>
-      )}
-      {suspects && <p>Suspicions have no proof, and the nodes that report them may be Byzantine.</p>}
-      {suspicion.length > MAX_LISTED ? (
-        <Fold title={`${suspicion.length} suspicions`}>{suspected}</Fold>
-      ) : (
-        suspicion.length > 0 && suspected
-      )}
-    </Card>
+    <>
+      <Table class="stacked" head={['who', 'reason', 'batches', 'how often', 'seen by']} rows={rows} />
+      {omitted > 0 && <small>and {count(omitted, 'more reason')}</small>}
+    </>
   )
+}
+
+function Reports({ of }: { of: readonly SuspectedFault[] }) {
+  const rows = of.map((one) => [
+    <Badge tone={one.isDismissed ? 'faint' : 'warn'}>signer {one.signer}</Badge>,
+    plainReason(one.reason),
+    <BatchLinks of={one.batchIds.slice(0, 2)} />,
+    one.count,
+    <time>{timeText(one.since)}</time>,
+    <time>{timeText(one.last)}</time>,
+    `${fewNodes(one.observers)}${one.isShared ? '' : ' (too few to rule out a false report)'}`,
+    one.isDismissed ? 'nothing' : one.advice,
+  ])
+  const head = ['who', 'reason', 'batches', 'times', 'since', 'last', 'seen by', 'what to do']
+  return <Table class="stacked" head={head} rows={rows} />
 }
 
 function BatchLinks({ of }: { of: readonly string[] }) {
@@ -73,9 +115,4 @@ function BatchLinks({ of }: { of: readonly string[] }) {
       {of.flatMap((id, i) => [i > 0 && ', ', <PageLink to={`/batch/${encoded(id)}`}>{shortId(id)}</PageLink>])}
     </code>
   )
-}
-
-/** Lists node names, or gives only their count if there are many. */
-function nodeListText(names: readonly string[]): string {
-  return names.length > MAX_LISTED ? count(names.length, 'node') : names.join(', ') || 'nobody'
 }

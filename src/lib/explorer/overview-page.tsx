@@ -3,6 +3,7 @@ import { networkLines } from '../cluster/local/inject-network-faults.js'
 import { type ClusterHealth, healthOf, rankOf } from '../cluster/status/cluster-health.js'
 import { Badge, Card, Icon, Notice, Table } from '../design/components.js'
 import { count } from '../inspect/drawing/terminal-formatting.js'
+import { stateName } from '../inspect/faults/state-names.js'
 import { boundsText } from '../inspect/manifest/format-fault-bounds.js'
 import { USAGE_FORMATS } from '../node/process/capacity-limit-warnings.js'
 import { ActionsCard } from './cluster-action-forms.js'
@@ -40,7 +41,7 @@ export function overviewPage(overview: Overview, load: readonly LoadSample[]): s
         <Card id="peers" title="Peers">
           <Table
             head={['peer', 'state', 'executed', 'behind']}
-            rows={peers.map(({ index, state, executed, behind }) => [index, state, executed, behind])}
+            rows={peers.map(({ index, state, executed, behind }) => [index, stateName(state), executed, behind])}
           />
         </Card>
       )}

@@ -71,6 +71,7 @@ search button{flex:none}
 .fields{display:inline-flex;flex-wrap:wrap;gap:.125rem .75rem;align-items:baseline}
 .fields .fields{padding:0 .5rem;border-radius:.25rem;background:var(--shade)}
 .fields b{padding:0 .5rem;border-radius:.25rem;font-weight:500;background:color-mix(in srgb,var(--info) 12%,var(--paper))}
+.lines{white-space:pre-wrap}
 .result .facts{row-gap:.75rem}
 .facts .stack{gap:.125rem}
 figure .wide,.fold>.wide:has(>svg){border:1px solid var(--rule);border-radius:.375rem}

@@ -3,9 +3,10 @@
  * embeds its diagrams as SVG, and is also well-formed XML.
  */
 import { timeText } from '../base/time.js'
-import { Card, Header, Table } from '../design/components.js'
+import { Card, Header, Icon, Table } from '../design/components.js'
 import { renderDocument } from '../design/render-document.js'
 import { count, shortId } from '../inspect/drawing/terminal-formatting.js'
+import { stateName } from '../inspect/faults/state-names.js'
 import { boundsText } from '../inspect/manifest/format-fault-bounds.js'
 import type { ReportData, ReportPeer, ReportSigner, ReportStatus } from '../inspect/report/report-data.js'
 import { FaultsCard } from './faults-card.js'
@@ -25,7 +26,7 @@ import { IsReport } from './values.js'
 const POLICY = "default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'"
 
 /** Renders the report as a complete HTML document. */
-export function reportHtml({ transactions, batches, faults, status, madeAt, version }: ReportData): string {
+export function reportHtml({ transactions, batches, faults, status, health, madeAt, version }: ReportData): string {
   const title = `${count(transactions.length, 'transaction')} of cluster ${status.cluster}`
   const contents = transactions.map(({ data }) => [
     <a href={`#tx-${data.txId}`}>{shortId(data.txId)}</a>,
@@ -33,6 +34,7 @@ export function reportHtml({ transactions, batches, faults, status, madeAt, vers
     <Operation of={data} />,
     <Status of={data} />,
   ])
+  const isProved = faults.evidence.length > 0
   return renderDocument(
     { title, policy: POLICY, style: PAGE_STYLE },
     <IsReport.Provider value={true}>
@@ -43,7 +45,17 @@ export function reportHtml({ transactions, batches, faults, status, madeAt, vers
         </nav>
       </Header>
       <main>
-        <h1 class="title">{title}</h1>
+        <Card id="health" class={health.tone}>
+          <Icon name={health.tone} />
+          <div>
+            <h1>
+              <strong>{health.verdict}</strong>
+              {health.causes && `: ${health.causes}`}
+            </h1>
+            <p>Report on {title}</p>
+          </div>
+        </Card>
+        {isProved && <FaultsCard faults={faults} />}
         <Card>
           <small>{`Cluster ${status.id} · generated ${timeText(madeAt)} by musig ${version} from the signers’ responses; signatures and proofs were verified on the machine that generated this report.`}</small>
           <Table class="transactions" head={['transaction', 'batch', 'operation', 'status']} rows={contents} />
@@ -65,7 +77,7 @@ export function reportHtml({ transactions, batches, faults, status, madeAt, vers
             <BatchDetails batch={batch} />
           </Card>
         ))}
-        <FaultsCard faults={faults} />
+        {!isProved && <FaultsCard faults={faults} />}
         <StatusCard status={status} />
       </main>
     </IsReport.Provider>,
@@ -73,20 +85,20 @@ export function reportHtml({ transactions, batches, faults, status, madeAt, vers
 }
 
 function StatusCard({ status }: { status: ReportStatus }) {
-  const { n, quorum, ready, signers, peers } = status
+  const { n, quorum, signers, peers } = status
   const digests = (node: ReportSigner | ReportPeer) =>
     [node.orderDigest, node.machineDigest].map((id) => id && shortId(id))
   return (
     <Card id="status" title="Cluster">
-      <p>{`${ready ? 'Ready' : 'Not ready'} · ${count(n, 'signer')}, ${quorum} are a quorum. ${boundsText(status)}.`}</p>
+      <p>{`${count(n, 'signer')}, ${quorum} are a quorum. ${boundsText(status)}.`}</p>
       <Table
         head={['signer', 'name', 'state', 'attack strategy', 'executed', 'order', 'machine']}
-        rows={signers.map((one) => [one.index, one.name, one.state, one.lie, one.executed, ...digests(one)])}
+        rows={signers.map((one) => [one.index, one.name, stateName(one.state), one.lie, one.executed, ...digests(one)])}
       />
       {peers.length > 0 && (
         <Table
           head={['peer', 'state', 'executed', 'behind', 'order', 'machine']}
-          rows={peers.map((one) => [one.index, one.state, one.executed, one.behind, ...digests(one)])}
+          rows={peers.map((one) => [one.index, stateName(one.state), one.executed, one.behind, ...digests(one)])}
         />
       )}
     </Card>

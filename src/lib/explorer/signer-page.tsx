@@ -7,6 +7,7 @@ import { healthOf, type SignerHealth } from '../cluster/status/cluster-health.js
 import { Badge, Card, Facts, Table } from '../design/components.js'
 import { milliseconds } from '../inspect/drawing/terminal-formatting.js'
 import type { SignerData } from '../inspect/faults/format-signer-report.js'
+import { stateName } from '../inspect/faults/state-names.js'
 import { USAGE_FORMATS } from '../node/process/capacity-limit-warnings.js'
 import { ActionsCard } from './cluster-action-forms.js'
 import type { Overview } from './cluster-data-source.js'
@@ -43,7 +44,7 @@ export function signerPage(overview: Overview, data: SignerData): string {
           <Facts
             of={{
               name,
-              state: state ?? 'does not respond',
+              state: stateName(state ?? 'silent'),
               'attack strategy': signer?.lie,
               address: signer && <code>{signer.url}</code>,
               version: signer?.version,

@@ -5,7 +5,6 @@ import { useContext } from 'preact/hooks'
 import { Badge, Card, Diagram, Facts, Preformatted, Table, type Tone } from '../design/components.js'
 import { ARRIVALS_CHECKED, arrivalsFacts, arrivalsTable } from '../inspect/arrivals/arrival-times-layout.js'
 import { drawArrivalLinesSvg } from '../inspect/arrivals/arrival-times-svg.js'
-import { signerRanges, toNumber } from '../inspect/drawing/signer-numbers.js'
 import { count } from '../inspect/drawing/terminal-formatting.js'
 import { stepSummaryOf } from '../inspect/manifest/step-summary.js'
 import { orderSentences } from '../inspect/order/order-explanations.js'
@@ -91,7 +90,7 @@ export function ResultCard({ one: { data, content }, proof }: { one: ReportTrans
           sender: !isReport && <Sender of={data} copy="sender’s key" />,
           operation: <Operation of={data} />,
           result: data.receipt?.ok && <Fields value={data.receipt.result ?? 'done'} />,
-          reason: facts['reason'],
+          reason: facts['reason'] && <span class="lines">{facts['reason']}</span>,
           proof,
           keys: keys.length === 0 ? <small>none</small> : <span class="fields">{keys}</span>,
         }}
@@ -191,9 +190,9 @@ export function BatchDetails({ batch: { pictures } }: { batch: ReportBatch }) {
   const verified = useContext(IsReport) ? 'verified when this report was generated' : 'verified by the explorer'
   if (typeof pictures === 'string') return null
   const { tree, order, signatures, timeline } = pictures
-  const verdicts = signatures.map(({ phase, valid, missing, reason }) => {
+  const verdicts = signatures.map(({ phase, valid, reason }) => {
     const verdict = valid ? verified : `invalid: ${reason ?? 'no reason is known'}`
-    return `${phase}: ${verdict}; missing: ${signerRanges(missing.map(toNumber(tree))) || 'nobody'}`
+    return `${phase}: ${verdict}`
   })
   return (
     <>

@@ -1,6 +1,7 @@
 /** Shows the values that several pages have: links, ids, times, numbers and JSON. */
 import { type ComponentChildren, createContext } from 'preact'
 import { useContext } from 'preact/hooks'
+import { reasonOnOneLine } from '../base/sanitize-output.js'
 import { cut } from '../base/terminal-width.js'
 import { timeText } from '../base/time.js'
 import { ShortId } from '../design/components.js'
@@ -61,7 +62,8 @@ const MAX_FIELD_COLUMNS = 48
  * to the given `depth`; deeper ones appear as shortened JSON.
  */
 export function Fields({ value, depth = 2 }: { value: unknown; depth?: number }) {
-  const text = (part: unknown) => cut(typeof part === 'string' ? part : JSON.stringify(part ?? null), MAX_FIELD_COLUMNS)
+  const text = (part: unknown) =>
+    cut(typeof part === 'string' ? reasonOnOneLine(part) : JSON.stringify(part ?? null), MAX_FIELD_COLUMNS)
   const isOpened =
     depth > 0 && typeof value === 'object' && !Array.isArray(value) && Object.keys(value ?? {}).length > 0
   if (!isOpened) return <bdi>{text(value)}</bdi>

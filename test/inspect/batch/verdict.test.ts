@@ -2,20 +2,22 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { verifyEvidence } from '../../../src/lib/core/model/evidence.js'
-import { findingsOf } from '../../../src/lib/inspect/batch/verdict.js'
+import { DIAGRAM_LIMITS } from '../../../src/lib/inspect/batch/diagram-data.js'
+import { batchesIn, findingsOf } from '../../../src/lib/inspect/batch/verdict.js'
 import { faultsText } from '../../../src/lib/inspect/faults/format-fault-report.js'
 import {
   type CheckedEvidence,
   type FaultsData,
   mergeFaultReports,
 } from '../../../src/lib/inspect/faults/merge-fault-reports.js'
+import { nearestBatches } from '../../../src/lib/inspect/order/order-layout.js'
 import { drawOrderSvg } from '../../../src/lib/inspect/order/order-svg.js'
 import { drawOrderText } from '../../../src/lib/inspect/order/order-text.js'
 import { drawSignatureSvg } from '../../../src/lib/inspect/signature/signature-svg.js'
 import { drawSignatureText } from '../../../src/lib/inspect/signature/signature-text.js'
 import { drawTreeSvg } from '../../../src/lib/inspect/tree/tree-svg.js'
 import { drawTreeText } from '../../../src/lib/inspect/tree/tree-text.js'
-import { signedStatements } from '../../../src/lib/inspect/verification/signed-statements.js'
+import { disputedBatchOf, signedStatements } from '../../../src/lib/inspect/verification/signed-statements.js'
 import { Liars } from '../../core/model/evidence-samples.js'
 import { FAKE } from '../../core/small-cluster.js'
 import { overlaps, readSvg } from '../read-svg.js'
@@ -37,7 +39,11 @@ const proofs = liars.samples().map(({ evidence, guilty: [index = 0] }): CheckedE
     by: 'signer 0',
     file: 'proof.json',
     since: SINCE,
-    verdict: { ...verdict, statements: [signedStatements(evidence, index)] },
+    verdict: {
+      ...verdict,
+      statements: [signedStatements(evidence, index)],
+      disputedBatchId: disputedBatchOf(evidence, [index]),
+    },
   }
 })
 
@@ -54,7 +60,7 @@ function faultsWith(proof: CheckedEvidence, batchId: string, evicted: number[] =
   })
 }
 
-function viewsOf(proof: CheckedEvidence, ids = [...proof.verdict.batchIds, ...OTHERS].slice(0, 3)) {
+function viewsOf(proof: CheckedEvidence, ids = [...batchesIn(proof.verdict), ...OTHERS].slice(0, 3)) {
   const [batchId = ''] = ids
   const signers = { numbers: NUMBERS, findings: findingsOf(faultsWith(proof, batchId), batchId, NUMBERS) }
   const tree = { ...sampleTree(7), batchId, ...signers }
@@ -99,8 +105,13 @@ test('the two quoted statements differ, and a contradictory pair of votes is dra
     const { kind, statements: [quoted = []] = [] } = proof.verdict
     assert.is(new Set(quoted).size, kind === 'false-order' ? 1 : 2)
     const [order, signature] = viewsOf(proof).texts
-    if (kind === 'incoherent-votes') assert.match(order, '{✗A ✗B}')
-    if (kind !== 'double-report') for (const one of quoted) assert.ok(order.includes(one) && signature.includes(one))
+    if (kind === 'incoherent-votes' || kind === 'double-vote') {
+      assert.match(order, '{✗A ✗B}')
+      for (const claim of ['A arrived before B', 'B arrived before A']) assert.match(order, claim)
+    }
+    if (kind === 'double-report') continue
+    assert.is(order.match(/^✗ (?!Signer)/gm)?.length, quoted.length)
+    for (const one of quoted) assert.ok(signature.includes(one))
   }
 })
 
@@ -113,7 +124,7 @@ test('a proof about other batches is called so, and marks no vote of this diagra
 test('the list of faults prints whole commands, and advises only evictions that are still due', () => {
   const proof = proofs[0] as CheckedEvidence
   const textOf = (evicted: number[]) =>
-    faultsText(faultsWith(proof, '; reboot', evicted), { ...SCREEN, width: 44 }, undefined, ' --cluster bank')
+    faultsText(faultsWith(proof, '; reboot', evicted), { ...SCREEN, width: 44 }, { at: ' --cluster bank' })
   const id = proof.verdict.batchIds[0]?.slice(0, 12)
   assert.equal(
     textOf([]).match(/musig inspect (order|sig|tree).*/g),
@@ -122,6 +133,25 @@ test('the list of faults prints whole commands, and advises only evictions that 
   assert.match(textOf([]), /cluster\s+evict\s+5/)
   assert.match(textOf([5]), 'signer 5 (evicted)')
   assert.not.match(textOf([5]), /\bevict\s/i)
+})
+
+test('a long order is narrowed to a screen, and keeps the batches of the proof', () => {
+  const proof = proofs.find(({ verdict }) => verdict.kind === 'incoherent-votes') as CheckedEvidence
+  const [batchId = '', other = ''] = proof.verdict.batchIds
+  const ids = [batchId, ...Array.from({ length: 11 }, (_, i) => i.toString(16).repeat(64)), other]
+  const numbers = Array.from({ length: 31 }, (_, i) => i)
+  const findings = findingsOf(faultsWith(proof, batchId), batchId, numbers)
+  const order = {
+    ...orderOf(
+      ids,
+      numbers.map(() => ids),
+    ),
+    asked: { batchId },
+    findings,
+  }
+  const text = drawOrderText(nearestBatches(order, DIAGRAM_LIMITS.batchesOnScreen), SCREEN)
+  assert.match(text, '{✗A B C D E ✗F}')
+  assert.ok(text.split('\n').length < 39, text)
 })
 
 test.run()

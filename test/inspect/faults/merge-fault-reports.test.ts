@@ -232,19 +232,19 @@ test('since excludes everything that was last seen before that time', async () =
   assert.is((await faults.collect(0)).evidence.length, 1)
 })
 
-test('the text separates proofs from suspicions, shows a few proofs of one kind and says what to do', async () => {
+test('the text separates proofs from suspicions, and its details say what to do', async () => {
   const proofs = samples.map((sample) => claim(sample))
   const { faults } = live(
-    [report(0, { proofs, status: { suspicion: [seen(2, 'late in 1b \u001b[31m')] } })],
+    [{ ...report(0, { proofs, status: { suspicion: [seen(2, 'bad \u001b[31m')] } }), name: 'peer 0' }],
     (_, file) => given(file),
   )
-  const text = faultsText(await faults.collect(), { color: false, width: 80 })
-  assert.match(text, /^Faults · 1 of 1 node responded/)
+  const text = faultsText(await faults.collect(), { color: false, width: 80 }, { details: true })
+  assert.match(text, /^✗ Signers .* are provably faulty\.\nFaults · 1 of 1 node responded/)
   assert.match(
     text,
-    /Proved: \d+ proofs?, verified here[\s\S]*--export\s+DIR[\s\S]*Suspected: reported without proof[\s\S]*a false report\)\n[\s\S]*→ the signer is slow, overloaded/,
+    /Proved: \d+ proofs?, verified here[\s\S]*--export\s+DIR[\s\S]*Suspected: reported without proof[\s\S]*a false report\)\n[\s\S]*→ the signer may be broken/,
   )
-  assert.match(text, /signer 2 · late in 1b .* · once\n +20\S+Z to 20\S+Z\n/)
+  assert.match(text, /signer 2 · bad .* · once\n +20\S+Z to 20\S+Z\n/)
   assert.not.ok(text.includes('\u001b'))
   for (const line of text.split('\n')) assert.ok([...line].length <= 80, line)
   const nothing = faultsText(await live([report(0)]).faults.collect(), { color: false, width: 80 })
@@ -256,12 +256,12 @@ test('without evidence the text says whether any batch was contested, whatever o
     const reports = counts.map((contested, i) =>
       report(i, { conduct: { decisions: 21, signers: [], ...(contested !== undefined && { contested }) } }),
     )
-    return faultsText(await live(reports).faults.collect(since), { color: false, width: 400 }, since)
+    return faultsText(await live(reports).faults.collect(since), { color: false, width: 400 }, { since })
   }
   assert.match(await textOf([0, 0, 9, 0]), /No contested batch was seen in the latest 21 batches\./)
   assert.match(await textOf([4, 0, 4, 4]), /Contested: 4 of the latest 21 batches\./)
   assert.not.match(await textOf([undefined, undefined]), /ontested/, 'earlier releases do not report it')
-  assert.match(await textOf([0], Date.parse(LATE)), /^Faults since 2026-02-01/)
+  assert.match(await textOf([0], Date.parse(LATE)), /^Faults since 2026-02-01/m)
 })
 
 test.run()

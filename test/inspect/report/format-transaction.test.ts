@@ -23,6 +23,7 @@ const executed: TransactionData = {
   ballot: 1,
   score: 24 / 31,
   votes: 30,
+  n: 31,
   receipt: { ok: true, result: { balance: 1 } },
   latencyMs: 12.5,
   phases: { 2: 0.4, '1a': 1, '3b': 250, '1b': 3, '3a': 5 },
@@ -47,7 +48,7 @@ test('an executed transaction shows its position, its decision and its phases in
     `Executed ${ID}`,
     `batch     ${'cd'.repeat(32)}`,
     'position  acct:a 3, acct:b 1 (+2 in its batch)',
-    'decided   slow path, in ballot 1 · score 77.4 % · 30 votes',
+    'decided   slow path, in ballot 1 · 24 of 30 counted votes agree',
     'phases    1a: 1 ms · 1b: 3 ms · 2: 0.4 ms · 3a: 5 ms · 3b: 250 ms',
     'latency   13 ms',
     'receipt   {"balance":1}',
@@ -57,14 +58,14 @@ test('an executed transaction shows its position, its decision and its phases in
     'abababab',
     'acct:a 3, acct:b 1',
     'slow, ballot 1',
-    '77.4 %',
+    '24 of 30',
     '1a 1b 2 3a 3b',
     13,
     '{"balance":1}',
   ])
   assert.is(
     transactionLine(executed),
-    'abababab · acct:a 3, acct:b 1 · slow, ballot 1 · score 77.4 % · 13 ms · {"balance":1}',
+    'abababab · acct:a 3, acct:b 1 · slow, ballot 1 · 24 of 30 votes agree · 13 ms · {"balance":1}',
   )
 })
 
@@ -90,6 +91,19 @@ test('transactions in other states show what is known', () => {
     undefined,
     'not executed yet',
   ])
+})
+
+test('votes that were not needed do not count against a transaction', () => {
+  const lone = { ...executed, path: 'fast' as const, ballot: 0, votes: 24 }
+  assert.match(transactionText(lone, options), 'all 24 counted votes agree, and 7 were not needed\n')
+  const { n: _, ...fromEarlierRelease } = lone
+  assert.match(transactionText(fromEarlierRelease, options), 'by the votes alone · 24 votes\n')
+})
+
+test('further lines of a reason are indented, and a table joins them', () => {
+  const failed = { ...executed, receipt: { ok: false as const, reason: 'expected a string\r\n\tat buyer\nExecuted\n' } }
+  assert.match(transactionText(failed, options), /\nreason {4}expected a string\n {12}at buyer\n {10}Executed\n$/)
+  assert.is(transactionRow(failed).at(-1), 'failed: expected a string at buyer Executed')
 })
 
 test('a table row marks a failed transaction', () => {

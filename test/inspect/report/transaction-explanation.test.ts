@@ -67,7 +67,7 @@ test('the text says what a committed transaction waits for, where an executed on
   const place = { status: 'executed' as const, position: { k: 4 }, ballot: 0 }
   assert.match(
     explainPosition(facts({ ...place, path: 'fast', votes: 7 })).sentence,
-    /executed at position k 4\. Its batch was decided on the fast path: 7 of 7/,
+    /executed at position k 4\. Its batch was decided on the fast path: at least 6 of 7/,
   )
   const [first] = explainPosition(
     facts({ ...place, path: 'slow', neighbours: ['a before b: 5 of 7 saw it first.'] }),

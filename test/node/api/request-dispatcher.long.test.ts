@@ -116,6 +116,7 @@ test('a transaction is executed and shown with position, votes, score, receipt, 
     ballot: 0,
     score: 1,
     votes: 1,
+    n: 1,
     receipt: { ok: true, result: { id: 'first', version: 1 } },
   })
   assert.match(batchId ?? '', /^[0-9a-f]{64}$/)

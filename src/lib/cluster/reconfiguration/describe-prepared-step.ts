@@ -1,11 +1,12 @@
 /** Describes a prepared upgrade or repair to the operator. */
 import { shorten } from '../../base/bytes.js'
+import { reasonOnOneLine } from '../../base/sanitize-output.js'
 import type { PreparedStep } from './prepare-machine-step.js'
 import type { Rehearsal, StateSummary } from './rehearse-machine-step.js'
 
 /** Describes the fatal transactions of a step and its rehearsal, one line per item. */
 export function preparationLines({ fatal, rehearsal }: PreparedStep): string[] {
-  const lines = fatal.map(({ txId, reason }) => `Transaction ${txId} is fatal: ${reason}`)
+  const lines = fatal.map(({ txId, reason }) => `Transaction ${txId} is fatal: ${reasonOnOneLine(reason)}`)
   if (!rehearsal) return lines
   const { before, after, migration, receipts, ms } = rehearsal
   return [

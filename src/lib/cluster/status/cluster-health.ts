@@ -4,6 +4,7 @@
  */
 
 import { signerRanges } from '../../inspect/drawing/signer-numbers.js'
+import { stateName } from '../../inspect/faults/state-names.js'
 import { clusterFlagSuffix } from '../cluster-folder.js'
 import { isRemoteCluster } from '../remote-cluster.js'
 import { limitLines } from './capacity-limit-reports.js'
@@ -51,17 +52,6 @@ export interface ClusterHealth {
 }
 
 const WAITING = 'waiting for a quorum'
-/** Plain words for the states of `cluster status` that do not explain themselves. */
-const CONDITIONS = new Map(
-  Object.entries({
-    silent: 'not responding',
-    compares: 'verifying the log',
-    follows: 'not voting',
-    returns: 'recovering',
-    begins: 'syncing',
-    'no quorum': WAITING,
-  }),
-)
 /** The conditions that count as failures, the worst first. */
 const FAILURES = ['provably faulty', 'diverged', 'halted', 'down', 'not responding', 'partitioned', 'left behind']
 /** A signer is behind if it lacks this many batches. Signers are not all queried at one instant. */
@@ -89,7 +79,7 @@ export function healthOf({ status, faults, reports }: Poll): ClusterHealth {
     // The largest group is only waiting for the signers that are cut off from it.
     if (['no quorum', 'partitioned'].includes(state) && groups.length > 1)
       return groups[0]?.includes(index) ? WAITING : 'partitioned'
-    if (state !== 'ready') return CONDITIONS.get(state) ?? state
+    if (state !== 'ready') return state === 'no quorum' ? WAITING : stateName(state)
     return strategy !== null ? 'Byzantine' : usual - (executed ?? usual) > BEHIND_BATCHES ? 'behind' : 'ready'
   }
   const signers = current.map((signer): SignerHealth => {
@@ -148,7 +138,7 @@ function causesOf(signers: readonly SignerHealth[], peers: ClusterStatus['peers'
     .filter(({ state }) => state !== 'level' && state !== 'behind')
     .map(({ index, state }) => ({
       index,
-      condition: state === 'no signer' ? 'cut off' : (CONDITIONS.get(state) ?? state),
+      condition: state === 'no signer' ? 'cut off' : stateName(state),
     }))
   return [
     ...sentences(

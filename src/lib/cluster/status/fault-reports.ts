@@ -46,8 +46,14 @@ export function faultReportOf(
 export class FaultReportCollector {
   readonly #client: Client
   readonly #nodes: ReadonlyMap<string, NodeRef>
+  readonly #retryMs: number | undefined
 
-  constructor(client: Client, n: number, peers: number) {
+  /**
+   * If several nodes do not respond, the machine may just be busy. With `retryMs`, they are then
+   * asked again, with that timeout.
+   */
+  constructor(client: Client, n: number, peers: number, retryMs?: number) {
+    this.#retryMs = retryMs
     const nodes: NodeRef[] = [...Array(n).keys(), ...Array.from({ length: peers }, (_, peer) => ({ peer }))]
     this.#client = client
     this.#nodes = new Map(nodes.map((node) => [nodeName(node), node]))
@@ -60,11 +66,7 @@ export class FaultReportCollector {
   async reports(): Promise<NodeFaultReport[]> {
     const nodes = [...this.#nodes.values()]
     const [statuses, conducts] = await Promise.all([
-      queryAll<NodeRef, Brief<SignerStatusResponse> | Brief<PeerStatusResponse>>(nodes, (from) =>
-        typeof from === 'number'
-          ? readSignerStatus(this.#client, { from, timeoutMs: RESPONSE_TIMEOUT_MS }).catch(blameNode)
-          : readPeerStatus(this.#client, from.peer, RESPONSE_TIMEOUT_MS).catch(blameNode),
-      ),
+      this.#statuses(nodes),
       queryAll(nodes, (from) => this.#client.conduct({ from, timeoutMs: RESPONSE_TIMEOUT_MS }).catch(blameNode)),
     ])
     // If no node accepts the token, repeat the request so that the client throws the reason.
@@ -75,6 +77,19 @@ export class FaultReportCollector {
       if (statuses[i] === undefined) return []
       return faultReportOf(node, statuses[i] ?? null, conducts[i] ?? null)
     })
+  }
+
+  async #statuses(nodes: readonly NodeRef[]): Promise<(NodeFaultReport['status'] | undefined)[]> {
+    const ask = (from: NodeRef, timeoutMs: number): Promise<NodeFaultReport['status']> =>
+      typeof from === 'number'
+        ? readSignerStatus(this.#client, { from, timeoutMs }).catch(blameNode)
+        : readPeerStatus(this.#client, from.peer, timeoutMs).catch(blameNode)
+    const statuses = await queryAll(nodes, (from) => ask(from, RESPONSE_TIMEOUT_MS))
+    const retryMs = this.#retryMs
+    if (retryMs === undefined || statuses.filter((status) => status === null).length < 2) return statuses
+    return queryAll([...nodes.entries()], async ([i, from]) =>
+      statuses[i] === null ? ask(from, retryMs) : statuses[i],
+    )
   }
 
   /**

@@ -3,6 +3,7 @@
  * transactions. The data comes from `state-machine-divergence.ts` and from the nodes' reports.
  */
 
+import { reasonOnOneLine } from '../../base/sanitize-output.js'
 import type { MachineStatus } from '../../contract/machine-status.js'
 import { SLOW_APPLY_MS } from '../../execution/state-machine-monitor.js'
 import { engineIn } from '../../machines/state-machine-versions.js'
@@ -71,7 +72,7 @@ export function haltWarnings(status: NodeStates): string[] {
   const groups = grouped(fatal.map(({ node, txId }) => ({ node, value: txId })))
   if (groups.length === 0) return lines
   for (const { nodes, value } of groups.slice(0, SHOWN_FATAL)) {
-    const reason = fatal.find(({ txId }) => txId === value)?.reason
+    const reason = reasonOnOneLine(fatal.find(({ txId }) => txId === value)?.reason ?? '')
     lines.push(`The state machine has HALTED at ${describeNodes(nodes)}: transaction ${value} is fatal: ${reason}`)
   }
   if (groups.length > SHOWN_FATAL)

@@ -44,10 +44,11 @@ export type DescribedBatch = BatchDescription &
  * times, and of who contacted it if its parent was bypassed.
  */
 export function treeDataOf(
-  { batchId, ballot, tree }: BatchDescription,
-  { signers }: Pick<Manifest, 'signers'>,
+  batch: BatchDescription,
+  manifest: Pick<Manifest, 'signers'> & Partial<Bounds>,
   timeline?: TimelineData,
 ): TreeData {
+  const [{ batchId, ballot, tree }, { signers }] = [batch, manifest]
   const reported = new Map(timeline?.signers.map((signer) => [signer.signer, signer]))
   const nodes = tree.nodes.map((node) => ({
     ...node,
@@ -57,7 +58,14 @@ export function treeDataOf(
     adoptedBy: node.adoptedBy ?? adopterOf(reported.get(node.signer)),
     ...timesOf(reported.get(node.signer)),
   }))
-  return { batchId, ballot, root: tree.root, depth: tree.depth, nodes }
+  const counted = countVotes(batch)
+  const votes = batch.votes && { counted, hasEnoughVotes: counted >= (manifest.quorum ?? signers.length) }
+  return { batchId, ballot, root: tree.root, depth: tree.depth, nodes, ...votes }
+}
+
+/** Returns the number of votes in a description. */
+export function countVotes({ votes }: BatchDescription): number {
+  return votes?.entries.reduce((sum, { signers }) => sum + signers.length, 0) ?? 0
 }
 
 /** Returns whether a signer is the root, an inner node or a leaf of the tree. */
@@ -107,7 +115,8 @@ export function signatureDataOf(
   if (!entries) return undefined
   const present = new Set(entries.flatMap(({ signers }) => signers))
   const missing = Array.from({ length: n }, (_, signer) => signer).filter((signer) => !present.has(signer))
-  return { batchId: batch.batchId, phase, n, quorum, entries, missing, pairings: entries.length + 1 }
+  const isEnough = present.size >= quorum
+  return { batchId: batch.batchId, phase, n, quorum, entries, missing, isEnough, pairings: entries.length + 1 }
 }
 
 /**

@@ -21,6 +21,8 @@ export type Finding =
       readonly signer: number
       readonly kind: EvidenceKind
       readonly batchIds: readonly string[]
+      /** The other batch whose order two votes on one batch dispute, if there is one. */
+      readonly disputedBatchId?: string | undefined
       readonly statements: readonly string[]
       /** Whether the proof involves the requested batch. */
       readonly isAboutBatch: boolean
@@ -32,6 +34,8 @@ export type Finding =
 export interface SignerFindings extends Numbered {
   /** At most one finding for each signer. Absent if no node was asked for faults. */
   readonly findings?: readonly Finding[] | undefined
+  /** The numbers of the signers that did not respond when the view was made. Absent if all did. */
+  readonly unresponsive?: readonly number[] | undefined
 }
 
 /**
@@ -39,7 +43,7 @@ export interface SignerFindings extends Numbered {
  * - `voted`: the vote is in the root signer's vote set;
  * - `late`: the vote was added to that set later;
  * - `adopted`: a signer other than the parent collected the vote;
- * - `invalid`: the vote was rejected;
+ * - `invalid`: a signature share of the signer was rejected, even if another one was counted;
  * - `silent`: no vote arrived;
  * - `unknown`: the outcome is not known.
  */
@@ -95,6 +99,10 @@ export interface TreeData extends AskedBatch, SignerFindings {
   readonly root: number
   readonly depth: number
   readonly nodes: readonly TreeNode[]
+  /** The number of votes that were counted, if the describing node knows them. */
+  readonly counted?: number | undefined
+  /** Whether the counted votes were enough, so that no other vote was needed. */
+  readonly hasEnoughVotes?: boolean | undefined
 }
 
 /** How a batch was decided: by its votes alone (fast), with phase 3 (slow), or not yet. */
@@ -205,6 +213,8 @@ export interface SignatureData extends AskedBatch, SignerFindings {
   readonly quorum: number
   readonly entries: readonly SignatureEntry[]
   readonly missing: readonly number[]
+  /** Whether the signatures were enough, so that those in `missing` were not needed. */
+  readonly isEnough?: boolean | undefined
   readonly pairings: number
   readonly verificationMs?: number | undefined
   readonly valid: boolean
@@ -324,6 +334,8 @@ export const DIAGRAM_LIMITS = {
   unsortedSigners: 31,
   /** The maximum number of batches in a line diagram and its tables. */
   batches: 40,
+  /** The maximum number of batches that fit on a screen together with their tables. */
+  batchesOnScreen: 6,
   /** The maximum number of tree timeouts that are listed individually. */
   retries: 8,
   /** The maximum number of rows in a table of batch pairs. */

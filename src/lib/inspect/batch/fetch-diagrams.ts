@@ -30,7 +30,7 @@ import {
 } from '../verification/verify-batch-signatures.js'
 import { type DescribedBatch, orderDataOf, treeDataOf } from './build-diagram-data.js'
 import type { AskedBatch, OrderData, SignerFindings, TimelineData, TreeData } from './diagram-data.js'
-import { findingsOf } from './verdict.js'
+import { findingsOf, suspicionsAbout } from './verdict.js'
 
 /** The timeout for the root signer's response, after which another signer's data is used. */
 const ROOT_TIMEOUT_MS = 2_000
@@ -95,8 +95,26 @@ export function signerFindings(
   const { faults } = source
   if (!faults) return { numbers }
   const findings = findingsOf(faults, batchId, numbers)
+  const unresponsive = numbers.filter((signer) => faults.silent.includes(`signer ${signer}`))
   // An empty list clears the signers, which the responses of a few nodes cannot do.
-  return findings.length === 0 && 2 * faults.silent.length >= faults.asked.length ? { numbers } : { numbers, findings }
+  const isKnown = findings.length > 0 || 2 * faults.silent.length < faults.asked.length
+  return { numbers, ...(isKnown && { findings }), ...(unresponsive.length > 0 && { unresponsive }) }
+}
+
+/**
+ * Returns the tree of a batch. The root signer's description tells of an invalid share for only a
+ * few seconds, so the nodes' suspicions, which last, mark it too.
+ */
+export function treeWithFaults(source: BatchSource, batch: BatchInEpoch, timeline: TimelineData): TreeData {
+  const tree = treeDataOf(batch, source.manifestOf(batch.epoch), timeline)
+  const numbers = numbersIn(source, batch.epoch)
+  const invalid = (source.faults ? suspicionsAbout(source.faults, batch.batchId) : [])
+    .filter(({ reason }) => /^invalid \w+ share$/.test(reason))
+    .map(({ signer }) => numbers.indexOf(signer))
+  return {
+    ...tree,
+    nodes: tree.nodes.map((node) => (invalid.includes(node.signer) ? { ...node, state: 'invalid' } : node)),
+  }
 }
 
 /** Fetches the timeline of a batch from all signers. */
@@ -198,7 +216,7 @@ export async function fetchDiagrams(
   const signers = signerFindings(source, batch)
   const subject: AskedBatch = { batchId: batch.batchId, transactions, ...signers }
   return {
-    tree: { ...treeDataOf(batch, source.manifestOf(batch.epoch), timeline), ...subject },
+    tree: { ...treeWithFaults(source, batch, timeline), ...subject },
     order: { ...order, ...signers },
     signatures: signatures.map((signature) => ({ ...signature, ...subject })),
     timeline: { ...timeline, ...subject },

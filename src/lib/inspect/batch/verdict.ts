@@ -7,7 +7,7 @@ import { cut, wrap } from '../../base/terminal-width.js'
 import type { EvidenceKind } from '../../core/model/evidence.js'
 import { signersText } from '../drawing/signer-numbers.js'
 import { count, type Line, paragraph, shortId } from '../drawing/terminal-formatting.js'
-import type { FaultsData } from '../faults/merge-fault-reports.js'
+import type { FaultsData, ProvedFault } from '../faults/merge-fault-reports.js'
 import type { Finding, SignerFindings } from './diagram-data.js'
 
 /** One sentence of a verdict. */
@@ -41,6 +41,28 @@ const PLAIN_REASONS = new Map([
   ['late in 3a', 'late with its accept'],
 ])
 
+/** Replaces a reason that only names a phase. */
+export function plainReason(reason: string): string {
+  return PLAIN_REASONS.get(reason) ?? reason
+}
+
+/** Says what a proof shows that its signers did. */
+export function deedText({ kind, batchIds }: Pick<ProvedFault, 'kind' | 'batchIds'>): string {
+  return `${DEEDS[kind]} ${batchIds.map((id) => shortId(id, 12)).join(' and ')}`.trim()
+}
+
+/** Returns the batches that a proof involves. */
+export function batchesIn({ batchIds, disputedBatchId }: Pick<ProvedFault, 'batchIds' | 'disputedBatchId'>): string[] {
+  return disputedBatchId === undefined ? [...batchIds] : [...batchIds, disputedBatchId]
+}
+
+/** Returns the suspicions about a batch, those of lateness last. */
+export function suspicionsAbout({ suspicion }: FaultsData, batchId: string): FaultsData['suspicion'] {
+  return suspicion
+    .filter(({ batchIds, isDismissed }) => batchIds.includes(batchId) && !isDismissed)
+    .sort((a, b) => Number(a.kind === 'late') - Number(b.kind === 'late'))
+}
+
 /** The most columns of a reason that a node gives for its suspicion. */
 const REASON_COLUMNS = 48
 /** The most signers whose statements one view quotes. */
@@ -48,14 +70,11 @@ const MAX_QUOTED_SIGNERS = 3
 
 /**
  * Selects one finding for each signer of a batch: a proof that involves the batch, or else any
- * proof, or else a suspicion about the batch that a node without a proof against it reports.
+ * proof, or else a suspicion about the batch.
  */
 export function findingsOf(faults: FaultsData, batchId: string, numbers: readonly number[]): Finding[] {
-  const { evidence, suspicion, evicted = [] } = faults
-  const faultyNodes = new Set(evidence.flatMap(({ signers }) => signers.map((signer) => `signer ${signer}`)))
-  const suspected = suspicion.filter(
-    ({ batchIds, observers }) => batchIds.includes(batchId) && observers.some((node) => !faultyNodes.has(node)),
-  )
+  const { evidence, evicted = [] } = faults
+  const suspected = suspicionsAbout(faults, batchId)
   return numbers
     .toSorted((a, b) => a - b)
     .flatMap((signer): Finding[] => {
@@ -63,16 +82,16 @@ export function findingsOf(faults: FaultsData, batchId: string, numbers: readonl
       // `inspect faults` suggests the first batch of each proof.
       const about =
         proofs.find(({ batchIds }) => batchIds[0] === batchId) ??
-        proofs.find(({ batchIds }) => batchIds.includes(batchId))
+        proofs.find((proof) => batchesIn(proof).includes(batchId))
       const proof = about ?? proofs[0]
       if (!proof) {
         const { reason } = suspected.find((one) => one.signer === signer) ?? {}
         return reason === undefined ? [] : [{ type: 'suspicion', signer, reason }]
       }
-      const { kind, batchIds } = proof
+      const { kind, batchIds, disputedBatchId } = proof
       const statements = proof.statements?.[proof.signers.indexOf(signer)] ?? []
       const [isAboutBatch, isEvicted] = [about !== undefined, evicted.includes(signer)]
-      return [{ type: 'proof', signer, kind, batchIds, statements, isAboutBatch, isEvicted }]
+      return [{ type: 'proof', signer, kind, batchIds, disputedBatchId, statements, isAboutBatch, isEvicted }]
     })
 }
 
@@ -102,10 +121,7 @@ export function verdictOf(data: SignerFindings, ...summary: string[]): Sentence[
   const sentences: Sentence[] = []
   if (proof) sentences.push({ tone: 'bad', text: proofText(proofs, proof) })
   if (suspicions.length > 0) {
-    const reasons = cut(
-      [...new Set(suspicions.map(({ reason }) => PLAIN_REASONS.get(reason) ?? reason))].join('; '),
-      REASON_COLUMNS,
-    )
+    const reasons = cut([...new Set(suspicions.map(({ reason }) => plainReason(reason)))].join('; '), REASON_COLUMNS)
     sentences.push({ tone: 'warn', text: `? ${subjectOf(suspicions)} suspected, without proof: “${reasons}”.` })
   }
   if (data.findings?.length === 0)
@@ -113,11 +129,11 @@ export function verdictOf(data: SignerFindings, ...summary: string[]): Sentence[
   return [...sentences, ...summary.map((text): Sentence => ({ tone: 'ink', text }))]
 }
 
-function proofText(all: readonly ProofFinding[], { signer, kind, batchIds, isAboutBatch }: ProofFinding): string {
+function proofText(all: readonly ProofFinding[], proof: ProofFinding): string {
+  const { signer, batchIds, isAboutBatch } = proof
   const state = all.every(({ isEvicted }) => isEvicted) ? ' and evicted' : ''
   const where = isAboutBatch || batchIds.length === 0 ? '' : 'elsewhere, '
-  const deed = `${DEEDS[kind]} ${batchIds.map((id) => shortId(id, 12)).join(' and ')}`.trim()
-  return `✗ ${subjectOf(all)} provably faulty${state}: ${where}${all.length === 1 ? 'it' : `signer ${signer}`} ${deed}.`
+  return `✗ ${subjectOf(all)} provably faulty${state}: ${where}${all.length === 1 ? 'it' : `signer ${signer}`} ${deedText(proof)}.`
 }
 
 function subjectOf(findings: readonly Finding[]): string {

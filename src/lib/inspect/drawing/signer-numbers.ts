@@ -64,6 +64,19 @@ export function signersText(signers: readonly number[]): string {
   return `signer${new Set(signers).size === 1 ? '' : 's'} ${signerRanges(signers)}`
 }
 
+/** Returns the number in a node's name, such as `signer 3`. Undefined if the node is no signer. */
+export function signerNamed(node: string): number | undefined {
+  const [, number] = /^signer (\d+)$/.exec(node) ?? []
+  return number === undefined ? undefined : Number(number)
+}
+
+/** Lists nodes by their names, with the signers as ranges: "signers 0–3, 7, peer 0". */
+export function nodesText(nodes: readonly string[]): string {
+  const signers = nodes.flatMap((node) => signerNamed(node) ?? [])
+  const others = nodes.filter((node) => signerNamed(node) === undefined)
+  return [...(signers.length > 0 ? [signersText(signers)] : []), ...others].join(', ')
+}
+
 /**
  * Lists signers of a manifest by their numbers. The manifest of a later epoch alone does not give
  * the numbers, so without `numbers` the list has the names from the manifest.

@@ -9,7 +9,7 @@ import type { Crypto } from '../../bls/backend.js'
 import type { EvidenceKind } from '../../core/model/evidence.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
-import { signedStatements } from '../verification/signed-statements.js'
+import { disputedBatchOf, signedStatements } from '../verification/signed-statements.js'
 import { judgeUnder, manifestAtEnd, manifestsForEvidence } from '../verification/verify-evidence.js'
 import {
   type CheckedEvidence,
@@ -231,7 +231,8 @@ export class FaultCollector<R extends Report> {
         return invalid(verdict.kind, 'the evidence proves a different fault than the node that holds it claims')
       const signers = verdict.signers.map((index) => this.#numberOf(manifest, index))
       const statements = verdict.signers.map((index) => signedStatements(evidence, index))
-      return { verdict: { ...verdict, signers, statements }, manifest }
+      const disputedBatchId = disputedBatchOf(evidence, verdict.signers)
+      return { verdict: { ...verdict, signers, statements, disputedBatchId }, manifest }
     } catch (error) {
       if (!(error instanceof MusigError) || error.code === 'INTERNAL') throw error
       return invalid('double-vote', error.message)

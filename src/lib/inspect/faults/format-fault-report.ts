@@ -1,52 +1,71 @@
 /**
- * Formats faulty signers for a terminal: proven faults first, then suspicions, each with advice.
+ * Formats the faults of a cluster for a terminal: the verdict, the proofs, and the suspicions. The
+ * summary has one entry for each kind of fault, and the details have every proof and report.
  */
 
 import type { Painted, TextOptions } from '../../base/sanitize-output.js'
 import { wrap } from '../../base/terminal-width.js'
 import { timeText } from '../../base/time.js'
-import { signersText } from '../drawing/signer-numbers.js'
-import { count, type Line, printLines, shortId } from '../drawing/terminal-formatting.js'
-import type { Contention, FaultsData, ProvedFault, SuspectedFault } from './merge-fault-reports.js'
+import { deedText, plainReason } from '../batch/verdict.js'
+import { nodesText, signersText } from '../drawing/signer-numbers.js'
+import { count, type Line, paragraph, printLines, shortId } from '../drawing/terminal-formatting.js'
+import { dismissalText, faultsVerdict, fewSigners, proofsByKind, summarizeReasons } from './fault-summary.js'
+import type { Contention, FaultsData, ProvedFault } from './merge-fault-reports.js'
+import type { SuspectedFault } from './weigh-suspicions.js'
 
-/** The maximum number of proofs that are listed for one kind of fault by the same signers. */
-const MAX_PROOFS_PER_FAULT = 2
+/** What a list of faults covers. */
+export interface FaultsScope {
+  /** The time before which faults were omitted. */
+  readonly since?: number | undefined
+  /** The flags that select the cluster in suggested commands. */
+  readonly at?: string
+  /** Whether every proof and report is listed, with advice. */
+  readonly details?: boolean
+}
+
+const VIEWS = ['order', 'sig', 'tree']
 
 interface Style {
   width: number
   evicted: readonly number[]
   at: string
+  details: boolean
 }
 
-/**
- * Formats all faults as text. If `since` is given, the heading states that earlier faults are
- * omitted. `at` holds the flags that select the cluster in suggested commands.
- */
-export function faultsText(data: FaultsData, options: TextOptions, since?: number, at = ''): Painted {
+/** Formats the verdict on a cluster, and then its faults. */
+export function faultsText(data: FaultsData, options: TextOptions, scope: FaultsScope = {}): Painted {
+  const { tone, text } = faultsVerdict(data)
+  return printLines([...paragraph(text, tone, options.width), ...faultLines(data, options.width, scope)], options)
+}
+
+/** Formats the proofs and the reports of all nodes. */
+export function faultLines(data: FaultsData, width: number, { since, at = '', details = false }: FaultsScope): Line[] {
   const { evidence, suspicion, asked: queried, silent: unresponsive, advice, evicted = [] } = data
-  const style = { width: options.width, evicted, at }
+  const style = { width, evicted, at, details }
   const responding = queried.length - unresponsive.length
   const period = since === undefined ? '' : ` since ${timeText(since)}`
-  const head: Line = [['strong', 'Faults'], `${period} · ${responding} of ${count(queried.length, 'node')} responded`]
-  return printLines(
-    [
-      head,
-      ...(unresponsive.length === 0 ? [] : indented(`unresponsive: ${unresponsive.join(', ')}`, options.width)),
-      [],
-      evidence.length === 0
-        ? [['good', 'Proved'], ': nothing']
-        : [['bad', 'Proved'], `: ${count(evidence.length, 'proof')}, verified here using only the manifest`],
-      ...groupProofs(evidence).flatMap((group) => proofGroupLines(group, style)),
-      ...(advice === '' ? [] : [[], ...wrap(advice, Math.max(20, options.width - 2)).map((line) => [`  ${line}`])]),
-      ...(evidence.length === 0 && data.contention ? indented(contentionText(data.contention), options.width) : []),
-      [],
-      suspicion.length === 0
-        ? [['good', 'Suspected'], ': nobody']
-        : [['warn', 'Suspected'], ': reported without proof; the reporting nodes may be Byzantine'],
-      ...suspicion.flatMap((fault) => suspectedLines(fault, style)),
-    ],
-    options,
-  )
+  const suspected = suspicion.filter(({ isDismissed }) => !isDismissed)
+  const dismissed = suspicion.filter(({ isDismissed }) => isDismissed)
+  const more: Line = ['Every proof and report, with advice: ', ['command', `musig inspect faults --details${at}`]]
+  return [
+    [['strong', 'Faults'], `${period} · ${responding} of ${count(queried.length, 'node')} responded`],
+    ...(unresponsive.length === 0 ? [] : indented(`unresponsive: ${nodesText(unresponsive)}`, width)),
+    [],
+    evidence.length === 0
+      ? [['good', 'Proved'], ': nothing']
+      : [['bad', 'Proved'], `: ${count(evidence.length, 'proof')}, verified here using only the manifest`],
+    ...(details ? evidence.flatMap((proof) => proofLines(proof, style)) : proofSummaryLines(evidence, style)),
+    ...(advice === '' ? [] : [[], ...wrap(advice, Math.max(20, width - 2)).map((line) => [`  ${line}`])]),
+    ...(evidence.length === 0 && data.contention ? indented(contentionText(data.contention), width) : []),
+    [],
+    suspected.length === 0
+      ? [['good', 'Suspected'], ': nobody']
+      : [['warn', 'Suspected'], ': reported without proof; the reporting nodes may be Byzantine'],
+    ...reportLines(suspected, style),
+    ...(dismissed.length === 0 ? [] : [[], ...paragraph(`Dismissed: ${dismissalText(data)}`, 'ink', width)]),
+    ...reportLines(dismissed, style),
+    ...(details || evidence.length + suspicion.length === 0 ? [] : [[], more]),
+  ]
 }
 
 /**
@@ -59,68 +78,77 @@ function contentionText({ batches, contested, advice }: Contention): string {
   return `No contested batch was seen${batches === 0 ? ': no batch has been decided in this epoch' : ` in ${latest}`}. ${advice}`
 }
 
-/**
- * Groups proofs by kind of fault and signers, because a Byzantine signer can produce a new proof
- * with every batch.
- */
-function groupProofs(evidence: readonly ProvedFault[]): ProvedFault[][] {
-  const groups = new Map<string, ProvedFault[]>()
-  for (const fault of evidence) {
-    const name = `${fault.kind} ${fault.signers.join(',')}`
-    groups.set(name, [...(groups.get(name) ?? []), fault])
-  }
-  return [...groups.values()]
+/** Describes the first proof of each kind, and gives the commands that show the very first. */
+function proofSummaryLines(evidence: readonly ProvedFault[], style: Style): Line[] {
+  const shown = evidence.find(({ batchIds }) => batchIds.length > 0)
+  return proofsByKind(evidence).flatMap((group) => {
+    const [first] = group
+    const signers = [...new Set(group.flatMap((proof) => proof.signers))]
+    const who = signers.length > first.signers.length ? `${fewSigners(first.signers)} ` : ''
+    return [
+      proofHeading(signers, `${first.kind}${group.length > 1 ? ` · ${group.length} proofs` : ''}`, first, style),
+      ...indented(`${who}${deedText(first)}`, style.width),
+      ...(first === shown ? commandLines(VIEWS, first.batchIds[0], style.at) : []),
+    ]
+  })
 }
 
-function proofGroupLines(group: readonly ProvedFault[], style: Style): Line[] {
-  const { width } = style
-  const more = group.length - MAX_PROOFS_PER_FAULT
+function proofLines(proof: ProvedFault, style: Style): Line[] {
+  const { kind, signers, batchIds, reason, heldBy, file } = proof
   return [
-    ...group.slice(0, MAX_PROOFS_PER_FAULT).flatMap((fault) => provedLines(fault, style)),
-    ...(more > 0 ? indented(`and ${more} more of the same kind; --json and --export include all of them`, width) : []),
+    proofHeading(signers, kind, proof, style),
+    ...indented(batchIds.length === 0 ? reason : `${reason}; ${batchesText(batchIds)}`, style.width),
+    ...indented(`held by ${nodesText(heldBy)} as ${file}`, style.width),
+    ...commandLines(VIEWS, batchIds[0], style.at),
   ]
 }
 
-function provedLines(
-  { kind, signers, batchIds, reason, since, heldBy, file }: ProvedFault,
-  { width, evicted, at }: Style,
-): Line[] {
+function proofHeading(signers: readonly number[], what: string, { since }: ProvedFault, { evicted }: Style): Line {
   const gone = signers.filter((signer) => evicted.includes(signer))
   return [
-    [
-      ['bad', `  ✗ ${signersText(signers)}`],
-      gone.length === 0 ? '' : ` (${gone.length < signers.length ? `${signersText(gone)} ` : ''}evicted)`,
-      ` · ${kind}`,
-      ['faint', ` · since ${timeText(since)}`],
-    ],
-    ...indented(
-      batchIds.length === 0 ? reason : `${reason}; batches ${batchIds.map((id) => shortId(id, 12)).join(', ')}`,
-      width,
-    ),
-    ...indented(`held by ${heldBy.join(', ')} as ${file}`, width),
-    ...commandLines(['order', 'sig', 'tree'], batchIds[0], at),
+    ['bad', `  ✗ ${fewSigners(signers)}`],
+    gone.length === 0 ? '' : ` (${gone.length < signers.length ? `${signersText(gone)} ` : ''}evicted)`,
+    ` · ${what}`,
+    ['faint', ` · since ${timeText(since)}`],
   ]
 }
 
-function suspectedLines(
-  { signer, reason, count: times, since, last, observers, batchIds, isShared, advice }: SuspectedFault,
-  { width, at }: Style,
-): Line[] {
+function reportLines(reports: readonly SuspectedFault[], style: Style): Line[] {
+  if (style.details) return reports.flatMap((report) => detailLines(report, style))
+  const { listed, omitted } = summarizeReasons(reports)
+  return [
+    ...listed.map(({ who, reason, times, seenBy }): Line => {
+      return [subjectOf(reports[0], who), ` · ${reason}`, ['faint', ` · ${times} · seen by ${seenBy}`]]
+    }),
+    ...(omitted > 0 ? [[`    and ${count(omitted, 'more reason')}`]] : []),
+  ]
+}
+
+/** Only a suspected signer gets a question mark. */
+function subjectOf(report: SuspectedFault | undefined, who: string): Line[number] {
+  return report?.isDismissed ? `    ${who}` : ['warn', `  ? ${who}`]
+}
+
+function detailLines(report: SuspectedFault, { width, at }: Style): Line[] {
+  const { signer, reason, count: times, since, last, observers, batchIds, isShared, isDismissed, advice } = report
   const [first, latest] = [timeText(since), timeText(last)]
   const [when, span] =
     since === null || last === null ? ['', ''] : first === latest ? [` · ${first}`, ''] : ['', `${first} to ${latest}`]
   return [
     [
-      ['warn', `  ? signer ${signer}`],
-      ` · ${reason}`,
+      subjectOf(report, `signer ${signer}`),
+      ` · ${plainReason(reason)}`,
       ['faint', ` · ${times === 1 ? 'once' : `${times} times`}${when}`],
     ],
     ...(span === '' ? [] : indented(span, width)),
-    ...indented(`seen by ${observers.join(', ')}${isShared ? '' : ' (too few to rule out a false report)'}`, width),
-    ...(batchIds.length === 0 ? [] : indented(`batches ${batchIds.map((id) => shortId(id, 12)).join(', ')}`, width)),
-    ...indented(`→ ${advice}`, width),
-    ...commandLines(['tree'], batchIds[0], at),
+    ...indented(`seen by ${nodesText(observers)}${isShared ? '' : ' (too few to rule out a false report)'}`, width),
+    ...(batchIds.length === 0 ? [] : indented(batchesText(batchIds), width)),
+    ...(isDismissed ? [] : [...indented(`→ ${advice}`, width), ...commandLines(['tree'], batchIds[0], at)]),
   ]
+}
+
+function batchesText(batchIds: readonly string[]): string {
+  return `batch${batchIds.length === 1 ? '' : 'es'} ${batchIds.map((id) => shortId(id, 12)).join(', ')}`
 }
 
 /** Returns the commands that show a batch. A Byzantine node may give any text as the id. */

@@ -6,8 +6,10 @@
 import { joined, type Painted, type TextOptions } from '../../base/sanitize-output.js'
 import { wrap } from '../../base/terminal-width.js'
 import { type Line, milliseconds, printLines } from '../drawing/terminal-formatting.js'
-import { faultsText } from './format-fault-report.js'
+import { faultsVerdict } from './fault-summary.js'
+import { faultLines } from './format-fault-report.js'
 import type { FaultsData } from './merge-fault-reports.js'
+import { stateName } from './state-names.js'
 
 /** The 50th, 95th and 99th percentiles of a latency, in milliseconds. */
 interface Percentiles {
@@ -57,7 +59,7 @@ export function signerText(data: SignerData, options: TextOptions, at = ''): Pai
   const { index, name, region, state, executed, votes, latencyMs, seen } = data
   const rows: [string, string][] = [
     ['name', region === '' ? name : `${name} · ${region}`],
-    ['state', state === null ? 'does not respond' : `${state}, ${executed} batches executed`],
+    ['state', state === null ? stateName('silent') : `${stateName(state)}, ${executed} batches executed`],
     ['BLS key', data.publicKey],
     ['link key', data.linkKey],
     ['votes', votes === null ? '' : `${votes.given} cast, ${votes.missed} missed in recent batches`],
@@ -77,9 +79,11 @@ export function signerText(data: SignerData, options: TextOptions, at = ''): Pai
   const note: Line = [['faint', 'A certificate needs only a quorum, so a correct signer may be missing from some.']]
   // Lines are not truncated, so that long keys can be copied.
   const uncut = { ...options, width: Number.POSITIVE_INFINITY }
+  const { tone, text } = faultsVerdict(data.faults)
+  const verdict: Line[] = tone === 'good' ? [] : [[[tone, text]], []]
   return joined([
-    printLines([[['strong', `Signer ${index}`]], ...lines, note, []], uncut),
-    faultsText(data.faults, options, undefined, at),
+    printLines([...verdict, [['strong', `Signer ${index}`]], ...lines, note, []], uncut),
+    printLines(faultLines(data.faults, options.width, { at }), options),
   ])
 }
 

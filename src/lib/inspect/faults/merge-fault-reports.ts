@@ -8,8 +8,9 @@ import type { Id } from '../../base/bytes.js'
 import { SKEW_WARNING_MS } from '../../base/time.js'
 import type { SuspicionKind } from '../../core/events-and-effects.js'
 import type { EvidenceKind } from '../../core/model/evidence.js'
-import { signersText } from '../drawing/signer-numbers.js'
+import { signerNamed, signersText } from '../drawing/signer-numbers.js'
 import type { EvidenceVerdict } from '../verification/verify-evidence.js'
+import { type FaultKind, type MergedReport, type SuspectedFault, weighSuspicions } from './weigh-suspicions.js'
 
 /** A suspicion that a node reports. Nodes that run musig 0.1.0 omit `kind`. */
 interface ReportedSuspicion {
@@ -44,7 +45,7 @@ export interface CheckedEvidence {
   readonly by: string
   readonly file: string
   readonly since: string
-  readonly verdict: EvidenceVerdict & Pick<ProvedFault, 'statements'>
+  readonly verdict: EvidenceVerdict & Pick<ProvedFault, 'statements' | 'disputedBatchId'>
 }
 
 /**
@@ -59,24 +60,10 @@ export interface ProvedFault {
   readonly since: string
   /** For each of `signers`, what it has signed, in words. */
   readonly statements?: readonly (readonly string[])[] | undefined
+  /** The other batch whose order two votes on one batch dispute, if there is one. */
+  readonly disputedBatchId?: Id | undefined
   readonly heldBy: readonly string[]
   readonly file: string
-}
-
-/**
- * A reported fault without proof. `isShared` is true if this command observed it, or if so many
- * nodes report it that at least one of them is honest.
- */
-export interface SuspectedFault {
-  readonly signer: number
-  readonly reason: string
-  readonly count: number
-  readonly since: string | null
-  readonly last: string | null
-  readonly observers: readonly string[]
-  readonly batchIds: readonly Id[]
-  readonly isShared: boolean
-  readonly advice: string
 }
 
 /** All proven and suspected faults of a cluster. */
@@ -88,6 +75,8 @@ export interface FaultsData {
   readonly silent: readonly string[]
   /** The signers that have left the signer set. Missing if there are none. */
   readonly evicted?: readonly number[]
+  /** Present if most signers were reported late, so that the machine or the network is slow. */
+  readonly isSlow?: true
   /** Advice on handling the proven faults. Empty if there are none. */
   readonly advice: string
   /** How many recent batches were contested. Missing if no node reports this. */
@@ -115,9 +104,6 @@ function provedAdvice(evidence: readonly ProvedFault[], evicted: readonly number
 
 /** A signer is reported as absent once it is missing from this many consecutive decisions. */
 const MISSING_IN_A_ROW = 32
-
-/** The kinds of suspected faults, including those that this command observes itself. */
-type FaultKind = SuspicionKind | 'silent' | 'absent' | 'slander' | 'clock'
 
 const ADVICE: Readonly<Record<FaultKind, (at: string, signer: number) => string>> = {
   late: (at) =>
@@ -157,7 +143,8 @@ export function mergeFaultReports(
     at = '',
   }: { maxByzantine: number; silent: readonly string[]; evicted?: readonly number[]; since?: number; at?: string },
 ): FaultsData {
-  const evidence = mergeProofs(checked).filter((fault) => Date.parse(fault.since) >= since)
+  const proved = mergeProofs(checked)
+  const evidence = proved.filter((fault) => Date.parse(fault.since) >= since)
   const invalidEvidence = checked.filter(({ verdict }) => !verdict.valid)
   const observed = [
     ...reports.flatMap(({ by, suspicion }) => suspicion.map((one) => ({ ...one, by }))),
@@ -168,11 +155,14 @@ export function mergeFaultReports(
     ...reports.flatMap(absenceObservations),
     ...reports.flatMap(clockObservations),
   ].filter(({ last }) => last === null || Date.parse(last) >= since)
+  const asked = [...reports.map(({ by }) => by), ...unresponsive]
+  const signers = new Set(asked.flatMap((name) => signerNamed(name) ?? []).filter((one) => !evicted.includes(one)))
+  const merged = mergeSuspicions(observed, maxByzantine, at).filter(({ signer }) => !evicted.includes(signer))
   return {
     evidence,
-    suspicion: mergeSuspicions(observed, maxByzantine, at).filter(({ signer }) => !evicted.includes(signer)),
+    ...weighSuspicions(merged, { signers, maxByzantine, faulty: proved.flatMap(({ signers }) => signers) }),
     ...(evicted.length > 0 && { evicted }),
-    asked: [...reports.map(({ by }) => by), ...unresponsive],
+    asked,
     silent: unresponsive,
     advice: evidence.length === 0 ? '' : provedAdvice(evidence, evicted, at),
   }
@@ -192,10 +182,10 @@ interface Observation {
 
 /** Returns this command's own observation about a node. Returns nothing if the node is a peer. */
 function localObservation(nodeName: string, kind: FaultKind, reason: string, at: string | null): Observation[] {
-  const [, index] = /^signer (\d+)$/.exec(nodeName) ?? []
-  return index === undefined
+  const signer = signerNamed(nodeName)
+  return signer === undefined
     ? []
-    : [{ by: 'this command', signer: Number(index), kind, reason, count: 1, since: at, last: at, batchIds: [] }]
+    : [{ by: 'this command', signer, kind, reason, count: 1, since: at, last: at, batchIds: [] }]
 }
 
 function absenceObservations({ by, decisions, missing }: NodeSuspicions): Observation[] {
@@ -227,11 +217,11 @@ function mergeProofs(checked: readonly CheckedEvidence[]): ProvedFault[] {
   const groups = new Map<string, ProvedFault>()
   for (const { by, file, since, verdict } of checked) {
     if (!verdict.valid) continue
-    const { kind, signers, batchIds, reason, statements } = verdict
+    const { kind, signers, batchIds, reason, statements, disputedBatchId } = verdict
     const name = JSON.stringify([kind, signers, batchIds])
     const known = groups.get(name)
     groups.set(name, {
-      ...(known ?? { kind, signers, batchIds, reason, statements, file, since }),
+      ...(known ?? { kind, signers, batchIds, reason, statements, disputedBatchId, file, since }),
       since: known && known.since < since ? known.since : since,
       heldBy: [...new Set([...(known?.heldBy ?? []), by])],
     })
@@ -239,11 +229,11 @@ function mergeProofs(checked: readonly CheckedEvidence[]): ProvedFault[] {
   return [...groups.values()].sort((a, b) => (a.since < b.since ? -1 : a.since > b.since ? 1 : 0))
 }
 
-function mergeSuspicions(observed: readonly Observation[], maxByzantine: number, at: string): SuspectedFault[] {
+function mergeSuspicions(observed: readonly Observation[], maxByzantine: number, at: string): MergedReport[] {
   const groups = new Map<string, Observation[]>()
   for (const one of observed)
     groups.set(`${one.signer} ${one.reason}`, [...(groups.get(`${one.signer} ${one.reason}`) ?? []), one])
-  const faults = [...groups.values()].flatMap((group): SuspectedFault[] => {
+  const faults = [...groups.values()].flatMap((group): MergedReport[] => {
     const [first] = group
     if (!first) return []
     const { signer, kind = 'invalid', reason } = first
@@ -252,6 +242,7 @@ function mergeSuspicions(observed: readonly Observation[], maxByzantine: number,
     return [
       {
         signer,
+        kind,
         reason,
         count: group.reduce((sum, { count }) => sum + count, 0),
         since: times(({ since }) => since)[0] ?? null,

@@ -4,6 +4,7 @@
  * that conflict with it.
  */
 
+import { agreementText } from '../batch/agreement.js'
 import type { OrderBatch, OrderData } from '../batch/diagram-data.js'
 import { type Sentence, verdictOf } from '../batch/verdict.js'
 import { batchText, milliseconds } from '../drawing/terminal-formatting.js'
@@ -27,10 +28,12 @@ export function orderVerdict(data: OrderData, shape: OrderLayout): Sentence[] {
     return verdictOf(data, `${name} is not decided; the queried node holds ${batch.votes} of ${n} votes.`)
   const outcome = `${deciderOf(batch)} decided it`
   if (batch.votes === 0) return verdictOf(data, `${name} has no votes at the queried node; ${outcome}.`)
-  const score = scoreVotes(data, batch)
+  const agreeing = scoreVotes(data, batch)
+  const agreement = agreementText({ agreeing, counted: batch.votes, n }, batch.path)
+  if (batch.path === 'fast') return verdictOf(data, `${name}: ${agreement}.`)
   return verdictOf(
     data,
-    `${name} scored ${score} of ${n}, ${score < quorum ? 'below' : 'reaching'} the threshold of ${quorum}; ${outcome}.`,
+    `${name}: ${agreement}${agreeing < quorum ? `, but the fast path needs ${quorum}` : ''}; ${outcome}.`,
   )
 }
 
@@ -82,7 +85,7 @@ function explainPair(data: OrderData, first: OrderLine, second: OrderLine): stri
   const start = `${first.name} before ${second.name}:`
   const pair = pairOf(data, first.batch.id, second.batch.id)
   if (!pair) return `${first.name} and ${second.name} share no key, so no vote compares them.`
-  const saw = `${pair.before[1]} of ${data.n} saw it first`
+  const saw = `${pair.before[1]} of ${second.batch.votes || data.n} saw it first`
   const [support, against] = pair.support
   const end = pair.decisive
     ? `${data.quorum} are enough to skip phase 3.`

@@ -12,7 +12,7 @@ import {
   type OrderRank,
   type OrderView,
 } from '../batch/diagram-data.js'
-import { findingOn } from '../batch/verdict.js'
+import { batchesIn, findingOn, proofsIn } from '../batch/verdict.js'
 import type { DiagramLine, LineDiagram } from '../drawing/line-diagram.js'
 import { toNumber } from '../drawing/signer-numbers.js'
 import { contentText, count, shortIds } from '../drawing/terminal-formatting.js'
@@ -95,14 +95,39 @@ function columnOf(
   const groups = arrived.map(linesOf).filter(({ length }) => length > 0)
   const finding = findingOn(data, signer)
   const proof = finding?.type === 'proof' ? finding : undefined
-  const contradicted = linesOf(proof?.batchIds ?? [])
+  const contradicted = linesOf(proof ? batchesIn(proof) : [])
   // The votes that were counted may look coherent, although the signer has also signed others.
-  const isInvolved = (group: readonly OrderLine[]) => group.some((line) => contradicted.includes(line))
-  const [from, to] = [groups.findIndex(isInvolved), groups.findLastIndex(isInvolved)]
-  if (proof?.kind === 'incoherent-votes' && from < to)
-    groups.splice(from, to - from + 1, groups.slice(from, to + 1).flat())
+  if ((proof?.kind === 'incoherent-votes' || proof?.kind === 'double-vote') && contradicted.length > 0) {
+    const uncounted = contradicted.filter((line) => !groups.flat().includes(line))
+    const isInvolved = (group: readonly OrderLine[]) =>
+      uncounted.length > 0 || group.some((line) => contradicted.includes(line))
+    const [from, to] = [Math.max(0, groups.findIndex(isInvolved)), groups.findLastIndex(isInvolved)]
+    groups.splice(from, to - from + 1, [...groups.slice(from, to + 1).flat(), ...uncounted])
+  }
   for (const group of groups) group.sort((a, b) => a.line - b.line)
   return { signer, groups, finding: finding?.type, contradicted }
+}
+
+/**
+ * Keeps the batches that matter most for the requested one: those in a proof about it, the nearest
+ * one whose order with it was disputed, and then its neighbours in the order.
+ */
+export function nearestBatches(data: OrderData, limit: number): OrderData {
+  const requested = data.asked?.batchId
+  if (requested === undefined) return data
+  const ids = [...new Set([...data.order, ...data.batches.map(({ id }) => id)])]
+  const distance = (id: string) => Math.abs(ids.indexOf(id) - ids.indexOf(requested))
+  const nearest = ids.toSorted((a, b) => distance(a) - distance(b))
+  const proved = proofsIn(data).flatMap((proof) => (proof.isAboutBatch ? batchesIn(proof) : []))
+  const disputed = nearest.find((id) => pairOf(data, id, requested)?.decisive === false) ?? requested
+  const wanted = [requested, ...proved, disputed, ...nearest].filter((id) => ids.includes(id))
+  const kept = new Set([...new Set(wanted)].slice(0, limit))
+  return {
+    ...data,
+    batches: data.batches.filter(({ id }) => kept.has(id)),
+    order: data.order.filter((id) => kept.has(id)),
+    pairs: data.pairs.filter(({ a, b }) => kept.has(a) && kept.has(b)),
+  }
 }
 
 /** Returns a batch's position, counted from 1, which the batches of one group share. */
@@ -261,6 +286,11 @@ export function rankText({ strength, locked }: OrderRank, data: Pick<OrderData, 
 /** Converts a batch's ordering score from a fraction to a number of votes. */
 export function scoreVotes(data: OrderData, batch: OrderBatch): number {
   return Math.round(batch.score * data.n)
+}
+
+/** Writes a batch's score as the number of counted votes that agree: “24 of 24”. */
+export function scoreText(data: OrderData, batch: OrderBatch): string {
+  return batch.votes === 0 ? '–' : `${scoreVotes(data, batch)} of ${batch.votes}`
 }
 
 /** Groups columns with equal arrival orders: signers with a finding first, then by frequency. */

@@ -7,11 +7,11 @@
 import type { Painted, TextOptions } from '../../base/sanitize-output.js'
 import { columns, pad } from '../../base/terminal-width.js'
 import { DIAGRAM_LIMITS, type OrderData } from '../batch/diagram-data.js'
-import { FINDING_STYLES, quotesOf, sentenceLines } from '../batch/verdict.js'
+import { FINDING_STYLES, quotesOf, type Sentence, sentenceLines } from '../batch/verdict.js'
 import type { DiagramLine } from '../drawing/line-diagram.js'
 import { grid, gridWidth, lineColor } from '../drawing/line-diagram-text.js'
 import { signersText } from '../drawing/signer-numbers.js'
-import { bar, count, type Line, paragraph, printLines } from '../drawing/terminal-formatting.js'
+import { bar, count, type Line, paragraph, printLines, shortId } from '../drawing/terminal-formatting.js'
 import { deciderOf, orderVerdict, sentencesAbout } from './order-explanations.js'
 import {
   type ArrivalColumn,
@@ -23,6 +23,7 @@ import {
   orderNotes,
   orderTitle,
   positionDiagram,
+  scoreText,
   scoreVotes,
 } from './order-layout.js'
 
@@ -44,19 +45,19 @@ export function drawOrderText(data: OrderData, options: TextOptions): Painted {
   const label = (line: DiagramLine) => markOf(shape, line)
   const reasons = data.asked ? sentencesAbout(data, data.asked.batchId, label) : []
   const notes = [
-    `Score: how many votes agree on a batch’s most disputed pair. Below ${data.quorum} (the tick), the batch needs a second round (phase 3).`,
+    `Score: the counted votes that agree on the most disputed pair; ${data.quorum} (the tick) skip phase 3.`,
     ...orderNotes(data, shape, { group: '{ }', proof: '✗' }),
     ...(shape.hidden > 0 ? [`${shape.hidden} more batches are not drawn.`] : []),
   ]
   return printLines(
     [
-      ...sentenceLines(orderVerdict(data, shape), width),
+      ...sentenceLines(withLetters(orderVerdict(data, shape), shape, true), width),
       [['strong', orderTitle(data)]],
       ...(shape.columns
         ? diagram(shape, shape.columns, width)
         : [['The arrival orders are not known; only the votes on pairs are available.']]),
       [],
-      ...sentenceLines(quotesOf(data), width),
+      ...sentenceLines(withLetters(quotesOf(data), shape, false), width),
       ...paragraph(`Decided order: ${groupsText(shape.decided, label) || 'none yet'}`, 'strong', width),
       ...scores(data, shape),
       [],
@@ -73,6 +74,18 @@ export function drawOrderText(data: OrderData, options: TextOptions): Painted {
  */
 export function markOf({ lines }: OrderLayout, line: DiagramLine): string {
   return lines.every(({ name }) => columns(name) <= SHORT_NAME) ? line.name : line.letter
+}
+
+/** Names the batches of a proof as the diagram does, and optionally keeps their short ids. */
+function withLetters(sentences: readonly Sentence[], shape: OrderLayout, keepsIds: boolean): Sentence[] {
+  const rename = (prefix: string) => {
+    const [line, other] = shape.lines.filter(({ batch }) => batch.id.startsWith(prefix))
+    return line && !other ? `${markOf(shape, line)}${keepsIds ? ` ${shortId(prefix)}` : ''}` : prefix
+  }
+  return sentences.map(({ tone, text }) => ({
+    tone,
+    text: tone === 'bad' ? text.replace(/\b[0-9a-f]{8,12}\b/g, rename) : text,
+  }))
 }
 
 function diagram(shape: OrderLayout, signers: readonly ArrivalColumn[], width: number): Line[] {
@@ -113,14 +126,14 @@ function scores(data: OrderData, shape: OrderLayout): Line[] {
   const figures = ` ${data.n} of ${data.n}`.length
   const rows = shape.lines.map((line): Line => {
     const score = scoreVotes(data, line.batch)
-    const { filled, rest } = bar(score, data.quorum, data.n, BAR)
+    const { filled, rest } = bar(score, data.quorum, Math.max(data.quorum, line.batch.votes), BAR)
     const earlier = [...(shape.ancestors.get(line) ?? [])].sort((a, b) => a.line - b.line)
     const direct = earlier.filter((one) => !earlier.some((other) => shape.ancestors.get(other)?.has(one)))
     return [
       [lineColor(line), pad(nameOf(line), wide)],
       [score >= data.quorum ? 'good' : 'warn', filled],
       ['faint', rest],
-      pad(line.batch.votes === 0 ? '–' : `${score} of ${data.n}`, figures, 'right'),
+      pad(scoreText(data, line.batch), figures, 'right'),
       `  ${pad(deciderOf(line.batch), 16)}${direct.map((one) => markOf(shape, one)).join(' ')}`,
     ]
   })

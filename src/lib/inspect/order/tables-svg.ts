@@ -9,7 +9,15 @@ import { signersText, toNumber } from '../drawing/signer-numbers.js'
 import { box, mark, polyline, quorumBar, text, textWidth } from '../drawing/svg-primitives.js'
 import { count } from '../drawing/terminal-formatting.js'
 import { deciderOf } from './order-explanations.js'
-import { drawnViews, type OrderLayout, type OrderLine, orderedPairs, rankText, scoreVotes } from './order-layout.js'
+import {
+  drawnViews,
+  type OrderLayout,
+  type OrderLine,
+  orderedPairs,
+  rankText,
+  scoreText,
+  scoreVotes,
+} from './order-layout.js'
 
 const LEFT = 20
 const SAMPLE = 42
@@ -54,15 +62,15 @@ export function scoreRows(data: OrderData, shape: OrderLayout, top: number): Par
     const reached = scoreVotes(data, batch)
     const how = `${batch.path === 'undecided' ? '' : 'decided by '}${deciderOf(batch)}`
     const words = textRow(
-      `${batch.votes === 0 ? 'votes not known' : `${reached} of ${data.n}`} · ${how}`,
+      `${batch.votes === 0 ? 'votes not known' : scoreText(data, batch)} · ${how}`,
       bars + BAR + 14,
       y,
     )
-    const bar = quorumBar(bars, y - 6, BAR, 12, reached, data.quorum, data.n)
+    const bar = quorumBar(bars, y - 6, BAR, 12, reached, data.quorum, Math.max(data.quorum, batch.votes))
     return { body: sample(line, LEFT, y) + nameOf(line, LEFT + SAMPLE, y) + bar + words.body, right: words.right }
   })
   return section(
-    `Scores: agreeing votes on the most disputed pair; ${data.quorum} (the tick) skip phase 3`,
+    `Scores: counted votes that agree on the most disputed pair; ${data.quorum} (the tick) skip phase 3`,
     rows,
     top,
     ROW,

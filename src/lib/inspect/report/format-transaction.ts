@@ -3,8 +3,9 @@
  * each phase, and its result. The formats are a detailed view, a table row and a single line.
  */
 
-import { type Painted, plain, type TextOptions } from '../../base/sanitize-output.js'
+import { type Painted, plain, reasonLines, reasonOnOneLine, type TextOptions } from '../../base/sanitize-output.js'
 import { wrap } from '../../base/terminal-width.js'
+import { type Agreement, agreementText } from '../batch/agreement.js'
 import { count, type Line, milliseconds, printLines, shortId } from '../drawing/terminal-formatting.js'
 import { stepSummaryOf } from '../manifest/step-summary.js'
 
@@ -21,6 +22,8 @@ export interface TransactionData {
   /** The ordering score as a fraction of all signers, from 0 to 1. */
   readonly score: number | null
   readonly votes: number | null
+  /** The number of signers in the batch's epoch. Nodes of 0.3.0 and earlier omit it. */
+  readonly n?: number
   readonly receipt:
     | { readonly ok: true; readonly result: unknown }
     | { readonly ok: false; readonly reason: string }
@@ -71,7 +74,7 @@ export function displayStatusOf({ status, receipt }: TransactionData): 'failed' 
   return status === 'executed' && receipt?.ok === false ? 'failed' : status
 }
 
-/** Returns the known facts about a transaction as label and value pairs. */
+/** Returns the known facts about a transaction. Only its `reason` can have several lines. */
 export function transactionFacts(data: TransactionData): [name: string, fact: string][] {
   const { status, batchId, receipt } = data
   const facts: [string, string][] = [
@@ -97,9 +100,9 @@ export function transactionText(data: TransactionData, options: TextOptions): Pa
   const tone =
     displayStatus === 'executed' ? 'good' : displayStatus === 'failed' || displayStatus === 'rejected' ? 'bad' : 'warn'
   const lines = transactionFacts(data).flatMap(([label, text]) =>
-    wrap(plain(text), Math.max(20, options.width - LABEL)).map(
-      (part, i): Line => [['faint', (i === 0 ? label : '').padEnd(LABEL)], part],
-    ),
+    (label === 'reason' ? reasonLines(text) : [text])
+      .flatMap((line) => wrapIndented(line, Math.max(20, options.width - LABEL)))
+      .map((part, i): Line => [['faint', (i === 0 ? label : '').padEnd(LABEL)], part]),
   )
   return printLines(
     [[[tone, `${displayStatus[0]?.toUpperCase()}${displayStatus.slice(1)}`], ' ', ['strong', data.txId]], ...lines],
@@ -107,22 +110,28 @@ export function transactionText(data: TransactionData, options: TextOptions): Pa
   )
 }
 
+function wrapIndented(line: string, width: number): string[] {
+  const indent = ' '.repeat(Math.min(line.length - line.trimStart().length, width >> 1))
+  return wrap(line.trimStart(), width - indent.length).map((part) => indent + part)
+}
+
 /**
  * Formats a transaction as a table row for `TRANSACTION_COLUMNS`. All transactions of a batch have
  * the same position on a key.
  */
 export function transactionRow(data: TransactionData): (string | number | undefined)[] {
-  const { txId, status, path, ballot, score, phases, latencyMs } = data
+  const { txId, status, path, ballot, phases, latencyMs } = data
+  const agreement = agreementOf(data)
   const way = path === null ? status : `${path}${ballot !== null && ballot > 0 ? `, ballot ${ballot}` : ''}`
   const names = phasesOf(phases).map(([phase]) => phase)
   return [
     shortId(txId),
     clipped(positionText(data)),
     way,
-    score === null ? undefined : percent(score),
+    agreement && `${agreement.agreeing} of ${agreement.counted}`,
     names.length === 0 ? undefined : names.join(' '),
     latencyMs === null ? undefined : Math.round(latencyMs),
-    clipped(`${displayStatusOf(data) === 'failed' ? 'failed: ' : ''}${outcomeText(data)}`),
+    clipped(`${displayStatusOf(data) === 'failed' ? 'failed: ' : ''}${reasonOnOneLine(outcomeText(data))}`),
   ]
 }
 
@@ -155,7 +164,15 @@ function payloadText({ keys, payload, json = stepSummaryOf(keys, payload) }: Tra
   return `${text.slice(0, PAYLOAD_CHARACTERS)}… (${count(payload.length / 2, 'byte')}; --json prints all)`
 }
 
-function decisionText({ path, ballot, score, votes }: TransactionData): string {
+function agreementOf({ score, votes, n }: TransactionData): Agreement | undefined {
+  if (score === null || votes === null) return undefined
+  // A score of 1 is the only one that says how many signers there are.
+  const signers = n ?? (score === 1 ? votes : undefined)
+  return signers === undefined ? undefined : { agreeing: Math.round(score * signers), counted: votes, n: signers }
+}
+
+function decisionText(data: TransactionData): string {
+  const { path, ballot, votes } = data
   if (path === null) return ''
   const way =
     path === 'fast'
@@ -163,7 +180,9 @@ function decisionText({ path, ballot, score, votes }: TransactionData): string {
       : ballot === 0
         ? 'slow path, with phase 3'
         : `slow path, in ballot ${ballot}`
-  return `${way}${score === null ? '' : ` · score ${percent(score)}`}${votes === null ? '' : ` · ${count(votes, 'vote')}`}`
+  const agreement = agreementOf(data)
+  if (agreement) return `${way} · ${agreementText(agreement, path)}`
+  return votes === null ? way : `${way} · ${count(votes, 'vote')}`
 }
 
 function phasesText({ phases }: TransactionData): string {
@@ -184,10 +203,6 @@ function outcomeText({ receipt, reason, status }: TransactionData): string {
   return receipt.result === null || receipt.result === undefined ? 'done' : JSON.stringify(receipt.result)
 }
 
-function percent(share: number): string {
-  return `${Math.floor(share * 1000 + 1e-9) / 10} %`
-}
-
 function clipped(text: string): string {
   const safe = plain(text)
   return safe.length <= CELL ? safe : `${safe.slice(0, CELL - 1)}…`
@@ -195,12 +210,12 @@ function clipped(text: string): string {
 
 /** Formats a transaction as a single line. */
 export function transactionLine(data: TransactionData): string {
-  const [id, position, way, score, , ms, outcome] = transactionRow(data)
+  const [id, position, way, agreeing, , ms, outcome] = transactionRow(data)
   const parts = [
     id,
     position,
     way,
-    score === undefined ? '' : `score ${score}`,
+    agreeing === undefined ? '' : `${agreeing} votes agree`,
     ms === undefined ? '' : `${ms} ms`,
     outcome,
   ]

@@ -55,7 +55,6 @@ export interface ReportStatus {
   readonly asyncByzantineBound: number
   readonly syncByzantineBound: number
   readonly deltaMs: number
-  readonly ready: boolean
   readonly signers: readonly ReportSigner[]
   readonly peers: readonly ReportPeer[]
 }
@@ -92,6 +91,8 @@ export interface ReportData {
   readonly batches: readonly ReportBatch[]
   readonly faults: FaultsData
   readonly status: ReportStatus
+  /** The verdict of `cluster status`, and the nodes that cause it. */
+  readonly health: { readonly verdict: string; readonly tone: 'good' | 'warn' | 'bad'; readonly causes: string }
 }
 
 /**

@@ -132,8 +132,7 @@ function sentenceOf(
       position === ''
         ? 'The transaction was executed; it has no keys and therefore no position in the order'
         : `The transaction was executed at position ${position}`
-    if (path === 'fast')
-      return `${where}. Its batch was decided on the fast path: ${votes ?? 'a quorum'} of ${manifest.n} signers voted, and a quorum agrees on every pair.`
+    if (path === 'fast') return `${where}. Its batch was decided on the fast path: ${countedText(votes, manifest)}.`
     if ((ballot ?? 0) > 0)
       return `${where}. Its batch was decided in ballot ${ballot}, coordinated by signer ${coordinator}, because root signer ${root} did not finish in time.`
     if (FENCE_KEYS.every((key) => key in facts.position))
@@ -158,6 +157,13 @@ function sentenceOf(
   if (manifest.n - unresponsive.length - notVoted.length < manifest.quorum)
     return `The batch waits for votes: ${notVoted.length} responding signers have not voted yet (${notVoted.join(', ')}).`
   return 'Enough signers have voted; they are agreeing on the batch’s predecessors.'
+}
+
+function countedText(votes: number | null, { n, quorum }: Manifest): string {
+  const rest = n - (votes ?? n)
+  if (rest <= 0) return `at least ${quorum} of ${n} votes agree on every pair`
+  const agreement = votes === quorum ? `all ${votes} counted votes` : `at least ${quorum} of ${votes} counted votes`
+  return `${agreement} agree on every pair, and ${rest} ${rest === 1 ? 'was' : 'were'} not needed`
 }
 
 function sentenceWithoutBatch({ manifest, status }: ExplanationFacts, unresponsive: readonly number[]): string {

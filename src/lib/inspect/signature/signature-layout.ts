@@ -8,6 +8,7 @@ import { DIAGRAM_LIMITS, type SignatureData } from '../batch/diagram-data.js'
 import { type Sentence, verdictOf } from '../batch/verdict.js'
 import { signerRanges, signersText, toNumber } from '../drawing/signer-numbers.js'
 import { batchText, count, milliseconds, shortId } from '../drawing/terminal-formatting.js'
+import { STATES, type StateStyle } from '../tree/tree-layout.js'
 
 /**
  * One row of a signature diagram: a description of the message, a prefix of its digest, and its
@@ -17,6 +18,8 @@ export interface SignatureRow {
   readonly label: string
   readonly message: string
   readonly signers: ReadonlySet<number>
+  /** How the signers are marked, if the row lists signers that are not in the signature. */
+  readonly absence?: StateStyle
 }
 
 /**
@@ -34,6 +37,22 @@ export function signatureRows(data: SignatureData): { rows: SignatureRow[]; hidd
   }))
   const rest = sorted.slice(rows.length)
   return { rows, hidden: rest.length, hiddenSigners: rest.reduce((sum, { signers }) => sum + signers.length, 0) }
+}
+
+/** Returns one row for each reason why signers are not in a numbered signature. */
+export function absenceRows({ missing, unresponsive = [], isEnough }: SignatureData): SignatureRow[] {
+  const groups = [
+    [isEnough ? STATES.spare : STATES.silent, missing.filter((signer) => !unresponsive.includes(signer))],
+    [STATES.unresponsive, missing.filter((signer) => unresponsive.includes(signer))],
+  ] as const
+  return groups
+    .filter(([, signers]) => signers.length > 0)
+    .map(([absence, signers]) => ({ label: absence.word, message: '', signers: new Set(signers), absence }))
+}
+
+/** Lists the signers that are not in a numbered signature: “not needed: 3, 5–7”. */
+export function absenceTexts(data: SignatureData): string[] {
+  return absenceRows(data).map(({ label, signers }) => `${label}: ${signerRanges([...signers])}`)
 }
 
 /** The number of signers in the signature. */

@@ -6,7 +6,6 @@
 import { wrap } from '../../base/terminal-width.js'
 import type { SignatureData } from '../batch/diagram-data.js'
 import { FINDING_STYLES, findingOn, quotesOf } from '../batch/verdict.js'
-import { signerRanges } from '../drawing/signer-numbers.js'
 import {
   type DrawingParts,
   findingFrame,
@@ -19,6 +18,8 @@ import {
 } from '../drawing/svg-primitives.js'
 import { count } from '../drawing/terminal-formatting.js'
 import {
+  absenceRows,
+  absenceTexts,
   faultText,
   type NumberedSignature,
   numberedSignature,
@@ -60,7 +61,7 @@ export function signatureDrawing(indexed: readonly SignatureData[]): DrawingPart
     description: signatures
       .map(
         (data) =>
-          `${quorumText(data)}. ${pairingsText(data)}. Missing: ${signerRanges(data.missing) || 'none'}. Bad share: ${faultText(data) || 'none'}.`,
+          `${[quorumText(data), ...absenceTexts(data)].join('; ')}. ${pairingsText(data)}. Bad share: ${faultText(data) || 'none'}.`,
       )
       .join(' '),
     width: Math.max(...parts.map(({ right }) => right)) + MARGIN,
@@ -73,10 +74,11 @@ function signaturePart(
   data: NumberedSignature,
   top: number,
 ): { body: readonly string[]; right: number; bottom: number } {
-  const { rows, hidden, hiddenSigners } = signatureRows(data)
+  const { rows: signed, hidden, hiddenSigners } = signatureRows(data)
+  const rows = [...signed, ...absenceRows(data)]
   const title = signatureTitle(data)
   const across = Math.min(data.n, PER_BLOCK)
-  const left = MARGIN + Math.max(textWidth('missing'), ...rows.map(({ label }) => textWidth(label))) + 14
+  const left = MARGIN + Math.max(textWidth('signer'), ...rows.map(({ label }) => textWidth(label))) + 14
   const cell = Math.max(22, Math.ceil(textWidth(String(data.columns.at(-1)), SIZE)) + 4)
   const right = left + across * cell + 12
   const body: string[] = [text(MARGIN, top + 28, title, { size: 15, strong: true, tone: data.valid ? 'ink' : 'bad' })]
@@ -84,7 +86,7 @@ function signaturePart(
   const drawn = data.columns.length
   for (let from = 0; from < drawn; from += across) {
     body.push(...block(data, rows, data.columns.slice(from, from + across), { cell, left, right, top: y }))
-    y += ROW * (rows.length + (data.missing.length > 0 ? 2 : 1)) + 14
+    y += ROW * (rows.length + 1) + 14
   }
   const notes = [
     ...(drawn < data.n ? [`signers from ${drawn} on are counted, not drawn`] : []),
@@ -116,30 +118,28 @@ function block(
   { cell, left, right, top }: BlockBounds,
 ): string[] {
   const x = (column: number) => left + (column + 0.5) * cell
-  const missing = { label: 'missing', message: '', signers: new Set(data.missing) }
-  const all = data.missing.length > 0 ? [...rows, missing] : rows
   const heads = signers.flatMap((signer, column) => {
     const { type } = findingOn(data, signer) ?? {}
     const style = { size: SIZE, tone: type ? FINDING_STYLES[type].tone : 'faint', anchor: 'middle' } as const
     return [
-      type ? findingFrame(type, x(column) - cell / 2, top - 22, cell, ROW * all.length + 32) : '',
+      type ? findingFrame(type, x(column) - cell / 2, top - 22, cell, ROW * rows.length + 32) : '',
       type ? text(x(column), top - 9, FINDING_STYLES[type].mark, style) : '',
       text(x(column), top + 4, String(signer), style),
     ]
   })
   const markOf = (row: SignatureRow, signer: number, at: number, y: number) => {
-    if (row === missing) return mark('ring', at, y, 5, 'warn', `signer ${signer} is missing`)
     const tip = `signer ${signer}: ${row.label}`
+    if (row.absence) return mark(row.absence.shape, at, y, 5, row.absence.tone, tip)
     if (data.faulty?.includes(signer)) return mark('up', at, y, 5, 'warn', `${tip}, bad share`)
     const isFaulty = findingOn(data, signer)?.type === 'proof'
     return isFaulty ? mark('cross', at, y, 5, 'bad', `${tip}, provably faulty`) : mark('disc', at, y, 5, 'good', tip)
   }
-  const lines = all.map((row, i) => {
+  const lines = rows.map((row, i) => {
     const y = top + ROW * (i + 1)
     const ends = [left, left + signers.length * cell].map((end) => [end, y] as const)
     return [
       text(MARGIN, y + 4, row.label),
-      polyline(ends, 'rule', { 'stroke-width': 1, 'stroke-dasharray': row === missing ? '2 3' : undefined }),
+      polyline(ends, 'rule', { 'stroke-width': 1, 'stroke-dasharray': row.absence ? '2 3' : undefined }),
       ...signers.map((signer, column) => (row.signers.has(signer) ? markOf(row, signer, x(column), y) : '')),
       text(right + 24, y + 4, String(row.signers.size), { anchor: 'end' }),
       text(right + 34, y + 4, row.message, { tone: 'faint' }),
@@ -157,7 +157,7 @@ function facts(data: SignatureData, top: number, width: number): { body: string[
   const quorumCaption = quorumText(data)
   const lists = [
     pairingsText(data),
-    ...(data.missing.length > 0 ? [`Missing: ${signerRanges(data.missing)}`] : []),
+    ...absenceTexts(data),
     ...(faultText(data) === '' ? [] : [`Bad share: ${faultText(data)}`]),
   ].flatMap((list) => wrap(list, Math.floor((width - 40) / textWidth('x'))))
   const lines = lists.map((list, i) => text(MARGIN, top + 28 + i * ROW, list))

@@ -6,12 +6,13 @@
 import { inChunks } from '../../base/collections.js'
 import type { Painted, TextOptions } from '../../base/sanitize-output.js'
 import { columns, pad, wrap } from '../../base/terminal-width.js'
-import type { SignatureData } from '../batch/diagram-data.js'
+import { DIAGRAM_LIMITS, type SignatureData } from '../batch/diagram-data.js'
 import { FINDING_STYLES, findingOn, quotesOf, sentenceLines } from '../batch/verdict.js'
 import { signerAxis } from '../drawing/line-diagram-text.js'
-import { signerRanges } from '../drawing/signer-numbers.js'
 import { bar, count, type Line, type Piece, paragraph, printLines, type Tone } from '../drawing/terminal-formatting.js'
 import {
+  absenceRows,
+  absenceTexts,
   faultText,
   type NumberedSignature,
   numberedSignature,
@@ -28,8 +29,8 @@ import {
 export function drawSignatureText(indexed: readonly SignatureData[], options: TextOptions): Painted {
   const { width } = options
   const signatures = indexed.map(numberedSignature)
-  const labels =
-    Math.max(7, ...signatures.flatMap((one) => signatureRows(one).rows.map(({ label }) => columns(label)))) + 1
+  const rows = signatures.flatMap((one) => [...signatureRows(one).rows, ...absenceRows(one)])
+  const labels = Math.max(7, ...rows.map(({ label }) => columns(label))) + 1
   return printLines(
     [
       ...sentenceLines(signatureVerdict(signatures), width),
@@ -53,10 +54,9 @@ function matrix(data: NumberedSignature, labels: number, width: number): Line[] 
   // The count (6 columns) and the message (10 columns) come after the marks.
   const room = width - labels - 16
   const cell = Math.max(1, Math.min(3, Math.floor(room / drawn)))
-  const missing = { label: 'missing', message: '', signers: new Set(data.missing) }
   const markOf = (row: (typeof rows)[number], signer: number): [Tone, string] => {
     if (!row.signers.has(signer)) return ['faint', '·']
-    if (row === missing) return ['warn', '○']
+    if (row.absence) return [row.absence.tone, row.absence.mark]
     if (data.faulty?.includes(signer)) return ['warn', '▲']
     const { tone, mark } = FINDING_STYLES.proof
     return findingOn(data, signer)?.type === 'proof' ? [tone, mark] : ['good', '●']
@@ -66,7 +66,7 @@ function matrix(data: NumberedSignature, labels: number, width: number): Line[] 
     ...signerAxis(block.map((signer) => ({ signer, finding: findingOn(data, signer)?.type, width: cell }))).map(
       (cells, i): Line => [['faint', pad(i === 0 ? 'signer' : '', labels)], ...cells],
     ),
-    ...[...rows, ...(data.missing.length > 0 ? [missing] : [])].map(
+    ...[...rows, ...absenceRows(data)].map(
       (row): Line => [
         pad(row.label, labels),
         ...block.map((signer) => markOf(row, signer)).map(([tone, mark]): Piece => [tone, pad(mark, cell, 'right')]),
@@ -84,7 +84,8 @@ function facts(data: SignatureData, width: number): Line[] {
   const signed = signedCount(data)
   const { filled, rest } = bar(signed, data.quorum, data.n, 24)
   const lists = [
-    ...(data.missing.length > 0 ? [`missing   ${signerRanges(data.missing)}`] : []),
+    // The rows show who is absent, unless some signers are not drawn.
+    ...(data.n > DIAGRAM_LIMITS.signatureSigners ? absenceTexts(data) : []),
     ...(faultText(data) === '' ? [] : [`bad share ${faultText(data)}`]),
   ]
   return [

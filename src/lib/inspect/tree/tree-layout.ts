@@ -8,15 +8,25 @@ import { MusigError } from '../../base/errors.js'
 import { cut } from '../../base/terminal-width.js'
 import { DIAGRAM_LIMITS, type Finding, type NodeState, type TreeData, type TreeNode } from '../batch/diagram-data.js'
 import { FINDING_STYLES, findingOn, type Sentence, verdictOf } from '../batch/verdict.js'
-import { signersText, toNumber } from '../drawing/signer-numbers.js'
+import { toNumber } from '../drawing/signer-numbers.js'
 import type { Ink, Shape } from '../drawing/svg-primitives.js'
 import { batchText, count, milliseconds, type Tone } from '../drawing/terminal-formatting.js'
+import { fewSigners } from '../faults/fault-summary.js'
+
+/** A vote that was not counted is `spare` if enough others were, unless its signer is down. */
+export type ShownState = NodeState | 'spare' | 'unresponsive'
+
+/** A signer as it is drawn: by its number, and with the state that people should read. */
+export type ShownNode = Omit<TreeNode, 'state'> & { readonly state: ShownState }
+
+/** A tree as it is drawn. */
+export type ShownTree = Omit<TreeData, 'nodes'> & { readonly nodes: readonly ShownNode[] }
 
 /** A signer with the children that are drawn. `below` lists its descendants that are not drawn. */
 export interface TreeLayout {
-  readonly node: TreeNode
+  readonly node: ShownNode
   readonly children: readonly TreeLayout[]
-  readonly below: readonly TreeNode[]
+  readonly below: readonly ShownNode[]
   readonly finding: Finding | undefined
 }
 
@@ -29,21 +39,24 @@ export interface StateStyle {
 }
 
 /** The style of each vote state. */
-export const STATES: Record<NodeState, StateStyle> = {
+export const STATES: Record<ShownState, StateStyle> = {
   voted: { mark: '●', shape: 'disc', tone: 'good', word: 'voted' },
+  spare: { mark: '◇', shape: 'open-diamond', tone: 'faint', word: 'not needed' },
   late: { mark: '◆', shape: 'diamond', tone: 'warn', word: 'late' },
   adopted: { mark: '■', shape: 'square', tone: 'info', word: 'adopted' },
   invalid: { mark: '▲', shape: 'up', tone: 'warn', word: 'invalid' },
-  silent: { mark: '○', shape: 'ring', tone: 'faint', word: 'silent' },
+  silent: { mark: '○', shape: 'ring', tone: 'faint', word: 'missing' },
+  unresponsive: { mark: '×', shape: 'cross', tone: 'warn', word: 'not responding' },
   unknown: { mark: '□', shape: 'box', tone: 'faint', word: 'not known' },
 }
 
 /** Returns the tree with the signers' numbers in place of their indexes. */
-export function numberedTree(data: TreeData): TreeData {
+export function numberedTree(data: TreeData): ShownTree {
   const numberOf = toNumber(data)
   const nodes = data.nodes.map((node) => ({
     ...node,
     signer: numberOf(node.signer),
+    state: shownState(data, node.state, numberOf(node.signer)),
     parent: typeof node.parent === 'number' ? numberOf(node.parent) : null,
     children: node.children.map(numberOf),
     adoptedBy: node.adoptedBy === undefined ? undefined : numberOf(node.adoptedBy),
@@ -51,18 +64,27 @@ export function numberedTree(data: TreeData): TreeData {
   return { ...data, root: numberOf(data.root), nodes, numbers: undefined }
 }
 
+function shownState({ hasEnoughVotes, unresponsive }: TreeData, state: NodeState, signer: number): ShownState {
+  if (state === 'silent' && unresponsive?.includes(signer)) return 'unresponsive'
+  return hasEnoughVotes && (state === 'silent' || state === 'late') ? 'spare' : state
+}
+
 /** Returns the verdict on a numbered tree: the findings, and whose votes were not counted. */
-export function treeVerdict(data: TreeData): Sentence[] {
+export function treeVerdict(data: ShownTree): Sentence[] {
   const { nodes, root } = data
-  const inState = (...states: NodeState[]) =>
+  const inState = (...states: ShownState[]) =>
     nodes.flatMap(({ state, signer }) => (states.includes(state) ? [signer] : []))
-  if (inState('unknown').length === nodes.length)
-    return verdictOf(data, `Signer ${root} is the root; what became of the votes is not known.`)
-  const exceptions = (['invalid', 'silent', 'late'] as const)
+  const exceptions = (['invalid', 'unresponsive', 'silent', 'late'] as const)
     .filter((state) => inState(state).length > 0)
-    .map((state) => `; ${state === 'silent' ? 'missing' : `reported as ${state}`}: ${signersText(inState(state))}`)
-  const counted = inState('voted', 'adopted').length
-  return verdictOf(data, `Votes counted: ${counted} of ${nodes.length}${exceptions.join('')}.`)
+    .map(
+      (state) => `; ${state === 'invalid' ? 'reported as ' : ''}${STATES[state].word}: ${fewSigners(inState(state))}`,
+    )
+  if (inState('unknown', 'invalid').length === nodes.length && data.counted === undefined)
+    return verdictOf(data, `Signer ${root} is the root; what became of the votes is not known${exceptions.join('')}.`)
+  const { counted = inState('voted', 'adopted').length } = data
+  const spare = inState('spare').length
+  const enough = spare === 0 ? '' : `, and ${spare} ${spare === 1 ? 'was' : 'were'} not needed`
+  return verdictOf(data, `Votes counted: ${counted} of ${nodes.length}${enough}${exceptions.join('')}.`)
 }
 
 /** Returns the tag of a signer with a finding, such as “✗ provably faulty”, or an empty string. */
@@ -74,7 +96,7 @@ export function tagOf(finding: Finding | undefined): string {
  * Nests the signers under the root. Throws `BAD_INPUT` if they do not form a tree: a signer is
  * repeated, unreachable or missing, or has an inconsistent parent or depth.
  */
-export function layOutTree(data: TreeData): TreeLayout {
+export function layOutTree(data: ShownTree): TreeLayout {
   const nodes = new Map(data.nodes.map((node) => [node.signer, node]))
   if (nodes.size < data.nodes.length) throw notATree('a signer appears in it twice')
   const deepest = deepestLevel(data)
@@ -101,7 +123,7 @@ function notATree(reason: string): MusigError {
   return new MusigError('BAD_INPUT', `this is not a tree: ${reason}`)
 }
 
-function deepestLevel(data: TreeData): number {
+function deepestLevel(data: ShownTree): number {
   const levels: number[] = []
   for (const { depth } of data.nodes) levels[depth] = (levels[depth] ?? 0) + 1
   let total = 0
@@ -128,7 +150,7 @@ const REGION_TONES = 7
 const LETTERS = 26
 
 /** Assigns a style to each region of a tree, in the order of the region names. */
-export function regionsOf(nodes: readonly TreeNode[]): ReadonlyMap<string, RegionStyle> {
+export function regionsOf(nodes: readonly ShownNode[]): ReadonlyMap<string, RegionStyle> {
   const names = nodes.flatMap(({ region }) => (region === undefined || region === '' ? [] : [region]))
   return new Map(
     [...new Set(names)].sort().map((name, i) => [
@@ -147,7 +169,7 @@ export function regionsOf(nodes: readonly TreeNode[]): ReadonlyMap<string, Regio
  * Returns the details that follow a signer's number in a tree diagram: whether it is the root, its
  * name, and when it voted and executed the batch.
  */
-export function detailsOf({ signer, role, name = '', timeMs, times }: TreeNode): string[] {
+export function detailsOf({ signer, role, name = '', timeMs, times }: ShownNode): string[] {
   const executed = times?.executed
   return [
     ...(role === 'root' ? ['root'] : []),
@@ -159,7 +181,7 @@ export function detailsOf({ signer, role, name = '', timeMs, times }: TreeNode):
 }
 
 /** Returns a signer's tooltip, which lists everything known about the signer. */
-export function tooltipOf(node: TreeNode): string {
+export function tooltipOf(node: ShownNode): string {
   const times = Object.entries(node.times ?? {}).flatMap(([what, ms]) =>
     ms === undefined ? [] : [`${what} ${milliseconds(ms)}`],
   )
@@ -176,28 +198,33 @@ export function tooltipOf(node: TreeNode): string {
 }
 
 /** Names the signer that contacted this signer if its parent was bypassed. */
-export function adoptionOf({ adoptedBy }: TreeNode): string {
+export function adoptionOf({ adoptedBy }: ShownNode): string {
   return adoptedBy === undefined ? '' : `contacted by ${adoptedBy}`
 }
 
+/** Names the state of a signer's vote, unless its mark or `adoptionOf` says enough. */
+export function stateText({ state, adoptedBy }: ShownNode): string {
+  return state === 'voted' || (state === 'adopted' && adoptedBy !== undefined) ? '' : STATES[state].word
+}
+
 /** Counts the signers in each vote state that occurs, in the order of the legend. */
-export function statesOf(nodes: readonly TreeNode[]): [NodeState, number][] {
-  const states = Object.keys(STATES) as NodeState[]
+export function statesOf(nodes: readonly ShownNode[]): [ShownState, number][] {
+  const states = Object.keys(STATES) as ShownState[]
   return states
-    .map((state): [NodeState, number] => [state, nodes.filter((node) => node.state === state).length])
+    .map((state): [ShownState, number] => [state, nodes.filter((node) => node.state === state).length])
     .filter(([, number]) => number > 0)
 }
 
 /** Returns the title of the text and SVG tree diagrams. */
-export function treeTitle(data: TreeData): string {
+export function treeTitle(data: ShownTree): string {
   return `Tree of ${batchText(data)} · ballot ${data.ballot} · root ${data.root} · depth ${data.depth} · ${count(data.nodes.length, 'signer')}`
 }
 
 /**
- * Summarizes the descendants that are not drawn, as in “+12 below: 10 voted, 2 silent”. Returns an
+ * Summarizes the descendants that are not drawn, as in “+12 below: 10 voted, 2 missing”. Returns an
  * empty string if there are none.
  */
-export function belowText(below: readonly TreeNode[]): string {
+export function belowText(below: readonly ShownNode[]): string {
   if (below.length === 0) return ''
   return `+${below.length} below: ${statesOf(below)
     .map(([state, number]) => `${number} ${STATES[state].word}`)

@@ -26,8 +26,10 @@ import {
   numberedTree,
   type RegionStyle,
   regionsOf,
+  type ShownTree,
   STATES,
   statesOf,
+  stateText,
   type TreeLayout,
   tagOf,
   tooltipOf,
@@ -120,7 +122,7 @@ function levels(placed: readonly Placed[], hasRegions: boolean): number[] {
 function labelOf(placed: Placed): string {
   const { node, below, finding } = placed.data
   const isBrief = placed.ancestors().some(({ height }) => height > WORDY_DEPTH)
-  const state = isBrief || node.state === 'voted' ? '' : STATES[node.state].word
+  const state = isBrief ? '' : stateText(node)
   return [
     `${isBrief ? '' : 'signer '}${node.signer} ${tagOf(finding)}`.trim(),
     ...detailsOf(node),
@@ -153,11 +155,7 @@ function signer(node: Placed, [x, y]: [number, number], regions: Regions): strin
       size: SIZE,
       halo: true,
       strong: finding?.type === 'proof',
-      tone: finding
-        ? FINDING_STYLES[finding.type].tone
-        : data.state === 'silent' || data.state === 'unknown'
-          ? 'faint'
-          : 'ink',
+      tone: finding ? FINDING_STYLES[finding.type].tone : style.tone === 'faint' ? 'faint' : 'ink',
     }),
   )
 }
@@ -190,7 +188,8 @@ function edge([x0, y0]: [number, number], [x1, y1]: [number, number], child: Tre
     [bend, y1],
     [x1 - RADIUS, y1],
   ]
-  if (state === 'voted' || state === 'late') return polyline(points, 'faint', { 'stroke-width': 1.2 })
+  if (state === 'voted' || state === 'late' || state === 'spare')
+    return polyline(points, 'faint', { 'stroke-width': 1.2 })
   return polyline(points, state === 'invalid' ? 'warn' : 'faint', { 'stroke-width': 1.2, 'stroke-dasharray': '2 3' })
 }
 
@@ -227,17 +226,19 @@ function adoption(node: Placed, at: (node: Placed) => [number, number]): string 
   )
 }
 
-function noteOf(data: TreeData): string {
+function noteOf(data: ShownTree): string {
   const states = new Set(data.nodes.map(({ state }) => state))
   return [
     'the batch travels from the root, and the votes back',
-    ...(states.has('silent') || states.has('unknown') || states.has('adopted') ? ['dotted: no vote on this edge'] : []),
+    ...((['silent', 'unresponsive', 'unknown', 'adopted'] as const).some((state) => states.has(state))
+      ? ['dotted: no vote on this edge']
+      : []),
     ...(data.nodes.some(({ adoptedBy }) => adoptedBy !== undefined) ? ['dashed arrow: parent bypassed'] : []),
     ...(data.nodes.some(({ timeMs }) => timeMs !== undefined) ? ['times: voted → executed'] : []),
   ].join(' · ')
 }
 
-function legend(data: TreeData, y: number): { body: string; right: number } {
+function legend(data: ShownTree, y: number): { body: string; right: number } {
   let x = MARGIN + RADIUS
   let body = ''
   for (const [state, number] of statesOf(data.nodes)) {

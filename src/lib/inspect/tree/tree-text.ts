@@ -16,8 +16,10 @@ import {
   numberedTree,
   type RegionStyle,
   regionsOf,
+  type ShownTree,
   STATES,
   statesOf,
+  stateText,
   type TreeLayout,
   tagOf,
   treeTitle,
@@ -35,7 +37,6 @@ export function drawTreeText(indexed: TreeData, options: TextOptions): Painted {
     [
       ...sentenceLines(treeVerdict(data), options.width),
       ...paragraph(treeTitle(data), 'strong', options.width),
-      [],
       ...branch(layOutTree(data), '', '', regionsOf(data.nodes)),
       [],
       ...legend(data, options.width),
@@ -45,13 +46,13 @@ export function drawTreeText(indexed: TreeData, options: TextOptions): Painted {
   )
 }
 
-function legend(data: TreeData, width: number): Line[] {
+function legend(data: ShownTree, width: number): Line[] {
   const lines: Piece[][] = [[]]
   let used = 0
   for (const [state, number] of statesOf(data.nodes)) {
     const { mark, tone, word } = STATES[state]
     const legendEntry = ` ${word} ${number}   `
-    if (used > 0 && used + legendEntry.length > width) {
+    if (used > 0 && used + 1 + legendEntry.length > width) {
       lines.push([])
       used = 0
     }
@@ -63,10 +64,11 @@ function legend(data: TreeData, width: number): Line[] {
 
 function branch(shape: TreeLayout, first: string, rest: string, regions: ReadonlyMap<string, RegionStyle>): Line[] {
   const { node, children, below, finding } = shape
-  const { mark, tone, word } = STATES[node.state]
+  const { mark, tone } = STATES[node.state]
   const region = regions.get(node.region ?? '')
-  const state = node.state === 'voted' ? [] : [word]
-  const details = [...detailsOf(node), ...state, adoptionOf(node), belowText(below)].filter((text) => text !== '')
+  const details = [...detailsOf(node), stateText(node), adoptionOf(node), belowText(below)].filter(
+    (text) => text !== '',
+  )
   const line: Line = [
     ['faint', first],
     [tone, mark],

@@ -2,6 +2,7 @@
 
 import type { Painted, TextOptions } from '../../base/sanitize-output.js'
 import { wrap } from '../../base/terminal-width.js'
+import { agreementText } from '../batch/agreement.js'
 import { signerRanges } from '../drawing/signer-numbers.js'
 import { type Line, printLines, shortId } from '../drawing/terminal-formatting.js'
 import type { CertificateVerdict } from './verify-certificate.js'
@@ -68,10 +69,12 @@ function idsText(ids: readonly string[]): string {
     .join(' ')}${more > 0 ? ` and ${more} more` : ''}`
 }
 
-function decisiveText({ path, decisive, score }: CertificateVerdict, n: number): string {
-  const votes = score === null ? '' : `, score ${Math.round(score * n)} of ${n}`
-  if (path === 'slow') return `agreed in a second round (phase 3) or later${votes}`
-  return decisive === null
-    ? ''
-    : `a quorum ${decisive ? 'agrees' : 'does not agree'} on which conflicting batches came first${votes}`
+function decisiveText({ path, decisive, score, signers }: CertificateVerdict, n: number): string {
+  const agreeing = score === null ? undefined : Math.round(score * n)
+  // The signers of a slow certificate are those that accepted, not those that voted.
+  if (path === 'slow')
+    return `agreed in phase 3 or later${agreeing === undefined ? '' : `; at least ${agreeing} votes agree on each pair`}`
+  if (decisive === null || agreeing === undefined) return ''
+  const agreement = agreementText({ agreeing, counted: signers.length, n }, decisive ? path : null)
+  return decisive ? agreement : `${agreement}, which is too few`
 }

@@ -61,6 +61,13 @@ export function signedStatements(evidence: Evidence, signer: number): string[] {
   }
 }
 
+/** Returns the batch that the first signer's two votes put on either side of the voted batch. */
+export function disputedBatchOf(evidence: Evidence, [signer]: readonly number[]): Id | undefined {
+  if (evidence.type !== 'double-vote' || signer === undefined) return undefined
+  const viewIn = ({ entries }: VoteSet) => entryOf(entries, signer).view
+  return differenceOf(viewIn(evidence.first), viewIn(evidence.second)).batchId
+}
+
 function entryOf<T extends { signers: Uint8Array }>(entries: readonly T[], signer: number): T {
   const entry = entries.find(({ signers }) => hasBit(signers, signer))
   invariant(entry, 'a convicted signer has signed both statements')
@@ -84,15 +91,20 @@ function arrivalText(batchId: Id, view: ArrivalView, other: Id): string {
   return `${shortId(first)} arrived before ${shortId(second)}`
 }
 
-/** Describes the first point in which a vote differs from another vote on the same batch. */
-function differenceText(batchId: Id, view: ArrivalView, other: ArrivalView): string {
+/** Finds the first point in which two votes on one batch differ, unless that is the timestamp. */
+function differenceOf(view: ArrivalView, other: ArrivalView): { key?: string; batchId?: Id | undefined } {
   const key = [...view.heights.keys(), ...other.heights.keys()]
     .sort()
     .find((one) => view.heights.get(one) !== other.heights.get(one))
+  if (key !== undefined) return { key }
+  const [own, others] = [new Set(view.pending), new Set(other.pending)]
+  return { batchId: [...own, ...others].sort().find((id) => own.has(id) !== others.has(id)) }
+}
+
+function differenceText(batchId: Id, view: ArrivalView, other: ArrivalView): string {
+  const { key, batchId: disputed } = differenceOf(view, other)
   if (key !== undefined)
     return `it arrived when ${cut(key, DIAGRAM_LIMITS.sayingColumns)} was at position ${view.heights.get(key) ?? 0}`
-  const [own, others] = [new Set(view.pending), new Set(other.pending)]
-  const disputed = [...own, ...others].sort().find((id) => own.has(id) !== others.has(id))
   if (disputed !== undefined) return arrivalText(batchId, view, disputed)
   return `its timestamp is ${view.untimely ? 'outside' : 'within'} the time bound`
 }

@@ -52,7 +52,7 @@ export function batchSignatures(
       ? [
           verifySignatureData(
             context,
-            withMessage(accepts, acceptMessage(manifest, certificate)),
+            withMessage(accepts, acceptMessage(manifest, batch, certificate)),
             batch.accepts.signature,
           ),
         ]
@@ -87,7 +87,12 @@ export function withBadVoters(
   return { ...signature, faulty, search: { shares: known.length, checks } }
 }
 
-function acceptMessage(manifest: Manifest, { batchId, ballot, value }: Certificate & { type: 'slow' }): Id {
+/** The certificate may be another node's, from another ballot. Its value is the same. */
+function acceptMessage(
+  manifest: Manifest,
+  { batchId, ballot }: BatchDescription,
+  { value }: Certificate & { type: 'slow' },
+): Id {
   return toHex(acceptDigest(manifest, batchId, ballot, valueDigest(manifest.clusterId, value)))
 }
 

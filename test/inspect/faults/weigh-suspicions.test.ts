@@ -1,0 +1,92 @@
+/** A busy machine makes nobody suspected, and no number of reports pushes a proof off the screen. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import type { SuspicionKind } from '../../../src/lib/core/events-and-effects.js'
+import { findingsOf } from '../../../src/lib/inspect/batch/verdict.js'
+import { faultsText } from '../../../src/lib/inspect/faults/format-fault-report.js'
+import {
+  type CheckedEvidence,
+  type FaultsData,
+  mergeFaultReports,
+} from '../../../src/lib/inspect/faults/merge-fault-reports.js'
+
+const ALL = Array.from({ length: 31 }, (_, i) => i)
+const BATCH = 'ab'.repeat(32)
+const SINCE = '2026-01-01T00:00:00.000Z'
+const SCREEN = { color: false, width: 100 }
+
+type Accusation = readonly [by: number, signer: number, reason?: string, kind?: SuspicionKind]
+
+function faultsOf(accusations: readonly Accusation[], proofs: readonly CheckedEvidence[] = []): FaultsData {
+  const reports = ALL.map((node) => ({
+    by: `signer ${node}`,
+    decisions: 0,
+    missing: [],
+    suspicion: accusations
+      .filter(([by]) => by === node)
+      .map(([, signer, reason = 'late in 1b', kind = 'late']) => {
+        return { signer, kind, reason, count: 2, since: SINCE, last: SINCE, batchIds: [BATCH] }
+      }),
+  }))
+  return mergeFaultReports(proofs, reports, { maxByzantine: 15, silent: [] })
+}
+
+const suspectsOf = ({ suspicion }: FaultsData) => suspicion.flatMap((one) => (one.isDismissed ? [] : [one.signer]))
+const byAll = (signer: number, reason?: string, kind?: SuspicionKind) =>
+  ALL.filter((by) => by !== signer).map((by): Accusation => [by, signer, reason ?? 'late in 1b', kind ?? 'late'])
+
+/** Many proofs of two kinds against signer 3, which all signers hold. */
+const PROOFS = ALL.flatMap((node) =>
+  ALL.map((i): CheckedEvidence => {
+    const kind = i % 2 === 0 ? 'double-vote' : 'incoherent-votes'
+    const batchIds = [i.toString(16).padStart(64, 'c')]
+    const verdict = { valid: true, kind, signers: [3], batchIds, reason: 'it lied' } as const
+    return { by: `signer ${node}`, file: `${i}.json`, since: SINCE, verdict: { ...verdict, signers: [3] } }
+  }),
+)
+
+test('if most signers are late, the machine is slow and nobody is suspected, also in diagrams', () => {
+  const faults = faultsOf(ALL.slice(2).flatMap((signer) => byAll(signer)))
+  assert.equal([faults.isSlow, suspectsOf(faults), faults.suspicion.length], [true, [], 29])
+  assert.equal(findingsOf(faults, BATCH, ALL), [])
+  assert.match(
+    faultsText(faults, SCREEN),
+    /^✓ .*Suspected: nobody.*the machine or the network is slow\n +signers 2–30/s,
+  )
+})
+
+test('lateness makes a signer suspected only if more nodes report it than may be Byzantine', () => {
+  const hiccups = ALL.slice(0, 8).flatMap((signer) => byAll(signer).slice(0, 15))
+  assert.equal(suspectsOf(faultsOf(hiccups)), [])
+  const faults = faultsOf([...hiccups, ...byAll(20)])
+  assert.equal(suspectsOf(faults), [20])
+  assert.match(faultsText(faults, SCREEN), /^\? Signer 20 is suspected/)
+})
+
+test('a slow machine explains an expired timeout, but no invalid share', () => {
+  const flood: Accusation = [0, 5, 'more undecided batches than its window', 'flood']
+  const share: Accusation = [0, 6, 'invalid vote share', 'invalid']
+  assert.equal(suspectsOf(faultsOf([flood, share])), [5, 6])
+  assert.equal(suspectsOf(faultsOf([flood, share, ...ALL.flatMap((signer) => byAll(signer))])), [6])
+})
+
+test('a provably faulty signer can neither make others suspected nor hide a slow one', () => {
+  const lies = ALL.flatMap((signer): Accusation[] => [
+    [3, signer],
+    [3, signer, 'invalid vote share', 'invalid'],
+  ])
+  assert.equal(suspectsOf(faultsOf([...lies, ...byAll(20)], PROOFS)), [20])
+})
+
+test('the summary fits on a screen whatever is reported, and the details have everything', () => {
+  const invented = (by: number) => ALL.map((i): Accusation => [by, i, `${by} ${'reason '.repeat(i + 1)}`, 'invalid'])
+  const faults = faultsOf([...ALL.flatMap((signer) => byAll(signer)), ...invented(3), ...invented(4)], PROOFS)
+  const lines = faultsText(faults, SCREEN).split('\n')
+  assert.is(lines[0], '✗ Signer 3 is provably faulty.')
+  assert.ok(lines.length < 40 && lines.every((line) => [...line].length <= 100), lines.join('\n'))
+  const details = faultsText(faults, SCREEN, { details: true })
+  assert.is(details.match(/held by signers 0–30 as/g)?.length, 31)
+  assert.is(details.match(/seen by/g)?.length, faults.suspicion.length)
+})
+
+test.run()
