@@ -106,7 +106,7 @@ test('a signer that was not needed looks different from one that does not respon
   const text = drawSignatureText([signature], { color: false, width: 100 })
   assert.match(
     text,
-    /^not needed +· {2}· {2}· {2}◇ {2}· {2}· {2}· +1\nnot responding +· {2}· {2}· {2}· {2}· {2}× {2}· +1$/m,
+    /^not needed +· {2}· {2}· {2}◇ {2}· {2}· {2}· +1\nnot responding +· {2}· {2}· {2}· {2}· {2}▽ {2}· +1$/m,
   )
   assert.match(drawSignatureSvg([signature]), /not needed: 3<.*not responding: 5</s)
 })

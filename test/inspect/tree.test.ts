@@ -65,7 +65,7 @@ test('votes beyond those that were enough are not needed, unless their signer do
     drawTreeText({ ...EXAMPLE, counted: 3, hasEnoughVotes: true, unresponsive }, { ...PLAIN, width: 120 })
   assert.match(textOf([]), /^Votes counted: 3 of 7, and 2 were not needed; reported as invalid: signer 4\.$/m)
   assert.match(textOf([]), /◇ signer 0 .* not needed/)
-  assert.match(textOf([0]), /× signer 0 .* not responding/)
+  assert.match(textOf([0]), /▽ signer 0 .* not responding/)
 })
 
 test('the SVG names every signer once, and shows states by shape and in a tooltip', () => {

@@ -348,7 +348,7 @@ export const DIAGRAM_LIMITS = {
   /** The maximum number of distinct votes that are listed for one batch. */
   views: 4,
   /** The maximum number of distinct arrival orders that are listed. */
-  arrivalOrders: 12,
+  arrivalOrders: 8,
   /** The maximum number of distinct messages in a signature diagram. */
   messages: 40,
   /** The maximum number of signers in a signature diagram. */

@@ -46,7 +46,7 @@ export const STATES: Record<ShownState, StateStyle> = {
   adopted: { mark: '■', shape: 'square', tone: 'info', word: 'adopted' },
   invalid: { mark: '▲', shape: 'up', tone: 'warn', word: 'invalid' },
   silent: { mark: '○', shape: 'ring', tone: 'faint', word: 'missing' },
-  unresponsive: { mark: '×', shape: 'cross', tone: 'warn', word: 'not responding' },
+  unresponsive: { mark: '▽', shape: 'open-down', tone: 'warn', word: 'not responding' },
   unknown: { mark: '□', shape: 'box', tone: 'faint', word: 'not known' },
 }
 
