@@ -1,5 +1,6 @@
 /** Describes a dry run and an exception to a developer. */
 import { shorten } from '../../base/bytes.js'
+import { reasonLines } from '../../base/sanitize-output.js'
 import type { DryRunResponse, MachineException } from '../../contract/dry-run.js'
 import { describeBudgets } from '../../machines/sandbox-budgets.js'
 
@@ -12,7 +13,7 @@ export function dryRunLines(trial: DryRunResponse & { deps?: string[] }): string
   return [
     'Dry run on the state of one signer; nothing was ordered or verified.',
     ...(deps ? [`Keys: ${deps.join(', ')}`] : []),
-    receipt.ok ? `Succeeds with ${show(receipt.result)}` : `Fails: ${receipt.reason}`,
+    ...(receipt.ok ? [`Succeeds with ${show(receipt.result)}`] : labelled('Fails: ', receipt.reason)),
     ...(undeclaredKey === null ? [] : [`Undeclared key: ${undeclaredKey} (add it to --deps, or use --deps auto)`]),
     ...(exception ? exceptionLines(exception) : []),
     changes.length === 0 ? 'Changes: none' : 'Changes:',
@@ -22,5 +23,9 @@ export function dryRunLines(trial: DryRunResponse & { deps?: string[] }): string
 }
 
 export function exceptionLines({ message, frames }: MachineException): string[] {
-  return [`Exception: ${message}`, ...frames.map((frame) => `    at ${frame}`)]
+  return [...labelled('Exception: ', message), ...frames.map((frame) => `    at ${frame}`)]
+}
+
+function labelled(label: string, reason: string): string[] {
+  return reasonLines(reason).map((line, i) => (i === 0 ? label : ' '.repeat(label.length)) + line)
 }
