@@ -12,7 +12,10 @@ import { ClusterFolder } from '../../lib/cluster/cluster-folder.js'
 import { dryRunLines, exceptionLines } from '../../lib/cluster/submission/describe-dry-run.js'
 import { type SubmitOutcome, submitMany } from '../../lib/cluster/submission/submit-many.js'
 import { dryRunOne, isAccepted, type SubmitSettings, submitOne } from '../../lib/cluster/submission/submit-one.js'
-import { exampleSubmitCommand } from '../../lib/cluster/submission/suggest-command-for-first-transaction.js'
+import {
+  exampleSubmitCommand,
+  hasExampleTransaction,
+} from '../../lib/cluster/submission/suggest-command-for-first-transaction.js'
 import { RetryFile } from '../../lib/cluster/submission/unfinished-transactions-file.js'
 import { preferOpenssl } from '../../lib/crypto/ed25519.js'
 import {
@@ -126,7 +129,7 @@ With --batch, each line of a file, or each item of a JSON list, is a transaction
     const { attempts = 1 } = result
     if (attempts > 1) this.log(`This was attempt ${attempts}; the others lacked a key and changed nothing.`)
     if (result.exception) for (const line of exceptionLines(result.exception)) this.log(line)
-    else if (result.status === 'rejected' && !this.jsonEnabled())
+    else if (result.status === 'rejected' && !this.jsonEnabled() && hasExampleTransaction(folder))
       this.note(`Example of a valid transaction for this cluster: ${first()}`)
     return result
   }

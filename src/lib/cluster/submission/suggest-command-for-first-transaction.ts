@@ -9,6 +9,11 @@ const COMMANDS: Readonly<Record<string, (account: string) => string>> = {
   append: () => 'musig tx submit hello --deps greetings',
 }
 
+/** Whether `exampleSubmitCommand` gives a valid transaction, rather than placeholders. */
+export function hasExampleTransaction(folder: ClusterFolder): boolean {
+  return Object.hasOwn(COMMANDS, parseMachineName(folder.manifest(folder.read()).machine).machine)
+}
+
 /**
  * Returns a ready-to-run command for the cluster's state machine, or a command with placeholders
  * for a custom state machine. `client` is the name of the signing key. Throws `NOT_FOUND` if there
