@@ -17,6 +17,7 @@ export {
   manifestToJson,
   readManifest,
   type SignerEntry,
+  type Thresholds,
   type Timing,
   type Tolerance,
 } from './lib/core/model/manifest.js'

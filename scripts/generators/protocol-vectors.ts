@@ -56,6 +56,7 @@ import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
 import type { ResponseSum } from '../../src/lib/core/model/response-sums.js'
 import {
   acceptDigest,
+  endorseDigest,
   prepareDigest,
   promiseDigest,
   stateDigest,
@@ -499,6 +500,13 @@ export function protocolVectors(crypto: Crypto) {
     signature: crypto.bls.sign((keys[2] as Keys).bls, acceptDigest(manifest, batch.id, 0, digest)),
   }
 
+  const endorse = endorseDigest(manifest, batch.id, 0, digest)
+  const endorsedBy = (signers: number[]) => {
+    const shares = signers.map((signer) => ({ signer, message: endorse }))
+    return { signers: bitmapOf(N, signers), signature: aggregateSignatures(crypto, keys, shares).signature }
+  }
+  const lock = { ballot: 0, value: order.value, endorsements: endorsedBy([0, 1, 2, 4, 5, 6]) }
+
   const past = pastVectors(clusterId, batch)
   const said = {
     executed: 1,
@@ -548,6 +556,8 @@ export function protocolVectors(crypto: Crypto) {
       { type: 'order', order: forcedOrder },
     ],
     accept: [{ type: 'accept', batchId: batch.id, ballot: 0, accepts }],
+    endorse: [{ type: 'endorse', batchId: batch.id, ballot: 0, accepts: { ...accepts, ...endorsedBy([2]) } }],
+    lock: [{ type: 'lock', batchId: batch.id, lock }],
     certificate: [{ type: 'certificate', certificate: fast }],
     ask: [{ type: 'ask', batchId: batch.id, phase: 'vote', ballot: 0 }],
     shares: [{ type: 'shares', batchId: batch.id, votes: [fastVotes], accepts: [] }],
@@ -570,7 +580,10 @@ export function protocolVectors(crypto: Crypto) {
         signature: crypto.ed25519.sign(link(coordinator), forwardedDigest(manifest, forwarded)),
       },
     ],
-    promise: [{ type: 'promise', batchId: batch.id, ballot: 1, promise }],
+    promise: [
+      { type: 'promise', batchId: batch.id, ballot: 1, promise },
+      { type: 'promise', batchId: batch.id, ballot: 1, promise: { ...promise, endorsements: lock.endorsements } },
+    ],
     sums: sums.map((sum) => ({ type: 'sums', batchId: batch.id, phase: sum.type, sums: [sum] })),
     refuse: [
       {
@@ -798,6 +811,7 @@ export function protocolVectors(crypto: Crypto) {
       batchId: batch.id,
       vote: { view: toJson(viewCodec, having), digest: toHex(voteDigest(manifest, batch.id, having)) },
       accept: { ballot: 0, valueDigest: digest, digest: toHex(acceptDigest(manifest, batch.id, 0, digest)) },
+      endorse: { ballot: 0, valueDigest: digest, digest: toHex(endorse) },
       timeout: { ballot: 1, digest: toHex(timeout) },
       prepare: { ballot: 1, digest: toHex(prepareDigest(manifest, batch.id, 1)) },
       promise: {

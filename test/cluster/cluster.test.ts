@@ -360,7 +360,7 @@ test('wrong input is refused in one line and leaves nothing behind', async () =>
   }
   await Promise.all([
     refused(['up', '-n', '0'], 2, 'BAD_INPUT', /greater than or equal to 1/),
-    refused(['up', '--tolerance', '1/3', '--cluster', 'a'], 2, 'BAD_INPUT', /1\/3 is below 1\/2/),
+    refused(['up', '--tolerance', '2/5', '--cluster', 'a'], 2, 'BAD_INPUT', /2\/5 is below 1\/2/),
     refused(['up', '--tolerance', '1', '--cluster', 'b'], 2, 'BAD_INPUT', /“1”/),
     refused(['up', '--delta', '60001'], 2, 'BAD_INPUT', /60000/),
     refused(['up', '--peers', '65'], 2, 'BAD_INPUT', /less than or equal to 64/),

@@ -258,7 +258,7 @@ test('bad input ends in one line and exit code 2', async () => {
   for (const [change, reason] of [
     [{ n: 0 }, /n is 0/],
     [{ n: 'five' }, /votes file\.n/],
-    [{ tolerance: '1/3' }, /tolerance|1\/3/],
+    [{ tolerance: '2/5' }, /tolerance|2\/5/],
     [{ arrivals: [['T9'], [], [], [], []] }, /T9/],
     [{ arrivals: [['T1'], []] }, /2 arrival lists for 5 signers/],
     [{ arrivals: [['T1', 'T1'], [], [], [], []] }, /twice/],

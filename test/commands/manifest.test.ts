@@ -151,7 +151,7 @@ test('errors name the invalid input from the operators', async () => {
     [[far[0] ?? '', near], /bank-1 listens at http:\/\/127\.0\.0\.1:7001, which other machines cannot reach/],
     [[far[0] ?? '', `${half('bank-1')}=wss://a.example:7000`], /two signers listen at wss:\/\/a\.example:7000/],
     [[far[0] ?? '', `${half('bank-0')}=wss://b.example:7000`], /two signers are called “bank-0”/],
-    [[far[0] ?? '', '--tolerance', '1/3'], /below 1\/2/],
+    [[far[0] ?? '', '--tolerance', '2/5'], /below 1\/2/],
   ] as const) {
     const { code, stderr } = await create(...args, '--out', join(bench.home, 'never'))
     assert.is(code, 2, stderr)

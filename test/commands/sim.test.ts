@@ -146,7 +146,7 @@ longTest('sweep: a run that is stuck is shown with the command that repeats it, 
 
 const REFUSED: [args: string[], says: RegExp][] = [
   [['run', '-n', '0'], /no signers|at least one/],
-  [['run', '--tolerance', '1/3'], /1\/3/],
+  [['run', '--tolerance', '2/5'], /2\/5/],
   [['run', '--crashes', '3'], /n − q = 1/],
   [['run', '--loss', '2'], /from 0 to 1/],
   [['run', '--loss', 'many'], /“many” is not a proportion from 0 to 1/],

@@ -209,7 +209,7 @@ test('verify manifest distinguishes valid, invalid and malformed input', async (
     /“proof” is missing/,
   )
   refusedAs(await check({ ...json, signers: [] }), 2, 'BAD_INPUT', /no signers/)
-  refusedAs(await check({ ...json, tolerance: '1/3' }), 2, 'BAD_ENCODING', /below 1\/2/)
+  refusedAs(await check({ ...json, tolerance: '2/5' }), 2, 'BAD_ENCODING', /below 1\/2/)
   refusedAs(await check({ ...json, tolerance: '1/1' }), 2, 'BAD_ENCODING', /not below 1/)
   refusedAs(await bench.musig(['verify', 'manifest', '-', '--json'], { input: '{' }), 2, 'BAD_INPUT', /not JSON/)
 })

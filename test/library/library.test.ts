@@ -82,12 +82,16 @@ test('fault bounds are parsed from text and limited to possible clusters', () =>
     asyncByzantineBound: 1,
     syncByzantineBound: 3,
     inclusion: 2,
+    fastQuorum: 6,
+    resultThreshold: 4,
+    fairThreshold: 4,
+    hasLockRound: false,
   })
   assert.is(boundsOf(7, '0.75').quorum, boundsOf(7, '3/4').quorum)
   refused(() => boundsOf(0), 'BAD_INPUT', /n is 0/)
   refused(() => boundsOf(1.5), 'BAD_INPUT', /n is 1.5/)
   refused(() => boundsOf(1e9), 'BAD_INPUT', /4096 signers/)
-  refused(() => boundsOf(7, '1/3'), 'BAD_INPUT', /below 1\/2/)
+  refused(() => boundsOf(7, '2/5'), 'BAD_INPUT', /below 1\/2/)
 })
 
 test('both signature backends give the same verdict on a certificate', () => {

@@ -245,7 +245,7 @@ const BAD: [Partial<Scenario>, RegExp][] = [
   [{ loss: 1.5 }, /fraction from 0 to 1/],
   [{ contention: 1, hotKeys: 0 }, /hot key/],
   [{ delay: 'fast' }, /is not a valid delay/],
-  [{ tolerance: '1/3' }, /1\/3/],
+  [{ tolerance: '2/5' }, /2\/5/],
   [{ topology: 'mesh', crashes: 1 }, /mesh/],
   [{ txs: -1 }, /txs is -1/],
 ]

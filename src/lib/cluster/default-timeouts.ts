@@ -1,7 +1,7 @@
 /**
  * Derives the timeouts of a new manifest from the number of signers and the latency between them.
  */
-import { LOCAL_TIMING, type Timing } from '../core/model/manifest.js'
+import { isOneThird, LOCAL_TIMING, parseTolerance, type Timing } from '../core/model/manifest.js'
 
 /** The maximum number of undecided batches per root signer. */
 export const WINDOW = 4
@@ -44,8 +44,8 @@ export function timingFor(n: number, distanceMs = 0): Timing {
 
 /**
  * Returns Δ for the given one-way latency: the local Δ plus twice the latency, because a message
- * may be retransmitted.
+ * may be retransmitted. The tolerance 1/3 has no synchrony guard, so its Δ is 0.
  */
-export function deltaFor(distanceMs: number): number {
-  return LOCAL_DELTA_MS + 2 * distanceMs
+export function deltaFor(distanceMs: number, tolerance = '1/2'): number {
+  return isOneThird(parseTolerance(tolerance)) ? 0 : LOCAL_DELTA_MS + 2 * distanceMs
 }

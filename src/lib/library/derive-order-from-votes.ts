@@ -8,7 +8,13 @@ import { fromJson } from '../base/codec.js'
 import { MusigError } from '../base/errors.js'
 import { excerpt } from '../base/normalize-user-input.js'
 import { type TreeParameters, treeOf } from '../core/model/aggregation-tree.js'
-import { type Bounds, boundsOf as boundsWith, type Manifest, parseTolerance } from '../core/model/manifest.js'
+import {
+  type Bounds,
+  boundsOf as boundsWith,
+  type Manifest,
+  parseTolerance,
+  type Thresholds,
+} from '../core/model/manifest.js'
 import { isFast, predecessorsOf, scoreOf, type Tally } from '../core/model/ordering-score.js'
 import { LIMITS } from '../core/model/protocol-limits.js'
 import { type BatchPriority, coordinatorsOf } from '../core/model/signer-priority.js'
@@ -89,13 +95,13 @@ export interface BatchTree extends TreeData {
 
 /**
  * Returns the quorum size and the fault bounds for `n` signers. The tolerance is written as `1/2`
- * or `0.5`, and must be at least 1/2 and less than 1. Throws `BAD_INPUT` if an argument is out of
- * range.
+ * or `0.5`, and must be 1/3, or at least 1/2 and less than 1. Throws `BAD_INPUT` if an argument is
+ * out of range.
  *
  * @example
  * boundsOf(7).quorum // 6
  */
-export function boundsOf(n: number, tolerance = '1/2'): Bounds {
+export function boundsOf(n: number, tolerance = '1/2'): Thresholds {
   checkSize(n)
   return boundsWith(n, parseTolerance(tolerance))
 }

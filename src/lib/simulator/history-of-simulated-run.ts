@@ -39,9 +39,9 @@ export interface SignerHistory {
   restarts: { before: Id[]; restored: Id[] }[]
   /** Batches in the order in which their arrival was durably recorded. */
   arrivals: Id[]
-  /** Votes and accepts that were durably recorded. */
+  /** Votes, accepts and endorsements that were durably recorded. */
   votes: { batchId: Id; view: ArrivalView }[]
-  accepts: { batchId: Id; ballot: number; valueDigest: Id }[]
+  accepts: { batchId: Id; ballot: number; valueDigest: Id; isEndorsement?: boolean }[]
   /** Descriptions of the statements that the signer sent before their records were durable. */
   sentBeforeDurable: string[]
   /** Whether the node is running when the run ends. */

@@ -176,12 +176,13 @@ function equivocationViolations({ signer, votes, accepts }: SignerHistory): Viol
       violations.push({ id: 'D2', text: `signer ${signer} recorded two views for batch ${shortId(batchId)}` })
     views.set(batchId, text)
   }
-  for (const { batchId, ballot, valueDigest } of accepts) {
-    const key = `${batchId}/${ballot}`
+  for (const { batchId, ballot, valueDigest, isEndorsement } of accepts) {
+    const deed = isEndorsement ? 'endorsed' : 'accepted'
+    const key = `${deed}/${batchId}/${ballot}`
     if ((values.get(key) ?? valueDigest) !== valueDigest)
       violations.push({
         id: 'D2',
-        text: `signer ${signer} accepted two values for batch ${shortId(batchId)} in ballot ${ballot}`,
+        text: `signer ${signer} ${deed} two values for batch ${shortId(batchId)} in ballot ${ballot}`,
       })
     values.set(key, valueDigest)
   }

@@ -112,7 +112,7 @@ test('docs/reference/bounds.md is up to date, and its rows are the bounds', () =
   }
 })
 
-test('a tolerance is a fraction or decimal from 1/2 up to, not including, 1', () => {
+test('a tolerance is 1/3, or a fraction or decimal from 1/2 up to, not including, 1', () => {
   assert.equal(['1/2', '0.5', '.5', '50%', '50 %', ' “1/2”,', '0.75', '2/3'].map(parseTolerance), [
     HALF,
     HALF,
@@ -124,7 +124,9 @@ test('a tolerance is a fraction or decimal from 1/2 up to, not including, 1', ()
     { a: 2, b: 3 },
   ])
   for (const bad of [
-    '1/3',
+    '2/5',
+    '1/4',
+    '0.333333',
     '0.49',
     '1',
     '1/1',
@@ -145,6 +147,24 @@ test('a tolerance is a fraction or decimal from 1/2 up to, not including, 1', ()
     isCode(() => parseTolerance(bad), 'BAD_INPUT', bad)
 })
 
+test('the thresholds of the tolerance 1/3 meet the conditions of its safety argument', () => {
+  for (let n = 1; n <= 300; n++) {
+    const { quorum: q, asyncByzantineBound: f, inclusion: c, ...others } = boundsOf(n, parseTolerance('1/3'))
+    assert.is(f, Math.floor((n - 1) / 3))
+    assert.ok(q === n - f && 2 * q - n > f && q > 2 * c && c === f + n - others.fastQuorum, `n = ${n}`)
+    assert.ok(others.fastQuorum >= q && 2 * others.resultThreshold > n && others.resultThreshold <= q, `n = ${n}`)
+    assert.ok(others.fairThreshold > f && others.fairThreshold <= q - f, `n = ${n}`)
+  }
+})
+
+test('LOCK-16: the tolerance 1/3 has no delay bound', () => {
+  const tolerance = parseTolerance('1/3')
+  const file = manifestToJson(makeManifest(content(4, { tolerance, deltaMs: 0 })))
+  assert.ok(readManifest(file).hasLockRound)
+  assert.throws(() => makeManifest(content(4, { tolerance, deltaMs: 50 })), /is 50 ms; leave out --delta/)
+  assert.throws(() => readManifest({ ...json(4), tolerance: '1/3', deltaMs: 50 }), /no synchrony guard/)
+})
+
 test('signers are sorted by their keys, and a file in another order is rejected', () => {
   const manifest = makeManifest(content(5, { signers: entries(5).reverse() }))
   const keys = manifest.signers.map(({ publicKey }) => Buffer.from(publicKey).toString('hex'))
@@ -163,7 +183,7 @@ test('a manifest without signers, with equal keys, an impossible fanout, wrong f
   for (const spoil of [
     (file: Record<string, unknown>) => delete file.window,
     (file: Record<string, unknown>) => Object.assign(file, { more: 1 }),
-    (file: Record<string, unknown>) => Object.assign(file, { tolerance: '1/3' }),
+    (file: Record<string, unknown>) => Object.assign(file, { tolerance: '2/5' }),
     (file: Record<string, unknown>) => Object.assign(file, { tolerance: '1/1' }),
     (file: Record<string, unknown>) => Object.assign(file, { window: 1025 }),
     (file: Record<string, unknown>) => Object.assign(file, { deltaMs: -1 }),

@@ -196,10 +196,11 @@ test('a view is encoded as close to the reference as its set allows, and the set
 })
 
 test('the digests of statements are those of the vectors', () => {
-  const { batchId, vote, accept, timeout, prepare, promise, state } = json.statements as Json
+  const { batchId, vote, accept, endorse, timeout, prepare, promise, state } = json.statements as Json
   const at = (ballot: number) => ({ epoch: 0, batchId, ballot })
   assert.is(statement('vote', clusterId, { epoch: 0, batchId, view: vote?.view }), vote?.digest)
   assert.is(statement('accept', clusterId, { ...at(0), valueDigest: accept?.valueDigest }), accept?.digest)
+  assert.is(statement('endorse', clusterId, { ...at(0), valueDigest: endorse?.valueDigest }), endorse?.digest)
   assert.is(statement('timeout', clusterId, at(1)), timeout?.digest)
   assert.is(statement('prepare', clusterId, at(1)), prepare?.digest)
   assert.is(statement('state', clusterId, having(omit(state as Json, 'digest'), { epoch: 0 })), state?.digest)
@@ -330,7 +331,7 @@ test('the orders of the vectors are signed by the coordinator over value and pro
 test('the vectors have messages of every type, which give the same bytes after decoding', () => {
   const codec = messageCodec(clusterId)
   const types = new Set(vectors.messages.map(({ type }) => type))
-  assert.is(types.size, 71)
+  assert.is(types.size, 73)
   for (const { type, json: message, cbor } of vectors.messages as unknown as {
     type: string
     json: Json

@@ -134,7 +134,7 @@ test('a large message of a ballot that nobody has requested is not forwarded', (
     const enclosed = message.message
     if (to !== inner || enclosed.type === 'prepare') continue
     const invalid =
-      enclosed.type === 'order' ? enclosed : { ...enclosed, certificate: { ...enclosed.certificate, ballot: 2 } }
+      enclosed.type !== 'certificate' ? enclosed : { ...enclosed, certificate: { ...enclosed.certificate, ballot: 2 } }
     const content = { ...message, message: invalid }
     const signature = FAKE.ed25519.sign(key, forwardedDigest(cluster.manifest, content))
     cluster.inject(coordinator, inner, { ...content, signature })
