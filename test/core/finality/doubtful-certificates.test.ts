@@ -3,7 +3,9 @@
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
 import { bitmapOf } from '../../../src/lib/base/bitmap.js'
+import { present } from '../../../src/lib/base/errors.js'
 import { signerEntry } from '../../../src/lib/core/model/manifest.js'
+import { valueDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import { Attack } from '../attack.js'
 import { change } from '../membership/eviction.js'
 import { Liars, view } from '../model/evidence-samples.js'
@@ -69,6 +71,40 @@ test('a doubtful copy does not keep the original certificate from becoming final
   story.give(story.fast(b, story.honest), [0])
   assert.equal(story.cluster.orderAt(0), [u.id, b.id])
 })
+
+/**
+ * Signer 0 is cut off while the others execute B, signer 1 with a doubtful copy. Signers 2 and 3
+ * then start from snapshots. Returns whether signer 0 executes B once it reaches these signers.
+ */
+function catchesUpFrom(reachable: readonly number[]): boolean {
+  const { story, u } = afterFirstBatch()
+  const { cluster } = story
+  const others = [1, 2, 3]
+  for (const signer of others) cluster.cut(0, signer)
+  const b = story.batchWith(4, 1, cluster.transaction(['k']))
+  propose(story, b, others, view([u.id]))
+  story.give(fastWith(story, b, [...others, 4], view([u.id])), [2, 3])
+  story.give(fastWith(story, b, [...others, 4], AT_HEIGHT_1), [1])
+  // The other certificate has the same value, so signer 1 keeps its copy if the reports come first.
+  const { value } = present(cluster.signers[2]?.journal.get(b.id)?.committed, 'the decision')
+  const items = [{ batchId: b.id, valueDigest: valueDigest(cluster.manifest.clusterId, value) }]
+  for (const from of [2, 3, 4]) cluster.inject(from, 1, { type: 'finals', items })
+  assert.equal(cluster.orderAt(1), [u.id, b.id])
+  for (const signer of [2, 3]) {
+    cluster.crash(signer)
+    cluster.beginFrom(signer, 1)
+    cluster.restart(signer)
+  }
+  for (const signer of reachable) cluster.join(0, signer)
+  story.isHeld = ({ to, from }) => to === 0 && !reachable.includes(from)
+  assert.ok(cluster.runUntil(() => cluster.signers[0]?.journal.hasArrived(b.id) === true))
+  return cluster.runUntil(() => cluster.orderAt(0).includes(b.id), 10 * cluster.manifest.timing.recoveryTimeoutMs)
+}
+
+test('a signer catches up from the only holder of a doubtful certificate if the others have a snapshot', () =>
+  assert.ok(catchesUpFrom([1, 2, 3])))
+
+test('the logs of f_s signers do not make a doubtful certificate final', () => assert.not.ok(catchesUpFrom([1, 2])))
 
 test('a root signer does without a vote that would make its fast certificate doubtful', () => {
   const { story } = afterFirstBatch()

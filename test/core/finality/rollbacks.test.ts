@@ -6,13 +6,14 @@
 import { suite } from 'uvu'
 import * as assert from 'uvu/assert'
 import { treeOf } from '../../../src/lib/core/model/aggregation-tree.js'
-import type { Certificate } from '../../../src/lib/core/model/certificate.js'
+import type { Certificate, Order } from '../../../src/lib/core/model/certificate.js'
 import { findVoteContradiction } from '../../../src/lib/core/model/evidence.js'
 import { valueDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import { Attack } from '../attack.js'
 import { change } from '../membership/eviction.js'
 import { view } from '../model/evidence-samples.js'
+import { HOP_MS } from '../small-cluster.js'
 import { executesOnKey, fastWith, propose, voteOf } from './votes-with-heights.js'
 
 const test = suite('rollbacks')
@@ -238,7 +239,8 @@ test('a signer that is never absent cannot be rolled back through reports of the
   assert.not.ok(hasRolledBack(story))
 })
 
-test('nor through the reports that follow a reconfiguration', () => {
+/** A reconfiguration has a fast certificate, and a hidden slow one with another value. */
+function contestReconfiguration() {
   const liars = [4, 5, 6]
   const story = new Attack({ n: 7, liars, deltaMs: DELTA_MS })
   const { cluster, honest } = story
@@ -254,15 +256,44 @@ test('nor through the reports that follow a reconfiguration', () => {
   story.order(order, OTHERS, 3 * DELTA_MS)
   const hidden = story.certified(order)
   assert.ok(hidden)
-  story.give(fast, honest)
-  story.prepare(a, 1, honest)
+  return { story, liars, a, fast, hidden }
+}
+
+function reportAsFinal({ cluster }: Attack, signers: readonly number[], { batchId, value }: Order): void {
+  const items = [{ batchId, valueDigest: valueDigest(cluster.manifest.clusterId, value) }]
+  for (const from of signers) cluster.inject(from, 0, { type: 'finals', items })
+}
+
+test('nor through the reports that follow a reconfiguration', () => {
+  const { story, liars, a, fast, hidden } = contestReconfiguration()
+  story.give(fast, story.honest)
+  story.prepare(a, 1, story.honest)
   const again = story.orderOfPromises(a, 1, [], { certificate: fast })
   story.order(again, [0, 2, 3], 3 * DELTA_MS)
   // Signer 1 executes the reconfiguration and reports it to all, without a NOTICE.
   story.give(story.certified(again), [1])
-  cluster.run(2 * DELTA_MS)
-  const items = [{ batchId: a.id, valueDigest: valueDigest(cluster.manifest.clusterId, again.value) }]
-  for (const from of liars) cluster.inject(from, 0, { type: 'finals', items })
+  story.cluster.run(2 * DELTA_MS)
+  reportAsFinal(story, liars, again)
+  assert.equal(logAt(story, 0), [a.id])
+  story.give(hidden, [0])
+  assert.not.ok(hasRolledBack(story))
+})
+
+test('nor while a false log makes it wait for the others to vouch for the latest certificate', () => {
+  const { story, liars, a, fast, hidden } = contestReconfiguration()
+  const { cluster } = story
+  story.prepare(a, 1, OTHERS)
+  const again = story.orderOfPromises(a, 1, [], { certificate: fast })
+  story.order(again, OTHERS, 3 * DELTA_MS)
+  story.give(story.certified(again), [1])
+  const ids = [a.id, ...Array.from({ length: 15 }, (_, i) => `${10 + i}`.repeat(32))]
+  cluster.inject(4, 0, { type: 'sync', executed: ids.length, digest: '00'.repeat(32), from: 0 })
+  cluster.inject(4, 0, { type: 'page', from: 0, ids, executed: ids.length, pruned: 0 })
+  cluster.run(HOP_MS)
+  // Signer 1's certificate and report have arrived. After the PREPARE, no certificate is postponed.
+  reportAsFinal(story, liars, again)
+  story.prepare(a, 1, [0], 0)
+  story.give(fast, [0])
   assert.equal(logAt(story, 0), [a.id])
   story.give(hidden, [0])
   assert.not.ok(hasRolledBack(story))
