@@ -45,7 +45,7 @@ test('a damaged signer in a shared process and a damaged peer stay down, and the
   const { stdout, stderr } = await cluster.good(['cluster', 'up'])
   assert.match(stderr, /signer 2 stays down: the store in \S+ is damaged: \d+\.ldb has a wrong checksum/)
   assert.not.match(stdout, /peer/)
-  assert.equal(await states(), ['ready', 'ready', 'down', 'ready', 'ready'])
+  await until('the others are ready', async () => `${await states()}` === 'ready,ready,down,ready,ready')
   assert.is((await cluster.tx(['open', 'bob', '100'])).status, 'executed')
   assert.is(await followAdvice(stderr), 2)
 })
@@ -81,7 +81,7 @@ test('a signer whose key or store is unusable stays down, and the others start',
     const { stderr } = await cluster.good(['cluster', 'up', '--pack', pack])
     assert.match(stderr, new RegExp(`signer 4 stays down: .*${why}.*musig cluster restart 4`))
     assert.not.match(stderr, 'rm -r')
-    assert.equal(await states(), ['ready', 'ready', 'ready', 'ready', 'down'])
+    await until('the others are ready', async () => `${await states()}` === 'ready,ready,ready,ready,down')
     rmSync(path(name), { recursive: true })
     renameSync(path('kept'), path(name))
   }
@@ -94,6 +94,16 @@ test('a running signer whose table is damaged stops, and its log has the advice'
   await until('signer 1 stops', async () => (await states())[1] === 'down', 90_000)
   const log = readFileSync(join(cluster.home, 'clusters/default/logs/1.log'), 'utf8')
   assert.match(log, /is damaged: .*--accept-lost-history/)
+})
+
+test('no store is to be deleted while a decision may be in none of the intact ones', async () => {
+  await cluster.good(['cluster', 'down'])
+  // Signer 1 is damaged already.
+  for (const store of ['signers/0/store', 'signers/2/store', 'signers/3/store']) damage(store)
+  const { code, stderr } = await cluster.musig(['cluster', 'up'])
+  assert.is(code, 3)
+  assert.match(stderr, /signer 3 stays down: .*do not delete this store.* into an empty folder/, stderr)
+  assert.not.match(stderr, 'rm -r')
 })
 
 test.run()

@@ -3,21 +3,48 @@
  * by the errors in their logs, and tells the operator how to recover each of them.
  */
 import { shellWord } from '../../base/errors.js'
-import type { NodeRef } from '../../client/client.js'
+import { Client, type NodeRef } from '../../client/client.js'
+import type { Health } from '../../contract/status.js'
 import { PEER_KEY_ADVICE } from '../../node/keys/peer-key.js'
 import { ADVICE } from '../../storage/store-errors.js'
-import { type ClusterFolder, type ClusterRecord, clusterFlagSuffix, nodeArgument, nodeName } from '../cluster-folder.js'
+import {
+  activeSigners,
+  type ClusterFolder,
+  type ClusterRecord,
+  clusterFlagSuffix,
+  nodeArgument,
+  nodeName,
+} from '../cluster-folder.js'
 import { peerProcessName } from './launch-peers.js'
-import { errorInLog, processGroups } from './launch-signers.js'
+import { errorInLog, processGroups, statusOf } from './launch-signers.js'
 import type { StartedProcess } from './process-control.js'
+
+/** The states of a signer that has opened its store, and can serve its history. */
+const INTACT_STATES: readonly Health[] = ['ready', 'no quorum', 'compares', 'halted']
 
 /** A node that did not start because its own key or store is unusable. */
 export interface DamagedNode {
   node: NodeRef
   /** The process that ended because of the damage. */
   process: StartedProcess
-  /** One line with the damage and the commands that recover the node. */
+  /** One line with the damage and the way back that deletes nothing. */
   message: string
+  /** For a damaged store: the line to use instead if `canRebuildStores`. */
+  rebuildMessage?: string
+}
+
+/** Whether every decision is known to be in the intact store of some running signer. */
+export async function canRebuildStores(folder: ClusterFolder, record: ClusterRecord): Promise<boolean> {
+  const client = new Client({ addresses: record.signers.map(({ url }) => url) })
+  try {
+    const signers = activeSigners(record)
+    const statuses = await Promise.all(signers.map((signer) => statusOf(client, signer).catch(() => undefined)))
+    const intact = statuses.filter((status) => status?.lost === null && INTACT_STATES.includes(status.health))
+    // That many signers include a member of every quorum.
+    return intact.length > signers.length - folder.manifest(record).quorum
+  } finally {
+    client.close()
+  }
 }
 
 /** The nodes whose unusable keys or stores have ended some of these processes. */
@@ -36,11 +63,8 @@ export function damagedNodes(
         .map((peer) => ({ ...peer, member: { peer: peer.index } }))
       return [...signers, ...peers].flatMap((node) => {
         const error = errorInLog(folder, node.log, process.logBegin) ?? ''
-        const reason = explain(folder, record, node, error)
-        const { member } = node
-        return reason === undefined
-          ? []
-          : [{ node: member, process, message: `${nodeName(member)} stays down: ${reason}` }]
+        const messages = explain(folder, record, node, error)
+        return messages ? [{ node: node.member, process, ...messages }] : []
       })
     })
 }
@@ -51,7 +75,7 @@ function explain(
   { name }: ClusterRecord,
   { member: node, store, key }: { member: NodeRef; store: string; key?: string },
   error: string,
-): string | undefined {
+): Pick<DamagedNode, 'message' | 'rebuildMessage'> | undefined {
   const isSigner = typeof node === 'number'
   const advice = [...Object.values(ADVICE), PEER_KEY_ADVICE].find((text) => error.endsWith(`; ${text}`))
   // The name of the rollback-protection file begins with that of the key.
@@ -59,8 +83,14 @@ function explain(
   if (!namesOwnFile && (isSigner || advice === undefined)) return undefined
   const restart = `musig cluster restart ${nodeArgument(node)}`
   const suffix = clusterFlagSuffix(name)
+  const down = `${nodeName(node)} stays down: `
   // Only a store that is known to be damaged may be deleted. Any other one may be the only copy.
-  if (advice === undefined) return `${error}; repair or restore its files, then run: ${restart}${suffix}`
+  if (advice === undefined)
+    return { message: `${down}${error}; repair or restore its files, then run: ${restart}${suffix}` }
+  const damage = down + error.slice(0, -advice.length)
   const recovery = `rm -r ${shellWord(folder.resolve(store))} && ${restart}${isSigner ? ' --accept-lost-history' : ''}`
-  return `${error.slice(0, -advice.length)}to rebuild its store from the signers, run: ${recovery}${suffix}`
+  return {
+    message: `${damage}do not delete this store, because too few signers are known to have an intact one. If you have a backup, stop the cluster, move its folder aside, and restore the backup into an empty folder: files that are unpacked over a store mix with it. Otherwise see docs/operating/storage.md`,
+    rebuildMessage: `${damage}to rebuild its store from the signers, run: ${recovery}${suffix}`,
+  }
 }
