@@ -274,7 +274,9 @@ test('--batch: errors come first with their line numbers, however many lines suc
     /rest.jsonl is not empty; .*submit it first/,
   )
   writeFileSync(rest, '{"op":"transfer","from":"alice","to":"bob","amount":1}')
-  await cluster.good(['tx', 'submit', '--batch', rest, '--rest', rest])
+  // The second command finds the file gone, so the transfer is submitted only once.
+  const both = await Promise.all([0, 1].map(() => cluster.process(['tx', 'submit', '--batch', rest, '--rest', rest])))
+  assert.equal(both.map(({ code }) => code).sort(), [0, 2])
   assert.not.ok(existsSync(rest))
 })
 

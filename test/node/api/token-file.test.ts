@@ -5,10 +5,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { writeGenesisFiles } from '../../../src/lib/cluster/deployment/genesis-manifest.js'
 import { addPeer, addToken, readAccess, removeAccess, TokenRegistry } from '../../../src/lib/node/api/token-file.js'
 import { addAddresses } from '../../../src/lib/node/process/config-files.js'
 import { WatchedFile } from '../../../src/lib/system/watched-file.js'
 import { until } from '../../until.js'
+import { testCluster } from '../links/mesh.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'musig-access-'))
 test.after(() => rmSync(folder, { recursive: true }))
@@ -38,6 +40,13 @@ test('concurrent approvals keep all addresses', async () => {
   const joiners = [1, 2, 3].map((i) => ({ publicKey: new Uint8Array(48).fill(i), url: `wss://s${i}.example` }))
   await Promise.all(joiners.map((joiner) => addAddresses(file, [joiner])))
   assert.is(JSON.parse(readFileSync(file, 'utf8')).length, 3)
+})
+
+test('of two manifests that are created in one folder at once, one is refused', async () => {
+  const results = await Promise.allSettled(
+    [1, 2].map((n) => writeGenesisFiles(join(folder, 'genesis'), testCluster(n).manifest, [])),
+  )
+  assert.equal(results.map(({ status }) => status).sort(), ['fulfilled', 'rejected'])
 })
 
 test('a missing access file causes one warning, at the start or when it disappears', async () => {
