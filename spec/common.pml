@@ -7,10 +7,12 @@
 #define HONEST (N - BYZANTINE)
 
 /* The thresholds of docs/protocol.md, "Parameters and quorums", for the default tolerance. */
+#ifndef Q
 #define Q   (3 * N / 4 + 1)
 #define F_A ((3 * Q - 2 * N + 1) / 2 - 1)
 #define F_S (N / 2)
 #define C   (N - Q + F_A)
+#endif
 
 /* Byzantine signers sign anything, so they complete every quorum that honest signers leave open. */
 #define isQuorum(honest) ((honest) + BYZANTINE >= Q)

@@ -57,6 +57,8 @@ function without(rules: string, base: Size, cost: Cost = {}): Instance[] {
 
 const pair = (n: number, byzantine: number, ballots: [number, number], TALLIES = 1) =>
   size('two-batches', n, byzantine, ballots, { TALLIES })
+const third = (n: number, byzantine: number, ballots: [number, number], TALLIES = 1) =>
+  size('one-third', n, byzantine, ballots, { TALLIES })
 const guard = (n: number, byzantine: number, ballots: [number, number], more: Parameters = {}) =>
   size('synchrony-guard', n, byzantine, ballots, { WAITS: 0, RESTARTS: 0, ...more })
 /** Five signers tolerate two faults with the guard: here one Byzantine signer and one restart. */
@@ -66,6 +68,7 @@ const fence = (n: number, byzantine: number, ballots: [number, number], GUARDED 
 
 const RECOVERY_OUTCOMES = 'bothFast fastThenRecovered forcedValue lastBallot'
 const PAIR_OUTCOMES = `${RECOVERY_OUTCOMES} bothSlow cycle refusal`
+const THIRD_OUTCOMES = `${PAIR_OUTCOMES} lockOverridden`
 const GUARD_OUTCOMES = 'fastIsFinal bothExecuted certificateReplaced'
 const VOID_OUTCOMES = `${GUARD_OUTCOMES} voidLockOverridden finalByReports`
 const RESTART_OUTCOMES = `${GUARD_OUTCOMES} finalAfterRestart logVerified wrongLogRolledBack`
@@ -82,6 +85,24 @@ export const INSTANCES: readonly Instance[] = [
   ...without('ACCEPT_6', pair(3, 1, [1, 1]), QUICK),
   ...without('VOTE_2 VALUE_4 VALUE_5 CERT_2 ACCEPT_2_once ACCEPT_2_promise ACCEPT_4', pair(3, 1, [2, 0])),
   ...without('PROMISE_5 SELECT_4 SELECT_6', pair(3, 1, [2, 0])),
+
+  safe(third(4, 1, [2, 1]), THIRD_OUTCOMES, QUICK),
+  safe(third(4, 1, [2, 2]), THIRD_OUTCOMES, LARGE),
+  safe(third(4, 1, [3, 1]), THIRD_OUTCOMES, LARGE),
+  safe(third(4, 1, [3, 0], 2), `${RECOVERY_OUTCOMES} lockOverridden`, LARGE),
+  safe(third(5, 1, [2, 1]), PAIR_OUTCOMES, LARGE),
+  safe(third(6, 1, [2, 1]), PAIR_OUTCOMES, LARGE),
+  safe(third(7, 2, [2, 1]), THIRD_OUTCOMES, LARGE),
+  withOneTooMany(third(4, 2, [1, 1])),
+  ...without('ACCEPT_6', third(4, 1, [1, 1]), QUICK),
+  ...without(
+    'VOTE_2 VALUE_4_fewer VALUE_4_more ACCEPT_4 LOCK_1 LOCK_2 LOCK_3_quorum LOCK_3_votes',
+    third(4, 1, [1, 1]),
+  ),
+  ...without('CERT_2 SELECT_6 LOCK_5_lock LOCK_5_promise LOCK_6 LOCK_8_forced LOCK_9', third(4, 1, [2, 0])),
+  ...without('LOCK_8_highest', third(4, 1, [3, 0])),
+  ...without('LOCK_10', third(4, 1, [3, 1]), LARGE),
+  ...without('LOCK_11', third(4, 1, [2, 1])),
 
   safe(guard(4, 2, [1, 1], { WAITS: 4 }), `${GUARD_OUTCOMES} voidLockOverridden`, QUICK),
   safe(guard(5, 2, [1, 1], { WAITS: 1 }), VOID_OUTCOMES, LARGE),
