@@ -79,10 +79,10 @@ byte executors, closers[2];
 #define leavesUnordered(s, b, v) \
   (omits(v) && standing(s, other(b)) == OMIT && !mayHoldListingLock(s, other(b)) && !(b == FENCE && executed(s)))
 
-/* EPOCH-43: the two further conditions for accepting a value for the fence. */
+/* EPOCH-43: the conditions for accepting a value for the fence. The second is for the guard only. */
 #define mayAcceptFence(s, v) \
   ((isStable(s) || !RULE(EPOCH_43_stable)) && \
-   (lists(v) || !hadBatchFirst(s) || committed(s, BATCH) != NONE || !RULE(EPOCH_43_lists)))
+   (!GUARDED || lists(v) || !hadBatchFirst(s) || committed(s, BATCH) != NONE || !RULE(EPOCH_43_lists)))
 
 /* ACCEPT-3, ACCEPT-6, EPOCH-43 */
 inline accept(ballot, v) {

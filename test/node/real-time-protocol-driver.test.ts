@@ -9,6 +9,7 @@ import { MusigError } from '../../src/lib/base/errors.js'
 import { fakeEd25519 } from '../../src/lib/bls/fake-signatures.js'
 import type { Effect, Event, ExecutedBatch, Steppable } from '../../src/lib/core/events-and-effects.js'
 import { decodeMessage, encodeMessage, type Message, messageCodec } from '../../src/lib/core/model/message.js'
+import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
 import { makeBatch, type Transaction } from '../../src/lib/core/model/transaction.js'
 import type { DurableRecord } from '../../src/lib/core/model/write-ahead-log-records.js'
 import { Driver, type DriverObserver } from '../../src/lib/replica/driver.js'
@@ -298,7 +299,7 @@ test('undecodable frames are dropped and reported', async () => {
 test('a message too large for receivers is dropped and reported, and later messages are sent', async () => {
   const dropped: string[] = []
   const { receive, sent, failures } = await setUp([{ unsendable: (to, what) => dropped.push(`${to} ${what}`) }])
-  const ids = Array.from({ length: 260_000 }, () => idOf(1))
+  const ids = Array.from({ length: 440_000 }, () => idOf(1))
   receive({ type: 'send', to: 1, message: { type: 'fetch', ids } }, send(2))
   await turn()
   assert.match(dropped.join(), /^1 a fetch of \d+ bytes$/)
@@ -308,7 +309,10 @@ test('a message too large for receivers is dropped and reported, and later messa
 
 test('a record too large to be read again never gets into the store', async () => {
   const { store, receive, failures } = await setUp()
-  receive({ type: 'persist', record: { type: 'promise', batchId: '00'.repeat(17 * 1024 * 1024), ballot: 1 } }, send(1))
+  receive(
+    { type: 'persist', record: { type: 'promise', batchId: '00'.repeat(LIMITS.recordBytes), ballot: 1 } },
+    send(1),
+  )
   await turn()
   assert.is(failures[0]?.code, 'INTERNAL')
   assert.is(store.appends.length, 0)

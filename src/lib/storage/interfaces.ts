@@ -50,7 +50,7 @@ export interface PeerRequestHandler {
 
 /**
  * Carries frames between signers. Frames may be lost. The frames of one link arrive in order, are
- * authenticated, and have at most `LIMITS.messageBytes` bytes.
+ * authenticated, and have at most `LIMITS.largeMessageBytes` bytes.
  */
 export interface Transport {
   start(handlers: TransportHandlers): Promise<void>

@@ -1,89 +1,95 @@
 // runs in CI
-// time limit: 180 s
-/** A signer records no certificate that it could not supply to a signer that is catching up. */
+/** No certificate is so large that a signer could not supply it, or decide its batch (CERT-9). */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { toHex } from '../../../src/lib/base/bytes.js'
 import { present } from '../../../src/lib/base/errors.js'
 import { mergeMultiSignatures, singleSignature } from '../../../src/lib/bls/multi-signature.js'
-import { encodeMessage, messageCodec } from '../../../src/lib/core/model/message.js'
+import { encodeMessage, type Message, messageCodec } from '../../../src/lib/core/model/message.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { voteDigest } from '../../../src/lib/core/model/signed-statement-digests.js'
 import { voteSetOf } from '../../../src/lib/core/model/vote-set.js'
-import { FAKE, SmallCluster } from '../small-cluster.js'
+import { Attack } from '../attack.js'
+import { FAKE } from '../small-cluster.js'
 
-const VOTERS = [0, 1, 2, 3]
+const LIARS = [13, 14, 15, 16]
+const { batchBytes, messageBytes, largeMessageBytes } = LIMITS
+test.after.each(() => void Object.assign(LIMITS, { batchBytes, messageBytes, largeMessageBytes }))
 
 /**
- * Returns an undecided batch, and a certificate for it that fits into a message only by itself.
- * The signers after the first four are down, and miss the batch.
+ * Returns an undecided batch that all honest signers but the last hold, and a fast certificate for
+ * it with four padded votes. The limits are lowered so that it exactly fills an ordinary message.
+ * Every honest signer is needed for a quorum.
  */
-function padCertificate(n = VOTERS.length) {
-  const cluster = new SmallCluster({ n, fanout: n - 1 })
+function padCertificate(deltaMs = 0) {
+  const story = new Attack({ n: 17, liars: LIARS, deltaMs, rules: { gossip: false } })
+  const { cluster } = story
   const { manifest } = cluster
   // Votes can be padded with the heights of any keys that exist.
-  const keys = Array.from({ length: 15_400 }, (_, i) => `${i}`.padStart(LIMITS.keyBytes, 'k'))
-  for (let from = 0; from < keys.length; from += LIMITS.keysPerTransaction)
-    cluster.submit(0, cluster.transaction(keys.slice(from, from + LIMITS.keysPerTransaction)))
-  const { journal } = present(cluster.signers[1], 'a signer')
-  assert.ok(cluster.runUntil(() => journal.logs.heightOf(keys.at(-1) ?? '') > 0))
-  for (let signer = VOTERS.length; signer < n; signer++) cluster.crash(signer)
-  cluster.delay = ({ message }) => (message.type === 'vote' ? undefined : 1)
-  cluster.submitAll(
-    0,
-    ['a', 'b', 'c'].map((key) => cluster.transaction([key], 'x'.repeat(200_000))),
-  )
-  cluster.run(50)
-  const { batch } = present(journal.get([...journal.undecided][0] ?? ''), 'the batch')
-  const views = VOTERS.map((signer) => ({
-    heights: new Map(keys.slice(signer).map((key) => [key, 1])),
-    pending: [],
-  }))
-  const digests = views.map((view) => voteDigest(manifest, batch.id, view))
-  const shares = digests.map((digest, signer) =>
-    singleSignature(n, signer, digest, FAKE.bls.sign(present(cluster.keys[signer], 'keys').bls, digest)),
-  )
+  const keys = Array.from({ length: LIMITS.keysPerTransaction }, (_, i) => `${i}`.padStart(LIMITS.keyBytes, 'k'))
+  assert.ok(cluster.runUntil(executedBy(story, cluster.propose(0, keys).id)))
+  const batch = story.batch(16)
+  const voters = story.honest.slice(0, -1)
+  story.arrive(batch, voters)
+  const views = new Map([
+    ...voters.map((signer) => [signer, { heights: new Map<string, number>(), pending: [] }] as const),
+    ...LIARS.map((liar) => [liar, { heights: new Map(keys.slice(liar).map((key) => [key, 1])), pending: [] }] as const),
+  ])
+  const signed = [...views].map(([signer, { heights }]) => {
+    const view = { heights, pending: [] }
+    const digest = voteDigest(manifest, batch.id, view)
+    const signature = FAKE.bls.sign(present(cluster.keys[signer], 'keys').bls, digest)
+    return { view, digest, share: singleSignature(manifest.n, signer, digest, signature) }
+  })
+  const shares = signed.map(({ share }) => share)
   const votes = voteSetOf(
     present(mergeMultiSignatures(FAKE.bls, shares), 'the sum of the votes'),
-    new Map(views.map((view, signer) => [toHex(present(digests[signer], 'a digest')), view])),
+    new Map(signed.map(({ view, digest }) => [toHex(digest), view])),
   )
   const message = { type: 'certificate', certificate: { type: 'fast', epoch: 0, batchId: batch.id, votes } } as const
-  const { length } = encodeMessage(messageCodec(manifest.clusterId), message)
-  assert.ok(length < LIMITS.messageBytes && length + batch.bytes.length > LIMITS.messageBytes, `${length} bytes`)
-  return { cluster, journal, batch, message }
+  const sizeOf = (sent: Message) => encodeMessage(messageCodec(manifest.clusterId), sent).length
+  const bytes = sizeOf(message)
+  Object.assign(LIMITS, { batchBytes: bytes / 2, messageBytes: bytes, largeMessageBytes: 8 * bytes })
+  const isTooLarge = (sent: Message) =>
+    ['have', 'promise', 'order'].includes(sent.type) && sizeOf(sent) > LIMITS.largeMessageBytes
+  story.isHeld = (sent) => isTooLarge(sent.message)
+  return { story, cluster, batch, message, isTooLarge }
 }
 
-test('a padded certificate that fits into a message only without its batch is refused', () => {
-  const { cluster, journal, batch, message } = padCertificate()
-  cluster.inject(0, 1, message)
-  assert.not.ok(journal.isDecided(batch.id))
-  assert.ok(cluster.settle(batch.id))
+function executedBy({ cluster, honest }: Attack, batchId: string): () => boolean {
+  return () => honest.every((signer) => cluster.signers[signer]?.journal.isExecuted(batchId))
+}
+
+test('a certificate that exceeds an ordinary message is refused', () => {
+  const { story, cluster, batch, message } = padCertificate()
+  Object.assign(LIMITS, { messageBytes: LIMITS.messageBytes - 100 })
+  cluster.inject(16, 1, message)
+  assert.not.ok(cluster.signers[1]?.journal.isDecided(batch.id))
+  assert.ok(cluster.runUntil(executedBy(story, batch.id)))
 })
 
-test('it is adopted once more than f signers have executed it under an earlier release', () => {
-  const { cluster, journal, batch, message } = padCertificate()
-  // A HAVE message with that certificate is too large for a link.
-  cluster.delay = (sent) => (sent.message.type === 'have' ? undefined : 1)
-  for (const signer of [2, 3]) {
-    cluster.crash(signer)
-    cluster.records[signer]?.push(message)
-    cluster.restart(signer)
-  }
-  assert.ok(cluster.runUntil(() => journal.isExecuted(batch.id), 2 * cluster.manifest.timing.recoveryTimeoutMs))
+test('a certificate that only one signer has executed under an earlier release reaches all others', () => {
+  const { story, cluster, batch, message } = padCertificate()
+  cluster.crash(2)
+  cluster.records[2]?.push(message)
+  cluster.restart(2)
+  assert.ok(cluster.runUntil(executedBy(story, batch.id), 20_000))
 })
 
-test('a signer that lacks the batch gets it although all holders have such a certificate', () => {
-  const { cluster, batch, message } = padCertificate(5)
-  // A HAVE message with that certificate is too large for a link.
-  cluster.delay = ({ message: sent }) =>
-    sent.type === 'have' && sent.batch.id === batch.id && sent.certificate ? undefined : 1
-  for (const signer of VOTERS) {
-    cluster.crash(signer)
-    cluster.records[signer]?.push(message)
+test('with the guard, a ballot carries a padded certificate that is not final', () => {
+  const isDecided = (hasLargeMessages: boolean) => {
+    const { story, cluster, batch, message, isTooLarge } = padCertificate(50)
+    if (!hasLargeMessages) Object.assign(LIMITS, { largeMessageBytes: LIMITS.messageBytes })
+    story.isHeld = (sent) => sent.message.type === 'promise'
+    assert.ok(cluster.runUntil(() => cluster.sentOf('promise', batch.id).length === story.honest.length))
+    story.give(message.certificate, story.honest)
+    assert.ok(story.honest.every((signer) => cluster.signers[signer]?.journal.get(batch.id)?.lock))
+    story.isHeld = (sent) => isTooLarge(sent.message)
+    return cluster.runUntil(executedBy(story, batch.id), 15_000)
   }
-  for (const signer of [2, 3, 4]) cluster.restart(signer)
-  const isExecuted = () => cluster.signers[4]?.journal.isExecuted(batch.id) === true
-  assert.ok(cluster.runUntil(isExecuted, 2 * cluster.manifest.timing.recoveryTimeoutMs))
+  assert.ok(isDecided(true))
+  Object.assign(LIMITS, { batchBytes, messageBytes, largeMessageBytes })
+  assert.not.ok(isDecided(false))
 })
 
 test.run()

@@ -90,7 +90,7 @@ test('each limit of a message may be reached, and not exceeded', () => {
     ['shares', 'votes', copies(LIMITS.signers + 1, null)],
     ['shares', 'accepts', copies(LIMITS.signers + 1, null)],
     ['refuse', 'backings', copies(65, null)],
-    ['promise', 'promise.blockers', ids(4097)],
+    ['promise', 'promise.blockers', ids(8193)],
     ['promise', 'promise.backings', copies(4097, null)],
     ['order', 'order.value.predecessors', ids(4 * LIMITS.pendingPerView + 1)],
     ['order', 'order.signature', bytes(63)],

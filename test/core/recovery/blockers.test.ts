@@ -80,9 +80,10 @@ function restartWith({ cluster }: Attack, signer: number, records: readonly Dura
  * B is undecided, and W waits for it. The decided blockers wait for W, and neither they nor the
  * votes on B list the other batch. Every honest signer is needed for a quorum.
  */
-function blocked(count: number, invented = 0) {
+function blocked(count: number, invented = 0, keys?: readonly string[]) {
   const story = new Attack({ n: 6, liars: [5] })
-  const [b, w] = [story.batch(5, [0]), story.batch(5)]
+  const batchOn = (...deps: string[]) => story.batchWith(5, 0, story.cluster.transaction(deps))
+  const [b, w] = [keys ? batchOn('k', ...keys) : story.batch(5, [0]), story.batch(5)]
   story.arrive(b, story.honest)
   const template = story.orderOfVotes(b, story.votes(b, ALL))
   const records: DurableRecord[] = []
@@ -93,7 +94,7 @@ function blocked(count: number, invented = 0) {
   }
   decide(w, valueWith([b]))
   const value = valueWith([w], invented)
-  const certificates = Array.from({ length: count }, () => decide(story.batch(5), value))
+  const certificates = Array.from({ length: count }, (_, i) => decide(batchOn(keys?.[i % keys.length] ?? 'k'), value))
   for (const signer of story.honest) restartWith(story, signer, records)
   return {
     story,
@@ -151,6 +152,12 @@ test('a blocker whose certificate fits into no promise is ordered first', () => 
 test('more blockers than fit into a promise are ordered first', () => {
   const { story, b, expected } = blocked(400)
   assert.equal(committedWithin(story, b, 1), Array(5).fill(expected))
+})
+
+test('more blockers than a promise of release 0.3.0 can list are ordered first', () => {
+  const keys = Array.from({ length: LIMITS.keysPerTransaction - 1 }, (_, i) => `k${i}`)
+  const { story, b, expected } = blocked(6000, 0, keys)
+  assert.equal(committedWithin(story, b, 3), Array(5).fill(expected))
 })
 
 /** Only signer 4 has accepted the orders of B's blockers, whose Byzantine votes are padded. */
@@ -253,8 +260,8 @@ test('an order with heights for other keys, or that no message could enclose, is
     /key that the batch does not have/,
   )
   const longest = { heights: new Map([['k', 1]]), pending: inventedIds(LIMITS.pendingPerChange) }
-  assert.is(paddingOf(longest, 30), undefined)
-  assert.match(paddingOf(longest, 31) ?? '', /more than \d+ bytes/)
+  assert.is(paddingOf(longest, 90), undefined)
+  assert.match(paddingOf(longest, 91) ?? '', /more than \d+ bytes/)
 })
 
 test('the unverified justifications in an accepted order do not count as recorded statements', () => {

@@ -11,6 +11,8 @@ import { Attack } from '../attack.js'
 import { FAKE } from '../small-cluster.js'
 
 const [ROOT, LIAR] = [10, 11]
+const { largeMessageBytes } = LIMITS
+test.after.each(() => void Object.assign(LIMITS, { largeMessageBytes }))
 
 /**
  * Six honest signers receive B first, and four the other batches, so the votes on B omit these. The
@@ -79,7 +81,8 @@ function recover(count: number, ballots: number, bytes: number) {
 }
 
 test('a justification that is too large to pass on does not spoil the ballot', () => {
-  assert.equal(recover(1, 1, LIMITS.messageBytes).committed, Array(10).fill(''))
+  Object.assign(LIMITS, { largeMessageBytes: LIMITS.messageBytes })
+  assert.equal(recover(1, 1, LIMITS.largeMessageBytes).committed, Array(10).fill(''))
 })
 
 test('a padded justification that can be passed on counts', () => {

@@ -7,10 +7,12 @@
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { isOrderDecodable, type Justification, type Order } from '../../../src/lib/core/model/certificate.js'
+import { boundsOf } from '../../../src/lib/core/model/manifest.js'
 import { encodeMessage, type Message, messageCodec, type SignedPromise } from '../../../src/lib/core/model/message.js'
 import {
   justificationsThatFit,
   promisesThatFit,
+  promisesThatFitLargeMessage,
   validateJustifications,
 } from '../../../src/lib/core/model/promise-size-limits.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
@@ -108,6 +110,19 @@ test('promises whose votes list more invented batches than a value can count are
   for (let signer = 5; signer < 30; signer++) assert.ok(fitting.has(signer), `honest signer ${signer} is left out`)
 })
 
+test('a large order keeps every promise, even if the Byzantine ones are no longer than the honest ones', () => {
+  const listOf = (prefix: string) => Array.from({ length: LIMITS.pendingPerChange }, (_, k) => idOf(prefix, k))
+  const real = listOf('e')
+  const promises = new Map(
+    Array.from({ length: 31 }, (_, signer) => [
+      signer,
+      promiseWith(signer, [], signer < 10 ? listOf(`${signer}f`) : real.slice(signer)),
+    ]),
+  )
+  assert.ok(promisesThatFit(promises, 21).size < 31)
+  assert.is(promisesThatFitLargeMessage(promises, boundsOf(31, { a: 1, b: 3 }), null, () => false).size, 31)
+})
+
 test('if the promises are too large for one order, the Byzantine promises are omitted', () => {
   const blockersOf = (signer: number) => Array.from({ length: signer < 50 ? 4096 : 170 }, (_, k) => idOf('b', k))
   const promises = new Map(
@@ -134,9 +149,9 @@ test('an order that is too large to be decoded is detected before it is recorded
   story.arrive(batch, story.honest)
   story.cluster.run(HOP_MS)
   const order: Order = story.orderOfVotes(batch, story.votes(batch, [0, 1, 2]))
-  assert.ok(isOrderDecodable(order))
+  assert.ok(isOrderDecodable(order, 4))
   const predecessors = Array.from({ length: 4 * LIMITS.pendingPerChange + 1 }, (_, k) => idOf('a', k))
-  assert.not.ok(isOrderDecodable({ ...order, value: { ...order.value, predecessors } }))
+  assert.not.ok(isOrderDecodable({ ...order, value: { ...order.value, predecessors } }, 4))
 })
 
 longTest('nacks add nothing to a promise about batches that do not conflict, or that the refused value lists', () => {

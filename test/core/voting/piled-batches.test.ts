@@ -4,23 +4,25 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
-import { pendingLimitInPromise } from '../../../src/lib/core/model/arrival-view.js'
+import { maxUnexecutedPerRoot } from '../../../src/lib/core/model/cluster-size-limits.js'
+import { boundsOf } from '../../../src/lib/core/model/manifest.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import type { Batch } from '../../../src/lib/core/model/transaction.js'
 import type { Rules } from '../../../src/lib/core/rules-that-tests-can-disable.js'
-import { MAX_UNEXECUTED_PER_ROOT } from '../../../src/lib/core/voting/chain-limiter.js'
 import { Attack } from '../attack.js'
 import { change } from '../membership/eviction.js'
+import { batchOf } from '../small-cluster.js'
 
 const LIAR = 5
+const MAX_UNEXECUTED_PER_ROOT = maxUnexecutedPerRoot(boundsOf(6, { a: 1, b: 2 }))
 const { pendingPerChange, pendingPerView, undecidedPerInitiator } = LIMITS
 test.after.each(() => void Object.assign(LIMITS, { pendingPerChange, pendingPerView }))
 
 class PileAttack extends Attack {
   #sequence = 0
 
-  constructor(n = 6, liars = [LIAR], rules: Partial<Rules> = {}) {
-    super({ n, liars, rules: { gossip: false, ...rules } })
+  constructor(n = 6, liars = [LIAR], rules: Partial<Rules> = {}, tolerance = '1/2') {
+    super({ n, liars, tolerance, rules: { gossip: false, ...rules } })
   }
 
   batchOn(...keys: string[]): Batch {
@@ -149,22 +151,104 @@ test('a root signer that may propose no ordinary batch still proposes a fence', 
   assert.is(journal?.waiting.size, MAX_UNEXECUTED_PER_ROOT / 2)
 })
 
-test('the admission limits let every vote fit in the cluster sizes that the guarantees state', () => {
-  const honest = MAX_UNEXECUTED_PER_ROOT / 2
-  const byzantine = MAX_UNEXECUTED_PER_ROOT + 3 * undecidedPerInitiator
-  for (let n = 1; n <= 23; n++) {
-    // The limit is lowest if the quorum needs all signers.
-    const limit = pendingLimitInPromise(['k'], n)
-    assert.ok(n * honest <= limit, `${n} honest signers`)
-    assert.ok(n > 12 || (n - 1) * (honest + byzantine) <= limit, `one Byzantine signer of ${n}`)
-  }
+test('batches that wait for a lower sequence number count towards the limit of their root signer', () => {
+  const story = new PileAttack(31)
+  const batches = Array.from({ length: undecidedPerInitiator }, (_, i) =>
+    story.batchWith(LIAR, i + 1, story.cluster.transaction([`k${i}`])),
+  )
+  for (const batch of batches) story.arrive(batch, [0])
+  story.arrive(story.batchOn('k'), [0])
+  story.cluster.run(story.cluster.manifest.timing.sequenceWaitMs)
+  assert.is(batches.filter((batch) => story.holds(batch)).length, maxUnexecutedPerRoot(story.cluster.manifest))
 })
 
-test('a quorum of the longest votes fits into an ORDER', () => {
-  for (let quorum = 1; quorum <= LIMITS.promisesBytes / LIMITS.viewBytes; quorum++) {
-    const bytes = LIMITS.viewBytes + 34 * (pendingLimitInPromise(['k'], quorum) - pendingPerView)
-    assert.ok(quorum * bytes <= LIMITS.promisesBytes, `a quorum of ${quorum}`)
+const ACCOMPLICE = 6
+const LIARS = [LIAR, ACCOMPLICE]
+const TOLERANCES = ['1/2', '1/3']
+
+/** A cluster that needs every honest signer, and whose short votes allow a root signer 32 batches. */
+function withShortVotes(tolerance = '1/2'): PileAttack {
+  const n = tolerance === '1/2' ? 11 : 7
+  Object.assign(LIMITS, { pendingPerView: 10, pendingPerChange: 84 * (n - LIARS.length) })
+  const story = new PileAttack(n, LIARS, {}, tolerance)
+  assert.is(maxUnexecutedPerRoot(story.cluster.manifest), 32)
+  return story
+}
+
+for (const tolerance of TOLERANCES)
+  test(`Byzantine root signers that hand other batches to each honest signer do not fill a vote, at ${tolerance}`, () => {
+    const story = withShortVotes(tolerance)
+    const { cluster } = story
+    // The other signers order the pile after this batch, and its quorum needs the vote of signer 0.
+    const first = story.batchOn('k')
+    story.isHeld = ({ message }) => batchOf(message) !== first.id
+    story.deliver(first, story.honest.slice(1))
+    for (const root of LIARS)
+      for (const holder of story.honest.toReversed())
+        for (let i = 0; i < undecidedPerInitiator; i++) {
+          const batch = story.batchWith(root, 0, cluster.transaction(['k']))
+          story.arrive(batch, [holder])
+          if (holder === 0 || !cluster.signers[holder]?.journal.hasArrived(batch.id)) continue
+          // With three holders, the batch is needed.
+          for (const from of [...LIARS, holder]) cluster.inject(from, 0, { type: 'have', batch, certificate: null })
+        }
+    story.isHeld = ({ message }) => ![first.id, undefined].includes(batchOf(message))
+    story.deliver(first, [0])
+    assert.ok(cluster.runUntil(() => cluster.signers[0]?.journal.isDecided(first.id) === true, 12_000))
+  })
+
+/** Gives a signer as many batches of a Byzantine root signer as it takes, and returns them. */
+function fill(story: PileAttack, signer: number): Batch[] {
+  const batches = Array.from({ length: undecidedPerInitiator }, (_, i) =>
+    story.batchWith(LIAR, 0, story.cluster.transaction([`k${signer} ${i}`])),
+  )
+  for (const batch of batches) story.cluster.inject(ACCOMPLICE, signer, { type: 'have', batch, certificate: null })
+  return batches.filter(({ id }) => story.cluster.signers[signer]?.journal.hasArrived(id))
+}
+
+for (const tolerance of TOLERANCES)
+  test(`a fence does not lift the limit, and its epoch ends although each signer holds other batches, at ${tolerance}`, () => {
+    const story = withShortVotes(tolerance)
+    for (const signer of story.honest) assert.is(fill(story, signer).length, 32)
+    const fence = story.fence()
+    story.deliver(fence)
+    assert.equal(fill(story, 0), [])
+    assert.ok(story.executesEverywhere(fence))
+  })
+
+for (const tolerance of TOLERANCES)
+  test(`an epoch ends although each signer holds another fence of a root signer that is at its limit, at ${tolerance}`, () => {
+    const story = withShortVotes(tolerance)
+    const { cluster } = story
+    const fences = story.honest.map((signer) => {
+      const fence = story.fence()
+      story.deliver(fence, [signer])
+      fill(story, signer)
+      return fence.id
+    })
+    const hasEnded = (signer: number) => cluster.orderAt(signer).some((batchId) => fences.includes(batchId))
+    assert.ok(cluster.runUntil(() => story.honest.every(hasEnded)))
+  })
+
+test('a signer supplies its first fence before another, and takes only one of each supplier beyond the limit', () => {
+  const story = withShortVotes()
+  const { cluster } = story
+  story.isHeld = () => true
+  const [first, second, third] = [story.fence(), story.fence(), story.fence()]
+  story.deliver(first, [0])
+  fill(story, 0)
+  for (const batch of [second, third]) {
+    cluster.run(cluster.manifest.timing.hopTimeoutMs)
+    cluster.inject(ACCOMPLICE, 0, { type: 'have', batch, certificate: null })
   }
+  cluster.run(cluster.manifest.timing.sequenceWaitMs)
+  assert.equal(cluster.signers[0]?.journal.fences, [first.id, second.id])
+  cluster.forget()
+  cluster.inject(1, 0, { type: 'fetch', ids: [second.id] })
+  assert.equal(
+    cluster.sentOf('have').map(({ message }) => message.batch.id),
+    [first.id, second.id],
+  )
 })
 
 test.run()

@@ -34,6 +34,7 @@ test('frames that do not fit into one message go into the next', () => {
     [1, 1, 1],
   )
   assert.ok(messages.every((message) => message.length <= PACKED_BYTES))
+  assert.is(pack([new Uint8Array(LIMITS.messageBytes + 1), Uint8Array.of(2)]).length, 2)
   const many = pack(Array.from({ length: SIGNER_PACK.frames + 1 }, () => Uint8Array.of(9)))
   assert.equal(
     many.map((message) => unpack(message).length),

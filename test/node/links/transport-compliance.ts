@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
+import { LINK_LIMITS } from '../../../src/lib/node/links/transport-options.js'
 import { until } from '../../until.js'
 import {
   frame,
@@ -128,15 +129,15 @@ export function transportCompliance(test: Test, linked: (n: number) => MeshOptio
     assert.is(b.received.length, 20)
   })
 
-  test('a frame of the largest size arrives, and a larger or empty frame is an internal error', async () => {
+  test('a frame that exceeds its queue arrives, and an oversized or empty frame is an internal error', async () => {
     const { nodes } = await mesh(2)
     const [a, b] = nodes
     assert.ok(a && b)
-    const largest = Uint8Array.from(randomBytes(LIMITS.messageBytes))
+    const largest = Uint8Array.from(randomBytes(LINK_LIMITS.linkQueueBytes + 1))
     a.transport.send(1, largest)
     await until('the frame', () => b.received.length === 1)
     assert.ok(Buffer.from(b.received[0]?.frame ?? []).equals(largest))
-    assert.throws(() => a.transport.send(1, new Uint8Array(LIMITS.messageBytes + 1)), /invariant/)
+    assert.throws(() => a.transport.send(1, new Uint8Array(LIMITS.largeMessageBytes + 1)), /invariant/)
     assert.throws(() => a.transport.send(1, new Uint8Array(0)), /invariant/)
   })
 
@@ -175,6 +176,16 @@ export function transportCompliance(test: Test, linked: (n: number) => MeshOptio
     await until('empty queues', () => a.transport.queuedBytes(1) + a.transport.queuedBytes(2) === 0)
     a.transport.send(1, frame('again'))
     await until('the next frame', () => texts(b).includes('again'))
+  })
+
+  test('a link with an empty queue takes a frame although another link fills the cap over all', async () => {
+    const { nodes } = await mesh(3, { caps: { totalQueueBytes: 1_000_000 } })
+    const [a, , c] = nodes
+    assert.ok(a && c)
+    a.transport.send(1, new Uint8Array(999_990))
+    a.transport.send(2, frame('not crowded out'))
+    assert.is(a.transport.metrics.droppedFull, 0)
+    await until('the frame', () => texts(c).includes('not crowded out'))
   })
 
   test('stop closes all links, notifies the other signers, and delivers no more frames', async () => {

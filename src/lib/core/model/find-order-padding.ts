@@ -6,7 +6,8 @@
  */
 import { toCbor } from '../../base/codec.js'
 import { coversOnlyKeys } from './arrival-view.js'
-import { MAX_ORDER_BYTES, type Order, orderCodec, stripOrder } from './certificate.js'
+import { type Order, orderCodec, stripOrder } from './certificate.js'
+import { maxOrderBytes } from './cluster-size-limits.js'
 import type { Manifest } from './manifest.js'
 import { valueDigest } from './signed-statement-digests.js'
 import type { BatchSummary } from './transaction.js'
@@ -27,7 +28,6 @@ export function findPadding(manifest: Manifest, { id, keys }: BatchSummary, orde
       return 'a value that is repeated, or that no promise reports'
     if (certificate && manifest.deltaMs === 0) return 'a certificate without the synchrony guard'
   }
-  return toCbor(orderCodec, stripOrder(order)).length > MAX_ORDER_BYTES
-    ? `more than ${MAX_ORDER_BYTES} bytes`
-    : undefined
+  const maxBytes = maxOrderBytes(manifest.n)
+  return toCbor(orderCodec, stripOrder(order)).length > maxBytes ? `more than ${maxBytes} bytes` : undefined
 }

@@ -7,7 +7,7 @@ import type { Id } from '../../base/bytes.js'
 import { toCbor } from '../../base/codec.js'
 import { getOrAdd } from '../../base/collections.js'
 import { sha256Id } from '../../base/hash.js'
-import { viewCodec } from './arrival-view.js'
+import { HEIGHTS_BYTES, ID_BYTES, viewCodec } from './arrival-view.js'
 import {
   type Certificate,
   certificateCodec,
@@ -16,19 +16,16 @@ import {
   justifiedBatchId,
   stripJustification,
 } from './certificate.js'
+import { maxOrderBytes } from './cluster-size-limits.js'
+import type { Bounds } from './manifest.js'
 import type { SignedPromise } from './message.js'
 import { LIMITS } from './protocol-limits.js'
-import { MAX_LISTED_BATCHES, type Value, valueCodec } from './vote-tally.js'
+import { MAX_BLOCKERS } from './signed-statement-digests.js'
+import { MAX_COUNTS, MAX_LISTED_BATCHES, type Value, valueCodec } from './vote-tally.js'
 
-/**
- * The estimated encoded sizes of a promise, in bytes: its fixed part, and each conflicting batch
- * (blocker) that it lists.
- */
+/** The encoded sizes of a promise without its lists, and of a count in a value, in bytes. */
 const STATEMENT_BYTES = 256
-const BLOCKER_BYTES = 34
-
-/** The most batches that votes may list together. The heights of the votes can imply the rest. */
-const MAX_COUNTED_BATCHES = MAX_LISTED_BATCHES - LIMITS.batchesBack
+const COUNT_BYTES = 47
 
 /** The bytes of an ORDER message that its justifications may take. */
 export const ORDER_JUSTIFICATION_BYTES = LIMITS.promisesBytes / 2
@@ -97,21 +94,58 @@ export function validateJustifications(
 }
 
 /**
- * Selects the promises that fit into one ORDER message beside this certificate, but at least a
- * quorum of them (SELECT-2).
+ * Selects the promises that fit into an ordinary ORDER message beside this certificate, but at
+ * least a quorum of them (SELECT-2).
  */
 export function promisesThatFit<P extends SignedPromise>(
   promises: ReadonlyMap<number, P>,
   quorum: number,
   certificate: Certificate | null = null,
 ): Map<number, P> {
-  const countable = withoutLargest(promises, quorum, MAX_COUNTED_BATCHES, ({ view, restated = view }) =>
-    restated.pending.map((named) => [named, 1]),
-  )
+  const countable = withinCounts(promises, quorum, MAX_LISTED_BATCHES)
   // An ORDER holds a forced or certified value twice: as its own value, and in its proof.
-  const certified = certificate ? toCbor(certificateCodec, certificate).length : 0
-  const room = LIMITS.promisesBytes - 2 * (certified + forcedValueBytes(countable.values(), quorum))
+  const room = LIMITS.promisesBytes - 2 * (bytesOf(certificate) + forcedValueBytes(countable.values(), quorum))
   return withoutLargest(countable, quorum, room, partsOf)
+}
+
+/**
+ * Like `promisesThatFit`, for a large message. Up to 33 signers, that leaves out no promise
+ * (protocol/why.md, *Votes fit*). `isBelowLogs` tells the batches that a base can cover.
+ */
+export function promisesThatFitLargeMessage<P extends SignedPromise>(
+  promises: ReadonlyMap<number, P>,
+  { n, quorum }: Bounds,
+  certificate: Certificate | null,
+  isBelowLogs: (batchId: Id) => boolean,
+): Map<number, P> {
+  const countable = withinCounts(promises, quorum, MAX_COUNTS, isBelowLogs)
+  return withoutLargest(countable, quorum, largePromisesBytes(n) - bytesOf(certificate), partsOf)
+}
+
+/**
+ * Returns the room for promises and a certificate in a large ORDER. The rest is for two of the
+ * largest values, and for the blockers that the coordinator adds to its own promise.
+ */
+export function largePromisesBytes(n: number): number {
+  const counts = Math.min(MAX_COUNTS, n * LIMITS.pendingPerChange + LIMITS.batchesBack)
+  const valueBytes = HEIGHTS_BYTES + ID_BYTES * MAX_LISTED_BATCHES + COUNT_BYTES * counts
+  return maxOrderBytes(n) - 2 * valueBytes - ID_BYTES * MAX_BLOCKERS
+}
+
+function bytesOf(certificate: Certificate | null): number {
+  return certificate ? toCbor(certificateCodec, certificate).length : 0
+}
+
+/** Selects promises whose votes need at most this many counts, with those that heights imply. */
+function withinCounts<P extends SignedPromise>(
+  promises: ReadonlyMap<number, P>,
+  quorum: number,
+  counts: number,
+  isSkipped = (_batchId: Id) => false,
+): Map<number, P> {
+  return withoutLargest(promises, quorum, counts - LIMITS.batchesBack, ({ view, restated = view }) =>
+    restated.pending.filter((named) => !isSkipped(named)).map((named) => [named, 1]),
+  )
 }
 
 /** Returns the size of the largest value that a subset of these promises could force. */
@@ -134,7 +168,7 @@ function partsOf({ voteDigest, view, accepted, blockers, restated }: SignedPromi
     [`vote ${voteDigest}`, toCbor(viewCodec, view).length],
     [
       `statement ${[voteDigest, accepted?.ballot, accepted?.valueDigest, restated && sha256Id(restatedBytes), ...blockers].join()}`,
-      STATEMENT_BYTES + BLOCKER_BYTES * blockers.length + restatedBytes.length,
+      STATEMENT_BYTES + ID_BYTES * blockers.length + restatedBytes.length,
     ],
   ]
 }

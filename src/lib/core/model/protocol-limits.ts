@@ -74,16 +74,21 @@ export const LIMITS = {
    */
   batchesBack: 8192,
   heightsBackInAll: 256 * 1024,
-  /** Maximum size of a message between signers, in bytes. */
+  /**
+   * Maximum size of an ordinary message between signers, in bytes. A *large* message holds what
+   * cannot be divided, such as the promises in an ORDER. Its limit grows with the number of signers,
+   * up to `largeMessageBytes`.
+   */
   messageBytes: 8 * 1024 * 1024,
+  largeMessageBytes: 64 * 1024 * 1024,
   /**
    * Maximum size of an encoded record, in bytes. It leaves room for the content of the largest
    * message plus the record's own fields.
    */
-  recordBytes: 16 * 1024 * 1024,
+  recordBytes: 65 * 1024 * 1024,
   /**
    * Maximum total size in bytes of the promises attached to an ORDER message, so that it stays
-   * within the message size limit. Data that several promises share is counted once.
+   * an ordinary message. Data that several promises share is counted once.
    */
   promisesBytes: 6 * 1024 * 1024,
   /**

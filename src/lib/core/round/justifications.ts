@@ -10,6 +10,7 @@ import type { SynchronyGuard } from '../finality/synchrony-guard.js'
 import type { KnownBatch } from '../journal/batch-state.js'
 import type { RequiredHeight } from '../model/arrival-view.js'
 import { type Justification, justifiedBatchId, rankOf, stripOrder } from '../model/certificate.js'
+import { maxMessageBytes } from '../model/cluster-size-limits.js'
 import type { MessageOf } from '../model/message.js'
 import { justificationsWithin } from '../model/promise-size-limits.js'
 import { LIMITS } from '../model/protocol-limits.js'
@@ -19,11 +20,19 @@ import type { SignerContext } from '../shared-signer-state.js'
 import { type Evaluation, VerifiedJustification } from '../voting/derive-value-from-votes.js'
 
 /** The bytes of justifications in one response. Every ORDER that a signer accepts is smaller. */
-const RESPONSE_BYTES = LIMITS.messageBytes - 256
+function responseBytes(n: number): number {
+  return maxMessageBytes(n) - 256
+}
 
 /** Whether this signer could supply a justification to the signers that request it (SELECT-15). */
-function fitsIntoResponse(justification: Justification): boolean {
-  return justificationsWithin([justification], RESPONSE_BYTES).length > 0
+function fitsIntoResponse(justification: Justification, n: number): boolean {
+  return justificationsWithin([justification], responseBytes(n)).length > 0
+}
+
+/** Selects the justifications for a response, which is large only if one justification is. */
+function responseWith(justifications: readonly Justification[], n: number): Justification[] {
+  const ordinary = justificationsWithin(justifications, LIMITS.messageBytes - 256)
+  return ordinary.length > 0 ? ordinary : justificationsWithin(justifications, responseBytes(n)).slice(0, 1)
 }
 
 interface PendingRequest {
@@ -115,7 +124,9 @@ export class Justifications {
       const held = this.find(batch, justifiedBatchId(justification))?.justification
       // A certificate replaces an ORDER message, because only it can void a lock (GUARD-26).
       if (rejected.has(justification) || held?.type === 'certificate' || held?.type === justification.type) continue
-      const evaluation = fitsIntoResponse(justification) ? this.#verify(batch, justification) : undefined
+      const evaluation = fitsIntoResponse(justification, this.ctx.manifest.n)
+        ? this.#verify(batch, justification)
+        : undefined
       if (!evaluation || evaluation.type === 'fault') rejected.add(justification)
       else if (evaluation.type === 'missing') missing.push(...evaluation.ids)
       else if (evaluation.type === 'behind' && !held) behindOn ??= evaluation.on
@@ -148,7 +159,7 @@ export class Justifications {
     const held = [...new Set(ids)].flatMap(
       (blockerId) => verified?.get(blockerId)?.justification ?? this.#findHeld(batchId, blockerId) ?? [],
     )
-    this.ctx.send(from, { type: 'justifications', batchId, backings: justificationsWithin(held, RESPONSE_BYTES) })
+    this.ctx.send(from, { type: 'justifications', batchId, backings: responseWith(held, this.ctx.manifest.n) })
   }
 
   onResponse(from: number, { batchId, backings }: MessageOf<'justifications'>): void {

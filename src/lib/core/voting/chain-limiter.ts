@@ -8,6 +8,7 @@ import type { Id } from '../../base/bytes.js'
 import { dropOldest, getOrAdd } from '../../base/collections.js'
 import type { Journal } from '../journal/journal.js'
 import { pendingLimitInPromise } from '../model/arrival-view.js'
+import { maxUnexecutedPerRoot } from '../model/cluster-size-limits.js'
 import { isFence } from '../model/dependency-keys.js'
 import { LIMITS } from '../model/protocol-limits.js'
 import type { Batch } from '../model/transaction.js'
@@ -16,14 +17,22 @@ import type { SignerContext } from '../shared-signer-state.js'
 /** How many missing batches are remembered for each holder, and how many refused ones in all. */
 const MAX_REMEMBERED_BATCHES = 16_384
 
-/** A signer that holds this many unexecuted batches of a root signer turns further ones away. */
-export const MAX_UNEXECUTED_PER_ROOT = 256
-
 /** Whether the journal holds at least `count` unexecuted batches of a root signer. */
 export function holdsUnexecuted(journal: Journal, root: number, count: number): boolean {
   const { undecided, waiting } = journal
   if (undecided.size + waiting.size < count) return false
   return [...undecided, ...waiting.keys()].filter((id) => journal.get(id)?.batch.initiator === root).length >= count
+}
+
+/** How a batch has reached this signer. */
+export interface Delivery {
+  readonly from: number
+  /** Whether it came in a HAVE message from another signer than its root signer. */
+  readonly isHeld: boolean
+  /** Whether it exceeds the limit on its root signer's undecided batches. */
+  readonly isExcess: boolean
+  /** How many other batches of its root signer wait for a lower sequence number. */
+  readonly outOfSequence: number
 }
 
 export class ChainLimiter {
@@ -36,6 +45,8 @@ export class ChainLimiter {
   readonly #refused = new Set<Id>()
   /** By supplier and root signer, the excess batches that have passed since the first fence. */
   readonly #suppliedAfterFence = new Map<string, Set<Id>>()
+  /** The first fence that each signer has supplied and that this signer did not hold. */
+  readonly #firstFenceFrom = new Map<number, Id>()
 
   constructor(private readonly ctx: SignerContext) {}
 
@@ -82,32 +93,37 @@ export class ChainLimiter {
     return this.#named.has(batchId) || holders.length > Math.max(1, this.ctx.manifest.crashBound)
   }
 
-  /**
-   * Whether to turn a batch away for now. `isExcess` means that it exceeds the limit on its root
-   * signer's undecided batches.
-   */
-  refuses(batch: Batch, from: number, isExcess: boolean): boolean {
-    const isRefused = !this.isNeeded(batch.id) && this.#exceedsLimits(batch, from, isExcess)
+  /** Whether to turn a batch away for now. */
+  refuses(batch: Batch, delivery: Delivery): boolean {
+    const isRefused = !this.isNeeded(batch.id) && this.#exceedsLimits(batch, delivery)
     if (isRefused) dropOldest(this.#refused.add(batch.id), MAX_REMEMBERED_BATCHES)
     return isRefused
   }
 
-  #exceedsLimits(batch: Batch, from: number, isExcess: boolean): boolean {
+  #exceedsLimits(batch: Batch, delivery: Delivery): boolean {
     const { keys, initiator } = batch
+    const { from, isExcess } = delivery
     const { journal, manifest, rules } = this.ctx
     const holdsFence = journal.fences.length > 0
-    if (!rules.chainsLimited) return false
-    // The first fence always passes. So do most ordinary batches after it, because an accept of the
-    // fence may wait for them (EPOCH-43), and the end of the epoch ends their chains.
-    if (isFence(keys) && !holdsFence) return false
+    if (!rules.chainsLimited || (isFence(keys) && !holdsFence)) return false
+    if (this.#exceedsPile(batch, delivery)) return true
+    // Most ordinary batches pass after a fence, because the end of the epoch ends their chains.
     const isAfterFence = holdsFence && !isFence(keys)
     if (isAfterFence && (!isExcess || this.#fitsAllowance(from, initiator, batch))) return false
     // An honest root signer proposes one fence in an epoch.
     const isRationed = isExcess || journal.fences.some((fenceId) => journal.get(fenceId)?.batch.initiator === initiator)
-    const isPaused = holdsFence
-      ? !isAfterFence && this.#hasCertifiedFence()
-      : holdsUnexecuted(journal, initiator, MAX_UNEXECUTED_PER_ROOT) || this.#prolongsChain(initiator)
+    const isPaused = holdsFence ? !isAfterFence && this.#hasCertifiedFence() : this.#prolongsChain(initiator)
     return isPaused || (isRationed && !this.ctx.passesRateLimit('excess batch', from, manifest.timing.hopTimeoutMs))
+  }
+
+  /** Whether this signer holds too many unexecuted batches of the root signer (PROPOSE-14). */
+  #exceedsPile({ id, keys, initiator }: Batch, { from, isHeld, outOfSequence }: Delivery): boolean {
+    const { journal, manifest, isGuarded } = this.ctx
+    // Each honest signer may have begun with another fence, and one must reach them all.
+    if (isFence(keys) && isHeld && getOrAdd(this.#firstFenceFrom, from, () => id) === id) return false
+    // With the guard, an accept of the fence may wait for any batch of an honest signer (EPOCH-43).
+    if (isGuarded && !isFence(keys) && journal.fences.length > 0) return false
+    return holdsUnexecuted(journal, initiator, maxUnexecutedPerRoot(manifest) - outOfSequence)
   }
 
   /**

@@ -35,12 +35,14 @@ export class FenceConditions {
 
   /**
    * Whether this signer may accept a value for a fence now. Every batch that the value leaves out
-   * must be stable, or one that this signer will never help to order before the fence.
+   * must be stable, or one that this signer will never help to order before the fence. Without the
+   * guard, the votes behind the value show the latter (protocol/why.md, *Safety of
+   * reconfiguration*).
    */
   mayAccept(fenceId: Id, value: Value): boolean {
-    const { journal, rules } = this.ctx
+    const { journal, rules, isGuarded } = this.ctx
     if (rules.stableBeforeFenceAccept && !this.#isStable) return false
-    if (!rules.fenceAwaitsEarlierBatches) return true
+    if (!isGuarded || !rules.fenceAwaitsEarlierBatches) return true
     return [...journal.undecided].every(
       (batchId) => !omitsBatch(value, batchId, journal.logs) || !this.#mayHaveVotedBefore(batchId, fenceId),
     )

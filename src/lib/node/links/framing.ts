@@ -8,12 +8,13 @@ import { LIMITS } from '../../core/model/protocol-limits.js'
 
 const PREFIX_BYTES = 4
 
-/**
- * The maximum size of a WebSocket message: one frame of the maximum size plus its length prefix.
- */
+/** The maximum size of an ordinary WebSocket message: one ordinary frame plus its length prefix. */
 export const PACKED_BYTES = LIMITS.messageBytes + PREFIX_BYTES
 
-/** The maximum number of bytes and of frames in one WebSocket message. */
+/** The maximum size of a WebSocket message that holds one large frame. */
+export const LARGE_PACKED_BYTES = LIMITS.largeMessageBytes + PREFIX_BYTES
+
+/** The maximum number of bytes and of frames that are packed into one WebSocket message. */
 export interface PackLimits {
   bytes: number
   frames: number
@@ -35,14 +36,14 @@ export function packedLength(frame: Uint8Array): number {
 
 /**
  * Packs frames, in order, into as few WebSocket messages as the limits allow. Each frame must be
- * non-empty and fit into one message.
+ * non-empty. A frame that exceeds the limit gets a message of its own.
  */
 export function pack(frames: readonly Uint8Array[], limits: PackLimits = SIGNER_PACK): Uint8Array[] {
   const messages: Uint8Array[] = []
   let first = 0
   let length = 0
   frames.forEach((frame, i) => {
-    if (length + packedLength(frame) > limits.bytes || i - first === limits.frames) {
+    if (length > 0 && (length + packedLength(frame) > limits.bytes || i - first === limits.frames)) {
       messages.push(packOne(frames.slice(first, i), length))
       first = i
       length = 0

@@ -11,7 +11,7 @@ import { invariant, MusigError } from '../../base/errors.js'
 import { OWN_CAPABILITIES } from '../../contract/capabilities.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import { packedLength } from './framing.js'
-import type { LinkOptions, SignerLink } from './websocket-link.js'
+import { hasRoom, type LinkOptions, type SignerLink } from './websocket-link.js'
 
 /** A signer's transport, as seen by the other signers in the same process. */
 export interface LocalSigner {
@@ -133,16 +133,16 @@ class LocalLink implements SignerLink {
 
   send(frame: Uint8Array): void {
     invariant(
-      frame.length > 0 && frame.length <= LIMITS.messageBytes,
+      frame.length > 0 && frame.length <= LIMITS.largeMessageBytes,
       `cannot send a frame of ${frame.length} bytes: it is empty or too large`,
     )
-    const { total, metrics, queueBytes } = this.#options
+    const { total, metrics } = this.#options
     const length = packedLength(frame)
     if (this.#closed) {
       metrics.droppedUnconnected++
       return
     }
-    if (this.#queuedBytes + length > queueBytes || total.bytes + length > total.cap) {
+    if (!hasRoom(this.#options, this.#queuedBytes, length)) {
       metrics.droppedFull++
       return
     }

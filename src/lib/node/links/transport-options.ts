@@ -29,9 +29,9 @@ export interface LinkTiming {
 
 /** The limits of a transport. */
 export interface LinkLimits {
-  /** The maximum size of one link's send queue. It must hold a frame of the maximum size. */
+  /** The maximum size of one link's send queue. It must hold an ordinary message. */
   linkQueueBytes: number
-  /** The maximum total size of all send queues. */
+  /** The maximum total size of all send queues. A nearly empty queue may exceed both limits. */
   totalQueueBytes: number
   /**
    * The maximum number of unfinished handshakes. A further connection evicts the oldest, because an

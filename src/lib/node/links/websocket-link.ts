@@ -5,7 +5,8 @@
 import type { Socket } from 'node:net'
 import type { RawData, WebSocket } from 'ws'
 import { invariant } from '../../base/errors.js'
-import { type PackLimits, pack, packedLength, SIGNER_PACK, unpack } from './framing.js'
+import type { Capability } from '../../contract/capabilities.js'
+import { LARGE_PACKED_BYTES, PACKED_BYTES, type PackLimits, pack, packedLength, unpack } from './framing.js'
 
 /** Counters for all links of a transport. */
 export interface TransportMetrics {
@@ -19,7 +20,7 @@ export interface TransportMetrics {
   messagesOut: number
   framesIn: number
   framesOut: number
-  /** Frames that were dropped because there was no link, or its queue was full. */
+  /** Frames that were dropped because there was no link, or it had no room for them. */
   droppedUnconnected: number
   droppedFull: number
   /** Frames that were dropped by fault injection. */
@@ -96,6 +97,21 @@ export interface LinkOptions {
   /** Called once when the link closes, with a reason for the log. */
   closed(reason: string): void
 }
+
+/** The share of the limit for all queues below which a link's queue counts as nearly empty. */
+const NEARLY_EMPTY = 1 / 128
+
+/**
+ * Whether a link's queue takes a frame of this length (LINK-20). A nearly empty queue takes any
+ * frame, so neither a large broadcast nor signers that do not read can close it permanently.
+ */
+export function hasRoom({ queueBytes, total }: LinkOptions, queuedBytes: number, length: number): boolean {
+  if (queuedBytes < NEARLY_EMPTY * total.cap) return true
+  return queuedBytes + length <= queueBytes && total.bytes + length <= total.cap
+}
+
+/** A node without this capability would close the link on a large frame. */
+const LARGE_MESSAGES: Capability = 'large-messages'
 
 /**
  * A link to another node. Frames stay in order in both directions. When the send queue is full, new
@@ -190,17 +206,18 @@ export class WebSocketLink implements SignerLink {
   }
 
   send(frame: Uint8Array): void {
-    const { total, metrics, queueBytes, outgoing = SIGNER_PACK } = this.#options
+    const { total, metrics } = this.#options
     const length = packedLength(frame)
     invariant(
-      frame.length > 0 && length <= outgoing.bytes,
+      frame.length > 0 && length <= LARGE_PACKED_BYTES,
       `cannot send a frame of ${frame.length} bytes: it is empty or too large`,
     )
     if (this.#closed) {
       metrics.droppedUnconnected++
       return
     }
-    if (this.#queuedBytes + length > queueBytes || total.bytes + length > total.cap) {
+    const isReadable = length <= PACKED_BYTES || this.capabilities.includes(LARGE_MESSAGES)
+    if (!isReadable || !hasRoom(this.#options, this.#queuedBytes, length)) {
       metrics.droppedFull++
       return
     }
