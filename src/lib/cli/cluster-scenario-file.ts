@@ -129,7 +129,7 @@ function folderOf(file: string): string {
 function relativeTo(folder: string, word: string, { location }: Field): string {
   const [, name, value = ''] = /^--([^=]+)=(.*)$/s.exec(word) ?? []
   if (name === 'sink') return `--sink=${sinkRelativeTo(folder, value)}`
-  if (name === 'genesis') return `--genesis=${pathOf(resolve(folder, pathOf(value)))}`
+  if (name === 'genesis' || name === 'initial-values') return `--${name}=${pathOf(resolve(folder, pathOf(value)))}`
   if (name !== 'machine' || MACHINE_NAMES.includes(value)) return word
   const path = pathOf(resolve(folder, pathOf(value)))
   if (existsSync(path)) return `--machine=${path}`

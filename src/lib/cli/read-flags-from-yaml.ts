@@ -13,7 +13,9 @@ import {
   isSeq,
   Lexer,
   LineCounter,
+  type ParseOptions,
   parseDocument,
+  type SchemaOptions,
   visit,
   Parser as YamlParser,
 } from 'yaml'
@@ -50,12 +52,12 @@ export function isEmpty(value: unknown): boolean {
   return value === null || (typeof value === 'object' && Object.keys(value).length === 0)
 }
 
-/** Parses the top-level fields of a YAML document. Throws `BAD_INPUT` with the line number. */
-export function parseFields(text: string, file: string): Field[] {
+/** Parses a YAML document within the limits. Throws `BAD_INPUT` with the line number. */
+export function parseYaml(text: string, file: string, options: ParseOptions & SchemaOptions) {
   if (text.length > MAX_CHARACTERS) throwAt(file, `it is longer than ${MAX_CHARACTERS} characters`)
   checkNesting(text, file)
   const lineCounter = new LineCounter()
-  const document = parseDocument(text, { lineCounter, merge: false, logLevel: 'error' })
+  const document = parseDocument(text, { ...options, lineCounter, logLevel: 'error' })
   const lineAt = (offset: number) => `${file}:${lineCounter.linePos(offset).line}`
   const [error] = document.errors
   if (error) {
@@ -72,6 +74,12 @@ export function parseFields(text: string, file: string): Field[] {
       if (ancestors.includes(target)) throwAt(location, `the alias *${name} is inside the value that it refers to`)
     },
   })
+  return { document, lineAt }
+}
+
+/** Parses the top-level fields of a YAML document. Throws `BAD_INPUT` with the line number. */
+export function parseFields(text: string, file: string): Field[] {
+  const { document, lineAt } = parseYaml(text, file, { merge: false })
   const read = (given: unknown, location: string): Field[] => {
     const node = resolved(given, document)
     if (!isMap(node))
@@ -198,7 +206,8 @@ function writtenOf(given: unknown, document: Document, location: string): unknow
     : asWritten(node, plain)
 }
 
-function plainOf(value: unknown, document: Document, location: string): unknown {
+/** Converts a node to a plain value. Throws `BAD_INPUT` with the location. */
+export function plainOf(value: unknown, document: Document, location: string): unknown {
   try {
     return isNode(value) ? value.toJS(document) : value
   } catch (error) {

@@ -3,28 +3,34 @@ import type { ExportSummary } from './verify-export.js'
 
 /** Returns the rows of a table with the columns `field` and `value`. */
 export function exportRows(summary: ExportSummary) {
-  const { machine, source, entries, digest, checksum, isDigestVerified, isConfirmed } = summary
+  const { machine, source, entries, digest, checksum, isDigestVerified } = summary
   return [
     ['from', `“${source.cluster}”, after ${source.transactions} transactions in ${source.batches} batches`],
     ['state machine', machine],
     ['content', entries === null ? 'a snapshot' : `${entries} ${entries === 1 ? 'entry' : 'entries'}`],
     [isDigestVerified ? 'digest' : 'digest (not verified)', digest],
     ['checksum', checksum],
-    ['confirmation', `${isConfirmed ? '' : 'UNCONFIRMED: '}${confirmationText(summary)}`],
+    ['confirmation', `${lacksConfirmation(summary) ? 'UNCONFIRMED: ' : ''}${confirmationText(summary)}`],
   ]
 }
 
 /** Returns the warning about an export that is not confirmed, or none. */
 export function unconfirmedWarnings(summary: ExportSummary): string[] {
-  if (summary.isConfirmed) return []
+  if (!lacksConfirmation(summary)) return []
   return [
     `the export is UNCONFIRMED, so the node that sent it may have forged it (${confirmationText(summary)}); use it only if you trust that node, or compare its checksum with exports from other nodes`,
   ]
 }
 
+/** Initial values come from no node. A node cannot claim that, because it sends no confirmation. */
+function lacksConfirmation({ isConfirmed, confirmation }: ExportSummary): boolean {
+  return !isConfirmed && confirmation?.needed !== 0
+}
+
 function confirmationText({ confirmation, isDigestVerified }: ExportSummary): string {
   if (!confirmation) return 'the file records no confirmation'
   const { signers, needed } = confirmation
+  if (needed === 0) return 'none is needed, because the file says that it holds initial values'
   const unchecked = isDigestVerified ? '' : ', and the content was not compared with the digest'
   return `${signers.length} ${signers.length === 1 ? 'signer' : 'signers'} had this digest, with ${needed} needed${unchecked}`
 }

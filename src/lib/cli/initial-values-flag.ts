@@ -1,0 +1,19 @@
+/** The flag `--initial-values` of the commands that create a cluster. */
+import { fileFlag } from './path-flags.js'
+
+export const initialValuesFlag = {
+  'initial-values': fileFlag({
+    description:
+      'Start a new cluster with the values in this JSON or YAML file, which maps each key to its value. In YAML, “!publicKey NAME” stands for the public key of a client, given by its name or its .pub.json file. The manifest commits to the values. Needs a keyed state machine.',
+    exclusive: ['genesis'],
+  }),
+}
+
+/** Returns a client's public key in hex. A path in `reference` is relative to `folder`. */
+export type PublicKeyFinder = (reference: string, folder: string) => Promise<string>
+
+/** Reads the file of the flag, if it is given. The parsers are loaded on demand. */
+export async function initialValuesOf(file: string | undefined, findPublicKey: PublicKeyFinder) {
+  if (file === undefined) return undefined
+  return (await import('./read-initial-values.js')).readInitialValues(file, findPublicKey)
+}

@@ -1,0 +1,103 @@
+// runs in CI
+/** `--initial-values` without a running cluster: the manifest, deployments, and what is refused. */
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { readManifest } from '../../src/lib/core/model/manifest.js'
+import { Bench, jsonOf } from './musig.js'
+
+const bench = new Bench()
+const at = (...path: string[]) => join(bench.folder, ...path)
+const machine = bench.file('app.mjs', "import 'musig:sandbox'\nexport const apply = () => ({ ok: true })")
+let [count, ann] = [0, '']
+
+async function good(args: string[]): Promise<Record<string, unknown>> {
+  const outcome = await bench.here([...args, '--json'])
+  assert.is(outcome.code, 0, outcome.stdout)
+  assert.not.match(outcome.stderr, /export/)
+  return jsonOf(outcome)
+}
+
+const command = (name: string, content: string, flags: string[]) => [
+  ...['manifest', 'create', 'bank', `${at('keys', 'a.pub.json')}=wss://a.example:7000`],
+  ...['--out', at(`out${++count}`), '--initial-values', bench.file(name, content), ...flags],
+]
+
+async function create(name: string, content: string, ...flags: string[]) {
+  await good(command(name, content, flags))
+  const folder = at(`out${count}`)
+  const lines = readFileSync(join(folder, 'genesis.jsonl'), 'utf8').trim().split('\n')
+  const manifest = readManifest(JSON.parse(readFileSync(join(folder, 'manifest.json'), 'utf8')))
+  return { folder, manifest, entries: lines.slice(1, -1).map((line) => Object.values(JSON.parse(line))) }
+}
+
+test.before(async () => {
+  await good(['keys', 'gen', '--name', 'a', '--insecure', '--out', at('keys')])
+  await good(['keys', 'gen', '--name', 'ann', '--kind', 'client', '--insecure'])
+  ann = JSON.parse(readFileSync(join(bench.home, 'keys/ann.pub.json'), 'utf8')).publicKey
+})
+test.after(() => bench.remove())
+
+test('JSON and YAML give the same cluster, whose id covers the values', async () => {
+  const yaml = `\ufeff007: yes\r\nb: &b { z: 1.50, a: [!publicKey ann] }\r\nc: { <<: *b, z: 2 }\r\n__proto__: !publicKey home/keys/ann.pub.json\r\n`
+  const json = `{"c": {"z": 2, "a": ["${ann}"]}, "b": {"a": ["${ann}"], "z": 1.5}, "__proto__": "${ann}", "007": "yes"}`
+  const { manifest, entries, folder } = await create('v.yaml', yaml, '--machine', machine)
+  assert.equal(entries, [
+    ['007', 'yes'],
+    ['__proto__', ann],
+    ['b', { a: [ann], z: 1.5 }],
+    ['c', { a: [ann], z: 2 }],
+  ])
+  assert.match(manifest.machine, 'quickjs2')
+  assert.is((await create('v.json', json, '--machine', machine)).manifest.clusterId, manifest.clusterId)
+  const other = await create('v.json', json.replace('yes', 'no'), '--machine', machine)
+  assert.is.not(other.manifest.clusterId, manifest.clusterId)
+  const { digest, checksum } = await good(['verify', 'state', join(folder, 'genesis.jsonl')])
+  assert.equal(manifest.genesisState, { digest, checksum })
+})
+
+test('a built-in state machine takes values in its stored form, and a deployment carries them', async () => {
+  const { folder, entries } = await create('bank.yml', 'acct:ann: { balance: 5, owner: !publicKey ann }')
+  assert.equal(entries, [['acct:ann', { balance: 5, owner: ann }]])
+  await good([
+    ...['deploy', 'systemd', '--keys', at('keys'), '--out', at('deployed')],
+    ...['--manifest', join(folder, 'manifest.json'), '--addresses', join(folder, 'addresses.json')],
+  ])
+  assert.ok(existsSync(at('deployed', 'bank-0', 'genesis.jsonl')))
+  const document = 'doc:a: { document: 1, expires: null, version: 1 }'
+  const untimed = await create('d.yml', document, '--machine', 'documents', '--time-bound', 'off')
+  assert.is(untimed.manifest.machine, 'documents/5')
+})
+
+test('a file that could be misread is refused, and nothing is written', async () => {
+  const cases: [name: string, content: string, reason: RegExp, code?: string][] = [
+    ['a.yaml', '', /at least one key/],
+    ['a.json', '[1]', /at least one key/],
+    ['a.json', '{"a": 1, "a": 2}', /twice/],
+    ['a.json', '{"a": 9007199254740993}', /cannot be kept/],
+    ['a.yaml', 'a: 1\nb: { c: 1, c: 2 }', /a.yaml:2: the name “c” appears twice/],
+    ['a.yaml', 'a: 007', /a.yaml:1: the number 007/],
+    ['a.yaml', `a: ${'1'.repeat(64)}`, /in quotes/],
+    ['a.yaml', 'a:', /“a” is null/],
+    ['a.yaml', 'a: !!binary aGk=', /must be JSON/],
+    ['a.yaml', 'a: !pubkey ann', /a.yaml:1: .*!pubkey/],
+    ['a.yaml', 'a: 1\n---\nb: 2', /multiple documents/],
+    ['a.yaml', 'a: !publicKey bob', /a.yaml:1: .*keys gen --kind client --name bob/, 'NOT_FOUND'],
+    ['a.yaml', 'a: !publicKey keys/a.pub.json', /a signer’s key/],
+    ['a.yaml', 'a: !publicKey home/keys/ann.json', /not a public key file/],
+    ['a.yaml', 'musig:epoch: 1', /reserved/],
+    ['a.yaml', `${'k'.repeat(129)}: 1`, /129 bytes/],
+    ['a.yaml', 'admin: 1', /not an account of the ledger.*--machine/],
+  ]
+  for (const [name, content, reason, code = 'BAD_INPUT'] of cases) {
+    await bench.refused(command(name, content, []), 2, code, reason)
+    assert.not.ok(existsSync(at(`out${count}`)))
+  }
+  const spellings = command('a.json', '{"\u00e9": 1, "e\u0301": 2}', ['--machine', machine])
+  await bench.refused(spellings, 2, 'BAD_INPUT', /twice, in different spellings/)
+  await bench.refused(command('a.yaml', 'a: 1', ['--machine', 'append']), 2, 'BAD_INPUT', /need a keyed state machine/)
+  await bench.refused(command('a.yaml', 'a: 1', ['--genesis', machine]), 2, 'BAD_INPUT', /cannot also be provided/)
+})
+
+test.run()
