@@ -83,17 +83,16 @@ test('TypeScript: the project builds, passes its tests, and signers accept the r
     '.gitignore',
     'README.md',
     'build.js',
+    'initial-values.yaml',
     'package.json',
+    'src/client.ts',
     'src/machine.test.ts',
     'src/machine.ts',
     'src/sandbox.d.ts',
     'tsconfig.json',
     'tsconfig.test.json',
   ])
-  assert.match(
-    next.join(' '),
-    /npm install npm test npx musig cluster up --cluster counters --machine dist\/machine.js/,
-  )
+  assert.match(next.join(' '), /npm install .* npx musig cluster up --cluster counters --machine dist\/machine.js/)
   const folder = join(project.folder, 'counters')
   const { name, devDependencies } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
   assert.is(name, 'counters')
@@ -103,7 +102,7 @@ test('TypeScript: the project builds, passes its tests, and signers accept the r
   assert.is(devDependencies.esbuild, `^${own.devDependencies.esbuild}`)
   const tested = npmTest()
   assert.is(tested.status, 0, tested.stdout + tested.stderr)
-  assert.match(tested.stdout, /^. pass 8\n. fail 0/m)
+  assert.match(tested.stdout, /^. pass 9\n. fail 0/m)
   assert.match(await checkMachineFile(join(folder, 'dist/machine.js')), /^sha256:.*quickjs/)
 })
 

@@ -42,13 +42,16 @@ export default class MachineNew extends MusigCommand {
       templates,
       musig,
     })
-    const file = language === 'ts' ? 'dist/machine.js' : 'machine.py'
-    const next = [
-      `cd ${args.name}`,
-      'npm install',
-      'npm test',
-      `npx musig cluster up --cluster ${args.name} --machine ${file}`,
-    ]
+    const up = `npx musig cluster up --cluster ${args.name} --machine`
+    const steps = {
+      ts: [
+        'npx musig keys gen --kind client --name admin --insecure',
+        `${up} dist/machine.js --initial-values initial-values.yaml`,
+        'node build/client.js set apples 10',
+      ],
+      python: ['npm test', `${up} machine.py`],
+    }
+    const next = [`cd ${args.name}`, 'npm install', ...steps[language]]
     this.log(`Wrote ${folder}: ${files.join(', ')}.`)
     this.log(`Next: ${next.join(' && ')}`)
     return { name: args.name, language, folder, files, next }

@@ -29,7 +29,8 @@ def apply(transaction, values, position):
     counter = operation["counter"]
     key = f"counter:{counter}"
     if key not in transaction["deps"]:
-        return {"receipt": {"ok": False, "reason": f"{key} is not among the dependency keys"}}
+        # Writing an undeclared key fails the transaction, and tells `--deps auto` about the key.
+        return {"receipt": {"ok": False, "reason": "a key is missing"}, "writes": {key: None}}
     value = values.get(key, 0) + operation["amount"]
     if not 0 <= value <= MAX_VALUE:
         return {"receipt": {"ok": False, "reason": f"counter {counter} would be {value}"}}

@@ -1,7 +1,7 @@
 /** Runs the compliance tests that every state machine must pass, and tests the counters. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { complies, openMachine, positionOf, transactionOf } from 'musig-paxos/machine-compliance'
+import { clientKey, complies, openMachine, positionOf, transactionOf } from 'musig-paxos/machine-compliance'
 
 /** Loads the bundle into the sandbox, as a node does. */
 const make = () => openMachine('dist/machine.js')
@@ -29,5 +29,14 @@ test('a counter can be increased and never goes below zero', async () => {
   assert.deepEqual(add(3), { ok: true, result: { counter: 'apples', value: 3 } })
   assert.deepEqual(add(-4), { ok: false, reason: 'counter apples would be -1' })
   assert.equal(counters.query('counter:apples'), 3)
+  counters.close()
+})
+
+test('a client that is not the administrator cannot set a counter', async () => {
+  const counters = await make()
+  const payload = { op: 'set', counter: 'apples', amount: 3 }
+  const transaction = transactionOf({ deps: ['admin', 'counter:apples'], payload, client: clientKey(0) })
+  const receipt = counters.apply(transaction, positionOf(transaction))
+  assert.deepEqual(receipt, { ok: false, reason: 'only the administrator may set a counter' })
   counters.close()
 })
