@@ -1,4 +1,5 @@
 /** Asks the user to confirm an action that cannot be undone. */
+import { printNote, printPrompt } from './terminal-output.js'
 
 /** Whether a person sees the output and can answer. A script that redirects any stream has none. */
 export function isInteractive(): boolean {
@@ -10,10 +11,10 @@ export async function confirm(question: string, signal: AbortSignal): Promise<bo
   const { createInterface } = await import('node:readline')
   // The terminal edits the line itself, so Ctrl-C remains a signal.
   const lines = createInterface({ input: process.stdin, terminal: false, signal })
-  process.stderr.write(`${question} [y/N] `)
+  printPrompt(`${question} [y/N] `)
   try {
     for await (const line of lines) return /^\s*y(es)?\s*$/i.test(line)
-    process.stderr.write('\n')
+    printNote('')
     return false
   } finally {
     lines.close()

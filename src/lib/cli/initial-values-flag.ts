@@ -1,5 +1,6 @@
 /** The flag `--initial-values` of the commands that create a cluster. */
 import { fileFlag } from './path-flags.js'
+import type { PublicKeyFinder } from './read-initial-values.js'
 
 export const initialValuesFlag = {
   'initial-values': fileFlag({
@@ -8,9 +9,6 @@ export const initialValuesFlag = {
     exclusive: ['genesis'],
   }),
 }
-
-/** Returns a client's public key in hex. A path in `reference` is relative to `folder`. */
-export type PublicKeyFinder = (reference: string, folder: string) => Promise<string>
 
 /** Reads the file of the flag, if it is given. The parsers are loaded on demand. */
 export async function initialValuesOf(file: string | undefined, findPublicKey: PublicKeyFinder) {

@@ -4,9 +4,11 @@ import { isMap, isScalar, type Node, type Scalar, visit } from 'yaml'
 import { survivesParsing } from '../base/detect-ambiguous-json.js'
 import { excerpt } from '../base/normalize-user-input.js'
 import { readJsonText } from '../base/text-decoding.js'
-import type { PublicKeyFinder } from './initial-values-flag.js'
 import { parseYaml, plainOf, throwAt, withErrorLocation } from './read-flags-from-yaml.js'
 import { nameOf, readTextInput } from './read-input.js'
+
+/** Returns a client's public key in hex. A path in `reference` is relative to `folder`. */
+export type PublicKeyFinder = (reference: string, folder: string) => Promise<string>
 
 const PUBLIC_KEY_TAG = '!publicKey'
 /** YAML would read `007` as 7, and `0x10` as 16, although the author may mean a text. */

@@ -57,3 +57,8 @@ export function textOptions(): TextOptions {
         : PIPE_COLUMNS
   return { color: isColourful(), width }
 }
+
+/** Prints a question on stderr, and leaves the cursor behind it. */
+export function printPrompt(question: string): void {
+  process.stderr.write(paint(question))
+}

@@ -206,7 +206,7 @@ export class Client extends InspectionClient {
    *
    * @example
    * const { receipt } = await client.submitJson<{ value: number }>({ op: 'add' }, { deps: 'auto', secretKey })
-   * if (receipt.ok) console.log(receipt.result.value)
+   * const value = receipt.ok ? receipt.result.value : undefined
    */
   async submitJson<T = unknown>(
     payload: unknown,
