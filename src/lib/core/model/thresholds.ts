@@ -7,6 +7,8 @@ export const THRESHOLDS = {
   attestedBatches: 16,
   /** The maximum number of batches that log synchronization has requested and not received. */
   batchesInFlight: 256,
+  /** The same for their size, as estimated from earlier batches: a quarter of a send queue. */
+  bytesInFlight: 4 * 1024 * 1024,
   /** A node that lacks this many batches of another signer's log is far behind. */
   farBehind: 64,
   /**
