@@ -35,6 +35,15 @@ test('ids are numbered in order of arrival, and an absent id rarely needs the di
   assert.ok(disk.reads < 300, `${disk.reads} reads`)
 })
 
+test('a deferred index finds every id, even if one is repeated more often than a bucket holds', () => {
+  const { ids } = new Indexes(new TinyDisk(32)).newGroup().generation
+  const [all, repeated] = [randomIds(3000), Array<string>(500).fill('ab'.repeat(32))]
+  ids.deferIndex()
+  for (const some of [all.slice(0, 1000), all.slice(1000), repeated]) ids.addAll(bytesOfIds(some))
+  assert.ok(all.every((id, i) => ids.get(id) === i))
+  assert.equal([ids.add('ab'.repeat(32)), ids.add('cd'.repeat(32))], [3000, 3500])
+})
+
 test('the filters of nearly full buckets pass fewer than 3 % of the absent entries', () => {
   const disk = new TinyDisk(64)
   const index = new HashIndex(new Indexes(disk).newGroup(), 1 / 16)

@@ -86,6 +86,8 @@ export class TrialHost implements TrialHandle {
     const records = { first: 0, durable: 0, recordAt: (number: number) => this.#records.get(number) }
     this.#executor = new Executor(runtime, { indexes })
     this.#executor.queue.clock = this.options.clock
+    // Only a later batch needs the index. No signer confirms a history that repeats an id.
+    this.#executor.ids.deferIndex()
     return new SnapshotTrial(this.download, chain, {
       learner: new Learner({ manifest, crypto, confirm, memory: compactMemory({ indexes, records }) }),
       executor: this.#executor,

@@ -40,6 +40,8 @@ export class IdTable {
   readonly #lists = new WeakMap<readonly Id[], Uint32Array>()
   /** The argument and result of the last call of `addAll`. */
   #latest: { ids: Uint8Array; numbers: Uint32Array } | undefined
+  /** While the index is deferred, the number of the first id that it lacks. */
+  #unindexedFrom: number | undefined
 
   /** By default, the latest 32,768 ids are cached, and their index takes an eighth of the cache. */
   constructor(tables: RowGroup, cachedPages = 256, share = 1 / 8) {
@@ -52,7 +54,26 @@ export class IdTable {
     return this.rows.length
   }
 
+  /**
+   * Lets `addAll` assume that its ids are new, and index them only at the next search. The index is
+   * most of the cost of a restore. Use this only for a table that is never saved.
+   */
+  deferIndex(): void {
+    this.#unindexedFrom ??= this.size
+  }
+
+  #completeIndex(): void {
+    for (let number = this.#unindexedFrom ?? this.size; number < this.size; number++) {
+      this.rows.read(number, words)
+      const fingerprint = this.#fingerprint()
+      // A forged history may repeat an id more often than a bucket can hold.
+      if (this.#index.find(fingerprint, this.#matches) === 0) this.#index.add(fingerprint, number + 1)
+    }
+    this.#unindexedFrom = undefined
+  }
+
   get(id: Id): number | undefined {
+    this.#completeIndex()
     decode(id)
     const after = this.#index.find(this.#fingerprint(), this.#matches)
     return after === 0 ? undefined : after - 1
@@ -60,6 +81,7 @@ export class IdTable {
 
   /** Returns the number of an id, adding the id if it is new. */
   add(id: Id): number {
+    this.#completeIndex()
     decode(id)
     return this.#addDecoded()
   }
@@ -79,10 +101,15 @@ export class IdTable {
   addAll(ids: Uint8Array): Uint32Array {
     if (this.#latest?.ids === ids) return this.#latest.numbers
     const numbers = new Uint32Array(ids.length / ID_BYTES)
-    for (let i = 0; i < numbers.length; i++) {
-      for (let at = 0; at < ID_BYTES; at++) bytes[at] = ids[ID_BYTES * i + at] as number
-      numbers[i] = this.#addDecoded()
-    }
+    const all = new Uint32Array(new Uint8Array(ids).buffer)
+    if (this.#unindexedFrom !== undefined) {
+      for (let i = 0; i < numbers.length; i++) numbers[i] = this.size + i
+      this.rows.write(this.size, all)
+    } else
+      for (let i = 0; i < numbers.length; i++) {
+        for (let at = 0; at < ID_WORDS; at++) words[at] = all[ID_WORDS * i + at] as number
+        numbers[i] = this.#addDecoded()
+      }
     this.#latest = { ids, numbers }
     return numbers
   }
