@@ -1,7 +1,8 @@
 #!/bin/sh
 # Installs each signer in this folder as a systemd service and starts it. Run it as root. It is safe to run again: it
 # replaces the unit and adds missing files, but keeps each file in /etc/musig, because operators edit tokens, addresses
-# and flags there. It never touches a signer's store.
+# and flags there. It never touches a signer's store. If signers are running, it restarts one at a time, and waits until
+# each is ready.
 set -eu
 cd "$(dirname "$0")"
 # The services cannot access home folders.
@@ -30,8 +31,27 @@ for key in */key.json; do
     fi
   done
 done
+# Prints the state that a signer reports at /healthz, or nothing. Its PID file has its address.
+state_of() {
+  node --eval '
+    const { url } = JSON.parse(require("fs").readFileSync(process.argv[1], "utf8"))
+    const request = require(url.split(":")[0]).get(`${url}/healthz`, { rejectUnauthorized: false }, (response) =>
+      require("stream/consumers").json(response).then(({ status }) => console.log(status)))
+    request.setTimeout(5000, () => request.destroy())
+  ' "/var/lib/musig/$1/store/signer.pid" 2>/dev/null || true
+}
+# New signers cannot be ready before a quorum has been installed, so only a working cluster is waited for.
+waits=false
+for key in */key.json; do
+  if [ "$(state_of "${key%/key.json}")" = ready ]; then waits=true; fi
+done
 systemctl daemon-reload
 for key in */key.json; do
-  systemctl enable "musig-signer@${key%/key.json}"
-  systemctl restart "musig-signer@${key%/key.json}"
+  name=${key%/key.json}
+  systemctl enable "musig-signer@$name"
+  systemctl restart "musig-signer@$name"
+  while $waits && state=$(state_of "$name") && [ "$state" != ready ] && [ "$state" != evicted ]; do
+    echo "Waiting until $name is ready; it is: ${state:-not responding}. See: journalctl --unit musig-signer@$name"
+    sleep 3
+  done
 done

@@ -24,7 +24,14 @@ export default class ClusterAdmit extends MusigCommand {
     const { flags } = await this.parse(ClusterAdmit)
     const { name, force, cluster, 'reconfiguration-version': version } = flags
     const changed = await this.interruptible((signal) =>
-      admitSigner(this.home(flags), cluster, { name, force, version, signal, warn: (line) => this.warn(line) }),
+      admitSigner(this.home(flags), cluster, {
+        name,
+        force,
+        version,
+        signal,
+        warn: (line) => this.warn(line),
+        onCatchingUp: (line) => this.note(line),
+      }),
     )
     const { epoch, signer, n, quorum } = changed
     this.log(`Signer ${signer} is admitted: epoch ${epoch} has ${n} signers, and a quorum of ${quorum}.`)

@@ -39,6 +39,7 @@ export default class ClusterReplace extends MusigCommand {
         version,
         signal,
         warn: (line) => this.warn(line),
+        onCatchingUp: (line) => this.note(line),
       }),
     )
     const { epoch, signer, n, quorum } = changed

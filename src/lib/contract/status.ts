@@ -165,7 +165,8 @@ export interface Wait {
 /**
  * Whether a signer can commit now, and if not, why.
  *
- * - `ready`: the signer can commit.
+ * - `ready`: the signer can commit, and is level with the others.
+ * - `behind`: the signer votes, but is still catching up with the others.
  * - `halted`: the signer votes, but has stopped executing and accepts only reconfigurations.
  * - `diverged`: the signer votes, but serves no results, because its own differ from certified
  * ones.
@@ -175,12 +176,13 @@ export interface Wait {
  * - `returns`: the signer is recovering from state loss. It normally signs again in the next
  *   epoch. The field `returning` says what it waits for.
  * - `left behind`: the signer lacks batches that all connected signers have pruned.
- * - `begins`: the signer lacks pruned batches, and runs state sync.
+ * - `begins`: the signer lacks pruned batches, or too many to replay, and runs state sync.
  * - `evicted`: the signer was removed from the signer set.
  * - `joining`: the signer was admitted, and follows until it reaches the epoch in which it joins.
  */
 export type Health =
   | 'ready'
+  | 'behind'
   | 'halted'
   | 'diverged'
   | 'no quorum'
@@ -233,6 +235,11 @@ export interface SignerStatusResponse extends NodeStatus {
   returning: StateRecoveryProgress | null
   /** The progress of state sync; null if no state sync is running. */
   beginning: StateSyncProgress | null
+  /**
+   * By how many batches this signer trails the others; null until enough of them have reported.
+   * Earlier releases omit it.
+   */
+  behind?: number | null
   /** The number of batches that are received, but not committed. */
   undecided: number
   /** The work that has waited longest; null if nothing waits. Earlier releases omit it. */

@@ -19,7 +19,7 @@ export interface EpochRunnerOptions
 export class EpochRunner {
   #current: (EpochParts & { driver: Driver }) | undefined
   #transition: Promise<void> | undefined
-  #isStopping = false
+  #stopping: Promise<void> | undefined
 
   constructor(
     private readonly role: Role,
@@ -60,11 +60,12 @@ export class EpochRunner {
     return this.driver
   }
 
-  /** Stops the driver and the links, after a transition that is in progress. */
-  async stop(): Promise<void> {
-    this.#isStopping = true
-    await this.#transition
-    await this.#close()
+  /** Stops the driver and the links, after a transition that is in progress. Idempotent. */
+  stop(): Promise<void> {
+    // The driver takes no further step, even for frames that have already arrived.
+    if (!this.#transition) void this.#current?.driver.stop()
+    this.#stopping ??= Promise.resolve(this.#transition).then(() => this.#close())
+    return this.#stopping
   }
 
   async #close(): Promise<void> {
@@ -75,7 +76,7 @@ export class EpochRunner {
 
   #onEpochEnd(queued: readonly Transaction[]): void {
     // The last effects during a stop may end the epoch. The next start then enters the next one.
-    if (this.#isStopping) return
+    if (this.#stopping) return
     if (this.role.mustRestart) return this.options.restart()
     this.#transition = this.#enterNextEpoch(queued).catch((error: unknown) => {
       this.#transition = undefined

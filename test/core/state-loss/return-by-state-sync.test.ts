@@ -1,12 +1,18 @@
 /** A signer votes straight after state sync only in an epoch in which it cannot have signed. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { present } from '../../../src/lib/base/errors.js'
 import { encodeSnapshot, snapshotAfterStateSync, summarizeBatch } from '../../../src/lib/core/journal/snapshot.js'
+import type { BatchSummary } from '../../../src/lib/core/model/transaction.js'
 import { Signer } from '../../../src/lib/core/signer.js'
-import { judgeReturn, ownUnexecutedBatches } from '../../../src/lib/core/state-loss/return-by-state-sync.js'
+import {
+  judgeReturn,
+  judgeWithinEpoch,
+  ownUnexecutedBatches,
+} from '../../../src/lib/core/state-loss/return-by-state-sync.js'
 import { intactSnapshotOf } from '../../../src/lib/protocols/pruning/pruning-policy.js'
 import { journalWhen, renewedCluster } from '../renewed-records.js'
-import { FAKE } from '../small-cluster.js'
+import { FAKE, SmallCluster } from '../small-cluster.js'
 
 const inEpochOne = () => journalWhen(({ manifest, undecided }) => manifest.epoch === 1 && undecided.size > 0)
 
@@ -14,7 +20,7 @@ test('records that end before the epoch of the snapshot let the signer vote', ()
   assert.is(judgeReturn(inEpochOne(), { epoch: 2, hasOwnBatch: false }), 'vote')
 })
 
-test('a snapshot never replaces records of its own epoch or a later one, even after a rollback', () => {
+test('a signer never drops its statements of the snapshot’s epoch or a later one, even after a rollback', () => {
   const journal = inEpochOne()
   for (const epoch of [0, 1]) assert.is(judgeReturn(journal, { epoch, hasOwnBatch: false }), 'discard')
   journal.apply({ type: 'forget', stands: 1 })
@@ -33,6 +39,40 @@ test('an empty first store lets the signer vote, unless the snapshot shows that 
   assert.is(judgeReturn(empty, { epoch: 2, hasOwnBatch: false }, true), 'vote')
   assert.is(judgeReturn(empty, { epoch: 2, hasOwnBatch: true }, true), 'recover')
   assert.is(judgeReturn(empty, { epoch: 0, hasOwnBatch: false }, true), 'discard')
+})
+
+/** Signer 0 has executed two batches on one key, and voted on a third, which the others never hear of. */
+function withOpenVote() {
+  const cluster = new SmallCluster({ n: 5 })
+  for (const root of [0, 1]) assert.ok(cluster.settle(cluster.propose(root, ['k']).id))
+  cluster.delay = () => undefined
+  cluster.propose(0, ['k'])
+  cluster.run(500)
+  const { journal } = present(cluster.signers[0], 'signer 0')
+  const executed = journal.logs.from(0).map((batchId) => present(journal.summaryOf(batchId), 'a batch'))
+  const open = present(journal.unexecutedBatches()[0], 'the open batch')
+  const missed = (initiator: number) => ({ id: 'ab'.repeat(32), initiator, keys: ['k'] })
+  return { journal, executed, open, missed }
+}
+
+test('a snapshot of its own epoch leaves a signer its statements about the unexecuted batches', () => {
+  const { journal, executed, open, missed } = withOpenVote()
+  const votesAfter = (batches: BatchSummary[]) => {
+    const kept = judgeWithinEpoch(journal, 0, batches)
+    return typeof kept === 'object' ? kept.open.map(({ vote }) => vote) : kept
+  }
+  assert.ok(open.vote)
+  assert.equal(votesAfter([...executed, missed(1)]), [open.vote])
+  assert.equal(votesAfter([...executed, open.batch]), [])
+  assert.is(votesAfter([...executed, missed(0)]), 'recover')
+})
+
+test('a snapshot of its own epoch must continue a signer’s log', () => {
+  const { journal, executed, missed } = withOpenVote()
+  for (const batches of [[...executed.slice(0, 1), missed(1)], [...executed].reverse(), [missed(1), ...executed]])
+    assert.is(judgeWithinEpoch(journal, 0, batches), 'discard')
+  journal.apply({ type: 'recovered' })
+  assert.is(judgeWithinEpoch(journal, 0, executed), 'discard')
 })
 
 test('a signer that starts from a snapshot has lost its records, unless the snapshot says otherwise', () => {

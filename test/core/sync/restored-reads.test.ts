@@ -23,12 +23,15 @@ function withGap(): { cluster: SmallCluster; missed: string } {
   return { cluster, missed }
 }
 
-function restartFromBase(cluster: SmallCluster, signer: number): void {
-  const snapshot = journalOf(cluster, signer).snapshot()
+function restartFromBase(cluster: SmallCluster, signer: number, isFromStateSync = false): void {
+  const snapshot = { ...journalOf(cluster, signer).snapshot(), ...(isFromStateSync && { isIntact: true as const }) }
   cluster.crash(signer)
   cluster.bases[signer] = {
     records: snapshot.records,
-    history: (cluster.executed[signer] ?? []).map(summarizeBatch),
+    history: (cluster.executed[signer] ?? []).map((one) => ({
+      ...summarizeBatch(one),
+      ...(isFromStateSync && { isFast: null }),
+    })),
     journal: encodeSnapshot(cluster.manifest.clusterId, snapshot),
   }
   cluster.restart(signer)
@@ -64,6 +67,10 @@ function recoverFromSnapshot(cluster: SmallCluster, signer: number): void {
 
 for (const [name, restore] of [
   ['restarted from a base', restartFromBase],
+  [
+    'started from a snapshot of its own epoch',
+    (cluster: SmallCluster, signer: number) => restartFromBase(cluster, signer, true),
+  ],
   ['lost its store and recovered from a snapshot', recoverFromSnapshot],
 ] as const)
   test(`a signer that ${name} lists the restored batches only to a reader that lacks one`, () => {

@@ -61,6 +61,7 @@ function setUp() {
     lost: () => undefined,
     stateRecoveryProgress: () => undefined,
     lifeCycle: () => 'running',
+    lag: { batches: 0, isLevel: true },
     evictedIn: () => undefined,
     isVoting: () => true,
     beyondReach: () => undefined,

@@ -126,7 +126,10 @@ export class Cluster implements World {
     const key = { publicKey: FAKE.bls.publicKey(bls), secretKey: bls, linkSecretKey: link }
     const own = { key, batchSize, snapshotEvery, self: index < n ? index : -1 }
     const corrupt = isByzantine ? this.#newAttack() : undefined
-    const roleOf: Identity<Voting>['roleOf'] = ({ config, clock }, { starts, acceptsLoss: acceptLostHistory }) => {
+    const roleOf: Identity<Voting>['roleOf'] = (
+      { config, clock },
+      { starts, findings, acceptsLoss: acceptLostHistory },
+    ) => {
       if (starts === 0) {
         mkdirSync(config.store)
         writeFileSync(`${config.store}/${FIRST_STORE_FILE}`, '')
@@ -135,6 +138,7 @@ export class Cluster implements World {
       return voting({
         config: { ...config, ...own, acceptLostHistory, history: `${config.store}.history` },
         corrupt,
+        findings,
         signing: hasSigningThread ? newSigningThread(bls, clock) : undefined,
       })
     }

@@ -12,6 +12,7 @@ import type { ReplicaState } from '../../../src/lib/replica/life-cycle.js'
 import type { ReplicaOptions } from '../../../src/lib/replica/options.js'
 import { Replica, type RoleFactory } from '../../../src/lib/replica/replica.js'
 import type { Role } from '../../../src/lib/replica/role.js'
+import type { Findings } from '../../../src/lib/replica/voting/options.js'
 import { Voting } from '../../../src/lib/replica/voting/voting.js'
 import { mount } from '../../../src/lib/system/disk.js'
 import { InlineVersion } from './application.js'
@@ -69,6 +70,7 @@ export class Host<R extends Role = Role> {
   isDamaged = false
   /** What the process has discovered about the current signers. */
   laterEpoch: Manifest | undefined
+  findings: Findings = {}
   starts = 0
   #content = new Folder()
   #isCopy = false
@@ -261,6 +263,7 @@ export class Host<R extends Role = Role> {
     this.world.log(this, losesPower ? 'LOSES POWER' : 'ENDS')
     this.#releaseReplica()
     this.#process = this.laterEpoch = undefined
+    this.findings = {}
     this.#content = losesPower ? this.#content.afterPowerLoss(() => this.#dice.chance(0.7)) : this.#content.copy()
     dead.network.unplug(losesPower)
     dead.freezer.thaw()

@@ -104,7 +104,9 @@ export class Operator {
     const links = journal.manifest.signers.filter((_, signer) => role.isConnected(signer)).length
     const isNeeded =
       role instanceof Voting
-        ? signerIndexOf(manifest, identity.publicKey) >= 0 && role.mayNeedLaterSigners(hasUnknownSigners)
+        ? signerIndexOf(manifest, identity.publicKey) >= 0
+          ? role.mayNeedLaterSigners(hasUnknownSigners)
+          : role.mayBeEvicted
         : replica.pruningReports.suggestRetention ||
           (hasUnknownSigners && !replica.laterEpoch && links <= byzantineBoundOf(journal.manifest))
     const witnesses = new EpochWitnesses(FAKE, journal.manifest)
@@ -118,7 +120,9 @@ export class Operator {
     }
     if (!isNeeded || !members.some(isLastWitness)) return
     this.cluster.log(host, `discovers epoch ${manifest.epoch}`)
-    host.laterEpoch = manifest
+    const evictedIn = witnesses.evictionOf(identity.publicKey, manifest)
+    if (evictedIn !== undefined) host.findings.evictedIn = evictedIn
+    else host.laterEpoch = manifest
     replica.options.restart()
   }
 }

@@ -72,6 +72,8 @@ export class VirtualNetwork {
   /** The share of frames that hold up their link for much longer than Δ. */
   stallShare: number
   interceptor: Interceptor | undefined
+  /** Lets a scenario replace a message between two named nodes, or drop it by returning undefined. */
+  tamper: ((from: string, to: string, message: Message) => Message | undefined) | undefined
   readonly #open = new Set<Endpoint>()
   readonly #dice: Dice
   readonly #codec: ReturnType<typeof messageCodec>
@@ -116,7 +118,10 @@ export class VirtualNetwork {
           if (message && this.#isDeceiver(node)) return this.#sendDeceit(wire, message)
           if (message) this.interceptor?.observe(message)
           if (message && node.isByzantine && own?.isSigner && this.interceptor?.intercept(to, message)) return
-          this.#send(wire, frame, this.#delayOf(message, wire.to.node))
+          const sent = message && this.tamper ? this.tamper(node.name, wire.to.node.name, message) : message
+          const delayMs = this.#delayOf(message, wire.to.node)
+          if (sent === message) this.#send(wire, frame, delayMs)
+          else if (sent) this.#send(wire, encodeMessage(this.#codec, sent), delayMs)
           if (message) onSend(message, sender)
         },
         capabilitiesOf: (signer) => (own?.wires.has(signer) ? OWN_CAPABILITIES : undefined),

@@ -1,6 +1,6 @@
 /**
  * Waits until started signers are ready. Ready means that a newly submitted transaction commits
- * without waiting for batches that were in flight when the signers stopped.
+ * without waiting for batches that were in flight when the signers stopped, or that they missed.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Client } from '../../client/client.js'
@@ -28,6 +28,8 @@ const MESH_MS = 1_000
  * this time. A batch that only a stopped signer holds may block the others.
  */
 const SETTLE_MS = 10_000
+/** The interval between reports about the signers that are catching up. */
+const REPORT_MS = 2_000
 
 export interface ReadyOptions {
   started: readonly StartedProcess[]
@@ -35,6 +37,8 @@ export interface ReadyOptions {
   signal: AbortSignal
   /** Called with the number of ready signers. */
   onProgress: (ready: number) => void
+  /** Called now and then with the progress of a signer that is catching up. */
+  onCatchingUp?: ((line: string) => void) | undefined
   /** The time without any progress after which the start has failed. Default: a minute. */
   stallMs?: number
 }
@@ -54,24 +58,24 @@ interface StartedSigner {
   isResponding: boolean
   /** The number of executed batches in the signer's first response. */
   executed?: number
-  /** The number of batches that the signer has executed while it was joining the signer set. */
-  followed: number
+  /** How far the signer has got, while it is catching up. */
+  progress: string | undefined
   allowanceMs: number
   commits: boolean
 }
 
 /**
- * Waits until every started signer can commit, and briefly for the remaining links. If no quorum is
- * reachable, links to all reachable signers are enough. Returns the number of signers that still
- * cannot commit. Throws `StartFailed` if a signer exits or makes no progress, and the signal's
- * reason if it aborts.
+ * Waits until every started signer has caught up and can commit, and briefly for the remaining
+ * links. If no quorum is reachable, links to all reachable signers are enough. Returns the number
+ * of signers that still cannot commit. Throws `StartFailed` if a signer exits or makes no progress
+ * before it is linked, and the signal's reason if it aborts.
  */
 export async function awaitReady(
   folder: ClusterFolder,
   record: ClusterRecord,
   readiness: ReadyOptions,
 ): Promise<number> {
-  const { started, quorum, signal, onProgress, stallMs = STALL_MS } = readiness
+  const { started, quorum, signal, onProgress, onCatchingUp, stallMs = STALL_MS } = readiness
   const signers = await signersOf(folder, record, started)
   const lacking = (max: number) => signers.filter(({ links, reachable }) => links < Math.min(max, reachable))
   const settling = () => signers.filter(({ reachable, commits }) => reachable >= quorum && !commits)
@@ -82,11 +86,13 @@ export async function awaitReady(
   const stalled = new StallTimer(stallMs)
   const unsettled = new StallTimer(SETTLE_MS)
   let linkedAt = Number.POSITIVE_INFINITY
-  let grownAt = 0
+  let [grownAt, reportAt] = [0, performance.now() + REPORT_MS]
   let [maxLinks, fewestSettling] = [0, Number.POSITIVE_INFINITY]
+  const isCatchingUp = () =>
+    settling().some((one) => one.progress !== undefined && !stalled.hasExpired(one.allowanceMs))
   const isOver = () =>
     (lacking(all).length === 0 || performance.now() >= Math.max(linkedAt, grownAt + pollMs) + MESH_MS) &&
-    (settling().length === 0 || (linkedAt < Number.POSITIVE_INFINITY && unsettled.hasExpired()))
+    (settling().length === 0 || (linkedAt < Number.POSITIVE_INFINITY && unsettled.hasExpired() && !isCatchingUp()))
   try {
     while (!isOver()) {
       signal.throwIfAborted()
@@ -97,8 +103,12 @@ export async function awaitReady(
       const links = signers.reduce((sum, one) => sum + one.links, 0)
       if (links > maxLinks) [maxLinks, grownAt] = [links, performance.now()]
       // A new signer starts with the genesis manifest, of whose signers few may be left to link to.
-      const followed = signers.reduce((sum, one) => sum + one.followed, 0)
-      stalled.observe(`${maxLinks} ${followed} ${restoreProgress(folder, unresponsive)}`)
+      const lines = signers.flatMap(({ signer, progress }) => (progress ? `Signer ${signer.index} ${progress}.` : []))
+      stalled.observe(`${maxLinks} ${lines} ${restoreProgress(folder, unresponsive)}`)
+      if (performance.now() >= reportAt) {
+        for (const line of lines) onCatchingUp?.(line)
+        reportAt = performance.now() + REPORT_MS
+      }
       const [late] = lacking(quorum)
       if (late && stalled.hasExpired(late.allowanceMs)) {
         const what = `is not ready, and has made no progress for ${stallMs / 1000 + Math.round(late.allowanceMs / 1000)} s`
@@ -152,7 +162,16 @@ async function signersOf(
   return started.flatMap((process) =>
     (groups.get(process.name) ?? []).map((signer) => {
       const reachable = running.filter((other) => isReachable(faults, signer.index, other.index)).length
-      return { signer, process, reachable, links: 0, isResponding: false, followed: 0, allowanceMs: 0, commits: false }
+      return {
+        signer,
+        process,
+        reachable,
+        links: 0,
+        isResponding: false,
+        progress: undefined,
+        allowanceMs: 0,
+        commits: false,
+      }
     }),
   )
 }
@@ -172,9 +191,20 @@ async function pollSigner(client: Client, record: ClusterRecord, started: Starte
   if (!status) return
   started.allowanceMs = Math.max(started.allowanceMs, stateSyncAllowanceMs(status.beginning))
   started.executed ??= status.executed
-  if (status.health === 'joining') started.followed = status.executed
+  started.progress = progressOf(status)
   started.links = isReadyInLaterEpoch(status, record) ? started.reachable : status.connected.length + 1
   started.commits = commits(status, started.executed)
+}
+
+/** Describes a signer that is catching up. The text changes only when the signer has got further. */
+function progressOf({ health, executed, transactions, beginning }: Brief<SignerStatusResponse>): string | undefined {
+  if (health === 'behind' || health === 'joining')
+    return `is catching up, and has executed ${executed} batches with ${transactions} transactions`
+  if (health !== 'begins') return undefined
+  if (!beginning?.ofBytes) return 'is waiting for a snapshot'
+  return beginning.phase === 'fetching'
+    ? `is downloading a snapshot: ${Math.floor((100 * beginning.bytes) / beginning.ofBytes)}%`
+    : 'is verifying a snapshot'
 }
 
 /**
@@ -190,7 +220,7 @@ function commits(
   // Each of those signers is awaited separately.
   const isLinked = health === 'ready' || (health === 'no quorum' && connected.length + 1 >= quorum)
   if (isLinked) return undecided === 0 || executed > before
-  return health !== 'compares' && health !== 'no quorum' && health !== 'begins'
+  return !['compares', 'no quorum', 'begins', 'behind', 'joining'].includes(health)
 }
 
 /**

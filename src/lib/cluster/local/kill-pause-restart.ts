@@ -70,6 +70,8 @@ export interface RestartOptions {
   acceptsForkRisk?: boolean | undefined
   /** The signer's attack strategy from now on; `none` makes the signer honest. */
   lie?: string | undefined
+  /** Receives the progress of signers that take a while to catch up. */
+  onCatchingUp?: (line: string) => void
 }
 
 /** The process that a signer or peer belongs to, whether or not it is running. */
@@ -160,7 +162,7 @@ export function restartNodes(
   cluster: string,
   nodes: readonly NodeRef[],
   signal: AbortSignal,
-  { acceptsLoss = false, acceptsForkRisk = false, lie: strategy }: RestartOptions = {},
+  { acceptsLoss = false, acceptsForkRisk = false, lie: strategy, onCatchingUp }: RestartOptions = {},
 ): Promise<Killed> {
   return withLockedCluster(home, cluster, async (folder, record) => {
     for (const node of nodes) checkNotEvicted(record, node)
@@ -176,7 +178,8 @@ export function restartNodes(
     )
     const groups = [found.filter(({ signers }) => signers.length > 0), found.filter(({ peers }) => peers.length > 0)]
     try {
-      for (const group of groups) if (group.length > 0) await start(folder, record, group, signal, accepting)
+      for (const group of groups)
+        if (group.length > 0) await start(folder, record, group, signal, accepting, onCatchingUp)
     } catch (error) {
       if (!signal.aborted) throw error
       const again = `musig cluster restart ${nodes.map(nodeArgument).join(' ')}${clusterFlagSuffix(cluster)}`
@@ -222,6 +225,7 @@ async function start(
   found: readonly NodeProcess[],
   signal: AbortSignal,
   accepting?: AcceptedLoss,
+  onCatchingUp?: RestartOptions['onCatchingUp'],
 ): Promise<void> {
   const started: StartedProcess[] = []
   const signers = found.flatMap((one) => one.signers)
@@ -248,6 +252,7 @@ async function start(
         quorum: folder.manifest(record).quorum,
         signal,
         onProgress: () => {},
+        onCatchingUp,
       })
       if (record.epochs.length > 0) await sendFaults(folder, record, signers)
     } else {

@@ -24,6 +24,7 @@ const REASONS: Readonly<Record<Obstacle, string>> = {
   unresponsive: 'not responding',
   'non-voting': 'responding but not voting',
   'no quorum': 'not connected to a quorum',
+  behind: 'still catching up',
   compares: 'verifying the log after a restart',
   follows: 'not voting because records are lost',
   returns: 'recovering from state loss',
@@ -35,7 +36,7 @@ const REASONS: Readonly<Record<Obstacle, string>> = {
 }
 const NOT_STARTED = 'not started yet'
 
-const TRANSIENT_OBSTACLES: readonly Obstacle[] = ['no quorum', 'compares', 'returns', 'begins', 'joining']
+const TRANSIENT_OBSTACLES: readonly Obstacle[] = ['no quorum', 'behind', 'compares', 'returns', 'begins', 'joining']
 
 /** Whether an obstacle usually ends without an operator, within seconds. */
 export function isTransient(obstacle: Obstacle): boolean {

@@ -45,9 +45,10 @@ export function nonVotingWarnings(
       const hint = gone.length > 0 ? `; start ${gone.join(', ')}${orEvict}` : ''
       return [`signer ${index} has lost records and signs nothing yet; ${describeRecoveryWait(recovery)}${hint}`]
     }
+    if (state === 'behind') return [`signer ${index} is still catching up; stop no other signer until it is ready`]
     if (state === 'begins')
       return [
-        `signer ${index} is syncing from a snapshot, because the other signers have pruned batches that it lacks; it votes again by itself once enough of them have served and confirmed one`,
+        `signer ${index} is syncing from a snapshot, because the batches that it lacks are pruned or too many; it votes again by itself once enough of them have served and confirmed one`,
       ]
     if (state === 'follows')
       return [`signer ${index} signs nothing, because it has lost records; restore its store, or ${acceptLoss(index)}`]

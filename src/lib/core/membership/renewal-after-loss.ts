@@ -1,7 +1,7 @@
 /**
- * Lets a signer that has lost its records ask the others to end the epoch (protocol/loss.md,
- * *Ending the epoch*). Nobody can check such a claim, so each signer's wishes are granted at
- * growing intervals. `start-garbage-collection-epochs.ts` collects the approvals.
+ * Lets a signer that has lost its records, or started from a snapshot, ask the others to end the
+ * epoch (protocol/loss.md, *Ending the epoch*). Nobody can check such a claim, so each signer's
+ * wishes are granted at growing intervals. `start-garbage-collection-epochs.ts` collects approvals.
  */
 import { toHex } from '../../base/bytes.js'
 import { present } from '../../base/errors.js'
@@ -24,7 +24,16 @@ export class RenewalAfterLoss {
 
   /** Whether some signer, possibly this one, waits for the end of the epoch. */
   get isWanted(): boolean {
-    return this.ctx.journal.needsNextEpoch || [...this.#wishes.keys()].some((signer) => this.isWantedBy(signer))
+    return this.#needsNextEpoch || [...this.#wishes.keys()].some((signer) => this.isWantedBy(signer))
+  }
+
+  /** A snapshot lacks the sequence numbers of its batches, which subscriptions need (LOSS-38). */
+  get #needsNextEpoch(): boolean {
+    const { journal, manifest, isNonVoting } = this.ctx
+    if (journal.needsNextEpoch) return true
+    return (
+      manifest.retentionSeconds !== undefined && !isNonVoting && journal.stateSyncedCount > journal.epochStartPosition
+    )
   }
 
   isWantedBy(signer: number): boolean {
@@ -33,16 +42,16 @@ export class RenewalAfterLoss {
 
   /** Asks the others to end the epoch, if this signer needs that and a quorum could do it. */
   ask(): void {
-    const { journal, manifest, connected, isNonVoting } = this.ctx
-    if (!journal.needsNextEpoch || connected.size + Number(!isNonVoting) < manifest.quorum) return
+    const { manifest, connected, isNonVoting } = this.ctx
+    if (!this.#needsNextEpoch || connected.size + Number(!isNonVoting) < manifest.quorum) return
     for (const signer of connected)
       this.ctx.send(signer, { type: 'renewal-request', epoch: manifest.epoch, time: END_EPOCH })
   }
 
   onAsked(from: number): void {
-    const { manifest, now } = this.ctx
+    const { journal, manifest, now } = this.ctx
     const { publicKey } = present(manifest.signers[from], 'the signer that asks for the next epoch')
-    if (this.#allowance.grant(toHex(publicKey), manifest.epoch, now))
+    if (this.#allowance.grant(toHex(publicKey), manifest.epoch, now, journal.epochs.renewedAt))
       this.#wishes.set(from, now + WISH_HOPS * manifest.timing.hopTimeoutMs)
   }
 }

@@ -1,8 +1,8 @@
 /**
  * Finds the current signers for a node that is stuck in an earlier epoch, because the signers of
- * that epoch were evicted (protocol/epochs.md, *Finding the current signers*). While the node makes
- * no progress, it asks every address in its addresses file for the chain of reconfigurations, over
- * peer links with a temporary key. `epoch-confirmation.ts` judges the responses.
+ * that epoch, or the node itself, were evicted (protocol/epochs.md, *Finding the current signers*).
+ * While the node makes no progress, it asks every address in its addresses file for the chain of
+ * reconfigurations, over peer links with a temporary key. `epoch-confirmation.ts` judges them.
  */
 import { randomBytes } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
@@ -13,14 +13,16 @@ import type { Crypto } from '../../bls/backend.js'
 import type { Journal } from '../../core/journal/journal.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { decodeMessage, encodeMessage, type MessageOf, messageCodec } from '../../core/model/message.js'
+import { signerIndexOf } from '../../core/model/reconfiguration.js'
 import { EpochWitnesses } from '../../protocols/following/epoch-confirmation.js'
+import type { Findings } from '../../replica/voting/options.js'
 import { linkUrl } from '../../system/address-validation.js'
 import { PeerTransport } from '../links/connections-from-peer-to-signers.js'
 import type { AddressBook } from '../process/config-files.js'
 import { claimedLinkKey } from './fetch-node-public-key.js'
 
 /** What a node has discovered. It outlives the node's restarts within one process. */
-export interface Discovered {
+export interface Discovered extends Findings {
   /** The verified manifest of an epoch that is known to have begun. */
   laterEpoch?: Manifest
 }
@@ -33,8 +35,8 @@ export interface SignerDiscoveryOptions {
   discovered: Discovered
   /** The secret of the node's own link key, which endorses the temporary key. */
   ownerSecretKey: Uint8Array
-  /** The keys of the node if it is a signer. A signer looks only for epochs that include it. */
-  signer?: { publicKey: Uint8Array; linkKey: Uint8Array }
+  /** Given if the node is a signer. A signer looks only for epochs that include or evict it. */
+  signer?: { publicKey: Uint8Array; linkKey: Uint8Array; mayBeEvicted: () => boolean }
   /**
    * Whether the node may need other signers than those of its epoch. `hasUnknownSigners` means that
    * the addresses file lists a key which no manifest of the node contains.
@@ -42,6 +44,12 @@ export interface SignerDiscoveryOptions {
   isNeeded: (hasUnknownSigners: boolean) => boolean
   /** Restarts the node, which then follows the signers of `discovered.laterEpoch`. */
   restart: () => void
+}
+
+/** An epoch that has begun, and the epoch in which this node was evicted on the way, if it was. */
+interface LaterEpoch {
+  manifest: Manifest
+  evictedIn: number | undefined
 }
 
 /** The pause before a search, in milliseconds. It doubles after each search without a result. */
@@ -90,24 +98,31 @@ export class SignerDiscovery {
   }
 
   async #searchIfNeeded(): Promise<void> {
-    const { addresses, journal, isNeeded, discovered, log, restart } = this.#options
-    if (!isNeeded(true)) return
+    const { addresses, journal, isNeeded, signer, discovered, log, restart } = this.#options
+    if (!isNeeded(true) && !signer?.mayBeEvicted()) return
     const book = await addresses()
-    if (this.#isStopped || !isNeeded(hasUnknownSigners(book, journal()))) return
+    const needsSigners = isNeeded(hasUnknownSigners(book, journal()))
+    if (this.#isStopped || !(needsSigners || signer?.mayBeEvicted())) return
     this.#pauseMs = Math.min(2 * this.#pauseMs, LONGEST_PAUSE_MS)
     const found = await this.#findLaterEpoch(book)
-    if (!found || this.#isStopped || found.epoch <= journal().manifest.epoch) return
-    discovered.laterEpoch = found
-    log.info(
-      { epoch: journal().manifest.epoch, laterEpoch: found.epoch },
-      'this node is in an earlier epoch and catches up from the signers of a later one',
-    )
+    if (!found || this.#isStopped || found.manifest.epoch <= journal().manifest.epoch) return
+    const { manifest, evictedIn } = found
+    if (evictedIn !== undefined) {
+      discovered.evictedIn = evictedIn
+      log.warn({ epoch: evictedIn }, `evicted in epoch ${evictedIn} while this signer was away; stop it`)
+    } else if (needsSigners) {
+      discovered.laterEpoch = manifest
+      log.info(
+        { epoch: journal().manifest.epoch, laterEpoch: manifest.epoch },
+        'this node is in an earlier epoch and catches up from the signers of a later one',
+      )
+    } else return
     this.stop()
     restart()
   }
 
   /** Asks all addresses at once, and returns as soon as a later epoch has enough witnesses. */
-  async #findLaterEpoch(book: AddressBook): Promise<Manifest | undefined> {
+  async #findLaterEpoch(book: AddressBook): Promise<LaterEpoch | undefined> {
     const { crypto, journal, discovered, signer, ownerSecretKey, log } = this.#options
     const { manifest } = journal()
     const witnesses = new EpochWitnesses(crypto, epochAhead(discovered, manifest) ?? manifest, signer?.linkKey)
@@ -117,15 +132,18 @@ export class SignerDiscovery {
     this.#search = search
     const timer = setTimeout(() => search.abort(), SEARCH_MS).unref()
     const linkSecretKey = new Uint8Array(randomBytes(LINK_KEY_BYTES))
-    let found: Manifest | undefined
+    let found: LaterEpoch | undefined
     const ask = async (publicKey: Id, address: string): Promise<void> => {
       const linkKey = await claimedLinkKey(linkUrl(address), publicKey, linkSecretKey, search.signal)
       if (!linkKey || search.signal.aborted) return
       const own = { manifest, crypto, linkSecretKey, ownerSecretKey }
       const changes = await requestChanges(own, address, linkKey, search.signal)
       const later = changes && witnesses.report(linkKey, changes)
-      if (!later || (ownKey && !later.signers.some((entry) => toHex(entry.publicKey) === ownKey))) return
-      found ??= later
+      if (!later) return
+      const evictedIn = signer && witnesses.evictionOf(signer.publicKey, later)
+      // A signer whose admission is not executed yet is not in the manifest either.
+      if (signer && evictedIn === undefined && signerIndexOf(later, signer.publicKey) < 0) return
+      found ??= { manifest: later, evictedIn }
       search.abort()
     }
     await Promise.all(

@@ -4,7 +4,7 @@
  * reconfigurations in the snapshot. A snapshot of a later epoch is then confirmed by the signers of
  * that epoch.
  */
-import { type Id, toHex } from '../../base/bytes.js'
+import { equalBytes, type Id, toHex } from '../../base/bytes.js'
 import { rejectValue } from '../../base/codec.js'
 import type { Crypto } from '../../bls/backend.js'
 import type { ExecutedReconfiguration } from '../../core/journal/epochs.js'
@@ -16,6 +16,8 @@ import {
   decodeReconfiguration,
   manifestAfter,
   manifestBefore,
+  removedKeyOf,
+  signerIndexOf,
   validateReconfiguration,
 } from '../../core/model/reconfiguration.js'
 import { type Transaction, transactionId } from '../../core/model/transaction.js'
@@ -58,6 +60,15 @@ export class ReconfigurationChain {
     this.manifest = manifest
     this.#previous = before
     this.#transactions = later
+  }
+
+  /** Returns the epoch from which on the verified reconfigurations have removed a signer. */
+  evictionOf(publicKey: Uint8Array): number | undefined {
+    if (signerIndexOf(this.manifest, publicKey) >= 0) return undefined
+    return this.#transactions.map(decodeReconfiguration).findLast(({ step }) => {
+      const removed = removedKeyOf(step)
+      return removed !== undefined && equalBytes(removed, publicKey)
+    })?.epoch
   }
 
   /** Whether these signers exceed the Byzantine bound of the last epoch, or of the one before. */

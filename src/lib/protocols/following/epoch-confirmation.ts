@@ -45,4 +45,9 @@ export class EpochWitnesses {
     const others = ownLinkKey && isSigner(ownLinkKey) ? manifest.n - 1 : manifest.n
     return verified.includesHonestSigner(witnesses) || witnesses.length >= others ? manifest : undefined
   }
+
+  /** Returns the epoch in which a signer was evicted on the way to a manifest that `report` gave. */
+  evictionOf(publicKey: Uint8Array, { manifestId }: Manifest): number | undefined {
+    return [...this.#chains.values()].find(({ manifest }) => manifest.manifestId === manifestId)?.evictionOf(publicKey)
+  }
 }

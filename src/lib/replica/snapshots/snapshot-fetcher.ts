@@ -1,6 +1,6 @@
 /**
- * State sync for a node that lacks batches that the signers have pruned. It fetches a snapshot over
- * separate peer links, while the node itself keeps running.
+ * State sync for a node that lacks batches that the signers have pruned, or too many to replay. It
+ * fetches a snapshot over separate peer links, so the node itself can keep running.
  */
 
 import type { MusigError } from '../../base/errors.js'
@@ -34,7 +34,7 @@ export interface SnapshotFetcherOptions
 
 /** A snapshot that enough signers have confirmed. */
 export type ConfirmedSnapshot = SnapshotFacts &
-  Pick<TrialResult, 'executed' | 'makeBase' | 'release'> & { isUnderRetention: boolean }
+  Pick<TrialResult, 'executed' | 'batches' | 'makeBase' | 'release'> & { isUnderRetention: boolean }
 
 /** The components of one attempt to fetch and verify a snapshot. */
 interface Attempt {
@@ -117,9 +117,9 @@ export class SnapshotFetcher {
   /**
    * Schedules the state sync, because the node needs a snapshot. Repeated calls have no effect.
    */
-  schedule(): void {
+  schedule(delayMs = this.#options.isSigner ? START_DELAY_MS : 0): void {
     if (this.#isStopped || this.#timer) return
-    this.#timer = this.#options.clock.setTimer(this.#options.isSigner ? START_DELAY_MS : 0, () => {
+    this.#timer = this.#options.clock.setTimer(delayMs, () => {
       if (this.#options.isNeeded()) return this.#restartAttempt()
       this.#timer = undefined
     })

@@ -14,8 +14,10 @@ import {
   retainedHistoryEntries,
   toRestorableSummaries,
 } from '../../core/journal/execution-history-entries.js'
-import { encodeSnapshot, type Snapshot, snapshotAfterStateSync } from '../../core/journal/snapshot.js'
+import { encodeSnapshot, snapshotAfterStateSync } from '../../core/journal/snapshot.js'
+import type { BatchSummary } from '../../core/model/transaction.js'
 import type { DurableRecord } from '../../core/model/write-ahead-log-records.js'
+import type { KeptState } from '../../core/state-loss/return-by-state-sync.js'
 import type { Executor } from '../../execution/executor.js'
 import type { ReconfigurationChain } from '../../protocols/following/chain-verification.js'
 import type { Learner } from '../../protocols/following/learner.js'
@@ -45,11 +47,13 @@ export interface TrialResult {
   executed: number
   /** The root signers of the batches of that epoch. */
   rootSigners: ReadonlySet<number>
+  /** Reads the batches of that epoch, in order. */
+  batches: () => Iterable<BatchSummary>
   /**
    * Builds the content of a store. `records` is the number of existing records that the snapshot
    * replaces. `own` is what a signer carries over from them.
    */
-  makeBase: (records: number, own?: Pick<Snapshot, 'open' | 'isIntact'>) => StateSyncBase
+  makeBase: (records: number, own?: KeptState) => StateSyncBase
   /** Deletes the temporary files that `makeBase` refers to. */
   release: () => void
 }
@@ -153,17 +157,21 @@ export class SnapshotTrial implements Trial {
   result(machine: MachineState): TrialResult {
     const { manifest, epochs } = this.learner.journal
     const [history, changes, executed] = [this.#history, epochs.chain, this.options.executor.executedBatches]
-    const rootSigners = new Set<number>()
-    for (const entry of decodeSummaries(history, false)) {
-      if (entry.type !== 'batch') continue
-      if (entry.id === changes.at(-1)?.batchId) rootSigners.clear()
-      else rootSigners.add(entry.initiator)
+    function* batches(hasKeys = true): Iterable<BatchSummary> {
+      let isInEpoch = changes.length === 0
+      for (const entry of decodeSummaries(history, hasKeys)) {
+        if (entry.type !== 'batch') continue
+        if (isInEpoch) yield entry
+        else isInEpoch = entry.id === changes.at(-1)?.batchId
+      }
     }
+    const rootSigners = new Set<number>()
+    for (const { initiator } of batches(false)) rootSigners.add(initiator)
     const makeBase: TrialResult['makeBase'] = (records, own) => {
       const journal = { ...snapshotAfterStateSync({ records, executed, changes }), ...own }
       return { history, journal: encodeSnapshot(manifest.clusterId, journal), machine }
     }
-    return { epoch: manifest.epoch, executed, rootSigners, makeBase, release: () => history.close() }
+    return { epoch: manifest.epoch, executed, rootSigners, batches, makeBase, release: () => history.close() }
   }
 
   close(): void {

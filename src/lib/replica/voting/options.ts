@@ -18,8 +18,17 @@ export interface VotingConfig extends ReplicaConfig, SharedSettings {
 /** What the driver steps: a signer, or its Byzantine wrapper. */
 export type SteppedSigner = Pick<Signer, 'step' | 'wakeAt' | 'restore' | 'connected'>
 
+/** What a signer has found out. It outlives the replica's restarts within one process. */
+export interface Findings {
+  /** The epoch that evicted the signer, if it has learned that from the signers of a later one. */
+  evictedIn?: number
+  /** Whether a snapshot has failed to arrive in time, so that the signer replays until it is level. */
+  gotNoSnapshot?: boolean
+}
+
 export interface VotingOptions {
   config: VotingConfig
+  findings?: Findings | undefined
   /** Signs and verifies on a worker thread. */
   signing?: Signing | undefined
   /** An admission check for clients' transactions, in addition to that of the state machine. */

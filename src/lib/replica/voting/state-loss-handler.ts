@@ -9,14 +9,20 @@ import { MusigError } from '../../base/errors.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
 import { encodeRecord, recordCodec } from '../../core/model/write-ahead-log-records.js'
 import type { Signer } from '../../core/signer.js'
-import { judgeReturn, ownUnexecutedBatches } from '../../core/state-loss/return-by-state-sync.js'
+import {
+  judgeReturn,
+  judgeWithinEpoch,
+  type KeptState,
+  ownUnexecutedBatches,
+} from '../../core/state-loss/return-by-state-sync.js'
 import { isFirstStore } from '../../storage/first-store.js'
 import type { SignerStore } from '../../storage/leveldb-record-store.js'
 import type { ConfirmedSnapshot } from '../snapshots/snapshot-fetcher.js'
 import type { VotingConfig } from './options.js'
 
 const RETURN_MESSAGES = {
-  discard: 'the snapshot is not of a later epoch than this signer’s records, so it keeps them',
+  discard: 'the snapshot does not cover this signer’s records, so it keeps them',
+  keep: 'the snapshot replaces this signer’s records, except for its statements about unexecuted batches',
   vote: 'the snapshot replaces this signer’s records, which show that it has signed nothing in the snapshot’s epoch',
   recover: 'the snapshot replaces this signer’s records, which do not show what it has signed in the snapshot’s epoch',
 } as const
@@ -116,13 +122,19 @@ export class StateLossHandler {
   async #returnWithIntactStore(snapshot: ConfirmedSnapshot): Promise<void> {
     const { config, log } = this.options
     const { journal } = this.role.signer
-    const verdict = judgeReturn(journal, snapshot, isFirstStore(config.store))
-    log.info({ epoch: journal.manifest.epoch, snapshotEpoch: snapshot.epoch }, RETURN_MESSAGES[verdict])
+    const { epoch } = journal.manifest
+    const indexIn = (one: number) =>
+      signerIndexOf(journal.epochs.manifestOf(one) ?? journal.manifest, config.key.publicKey)
+    const verdict =
+      snapshot.epoch === epoch && snapshot.isUnderRetention
+        ? judgeWithinEpoch(journal, indexIn(epoch), snapshot.batches(), isFirstStore(config.store))
+        : judgeReturn(journal, snapshot, isFirstStore(config.store))
+    log.info({ epoch, snapshotEpoch: snapshot.epoch }, RETURN_MESSAGES[typeof verdict === 'object' ? 'keep' : verdict])
     if (verdict === 'discard') return
-    const indexIn = (epoch: number) =>
-      signerIndexOf(journal.epochs.manifestOf(epoch) ?? journal.manifest, config.key.publicKey)
-    const own = { open: ownUnexecutedBatches(journal, indexIn), isIntact: true as const }
+    const abandoned = ownUnexecutedBatches(journal, indexIn).filter(({ batch }) => batch.epoch < snapshot.epoch)
+    const kept: KeptState = typeof verdict === 'object' ? verdict : { open: [], isIntact: true }
+    const own = verdict === 'recover' ? undefined : { ...kept, open: [...abandoned, ...kept.open] }
     const records = this.store.written
-    await this.store.installSnapshot(records, snapshot.makeBase(records, verdict === 'vote' ? own : undefined))
+    await this.store.installSnapshot(records, snapshot.makeBase(records, own))
   }
 }

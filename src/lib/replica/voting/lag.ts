@@ -1,0 +1,122 @@
+/**
+ * Tells how far a signer is behind the others, and whether it is level with them
+ * (protocol/catch-up.md, *Being level*). SYNC and PAGE messages state how many batches their sender
+ * has executed. Batches differ in size, so the lag is measured in time.
+ */
+import type { Event } from '../../core/events-and-effects.js'
+import type { Journal } from '../../core/journal/journal.js'
+import type { Manifest } from '../../core/model/manifest.js'
+import { byzantineBoundOf } from '../../core/model/witnesses.js'
+
+export interface LagOptions {
+  journal: () => Journal
+  /** Returns the manifest of the signers that report. */
+  sources: () => Manifest
+  /** Returns the number of batches that the state machine has applied. */
+  applied: () => number
+  now: () => number
+}
+
+/** A signer becomes level within the first lag, and stays level up to the second. */
+const LEVEL_MS = 1_000
+const BEHIND_MS = 10_000
+/**
+ * Under heavy load, execution lags at every signer. Its allowance therefore grows by this share of
+ * the waiting time, up to the limit.
+ */
+const PATIENCE = { share: 0.1, limitMs: 30_000 }
+const MAX_MARKS = 1024
+
+export class Lag {
+  /** The number of batches that each connected signer has reported last. */
+  readonly #reports = new Map<number, number>()
+  /** The targets that the state machine has not reached, oldest first, and when each was set. */
+  #marks: { target: number; at: number }[] = []
+  #target: number | undefined
+  /** Whether a quorum has reported since the start, or since the signer was cut off. */
+  #isInformed = false
+  /** Since when the signer has applied what it missed, and only lacks later batches. */
+  #closeSince: number | undefined
+  #isLevel = false
+
+  constructor(private readonly options: LagOptions) {}
+
+  /** A number of batches that an honest signer has executed. Undefined until enough have reported. */
+  get target(): number | undefined {
+    return this.#target
+  }
+
+  /** How many batches up to the target the state machine has yet to apply. */
+  get batches(): number | undefined {
+    return this.#target === undefined ? undefined : Math.max(0, this.#target - this.options.applied())
+  }
+
+  get isLevel(): boolean {
+    this.#update()
+    return this.#isLevel
+  }
+
+  /** Call this after every step of the signer. */
+  onStep(event: Event): void {
+    if (event.type === 'start') {
+      this.#reports.clear()
+      this.#onReportsChanged()
+    } else if (event.type === 'disconnected') this.#onDisconnected(event.signer)
+    // Higher link indexes belong to peers.
+    else if (event.type === 'message' && event.from < this.options.sources().n) {
+      if (event.message.type !== 'sync' && event.message.type !== 'page') return
+      this.#reports.set(event.from, event.message.executed)
+      this.#onReportsChanged()
+    }
+  }
+
+  get #hasQuorum(): boolean {
+    return this.#reports.size + 1 >= this.options.sources().quorum
+  }
+
+  #onDisconnected(signer: number): void {
+    const hadQuorum = this.#hasQuorum
+    if (!this.#reports.delete(signer)) return
+    const { fences, closingReconfiguration } = this.options.journal()
+    // Every signer closes its links at the end of an epoch.
+    if (hadQuorum && !this.#hasQuorum && fences.length === 0 && closingReconfiguration === undefined) {
+      this.#isInformed = this.#isLevel = false
+      this.#closeSince = undefined
+      this.#marks = []
+    }
+    this.#onReportsChanged()
+  }
+
+  #onReportsChanged(): void {
+    const sources = this.options.sources()
+    const witnesses = Math.min(byzantineBoundOf(sources) + 1, sources.quorum - 1)
+    const target = witnesses === 0 ? 0 : [...this.#reports.values()].sort((a, b) => b - a)[witnesses - 1]
+    this.#target = target
+    if (target === undefined || !this.#hasQuorum) return
+    // Nobody tells how long ago the others executed the batches that this signer has missed.
+    const at = this.#isInformed ? this.options.now() : Number.NEGATIVE_INFINITY
+    const last = this.#marks.at(-1)
+    this.#isInformed = true
+    if (last && this.#marks.length >= MAX_MARKS) last.target = Math.max(last.target, target)
+    else if (target > (last?.target ?? 0)) this.#marks.push({ target, at })
+    this.#update()
+  }
+
+  #update(): void {
+    if (this.#target === undefined || !this.#hasQuorum) return
+    const [applied, now] = [this.options.applied(), this.options.now()]
+    if (applied >= this.#target) this.#marks.length = 0
+    while (this.#marks[0] && this.#marks[0].target <= applied) this.#marks.shift()
+    const lagMsOf = (count: number) => now - (this.#marks.find(({ target }) => target > count)?.at ?? now)
+    // The others report batches that they have ordered, so slow execution never ends being level.
+    const orderLagMs = lagMsOf(Math.max(applied, this.options.journal().logs.count))
+    if (this.#isLevel) {
+      this.#isLevel = orderLagMs <= BEHIND_MS
+      this.#closeSince = undefined
+    } else if (Number.isFinite(lagMsOf(applied))) {
+      this.#closeSince ??= now
+      const allowedMs = Math.min(PATIENCE.limitMs, LEVEL_MS + PATIENCE.share * (now - this.#closeSince))
+      this.#isLevel = orderLagMs <= LEVEL_MS && lagMsOf(applied) <= allowedMs
+    }
+  }
+}

@@ -1,0 +1,86 @@
+/**
+ * Lets a signer that is far behind start from a snapshot, although the others still have the
+ * batches (protocol/catch-up.md, *A snapshot instead of a replay*). The signer stops its protocol
+ * meanwhile, as if it were still down, and the replica restarts with or without the snapshot.
+ */
+import type { Effect } from '../../core/events-and-effects.js'
+import type { Signer } from '../../core/signer.js'
+import { mayKeepStatements } from '../../core/state-loss/return-by-state-sync.js'
+import { isFirstStore } from '../../storage/first-store.js'
+import type { CancelTimer } from '../../system/clock.js'
+import type { Replica } from '../replica.js'
+import type { Lag } from './lag.js'
+import type { Findings } from './options.js'
+import { ReplayCost } from './replay-cost.js'
+
+export class SnapshotShortcut {
+  readonly #cost: ReplayCost
+  /** Whether the store, when it was opened, could not be the replacement of a lost one. */
+  #looksIntact = false
+  /** Ends the wait for the snapshot. Undefined unless the signer has chosen one. */
+  #cancelWait: CancelTimer | undefined
+
+  constructor(
+    private readonly replica: Replica,
+    private readonly role: { readonly signer: Signer; readonly lag: Lag },
+    private readonly findings: Findings,
+  ) {
+    this.#cost = new ReplayCost(() => ({
+      history: replica.checkpoints.estimateHistoryBytes(),
+      state: replica.executor.machine.values?.snapshotBytes ?? replica.checkpoints.wholeStateBytes,
+    }))
+  }
+
+  get isTaken(): boolean {
+    return this.#cancelWait !== undefined
+  }
+
+  /** Any other store replays, because only certificates show whether its key has signed before. */
+  onRestored(): void {
+    const { journal, isInSignerSet } = this.role.signer
+    this.#looksIntact = isFirstStore(this.replica.options.config.store) || (isInSignerSet && journal.logs.count > 0)
+  }
+
+  /** Call this after every step of the signer. */
+  onStep(effects: readonly Effect[]): void {
+    const { lag, signer } = this.role
+    if (this.isTaken) return
+    if (lag.isLevel) {
+      this.findings.gotNoSnapshot = false
+      return this.#cost.onLevel()
+    }
+    for (const effect of effects) if (effect.type === 'execute') this.#cost.onReplayed(effect.executed.batch)
+    const missing = (lag.target ?? 0) - signer.journal.logs.count
+    const waitMs = this.#isAllowed ? this.#cost.snapshotWaitMs(missing, this.replica.options.clock.now()) : undefined
+    if (waitMs !== undefined && (signer.hasLostRecords || mayKeepStatements(signer.journal)))
+      this.#take(missing, waitMs)
+  }
+
+  stop(): void {
+    this.#cancelWait?.()
+  }
+
+  get #isAllowed(): boolean {
+    const { maySkipEpochs, options, state } = this.replica
+    const { hasLostRecords, isStateDisposable, isVerifyingLog } = this.role.signer
+    if (!maySkipEpochs || options.config.sinks.length > 0 || this.findings.gotNoSnapshot) return false
+    if (isVerifyingLog || state === 'evicted' || state === 'stopped') return false
+    return hasLostRecords ? isStateDisposable : this.#looksIntact
+  }
+
+  #take(missing: number, waitMs: number): void {
+    const { epochs, stateSync, options } = this.replica
+    const { clock, log, restart, failed } = options
+    log.info({ missing }, 'a snapshot is much cheaper than executing the batches that this signer has missed')
+    this.#cancelWait = clock.setTimer(waitMs, () => {
+      log.warn(
+        { waitedMs: Math.round(waitMs) },
+        'no snapshot was confirmed in time, so this signer executes the batches',
+      )
+      this.findings.gotNoSnapshot = true
+      restart()
+    })
+    stateSync.schedule(0)
+    epochs.stop().catch(failed)
+  }
+}
