@@ -17,8 +17,8 @@ const LIAR = 4
 const OTHERS = [1, 2, 3]
 
 /** A gets a hidden certificate without B. All but signer 0 then accept A after B in ballot 1. */
-function acceptOverHiddenCertificate() {
-  const story = new Attack({ n: 5, liars: [LIAR], deltaMs: DELTA_MS })
+function acceptOverHiddenCertificate(acceptsKept = true) {
+  const story = new Attack({ n: 5, liars: [LIAR], deltaMs: DELTA_MS, rules: { acceptsKept } })
   const { cluster, honest } = story
   const [a, b] = [story.batch(LIAR, [1]), story.batch(LIAR)]
   story.arrive(a, [0, 1])
@@ -47,7 +47,13 @@ test('a batch is decided although its hidden certificate omits a batch that is d
   assert.not.ok(story.fork(a, b))
 })
 
-test('so it is if the signers restart from their checkpoints in between', () => {
+test('without the rule, the second batch gets a certificate that omits the first', () => {
+  const { story, withoutA } = acceptOverHiddenCertificate(false)
+  story.order(withoutA, OTHERS, 2 * DELTA_MS + HOP_MS)
+  assert.ok(story.certified(withoutA))
+})
+
+test('the signers still refuse that certificate after a restart from their checkpoints', () => {
   const { story, a, hidden, withoutA } = acceptOverHiddenCertificate()
   const { cluster } = story
   // Signer 0 would pass on the certificate, and the next ballot of A would overtake that of B.

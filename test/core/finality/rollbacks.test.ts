@@ -171,6 +171,73 @@ test('a signer that was cut off keeps a committed batch that a later one lists',
   assert.equal(story.cluster.recordsOf(0, 'certificate').length, 2)
 })
 
+/** W arrives first everywhere. The Byzantine signer 5 coordinates ballot 1 of A and of B. */
+function startBehindW() {
+  const story = new Attack({ n: 6, liars: [4, 5], deltaMs: DELTA_MS })
+  const [w, a, b] = [story.batch(5), story.batch(4, [5]), story.batch(4, [5])]
+  story.arrive(w, story.honest)
+  story.arrive(a, [0, 1, 2])
+  /** Leaves the signers the time to inquire about the certificate. */
+  const show = (certificate: Certificate | undefined, signers: readonly number[]) => {
+    story.give(certificate, signers)
+    story.cluster.run(3 * DELTA_MS)
+  }
+  return { story, w, a, b, show }
+}
+
+const executedAt0 = ({ cluster }: Attack) =>
+  cluster.done.flatMap(({ signer, effect }) =>
+    signer === 0 && effect.type === 'execute' ? effect.executed.batch.id : [],
+  )
+
+test('nor does it execute both batches if the omitted one has a slow certificate', () => {
+  const { story, w, a, b, show } = startBehindW()
+  story.arrive(b, story.honest)
+  story.arrive(a, [3])
+  const first = story.orderOfVotes(a, story.votes(a, [0, 1, 2, 4, 5], [w]))
+  story.order(first, [0, 1, 2], 3 * DELTA_MS)
+  const comeBack = cutOff(story, OTHERS)
+  story.isHeld = ({ from }) => from === 0
+  show(story.certified(first), [0])
+  assert.is(story.committed(a)[0], w.id)
+  const decide = (batch: Batch, earlier: Batch[], signers: readonly number[]) => {
+    story.prepare(batch, 1, OTHERS)
+    const order = story.orderOfPromises(batch, 1, earlier)
+    story.order(order, OTHERS, 3 * DELTA_MS)
+    show(story.certified(order), signers)
+  }
+  decide(a, [w, b], OTHERS)
+  decide(b, [w], story.honest)
+  show(story.fast(w, [0, ...OTHERS, 4]), story.honest)
+  assert.not.ok(executedAt0(story).includes(a.id))
+  story.isHeld = () => false
+  comeBack()
+  assertCommonOrder(story, w, b, a)
+})
+
+test('nor if it reaches the base of the later batch only afterwards', () => {
+  const { story, w, a, b, show } = startBehindW()
+  const comeBack = cutOff(story, OTHERS)
+  const ofW = story.orderOfVotes(w, story.votes(w, [...OTHERS, 4, 5]))
+  story.order(ofW, OTHERS, 3 * DELTA_MS)
+  show(story.certified(ofW), OTHERS)
+  propose(story, b, story.honest, AT_HEIGHT_1)
+  story.arrive(a, [3])
+  show(fastWith(story, a, [0, 1, 2, 4, 5], view([w.id])), [0])
+  assert.is(story.committed(a)[0], w.id)
+  const certificate = fastWith(story, b, [...OTHERS, 4, 5], AT_HEIGHT_1)
+  assert.ok(certificate.type === 'fast')
+  const value = { base: AT_HEIGHT_1.heights, predecessors: [], tallies: { m: 5, inc: new Map([[a.id, 2]]) } }
+  const order = story.forged(b, value, { type: 'votes', votes: certificate.votes })
+  story.order(order, OTHERS, 3 * DELTA_MS)
+  show(story.certified(order), story.honest)
+  assert.equal(logAt(story, 1), [w.id, b.id])
+  show(story.certified(ofW), [0])
+  assert.not.equal(executedAt0(story).sort(), [w.id, a.id, b.id].sort())
+  comeBack()
+  assertCommonOrder(story, w, b)
+})
+
 /** Signer 0 alone executes A. Returns the certificate, and a batch B that most received later. */
 function executeFast(story: Attack, a: Batch): { b: Batch; fast: Certificate } {
   const b = story.batch(4)

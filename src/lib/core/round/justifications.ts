@@ -76,6 +76,26 @@ export class Justifications {
     return accepted && { value: accepted.value, justification: { type: 'order', order: stripOrder(accepted) } }
   }
 
+  /**
+   * Also returns the earlier values that may have a hidden lock (LOCK-10), or with the guard a
+   * hidden certificate that nothing has replaced yet (GUARD-43).
+   */
+  standingValuesOf(known: KnownBatch): { value: Value; justification: Justification }[] {
+    const { isGuarded, rules } = this.ctx
+    const { committed, lock, superseded = [], endorsed = [] } = known
+    const standing = this.standingValueOf(known)
+    const values = standing ? [standing] : []
+    if (committed || (isGuarded && !rules.acceptsKept)) return values
+    if (lock?.certificate.type === 'slow')
+      values.push({ value: lock.value, justification: { type: 'certificate', certificate: lock.certificate } })
+    const earlier = isGuarded
+      ? superseded.filter(({ ballot }) => !lock || ballot > rankOf(lock.certificate))
+      : endorsed.slice(rules.endorsementsKept ? 0 : -1)
+    for (const order of earlier)
+      values.push({ value: order.value, justification: { type: 'order', order: stripOrder(order) } })
+    return values
+  }
+
   /** Returns the justifications that this signer has verified for the blockers of a batch. */
   verifiedFor(batchId: Id): VerifiedJustification[] {
     return [...(this.#blockers.get(batchId)?.verified.values() ?? [])].filter((one) => !one.isOutdated(this.ctx))
@@ -96,8 +116,9 @@ export class Justifications {
    */
   #findHeld(batchId: Id, blockerId: Id): Justification | undefined {
     const { journal } = this.ctx
-    const standing = this.standingValueOf(journal.get(blockerId))
-    if (standing && omitsBatch(standing.value, batchId, journal.logs)) return standing.justification
+    const blocker = journal.get(blockerId)
+    for (const { value, justification } of blocker ? this.standingValuesOf(blocker) : [])
+      if (omitsBatch(value, batchId, journal.logs)) return justification
     for (const { verified } of this.#blockers.values()) {
       const held = verified.get(blockerId)?.justification
       if (held?.type === 'order' && omitsBatch(held.order.value, batchId, journal.logs)) return held
