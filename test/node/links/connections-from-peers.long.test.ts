@@ -17,7 +17,10 @@ import { encodeMessage, messageCodec } from '../../../src/lib/core/model/message
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
 import { nodeEd25519 } from '../../../src/lib/crypto/ed25519.js'
 import { linkCertificate } from '../../../src/lib/crypto/link-certificate.js'
-import { PeerTransport } from '../../../src/lib/node/links/connections-from-peer-to-signers.js'
+import {
+  PeerTransport,
+  type PeerTransportOptions,
+} from '../../../src/lib/node/links/connections-from-peer-to-signers.js'
 import { endorse } from '../../../src/lib/node/links/endorsement.js'
 import { PEER_PACK, pack } from '../../../src/lib/node/links/framing.js'
 import { DiallerHandshake, peerIdentity, signerIdentity } from '../../../src/lib/node/links/handshake.js'
@@ -116,8 +119,11 @@ function stranger(
 async function peer(
   addresses: readonly string[],
   follow: number[],
+  {
+    linkSecretKey = Uint8Array.from(randomBytes(32)),
+    log,
+  }: Partial<Pick<PeerTransportOptions, 'linkSecretKey' | 'log'>> = {},
 ): Promise<{ transport: PeerTransport; received: string[]; links: string[] }> {
-  const linkSecretKey = Uint8Array.from(randomBytes(32))
   const transport = new PeerTransport({
     manifest: cluster.manifest,
     crypto: { ed25519: nodeEd25519 },
@@ -125,6 +131,7 @@ async function peer(
     addresses,
     follow,
     timing,
+    log,
   })
   following.push(transport)
   const [received, links]: [string[], string[]] = [[], []]
@@ -279,6 +286,19 @@ test('the newer session of a key replaces the older one', async () => {
   assert.match(await older.ended, /^4003 replaced by a newer session/)
   await until('the end of the older', () => node.links.includes('-3'))
   assert.equal(node.links, ['+3', '-3', '+4'])
+})
+
+test('two peers with one key cause a warning at the signer and at both peers', async () => {
+  const warned = new Set<string>()
+  const logOf = (name: string) => ({
+    debug: () => {},
+    info: () => {},
+    warn: (_: object, message: string) => void (message.includes('same key') && warned.add(name)),
+  })
+  const { address } = await target({ log: logOf('signer') })
+  const linkSecretKey = Uint8Array.from(randomBytes(32))
+  for (const name of ['first', 'copy']) await peer([nobody, nobody, address], [2], { linkSecretKey, log: logOf(name) })
+  await until('all three warn', () => warned.size === 3)
 })
 
 test('a peer key cannot open a signer link, and a signer key cannot open a peer link', async () => {
