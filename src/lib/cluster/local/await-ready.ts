@@ -77,6 +77,8 @@ export async function awaitReady(
 ): Promise<number> {
   const { started, quorum, signal, onProgress, onCatchingUp, stallMs = STALL_MS } = readiness
   const signers = await signersOf(folder, record, started)
+  // If all of them have ended already, nothing is left to wait for below.
+  throwIfEnded(folder, signers)
   const lacking = (max: number) => signers.filter(({ links, reachable }) => links < Math.min(max, reachable))
   const settling = () => signers.filter(({ reachable, commits }) => reachable >= quorum && !commits)
   const client = new Client({ addresses: record.signers.map(({ url }) => url) })
