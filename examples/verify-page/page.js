@@ -80,7 +80,7 @@ function show() {
 }
 
 /** Returns the title, explanation, symbol and colour with which the page shows a verdict. */
-function words({ valid, path, decisive, reason, note, signers, quorum }) {
+function words({ valid, path, decisive, reason, note, signers, quorum, fastQuorum }) {
   if (!valid) return { tone: 'bad', mark: '✗', title: 'This proves nothing', sentence: `${capital(reason)}.` }
   const all = `${signers.length} of ${manifest.n} signers`
   if (path === 'slow') {
@@ -88,7 +88,7 @@ function words({ valid, path, decisive, reason, note, signers, quorum }) {
     return { tone: 'good', mark: '✓', title: 'This batch is committed', sentence }
   }
   if (!decisive) return { tone: 'b', mark: '?', title: `Signed by ${all}`, sentence: `${capital(note)}.` }
-  const sentence = `By its votes alone: ${all} voted, and at least ${quorum} of them agree about every batch that it conflicts with.`
+  const sentence = `By its votes alone: ${all} voted, and at least ${fastQuorum} of them agree about every batch that it conflicts with.`
   return { tone: 'good', mark: '✓', title: 'This batch is committed', sentence }
 }
 

@@ -103,7 +103,7 @@ Distinct votes  number of signers, and the batches they received earlier
             1 █████                     T1  ·  —
 
 Pairs  votes that list the other as earlier; support for a first : for b first;
-       decisive if a quorum agrees
+       decisive if 4 agree
  a       b       a lists b  b lists a      support
  T1      T3            1/5        4/5        8 : 2  ✓ decisive
  T1      T4            0/5        5/5       10 : 0  ✓ decisive

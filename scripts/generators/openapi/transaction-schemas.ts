@@ -93,6 +93,7 @@ component<Phases>('Phases', 'The milliseconds that a batch spent in each phase, 
   '1a': optional(number, 'The batch travels down its tree.'),
   '1b': optional(number, 'The votes travel up.'),
   '2': optional(number, 'The certificate or the order travels down.'),
+  lock: optional(number, 'With a lock round, the endorsements travel up and the lock travels down.'),
   '3a': optional(number, 'On the slow path, the accepts travel up.'),
   '3b': optional(number, 'On the slow path, the certificate travels down.'),
 })

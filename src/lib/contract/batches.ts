@@ -79,6 +79,10 @@ export interface BatchResponse {
   promised: number
   /** The latest order that this signer has accepted. @schema Order */
   accepted: unknown | null
+  /** With a lock round, the highest ballot in which this signer has endorsed. @schema integer */
+  endorsedIn?: number
+  /** With a lock round, the highest ballot whose lock it has accepted. @schema integer */
+  acceptedIn?: number
   /** The certificate. Null until the batch is committed. @schema Certificate */
   certificate: unknown | null
   /** The digest of the certificate. */

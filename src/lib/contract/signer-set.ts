@@ -87,7 +87,7 @@ export interface ParticipationResponse {
   }
   /** How many of the latest certificates were counted, at most 32. */
   decisions: number
-  /** How many of these batches did not get identical votes from a quorum. */
+  /** How many of these batches were [contested](docs/glossary.md#votes-and-the-order). */
   contested?: number
   /** A certificate needs only a quorum, so an honest signer may be missing from some. */
   signers: {

@@ -4,8 +4,8 @@
  */
 import type { TimelineEvent, TimelineEventKind } from './batch-timeline.js'
 
-/** The phases in order. */
-const PHASES = ['1a', '1b', '2', '3a', '3b'] as const
+/** The phases in order. `lock` is the lock round (protocol/one-third.md). */
+export const PHASES = ['1a', '1b', '2', 'lock', '3a', '3b'] as const
 
 /** The duration in milliseconds of each phase that a batch went through. */
 export type Phases = { readonly [P in (typeof PHASES)[number]]?: number }
@@ -32,6 +32,7 @@ export function phaseTimesOf(events: readonly TimelineEvent[] | undefined): Phas
     first('vote received', 'vote sent'),
     // Phase 2 starts with the order, or on the fast path with the certificate of votes.
     first('ordered', 'accepted') ?? (isFast ? certificate.at : undefined),
+    first('endorsement received', 'endorsement sent'),
     first('accept received', 'accept sent'),
     isFast ? undefined : certificate?.at,
   ]

@@ -47,16 +47,19 @@ export function batchSource(
   }
 
   const rootOf = ({ epoch, initiator }: BatchInEpoch) => numbering.numberOf(numbering.manifestOf(epoch), initiator)
-  const hasDecidingVotes = (batch: BatchInEpoch) =>
-    batch.status !== 'pending' && countVotes(batch) >= numbering.manifestOf(batch.epoch).quorum
+  /** Whether a description of a decided batch has every signature that led to the decision. */
+  function isComplete(batch: BatchInEpoch): boolean {
+    const { quorum, hasLockRound } = numbering.manifestOf(batch.epoch)
+    const lacksLock = hasLockRound && batch.accepts !== null && !batch.endorsements
+    return batch.status !== 'pending' && countVotes(batch) >= quorum && !lacksLock
+  }
 
-  /** Asks these signers in turn for the votes that decided a batch. */
-  function askForVotes(batch: BatchInEpoch, signers: number[]): Promise<BatchInEpoch> {
+  /** Asks these signers in turn for a complete description of a decided batch. */
+  function complete(batch: BatchInEpoch, signers: number[]): Promise<BatchInEpoch> {
     const query: Parameters<typeof ask<BatchInEpoch>>[0] = async (options) => {
       const other = await client.description(batch.batchId, options)
-      if (other.batchId !== batch.batchId || !hasDecidingVotes(other))
-        throw new MusigError('NOT_FOUND', 'this signer lacks the votes')
-      return { ...batch, votes: other.votes, tree: other.tree }
+      if (other.batchId === batch.batchId && isComplete(other)) return other
+      throw new MusigError('NOT_FOUND', 'this signer lacks the votes')
     }
     return ask(query, [...new Set(signers)].filter(isUsable).slice(0, MAX_ASKED_FOR_VOTES), async () => batch)
   }
@@ -65,9 +68,9 @@ export function batchSource(
   // accepted have them.
   async function describe(id: string): Promise<BatchInEpoch> {
     const first = await ask((options) => client.description(id, options))
-    if (first.status === 'pending' || hasDecidingVotes(first)) return first
+    if (first.status === 'pending' || isComplete(first)) return first
     const numbers = numbersIn(numbering, first.epoch)
-    return askForVotes(first, [rootOf(first), ...(first.accepts?.signers ?? []).flatMap((i) => numbers[i] ?? [])])
+    return complete(first, [rootOf(first), ...(first.accepts?.signers ?? []).flatMap((i) => numbers[i] ?? [])])
   }
 
   return {
@@ -86,7 +89,7 @@ export function batchSource(
     async rootView(id) {
       const first = await describe(id)
       const root = rootOf(first)
-      if (first.status !== 'pending') return askForVotes(first, [root])
+      if (first.status !== 'pending') return complete(first, [root])
       return ask<BatchInEpoch>(
         (options) => client.description(first.batchId, options),
         [root],

@@ -49,7 +49,7 @@ async function checkCertificate(batchId: string): Promise<Verdict> {
     if (verdict.batchId !== batchId) return { tone: 'bad', text: '✗ The certificate is of another batch.' }
     return {
       tone: 'good',
-      text: `✓ The batch was decided: ${verdict.signers.length} of ${manifest.n} signers signed its certificate (quorum ${verdict.quorum}). A certificate does not cover positions or receipts.`,
+      text: `✓ The batch was decided: ${verdict.signers.length} of ${manifest.n} signers signed its certificate (${verdict.path === 'fast' ? verdict.fastQuorum : verdict.quorum} are needed). A certificate does not cover positions or receipts.`,
     }
   } catch (error) {
     return { tone: 'bad', text: `✗ The certificate could not be checked: ${messageOf(error)}.` }

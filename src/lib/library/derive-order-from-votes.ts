@@ -73,7 +73,7 @@ export interface VoteCount {
    * of all signers.
    */
   score: number
-  /** Whether a quorum agrees on the order of every such pair. */
+  /** Whether a fast quorum agrees on the order of every such pair. */
   decisive: boolean
   /**
    * `fast` if the votes alone decide the batch, `slow` if phase 3 is needed, and `undecided` if
@@ -149,7 +149,7 @@ export function countVotes(votes: readonly Vote[], bounds: Bounds): VoteCount {
     votes: votes.length,
     before: Object.fromEntries(inc),
     score: score / n,
-    decisive: score >= quorum,
+    decisive: isFast(tally, bounds),
     path: isFast(tally, bounds) ? 'fast' : votes.length >= quorum ? 'slow' : 'undecided',
     predecessors: predecessorsOf(tally, bounds),
   }

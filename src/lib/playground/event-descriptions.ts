@@ -1,4 +1,11 @@
 /** The sentences with which the play page's event log describes each step of a transaction. */
+
+interface SlowPath {
+  hasLockRound: boolean
+  /** Whether all counted votes agree, but are fewer than a fast quorum. */
+  lacksVotes: boolean
+}
+
 export const EVENT_TEXTS = {
   taken: (signer: number, name: string) => `Signer ${signer} proposes ${name} as its root signer.`,
   relayed: (signer: number, name: string) => `Signer ${signer} relays ${name} to all other signers.`,
@@ -7,12 +14,17 @@ export const EVENT_TEXTS = {
   built: (signer: number, name: string, reports: number) =>
     `Signer ${signer} proposes ${name} with ${reports} arrival reports.`,
   votes: (name: string) => `The votes on ${name} travel up its tree.`,
-  ordered: (signer: number, name: string, ballot: number) =>
-    ballot === 0
-      ? `The votes on ${name} disagree. Signer ${signer} sends the order that follows from them, and asks all signers to accept it.`
-      : `Signer ${signer} sends the order that follows from the signers’ responses about ${name}, and asks all signers to accept it.`,
+  ordered(signer: number, name: string, ballot: number, { hasLockRound, lacksVotes }: Partial<SlowPath> = {}) {
+    const request = `and asks all signers to ${hasLockRound ? 'endorse' : 'accept'} it.`
+    const cause = lacksVotes ? 'agree, but are too few for the fast path' : 'disagree'
+    return ballot === 0
+      ? `The votes on ${name} ${cause}. Signer ${signer} sends the order that follows from them, ${request}`
+      : `Signer ${signer} sends the order that follows from the signers’ responses about ${name}, ${request}`
+  },
+  locked: (signer: number, name: string) =>
+    `A quorum has endorsed the order for ${name}. Signer ${signer} sends these signatures, the lock, and asks all signers to accept the order.`,
   decidedByVotes: (signer: number, name: string) =>
-    `Signer ${signer} has a quorum of agreeing votes, which decides ${name}. Their signatures form the certificate, which travels down the tree.`,
+    `Signer ${signer} has enough agreeing votes to decide ${name}. Their signatures form the certificate, which travels down the tree.`,
   decidedByAccepts: (name: string) =>
     `A quorum has accepted the order for ${name}. Their signatures form the certificate, which travels down the tree.`,
   timedOut: (signer: number, name: string) =>

@@ -27,7 +27,7 @@ export interface LogRow {
 export interface PairTally {
   readonly names: readonly [string, string]
   readonly counts: readonly [number, number]
-  /** `open` means that the votes that are not counted here could still complete a quorum. */
+  /** `open` means that the votes that are not counted here could still complete a fast quorum. */
   readonly verdict: 'quorum' | 'no quorum' | 'open'
   /** Whether the pair was executed in the order that the minority saw. */
   readonly isOverruled: boolean
@@ -62,7 +62,7 @@ export function buildLogRows({ run, watcher: { names }, byzantineSigners }: Sess
 
 /** Returns the tallies of the latest conflicting batches, with the largest majority first. */
 export function buildTallies({ run, watcher, byzantineSigners }: Session): PairTally[] {
-  const { n, quorum } = run.manifest
+  const { n, fastQuorum } = run.manifest
   const { signers, batches } = run.world.recorder
   const honest = signers.filter(({ signer }) => signer < n && !byzantineSigners.has(signer))
   const isFirst = (ids: readonly string[], a: string, b: string) => ids.find((id) => id === a || id === b) === a
@@ -82,7 +82,7 @@ export function buildTallies({ run, watcher, byzantineSigners }: Session): PairT
       return {
         names: [watcher.names.batch(a), watcher.names.batch(b)],
         counts: [most, fewest],
-        verdict: most >= quorum ? 'quorum' : n - fewest < quorum ? 'no quorum' : 'open',
+        verdict: most >= fastQuorum ? 'quorum' : n - fewest < fastQuorum ? 'no quorum' : 'open',
         isOverruled: most > fewest && isFirst(order, b, a),
       }
     })

@@ -5,6 +5,7 @@
 import { MusigError } from '../base/errors.js'
 import type { Message } from '../core/model/message.js'
 import type { OrderData, TimelineData, TimelineStep } from '../inspect/batch/diagram-data.js'
+import { fastQuorumOf, scoreVotes } from '../inspect/order/order-layout.js'
 import { drawOrderSvg } from '../inspect/order/order-svg.js'
 import { EVENT_TEXTS } from './event-descriptions.js'
 import { styleIndexOf } from './message-styles.js'
@@ -125,13 +126,14 @@ export class RecordedRun {
   }
 
   #buildViewModel(): ViewModel {
-    const { n, quorum } = this.#recording
+    const { n, quorum, batches } = this.#recording
     const begun = this.#scenes.filter(({ fromMs }) => fromMs <= this.#nowMs)
     const selected = this.#selected
     const parts = selected ? this.#stages(selected) : []
     return {
       n,
       quorum,
+      fastQuorum: batches[0]?.order.fastQuorum ?? quorum,
       signers: Array.from({ length: n }, (_, signer) => ({
         state: selected?.timeline.signers.find((one) => one.signer === signer)?.telling === 'silent' ? 'down' : 'up',
         isByzantine: false,
@@ -184,7 +186,9 @@ export class RecordedRun {
           ? '2'
           : '3b'
         : count('ordered') > 0
-          ? '3a'
+          ? scene.order.hasLockRound && count('lock seen') === 0
+            ? 'lock'
+            : '3a'
           : count('vote sent') > 0
             ? '1b'
             : '1a',
@@ -214,6 +218,8 @@ const RECEIVED: readonly [TimelineStep['what'], TimelineStep['what'], Message['t
   ['proposed', 'proposed', 'propose'],
   ['vote received', 'vote sent', 'vote'],
   ['ordered', 'ordered', 'order'],
+  ['endorsement received', 'endorsement sent', 'endorse'],
+  ['lock seen', 'lock seen', 'lock'],
   ['accept received', 'accept sent', 'accept'],
   ['certified', 'certified', 'certificate'],
   ['promise received', 'promised', 'promise'],
@@ -235,18 +241,25 @@ function flightsIn(scene: Scene): MessageViewModel[] {
 }
 
 /** Returns the event log lines for a batch. */
-function linesOf({ name, text, why, timeline, events }: Scene): LogLine[] {
+function linesOf({ id, name, text, why, timeline, order, events }: Scene): LogLine[] {
   const first = (what: TimelineStep['what']) => events.find((event) => event.what === what)
   const line = (event: TimelineStep | undefined, words: string, phase?: string): LogLine[] =>
     event ? [{ atMs: event.atMs, text: words, ...(phase !== undefined && { phase }) }] : []
   const ordered = first('ordered')
   const decided = first('certified') ?? first('locked')
   const prepared = first('prepared')
+  const lock = first('lock seen')
+  const { hasLockRound = false } = order
+  const batch = order.batches.find((one) => one.id === id)
+  const lacksVotes =
+    batch !== undefined && batch.votes < fastQuorumOf(order) && scoreVotes(order, batch) === batch.votes
+  const request = EVENT_TEXTS.ordered(ordered?.by ?? 0, name, ordered?.ballot ?? 0, { hasLockRound, lacksVotes })
   const lines = [
     ...line(first('proposed'), `${EVENT_TEXTS.taken(timeline.root, name)} Content: ${text}`, '1a'),
     ...line(first('vote sent'), EVENT_TEXTS.votes(name), '1b'),
     ...line(prepared, EVENT_TEXTS.prepared(prepared?.by ?? 0, name, prepared?.ballot ?? 1)),
-    ...line(ordered, EVENT_TEXTS.ordered(ordered?.by ?? 0, name, ordered?.ballot ?? 0), '3a'),
+    ...line(ordered, request, hasLockRound ? 'lock' : '3a'),
+    ...line(lock, EVENT_TEXTS.locked(lock?.by ?? 0, name), '3a'),
     ...(decided?.ballot === undefined
       ? line(decided, EVENT_TEXTS.decidedByVotes(decided?.by ?? 0, name), '2')
       : line(decided, EVENT_TEXTS.decidedByAccepts(name), '3b')),

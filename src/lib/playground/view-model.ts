@@ -74,6 +74,7 @@ export interface Frame {
 export interface ViewModel {
   readonly n: number
   readonly quorum: number
+  readonly fastQuorum: number
   readonly signers: readonly SignerViewModel[]
   readonly clients: readonly ClientViewModel[]
   /** The styles of the messages that have been sent so far. */
@@ -131,6 +132,7 @@ export function buildViewModel(session: Session, { batchId, signer, why = false 
   return {
     n: run.scenario.n,
     quorum: manifest.quorum,
+    fastQuorum: manifest.fastQuorum,
     signers: world.hosts.map(({ index, isUp, incarnation }) => ({
       state: isUp ? 'up' : incarnation === 0 ? 'absent' : 'down',
       isByzantine: session.byzantineSigners.has(index),

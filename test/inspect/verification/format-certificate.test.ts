@@ -12,6 +12,7 @@ function verdict(transactions: number): CertificateVerdict {
     valid: true,
     signers: [0, 1, 2, 3],
     quorum: 4,
+    fastQuorum: 4,
     distinctMessages: 1,
     path: 'fast' as const,
     ballot: 0,

@@ -47,7 +47,7 @@ const view = (height: number, pending: string[] = []): ArrivalView => ({
 })
 
 /** The certificate that these votes of signers 0, 1, … make. */
-function fastOf(views: ArrivalView[], of = batch): Certificate {
+function fastOf(views: ArrivalView[], of = batch, domain = manifest): Certificate {
   const groups = new Map<string, { view: ArrivalView; signers: number[] }>()
   views.forEach((one, signer) => {
     const name = JSON.stringify([[...one.heights], one.pending])
@@ -56,7 +56,7 @@ function fastOf(views: ArrivalView[], of = batch): Certificate {
     groups.set(name, group)
   })
   const entries = [...groups.values()]
-    .map((group) => ({ message: voteDigest(manifest, of.id, group.view), ...group }))
+    .map((group) => ({ message: voteDigest(domain, of.id, group.view), ...group }))
     .sort((a, b) => compareBytes(a.message, b.message))
   const shares = entries.flatMap(({ message, signers }) =>
     signers.map((signer) => fake.sign(ordered[signer] ?? new Uint8Array(), message)),
@@ -82,6 +82,27 @@ test('a quorum of signatures over indecisive votes is not a certificate', () => 
   const verdict = verdictOf(fastOf([view(0, [other]), view(0, [other]), view(0), view(0), view(0)]))
   assert.equal([verdict.valid, verdict.decisive], [false, false])
   assert.match(verdict.reason ?? '', /a quorum does not agree on every pair/)
+})
+
+test('with the tolerance 1/3, a quorum of agreeing votes is not a fast certificate', () => {
+  const third = testManifest([...manifest.signers], { tolerance: { a: 1, b: 3 }, timeBoundMs: 1000 })
+  const body = { epoch: 0, initiator: 0, sequence: 0, time: 0, transactions: [transaction] }
+  const of = makeBatch(nobleEd25519, third.clusterId, ordered[0] ?? new Uint8Array(), body)
+  const judge = (views: ArrivalView[]) =>
+    verifyCertificate(crypto, third, {
+      certificate: fastOf(views, of, third),
+      claims: {},
+      batch: of.bytes,
+      value: undefined,
+    })
+  const four = Array.from({ length: 4 }, () => view(3))
+  assert.equal([third.quorum, third.fastQuorum, judge([...four, view(3)]).valid], [4, 5, true])
+  assert.match(judge(four).reason ?? '', /4 signatures, 5 are needed/)
+  assert.match(
+    judge([...four.map(() => view(0)), view(0, [other])]).reason ?? '',
+    /fast quorum does not agree on every/,
+  )
+  assert.match(judge([...four, { ...view(4), untimely: true }]).reason ?? '', /does not agree on the timestamp/)
 })
 
 test('at a non-zero height the verdict needs the history, because a listed batch may lie below that height', () => {

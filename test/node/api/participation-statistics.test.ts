@@ -9,7 +9,7 @@ const logsOf = (ids: string[]) => ({ count: ids.length, from: (start: number) =>
 test('only the latest 32 batches are examined, because each may need a disk read of a mebibyte or more', () => {
   const asked: string[] = []
   const executed = Array.from({ length: 1000 }, (_, i) => `batch ${i}`)
-  const certificate = { type: 'slow', epoch: 0, signers: Uint8Array.of(0b0101) }
+  const certificate = { type: 'slow', epoch: 0, signers: Uint8Array.of(0b0101), value: { tallies: null } }
   const get = (id: string) => {
     asked.push(id)
     return { committed: { certificate } }
@@ -31,14 +31,17 @@ test('only the latest 32 batches are examined, because each may need a disk read
   )
 })
 
-test('a batch is contested unless a quorum voted the same arrival view', () => {
+test('a batch is contested unless a quorum of its votes agrees', () => {
   const fast = (...groups: number[]) => ({
     type: 'fast',
     epoch: 0,
     votes: { entries: groups.map((bits) => ({ signers: Uint8Array.of(bits) })) },
   })
-  const slow = { type: 'slow', epoch: 0, signers: Uint8Array.of(0b1111) }
-  const contested = [fast(0b11111), fast(0b01111, 0b10000), fast(0b00111, 0b01000, 0b10000), slow].map(
+  const slow = (before: number) => {
+    const value = { base: new Map(), tallies: { m: 4, inc: new Map([['other', before]]) } }
+    return { type: 'slow', epoch: 0, signers: Uint8Array.of(0b1111), value }
+  }
+  const contested = [fast(0b11111), fast(0b01111, 0b10000), fast(0b00111, 0b01000, 0b10000), slow(2), slow(4)].map(
     (certificate) => {
       const subject = {
         manifest: { signers: [0, 1, 2, 3, 4], quorum: 4 },
@@ -48,7 +51,7 @@ test('a batch is contested unless a quorum voted the same arrival view', () => {
       return participationResponse(subject as unknown as NodeState).contested
     },
   )
-  assert.equal(contested, [0, 0, 1, 1])
+  assert.equal(contested, [0, 0, 1, 1, 0])
 })
 
 test.run()

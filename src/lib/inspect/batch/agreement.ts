@@ -1,4 +1,4 @@
-/** Puts a batch's ordering score into words. */
+/** Puts a batch's ordering score, and the thresholds that it must reach, into words. */
 
 /** The votes on a batch: `agreeing` of the `counted` ones agree on its most disputed pair. */
 export interface Agreement {
@@ -16,5 +16,23 @@ export function agreementText({ agreeing, counted, n }: Agreement, path: string 
   const all = counted === 1 ? 'the only vote agrees' : `all ${votes} agree`
   const agreement = agreeing === counted ? all : `${agreeing} of ${votes} agree`
   const rest = n - counted
-  return rest > 0 && path === 'fast' ? `${agreement}, and ${rest} ${rest === 1 ? 'was' : 'were'} not needed` : agreement
+  const others = `${agreement}, and ${rest} ${rest === 1 ? 'was' : 'were'}`
+  if (rest > 0 && path === 'fast') return `${others} not needed`
+  return rest > 0 && path === 'slow' && agreeing === counted ? `${others} not counted` : agreement
+}
+
+/** Names the quorum, and the fast quorum if that differs. */
+export function thresholdsText({
+  quorum,
+  fastQuorum = quorum,
+}: {
+  quorum: number
+  fastQuorum?: number | undefined
+}): string {
+  return `quorum ${quorum}${fastQuorum > quorum ? `, fast quorum ${fastQuorum}` : ''}`
+}
+
+/** Names what follows the votes on the slow path. */
+export function slowRoundsText({ hasLockRound }: { hasLockRound?: boolean | undefined }): string {
+  return hasLockRound ? 'the lock round and phase 3' : 'phase 3'
 }

@@ -6,7 +6,7 @@
 
 import type { Id } from '../../base/bytes.js'
 import { conflictsWith } from '../../core/model/dependency-keys.js'
-import type { Bounds, Manifest } from '../../core/model/manifest.js'
+import type { Bounds, Manifest, Thresholds } from '../../core/model/manifest.js'
 import { isDecisivePair, scoreOf, type Tally } from '../../core/model/ordering-score.js'
 import { orderOf } from '../../core/ordering/dependency-graph.js'
 import { type DecidedBatch, type RankedPair, supportOf } from '../../core/ordering/ranked-pairs.js'
@@ -38,6 +38,14 @@ const MAX_LISTED_BATCHES = 2
 export type DescribedBatch = BatchDescription &
   Partial<Pick<OrderBatch, 'transactions'>> & { readonly phase3Ms?: number | null }
 
+/** Returns the thresholds that the views show. Library callers may give only the bounds. */
+export function shownThresholds(
+  bounds: Bounds & Partial<Thresholds>,
+): Pick<OrderData, 'n' | 'quorum' | 'inclusion' | 'hasLockRound'> & { fastQuorum: number } {
+  const { n, quorum, inclusion, fastQuorum = quorum, hasLockRound } = bounds
+  return { n, quorum, fastQuorum, ...(hasLockRound && { hasLockRound }), inclusion }
+}
+
 /**
  * Builds the tree of a batch, with names and regions from the manifest. The state of each vote
  * comes from the signer that described the batch. `timeline` adds each signer's own report of its
@@ -45,7 +53,7 @@ export type DescribedBatch = BatchDescription &
  */
 export function treeDataOf(
   batch: BatchDescription,
-  manifest: Pick<Manifest, 'signers'> & Partial<Bounds>,
+  manifest: Pick<Manifest, 'signers'> & Partial<Thresholds>,
   timeline?: TimelineData,
 ): TreeData {
   const [{ batchId, ballot, tree }, { signers }] = [batch, manifest]
@@ -59,7 +67,7 @@ export function treeDataOf(
     ...timesOf(reported.get(node.signer)),
   }))
   const counted = countVotes(batch)
-  const votes = batch.votes && { counted, hasEnoughVotes: counted >= (manifest.quorum ?? signers.length) }
+  const votes = batch.votes && { counted, hasEnoughVotes: counted >= (manifest.fastQuorum ?? signers.length) }
   return { batchId, ballot, root: tree.root, depth: tree.depth, nodes, ...votes }
 }
 
@@ -96,14 +104,15 @@ function timesOf(reported: TimelineSigner | undefined): { times?: NodeTimes; tim
 }
 
 /**
- * Returns the entries of a batch's vote or accept signature, or undefined if the queried signer
- * does not have that signature. The verifier adds `valid` and the duration.
+ * Returns the entries of a batch's signature of one phase, or undefined if the queried signer does
+ * not have that signature. The verifier adds `valid` and the duration.
  */
 export function signatureDataOf(
   batch: BatchDescription,
-  phase: 'vote' | 'accept',
-  { n, quorum }: Bounds,
+  phase: SignatureData['phase'],
+  { n, quorum, fastQuorum }: Thresholds,
 ): Omit<SignatureData, 'valid'> | undefined {
+  const [aggregate, verb] = phase === 'accept' ? [batch.accepts, 'accepts'] : [batch.endorsements, 'endorses']
   const entries =
     phase === 'vote'
       ? batch.votes?.entries.map(({ message, signers, before }) => ({
@@ -111,12 +120,23 @@ export function signatureDataOf(
           signers,
           summary: beforeText(before),
         }))
-      : batch.accepts && [{ message: '', signers: batch.accepts.signers, summary: `accepts in ballot ${batch.ballot}` }]
+      : aggregate && [{ message: '', signers: aggregate.signers, summary: `${verb} in ballot ${batch.ballot}` }]
   if (!entries) return undefined
   const present = new Set(entries.flatMap(({ signers }) => signers))
   const missing = Array.from({ length: n }, (_, signer) => signer).filter((signer) => !present.has(signer))
-  const isEnough = present.size >= quorum
-  return { batchId: batch.batchId, phase, n, quorum, entries, missing, isEnough, pairings: entries.length + 1 }
+  const needed = phase === 'vote' ? fastQuorum : quorum
+  const isEnough = present.size >= needed
+  return {
+    batchId: batch.batchId,
+    phase,
+    n,
+    quorum,
+    ...(needed > quorum && { fastQuorum }),
+    entries,
+    missing,
+    isEnough,
+    pairings: entries.length + 1,
+  }
 }
 
 /**
@@ -157,19 +177,17 @@ export function orderDataOf(batches: readonly DescribedBatch[], bounds: Bounds):
   }
   const ordered = orderOf(decided)
   const components = ordered.map(({ order }) => order)
-  const { n, quorum, inclusion } = bounds
+  const thresholds = shownThresholds(bounds)
   // The score and the vote count cover the whole history, not only the batches in the group.
-  const shown = batches.map((batch) => toOrderBatch(batch, tallyOf(batch), bounds, known))
-  const arrivalGroups = arrivalGroupsOf(batches, known, n)
+  const shown = batches.map((batch) => toOrderBatch(batch, tallyOf(batch), thresholds, known))
+  const arrivalGroups = arrivalGroupsOf(batches, known, bounds.n)
   return {
-    n,
-    quorum,
-    inclusion,
+    ...thresholds,
     batches: shown,
     pairs: pairsOf(
       batches.map(({ batchId, keys }) => ({ id: batchId, keys })),
       tallies,
-      bounds,
+      thresholds,
     ),
     components,
     order: components.flat(),
@@ -219,14 +237,19 @@ function tallyOf({ votes, tallies }: BatchDescription, known?: ReadonlySet<Id>):
   return { votes: count, base: new Map(), inc }
 }
 
-function toOrderBatch(batch: DescribedBatch, tally: Tally, { n, quorum }: Bounds, known: ReadonlySet<Id>): OrderBatch {
+function toOrderBatch(
+  batch: DescribedBatch,
+  tally: Tally,
+  { n, fastQuorum }: Pick<Thresholds, 'n' | 'fastQuorum'>,
+  known: ReadonlySet<Id>,
+): OrderBatch {
   const score = scoreOf(tally)
   return {
     id: batch.batchId,
     keys: batch.keys,
     votes: tally.votes,
     score: score / n,
-    decisive: score >= quorum,
+    decisive: score >= fastQuorum,
     path: batch.path ?? 'undecided',
     predecessors: batch.predecessors.filter((id) => known.has(id)),
     ...(batch.priority && { priority: batch.priority }),
@@ -246,7 +269,7 @@ function toOrderBatch(batch: DescribedBatch, tally: Tally, { n, quorum }: Bounds
 export function pairsOf(
   batches: readonly Pick<DecidedBatch, 'id' | 'keys'>[],
   tallies: ReadonlyMap<Id, Tally>,
-  { quorum }: Bounds,
+  { fastQuorum }: Pick<Thresholds, 'fastQuorum'>,
   nameOf: (id: Id) => string = String,
 ): OrderPair[] {
   const counted = batches.map(({ id, keys }) => {
@@ -262,7 +285,7 @@ export function pairsOf(
       .map((b) => {
         const before: [number, number] = [a.tallies.inc.get(b.id) ?? 0, b.tallies.inc.get(a.id) ?? 0]
         const decisive =
-          isDecisivePair(before[0], a.tallies.m, quorum) && isDecisivePair(before[1], b.tallies.m, quorum)
+          isDecisivePair(before[0], a.tallies.m, fastQuorum) && isDecisivePair(before[1], b.tallies.m, fastQuorum)
         return { a: nameOf(a.id), b: nameOf(b.id), before, support: supportOf(a, b), decisive }
       })
   })

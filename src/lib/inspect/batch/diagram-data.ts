@@ -151,7 +151,7 @@ export interface OrderBatch {
 /**
  * Two conflicting batches, `a` and `b`. `before` is [inc_a(b), inc_b(a)]: the number of votes on
  * `a` that list `b` as earlier, and the reverse. `support` is [support for a before b, support for
- * b before a], counted over both vote sets.
+ * b before a], counted over both vote sets. The pair is `decisive` if a fast quorum agrees on it.
  */
 export interface OrderPair {
   readonly a: string
@@ -181,6 +181,10 @@ export interface OrderRank {
 export interface OrderData extends SignerFindings {
   readonly n: number
   readonly quorum: number
+  /** The number of agreeing votes that decide a batch on the fast path. Default: `quorum`. */
+  readonly fastQuorum?: number | undefined
+  /** Present if a lock round precedes phase 3. */
+  readonly hasLockRound?: true | undefined
   readonly inclusion: number
   readonly batches: readonly OrderBatch[]
   readonly pairs: readonly OrderPair[]
@@ -206,11 +210,13 @@ export interface SignatureEntry {
   readonly signers: readonly number[]
 }
 
-/** The entries of a multi-signature over the votes or accepts of a batch. */
+/** The entries of a multi-signature over the votes, endorsements or accepts of a batch. */
 export interface SignatureData extends AskedBatch, SignerFindings {
-  readonly phase: 'vote' | 'accept'
+  readonly phase: 'vote' | 'endorse' | 'accept'
   readonly n: number
   readonly quorum: number
+  /** For votes: the number that the fast path needs. Absent if that is the quorum. */
+  readonly fastQuorum?: number | undefined
   readonly entries: readonly SignatureEntry[]
   readonly missing: readonly number[]
   /** Whether the signatures were enough, so that those in `missing` were not needed. */
@@ -227,10 +233,10 @@ export interface SignatureData extends AskedBatch, SignerFindings {
 }
 
 /**
- * The kind of a timeline span: a protocol phase, a ballot above 0, or a committed batch waiting for
- * its predecessors.
+ * The kind of a timeline span: a protocol phase, the lock round, a ballot above 0, or a committed
+ * batch waiting for its predecessors.
  */
-export type SpanKind = '1a' | '1b' | '2' | '3a' | '3b' | 'ballot' | 'waits'
+export type SpanKind = '1a' | '1b' | '2' | 'lock' | '3a' | '3b' | 'ballot' | 'waits'
 
 /**
  * A span in a signer's timeline, in milliseconds since the start of phase 1a at the root signer.
@@ -292,6 +298,8 @@ export interface TimelineBallot {
   readonly fromMs: number
   readonly wanted: number
   readonly promised: number
+  /** With a lock round, how many signers endorsed. */
+  readonly endorsed?: number | undefined
   readonly accepted: number
 }
 

@@ -49,6 +49,8 @@ interface BatchResponse {
   readonly ownVote: { readonly signature: string } | null
   readonly promised: number
   readonly accepted: unknown
+  readonly endorsedIn?: number
+  readonly acceptedIn?: number
   readonly waitingFor: ExplanationFacts['waitingFor']
   readonly transactions: readonly { readonly txId: string; readonly transaction: unknown }[]
 }
@@ -292,16 +294,28 @@ function haltIn(machine: Partial<ReportedHalt> | undefined): ReportedHalt | unde
  */
 export function explainTransaction(
   batchFacts: BatchFacts,
-  { txId, batchId, status, reason, path, ballot, votes, position }: TransactionData,
+  { txId, batchId, status, reason, path, ballot, votes, score, position }: TransactionData,
   arrivalTimes?: ArrivalTimes | null,
 ): Explanation {
   const ofReports = arrivalTimes === null ? [NO_REPORTS] : (arrivalTimes?.sentences ?? [])
   const neighbours = [...ofReports, ...batchFacts.neighbours]
-  return explainPosition({ ...batchFacts, neighbours, txId, batchId, status, reason, path, ballot, votes, position })
+  return explainPosition({
+    ...batchFacts,
+    neighbours,
+    txId,
+    batchId,
+    status,
+    reason,
+    path,
+    ballot,
+    votes,
+    score,
+    position,
+  })
 }
 
 /** Extracts a signer's progress on a batch from its response. */
-function toSignerProgress({ ownVote, promised, accepted }: BatchResponse): SignerProgress {
-  const ballot = (accepted as { ballot?: number } | null)?.ballot
-  return { voted: ownVote !== null, promised, accepted: ballot ?? null }
+function toSignerProgress({ ownVote, promised, accepted, endorsedIn, acceptedIn }: BatchResponse): SignerProgress {
+  const ballot = (accepted as { ballot?: number } | null)?.ballot ?? acceptedIn
+  return { voted: ownVote !== null, promised, endorsed: endorsedIn ?? null, accepted: ballot ?? null }
 }

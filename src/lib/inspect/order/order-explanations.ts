@@ -4,12 +4,14 @@
  * that conflict with it.
  */
 
-import { agreementText } from '../batch/agreement.js'
+import { agreementText, slowRoundsText } from '../batch/agreement.js'
 import type { OrderBatch, OrderData } from '../batch/diagram-data.js'
 import { type Sentence, verdictOf } from '../batch/verdict.js'
 import { batchText, milliseconds } from '../drawing/terminal-formatting.js'
 import {
   decidedText,
+  fastQuorumOf,
+  isDisputed,
   layOutOrder,
   type OrderLayout,
   type OrderLine,
@@ -20,26 +22,25 @@ import {
 
 /** Returns the verdict on an order: the findings, and the requested batch's score or the order. */
 export function orderVerdict(data: OrderData, shape: OrderLayout): Sentence[] {
-  const { asked, n, quorum } = data
+  const { asked, n } = data
   const batch = data.batches.find(({ id }) => id === asked?.batchId)
   if (!asked || !batch) return verdictOf(data, `Order: ${decidedText(data, shape)}.`)
   const name = `B${batchText({ ...asked, transactions: batch.transactions }).slice(1)}`
   if (batch.path === 'undecided')
     return verdictOf(data, `${name} is not decided; the queried node holds ${batch.votes} of ${n} votes.`)
-  const outcome = `${deciderOf(batch)} decided it`
+  const outcome = `${deciderOf(data, batch)} decided it`
   if (batch.votes === 0) return verdictOf(data, `${name} has no votes at the queried node; ${outcome}.`)
   const agreeing = scoreVotes(data, batch)
-  const agreement = agreementText({ agreeing, counted: batch.votes, n }, batch.path)
-  if (batch.path === 'fast') return verdictOf(data, `${name}: ${agreement}.`)
-  return verdictOf(
-    data,
-    `${name}: ${agreement}${agreeing < quorum ? `, but the fast path needs ${quorum}` : ''}; ${outcome}.`,
-  )
+  const agreement = { agreeing, counted: batch.votes, n }
+  if (batch.path === 'fast') return verdictOf(data, `${name}: ${agreementText(agreement, 'fast')}.`)
+  const shortfall = agreeing < fastQuorumOf(data) ? `, but the fast path needs ${fastQuorumOf(data)}` : ''
+  return verdictOf(data, `${name}: ${agreementText(agreement, null)}${shortfall}; ${outcome}.`)
 }
 
 /** Names what decided a batch. */
-export function deciderOf({ path, ballot = 0 }: OrderBatch): string {
-  if (path === 'slow') return ballot === 0 ? 'a second round' : `ballot ${ballot}`
+export function deciderOf({ hasLockRound }: OrderData, { path, ballot = 0 }: OrderBatch): string {
+  if (path === 'slow' && ballot > 0) return `ballot ${ballot}`
+  if (path === 'slow') return hasLockRound ? 'two more rounds' : 'a second round'
   return path === 'fast' ? 'its votes' : 'undecided'
 }
 
@@ -68,9 +69,7 @@ export function sentencesAbout(data: OrderData, id: string, label = ({ name }: O
   const distance = (line: OrderLine) => Math.abs(ordered.indexOf(line) - at)
   const before = ordered.slice(0, at).findLast(pairWith)
   const after = ordered.slice(at + 1).find(pairWith)
-  const disagreed = ordered
-    .filter((line) => pairWith(line)?.decisive === false)
-    .sort((a, b) => distance(a) - distance(b))[0]
+  const disagreed = ordered.filter((line) => isDisputed(pairWith(line))).sort((a, b) => distance(a) - distance(b))[0]
   const relevant = new Set([before, after, disagreed])
   return ordered
     .filter((line) => relevant.has(line))
@@ -88,8 +87,8 @@ function explainPair(data: OrderData, first: OrderLine, second: OrderLine): stri
   const saw = `${pair.before[1]} of ${second.batch.votes || data.n} saw it first`
   const [support, against] = pair.support
   const end = pair.decisive
-    ? `${data.quorum} are enough to skip phase 3.`
-    : `${data.quorum} are needed to skip phase 3${phase3Text(first.batch, second.batch)}.`
+    ? `${fastQuorumOf(data)} are enough to skip ${slowRoundsText(data)}.`
+    : `${fastQuorumOf(data)} are needed to skip ${slowRoundsText(data)}${phase3Text(data, first.batch, second.batch)}.`
   if (support > against || pair.decisive) return `${start} ${saw}; ${end}`
   const named = second.batch.predecessors.includes(first.batch.id)
   if (named && !first.batch.predecessors.includes(second.batch.id))
@@ -103,7 +102,8 @@ function explainPair(data: OrderData, first: OrderLine, second: OrderLine): stri
  * Describes phase 3 for each of the two batches that needed it, as the queried signer reports it:
  * “; phase 3 ran in 146 ms”.
  */
-function phase3Text(first: OrderBatch, second: OrderBatch): string {
+function phase3Text({ hasLockRound }: OrderData, first: OrderBatch, second: OrderBatch): string {
+  const ran = `; ${hasLockRound ? 'they' : 'phase 3'} ran`
   const runs = [first, second].filter(({ path, ballot }) => path === 'slow' && ballot !== undefined)
   const times = runs.map(({ ballot = 0, phase3Ms }) => {
     const where = ballot === 0 ? '' : ` in ballot ${ballot}${phase3Ms === undefined ? '' : ','}`
@@ -111,8 +111,6 @@ function phase3Text(first: OrderBatch, second: OrderBatch): string {
   })
   const [only = '', other] = times
   if (runs.length === 0) return ''
-  if (other === undefined) return `; phase 3 ran${only}`
-  return only === '' && other === ''
-    ? '; phase 3 ran for both'
-    : `; phase 3 ran${only} for the first and${other} for the second`
+  if (other === undefined) return `${ran}${only}`
+  return only === '' && other === '' ? `${ran} for both` : `${ran}${only} for the first and${other} for the second`
 }

@@ -3,6 +3,7 @@
  * and pairs. `order-explanations.ts` writes the explanations.
  */
 import { getOrAdd } from '../../base/collections.js'
+import { thresholdsText } from '../batch/agreement.js'
 import {
   DIAGRAM_LIMITS,
   type Finding,
@@ -119,7 +120,7 @@ export function nearestBatches(data: OrderData, limit: number): OrderData {
   const distance = (id: string) => Math.abs(ids.indexOf(id) - ids.indexOf(requested))
   const nearest = ids.toSorted((a, b) => distance(a) - distance(b))
   const proved = proofsIn(data).flatMap((proof) => (proof.isAboutBatch ? batchesIn(proof) : []))
-  const disputed = nearest.find((id) => pairOf(data, id, requested)?.decisive === false) ?? requested
+  const disputed = nearest.find((id) => isDisputed(pairOf(data, id, requested))) ?? requested
   const wanted = [requested, ...proved, disputed, ...nearest].filter((id) => ids.includes(id))
   const kept = new Set([...new Set(wanted)].slice(0, limit))
   return {
@@ -216,7 +217,22 @@ export function orderNotes(
 
 /** Returns the title of the text and SVG diagrams of an order. */
 export function orderTitle(data: OrderData): string {
-  return `Order of ${data.batches.length} batch${data.batches.length === 1 ? '' : 'es'} · ${count(data.n, 'signer')} · quorum ${data.quorum}`
+  return `Order of ${data.batches.length} batch${data.batches.length === 1 ? '' : 'es'} · ${count(data.n, 'signer')} · ${thresholdsText(data)}`
+}
+
+/** Returns the number of agreeing votes that decide a batch on the fast path. */
+export function fastQuorumOf({ quorum, fastQuorum = quorum }: OrderData): number {
+  return fastQuorum
+}
+
+/** Whether votes that disagree, rather than votes that are missing, keep a pair from deciding. */
+export function isDisputed(pair: OrderPair | undefined): boolean {
+  return pair !== undefined && !pair.decisive && Math.min(...pair.support) > 0
+}
+
+/** Says whether the votes on a pair decide it. */
+export function decisiveText(pair: OrderPair): string {
+  return pair.decisive ? '✓ decisive' : isDisputed(pair) ? '– not decisive' : '– too few votes'
 }
 
 /** Returns the same pair with `a` and `b` swapped. */

@@ -6,6 +6,7 @@
 
 import type { Painted, TextOptions } from '../../base/sanitize-output.js'
 import { columns, pad } from '../../base/terminal-width.js'
+import { slowRoundsText } from '../batch/agreement.js'
 import { DIAGRAM_LIMITS, type OrderData } from '../batch/diagram-data.js'
 import { FINDING_STYLES, quotesOf, type Sentence, sentenceLines } from '../batch/verdict.js'
 import type { DiagramLine } from '../drawing/line-diagram.js'
@@ -16,6 +17,7 @@ import { deciderOf, orderVerdict, sentencesAbout } from './order-explanations.js
 import {
   type ArrivalColumn,
   arrivalOrders,
+  fastQuorumOf,
   groupsText,
   layOutOrder,
   type OrderLayout,
@@ -45,7 +47,7 @@ export function drawOrderText(data: OrderData, options: TextOptions): Painted {
   const label = (line: DiagramLine) => markOf(shape, line)
   const reasons = data.asked ? sentencesAbout(data, data.asked.batchId, label) : []
   const notes = [
-    `Score: the counted votes that agree on the most disputed pair; ${data.quorum} (the tick) skip phase 3.`,
+    `Score: the counted votes that agree on the most disputed pair; ${fastQuorumOf(data)} (the tick) skip ${slowRoundsText(data)}.`,
     ...orderNotes(data, shape, { group: '{ }', proof: '✗' }),
     ...(shape.hidden > 0 ? [`${shape.hidden} more batches are not drawn.`] : []),
   ]
@@ -124,18 +126,23 @@ function scores(data: OrderData, shape: OrderLayout): Line[] {
     markOf(shape, line) === line.name ? line.name : `${line.letter} ${line.isRequested ? '' : ' '}${line.name}`
   const wide = Math.max(5, ...shape.lines.map((line) => columns(nameOf(line)))) + 2
   const figures = ` ${data.n} of ${data.n}`.length
+  const needed = fastQuorumOf(data)
+  const decider = Math.max(14, ...shape.lines.map(({ batch }) => deciderOf(data, batch).length)) + 2
   const rows = shape.lines.map((line): Line => {
     const score = scoreVotes(data, line.batch)
-    const { filled, rest } = bar(score, data.quorum, Math.max(data.quorum, line.batch.votes), BAR)
+    const { filled, rest } = bar(score, needed, Math.max(needed, line.batch.votes), BAR)
     const earlier = [...(shape.ancestors.get(line) ?? [])].sort((a, b) => a.line - b.line)
     const direct = earlier.filter((one) => !earlier.some((other) => shape.ancestors.get(other)?.has(one)))
     return [
       [lineColor(line), pad(nameOf(line), wide)],
-      [score >= data.quorum ? 'good' : 'warn', filled],
+      [score >= needed ? 'good' : 'warn', filled],
       ['faint', rest],
       pad(scoreText(data, line.batch), figures, 'right'),
-      `  ${pad(deciderOf(line.batch), 16)}${direct.map((one) => markOf(shape, one)).join(' ')}`,
+      `  ${pad(deciderOf(data, line.batch), decider)}${direct.map((one) => markOf(shape, one)).join(' ')}`,
     ]
   })
-  return [[['faint', `${pad('batch', wide)}${pad('score', BAR + figures)}  ${pad('decided by', 16)}after`]], ...rows]
+  return [
+    [['faint', `${pad('batch', wide)}${pad('score', BAR + figures)}  ${pad('decided by', decider)}after`]],
+    ...rows,
+  ]
 }

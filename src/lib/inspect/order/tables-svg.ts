@@ -3,6 +3,7 @@
  * support for both orders of every pair. Used by `order-svg.ts`.
  */
 
+import { slowRoundsText } from '../batch/agreement.js'
 import { DIAGRAM_LIMITS, type OrderData } from '../batch/diagram-data.js'
 import { lineColorOf, nameOf, type Part, sample, shapeOf } from '../drawing/line-styles.js'
 import { signersText, toNumber } from '../drawing/signer-numbers.js'
@@ -10,7 +11,9 @@ import { box, mark, polyline, quorumBar, text, textWidth } from '../drawing/svg-
 import { count } from '../drawing/terminal-formatting.js'
 import { deciderOf } from './order-explanations.js'
 import {
+  decisiveText,
   drawnViews,
+  fastQuorumOf,
   type OrderLayout,
   type OrderLine,
   orderedPairs,
@@ -52,7 +55,7 @@ function textRow(words: string, x: number, y: number): Row {
 }
 
 /**
- * Draws one row per batch: its ordering score relative to the quorum, and how it was decided.
+ * Draws one row per batch: its ordering score relative to the fast quorum, and how it was decided.
  */
 export function scoreRows(data: OrderData, shape: OrderLayout, top: number): Part {
   const bars = LEFT + SAMPLE + widest(shape) + 16
@@ -60,17 +63,17 @@ export function scoreRows(data: OrderData, shape: OrderLayout, top: number): Par
     const { batch } = line
     const y = top + 24 + i * ROW
     const reached = scoreVotes(data, batch)
-    const how = `${batch.path === 'undecided' ? '' : 'decided by '}${deciderOf(batch)}`
+    const how = `${batch.path === 'undecided' ? '' : 'decided by '}${deciderOf(data, batch)}`
     const words = textRow(
       `${batch.votes === 0 ? 'votes not known' : scoreText(data, batch)} · ${how}`,
       bars + BAR + 14,
       y,
     )
-    const bar = quorumBar(bars, y - 6, BAR, 12, reached, data.quorum, Math.max(data.quorum, batch.votes))
+    const bar = quorumBar(bars, y - 6, BAR, 12, reached, fastQuorumOf(data), Math.max(fastQuorumOf(data), batch.votes))
     return { body: sample(line, LEFT, y) + nameOf(line, LEFT + SAMPLE, y) + bar + words.body, right: words.right }
   })
   return section(
-    `Scores: counted votes that agree on the most disputed pair; ${data.quorum} (the tick) skip phase 3`,
+    `Scores: counted votes that agree on the most disputed pair; ${fastQuorumOf(data)} (the tick) skip ${slowRoundsText(data)}`,
     rows,
     top,
     ROW,
@@ -147,19 +150,20 @@ export function pairRows(data: OrderData, shape: OrderLayout, top: number): Part
   const { pairs, hidden } = orderedPairs(data, shape)
   if (pairs.length === 0) return emptyPart(top)
   const byId = new Map(shape.lines.map((line) => [line.batch.id, line]))
-  const rows = pairs.map(({ a, b, support: [first, second], decisive }, i): Row => {
+  const rows = pairs.map((pair, i): Row => {
+    const {
+      a,
+      b,
+      support: [first, second],
+    } = pair
     const y = top + 24 + i * LOW
     const names = twoNames(byId.get(a), byId.get(b), shape, y, 'before')
     const total = Math.max(1, first + second)
     const bar = quorumBar(names.right + 20, y - 5, NARROW, 10, first, total / 2, total)
-    const words = textRow(
-      `${first} : ${second} · ${decisive ? '✓ decisive' : '– not decisive'}`,
-      names.right + NARROW + 34,
-      y,
-    )
+    const words = textRow(`${first} : ${second} · ${decisiveText(pair)}`, names.right + NARROW + 34, y)
     return { body: names.body + bar + words.body, right: words.right }
   })
-  const head = 'Pairs: support for this order : for the opposite order; decisive if a quorum agrees'
+  const head = `Pairs: support for this order : for the opposite order; decisive if ${fastQuorumOf(data)} agree`
   return section(head, withOmittedCount(rows, hidden, top + 24 + rows.length * LOW), top, LOW)
 }
 

@@ -14,7 +14,9 @@ import { orderSentences } from './order-explanations.js'
 import {
   type ArrivalColumn,
   decidedText,
+  decisiveText,
   drawnViews,
+  fastQuorumOf,
   layOutOrder,
   type OrderLayout,
   orderedPairs,
@@ -130,12 +132,12 @@ function pairs(data: OrderData, shape: OrderLayout, width: number): Line[] {
     const support = `${pair.support[0]} : ${pair.support[1]}`
     return [
       ` ${pad(shape.nameOf(pair.a), wide)}  ${pad(shape.nameOf(pair.b), wide)}  ${pad(onA, 9, 'right')}  ${pad(onB, 9, 'right')}  ${pad(support, 11, 'right')}  `,
-      pair.decisive ? ['good', '✓ decisive'] : ['warn', '– not decisive'],
+      [pair.decisive ? 'good' : 'warn', decisiveText(pair)],
     ]
   })
   if (rows.length === 0) return heading('Pairs', 'no two of these batches share a key', width)
   const head = ` ${pad('a', wide)}  ${pad('b', wide)}  ${pad('a lists b', 9, 'right')}  ${pad('b lists a', 9, 'right')}  ${pad('support', 11, 'right')}`
-  const note = 'votes that list the other as earlier; support for a first : for b first; decisive if a quorum agrees'
+  const note = `votes that list the other as earlier; support for a first : for b first; decisive if ${fastQuorumOf(data)} agree`
   return [
     ...heading('Pairs', note, width),
     [['faint', head]],

@@ -19,13 +19,13 @@ import {
 import { MusigError } from '../../base/errors.js'
 import { typedText } from '../../base/normalize-user-input.js'
 import { conflictsWith, normalizeKey } from '../../core/model/dependency-keys.js'
-import { type Bounds, boundsOf, parseTolerance } from '../../core/model/manifest.js'
+import { boundsOf, parseTolerance, type Thresholds } from '../../core/model/manifest.js'
 import { isFast, predecessorsOf, scoreOf, type Tally } from '../../core/model/ordering-score.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 import type { BatchPriority } from '../../core/model/signer-priority.js'
 import { orderOf } from '../../core/ordering/dependency-graph.js'
 import type { DecidedBatch } from '../../core/ordering/ranked-pairs.js'
-import { pairsOf, rankOf, viewsOf } from '../batch/build-diagram-data.js'
+import { pairsOf, rankOf, shownThresholds, viewsOf } from '../batch/build-diagram-data.js'
 import type { OrderBatch, OrderData } from '../batch/diagram-data.js'
 
 /**
@@ -82,7 +82,7 @@ interface Vote {
 }
 
 interface Votes {
-  bounds: Bounds
+  bounds: Thresholds
   /** The keys of each batch. */
   batches: ReadonlyMap<string, readonly string[]>
   priorities: ReadonlyMap<string, BatchPriority> | undefined
@@ -261,7 +261,7 @@ function derive({ bounds, batches, priorities, votesOn }: Votes): OrderData {
       keys,
       votes: votes.length,
       score: score / bounds.n,
-      decisive: score >= bounds.quorum,
+      decisive: score >= bounds.fastQuorum,
       path,
       predecessors: predecessors.map(nameOf),
       ...(priority && { priority }),
@@ -272,8 +272,7 @@ function derive({ bounds, batches, priorities, votesOn }: Votes): OrderData {
   const components = ordered.map(({ order }) => order.map(nameOf))
   const ranked = ordered.flatMap(({ pairs }) => pairs.map((pair) => rankOf(pair, nameOf)))
   const pairs = pairsOf([...decided.values()], tallies, bounds, nameOf)
-  const { n, quorum, inclusion } = bounds
-  return { n, quorum, inclusion, batches: shown, pairs, components, order: components.flat(), ranked }
+  return { ...shownThresholds(bounds), batches: shown, pairs, components, order: components.flat(), ranked }
 }
 
 /** Removes the batches that depend on an undecided batch, directly or indirectly. */

@@ -5,7 +5,8 @@
 
 import { type Painted, plain, reasonLines, reasonOnOneLine, type TextOptions } from '../../base/sanitize-output.js'
 import { wrap } from '../../base/terminal-width.js'
-import { type Agreement, agreementText } from '../batch/agreement.js'
+import { PHASES } from '../../diagnostics/phase-durations.js'
+import { type Agreement, agreementText, slowRoundsText } from '../batch/agreement.js'
 import { count, type Line, milliseconds, printLines, shortId } from '../drawing/terminal-formatting.js'
 import { stepSummaryOf } from '../manifest/step-summary.js'
 
@@ -178,7 +179,7 @@ function decisionText(data: TransactionData): string {
     path === 'fast'
       ? 'fast path, by the votes alone'
       : ballot === 0
-        ? 'slow path, with phase 3'
+        ? `slow path, with ${slowRoundsText({ hasLockRound: 'lock' in data.phases })}`
         : `slow path, in ballot ${ballot}`
   const agreement = agreementOf(data)
   if (agreement) return `${way} · ${agreementText(agreement, path)}`
@@ -191,9 +192,10 @@ function phasesText({ phases }: TransactionData): string {
     .join(' · ')
 }
 
-/** Sorts the phases by name, because JavaScript objects list integer-like keys first. */
+/** Sorts the phases, because JavaScript objects list integer-like keys first. */
 function phasesOf(phases: TransactionData['phases']): [string, number | undefined][] {
-  return Object.entries(phases).sort(([a], [b]) => (a < b ? -1 : 1))
+  const order: readonly string[] = PHASES
+  return Object.entries(phases).sort(([a], [b]) => order.indexOf(a) - order.indexOf(b))
 }
 
 function outcomeText({ receipt, reason, status }: TransactionData): string {

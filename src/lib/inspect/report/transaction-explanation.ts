@@ -7,12 +7,15 @@ import { FENCE_KEYS } from '../../core/model/dependency-keys.js'
 import { fairThresholdsOf } from '../../core/model/fair-order.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { coordinatorOf } from '../../core/model/signer-priority.js'
+import { slowRoundsText, thresholdsText } from '../batch/agreement.js'
 
 /** One signer's reported progress on a batch. */
 export interface SignerProgress {
   voted: boolean
   /** The highest ballot that the signer has promised. */
   promised: number
+  /** With a lock round, the ballot of the latest order that the signer endorsed. */
+  endorsed?: number | null
   /** The ballot of the latest order that the signer accepted, or null if it accepted none. */
   accepted: number | null
 }
@@ -36,6 +39,8 @@ export interface ExplanationFacts {
   path: 'fast' | 'slow' | null
   ballot: number | null
   votes: number | null
+  /** The ordering score as a fraction of all signers. */
+  score?: number | null
   position: Readonly<Record<string, number>>
   waitingFor: { batchId: string } | { key: string; height: number } | null
   /** Whether `waitingFor` names a fence, which may be the transaction's own batch. */
@@ -61,6 +66,8 @@ export interface Explanation {
    */
   notVoted: number[]
   notAccepted: number[]
+  /** With a lock round, the responding signers that have not endorsed in the current ballot. */
+  notEndorsed?: number[]
   silent: number[]
   /** The current ballot of the batch, and its coordinator. */
   ballot: number | null
@@ -79,10 +86,20 @@ export function explainPosition(facts: ExplanationFacts): Explanation {
   // A Byzantine signer may report any number.
   const ballot = Math.max(0, ...reported.filter(Number.isSafeInteger))
   const notVoted = at((signer) => signer === undefined || signer?.voted === false)
-  const notAccepted = at((signer) => signer === undefined || (signer !== null && (signer.accepted ?? -1) < ballot))
+  const behindIn = (step: 'endorsed' | 'accepted') =>
+    at((signer) => signer === undefined || (signer !== null && (signer[step] ?? -1) < ballot))
+  const notAccepted = behindIn('accepted')
+  const lockRound = manifest.hasLockRound && { notEndorsed: behindIn('endorsed') }
   const batch = batchId === null || initiator === null ? null : { id: batchId, initiator }
   const coordinator = batch && numberOf(facts, coordinatorOf(manifest, batch, ballot))
-  const why = { notVoted, notAccepted, silent: unresponsive, ballot: batchId === null ? null : ballot, coordinator }
+  const why = {
+    notVoted,
+    ...lockRound,
+    notAccepted,
+    silent: unresponsive,
+    ballot: batchId === null ? null : ballot,
+    coordinator,
+  }
   const halt = explainHalt(facts)
   const details = [...halt.details, ...detailsOf(facts, why)]
   return { sentence: halt.sentence ?? sentenceOf(facts, why), details, ...why }
@@ -135,10 +152,13 @@ function sentenceOf(
     if (path === 'fast') return `${where}. Its batch was decided on the fast path: ${countedText(votes, manifest)}.`
     if ((ballot ?? 0) > 0)
       return `${where}. Its batch was decided in ballot ${ballot}, coordinated by signer ${coordinator}, because root signer ${root} did not finish in time.`
+    const rounds = `${manifest.hasLockRound ? 'two more rounds' : 'one more round'} (${slowRoundsText(manifest)})`
     if (FENCE_KEYS.every((key) => key in facts.position))
-      return `${where}. It is a reconfiguration, whose batch always needs one more round (phase 3).`
+      return `${where}. It is a reconfiguration, whose batch always needs ${rounds}.`
+    if (votes !== null && votes < manifest.fastQuorum && Math.round((facts.score ?? 0) * manifest.n) === votes)
+      return `${where}. Its batch needed ${rounds}, because only ${votes} of ${manifest.n} signers voted in time, and the fast path needs ${manifest.fastQuorum}. All of these votes agree.`
     const orTime = manifest.timeBoundMs === undefined || manifest.order === 'fair' ? '' : ', or about its timestamp'
-    return `${where}. Its batch needed one more round (phase 3), because the votes disagree about which batches arrived earlier${orTime}.`
+    return `${where}. Its batch needed ${rounds}, because the votes disagree about which batches arrived earlier${orTime}.`
   }
   if (waitingFor && 'batchId' in waitingFor) {
     const awaited = waitingFor.batchId.slice(0, SHORT_ID_DIGITS)
@@ -159,10 +179,11 @@ function sentenceOf(
   return 'Enough signers have voted; they are agreeing on the batch’s predecessors.'
 }
 
-function countedText(votes: number | null, { n, quorum }: Manifest): string {
+function countedText(votes: number | null, { n, fastQuorum }: Manifest): string {
   const rest = n - (votes ?? n)
-  if (rest <= 0) return `at least ${quorum} of ${n} votes agree on every pair`
-  const agreement = votes === quorum ? `all ${votes} counted votes` : `at least ${quorum} of ${votes} counted votes`
+  if (rest <= 0) return `at least ${fastQuorum} of ${n} votes agree on every pair`
+  const agreement =
+    votes === fastQuorum ? `all ${votes} counted votes` : `at least ${fastQuorum} of ${votes} counted votes`
   return `${agreement} agree on every pair, and ${rest} ${rest === 1 ? 'was' : 'were'} not needed`
 }
 
@@ -182,7 +203,14 @@ function noQuorumSentence({ n, quorum }: Manifest, unresponsive: readonly number
 
 function detailsOf(
   facts: ExplanationFacts,
-  { silent: unresponsive, ballot, coordinator, notVoted, notAccepted }: Omit<Explanation, 'sentence' | 'details'>,
+  {
+    silent: unresponsive,
+    ballot,
+    coordinator,
+    notVoted,
+    notEndorsed = [],
+    notAccepted,
+  }: Omit<Explanation, 'sentence' | 'details'>,
 ): string[] {
   const { manifest, batchId, initiator, status } = facts
   if (batchId === null) return []
@@ -192,9 +220,10 @@ function detailsOf(
   return [
     ...facts.neighbours,
     `batch ${batchId}, root ${initiator === null ? initiator : numberOf(facts, initiator)}, ballot ${ballot}, coordinator ${coordinator}`,
-    `${manifest.n} signers, quorum ${manifest.quorum}`,
+    `${manifest.n} signers, ${thresholdsText(manifest)}`,
     ...line('signers that do not respond', unresponsive),
     ...(isOpen ? line('signers that have not voted', notVoted) : []),
+    ...(isOpen ? line(`signers that have not endorsed in ballot ${ballot}`, notEndorsed) : []),
     ...(isOpen && facts.path !== 'fast' ? line(`signers that have not accepted in ballot ${ballot}`, notAccepted) : []),
   ]
 }

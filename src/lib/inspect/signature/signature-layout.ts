@@ -10,6 +10,12 @@ import { signerRanges, signersText, toNumber } from '../drawing/signer-numbers.j
 import { batchText, count, milliseconds, shortId } from '../drawing/terminal-formatting.js'
 import { STATES, type StateStyle } from '../tree/tree-layout.js'
 
+const PHASE_WORDS = {
+  vote: { noun: 'votes', verb: 'voted' },
+  endorse: { noun: 'endorsements', verb: 'endorsed' },
+  accept: { noun: 'accepts', verb: 'accepted' },
+} as const
+
 /**
  * One row of a signature diagram: a description of the message, a prefix of its digest, and its
  * signers.
@@ -74,7 +80,8 @@ export function pairingsText(data: SignatureData): string {
 /** Compares the number of signers with the quorum: "29 of 31 signed, 24 make a quorum". */
 export function quorumText(data: SignatureData): string {
   const signed = signedCount(data)
-  return `${signed} of ${data.n} signed, ${data.quorum} make a quorum${signed < data.quorum ? ': too few' : ''}`
+  const fast = data.fastQuorum === undefined ? '' : `, the fast path needs ${data.fastQuorum}`
+  return `${signed} of ${data.n} signed, ${data.quorum} make a quorum${signed < data.quorum ? ': too few' : fast}`
 }
 
 /**
@@ -86,8 +93,8 @@ export function faultText({ valid, phase, faulty = [], search }: SignatureData):
   if (!search)
     return faulty.length > 0
       ? signerRanges(faulty)
-      : phase === 'accept'
-        ? 'not known: signers return their individual votes on request, but not their accepts'
+      : phase !== 'vote'
+        ? `not known: signers return their individual votes on request, but not their ${PHASE_WORDS[phase].noun}`
         : 'not known'
   const how = `${count(search.checks, 'check')} of ${count(search.shares, 'share')}, by bisection`
   if (faulty.length > 0) return `${signerRanges(faulty)} (found in ${how})`
@@ -123,14 +130,17 @@ export function signatureVerdict(signatures: readonly NumberedSignature[]): Sent
     const shares = faulty.length === 0 ? '' : `; it does not match the share returned by ${signersText(faulty)}`
     return [
       ...verdictOf(first).filter(({ tone }) => tone !== 'good'),
-      { tone: 'bad', text: `The aggregate signature of the ${phase}s is not valid${shares}.` },
+      { tone: 'bad', text: `The aggregate signature of the ${PHASE_WORDS[phase].noun} is not valid${shares}.` },
     ]
   }
-  const subject = signatures.length === 1 ? 'The aggregate signature is' : 'Both aggregate signatures are'
-  const counts = signatures.map(
-    (one) => `${signedCount(one)} of ${one.n} ${one.phase === 'vote' ? 'voted' : 'accepted'}`,
+  const subject = ['The aggregate signature is', 'Both aggregate signatures are'][signatures.length - 1]
+  const counts = signatures.map((one) => `${signedCount(one)} of ${one.n} ${PHASE_WORDS[one.phase].verb}`)
+  const listed = [counts.slice(0, -1).join(', '), counts.at(-1)].filter((part) => part !== '').join(' and ')
+  const fast = first.fastQuorum === undefined ? '' : `, and the fast path needs ${first.fastQuorum} votes`
+  return verdictOf(
+    first,
+    `${subject ?? 'All aggregate signatures are'} valid: ${listed}; ${first.quorum} make a quorum${fast}.`,
   )
-  return verdictOf(first, `${subject} valid: ${counts.join(' and ')}; ${first.quorum} make a quorum.`)
 }
 
 /** Explains the rows of the diagram. */

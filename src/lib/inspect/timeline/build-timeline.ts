@@ -101,12 +101,14 @@ function spansOf(events: readonly TimelineStep[], isRoot: boolean, totalMs: numb
   const decided = events.find(({ what }) => what === 'locked' || what === 'certified')?.atMs
   const end = first('executed') ?? totalMs
   const ordered = first('ordered')
+  const hasLockRound = first('endorsed', 'endorsement sent', 'lock seen') !== undefined
   const cuts: { at: number | undefined; kind: SpanKind; ballot?: number }[] = [
     // Phase 1a lasts while the proposal travels down the tree to this signer.
     { at: Math.min(0, arrived), kind: '1a' },
     { at: arrived, kind: '1b' },
     { at: isRoot ? undefined : first('vote sent'), kind: '2' },
-    { at: ordered, kind: '3a' },
+    { at: ordered, kind: hasLockRound ? 'lock' : '3a' },
+    { at: first('lock seen'), kind: '3a' },
     { at: isRoot || ordered === undefined ? undefined : first('accept sent'), kind: '3b' },
     ...ballotsAbove(events).map((ballot) => ({
       at: events.find((event) => event.ballot === ballot)?.atMs,
@@ -144,6 +146,7 @@ function ballotsOf(signers: readonly TimelineSigner[], coordinators: readonly nu
       fromMs: Math.min(...times),
       wanted: counted('timed out'),
       promised: counted('promised'),
+      ...(counted('endorsed') > 0 && { endorsed: counted('endorsed') }),
       accepted: counted('accepted'),
     }
   })

@@ -25,21 +25,12 @@ export function criticalPath(signers: readonly TimelineSigner[], root: number): 
   const ballot = decided.ballot ?? -1
   if (ballot > 0) tracer.followBallot(decider, ballot, decided.atMs)
   else {
-    const ordered =
-      ballot === 0
-        ? tracer.followUp(decider, decided.atMs, {
-            received: 'accept received',
-            sent: 'accept sent',
-            own: 'accepted',
-            down: 'ordered',
-          })
-        : undefined
-    tracer.followUp(root, ordered ?? decided.atMs, {
-      received: 'vote received',
-      sent: 'vote sent',
-      own: 'voted',
-      down: 'proposed',
-    })
+    const slowRounds = tracer.hasSeenLock(decider, 0)
+      ? [{ ...ACCEPTS, down: 'lock seen' } as const, ENDORSEMENTS]
+      : [ACCEPTS]
+    let until = decided.atMs
+    for (const kinds of ballot === 0 ? slowRounds : []) until = tracer.followUp(decider, until, kinds) ?? until
+    tracer.followUp(root, until, VOTES)
   }
   const executed = events.get(decider)?.find(({ what }) => what === 'executed')
   const start = events.get(root)?.find(({ what }) => what === 'proposed')
@@ -72,6 +63,15 @@ interface RoundEventKinds {
   down: Kind
 }
 
+const VOTES: RoundEventKinds = { received: 'vote received', sent: 'vote sent', own: 'voted', down: 'proposed' }
+const ACCEPTS: RoundEventKinds = { received: 'accept received', sent: 'accept sent', own: 'accepted', down: 'ordered' }
+const ENDORSEMENTS: RoundEventKinds = {
+  received: 'endorsement received',
+  sent: 'endorsement sent',
+  own: 'endorsed',
+  down: 'ordered',
+}
+
 class PathTracer {
   readonly steps: PathStep[] = []
   readonly #events: ReadonlyMap<number, readonly TimelineStep[]>
@@ -82,6 +82,10 @@ class PathTracer {
 
   add(signer: number, { what, atMs }: TimelineStep): void {
     this.steps.push({ signer, what, atMs })
+  }
+
+  hasSeenLock(signer: number, ballot: number): boolean {
+    return this.#last(signer, 'lock seen', Number.POSITIVE_INFINITY, undefined, ballot) !== undefined
   }
 
   /**
@@ -123,7 +127,7 @@ class PathTracer {
 
   /**
    * Traces a ballot above 0, which does not use the tree. Its steps are PREPARE, the last promise,
-   * ORDER and the last accept.
+   * ORDER, the lock round if there is one, and the last accept.
    */
   followBallot(coordinator: number, ballot: number, before: number): void {
     const traceResponse = (received: Kind, own: Kind, until: number): void => {
@@ -134,6 +138,11 @@ class PathTracer {
       if (response) this.add(receivedEvent.signer, response)
     }
     traceResponse('accept received', 'accepted', before)
+    const lock = this.#last(coordinator, 'lock seen', before, undefined, ballot)
+    if (lock) {
+      this.add(coordinator, lock)
+      traceResponse('endorsement received', 'endorsed', lock.atMs)
+    }
     const ordered = this.#last(coordinator, 'ordered', before, undefined, ballot)
     if (!ordered) return
     this.add(coordinator, ordered)

@@ -17,7 +17,7 @@ import type { Ink } from '../drawing/svg-primitives.js'
 import { batchText, count, milliseconds } from '../drawing/terminal-formatting.js'
 
 /** All kinds of spans, in protocol order. */
-const KINDS: readonly SpanKind[] = ['1a', '1b', '2', '3a', '3b', 'ballot', 'waits']
+const KINDS: readonly SpanKind[] = ['1a', '1b', '2', 'lock', '3a', '3b', 'ballot', 'waits']
 
 /** The style of one kind of span: its terminal character, its colour and its legend text. */
 export interface SpanStyle {
@@ -31,6 +31,7 @@ export const SPANS: Record<SpanKind, SpanStyle> = {
   '1a': { mark: '·', tone: 'faint', word: '1a proposal in transit' },
   '1b': { mark: '▒', tone: 'info', word: '1b voting, gathering votes' },
   '2': { mark: '─', tone: 'faint', word: '2 waiting for the root' },
+  lock: { mark: '▄', tone: 'warn', word: 'lock round: endorsing, awaiting the lock' },
   '3a': { mark: '█', tone: 'warn', word: '3a accepting, gathering accepts' },
   '3b': { mark: '═', tone: 'faint', word: '3b waiting for the certificate' },
   ballot: { mark: '#', tone: 'bad', word: 'a later ballot, by its number' },
@@ -120,8 +121,8 @@ export function remarks(data: TimelineData): string[] {
   ]
 }
 
-function ballotText({ ballot, coordinator, fromMs, wanted, promised, accepted }: TimelineBallot): string {
-  return `Ballot ${ballot} from ${milliseconds(fromMs)}, coordinator ${coordinator}: requested by ${wanted}, promised by ${promised}, accepted by ${accepted}`
+function ballotText({ ballot, coordinator, fromMs, wanted, promised, endorsed, accepted }: TimelineBallot): string {
+  return `Ballot ${ballot} from ${milliseconds(fromMs)}, coordinator ${coordinator}: requested by ${wanted}, promised by ${promised}, ${endorsed === undefined ? '' : `endorsed by ${endorsed}, `}accepted by ${accepted}`
 }
 
 /** Returns the timeline with the signers' numbers in place of their indexes. */

@@ -127,6 +127,7 @@ function bar(span: Span, y: number, { left, row, pixelsPerMs }: Scale): string {
   const half = row / 2 - 4
   const tip = `${kind === 'ballot' ? `ballot ${ballot}` : word}: ${milliseconds(fromMs)} to ${milliseconds(toMs)}`
   if (kind === '1b') return box(x0, y - half, x1 - x0, 2 * half, { fill: tone, tip })
+  if (kind === 'lock') return box(x0, y, x1 - x0, half, { fill: tone, tip })
   if (kind === '3a') return box(x0, y - half, x1 - x0, 2 * half, { fill: 'paper', stroke: tone, tip })
   if (kind === 'ballot') {
     return box(x0, y - half, x1 - x0, 2 * half, { fill: 'paper', stroke: tone, dash: '4 2', tip })

@@ -28,11 +28,10 @@ export function certificateText(
         `: batch ${shortId(verdict.batchId, 16)} is committed, by ${path === 'fast' ? 'its votes alone' : `accepts in ballot ${ballot}`}`,
       ]
     : [['bad', 'INVALID'], `: ${reason ?? 'it proves nothing'}`]
+  const needed = path === 'fast' ? verdict.fastQuorum : quorum
+  const threshold = needed > quorum ? `the fast path needs ${needed}` : `${quorum} make a quorum`
   const facts: [string, string][] = [
-    [
-      'signed by',
-      `${signers.length} of ${n} signers, ${quorum} make a quorum${signers.length < quorum ? ': too few' : ''}`,
-    ],
+    ['signed by', `${signers.length} of ${n} signers, ${threshold}${signers.length < needed ? ': too few' : ''}`],
     ['signers', names],
     [
       'signature',

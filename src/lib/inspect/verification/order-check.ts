@@ -17,7 +17,7 @@ export interface OrderDoubt {
   reason: string
 }
 
-/** A batch with the views that decided it. A slow certificate's value counts as a quorum's view. */
+/** A batch with the views that decided it. A slow certificate's value counts as a fast quorum's. */
 interface Decided {
   batch: Batch
   keys: ReadonlySet<string>
@@ -32,9 +32,9 @@ interface Decided {
  */
 export function checkOrderOfBatches(
   batches: readonly CertifiedBatch[],
-  quorum: number,
+  fastQuorum: number,
 ): { doubts: OrderDoubt[]; reversed?: [Id, Id] } {
-  const byId = new Map(batches.map((one) => [one.batch.id, decidedOf(one, quorum)]))
+  const byId = new Map(batches.map((one) => [one.batch.id, decidedOf(one, fastQuorum)]))
   const doubts = sequenceGapsIn(batches.map(({ batch }) => batch))
   const latestOnKey = new Map<string, Decided>()
   for (const later of byId.values()) {
@@ -47,9 +47,9 @@ export function checkOrderOfBatches(
     }
     for (const [earlier, gapKey] of previous) {
       const batchIds: [Id, Id] = [earlier.batch.id, later.batch.id]
-      const isOmitted = omits(later, earlier, quorum)
+      const isOmitted = omits(later, earlier, fastQuorum)
       if (isOmitted && !reaches(later, earlier, byId)) return { doubts, reversed: batchIds }
-      if (isOmitted || !omits(earlier, later, quorum))
+      if (isOmitted || !omits(earlier, later, fastQuorum))
         doubts.push({
           type: 'order',
           batchIds,
@@ -66,11 +66,11 @@ export function checkOrderOfBatches(
   return { doubts }
 }
 
-function decidedOf({ batch, certificate }: CertifiedBatch, quorum: number): Decided {
+function decidedOf({ batch, certificate }: CertifiedBatch, fastQuorum: number): Decided {
   const views =
     certificate.type === 'fast'
       ? countedViews(certificate.votes)
-      : [{ view: { heights: certificate.value.base, pending: certificate.value.predecessors }, count: quorum }]
+      : [{ view: { heights: certificate.value.base, pending: certificate.value.predecessors }, count: fastQuorum }]
   return { batch, keys: new Set(batch.keys), views, listed: new Set(views.flatMap(({ view }) => view.pending)) }
 }
 
@@ -84,16 +84,16 @@ function baseOn(decided: Decided, key: string): number {
 }
 
 /**
- * Whether `other` is certainly no predecessor of `one`: a quorum of votes neither lists it, nor
- * has a height at which it could be.
+ * Whether `other` is certainly no predecessor of `one`: a fast quorum of votes neither lists it,
+ * nor has a height at which it could be.
  */
-function omits(one: Decided, other: Decided, quorum: number): boolean {
+function omits(one: Decided, other: Decided, fastQuorum: number): boolean {
   const shared = other.batch.keys.filter((key) => one.keys.has(key)).map((key) => [key, baseOn(other, key)] as const)
   const omitting = one.views.filter(
     ({ view }) =>
       !view.pending.includes(other.batch.id) && shared.every(([key, base]) => (view.heights.get(key) ?? 0) <= base),
   )
-  return omitting.reduce((sum, { count }) => sum + count, 0) >= quorum
+  return omitting.reduce((sum, { count }) => sum + count, 0) >= fastQuorum
 }
 
 /** Whether a chain of listed batches leads from one batch to another, as in a dependency cycle. */

@@ -1,15 +1,15 @@
 /**
  * Verifies the aggregate signatures of a batch: the signature of its votes and, if it needed phase
- * 3 or a later ballot, the signature of its accepts. A signer reports what was signed, and this
- * file checks that the listed signers really signed it.
+ * 3 or a later ballot, those of its endorsements and accepts. A signer reports what was signed, and
+ * this file checks that the listed signers really signed it.
  */
 import { bitmapOf } from '../../base/bitmap.js'
-import { compareBytes, fromHex, type Id, toHex } from '../../base/bytes.js'
+import { compareBytes, fromHex, toHex } from '../../base/bytes.js'
 import type { Bls } from '../../bls/backend.js'
 import { findBadShares, type MultiSignature, type Share, validateMultiSignature } from '../../bls/multi-signature.js'
 import type { Certificate } from '../../core/model/certificate.js'
 import { type Manifest, publicKeysOf } from '../../core/model/manifest.js'
-import { acceptDigest, valueDigest } from '../../core/model/signed-statement-digests.js'
+import { VALUE_DIGESTS, valueDigest } from '../../core/model/signed-statement-digests.js'
 import type { BatchDescription } from '../../diagnostics/batch-description.js'
 import { signatureDataOf } from '../batch/build-diagram-data.js'
 import type { SignatureData } from '../batch/diagram-data.js'
@@ -35,8 +35,8 @@ export interface VerificationContext {
 }
 
 /**
- * Verifies the known signatures of a batch: first the votes, then the accepts. `certificate` is
- * needed only for the accepts.
+ * Verifies the known signatures of a batch: the votes, the endorsements and the accepts.
+ * `certificate` is needed for the last two. It may be from another ballot, whose value is the same.
  */
 export function batchSignatures(
   context: VerificationContext,
@@ -45,19 +45,16 @@ export function batchSignatures(
 ): BatchSignature[] {
   const { manifest } = context
   const votes = signatureDataOf(batch, 'vote', manifest)
-  const accepts = signatureDataOf(batch, 'accept', manifest)
-  return [
-    ...(votes && batch.votes ? [verifySignatureData(context, votes, batch.votes.signature)] : []),
-    ...(accepts && batch.accepts && certificate?.type === 'slow'
-      ? [
-          verifySignatureData(
-            context,
-            withMessage(accepts, acceptMessage(manifest, batch, certificate)),
-            batch.accepts.signature,
-          ),
-        ]
-      : []),
-  ]
+  const ofValue = (['endorse', 'accept'] as const).flatMap((phase) => {
+    const data = signatureDataOf(batch, phase, manifest)
+    const aggregate = phase === 'accept' ? batch.accepts : batch.endorsements
+    if (!data || !aggregate || certificate?.type !== 'slow') return []
+    const digest = valueDigest(manifest.clusterId, certificate.value)
+    const message = toHex(VALUE_DIGESTS[phase](manifest, batch.batchId, batch.ballot, digest))
+    const entries = data.entries.map((entry) => ({ ...entry, message }))
+    return verifySignatureData(context, { ...data, entries }, aggregate.signature)
+  })
+  return [...(votes && batch.votes ? [verifySignatureData(context, votes, batch.votes.signature)] : []), ...ofValue]
 }
 
 /**
@@ -85,19 +82,6 @@ export function withBadVoters(
   }
   const faulty = findBadShares(counted, publicKeysOf(manifest), known)
   return { ...signature, faulty, search: { shares: known.length, checks } }
-}
-
-/** The certificate may be another node's, from another ballot. Its value is the same. */
-function acceptMessage(
-  manifest: Manifest,
-  { batchId, ballot }: BatchDescription,
-  { value }: Certificate & { type: 'slow' },
-): Id {
-  return toHex(acceptDigest(manifest, batchId, ballot, valueDigest(manifest.clusterId, value)))
-}
-
-function withMessage(data: Omit<SignatureData, 'valid'>, message: Id): Omit<SignatureData, 'valid'> {
-  return { ...data, entries: data.entries.map((entry) => ({ ...entry, message })) }
 }
 
 function verifySignatureData(

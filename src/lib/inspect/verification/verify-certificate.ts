@@ -42,6 +42,8 @@ export interface CertificateVerdict {
   /** The signers whose signatures the certificate contains. */
   signers: number[]
   quorum: number
+  /** The number of agreeing votes that a fast certificate needs. */
+  fastQuorum: number
   distinctMessages: number
   batchId: Id
   certificateId: Id
@@ -128,6 +130,7 @@ export function verifyCertificate(crypto: Crypto, manifest: Manifest, file: Cert
     valid: false,
     signers: [...new Set(bitmaps.flatMap((bitmap) => setBitsOf(bitmap)))].sort((a, b) => a - b),
     quorum: manifest.quorum,
+    fastQuorum: manifest.fastQuorum,
     distinctMessages: bitmaps.length,
     batchId: certificate.batchId,
     certificateId: certificateId(manifest, certificate),
@@ -216,19 +219,23 @@ function fastVerdict(
   batch: Batch | undefined,
   signed: CertificateVerdict,
 ): CertificateVerdict {
+  const enough = manifest.fastQuorum > manifest.quorum ? 'a fast quorum' : 'a quorum'
   // The verdict on the timestamp needs no history. Without the batch, assume that it has one.
   const count = batch && !canBeUntimely(batch.keys) ? 0 : countUntimely(countedViews(votes))
-  const isUntimely = count >= manifest.quorum
+  const isUntimely = count >= manifest.fastQuorum
   const verdict: CertificateVerdict = isUntimely ? { ...signed, untimely: true } : signed
-  if (batch && !isDecisivePair(count, signed.signers.length, manifest.quorum))
-    return { ...signed, reason: 'a quorum does not agree on the timestamp, so the votes alone do not decide the batch' }
+  if (batch && !isDecisivePair(count, signed.signers.length, manifest.fastQuorum))
+    return {
+      ...signed,
+      reason: `${enough} does not agree on the timestamp, so the votes alone do not decide the batch`,
+    }
   if (file.value && (file.value.untimely ?? false) !== isUntimely)
     return { ...signed, reason: 'the value in the document does not follow from the votes' }
   if (!batch)
     return {
       ...verdict,
       valid: true,
-      note: 'not checked whether a quorum agrees on every pair: that needs the batch, for its keys',
+      note: `not checked whether ${enough} agrees on every pair: that needs the batch, for its keys`,
     }
   if (isFence(batch.keys))
     return { ...verdict, reason: 'the batch is a version 2 reconfiguration, which votes alone never decide' }
@@ -240,7 +247,7 @@ function fastVerdict(
     return {
       ...verdict,
       valid: true,
-      note: `not checked whether a quorum agrees on every pair: the votes begin at different heights of ${behind}, so that needs the key’s history`,
+      note: `not checked whether ${enough} agrees on every pair: the votes begin at different heights of ${behind}, so that needs the key’s history`,
     }
   const tally = tallyOf(batch.keys, countedViews(votes), atHeights(first?.view.heights ?? new Map()))
   if (!tally) return { ...verdict, reason: 'the heights of the votes are too far apart to count them together' }
@@ -248,7 +255,7 @@ function fastVerdict(
     return {
       ...verdict,
       valid: true,
-      note: `not checked whether a quorum agrees on every pair: that needs the history of ${tally.behindOn.key}`,
+      note: `not checked whether ${enough} agrees on every pair: that needs the history of ${tally.behindOn.key}`,
     }
   const derived = { ...verdict, score: scoreOf(tally) / manifest.n, decisive: isFast(tally, manifest) }
   if (!derived.decisive && tally.base.size > 0)
@@ -256,10 +263,10 @@ function fastVerdict(
       ...derived,
       decisive: null,
       valid: true,
-      note: 'not checked whether a quorum agrees on every pair: a vote may list batches below its starting heights, so that needs the history',
+      note: `not checked whether ${enough} agrees on every pair: a vote may list batches below its starting heights, so that needs the history`,
     }
   if (!derived.decisive)
-    return { ...derived, reason: 'a quorum does not agree on every pair, so the votes alone do not decide the batch' }
+    return { ...derived, reason: `${enough} does not agree on every pair, so the votes alone do not decide the batch` }
   const value = fastValue(tally, manifest)
   if (file.value && !isSameValue(manifest.clusterId, file.value, value))
     return { ...derived, reason: 'the value in the document does not follow from the votes' }

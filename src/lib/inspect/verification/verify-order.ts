@@ -115,7 +115,7 @@ function provedBy(crypto: Crypto, genesis: Manifest, { clusterId, epochs }: Deco
         throw new Violation('the file lists the batch twice', id)
       proved.batches.push(verifyBatch(crypto, manifest, certified, observe))
     }
-    const { doubts, reversed } = checkOrderOfBatches(batches, manifest.quorum)
+    const { doubts, reversed } = checkOrderOfBatches(batches, manifest.fastQuorum)
     if (reversed)
       throw new Violation(
         `the file lists it after batch ${reversed[0]}, but their certificates put it first`,

@@ -7,6 +7,7 @@
 import { countBits, setBitsOf, unionOf } from '../../base/bitmap.js'
 import type { ParticipationResponse, Percentiles } from '../../contract/signer-set.js'
 import type { Certificate } from '../../core/model/certificate.js'
+import { scoreOf } from '../../core/model/ordering-score.js'
 import type { BatchTimeline, TimelineEvent, TimelineEventKind } from '../../diagnostics/batch-timeline.js'
 import { rounded } from '../../diagnostics/phase-durations.js'
 import type { NodeState } from './response-builders.js'
@@ -59,8 +60,11 @@ function latestCertificates(journal: NodeState['journal']): Certificate[] {
     .filter(({ epoch }) => epoch === journal.manifest.epoch)
 }
 
+/** A batch that took the slow path only because signers were missing is not contested. */
 function isContested(certificate: Certificate, quorum: number): boolean {
-  return certificate.type === 'slow' || certificate.votes.entries.every(({ signers }) => countBits(signers) < quorum)
+  if (certificate.type === 'fast') return certificate.votes.entries.every(({ signers }) => countBits(signers) < quorum)
+  const { base, tallies } = certificate.value
+  return tallies !== null && scoreOf({ votes: tallies.m, base, inc: tallies.inc }) < quorum
 }
 
 function signersOf(certificate: Certificate): number[] {

@@ -1,6 +1,8 @@
 /** The panel around the main view of the play page, with the choice of layout and the legend. */
+
 import { useEffect, useState } from 'preact/hooks'
 import { Badge, Card } from '../../design/components.js'
+import { thresholdsText } from '../../inspect/batch/agreement.js'
 import { OUTLINES } from '../../inspect/drawing/svg-primitives.js'
 import { FAST_PATH_STYLES, MESSAGE_STYLES } from '../message-styles.js'
 import type { ViewModel } from '../view-model.js'
@@ -28,7 +30,7 @@ export function NetworkPanel({ playback, shown: { viewModel, lesson } }: { playb
     </>
   )
   return (
-    <Card id="network" title={`${viewModel.n} signers, quorum ${viewModel.quorum}`} aside={aside}>
+    <Card id="network" title={`${viewModel.n} signers, ${thresholdsText(viewModel)}`} aside={aside}>
       <Stage playback={playback} viewModel={viewModel} isTree={arrangement === 'tree'} />
       <Legend viewModel={viewModel} />
     </Card>

@@ -33,7 +33,7 @@ export function EventLog({ viewModel: { lines }, isQuiet }: Props & { isQuiet: b
         {latest.map(([i, { atMs, phase, text }]) => (
           <p key={i}>
             <small>
-              {atMs.toFixed(0)} ms{phase && ` · phase ${phase}`}
+              {atMs.toFixed(0)} ms{phase && (phase === 'lock' ? ' · lock round' : ` · phase ${phase}`)}
             </small>
             {text}
           </p>
@@ -76,7 +76,8 @@ export function Batches({ playback, viewModel: { batches, meant, n, quorum } }: 
 }
 
 function Progress({ batch: { decided, phase, ballot } }: { batch: BatchViewModel }) {
-  if (decided === null) return <Badge>{ballot > 0 ? `Ballot ${ballot}` : `Phase ${phase}`}</Badge>
+  if (decided === null)
+    return <Badge>{ballot > 0 ? `Ballot ${ballot}` : phase === 'lock' ? 'Lock round' : `Phase ${phase}`}</Badge>
   return (
     <Badge tone="good">
       Decided {decided === 'fast' ? 'fast' : decided === 0 ? 'in phase 3' : `in ballot ${decided}`}
@@ -97,8 +98,9 @@ function Bar({ n, quorum, left, right = ['', 0] }: { n: number; quorum: number; 
   )
 }
 
-export function Tallies({ viewModel: { tallies, n, quorum } }: Props) {
+export function Tallies({ viewModel: { tallies, n, quorum, fastQuorum } }: Props) {
   if (tallies.length === 0) return null
+  const [enough, threshold] = fastQuorum > quorum ? ['Fast quorum', 'fast quorum'] : ['Quorum', 'quorum']
   return (
     <Card id="votes" title="Votes: which came first?">
       {tallies.map(({ names: [a, b], counts: [most, fewest], verdict, isOverruled }) => (
@@ -107,12 +109,12 @@ export function Tallies({ viewModel: { tallies, n, quorum } }: Props) {
             <Chip name={a} /> <strong>{`${most} : ${fewest}`}</strong> <Chip name={b} />
           </span>
           {isOverruled && <Badge tone="bad">Overruled</Badge>}
-          {!isOverruled && verdict === 'quorum' && <Badge tone="good">Quorum</Badge>}
-          {!isOverruled && verdict === 'no quorum' && <Badge tone="warn">No quorum</Badge>}
-          <Bar n={n} quorum={quorum} left={[a, most]} right={[b, fewest]} />
+          {!isOverruled && verdict === 'quorum' && <Badge tone="good">{enough}</Badge>}
+          {!isOverruled && verdict === 'no quorum' && <Badge tone="warn">No {threshold}</Badge>}
+          <Bar n={n} quorum={fastQuorum} left={[a, most]} right={[b, fewest]} />
         </div>
       ))}
-      <small>Honest signers only. The mark is the quorum.</small>
+      <small>Honest signers only. The mark is the {threshold}.</small>
     </Card>
   )
 }
