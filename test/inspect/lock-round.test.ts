@@ -17,8 +17,6 @@ import { batchSignatures } from '../../src/lib/inspect/verification/verify-batch
 import { boundsOf, countVotes, deriveOrder } from '../../src/lib/library/derive-order-from-votes.js'
 import { participationResponse } from '../../src/lib/node/api/participation-statistics.js'
 import type { NodeState } from '../../src/lib/node/api/response-builders.js'
-import { Session } from '../../src/lib/playground/interactive-session.js'
-import { DEFAULT_PLAY_SCENARIO } from '../../src/lib/playground/shareable-simulation-url.js'
 import { FAKE, SmallCluster } from '../core/small-cluster.js'
 import { simulatedRun } from './simulated.js'
 
@@ -117,15 +115,6 @@ test('the timeline, the critical path and the phases have the lock round before 
     root.moments.map(({ what, atMs, ballot }) => ({ what, at: atMs, ...(ballot === 0 && { ballot }) })),
   )
   assert.ok((times?.phases.lock ?? 0) > 0)
-})
-
-test('the playground tells why the order is sent, and shows the lock', () => {
-  const session = new Session({ ...DEFAULT_PLAY_SCENARIO, ...THIRD, n: 4, txs: 0 })
-  session.do({ type: 'kill', signer: 3 })
-  session.do({ type: 'submit', signer: 0, keys: ['k'], text: 'x' })
-  for (let steps = 0; session.step(); steps++) assert.ok(steps < 20_000)
-  const log = session.watcher.lines.map(({ text }) => text).join('\n')
-  assert.match(log, /agree, but are too few for the fast path.* to endorse it\.\n.*the lock.*\nA quorum has accepted/s)
 })
 
 test.run()

@@ -108,7 +108,7 @@ test('a signer that was not needed looks different from one that does not respon
     text,
     /^not needed +· {2}· {2}· {2}◇ {2}· {2}· {2}· +1\nnot responding +· {2}· {2}· {2}· {2}· {2}▽ {2}· +1$/m,
   )
-  assert.match(drawSignatureSvg([signature]), /not needed: 3<.*not responding: 5</s)
+  assert.match(drawSignatureSvg([signature]), /not needed: signer 3<.*not responding: signer 5</s)
 })
 
 test.run()

@@ -63,6 +63,11 @@ test('lateness makes a signer suspected only if more nodes report it than may be
   assert.match(faultsText(faults, SCREEN), /^\? Signer 20 is suspected/)
 })
 
+test('the verdict says of a signer that is down only that it is not responding', () => {
+  const faults = mergeFaultReports([], [], { maxByzantine: 1, silent: ['signer 3'] })
+  assert.match(faultsText(faults, SCREEN), /^\? Signer 3 is not responding\.\n/)
+})
+
 test('a slow machine explains an expired timeout, but no invalid share', () => {
   const flood: Accusation = [0, 5, 'more undecided batches than its window', 'flood']
   const share: Accusation = [0, 6, 'invalid vote share', 'invalid']

@@ -40,10 +40,15 @@ export function faultsVerdict({ evidence, suspicion, evicted = [] }: FaultsData)
   const faulty = evidence.flatMap(({ signers }) => signers)
   const state = faulty.every((signer) => evicted.includes(signer)) ? ' and evicted' : ''
   if (faulty.length > 0) return { tone: 'bad', text: `✗ ${subject(faulty)} provably faulty${state}.` }
-  const suspects = suspicion.flatMap(({ signer, isDismissed }) => (isDismissed ? [] : [signer]))
-  return suspects.length > 0
-    ? { tone: 'warn', text: `? ${subject(suspects)} suspected, without proof.` }
-    : { tone: 'good', text: '✓ No evidence was found, and nobody is suspected.' }
+  const suspected = suspicion.filter(({ isDismissed }) => !isDismissed)
+  if (suspected.length === 0) return { tone: 'good', text: '✓ No evidence was found, and nobody is suspected.' }
+  const unresponsive = suspected.flatMap(({ kind, signer }) => (kind === 'silent' ? [signer] : []))
+  const others = suspected.flatMap(({ signer }) => (unresponsive.includes(signer) ? [] : [signer]))
+  const sentences = [
+    ...(others.length > 0 ? [`${subject(others)} suspected, without proof.`] : []),
+    ...(unresponsive.length > 0 ? [`${subject(unresponsive)} not responding.`] : []),
+  ]
+  return { tone: 'warn', text: `? ${sentences.join(' ')}` }
 }
 
 /** Groups proofs by their kind, because a Byzantine signer can add a proof with every batch. */

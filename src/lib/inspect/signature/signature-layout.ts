@@ -56,9 +56,9 @@ export function absenceRows({ missing, unresponsive = [], isEnough }: SignatureD
     .map(([absence, signers]) => ({ label: absence.word, message: '', signers: new Set(signers), absence }))
 }
 
-/** Lists the signers that are not in a numbered signature: “not needed: 3, 5–7”. */
+/** Lists the signers that are not in a numbered signature: “not needed: signers 3, 5–7”. */
 export function absenceTexts(data: SignatureData): string[] {
-  return absenceRows(data).map(({ label, signers }) => `${label}: ${signerRanges([...signers])}`)
+  return absenceRows(data).map(({ label, signers }) => `${label}: ${signersText([...signers])}`)
 }
 
 /** The number of signers in the signature. */
