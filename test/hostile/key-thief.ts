@@ -5,6 +5,7 @@
 import { createServer } from 'node:http'
 import { type RawData, type WebSocket, WebSocketServer } from 'ws'
 import { decodeCbor } from '../../src/lib/base/cbor.js'
+import { maxMessageBytes } from '../../src/lib/core/model/cluster-size-limits.js'
 import { encodeMessage, messageCodec } from '../../src/lib/core/model/message.js'
 import { LIMITS } from '../../src/lib/core/model/protocol-limits.js'
 import { pack } from '../../src/lib/node/links/framing.js'
@@ -44,8 +45,11 @@ function onLink(name: string, ends: string, welcomed: (webSocket: WebSocket) => 
   }
 }
 
+/** The cluster under attack has five signers. */
+const OVERSIZE_FRAME = new Uint8Array(maxMessageBytes(5) + 2 ** 20)
+
 export const LINK_ATTACKS: readonly Attack[] = [
-  onLink('oversize frame on a link', '^(1009|1006)', (webSocket) => webSocket.send(new Uint8Array(9 * 2 ** 20))),
+  onLink('oversize frame on a link', '^(1009|1006)', (webSocket) => webSocket.send(OVERSIZE_FRAME)),
   onLink('endless fragments on a link', '^(1009|1006)', (webSocket) => {
     const timer = setInterval(() => webSocket.send(new Uint8Array(2 ** 18), { binary: true, fin: false }), 10)
     webSocket.on('close', () => clearInterval(timer))

@@ -307,6 +307,13 @@ test('a message too large for receivers is dropped and reported, and later messa
   assert.equal(failures, [])
 })
 
+test('a large message is sent', async () => {
+  const { transport, receive } = await setUp()
+  receive({ type: 'send', to: 1, message: { type: 'fetch', ids: Array.from({ length: 260_000 }, () => idOf(1)) } })
+  await turn()
+  assert.is(transport.sent.length, 1)
+})
+
 test('a record too large to be read again never gets into the store', async () => {
   const { store, receive, failures } = await setUp()
   receive(

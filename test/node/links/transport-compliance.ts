@@ -3,8 +3,8 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { maxMessageBytes } from '../../../src/lib/core/model/cluster-size-limits.js'
 import { LIMITS } from '../../../src/lib/core/model/protocol-limits.js'
-import { LINK_LIMITS } from '../../../src/lib/node/links/transport-options.js'
 import { until } from '../../until.js'
 import {
   frame,
@@ -129,11 +129,11 @@ export function transportCompliance(test: Test, linked: (n: number) => MeshOptio
     assert.is(b.received.length, 20)
   })
 
-  test('a frame that exceeds its queue arrives, and an oversized or empty frame is an internal error', async () => {
+  test('a frame of the largest size arrives although it exceeds its queue, and an oversized or empty frame is an internal error', async () => {
     const { nodes } = await mesh(2)
     const [a, b] = nodes
     assert.ok(a && b)
-    const largest = Uint8Array.from(randomBytes(LINK_LIMITS.linkQueueBytes + 1))
+    const largest = Uint8Array.from(randomBytes(maxMessageBytes(2)))
     a.transport.send(1, largest)
     await until('the frame', () => b.received.length === 1)
     assert.ok(Buffer.from(b.received[0]?.frame ?? []).equals(largest))

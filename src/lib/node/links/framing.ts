@@ -4,6 +4,7 @@
  */
 import { retainSlice } from '../../base/bytes.js'
 import { MusigError } from '../../base/errors.js'
+import { maxMessageBytes } from '../../core/model/cluster-size-limits.js'
 import { LIMITS } from '../../core/model/protocol-limits.js'
 
 const PREFIX_BYTES = 4
@@ -11,8 +12,10 @@ const PREFIX_BYTES = 4
 /** The maximum size of an ordinary WebSocket message: one ordinary frame plus its length prefix. */
 export const PACKED_BYTES = LIMITS.messageBytes + PREFIX_BYTES
 
-/** The maximum size of a WebSocket message that holds one large frame. */
-export const LARGE_PACKED_BYTES = LIMITS.largeMessageBytes + PREFIX_BYTES
+/** The maximum size of a WebSocket message with one large frame, in a cluster of n signers. */
+export function largePackedBytes(n: number): number {
+  return maxMessageBytes(n) + PREFIX_BYTES
+}
 
 /** The maximum number of bytes and of frames that are packed into one WebSocket message. */
 export interface PackLimits {

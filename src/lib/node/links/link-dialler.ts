@@ -11,7 +11,7 @@ import { capabilitiesOf, LINK_HEADERS } from '../../contract/capabilities.js'
 import { LinkAgent } from '../../crypto/link-agent.js'
 import { describeConnectionFailure } from '../../system/connection-failure.js'
 import { LINK_PATHS } from './accept-incoming-connections.js'
-import { LARGE_PACKED_BYTES } from './framing.js'
+import { largePackedBytes } from './framing.js'
 import { checkRelease, DiallerHandshake, type HandshakeContext, signerIdentity } from './handshake.js'
 import { HandshakeGuard } from './handshake-limits.js'
 import type { LinkProblems } from './link-failure-reasons.js'
@@ -82,7 +82,7 @@ export class LinkDialler {
       agent: this.#agent,
       headers: { ...LINK_HEADERS, ...this.#options.headers },
       perMessageDeflate: false,
-      maxPayload: LARGE_PACKED_BYTES,
+      maxPayload: largePackedBytes(context.manifest.n),
       handshakeTimeout: timing.handshakeMs,
       // Use a zero mask. Masking protects HTTP proxies that could mistake a message for a request.
       // No such proxy reads these links, and masking would process each byte twice.

@@ -6,7 +6,8 @@ import type { Socket } from 'node:net'
 import type { RawData, WebSocket } from 'ws'
 import { invariant } from '../../base/errors.js'
 import type { Capability } from '../../contract/capabilities.js'
-import { LARGE_PACKED_BYTES, PACKED_BYTES, type PackLimits, pack, packedLength, unpack } from './framing.js'
+import { LIMITS } from '../../core/model/protocol-limits.js'
+import { PACKED_BYTES, type PackLimits, pack, packedLength, unpack } from './framing.js'
 
 /** Counters for all links of a transport. */
 export interface TransportMetrics {
@@ -209,7 +210,7 @@ export class WebSocketLink implements SignerLink {
     const { total, metrics } = this.#options
     const length = packedLength(frame)
     invariant(
-      frame.length > 0 && length <= LARGE_PACKED_BYTES,
+      frame.length > 0 && frame.length <= LIMITS.largeMessageBytes,
       `cannot send a frame of ${frame.length} bytes: it is empty or too large`,
     )
     if (this.#closed) {
