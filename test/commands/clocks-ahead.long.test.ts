@@ -33,7 +33,7 @@ test('status reports a cut-off time in the future, and a cluster from the export
   assert.match(refused.stdout + refused.stderr, /cut-off/)
   const status = await cluster.musig(['cluster', 'status'])
   assert.is(status.code, 1)
-  assert.match(status.stdout, /stalled.*365 d ahead of the clocks.*musig state export/s)
+  assert.match(status.stdout, /^Stalled.*365 d ahead of the clocks.*musig state export/s)
 
   await cluster.good(['state', 'export', exported])
   await cluster.good(['cluster', 'down'])

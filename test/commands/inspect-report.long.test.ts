@@ -44,7 +44,7 @@ test('the page for one transaction has its explanation, its content, five diagra
   ])
     assert.match(words, said)
   assert.match(words, /Proved: nothing/)
-  assert.match(words, /Ready · 4 signers, 4 are a quorum\. All 4 signers must run/)
+  assert.match(words, /Healthy.* 4 signers, 4 are a quorum\. All 4 signers must run/s)
 })
 
 test('the page contains no secret of the cluster: no key, token, address or folder', async () => {

@@ -16,7 +16,7 @@ test('a cluster whose signers are all ready is stalled until the withheld votes 
     const status = () => bench.musig(['cluster', 'status', '--cluster', cluster.name])
     const { signers } = await cluster.musig<ClusterStatus>('cluster', 'up', '-n', '3', '--byzantine', '2:silent')
     const { txId } = await cluster.client.submit(await cluster.transaction('k'), { to: 0, wait: 'none' })
-    await until('the stall is reported', async () => (await status()).stdout.includes('stalled'), LIMIT_MS, 1000)
+    await until('the stall is reported', async () => (await status()).stdout.startsWith('Stalled'), LIMIT_MS, 1000)
     const { code, stdout } = await status()
     assert.is(code, 1)
     assert.match(stdout, new RegExp(`${txId.slice(0, 16)} has waited \\d+ s for a quorum to decide its batch`))
