@@ -192,7 +192,7 @@ async function play(stage, n) {
   await stage.musig(['inspect', 'sig', id])
 
   say(
-    `7. Signer ${LIAR} could not stop the cluster. Can it be caught? It lies only when transactions race, so here are some more, until the others hold two of its statements that contradict each other.`,
+    `7. Signer ${LIAR} cannot stop the cluster, and its lies convict it. The others compare what it has signed. It lies only when transactions race, so some more make sure that they hold two statements which contradict each other.`,
   )
   await stage.musig(['cluster', 'provoke'])
   await stage.musig(['inspect', 'faults', '--export', 'proofs'], { codes: [1] })
