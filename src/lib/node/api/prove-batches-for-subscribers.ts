@@ -4,9 +4,16 @@ import { getOrAdd } from '../../base/collections.js'
 import type { KeyFilter } from '../../contract/key-filter.js'
 import type { EndOfBatch } from '../../contract/proofs.js'
 import type { KnownBatch } from '../../core/journal/batch-state.js'
+import type { Batch } from '../../core/model/transaction.js'
 import type { FactAddress } from '../../protocols/results/result-certificate.js'
 import type { Certifier } from './add-proofs.js'
 import type { NodeState } from './response-builders.js'
+
+/** Whether a transaction got its receipt at this index. A Byzantine root signer can list it twice. */
+export function isAppliedAt({ executor }: NodeState, { id, txIds }: Batch, index: number): boolean {
+  const outcome = executor.outcome(txIds[index] ?? '')
+  return outcome?.batchId === id && outcome.index === index
+}
 
 export class BatchProofs {
   /** The messages whose certificates are being requested. Subscribers who keep up share them. */
@@ -35,7 +42,7 @@ export class BatchProofs {
     const sent: number[] = []
     const repeated: EndOfBatch['repeated'] = []
     for (const [index, txId] of txIds.entries())
-      if (this.state.executor.outcome(txId)?.batchId === batchId) sent.push(index)
+      if (isAppliedAt(this.state, batch, index)) sent.push(index)
       else if (transactions[index]?.deps.length === 0 && !committed?.value.untimely) repeated.push({ index, txId })
     const all = [...sent, ...repeated.map(({ index }) => index)]
     // No filter accepts a transaction without keys, and only those are repeated.

@@ -12,7 +12,7 @@ import type { EndOfBatch } from '../../contract/proofs.js'
 import { formatWatermark } from '../../contract/session-token.js'
 import type { Batch } from '../../core/model/transaction.js'
 import { awaitTurn } from '../../system/shared-turns.js'
-import type { BatchProofs } from './prove-batches-for-subscribers.js'
+import { type BatchProofs, isAppliedAt } from './prove-batches-for-subscribers.js'
 import { API_LIMITS } from './request-validation.js'
 import { type NodeState, type SharedBatchFields, transactionResponse, withContent } from './response-builders.js'
 import type { EndReason, SubscriberChannel, SubscriberMessage } from './subscriber-channel.js'
@@ -189,7 +189,7 @@ export class SubscriberConnection {
     return txIds
       .map((txId, index) => ({ txId, index }))
       .filter(({ index }) => index > lastReceived && (filter?.(transactions[index]?.deps ?? []) ?? true))
-      .filter(({ txId }) => state.executor.outcome(txId)?.batchId === batch.id)
+      .filter(({ index }) => isAppliedAt(state, batch, index))
   }
 
   /** Moves the cursor past a batch. */
