@@ -12,7 +12,7 @@ interface PlannedRun {
 }
 
 export interface SweepPlan extends Omit<Sweep, 'run'> {
-  runOf(seed: number): PlannedRun
+  runOf(seed: number, isOneThird?: boolean): PlannedRun
   /** Replaces the simulator's `simulate`. */
   simulate?(scenario: Scenario, options: RunOptions): SweptRun
   evaluate(run: PlannedRun, history: History): Pick<Outcome, 'count' | 'traits'>
@@ -22,8 +22,8 @@ export function coreSweep(plan: SweepPlan): Sweep & SweepPlan {
   return { ...plan, run: (seed, options) => runSeed(plan, seed, options) }
 }
 
-function runSeed(plan: SweepPlan, seed: number, { priority, without, trace }: SweepOptions): Outcome {
-  const planned = plan.runOf(seed)
+function runSeed(plan: SweepPlan, seed: number, { priority, without, trace, isOneThird }: SweepOptions): Outcome {
+  const planned = plan.runOf(seed, isOneThird)
   const histories: History[] = []
   const { verdict, violations, unknown, command, faults } = (plan.simulate ?? simulate)(
     { ...planned.scenario, priority },
@@ -61,6 +61,7 @@ function faultTraitsOf(
 ): Record<string, boolean> {
   return {
     'more than 8 signers': scenario.n > 8,
+    'the tolerance 1/3': scenario.tolerance === '1/3',
     'the synchrony guard': scenario.deltaMs > 0,
     [BYZANTINE]: scenario.liars > 0,
     'evidence against a Byzantine signer': accusations.length > 0,

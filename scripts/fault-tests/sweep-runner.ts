@@ -38,6 +38,8 @@ export interface SweepOptions {
   /** No further run starts after this time. */
   minutes?: number
   priority: Scenario['priority']
+  /** Gives every run the tolerance 1/3. */
+  isOneThird?: boolean
   /** A safety rule to disable. The sweep then stops at the first run that is unsafe or stuck. */
   without?: string
   trace?: (line: TraceLine) => void

@@ -4,9 +4,11 @@
  * and the seeds that have failed before run first (`failed-seeds.ts`).
  *
  *   npm run sweep -- NAME… [--seeds 100 | --minutes 60] [--first SEED] [--priority id] [--json]
+ *   npm run sweep -- NAME --tolerance 1/3                gives every run this tolerance
  *   npm run sweep -- NAME --without RULE                 stops at the first run that needs the rule
  *   npm run sweep -- NAME --first 42 --seeds 1 --trace   lists every step of one run
  */
+import { randomInt } from 'node:crypto'
 import { parseArgs } from 'node:util'
 import { ALL_RULES } from '../../src/lib/core/rules-that-tests-can-disable.js'
 import { ALL_RESULT_RULES } from '../../src/lib/protocols/results/result-rules.js'
@@ -15,6 +17,7 @@ import type { Scenario } from '../../src/lib/simulator/scenario.js'
 import { SWEEP_SCENARIO } from '../../src/lib/simulator/seed-sweep.js'
 import { chosenSeed, SEED_VARIABLE } from '../test-runner/seed.mjs'
 import { FailedSeeds } from './failed-seeds.js'
+import { FIRST_FRESH_SEED } from './one-third.js'
 import { runSweep, type Sweep, type SweepOptions, type SweepSummary } from './sweep-runner.js'
 import { SWEEPS } from './sweeps.js'
 
@@ -30,6 +33,7 @@ function parseCommandLine(): { name: string; sweep: Sweep; options: SweepOptions
       seeds: { type: 'string' },
       minutes: { type: 'string' },
       priority: { type: 'string', default: SWEEP_SCENARIO.priority },
+      tolerance: { type: 'string' },
       without: { type: 'string' },
       trace: { type: 'boolean', default: false },
       json: { type: 'boolean', default: false },
@@ -41,14 +45,16 @@ function parseCommandLine(): { name: string; sweep: Sweep; options: SweepOptions
   const minutes = Number(values.minutes ?? Number.POSITIVE_INFINITY)
   if (!(minutes > 0)) throw new Error(`--minutes ${values.minutes} must be a positive number`)
   const [first, seeds] = [
-    Number(values.first ?? chosenSeed()),
+    Number(values.first ?? chosenSeed(randomInt(FIRST_FRESH_SEED, 2 * FIRST_FRESH_SEED))),
     Number(values.seeds ?? (values.minutes ? 2 ** 32 : 100)),
   ]
   if (!Number.isSafeInteger(first) || !Number.isSafeInteger(seeds) || first < 0 || seeds < 1)
     throw new Error(
       `--first ${values.first ?? first} and --seeds ${values.seeds ?? seeds} must be whole numbers, with at least one seed`,
     )
-  const { without, json } = values
+  const { without, json, tolerance } = values
+  if (tolerance !== undefined && (tolerance !== '1/3' || name === 'guard'))
+    throw new Error(`--tolerance ${tolerance} is not possible; give 1/3, with any sweep but guard`)
   if (without !== undefined && !RULES.includes(without))
     throw new Error(`“${without}” is not a rule; choose one of ${RULES.join(', ')}`)
   // The simulator rejects an unknown priority.
@@ -56,7 +62,9 @@ function parseCommandLine(): { name: string; sweep: Sweep; options: SweepOptions
   const trace = (line: TraceLine): void => console.log(formatTraceLine(line))
   // Chosen seeds repeat a run, and other options would give a stored seed another meaning.
   const isSearch = !values.first && !process.env[SEED_VARIABLE] && !without && priority === SWEEP_SCENARIO.priority
-  const failedSeeds = isSearch && { failedSeeds: new FailedSeeds(process.cwd(), name) }
+  const failedSeeds = isSearch && {
+    failedSeeds: new FailedSeeds(process.cwd(), tolerance ? `${name} ${tolerance}` : name),
+  }
   return {
     name,
     sweep,
@@ -66,6 +74,7 @@ function parseCommandLine(): { name: string; sweep: Sweep; options: SweepOptions
       seeds,
       minutes,
       priority,
+      ...(tolerance && { isOneThird: true }),
       ...(without && { without }),
       ...(values.trace && { trace }),
       ...failedSeeds,
@@ -89,7 +98,8 @@ async function main(): Promise<number> {
   const summary = await runSweep(sweep, options, (partial, seed) => {
     const failure = partial.failures.at(-1)
     if (!json && failure?.seed === seed) {
-      const { verdict, violations, command = `npm run sweep -- ${name} --first ${seed} --seeds 1` } = failure
+      const flags = `--first ${seed} --seeds 1${options.isOneThird ? ' --tolerance 1/3' : ''}`
+      const { verdict, violations, command = `npm run sweep -- ${name} ${flags}` } = failure
       console.log([`${SEED_VARIABLE}=${seed}: ${verdict}, ${command}`, ...violations].join('\n  '))
     }
     if (++runs % PROGRESS_RUNS === 0 && runs < options.seeds) console.error(`${name}: ${formatVerdicts(partial)}`)

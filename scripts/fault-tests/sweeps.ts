@@ -7,6 +7,7 @@ import { coreSweep, type SweepPlan } from './core-sweep.js'
 import { fairOrderRun } from './fair-order-scenarios.js'
 import { simulateGeneral } from './general/core-cluster.js'
 import { variationOf } from './general/variation.js'
+import { drawsOneThird } from './one-third.js'
 import { orderingScenario } from './ordering-scenarios.js'
 import { reconfigurationRun } from './reconfiguration-scenarios.js'
 import { resultRun } from './result-scenarios.js'
@@ -24,7 +25,7 @@ function hasUntimelyBatch({ signers }: History): boolean {
 function orderingSweep(bound: Parameters<typeof orderingScenario>[0], description: string): Sweep {
   return coreSweep({
     description,
-    runOf: (seed) => ({ scenario: orderingScenario(bound, seed), rules: {} }),
+    runOf: (seed, isOneThird) => ({ scenario: orderingScenario(bound, seed, isOneThird), rules: {} }),
     goal: 'executed batches',
     evaluate: (_, history) => ({ count: executedBatches(history).size }),
   })
@@ -94,7 +95,7 @@ const results: SweepPlan = {
 
 const general: SweepPlan = {
   description: 'Varied features and thresholds, an adversarial scheduler, and only a quorum healed',
-  runOf: (seed) => ({ scenario: variationOf(seed).scenario, rules: {} }),
+  runOf: (seed, isOneThird = drawsOneThird(seed)) => ({ scenario: variationOf(seed, isOneThird).scenario, rules: {} }),
   simulate: simulateGeneral,
   goal: 'executed batches',
   evaluate: (_, history) => ({ count: executedBatches(history).size }),

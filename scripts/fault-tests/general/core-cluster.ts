@@ -228,7 +228,8 @@ class CoreCluster implements Cluster {
 }
 
 export function simulateGeneral(scenario: Scenario, options: RunOptions, moves?: Moves): SweptRun {
-  const variation = { ...variationOf(scenario.seed), scenario, ...(moves && { moves }) }
+  const isOneThird = scenario.tolerance === '1/3'
+  const variation = { ...variationOf(scenario.seed, isOneThird), scenario, ...(moves && { moves }) }
   return withThresholds(variation, () => {
     const cluster = new CoreCluster(variation, options)
     if (variation.moves.hasMutations) addMutators(cluster, scenario.seed, options.trace)
@@ -254,7 +255,7 @@ export function simulateGeneral(scenario: Scenario, options: RunOptions, moves?:
       violations,
       unknown,
       faults: cluster.world.fired,
-      command: `npm run sweep -- general --first ${scenario.seed} --seeds 1 --priority ${scenario.priority}`,
+      command: `npm run sweep -- general --first ${scenario.seed} --seeds 1 --priority ${scenario.priority}${isOneThird ? ' --tolerance 1/3' : ''}`,
     }
   })
 }

@@ -12,6 +12,8 @@ const TRANSITIONS: readonly (DurableRecord | Message)['type'][] = [
   ...(['executed', 'closed', 'finals', 'epoch', 'logs-request', 'renewal-approval'] as const),
 ]
 
+const LOCK_TRANSITIONS: typeof TRANSITIONS = [...TRANSITIONS, 'endorse', 'endorse', 'accept-lock', 'accept-lock']
+
 /** The time that a signer gets after a cut, to learn of certificates that replace its own. */
 const CATCH_UP_MS = 10 * DELTA_MS
 
@@ -113,7 +115,7 @@ export class Faults {
   *crashAtTransition(): Script {
     const { cluster, dice, variation } = this
     yield dice.upTo(variation.faultsMs) * dice.fraction()
-    const aim = dice.pick(TRANSITIONS)
+    const aim = dice.pick(this.cluster.manifest.hasLockRound ? LOCK_TRANSITIONS : TRANSITIONS)
     let victims: number[] = []
     const notice = (host: number, { type }: { type: string }): void => {
       if (type !== aim || !honestHosts(cluster).includes(host) || dice.chance(0.5)) return

@@ -25,12 +25,13 @@ import {
 } from '../../../src/lib/core/model/message.js'
 import { approve } from '../../../src/lib/core/model/reconfiguration.js'
 import {
-  acceptDigest,
   orderMessageDigest,
   prepareDigest,
   promiseDigest,
   stateDigest,
   timeoutDigest,
+  VALUE_DIGESTS,
+  type ValuePhase,
   valueDigest,
   voteDigest,
 } from '../../../src/lib/core/model/signed-statement-digests.js'
@@ -97,20 +98,26 @@ function signStatement(signing: Signing, message: Message, path: readonly string
   const { manifest, crypto, blsSecretKey, linkSecretKey, self } = own
   const sign = (digest: Uint8Array) => crypto.bls.sign(blsSecretKey, digest)
   const signWithLink = (digest: Uint8Array) => crypto.ed25519.sign(linkSecretKey, digest)
-  const ownAccept = (batchId: Id, accepts: AcceptSet): AcceptSet => ({
+  const ownAccept = (phase: ValuePhase, batchId: Id, accepts: AcceptSet): AcceptSet => ({
     ...accepts,
     signers: bitmapOf(manifest.n, [self]),
-    signature: sign(acceptDigest(manifest, batchId, accepts.ballot, accepts.valueDigest)),
+    signature: sign(VALUE_DIGESTS[phase](manifest, batchId, accepts.ballot, accepts.valueDigest)),
   })
   switch (message.type) {
     case 'propose':
     case 'have':
       return path.includes('batch') ? { ...message, batch: signBatch(own, message.batch) } : message
+    case 'endorse':
     case 'accept':
-      return { ...message, accepts: message.accepts && ownAccept(message.batchId, message.accepts) }
+      return { ...message, accepts: message.accepts && ownAccept(message.type, message.batchId, message.accepts) }
     case 'shares':
+      if (path.includes('endorsements') && message.endorsements)
+        return {
+          ...message,
+          endorsements: message.endorsements.map((set) => ownAccept('endorse', message.batchId, set)),
+        }
       return path.includes('accepts')
-        ? { ...message, accepts: message.accepts.map((accepts) => ownAccept(message.batchId, accepts)) }
+        ? { ...message, accepts: message.accepts.map((accepts) => ownAccept('accept', message.batchId, accepts)) }
         : message
     case 'timeout':
       return { ...message, signature: sign(timeoutDigest(manifest, message.batchId, message.ballot)) }

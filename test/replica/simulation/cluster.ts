@@ -77,7 +77,7 @@ export class Cluster implements World {
     const { seed, n, deltaMs, fanout, retentionSeconds, timeBoundMs, hopTimeoutMs, isFair, attack } = variation
     const { manifest, keys } = getSigners(FAKE, {
       ...{ n, deltaMs, fanout, retentionSeconds, timeBoundMs, order: isFair ? 'fair' : 'default' },
-      ...{ spare: SPARE_SIGNERS, tolerance: '1/2', regions: [], priority: 'epoch' },
+      ...{ spare: SPARE_SIGNERS, tolerance: variation.tolerance, regions: [], priority: 'epoch' },
       timing: { hopTimeoutMs, recoveryTimeoutMs: 5 * hopTimeoutMs },
     })
     this.dice = new Dice(`cluster/${seed}`)

@@ -22,6 +22,7 @@ const MOMENTS = {
   disk: ['disk sync', 'disk rename', 'disk remove', 'disk write'],
   return: ['state verifying-log', 'state state-sync', 'state running', 'state stopped', 'send part', 'send state'],
 }
+const LOCK_MOMENTS = ['record endorse', 'record accept-lock', 'send endorse', 'send lock', 'send accept']
 const AIM_MS = 4_000
 /** A node is far behind if it lacks this many batches, or one that is pruned. */
 const FAR_BATCHES = 12
@@ -98,8 +99,9 @@ export class Faults {
 
   /** A signer that has lost its store counts as faulty until it has recovered. */
   get #mayLoseStore(): boolean {
-    const { variation, signers } = this.cluster
-    return !variation.attack && !signers.some(({ hasLostStore }) => hasLostStore)
+    const { variation, signers, genesis, manifest } = this.cluster
+    const bound = manifest.hasLockRound ? Math.min(genesis.crashBound, manifest.crashBound) : 1
+    return signers.filter(({ hasLostStore }) => hasLostStore).length + Number(variation.attack !== undefined) < bound
   }
 
   async #moveFarAhead(): Promise<void> {
@@ -118,7 +120,9 @@ export class Faults {
   async #reconfigure(): Promise<void> {
     const [{ cluster, operator }, dice] = [this, this.#dice]
     if (operator.isBusy) return
-    const mayShrink = cluster.manifest.n === (cluster.variation.attack ? 7 : 6)
+    const { n, hasLockRound } = cluster.manifest
+    // An eviction must not lower the number of faults that the cluster tolerates.
+    const mayShrink = hasLockRound ? n % 3 !== 1 : n === (cluster.variation.attack ? 7 : 6)
     const changes: StepType[] = this.#hasChangedSigners ? [] : ['admit', 'replace', mayShrink ? 'evict' : 'admit']
     const type = dice.pick<StepType>(['upgrade', 'upgrade', 'retention', ...changes])
     this.#hasChangedSigners ||= changes.includes(type)
@@ -133,7 +137,8 @@ export class Faults {
   #crash(activities?: string[][]): Promise<Host> {
     const [{ cluster }, dice] = [this, this.#dice]
     const endings = this.#hasShortEpochs || this.operator.isBusy ? [MOMENTS.epoch, MOMENTS.epoch] : []
-    const aim = dice.pick(dice.pick(activities ?? [MOMENTS.batch, MOMENTS.disk, ...endings]))
+    const locks = cluster.manifest.hasLockRound ? [LOCK_MOMENTS] : []
+    const aim = dice.pick(dice.pick(activities ?? [MOMENTS.batch, MOMENTS.disk, ...endings, ...locks]))
     let skipped = dice.upTo(dice.pick(aim.startsWith('disk') ? [3, 30] : [0, 3]))
     return new Promise((resolve) => {
       const strike = (host: Host, moment: string): void => {

@@ -1,5 +1,6 @@
 /** One seeded run of real replicas (docs/simulator.md, *Real replicas*). */
 import { inspect } from 'node:util'
+import { drawsOneThird } from '../../../scripts/fault-tests/one-third.js'
 import {
   BYZANTINE,
   type Outcome,
@@ -17,16 +18,17 @@ import { Liveness, QuorumLost, Stuck } from './liveness.js'
 import { Operator } from './operator.js'
 import { runSingleFaults } from './single-faults.js'
 import { Subscriber } from './subscriber.js'
-import { applyOverrides, type Variation, variationOf, withMoves, withMutations } from './variation.js'
+import { applyOverrides, type Variation, variationOf, withMoves, withMutations, withOneThird } from './variation.js'
 
 const RUN_LIMIT_MS = 3_600_000
 
 export const replicaSweep: Sweep = {
   description: 'Real replicas and a verifying client, with power losses and only a quorum healed',
   goal: 'executed transactions',
-  run(seed, { trace, without }) {
+  run(seed, { trace, without, isOneThird = drawsOneThird(seed) }) {
     if (without) throw new MusigError('BAD_INPUT', `replicas cannot run without “${without}”; use npm run sweep:bugs`)
-    return simulateReplicas(withMutations(withMoves(variationOf(seed))), { trace })
+    const variation = withMutations(withMoves(variationOf(seed)))
+    return simulateReplicas(isOneThird ? withOneThird(variation) : variation, { trace })
   },
 }
 
@@ -111,6 +113,7 @@ function summarize({
     totals: { transactions: history.results.size, epochs: manifest.epoch, restarts, ...totals },
     traits: {
       ...traits,
+      'the tolerance 1/3': manifest.hasLockRound,
       'the synchrony guard': variation.deltaMs > 0,
       [BYZANTINE]: variation.attack !== undefined,
       'more than f_a Byzantine signers': variation.isSynchronous,

@@ -1,5 +1,6 @@
 /** Derives from a seed the cluster of a run: its size, features, timers and thresholds. */
 import { Dice } from '../../../scripts/fault-tests/general/dice.js'
+import { ONE_THIRD_SIZES } from '../../../scripts/fault-tests/one-third.js'
 import { fakeEd25519 } from '../../../src/lib/bls/fake-signatures.js'
 import { FAIR_ORDER_ATTACKS, RANDOM_ATTACKS, type SoloAttackName } from '../../../src/lib/byzantine/attack-catalog.js'
 import { platform } from '../../../src/lib/client/platform/node.js'
@@ -32,6 +33,7 @@ export function variationOf(seed: number) {
     ...{ seed, isFair, attack, retentionSeconds, snapshotEvery },
     // From six signers on, one may be Byzantine in any network.
     n: dice.chance(0.04) ? dice.pick([7, 9]) : attack || dice.chance(0.1) ? 6 : 5,
+    tolerance: '1/2',
     deltaMs: dice.chance(0.8) ? DELTA_MS : 0,
     timeBoundMs: dice.chance(0.8) || isFair ? 10_000 : 0,
     fanout: dice.pick([2, 8]),
@@ -102,6 +104,12 @@ export function withMutations(variation: Variation): Variation {
     ...(isSynchronous ? { n: 5, stallShare: 0 } : { n: Math.max(6, n) }),
     ...(attack === 'mutate' && { hasSubscriber: dice.chance(0.6), hasLastChecks: true }),
   }
+}
+
+/** Changes to the tolerance 1/3, with which one of four signers may be Byzantine in any network. */
+export function withOneThird(variation: Variation): Variation {
+  const n = new Dice(`one third/${variation.seed}`).pick(ONE_THIRD_SIZES)
+  return { ...variation, n, tolerance: '1/3', deltaMs: 0, isSynchronous: false }
 }
 
 /** Applies the overrides, and returns a function that undoes this. */
