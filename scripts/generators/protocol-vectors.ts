@@ -79,6 +79,7 @@ import { type DecidedBatch, rankedOrder } from '../../src/lib/core/ordering/rank
 import { framed } from '../../src/lib/protocols/state-sync/frames.js'
 import { HistoryDigest } from '../../src/lib/protocols/state-sync/history-digest.js'
 import { SnapshotHistory } from '../../src/lib/protocols/state-sync/snapshot-history.js'
+import { Liars } from '../../test/core/model/evidence-samples.js'
 import { newFile } from '../../test/protocols/state-sync/memory-file.js'
 import { fairOrderVectors } from './fair-order-vectors.js'
 import { priorityVectors } from './priority-vectors.js'
@@ -637,6 +638,7 @@ export function protocolVectors(crypto: Crypto) {
                 view: without,
                 signers: bitmapOf(N, [2]),
               },
+              { type: 'endorse', ballot: 0, valueDigest: digest, signers: bitmapOf(N, [2]) },
               { type: 'accept', ballot: 0, valueDigest: digest, signers: bitmapOf(N, [2]) },
               { type: 'promise', ballot: 1, accepted: { ballot: 0, valueDigest: digest }, signers: bitmapOf(N, [3]) },
               { type: 'order', ballot: 0, valueDigest: digest },
@@ -651,6 +653,12 @@ export function protocolVectors(crypto: Crypto) {
         items: [
           { type: 'votes', batchId: batch.id, votes: fastVotes },
           {
+            type: 'endorsements',
+            batchId: batch.id,
+            ballot: 0,
+            endorsements: { valueDigest: digest, ...endorsedBy([2]) },
+          },
+          {
             type: 'accepts',
             batchId: batch.id,
             ballot: 0,
@@ -659,7 +667,10 @@ export function protocolVectors(crypto: Crypto) {
         ],
       },
     ],
-    proof: [{ type: 'proof', evidence: { type: 'double-batch', first: batch, second: other } }],
+    proof: [
+      { type: 'proof', evidence: { type: 'double-batch', first: batch, second: other } },
+      { type: 'proof', evidence: new Liars(crypto, { manifest, keys }).doubleEndorsement() },
+    ],
     'proof-offer': [{ type: 'proof-offer', signers: bitmapOf(manifest.n, [batch.initiator]) }],
     'proof-request': [{ type: 'proof-request', signers: bitmapOf(manifest.n, [batch.initiator]) }],
     inquire: [{ type: 'inquire', items: [{ batchId: batch.id, rank: 1 }] }],

@@ -10,6 +10,7 @@ import { toJson } from '../../src/lib/base/codec.js'
 import { evidenceCodec } from '../../src/lib/core/model/evidence.js'
 import { manifestToJson } from '../../src/lib/core/model/manifest.js'
 import { loadCrypto } from '../../src/lib/crypto/load-crypto.js'
+import { getSigners } from '../../src/lib/simulator/signer-keys.js'
 import { Liars } from '../core/model/evidence-samples.js'
 import { isLongRun } from '../long-run.js'
 import { Bench, jsonOf } from './musig.js'
@@ -56,6 +57,17 @@ test('every kind of evidence verifies, from a file or stdin, with either impleme
   assert.is(bare.code, 0)
   assert.match(bare.stdout, /^Valid: double-vote, by signer 1\n/)
   assert.match(bare.stdout, /signed two different views for one batch/)
+})
+
+test('two endorsements in one ballot verify with the tolerance 1/3', async () => {
+  const options = { n: 4, tolerance: '1/3', fanout: 2, regions: [], timing: {}, deltaMs: 0 }
+  const third = new Liars(liars.crypto, getSigners(liars.crypto, options))
+  const file = bench.file('third.json', JSON.stringify(manifestToJson(third.manifest)))
+  const input = JSON.stringify(toJson(evidenceCodec(third.manifest.clusterId), third.doubleEndorsement()))
+  const outcome = await bench.musig(['verify', 'evidence', '-', '--manifest', file], { input })
+  assert.is(outcome.code, 0, outcome.stdout + outcome.stderr)
+  assert.match(outcome.stdout, /^Valid: double-endorsement, by signer 1\n/)
+  assert.match(outcome.stdout, /endorsed two values in ballot 2/)
 })
 
 test('tampered evidence proves nothing: exit code 1 with the reason', async () => {

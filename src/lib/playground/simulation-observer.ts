@@ -342,6 +342,7 @@ export class Watcher implements RunObserver {
 const EVIDENCE_DESCRIPTIONS: Record<EvidenceKind, string> = {
   'double-vote': 'it signed two different votes on one transaction',
   'incoherent-votes': 'its votes on two transactions contradict each other',
+  'double-endorsement': 'it endorsed two orders where only one is allowed',
   'double-accept': 'it accepted two orders where only one is allowed',
   'false-promise': 'its promise denies an order that it had accepted',
   'double-order': 'it proposed two different orders for one transaction',

@@ -9,9 +9,10 @@ import { proofOfOrderDigest, signOrder } from '../../../src/lib/core/model/certi
 import type { Evidence } from '../../../src/lib/core/model/evidence.js'
 import { areInCanonicalOrder } from '../../../src/lib/core/model/evidence.js'
 import {
-  acceptDigest,
   type PromiseStatement,
   promiseDigest,
+  VALUE_DIGESTS,
+  type ValuePhase,
   valueDigest,
   voteDigest,
 } from '../../../src/lib/core/model/signed-statement-digests.js'
@@ -85,9 +86,17 @@ export class Liars {
     )
   }
 
-  accepts(batchId: string, ballot: number, digest: string, signers: number[]) {
-    const merged = this.#merge(signers.map((signer) => [signer, acceptDigest(this.manifest, batchId, ballot, digest)]))
+  accepts(batchId: string, ballot: number, digest: string, signers: number[], phase: ValuePhase = 'accept') {
+    const message = VALUE_DIGESTS[phase](this.manifest, batchId, ballot, digest)
+    const merged = this.#merge(signers.map((signer) => [signer, message]))
     return { valueDigest: digest, signers: bitmapOf(this.manifest.n, signers), signature: merged.signature }
+  }
+
+  /** Evidence against signer 1, which is valid only in a cluster with a lock round. */
+  doubleEndorsement(phase: ValuePhase = 'endorse'): Extract<Evidence, { type: 'double-endorsement' }> {
+    const first = this.accepts(ID, 2, '1'.repeat(64), [0, 1], phase)
+    const second = this.accepts(ID, 2, '2'.repeat(64), [1, 2], phase)
+    return { type: 'double-endorsement', batchId: ID, ballot: 2, first, second }
   }
 
   promises(batchId: string, ballot: number, said: [number, PromiseStatement][]) {

@@ -79,6 +79,16 @@ test('LOCK-14: a missing vote holds up no conflicting batch', () => {
   }
 })
 
+test('LOCK-14: an ORDER that lacked only a vote is not gossiped', () => {
+  for (const missingVotesExcused of [true, false]) {
+    const cluster = clusterOf({ rules: { missingVotesExcused } })
+    cluster.crash(DOWN)
+    decide(cluster)
+    cluster.run(2000)
+    assert.is(cluster.sentOf('heard').length === 0, missingVotesExcused)
+  }
+})
+
 test('endorsements and accepts are signed and verified on the signing thread', () => {
   const cluster = clusterOf({ signingMs: () => 1 })
   cluster.crash(DOWN)

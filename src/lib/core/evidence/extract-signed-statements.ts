@@ -3,9 +3,11 @@
  * (protocol/evidence.md).
  */
 import { type Bitmap, bitmapOf } from '../../base/bitmap.js'
-import type { KnownBatch } from '../journal/batch-state.js'
+import type { Id } from '../../base/bytes.js'
+import { type KnownBatch, supportedOrdersOf } from '../journal/batch-state.js'
 import { type Certificate, digestsOf, type Justification, type Order, stripOrder } from '../model/certificate.js'
 import type { SignedStatement } from '../model/evidence-gossip-messages.js'
+import { type BallotValue, ballotValueOf, type Endorsements, highestAccept } from '../model/lock.js'
 import type { Manifest } from '../model/manifest.js'
 import type { Message, MessageOf } from '../model/message.js'
 import { valueDigest } from '../model/signed-statement-digests.js'
@@ -18,12 +20,20 @@ export function* signedStatementsIn(manifest: Manifest, from: number, message: M
       return
     case 'order':
       return yield* statementsOfOrder(manifest, message.order)
+    case 'endorse':
+      if (message.accepts)
+        yield endorsed(message.batchId, { ...message.accepts, ballot: message.ballot }, message.accepts)
+      return
+    case 'lock':
+      yield endorsed(message.batchId, ballotValueOf(manifest, message.lock), message.lock.endorsements)
+      return
     case 'accept':
       if (message.accepts)
         yield { type: 'accepts', batchId: message.batchId, ballot: message.ballot, accepts: message.accepts }
       return
     case 'shares':
       for (const votes of message.votes) yield { type: 'votes', batchId: message.batchId, votes }
+      for (const set of message.endorsements ?? []) yield endorsed(message.batchId, set, set)
       for (const accepts of message.accepts)
         yield { type: 'accepts', batchId: message.batchId, ballot: accepts.ballot, accepts }
       return
@@ -45,6 +55,14 @@ export function* signedStatementsIn(manifest: Manifest, from: number, message: M
     default:
       return
   }
+}
+
+function endorsed(
+  batchId: Id,
+  { ballot, valueDigest }: BallotValue,
+  { signers, signature }: Endorsements,
+): SignedStatement {
+  return { type: 'endorsements', batchId, ballot, endorsements: { valueDigest, signers, signature } }
 }
 
 function statementOfCertificate({ clusterId }: Manifest, certificate: Certificate): SignedStatement {
@@ -80,9 +98,18 @@ function* statementsOfOrder(manifest: Manifest, order: Order): Generator<SignedS
   yield { type: 'order', batchId, ballot, order: digestsOf(manifest, order) }
   if (proof.type === 'votes') yield { type: 'votes', batchId, votes: proof.votes }
   else {
-    const { votes, statements, signature: promised, backings: justifications, certificate } = proof.promises
+    const {
+      votes,
+      statements,
+      signature: promised,
+      backings: justifications,
+      certificate,
+      endorsements,
+    } = proof.promises
     yield { type: 'votes', batchId, votes }
     yield { type: 'promises', batchId, promises: { ballot, statements, signature: promised } }
+    const locked = highestAccept(statements)
+    if (locked && endorsements) yield endorsed(batchId, locked, endorsements)
     yield* statementsOfJustifications(manifest, justifications)
     if (certificate) yield statementOfCertificate(manifest, certificate)
   }
@@ -109,19 +136,20 @@ export function* statementsOfPromise(
       signature,
     },
   }
+  if (accepted && promise.endorsements) yield endorsed(batchId, accepted, promise.endorsements)
   if (promise.certificate) yield statementOfCertificate(manifest, promise.certificate)
   yield* statementsOfJustifications(manifest, promise.backings)
 }
 
 /**
- * Yields the signed statements in the certificates and ORDER messages that this signer has verified
- * and recorded for a batch. Any other signer can verify these statements too. The justifications in
- * an ORDER message are left out, because an invalid one does not prevent an accept.
+ * Yields the signed statements in the certificates, locks and ORDER messages that this signer has
+ * verified and recorded for a batch. Any other signer can verify these statements too. The
+ * justifications in an ORDER message are left out, because an invalid one does not prevent an accept.
  */
-export function* recordedStatementsOf(
-  manifest: Manifest,
-  { committed, lock, accepted, orders }: KnownBatch,
-): Generator<SignedStatement> {
+export function* recordedStatementsOf(manifest: Manifest, known: KnownBatch): Generator<SignedStatement> {
+  const { batch, committed, lock, acceptedLock, orders } = known
   for (const held of [committed, lock]) if (held) yield statementOfCertificate(manifest, held.certificate)
-  for (const order of [accepted, ...orders.values()]) if (order) yield* statementsOfOrder(manifest, stripOrder(order))
+  if (acceptedLock) yield endorsed(batch.id, ballotValueOf(manifest, acceptedLock), acceptedLock.endorsements)
+  for (const order of [...supportedOrdersOf(known).toReversed(), ...orders.values()])
+    yield* statementsOfOrder(manifest, stripOrder(order))
 }

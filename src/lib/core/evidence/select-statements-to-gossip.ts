@@ -7,6 +7,9 @@
 import { bitmapOf, unionOf, without } from '../../base/bitmap.js'
 import type { Id } from '../../base/bytes.js'
 import type { StatementDigest } from '../model/evidence-gossip-messages.js'
+import type { BallotValue } from '../model/lock.js'
+import { isContested } from '../model/ordering-score.js'
+import { valueDigest } from '../model/signed-statement-digests.js'
 import type { SignerContext } from '../shared-signer-state.js'
 import { recordedStatementsOf } from './extract-signed-statements.js'
 import { contradict } from './find-contradictory-statements.js'
@@ -28,13 +31,16 @@ export function gossipContentOf(ctx: SignerContext, batchId: Id, { statements }:
   const content: GossipContent = { seenByFew: [], seenByAll: [] }
   const all = [...statements.values()]
   const isRecovered = all.some(({ statement }) => statement.type === 'promise')
-  const isContested = (one: Statement) =>
+  const needsGossip = (one: Statement): boolean => {
+    const isContradicted = (by: Statement) => all.some(({ statement }) => contradict(by, statement))
     // With the synchrony guard on, ORDER messages need no gossip, because NOTICE messages already
     // announce each ORDER to all signers.
-    one.type === 'order'
-      ? !ctx.isGuarded
-      : (isRecovered && one.type !== 'vote') || all.some(({ statement }) => contradict(one, statement))
-  const contested = all.filter(({ statement }) => isContested(statement))
+    if (one.type === 'order') return !ctx.isGuarded && !isDecidedWithoutContest(ctx, batchId, one)
+    // A signer may have endorsed both ORDER messages of a coordinator that has signed two.
+    const hasRival = one.type === 'endorse' && isContradicted({ ...one, type: 'order' })
+    return (isRecovered && one.type !== 'vote') || hasRival || isContradicted(one)
+  }
+  const contested = all.filter(({ statement }) => needsGossip(statement))
   // In the common case all signers voted identically and there is nothing to gossip.
   if (contested.length === 0) return content
   const shown = recordedSignersOf(ctx, batchId)
@@ -55,6 +61,21 @@ export function gossipContentOf(ctx: SignerContext, batchId: Id, { statements }:
     if (others.some((byte) => byte > 0)) content.seenByAll.push(toStatementDigest(statement, others, true))
   }
   return content
+}
+
+/**
+ * Whether ballot 0 has decided the value of this ORDER, which lacked only votes for the fast path.
+ * Whoever has seen another ORDER of that ballot gossips it (EVID-15).
+ */
+function isDecidedWithoutContest(
+  { journal, manifest, rules }: SignerContext,
+  batchId: Id,
+  order: BallotValue,
+): boolean {
+  const certificate = journal.get(batchId)?.committed?.certificate
+  if (certificate?.type !== 'slow' || certificate.ballot > 0 || order.ballot > 0) return false
+  if (isContested(certificate.value.tallies, manifest) || !rules.missingVotesExcused) return false
+  return valueDigest(manifest.clusterId, certificate.value) === order.valueDigest
 }
 
 function toStatementDigest(

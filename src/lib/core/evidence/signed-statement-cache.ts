@@ -190,7 +190,7 @@ export function* observationsSignedBy(
   signer: Uint8Array,
   isSound: (held: Observation) => boolean,
 ): Generator<Observation> {
-  for (const type of ['vote', 'accept', 'promise', 'order']) {
+  for (const type of ['vote', 'endorse', 'accept', 'promise', 'order']) {
     const ofType = [...statements.values()]
       .filter(({ statement }) => statement.type === type)
       .map(({ held }) => held.filter((one) => overlaps(one.signers, signer)))

@@ -15,7 +15,7 @@ import type { SignerContext } from '../shared-signer-state.js'
  */
 export type Statement = { name: string; signers: Uint8Array } & (
   | { type: 'vote'; digest: Id; view: ArrivalView }
-  | { type: 'accept' | 'order'; ballot: number; valueDigest: Id }
+  | { type: 'endorse' | 'accept' | 'order'; ballot: number; valueDigest: Id }
   | { type: 'promise'; ballot: number; accepted: PromiseStatement['accepted'] }
 )
 
@@ -39,6 +39,13 @@ export function* statementsIn(ctx: SignerContext, part: SignedStatement): Genera
         yield { type: 'vote', name: `vote ${digest}`, signers, digest, view }
       }
       return
+    case 'endorsements': {
+      const { ballot, endorsements } = part
+      const { valueDigest, signers } = endorsements
+      if (manifest.hasLockRound && areDisjointBitmaps(manifest, [endorsements]))
+        yield { type: 'endorse', name: `endorse ${ballot} ${valueDigest}`, signers, ballot, valueDigest }
+      return
+    }
     case 'accepts': {
       const { ballot, accepts } = part
       const { valueDigest, signers } = accepts

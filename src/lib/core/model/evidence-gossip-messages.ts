@@ -8,6 +8,7 @@ import type { Crypto } from '../../bls/backend.js'
 import { viewCodec } from './arrival-view.js'
 import { acceptsCodec, areSignedDigests, orderDigestsCodec, validateAccepts, validateVoteSet } from './certificate.js'
 import { promisesCodec } from './evidence.js'
+import { validateEndorsements } from './lock.js'
 import type { Manifest } from './manifest.js'
 import { validatePromiseSignatures } from './promise-validation.js'
 import { LIMITS } from './protocol-limits.js'
@@ -15,8 +16,8 @@ import { ballotCodec, bitmapCodec } from './signed-statement-digests.js'
 import { voteSetCodec } from './vote-set.js'
 
 /**
- * Summarizes the votes, accepts, promises and ORDER messages that a signer has seen for one batch.
- * The summary holds each statement's digest and who signed it, but not the signatures.
+ * Summarizes the signed statements that a signer has seen for one batch. The summary
+ * holds each statement's digest and who signed it, but not the signatures.
  */
 export const statementDigestsCodec = object({
   batchId: id,
@@ -28,6 +29,7 @@ export const statementDigestsCodec = object({
        * contradict each other.
        */
       vote: object({ digest: id, view: nullable(viewCodec), signers: bitmapCodec }),
+      endorse: object({ ballot: ballotCodec, valueDigest: id, signers: bitmapCodec }),
       accept: object({ ballot: ballotCodec, valueDigest: id, signers: bitmapCodec }),
       promise: object({
         ballot: ballotCodec,
@@ -44,6 +46,7 @@ export const statementDigestsCodec = object({
 /** Statements about one batch, together with their signatures. */
 export const signedStatementCodec = tagged({
   votes: object({ batchId: id, votes: voteSetCodec }),
+  endorsements: object({ batchId: id, ballot: ballotCodec, endorsements: acceptsCodec }),
   accepts: object({ batchId: id, ballot: ballotCodec, accepts: acceptsCodec }),
   promises: object({ batchId: id, promises: promisesCodec }),
   order: object({ batchId: id, ballot: ballotCodec, order: orderDigestsCodec }),
@@ -67,6 +70,8 @@ export function isValidSignedStatement(
   switch (part.type) {
     case 'votes':
       return validateVoteSet(crypto, manifest, batchId, part.votes) === undefined
+    case 'endorsements':
+      return validateEndorsements(crypto, manifest, batchId, part.ballot, part.endorsements) === undefined
     case 'accepts':
       return validateAccepts(crypto, manifest, batchId, part.ballot, part.accepts) === undefined
     case 'promises':

@@ -18,6 +18,7 @@ import {
   validateAccepts,
   validateVoteSet,
 } from './certificate.js'
+import { validateEndorsements } from './lock.js'
 import type { Manifest } from './manifest.js'
 import { validatePromiseSignatures } from './promise-validation.js'
 import { LIMITS } from './protocol-limits.js'
@@ -55,6 +56,8 @@ function variants(batch: Codec<Batch>) {
     'incoherent-votes': object({ first: voted, second: voted }),
     /** One signer accepted two different values in the same ballot. */
     'double-accept': object({ batchId: id, ballot: ballotCodec, first: acceptsCodec, second: acceptsCodec }),
+    /** One signer endorsed two different values in the same ballot. */
+    'double-endorsement': object({ batchId: id, ballot: ballotCodec, first: acceptsCodec, second: acceptsCodec }),
     /**
      * One signer accepted a value, and later signed a promise for a higher ballot that hides or
      * misreports this accept.
@@ -273,6 +276,15 @@ const VERIFIERS: {
     )
     if (wrong) return wrong
     return provablyFaulty(commonSigners(first, second), [batchId], `accepted two values in ballot ${ballot}`)
+  },
+  'double-endorsement'(crypto, manifest, { batchId, ballot, first, second }) {
+    if (first.valueDigest >= second.valueDigest)
+      return invalidVerdict('its two values are identical or not in canonical order')
+    const wrong = validateBoth(first, second, 'endorsements', (statement) =>
+      validateEndorsements(crypto, manifest, batchId, ballot, statement),
+    )
+    if (wrong) return wrong
+    return provablyFaulty(commonSigners(first, second), [batchId], `endorsed two values in ballot ${ballot}`)
   },
   'false-promise'(crypto, manifest, evidence) {
     const { batchId, ballot, promises } = evidence

@@ -43,6 +43,19 @@ export function endorsedSignatureOf(
   return { entries: [{ message, signers }], signature }
 }
 
+/** Verifies the endorsements of any number of signers. Returns the reason if they are invalid. */
+export function validateEndorsements(
+  crypto: Crypto,
+  manifest: Manifest,
+  batchId: Id,
+  ballot: number,
+  { valueDigest, ...endorsements }: Endorsements & { valueDigest: Id },
+): string | undefined {
+  if (!manifest.hasLockRound) return 'the cluster has no lock round'
+  const signature = endorsedSignatureOf(manifest, batchId, { ballot, valueDigest }, endorsements)
+  return validateSignatures(crypto, manifest, signature)
+}
+
 /** Checks that endorsements claim a quorum, without verifying their signature. */
 export function validateLockForm({ n, quorum }: Manifest, endorsements: MultiSignature): string | undefined {
   const count = countSigners(endorsements.entries)

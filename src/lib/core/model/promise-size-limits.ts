@@ -21,7 +21,7 @@ import type { Bounds } from './manifest.js'
 import type { SignedPromise } from './message.js'
 import { LIMITS } from './protocol-limits.js'
 import { MAX_BLOCKERS } from './signed-statement-digests.js'
-import { MAX_COUNTS, MAX_LISTED_BATCHES, type Value, valueCodec } from './vote-tally.js'
+import { MAX_COUNTS, MAX_LISTED_BATCHES, valueCodec } from './vote-tally.js'
 
 /** The encoded sizes of a promise without its lists, and of a count in a value, in bytes. */
 const STATEMENT_BYTES = 256
@@ -150,11 +150,11 @@ function withinCounts<P extends SignedPromise>(
 
 /** Returns the size of the largest value that a subset of these promises could force. */
 function forcedValueBytes(promises: Iterable<SignedPromise>, quorum: number): number {
-  const reports = new Map<Id, Value[]>()
-  for (const { accepted, value } of promises)
-    if (accepted && value) getOrAdd(reports, accepted.valueDigest, () => []).push(value)
-  const sizes = [...reports.values()].map(([value, ...others]) =>
-    value && 2 * (others.length + 1) > quorum ? toCbor(valueCodec, value).length : 0,
+  const reports = new Map<Id, SignedPromise[]>()
+  for (const promise of promises)
+    if (promise.accepted) getOrAdd(reports, promise.accepted.valueDigest, () => []).push(promise)
+  const sizes = [...reports.values()].map(([one, ...others]) =>
+    one?.value && (one.endorsements || 2 * (others.length + 1) > quorum) ? toCbor(valueCodec, one.value).length : 0,
   )
   return Math.max(0, ...sizes)
 }

@@ -28,6 +28,7 @@ export const FINDING_STYLES = {
 const DEEDS: Record<EvidenceKind, string> = {
   'double-vote': 'signed two different votes on batch',
   'incoherent-votes': 'cast contradictory votes on batches',
+  'double-endorsement': 'endorsed two different orders for batch',
   'double-accept': 'accepted two different orders for batch',
   'false-promise': 'denied that it had accepted an order for batch',
   'double-order': 'proposed two different orders for batch',

@@ -21,9 +21,12 @@ export function signedStatements(evidence: Evidence, signer: number): string[] {
       return bothWays(evidence.first, evidence.second, ({ batch, votes }, other) =>
         voteText(batch.id, arrivalText(batch.id, viewIn(votes), other.batch.id)),
       )
+    case 'double-endorsement':
     case 'double-accept':
     case 'double-order': {
-      const what = evidence.type === 'double-accept' ? 'accept' : 'proposal'
+      const what = { 'double-endorsement': 'endorsement', 'double-accept': 'accept', 'double-order': 'proposal' }[
+        evidence.type
+      ]
       return [evidence.first, evidence.second].map(
         ({ valueDigest }) => `${what} for ${ballotText(evidence)}: the order with digest ${shortId(valueDigest)}`,
       )

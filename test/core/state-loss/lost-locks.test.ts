@@ -1,0 +1,57 @@
+// runs in CI
+/** With the tolerance 1/3, a signer that resumes within the epoch restores its endorsements and its lock. */
+import { test } from 'uvu'
+import * as assert from 'uvu/assert'
+import { present } from '../../../src/lib/base/errors.js'
+import { HOP_MS, SmallCluster } from '../small-cluster.js'
+
+/** Stops a batch of signer 0 where this message is lost. The signers then lose their stores. */
+function loseDuring(lost: 'lock' | 'accept', victims: readonly number[]) {
+  const cluster = new SmallCluster({ n: 4, tolerance: '1/3', fanout: 3 })
+  cluster.delay = ({ from, message: { type } }) =>
+    type === 'timeout' || (type === 'vote' && from === 3) || (from === 0 && (type === lost || type === 'certificate'))
+      ? undefined
+      : HOP_MS
+  const { id } = cluster.propose(0, ['k'])
+  // Without the accepts of signers 2 and 3, there is no certificate.
+  const { delay } = cluster
+  cluster.delay = (sent) => (sent.message.type === 'accept' && sent.from > 1 ? undefined : delay(sent))
+  cluster.run(20 * HOP_MS)
+  const before = present(cluster.signers[1]?.journal.get(id), 'the batch')
+  for (const signer of victims) {
+    cluster.crash(signer)
+    cluster.records[signer]?.splice(0, Number.POSITIVE_INFINITY, { type: 'loss' }, { type: 'risk' })
+  }
+  // The root signer's repeated requests must not be what restores the records.
+  const held = cluster.delay
+  cluster.delay = (sent) => (['order', 'lock'].includes(sent.message.type) ? undefined : held(sent))
+  for (const signer of victims) cluster.restart(signer)
+  assert.ok(cluster.runUntil(() => victims.every((signer) => cluster.signers[signer]?.hasLostRecords === false)))
+  return { cluster, id, before, after: present(cluster.signers[1]?.journal.get(id), 'the batch') }
+}
+
+for (const lost of ['lock', 'accept'] as const)
+  for (const victims of [[1], [1, 2]])
+    test(`LOCK-17: signers ${victims} lose their stores before a quorum has sent or received ${lost}`, () => {
+      const { cluster, id, before, after } = loseDuring(lost, victims)
+      assert.is(before.endorsed?.length, 1)
+      assert.is(before.acceptedLock !== undefined, lost === 'accept')
+      assert.equal([after.endorsed, after.acceptedLock], [before.endorsed, before.acceptedLock])
+      cluster.delay = () => HOP_MS
+      assert.ok(cluster.settle(id, cluster.propose(1, ['k']).id))
+      assert.not.ok(cluster.done.some(({ effect }) => effect.type === 'accuse'))
+    })
+
+test('a slow certificate with its accept tells a signer that it has lost the lock', () => {
+  const cluster = new SmallCluster({ n: 4, tolerance: '1/3', fanout: 3 })
+  cluster.crash(3)
+  cluster.delay = ({ to, message }) => (to === 1 && message.type === 'certificate' ? undefined : HOP_MS)
+  const { id } = cluster.propose(0, ['k'])
+  assert.ok(cluster.runUntil(() => cluster.orderAt(0).includes(id)))
+  cluster.crash(1)
+  assert.is(cluster.records[1]?.pop()?.type, 'accept-lock')
+  cluster.restart(1)
+  assert.ok(cluster.runUntil(() => cluster.signers[1]?.hasLostRecords === true))
+})
+
+test.run()
