@@ -60,16 +60,6 @@ for (const how of ['flip a bit', 'truncate'] as const)
       await s.commit(4)
     }))
 
-test('a pruned signer with a damaged base does not start', () =>
-  scenario({ retentionSeconds: 2 }, async (s) => {
-    await s.commitUntilPruned(0)
-    await s.stop(4)
-    s.damage(4, 'base')
-    await s.start(4)
-    await s.expectState(4, 'down')
-    await s.expectLog(4, /FAILS.*base is truncated or altered/)
-  }))
-
 test('a signer that loses power as it sends its vote is replaced', () =>
   scenario({ peers: 1 }, async (s) => {
     s.submit(0)

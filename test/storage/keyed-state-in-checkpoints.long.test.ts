@@ -16,7 +16,7 @@ import { newTransaction } from '../../src/lib/library/transactions.js'
 import type { NodeSupervisor } from '../../src/lib/node/process/node-supervisor.js'
 import { openStore } from '../../src/lib/storage/leveldb-record-store.js'
 import { type ClusterFiles, clusterFiles, TOKEN } from '../node/cluster-fixture.js'
-import { peerStatus, type StartedPeer, startLives, startPeer, startSigner } from '../node/signers-fixture.js'
+import { peerStatus, type StartedPeer, startLives, startPeer } from '../node/signers-fixture.js'
 import { until } from '../until.js'
 
 const N = 4
@@ -236,13 +236,10 @@ pruning(
   },
 )
 
-pruning('a signer that lost its values is told to remove its store, and returns by state sync', async ({ cluster }) => {
+pruning('a signer that lost its values fetches them again, and needs no operator', async ({ cluster }) => {
   await cluster.down(3)
   rmSync(cluster.path(3, 'values'), { recursive: true })
-  const error = await startSigner(cluster.files, 3).then((signer) => signer.stop(), String)
-  assert.match(String(error), /values is missing or does not match the base checkpoint.*--accept-lost-history/)
-  rmSync(cluster.path(3), { recursive: true })
-  await cluster.up(3, true)
+  await cluster.up(3)
   await cluster.agree()
   // A signer that has served a snapshot keeps the batches after it for some minutes.
   await cluster.prune([3])

@@ -3,6 +3,7 @@
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { ClassicLevel } from 'classic-level'
 import fc from 'fast-check'
 import { test } from 'uvu'
@@ -255,7 +256,7 @@ test('only the latest overwritten values are kept, and a deeper rollback changes
       await store.close()
     }
   }
-  assert.match(await errorOf(() => valueAfter(20)), /STORE_FAILED .* to batch 20, but .* from batch 21 on; remove/)
+  assert.match(await errorOf(() => valueAfter(20)), /STORE_FAILED .* to batch 20, but .* from batch 21 on$/)
   assert.is(await valueAfter(30), '"value 129"')
   assert.is(await valueAfter(21), '"value 120"')
 })
@@ -279,12 +280,50 @@ test('a damaged value is never served, whether the store is open or closed', asy
   store.replay(0, idOf(0))
   const view = store.view()
   damage(folder, 'precious')
-  assert.match(await errorOf(() => store.get('a')), /STORE_FAILED .*values is damaged: .* has a wrong hash; remove/)
+  assert.match(await errorOf(() => store.get('a')), /STORE_FAILED .*values is damaged: .* has a wrong checksum/)
   assert.match(await errorOf(() => read(view)), /is damaged/)
   assert.match(await errorOf(() => commit(store, 1, {})), /is damaged/)
   assert.is(failures.length, 1)
   await store.close()
   assert.match(await errorOf(() => open(folder)), /STORE_FAILED .*is damaged: \d+\.ldb has a wrong checksum/)
+})
+
+test('no changed bit in a table of an open store hides a value or brings back an older one', async () => {
+  const original = newFolder()
+  const keys = Array.from({ length: 120 }, (_, i) => `key ${String(i).padStart(3, '0')}`)
+  // Each opening moves the previous writes into a table of their own.
+  for (const [number, value] of ['"old"', '"new"', undefined].entries()) {
+    const store = await open(original)
+    for (let replayed = 0; replayed < number; replayed++) store.replay(replayed, idOf(replayed))
+    if (value) commit(store, number, Object.fromEntries(keys.map((key) => [key, value])))
+    await store.close()
+  }
+  const name = readdirSync(join(original, 'values')).findLast(
+    (name) => name.endsWith('.ldb') && readFileSync(join(original, 'values', name)).includes('"new"'),
+  )
+  const bytes = readFileSync(join(original, 'values', name ?? ''))
+  // A key, and places in the filter and the index at the end of the table.
+  const places = [bytes.indexOf('key 000', bytes.indexOf('"new"') - 100) + 6, bytes.length - 300, bytes.length - 90]
+  const expected = keys.map((key) => [key, '"new"'])
+  const reads: Record<string, (store: LevelValueStore) => unknown> = {
+    client: (store) => keys.map((key) => [key, store.get(key)]),
+    transaction: (store) => keys.map((key) => [key, store.getLatest(key)]),
+    range: (store) => read(store.view()),
+  }
+  for (const at of places)
+    for (const [kind, readAll] of Object.entries(reads)) {
+      const folder = newFolder()
+      cpSync(original, folder, { recursive: true })
+      const store = await open(folder)
+      for (const number of [0, 1]) store.replay(number, idOf(number))
+      // The store trusts a table's index for a moment, and rations the checks for transactions.
+      await sleep(kind === 'transaction' ? 250 : 20)
+      const altered = bytes.map((byte, i) => (i === at ? byte ^ 64 : byte))
+      writeFileSync(join(folder, 'values', name ?? ''), altered, { flag: 'r+' })
+      const error = await errorOf(async () => assert.equal(await readAll(store), expected))
+      assert.match(error, /^STORE_FAILED .* has a wrong checksum/, `a ${kind} read after damage at ${at}: ${error}`)
+      await store.close()
+    }
 })
 
 test('a write that LevelDB skips in its log is noticed, and a lost last write is harmless', async () => {

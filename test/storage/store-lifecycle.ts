@@ -54,7 +54,7 @@ export async function live(cluster: SmallCluster, folder: string, options: LifeO
   const store = await openStore(folder, { clusterId: manifest.clusterId, publicKey: new Uint8Array(48) })
   const said: string[] = []
   const log = pino({ level: 'warn' }, { write: (line: string) => said.push(line) })
-  const start = await readStartupState(store, true, log)
+  const start = await readStartupState(store, manifest.clusterId, true, log)
   // No executed batch stays in memory: every incarnation reads them from the records.
   const reader = {
     get first() {

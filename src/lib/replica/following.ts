@@ -5,6 +5,7 @@ import type { Manifest } from '../core/model/manifest.js'
 import type { DurableRecord } from '../core/model/write-ahead-log-records.js'
 import { Learner } from '../protocols/following/learner.js'
 import type { PassiveState } from './life-cycle.js'
+import { repairPeer } from './repair.js'
 import type { Replica, RoleFactory } from './replica.js'
 import type { EpochParts, Role } from './role.js'
 import type { ConfirmedSnapshot } from './snapshots/snapshot-fetcher.js'
@@ -99,8 +100,10 @@ export class Following implements Role {
     return !hasState || (maySkipEpochs && pruningReports.isLeftBehind)
   }
 
-  async installSnapshot({ executed, makeBase }: ConfirmedSnapshot): Promise<void> {
-    const { store, hasState, pruningReports, executor } = this.replica
+  async installSnapshot(snapshot: ConfirmedSnapshot): Promise<void> {
+    const { store, hasState, awaitsRepair, pruningReports, executor } = this.replica
+    const { executed, makeBase } = snapshot
+    if (awaitsRepair) return repairPeer(this.replica, snapshot)
     // The peer may have caught up in the meantime, for example from an archive node.
     if (hasState && !pruningReports.areCredible) return
     // A removed signer that has missed its removal still serves its last state.

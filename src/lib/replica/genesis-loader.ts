@@ -3,7 +3,7 @@
  * state is the beginning of the node's history, so the store keeps a copy until it is pruned.
  */
 
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import type { Logger } from 'pino'
 import { invariant, MusigError } from '../base/errors.js'
 import type { ExportHeader, ExportTrailer, OpenState } from '../contract/state-export.js'
@@ -15,6 +15,7 @@ import { isKeyedMachine } from '../machines/state-machine-versions.js'
 import { BASE_FILE, type Checkpoint } from '../storage/checkpoint-files.js'
 import type { GenesisEntries } from '../storage/checkpoint-values.js'
 import type { SignerStore } from '../storage/leveldb-record-store.js'
+import { RepairableDamage } from '../storage/store-errors.js'
 import { existsSync, rm } from '../system/disk.js'
 import { copyPrivateFile } from '../system/private-files.js'
 import { restoreProgressLogger } from './checkpoints/restore-progress.js'
@@ -33,8 +34,8 @@ export function lacksGenesisState({ manifest, store, genesisFile }: GenesisConfi
 }
 
 /** Whether a store has neither a base checkpoint nor a record. */
-export async function isEmptyStore(store: SignerStore, config: GenesisConfig): Promise<boolean> {
-  return !existsSync(join(config.store, BASE_FILE)) && (await store.pointAt(1)) === undefined
+export async function isEmptyStore(store: SignerStore): Promise<boolean> {
+  return !store.files.hasBase && (await store.pointAt(1)) === undefined
 }
 
 /** The error of a node that needs the genesis state and does not have it. */
@@ -91,6 +92,19 @@ export async function loadGenesisState(
     restoreProgressLogger(log, (genesisChunksCopied) => ({ genesisChunksCopied })),
   )
   log.info({ file, digest: genesisState.digest }, 'the store now holds the genesis state')
+}
+
+/**
+ * Deletes the store's copy if `error` is about its content and the given file can replace it.
+ * Returns the error to throw.
+ */
+export async function discardDamagedCopy({ store, genesisFile }: GenesisConfig, error: unknown): Promise<unknown> {
+  const copy = join(store, GENESIS_FILE)
+  if (!(error instanceof MusigError) || !['BAD_INPUT', 'BAD_ENCODING', 'CHECK_FAILED'].includes(error.code))
+    return error
+  if (!error.message.includes(copy) || resolve(genesisFile) === resolve(copy) || !existsSync(genesisFile)) return error
+  await rm(copy)
+  return new RepairableDamage(error.message)
 }
 
 /** Returns the path of the store's copy if there is one, and otherwise that of the given file. */

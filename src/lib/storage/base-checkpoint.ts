@@ -5,9 +5,12 @@
  */
 import { concat, equalBytes, utf8 } from '../base/bytes.js'
 import { digestOf } from '../base/hash.js'
+import { systemCode } from '../system/private-files.js'
 import type { YieldPoint } from './background-task-scheduler.js'
+import type { BaseStatements } from './base-statements.js'
 import type { CheckpointFiles, StoredBase } from './checkpoint-files.js'
 import { deleteLegacyBase, hasLegacyBase, migrateLegacyBase } from './legacy-store-migration.js'
+import { DamagedFile } from './leveldb-verification.js'
 import { chainKey, countIn, type Database } from './record-chain.js'
 
 const ANCHOR_KEY = Uint8Array.of(0xf1)
@@ -26,11 +29,36 @@ function anchorOf(genesis: Uint8Array, content = IN_FILES): Uint8Array {
   return concat(content, digestOf(utf8('musig/v1/store-anchor\0'), genesis, content))
 }
 
+/** Whether reading a checkpoint has failed because of the content of its files. */
+export function isFileDamage(error: unknown): error is Error {
+  return error instanceof DamagedFile || systemCode(error) === 'EIO'
+}
+
+/**
+ * Like `readBase`, but returns a description of the damage if the database has the statements of a
+ * base, so that the node can do without the file.
+ */
+export async function readUsableBase(
+  database: Database,
+  files: CheckpointFiles,
+  genesis: Uint8Array,
+  statements: BaseStatements | undefined,
+): Promise<StoredBase | string | undefined> {
+  if (!statements) return readBase(database, files, genesis)
+  const base = await readBase(database, files, genesis).catch((error: unknown) => {
+    if (isFileDamage(error)) return error.message
+    throw error
+  })
+  if (typeof base === 'object' && base.records.count >= statements.records.count) return base
+  files.journalOfBase = statements.journal
+  return typeof base === 'string' ? base : 'the file base is missing or an older copy'
+}
+
 /**
  * Reads the checkpoint that replaces the store's pruned records, if there is one. If the checkpoint
  * is damaged, throws an error that names the damaged part.
  */
-export async function readBase(
+async function readBase(
   database: Database,
   files: CheckpointFiles,
   genesis: Uint8Array,
@@ -43,7 +71,7 @@ export async function readBase(
   const isInFiles = content !== undefined && equalBytes(content, IN_FILES)
   if (content && !isInFiles) await migrateLegacyBase(database, files, content)
   const base = await files.readBase()
-  if (!base && isInFiles) throw new Error('the file base is missing')
+  if (!base && isInFiles) throw new DamagedFile('the file base is missing')
   if (base && anchor) await setAnchor(database, genesis)
   if (isLegacy) await deleteLegacyBase(database)
   if (!base && anchor) await database.del(ANCHOR_KEY, { sync: true })

@@ -1,7 +1,8 @@
 /**
  * The LevelDB database under the value store. A write is visible at once, and reaches the disk in
  * the background, in one atomic group with all other writes of the same moment. Every record starts
- * with a hash, which is verified whenever the record is read from the disk.
+ * with a hash, which is verified whenever the record is read from the disk. So are the blocks in
+ * which LevelDB looks for it, as far as `ReadVerifier` can afford that.
  */
 
 import { ClassicLevel, type GetOptions, type IteratorOptions } from 'classic-level'
@@ -11,14 +12,11 @@ import { type CancelTimer, sleep } from '../system/clock.js'
 import { diskOf } from '../system/disk.js'
 import { createSerialQueue } from '../system/serial-queue.js'
 import { CLOSE_MS, WRITE_MS, withDeadline } from './disk-timeouts.js'
+import { ReadVerifier } from './leveldb-read-verifier.js'
 import { DamagedFile, verifyDatabase } from './leveldb-verification.js'
-import { DISK_ADVICE, damagedStoreError, isDamage, storeError } from './store-errors.js'
+import { DISK_ADVICE, describeDamage, isDamage, RepairableDamage, storeError } from './store-errors.js'
 import { OPEN_FILES } from './store-folder.js'
 import { HEAD_PREFIX, headKey, isIntact, PIECE_PREFIX, recordOf, textIn } from './value-store-format.js'
-
-/** The recovery advice for a damaged value store. */
-const ADVICE =
-  'remove only this folder and start the node again: it then rebuilds the values from its records, or says that it cannot'
 
 /** A group is written after this delay, or at once when it has `GROUP_BYTES`. */
 const GROUP_DELAY_MS = 200
@@ -38,8 +36,8 @@ const TABLE_BYTES = 1024 * 1024
  * not grow with the state. The others follow with short pauses.
  */
 const TABLES_VERIFIED_AT_START = 32
-/** The pause before each table in the rest of the first verification, and in all later ones. */
-const SCRUB_PAUSE_MS = { first: 50, later: 5_000 }
+/** The pause before each table in the rest of the first verification and in all later ones. */
+const SCRUB_PAUSE_MS = { first: 50, later: 500, betweenPasses: 5_000 }
 
 const KEY_AS_BYTES = { keyEncoding: 'buffer', valueEncoding: 'utf8' }
 
@@ -86,6 +84,8 @@ export class BufferedDatabase {
 
   private constructor(
     private readonly level: ClassicLevel<string, string>,
+    /** A simulated database has no files. */
+    private readonly verifier: ReadVerifier | undefined,
     private readonly options: DatabaseOptions,
   ) {}
 
@@ -100,13 +100,17 @@ export class BufferedDatabase {
         diskOf(path).newDatabase?.<ClassicLevel>(path, 'utf8') ??
         new ClassicLevel(path, { compression: false, ...sizes })
       await level.open()
-      const database = new BufferedDatabase(level, options)
+      const database = new BufferedDatabase(
+        level,
+        diskOf(path).newDatabase ? undefined : new ReadVerifier(path),
+        options,
+      )
       await database.#readHead()
       void database.#scrub(isVerified)
       return database
     } catch (error) {
       await level?.close()
-      if (isDamage(error)) throw damagedStoreError(path, error, ADVICE)
+      if (isDamage(error)) throw new RepairableDamage(describeDamage(path, error))
       throw storeError(`the store in ${path} cannot be opened`, (error as Error).cause ?? error)
     }
   }
@@ -141,19 +145,22 @@ export class BufferedDatabase {
     this.#scheduleWrite()
   }
 
-  /** Returns a record. Throws `STORE_FAILED`. */
-  get(key: string): string | undefined {
+  /** Returns a record. A read for a client always verifies its blocks. Throws `STORE_FAILED`. */
+  get(key: string, isForClient = false): string | undefined {
     if (this.#failure) throw this.#failure
     let found = this.#pending.get(key)
     if (found === undefined) found = this.#writing.get(key)
-    return found === undefined ? this.#read(key, KEY_AS_BYTES) : (found ?? undefined)
+    return found === undefined ? this.#read(key, KEY_AS_BYTES, isForClient) : (found ?? undefined)
   }
 
-  #read(key: string, options: GetOptions<Buffer, string>): string | undefined {
+  #read(key: string, options: GetOptions<Buffer, string>, isForClient = true): string | undefined {
     try {
       // The key is passed as bytes, because `getSync` of classic-level 3.0.0 silently cuts a text
       // key if a character of several bytes crosses the end of its reused buffer.
-      const record = this.level.getSync<Buffer, string>(Buffer.from(key), options)
+      const bytes = Buffer.from(key)
+      if (isForClient) this.verifier?.verify(bytes)
+      else this.verifier?.verifyIfCheap(bytes)
+      const record = this.level.getSync<Buffer, string>(bytes, options)
       return record === undefined ? undefined : verified(key, record)
     } catch (error) {
       throw this.#fail('read', error)
@@ -254,10 +261,17 @@ export class BufferedDatabase {
 
   async *#scan(range: IteratorOptions<string, string>, prefix: string): AsyncIterable<KeyedRecord[]> {
     const iterator = this.level.iterator({ ...range, highWaterMarkBytes: READ.bytes })
+    let [reached, left] = [Buffer.from(range.gte ?? range.gt ?? ''), range.limit ?? Number.POSITIVE_INFINITY]
     try {
+      this.verifier?.verify(reached)
       // Start with a small group, because most ranges end long before the database does.
       for (let size = 16; ; size = Math.min(4 * size, READ.records)) {
         const read = await iterator.nextv(size)
+        // The head follows all ranges, so only the limit or damage can leave nothing to read.
+        const last = read.length === 0 && left > 0 ? Buffer.from(PIECE_PREFIX) : highestKey(reached, read)
+        this.verifier?.verify(reached, last)
+        reached = last
+        left -= read.length
         const group = read.filter(([key]) => key.startsWith(prefix))
         for (const [key, record] of group) verified(key, record)
         yield group
@@ -293,11 +307,11 @@ export class BufferedDatabase {
   async #scrub(isVerified: boolean): Promise<void> {
     const { signal } = this.#closing
     let pauseMs = isVerified ? SCRUB_PAUSE_MS.later : SCRUB_PAUSE_MS.first
-    const pause = () =>
-      sleep(diskOf(this.level.location).clock, pauseMs, signal, true).then(() => signal.throwIfAborted())
+    const pause = (delayMs = pauseMs) =>
+      sleep(diskOf(this.level.location).clock, delayMs, signal, true).then(() => signal.throwIfAborted())
     while (!signal.aborted && !this.#failure)
       try {
-        await pause()
+        await pause(pauseMs === SCRUB_PAUSE_MS.first ? pauseMs : SCRUB_PAUSE_MS.betweenPasses)
         await verifyDatabase(this.level.location, pause)
         pauseMs = SCRUB_PAUSE_MS.later
       } catch (error) {
@@ -308,12 +322,12 @@ export class BufferedDatabase {
 
   /** Stops the database because it must be rebuilt, and returns the error to throw. */
   unusable(problem: string): MusigError {
-    return this.#stop(new MusigError('STORE_FAILED', `the store in ${this.level.location} ${problem}; ${ADVICE}`))
+    return this.#stop(new RepairableDamage(`the store in ${this.level.location} ${problem}`))
   }
 
   #fail(action: 'read' | 'written', error: unknown): MusigError {
     const { location } = this.level
-    if (isDamage(error)) return this.#stop(damagedStoreError(location, error, ADVICE))
+    if (isDamage(error)) return this.#stop(new RepairableDamage(describeDamage(location, error)))
     return this.#stop(storeError(`the values in ${location} cannot be ${action}; ${DISK_ADVICE}`, error))
   }
 
@@ -351,6 +365,12 @@ async function verifyFirstTables(path: string): Promise<boolean> {
 function verified(key: string, record: string): string {
   if (isIntact(key, record)) return record
   throw new DamagedFile(`the record ${JSON.stringify(key)} has a wrong hash`)
+}
+
+function highestKey(lowest: Buffer<ArrayBuffer>, records: readonly KeyedRecord[]): Buffer<ArrayBuffer> {
+  // A damaged key can be lower than the one before it.
+  const keys = records.slice(-2).map(([key]) => Buffer.from(key))
+  return keys.reduce((highest, key) => (key.compare(highest) > 0 ? key : highest), lowest)
 }
 
 function sizeOf(found: Found | undefined): number {

@@ -1,7 +1,7 @@
 /**
  * Reads and writes the checkpoints in a store's folder (docs/adr/0036-checkpoints-and-pruning.md):
  * `base`, which replaces the pruned records; `checkpoint`, the newest one; and `candidate-N`, which
- * may become the base. Only the base and its summaries cannot be rebuilt.
+ * may become the base. The base and its summaries can be replaced only by state sync.
  *
  * A file is replaced by a rename, so after a crash either the old or the new one is complete.
  */
@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { equalBytes } from '../base/bytes.js'
 import { type Codec, type Decoded, toCbor } from '../base/codec.js'
-import { MusigError } from '../base/errors.js'
+import type { MusigError } from '../base/errors.js'
 import { existsSync, readdirSync, rename, renameSync, rmSync } from '../system/disk.js'
 import { syncFolder } from '../system/fsync-folder.js'
 import { AppendOnlyFile } from './append-only-file.js'
@@ -25,6 +25,8 @@ import {
 import { WRITE_MS, withDeadline } from './disk-timeouts.js'
 import type { Head } from './head-file.js'
 import { ListFile } from './length-prefixed-list.js'
+import { DamagedFile } from './leveldb-verification.js'
+import { RepairableDamage } from './store-errors.js'
 import { SummaryList } from './summary-list.js'
 
 /**
@@ -72,13 +74,13 @@ export type StoredBase = NodeState & Pick<Decoded<typeof baseCodec>, 'outlines'>
 export const BASE_FILE = 'base'
 const NEWEST_FILE = 'checkpoint'
 
-/** Readers throw an error that describes the damage, and writers system errors or timeouts. */
+/** Readers throw `DamagedFile` for damage, and writers system errors or timeouts. */
 export class CheckpointFiles {
   /** The size of the state machine in the checkpoint that was last written, in bytes. */
   machineBytes: number | undefined
   /** Called if a summary turns out to be damaged. */
   onDamage: (error: MusigError) => void = () => {}
-  /** The journal’s snapshot in the base that was read at the start. */
+  /** The journal’s snapshot in the base with which the store was opened, even if that is damaged. */
   journalOfBase: Uint8Array | undefined
   #listOfBase: number | undefined
   #isDamaged = false
@@ -90,7 +92,7 @@ export class CheckpointFiles {
   ) {}
 
   get hasBase(): boolean {
-    return this.#listOfBase !== undefined
+    return this.#listOfBase !== undefined || this.journalOfBase !== undefined
   }
 
   /** The record counts of the stored candidates, in ascending order. */
@@ -231,7 +233,7 @@ export class CheckpointFiles {
       if (!expected || !equalBytes(expected, list.get(list.length - 1))) throw altered(name)
       const header = decodeHeader(codec, list.get(0))
       if (!header) throw new Error(`another version of musig wrote the file ${name}, in another format`)
-      if (!equalBytes(header.store, this.genesis)) throw new Error(`the file ${name} belongs to another store`)
+      if (!equalBytes(header.store, this.genesis)) throw new DamagedFile(`the file ${name} belongs to another store`)
       const parts: Uint8Array[] = []
       for (let i = 1; i < list.length - 1; i++) await yieldToEventLoop(parts.push(list.get(i)))
       return { ...header, machine: { ...header.machine, parts } }
@@ -243,8 +245,7 @@ export class CheckpointFiles {
   #openList(number: number, flags: 'r+' | 'w+', offsetFlags: 'r+' | 'w+'): SummaryList {
     const name = `outlines-${number}`
     const damaged = () => {
-      const advice = 'start the node again, which rebuilds what it can from its records'
-      const error = new MusigError('STORE_FAILED', `${this.#path(name)} or its offsets are damaged; ${advice}`)
+      const error = new RepairableDamage(`${this.#path(name)} or its offsets are damaged`)
       this.onDamage(error)
       return error
     }
@@ -258,7 +259,7 @@ export class CheckpointFiles {
   }
 
   #open(name: string, flags: 'r+' | 'w+'): AppendOnlyFile {
-    if (flags === 'r+' && !existsSync(this.#path(name))) throw new Error(`the file ${name} is missing`)
+    if (flags === 'r+' && !existsSync(this.#path(name))) throw new DamagedFile(`the file ${name} is missing`)
     return new AppendOnlyFile(this.#path(name), flags)
   }
 
@@ -283,5 +284,5 @@ export class CheckpointFiles {
 }
 
 function altered(name: string): Error {
-  return new Error(`the file ${name} is truncated or altered`)
+  return new DamagedFile(`the file ${name} is truncated or altered`)
 }

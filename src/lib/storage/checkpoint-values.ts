@@ -3,20 +3,27 @@
  * values, but a point in the value store's log. At startup, the value store is moved to that point.
  */
 
+import { join } from 'node:path'
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { fromUtf8, type Id, toHex, utf8 } from '../base/bytes.js'
-import { invariant } from '../base/errors.js'
+import { invariant, type MusigError } from '../base/errors.js'
 import type { StoredEntry } from '../machines/keyed-state-machine.js'
 import { decodeEntries } from '../machines/keyed-state-snapshot.js'
-import { existsSync } from '../system/disk.js'
+import { existsSync, rename, rm, writeFileSync } from '../system/disk.js'
+import { syncFolder } from '../system/fsync-folder.js'
 import type { DatabaseOptions } from './buffered-database.js'
 import type { MachineState } from './checkpoint-files.js'
+import { standInPath } from './incoming-values.js'
 import { LevelValueStore } from './leveldb-value-store.js'
+import { DISK_ADVICE, RepairableDamage, storeError } from './store-errors.js'
 import { valuesPath } from './store-folder.js'
 import type { DurableValueStore, EntryGroups, ValuePoint } from './value-store.js'
 
 /** A snapshot is imported in groups of about this many characters. */
 const GROUP_LENGTH = 256 * 1024
+
+/** The file in the value store's folder that keeps a damaged store from being used again. */
+const DAMAGE_MARK = 'damaged'
 
 /** The entries with which a cluster starts, and their digest. */
 export interface GenesisEntries {
@@ -51,7 +58,7 @@ export class LazyValueStore {
   #startsEmpty = false
 
   constructor(
-    private readonly folder: string,
+    private folder: string,
     private readonly options: DatabaseOptions,
   ) {}
 
@@ -62,22 +69,62 @@ export class LazyValueStore {
 
   /** Returns the store. Its values may be used once `restore` has finished. */
   open(): Promise<LevelValueStore> {
-    this.#opening ??= LevelValueStore.open(this.folder, this.options).then(async (values) => {
-      if (this.#startsEmpty) await values.startFrom()
-      return values
-    })
+    this.#opening ??= this.#open()
     return this.#opening
+  }
+
+  async #open(): Promise<LevelValueStore> {
+    const failed = (error: MusigError) => this.options.failed(this.#markIfDamaged(error))
+    const values = await LevelValueStore.open(this.folder, { ...this.options, failed }).catch((error: MusigError) => {
+      if (error instanceof RepairableDamage) failed(error)
+      throw error
+    })
+    if (this.#startsEmpty) await values.startFrom()
+    return values
+  }
+
+  get #markPath(): string {
+    return join(valuesPath(this.folder), DAMAGE_MARK)
+  }
+
+  /** Returns the error to report. Without the mark, the next start might not find the damage. */
+  #markIfDamaged(error: MusigError): MusigError {
+    try {
+      if (error instanceof RepairableDamage) writeFileSync(this.#markPath, `${error.message}\n`, { mode: 0o600 })
+      return error
+    } catch (cause) {
+      return storeError(`${error.message}, and cannot be marked for repair; ${DISK_ADVICE}`, cause)
+    }
+  }
+
+  /** Leaves the node's values as they are, and continues with an empty store in their place. */
+  async setAside(): Promise<void> {
+    await this.close()
+    this.folder = standInPath(this.folder)
+    this.#opening = undefined
+    this.#startsEmpty = true
+  }
+
+  /** The rename comes first, because a database that is partly deleted may look intact. */
+  async #discard(): Promise<void> {
+    const discarded = standInPath(this.folder)
+    await rename(valuesPath(this.folder), discarded)
+    await syncFolder(this.folder)
+    await rm(discarded, { recursive: true })
   }
 
   /**
    * Moves the store to the state of the checkpoint from which the node starts, if any. Returns
-   * false if the checkpoint refers to a point that the store does not have. Throws `STORE_FAILED`.
+   * false if the checkpoint refers to a point that the store does not have, or to a store that is
+   * marked as damaged. Throws `STORE_FAILED`.
    */
   async restore(machine: MachineState | undefined): Promise<boolean> {
+    const isDamaged = existsSync(this.#markPath)
     if (machine?.kind === 'value-store') {
       const [part = new Uint8Array()] = machine.parts
-      return (await this.open()).resume(JSON.parse(fromUtf8(part) ?? '') as ValuePoint)
+      return !isDamaged && (await this.open()).resume(JSON.parse(fromUtf8(part) ?? '') as ValuePoint)
     }
+    if (isDamaged) await this.#discard()
     const origin = machine ? entriesOfSnapshot(machine) : this.genesis
     if (origin || this.#opening) await (await this.open()).startFrom(origin?.digest, origin?.groups)
     else this.#startsEmpty = true

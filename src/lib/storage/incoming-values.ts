@@ -19,6 +19,11 @@ export function incomingPath(folder: string): string {
   return join(folder, INCOMING)
 }
 
+/** The same for values that the next start deletes, such as those of a node that awaits a repair. */
+export function standInPath(folder: string): string {
+  return join(folder, `${INCOMING}-none`)
+}
+
 export function deleteIncomingValues(folder: string): Promise<void> {
   return deleteFolder(incomingPath(folder))
 }
@@ -45,7 +50,7 @@ export async function adoptIncomingValues(folder: string, base: MachineState | u
       await deleteFolder(valuesPath(folder))
       await rename(join(folder, name), valuesPath(folder))
       await syncFolder(folder)
-    } else if (/^incoming(?:-[0-9a-f]{64})?$/.test(name)) await deleteFolder(join(folder, name))
+    } else if (/^incoming(?:-[0-9a-f]{64}|-none)?$/.test(name)) await deleteFolder(join(folder, name))
   }
 }
 

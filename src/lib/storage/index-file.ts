@@ -3,11 +3,11 @@
 import { randomFillSync } from 'node:crypto'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import type { MusigError } from '../base/errors.js'
+import { type MusigError, reasonOf } from '../base/errors.js'
 import { type Disk, diskOf } from '../system/disk.js'
 import { Indexes } from './indexes/indexes.js'
 import type { PageDisk } from './indexes/page-file.js'
-import { DISK_ADVICE, storeError } from './store-errors.js'
+import { RepairableDamage } from './store-errors.js'
 
 /** The pages that a node caches: 32 MiB, and less if its process runs more than five nodes. */
 export const CACHE_PAGES = { max: 8192, min: 512, ofProcess: 5 * 8192 }
@@ -60,7 +60,7 @@ class IndexFile implements PageDisk {
   }
 
   fail(cause: unknown): never {
-    const error = storeError(`${this.path} cannot be read; ${DISK_ADVICE}, which rebuilds this file`, cause)
+    const error = new RepairableDamage(`${this.path} cannot be read: ${reasonOf(cause)}`, cause)
     if (!this.#isClosed) this.onDamage?.(error)
     throw error
   }

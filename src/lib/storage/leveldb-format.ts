@@ -64,32 +64,70 @@ function hasChecksum(bytes: Buffer, stored: number): boolean {
 
 const isZero = (bytes: Buffer): boolean => bytes.every((byte) => byte === 0)
 
+/** Reads a part of a table file. */
+export type ReadBytes = (offset: number, length: number) => Buffer
+
 /**
  * Verifies the footer and every block of a LevelDB table file, and thereby every byte of the file.
  * Throws `FormatError`.
  */
 export function verifyTable(table: Buffer): void {
-  const footer = new Cursor(table.subarray(-FOOTER_BYTES, -TABLE_MAGIC.length))
-  const indexes = [verifiedBlock(table, footer), verifiedBlock(table, footer)]
-  if (!isZero(footer.bytes(footer.remaining)) || !table.subarray(-TABLE_MAGIC.length).equals(TABLE_MAGIC))
+  const read: ReadBytes = (offset, length) => table.subarray(offset, offset + length)
+  for (const handle of valuesIn(verifiedIndex(read, table.length)))
+    verifiedBlock(read, table.length, new Cursor(handle))
+}
+
+/** Verifies all of a table except its data blocks, and returns their index. Throws `FormatError`. */
+export function verifiedIndex(read: ReadBytes, size: number): Buffer {
+  const end = read(Math.max(0, size - FOOTER_BYTES), Math.min(size, FOOTER_BYTES))
+  const footer = new Cursor(end.subarray(0, -TABLE_MAGIC.length))
+  const [filterIndex, dataIndex] = [verifiedBlock(read, size, footer), verifiedBlock(read, size, footer)]
+  if (!isZero(footer.bytes(footer.remaining)) || !end.subarray(-TABLE_MAGIC.length).equals(TABLE_MAGIC))
     throw new FormatError('has an invalid footer')
-  // A LevelDB table has two index blocks: the first points to the filter block, and the second to
-  // the data blocks. Verify every block that they point to.
-  for (const index of indexes) if (index) for (const handle of valuesIn(index)) verifiedBlock(table, new Cursor(handle))
+  for (const handle of valuesIn(filterIndex)) verifiedBlock(read, size, new Cursor(handle))
+  return dataIndex
 }
 
 /**
- * Verifies the checksum of a LevelDB table block and returns its content. The block's offset and
- * size are read from `handle`. Returns undefined for a compressed block; musig turns compression
- * off, so only another program can have written such a block.
+ * Verifies the data blocks that may hold the keys from `first` to `last`, and the next one, at
+ * whose first key a scan ends. Throws `FormatError`.
  */
-function verifiedBlock(table: Buffer, handle: Cursor): Buffer | undefined {
-  const offset = handle.varint()
-  const end = offset + handle.varint()
-  if (end + TRAILER_BYTES > table.length) throw new FormatError('refers to a block beyond its end')
-  if (!hasChecksum(table.subarray(offset, end + 1), table.readUInt32LE(end + 1)))
+export function verifyBlocksBetween(read: ReadBytes, size: number, index: Buffer, first: Buffer, last: Buffer): void {
+  // An index lists the offset of each of its entries. An entry has a bound for the keys of a block.
+  const count = index.readUInt32LE(index.length - 4)
+  const entryAt = (number: number) => {
+    const entry = new Cursor(index.subarray(index.readUInt32LE(index.length - 4 * (count + 1 - number))))
+    const [, keyBytes] = [entry.varint(), entry.varint(), entry.varint()]
+    return { bound: entry.bytes(keyBytes).subarray(0, -KEY_SUFFIX_BYTES), handle: entry }
+  }
+  let number = 0
+  for (let end = count; number < end; ) {
+    const middle = (number + end) >>> 1
+    if (entryAt(middle).bound.compare(first) < 0) number = middle + 1
+    else end = middle
+  }
+  for (let beyond = 0; number < count && beyond < 2; number++) {
+    const { bound, handle } = entryAt(number)
+    verifiedBlock(read, size, handle)
+    if (bound.compare(last) > 0) beyond++
+  }
+}
+
+/** A block without entries. */
+const EMPTY_BLOCK = Buffer.alloc(4)
+
+/**
+ * Verifies the checksum of a LevelDB table block and returns its content. The block's offset and
+ * size are read from `handle`. A compressed block counts as empty; musig turns compression off, so
+ * only another program can have written such a block.
+ */
+function verifiedBlock(read: ReadBytes, size: number, handle: Cursor): Buffer {
+  const [offset, length] = [handle.varint(), handle.varint()]
+  if (offset + length + TRAILER_BYTES > size) throw new FormatError('refers to a block beyond its end')
+  const block = read(offset, length + TRAILER_BYTES)
+  if (!hasChecksum(block.subarray(0, length + 1), block.readUInt32LE(length + 1)))
     throw new FormatError(`has a wrong checksum in the block at byte ${offset}`)
-  return table[end] === 0 ? table.subarray(offset, end) : undefined
+  return block[length] === 0 ? block.subarray(0, length) : EMPTY_BLOCK
 }
 
 /**
@@ -108,34 +146,38 @@ function* valuesIn(block: Buffer): Iterable<Buffer> {
 /** The valid records at the start of a log or MANIFEST. */
 export interface LogContent {
   records: Buffer[]
+  /** The offset at which the last of the records ends. */
+  bytes: number
   /** `torn`: the last write is incomplete, as after a crash. `damaged`: a fragment is invalid. */
   end: 'clean' | 'torn' | 'damaged'
 }
 
-/** Reads a write-ahead log or a MANIFEST up to the first invalid fragment. */
-export function readLog(log: Buffer): LogContent {
+/** Reads a write-ahead log or a MANIFEST from the end of a record to the first invalid fragment. */
+export function readLog(log: Buffer, from = 0): LogContent {
   const records: Buffer[] = []
   let fragments: Buffer[] = []
-  for (let at = 0; at < log.length; ) {
+  let bytes = from
+  for (let at = from; at < log.length; ) {
     const blockEnd = at - (at % LOG_BLOCK_BYTES) + LOG_BLOCK_BYTES
     if (blockEnd - at < LOG_HEADER_BYTES) {
       at = blockEnd
       continue
     }
-    if (at + LOG_HEADER_BYTES > log.length) return { records, end: 'torn' }
+    if (at + LOG_HEADER_BYTES > log.length) return { records, bytes, end: 'torn' }
     const end = at + LOG_HEADER_BYTES + log.readUInt16LE(at + 4)
-    if (end > log.length && log.length < blockEnd) return { records, end: 'torn' }
+    if (end > log.length && log.length < blockEnd) return { records, bytes, end: 'torn' }
     if (end > blockEnd || !hasChecksum(log.subarray(at + LOG_HEADER_BYTES - 1, end), log.readUInt32LE(at)))
-      return { records, end: isZero(log.subarray(at)) ? 'torn' : 'damaged' }
+      return { records, bytes, end: isZero(log.subarray(at)) ? 'torn' : 'damaged' }
     const type = log[at + LOG_HEADER_BYTES - 1]
     fragments.push(log.subarray(at + LOG_HEADER_BYTES, end))
     if (type === FRAGMENT.whole || type === FRAGMENT.last) {
       records.push(Buffer.concat(fragments))
       fragments = []
+      bytes = end
     }
     at = end
   }
-  return { records, end: fragments.length > 0 ? 'torn' : 'clean' }
+  return { records, bytes, end: fragments.length > 0 ? 'torn' : 'clean' }
 }
 
 /** A table file, with its size in bytes and the range of its keys. */
@@ -163,8 +205,10 @@ const KEY_SUFFIX_BYTES = 8
 const TAG = { comparator: 1, log: 2, nextFile: 3, sequence: 4, pointer: 5, deleted: 6, added: 7, previousLog: 9 }
 
 /** Applies the records of a MANIFEST in order to find the live files. Throws `FormatError`. */
-export function liveFilesOf(records: readonly Buffer[]): LiveFiles {
-  const live: LiveFiles = { tables: new Map(), firstLog: 0 }
+export function liveFilesOf(
+  records: readonly Buffer[],
+  live: LiveFiles = { tables: new Map(), firstLog: 0 },
+): LiveFiles {
   for (const record of records)
     for (const edit = new Cursor(record); edit.remaining > 0; ) {
       const tag = edit.varint()

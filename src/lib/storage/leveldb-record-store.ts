@@ -8,19 +8,26 @@
  * attacker who rewrites the whole store.
  */
 
-import { equalBytes } from '../base/bytes.js'
-import { invariant, MusigError } from '../base/errors.js'
+import { equalBytes, type Id, toHex } from '../base/bytes.js'
+import { invariant, MusigError, present } from '../base/errors.js'
 import { digestOf } from '../base/hash.js'
 import { sleep } from '../system/clock.js'
 import { diskOf, rm, writeFileSync } from '../system/disk.js'
 import { syncFolderBlocking } from '../system/fsync-folder.js'
 import { createSerialQueue } from '../system/serial-queue.js'
 import { runInBackground } from './background-task-scheduler.js'
-import { deleteRecords, readBase, setAnchor } from './base-checkpoint.js'
+import { deleteRecords, isFileDamage, readUsableBase, setAnchor } from './base-checkpoint.js'
+import {
+  type BaseStatements,
+  type NewBaseStatements,
+  putStatements,
+  readBatchIds,
+  readStatements,
+} from './base-statements.js'
 import { type Checkpoint, CheckpointFiles, type StoredBase } from './checkpoint-files.js'
 import { LazyValueStore } from './checkpoint-values.js'
 import { CLOSE_MS, DiskTimeoutError, WRITE_MS, waitBestEffort, withDeadline } from './disk-timeouts.js'
-import { type Head, HeadFile } from './head-file.js'
+import { type Head, HeadFile, readHead } from './head-file.js'
 import { adoptIncomingValues } from './incoming-values.js'
 import { openIndexes } from './index-file.js'
 import type { RecordReader } from './indexes/archive.js'
@@ -34,6 +41,7 @@ import {
   type Database,
   extend,
   genesisOf,
+  lastPointIn,
   readChain,
   type StoredRecords,
   type StoreIdentity,
@@ -41,7 +49,7 @@ import {
   type WriteBatch,
 } from './record-chain.js'
 import { RollbackProtectionFile } from './rollback-protection.js'
-import { ADVICE, DISK_ADVICE, damagedStoreError, isDamage, storeError } from './store-errors.js'
+import { ADVICE, DISK_ADVICE, damagedStoreError, isDamage, RepairableDamage, storeError } from './store-errors.js'
 import {
   databasePath,
   headPath,
@@ -63,6 +71,8 @@ export interface StoreOptions {
    * copy.
    */
   rollbackFile?: string
+  /** Whether the node signs nothing, so that the loss of its last records does no harm. */
+  isPeer?: boolean
   /**
    * The advice to include in errors about damaged records. By default it says that the signer must
    * not vote with the damaged store.
@@ -109,7 +119,8 @@ export async function openStore(
   try {
     const unverified = await UnverifiedTables.open(databasePath(folder), onProgress)
     const hasIntactLogs = await areLogsIntact(databasePath(folder))
-    database = await openDatabase(folder)
+    const opened = await openDatabase(folder)
+    database = opened
     const genesis = genesisOf(identity)
     const files = new CheckpointFiles(folder, genesis, appendTimeoutMs)
     // If LevelDB's write-ahead logs are damaged, do not start from the checkpoint that speeds up
@@ -117,25 +128,39 @@ export async function openStore(
     // record was lost.
     if (!hasIntactLogs) await files.quarantine()
     writeFileSync(ownerPath(folder), `${process.pid}\n`, { mode: 0o600 })
-    const head = await verifyIdentity(folder, database, identity, advice)
+    const statements = await readStatements(database, genesis)
+    const start = statements?.records ?? { count: 0, chain: genesis }
+    const head = await verifyIdentity(folder, database, identity, advice, async () =>
+      options.isPeer ? ((await lastPointIn(opened)) ?? start) : markedPointIn(rollbackFile),
+    )
     deleteLegacyFiles(folder)
     // A crashed process may have renamed a checkpoint into place without syncing its name.
     syncFolderBlocking(folder)
-    const base = await readBase(database, files, genesis).catch((error) => {
+    const base = await readUsableBase(database, files, genesis, statements).catch((error) => {
       throw error instanceof DiskTimeoutError ? error : baseError(folder, error, advice)
     })
-    await adoptIncomingValues(folder, base?.machine)
+    await adoptIncomingValues(folder, typeof base === 'object' ? base.machine : undefined)
     const found = rollbackFile === undefined ? undefined : new RollbackProtectionFile(rollbackFile, folder)
     const settings = { advice, appendTimeoutMs, onDamage, scrubPauseMs }
     return new SignerStore(
       { folder, database, files, unverified, genesis, head, rollbackFile: found, ...settings },
       base,
+      statements,
     )
   } catch (error) {
     await database?.close()
     if (isDamage(error)) throw damagedStoreError(folder, error, advice)
     throw error instanceof MusigError ? error : storeError(`the store in ${folder} cannot be opened`, error)
   }
+}
+
+/**
+ * The rollback-protection file is written with the head file, and so can replace it. A file that
+ * counts no record may have been created after an earlier one was lost.
+ */
+function markedPointIn(rollbackFile: string | undefined): Head | undefined {
+  const marked = rollbackFile === undefined ? undefined : readHead(rollbackFile)
+  return typeof marked === 'object' && marked.count > 0 ? marked : undefined
 }
 
 function baseError(folder: string, error: NodeJS.ErrnoException, advice: string): Error {
@@ -150,7 +175,7 @@ export function isHanging(error: MusigError): boolean {
   return error.cause instanceof DiskTimeoutError
 }
 
-interface Opened extends Required<Omit<StoreOptions, 'rollbackFile' | 'onProgress'>> {
+interface Opened extends Required<Omit<StoreOptions, 'rollbackFile' | 'onProgress' | 'isPeer'>> {
   folder: string
   database: Database
   files: CheckpointFiles
@@ -162,7 +187,7 @@ interface Opened extends Required<Omit<StoreOptions, 'rollbackFile' | 'onProgres
 }
 
 /** The content of a new base checkpoint, which replaces pruned records. */
-export type NewBase = Omit<Checkpoint, 'records'>
+export type NewBase = Omit<Checkpoint, 'records'> & { statements?: NewBaseStatements }
 
 /**
  * A snapshot received through state sync, to be stored as this node's checkpoint. `history` holds
@@ -177,7 +202,10 @@ export class SignerStore implements Store, RecordReader {
   readonly values: LazyValueStore
   readonly indexes: Indexes
   readonly #headFile: HeadFile
-  #base: StoredBase | undefined
+  /** The base until it is released, or a description of its damage. */
+  #base: StoredBase | string | undefined
+  #statements: BaseStatements | undefined
+  readonly #awaitingDurable = new Set<() => void>()
   #summariesOfBase: SummaryList | undefined
   /** The record count and chain hash just before the first record that is not pruned. */
   #start: Head
@@ -196,7 +224,8 @@ export class SignerStore implements Store, RecordReader {
 
   constructor(
     private readonly opened: Opened,
-    base: StoredBase | undefined,
+    base: StoredBase | string | undefined,
+    statements: BaseStatements | undefined,
   ) {
     this.files = opened.files
     this.files.onDamage = (error) => this.onDamagedCache(error)
@@ -204,17 +233,33 @@ export class SignerStore implements Store, RecordReader {
     this.indexes = openIndexes(opened.folder, (error) => this.onDamagedCache(error))
     this.#headFile = new HeadFile(headPath(opened.folder), false)
     this.#base = base
-    this.#start = base?.records ?? { count: 0, chain: opened.genesis }
+    this.#statements = statements
+    this.#start = (typeof base === 'object' ? base : statements)?.records ?? { count: 0, chain: opened.genesis }
   }
 
-  /** Returns the base, if there is one, with its verified summaries. Throws `STORE_FAILED`. */
+  /** The base as it was read at the start, or a description of its damage, until it is released. */
+  get storedBase(): StoredBase | string | undefined {
+    return this.#base
+  }
+
+  /** The statements of the base, unless they are not stored yet. */
+  get statements(): BaseStatements | undefined {
+    return this.#statements?.records.count === this.first ? this.#statements : undefined
+  }
+
+  /**
+   * Returns the base, if there is one, with its verified summaries. Throws `RepairableDamage` if
+   * either is damaged and the statements are stored, and otherwise `STORE_FAILED`.
+   */
   takeBase(): Checkpoint | undefined {
+    if (typeof this.#base === 'string') throw new RepairableDamage(this.#base)
     try {
       const base = this.#base && this.files.openBase(this.#base)
       this.#summariesOfBase ??= base?.summaries
       this.releaseBase()
       return base
     } catch (error) {
+      if (this.statements && isFileDamage(error)) throw new RepairableDamage(error.message)
       throw baseError(this.opened.folder, error as Error, this.opened.advice)
     }
   }
@@ -315,15 +360,72 @@ export class SignerStore implements Store, RecordReader {
 
   /**
    * Moves the value store to the base checkpoint, or to the genesis state if there is none. Throws
-   * `STORE_FAILED` if the values of the base are lost.
+   * `RepairableDamage` if the values of the base are lost.
    */
   async restoreValues(base: Checkpoint | undefined): Promise<void> {
     if (await this.values.restore(base?.machine)) return
-    const { folder, advice } = this.opened
-    throw new MusigError(
-      'STORE_FAILED',
-      `${valuesPath(folder)} is missing or does not match the base checkpoint, and the records from which it could be rebuilt are pruned; ${advice}`,
-    )
+    throw new RepairableDamage(`${valuesPath(this.opened.folder)} is damaged, missing or older than the base`)
+  }
+
+  /** Durably stores the statements of the present base. */
+  async keepStatements(statements: NewBaseStatements): Promise<void> {
+    try {
+      await this.#writeStatements(statements, this.#start)
+    } catch (error) {
+      this.#fail(`the statements of the base could not be written to ${this.opened.folder}`, error)
+    }
+    this.#deletePruned()
+  }
+
+  async #writeStatements(statements: NewBaseStatements, records: Head): Promise<void> {
+    const { database, genesis } = this.opened
+    const writeBatch = database.batch()
+    const stored = await putStatements(database, writeBatch, genesis, { ...statements, records })
+    await this.files.withTimeout(writeBatch.write({ sync: true }))
+    this.#statements = stored
+  }
+
+  /** Yields the ids of the batches that the base covers in its own epoch. Throws `STORE_FAILED`. */
+  *batchIdsOfBase(): Iterable<Id> {
+    const { database, genesis, folder, advice } = this.opened
+    try {
+      for (const id of readBatchIds(database, genesis, present(this.statements, 'the statements').batches))
+        yield toHex(id)
+    } catch (error) {
+      throw isDamage(error) ? damagedStoreError(folder, error, advice) : error
+    }
+  }
+
+  /**
+   * Replaces a damaged base and all records with a snapshot, which `carried` then follows. One write
+   * stores those records and the statements, so a crash before the base is written only repeats the
+   * repair. Nothing else may append in the meantime.
+   */
+  async repair(base: StateSyncBase, statements: NewBaseStatements, carried: Iterable<Uint8Array>): Promise<void> {
+    const { database, genesis } = this.opened
+    const [records, writeBatch] = [present(this.#tip, 'the end of the records'), database.batch()]
+    await this.files.dropNewest()
+    this.#syncHeads()
+    const stored = await putStatements(database, writeBatch, genesis, { ...statements, records })
+    this.#tip = extend(writeBatch, records, carried)
+    await this.#write(writeBatch, records.count, this.#tip)
+    this.#statements = stored
+    await this.installSnapshot(records.count, base)
+  }
+
+  /** Resolves once `count` records are durable, or as soon as `stop` is signalled. */
+  whenDurable(count: number, stop: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      const check = (): void => {
+        if (this.durable < count && !stop.aborted) return
+        this.#awaitingDurable.delete(check)
+        stop.removeEventListener('abort', check)
+        resolve()
+      }
+      this.#awaitingDurable.add(check)
+      stop.addEventListener('abort', check)
+      check()
+    })
   }
 
   /** Acknowledges that records were lost, so that the store no longer reports them as missing. */
@@ -338,18 +440,21 @@ export class SignerStore implements Store, RecordReader {
     const [first, writeBatch] = [this.#tip.count, this.opened.database.batch()]
     const tip = extend(writeBatch, this.#tip, records)
     this.#tip = tip
-    return this.#queues.records(() => this.#write(writeBatch, first, tip))
+    const isEmpty = tip.count === first
+    return this.#queues.records(() =>
+      isEmpty && !this.#failure ? writeBatch.close() : this.#write(writeBatch, first, tip),
+    )
   }
 
   async #write(writeBatch: WriteBatch, first: number, tip: Head): Promise<void> {
     const { folder, rollbackFile } = this.opened
     if (this.#failure) throw this.#failure
-    if (tip.count === first) return writeBatch.close()
     try {
       await this.files.withTimeout(writeBatch.write({ sync: true }))
       this.durable = tip.count
       this.#headFile.write(tip)
       rollbackFile?.mark(tip)
+      for (const check of this.#awaitingDurable) check()
     } catch (error) {
       const range = tip.count - first === 1 ? `record ${first}` : `records ${first} to ${tip.count - 1}`
       this.#fail(`${range} could not be written to ${folder} and may or may not be there`, error)
@@ -398,7 +503,7 @@ export class SignerStore implements Store, RecordReader {
    * checkpoint. The count includes records that are already pruned. After a crash, the store has
    * either the old or the new checkpoint. A failure stops the store, as a failed `append` does.
    */
-  async prune(records: number, base: NewBase): Promise<void> {
+  async prune(records: number, { statements, ...base }: NewBase): Promise<void> {
     if (this.#stopReason) throw this.#stopReason
     invariant(this.#tip && records <= this.#tip.count && records >= this.first, 'only existing records are pruned')
     const { folder, database, genesis } = this.opened
@@ -413,6 +518,7 @@ export class SignerStore implements Store, RecordReader {
         this.#syncHeads()
         await this.files.writeBase({ ...base, records: start })
         await this.files.withTimeout(setAnchor(database, genesis))
+        if (statements) await this.#writeStatements(statements, start)
         this.#start = start
         this.#deletePruned()
       } catch (error) {
@@ -440,7 +546,8 @@ export class SignerStore implements Store, RecordReader {
 
   /** Deletes pruned records in the background. The next start finishes an interrupted deletion. */
   #deletePruned(): void {
-    const { first } = this
+    // Until the statements of the base are stored, the earlier ones need the records after them.
+    const first = Math.min(this.first, this.#statements?.records.count ?? this.first)
     const work = () =>
       runInBackground(diskOf(this.opened.folder).clock, this.#closing.signal, async (yieldPoint) => {
         // Deleting triggers a compaction, which would copy damaged data and give it a valid

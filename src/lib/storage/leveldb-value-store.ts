@@ -84,9 +84,9 @@ interface Pieces extends Written {
 const nothingWritten = (): Written => ({ changes: [], growth: 0, undoRecords: 0, undoLength: 0 })
 
 export class LevelValueStore implements DurableValueStore {
-  readonly #cache = new ValueCache((key) => {
+  readonly #cache = new ValueCache((key, isForClient) => {
     const databaseKey = this.#prefix + key
-    const record = this.database.get(databaseKey)
+    const record = this.database.get(databaseKey, isForClient)
     const value = record && textIn(record)
     return { databaseKey, value, hash: record && hashIn(record), bytes: entryBytes(key, value) }
   })
@@ -163,14 +163,14 @@ export class LevelValueStore implements DurableValueStore {
   }
 
   get(key: string): StoredValue {
-    if (!this.#pieces?.changeOf.has(key)) return this.getLatest(key)
+    if (!this.#pieces?.changeOf.has(key)) return this.getLatest(key, true)
     const record = this.#pieces.committed.get(this.#prefix + key)
     return record && textIn(record)
   }
 
-  getLatest(key: string): StoredValue {
+  getLatest(key: string, isForClient = false): StoredValue {
     this.rewind()
-    return this.#cache.get(key).value
+    return this.#cache.get(key, isForClient).value
   }
 
   addPiece({ number, receipts, writes }: BatchEffect): void {

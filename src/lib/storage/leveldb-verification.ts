@@ -95,16 +95,18 @@ async function readLiveFiles(folder: string): Promise<LiveFiles> {
   // tables.
   const exists = (await namesIn(folder)).some((name) => /^CURRENT$|\.(ldb|log)$/.test(name))
   if (!exists) return liveFilesOf([])
-  const manifest = await parseFile(folder, 'CURRENT', (current) => {
-    const name = /^(MANIFEST-\d{1,20})\n$/.exec(current.toString('latin1'))?.[1]
-    if (name === undefined) throw new FormatError('does not name a MANIFEST file')
-    return name
-  })
+  const manifest = await parseFile(folder, 'CURRENT', manifestNameIn)
   return parseFile(folder, manifest, (bytes) => {
     const { records, end } = readLog(bytes)
     if (end === 'damaged') throw new FormatError('has a wrong checksum')
     return liveFilesOf(records)
   })
+}
+
+export function manifestNameIn(current: Buffer): string {
+  const name = /^(MANIFEST-\d{1,20})\n$/.exec(current.toString('latin1'))?.[1]
+  if (name === undefined) throw new FormatError('does not name a MANIFEST file')
+  return name
 }
 
 async function namesIn(folder: string): Promise<string[]> {
@@ -125,12 +127,12 @@ async function parseFile<T>(folder: string, name: string, parse: (bytes: Buffer)
   }
 }
 
-function asDamage(name: string, error: unknown): unknown {
+export function asDamage(name: string, error: unknown): unknown {
   if (error instanceof FormatError) return new DamagedFile(`${name} ${error.message}`)
   if (systemCode(error) === 'ENOENT') return new DamagedFile(`${name} is missing`)
   return systemCode(error) === 'EIO' ? new DamagedFile(`${name} cannot be read from the disk`) : error
 }
 
-function fileName(number: number, extension: string): string {
+export function fileName(number: number, extension: string): string {
   return `${String(number).padStart(6, '0')}.${extension}`
 }

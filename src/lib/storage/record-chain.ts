@@ -69,6 +69,12 @@ export function storedAt(database: Database, count: number): Uint8Array {
   return stored
 }
 
+/** Returns the end of the stored records, without verifying them. */
+export async function lastPointIn(database: Database): Promise<Head | undefined> {
+  const [last] = await database.iterator({ lt: END, reverse: true, limit: 1 }).all()
+  return last && { count: countIn(last[0]) + 1, chain: chainOf(last[1]) }
+}
+
 /** Extracts the hash from a stored value. It is copied, because Buffer slices share memory. */
 export function chainOf(stored: Uint8Array): Uint8Array {
   return new Uint8Array(stored.subarray(0, CHAIN_BYTES))

@@ -14,6 +14,16 @@ export const ADVICE = {
   peer: 'remove the folder: the peer then rebuilds its store from the signers',
 }
 
+/**
+ * Damage in a part of a store that holds none of the node's own statements. The part is marked
+ * before this error is reported, so the node repairs it when it opens the store again.
+ */
+export class RepairableDamage extends MusigError {
+  constructor(problem: string, cause?: unknown) {
+    super('STORE_FAILED', problem, { cause })
+  }
+}
+
 /** Whether an error, or its cause, reports that the files of the database are damaged. */
 export function isDamage(error: unknown): error is Error {
   if (!(error instanceof Error)) return false
@@ -23,8 +33,12 @@ export function isDamage(error: unknown): error is Error {
 
 /** Builds the error for a damaged database. `advice` tells the operator how to recover. */
 export function damagedStoreError(folder: string, error: Error, advice: string): MusigError {
+  return new MusigError('STORE_FAILED', `${describeDamage(folder, error)}; ${advice}`)
+}
+
+export function describeDamage(folder: string, error: Error): string {
   const { message } = error.cause instanceof Error ? error.cause : error
-  return new MusigError('STORE_FAILED', `the store in ${folder} is damaged: ${message}; ${advice}`)
+  return `the store in ${folder} is damaged: ${message}`
 }
 
 /** Builds a `STORE_FAILED` error from a description of the failed operation and its cause. */

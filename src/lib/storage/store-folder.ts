@@ -67,13 +67,14 @@ function owner(folder: string): string {
 /**
  * Checks that a store belongs to the given signer and cluster, or records that identity if the
  * store is new. Returns the record count and chain hash from the head file. Throws `STORE_FAILED`;
- * the error includes `advice` if the identity or the head file is missing.
+ * the error includes `advice` if the identity is missing, or the head file without a `substitute`.
  */
 export async function verifyIdentity(
   folder: string,
   database: Database,
   identity: StoreIdentity,
   advice: string,
+  substitute: () => Promise<Head | undefined>,
 ): Promise<Head> {
   const lost = (what: string) => new MusigError('STORE_FAILED', `the store in ${folder} has lost ${what}; ${advice}`)
   const expected = concat(fromHex(identity.clusterId), identity.publicKey)
@@ -95,9 +96,12 @@ export async function verifyIdentity(
     throw new MusigError('STORE_FAILED', `the store in ${folder} belongs to another cluster`)
   if (!equalBytes(found, expected))
     throw new MusigError('STORE_FAILED', `the store in ${folder} belongs to another signer`)
-  if (!head || head === 'damaged')
+  if (head && head !== 'damaged') return head
+  const known = await substitute()
+  if (!known)
     throw lost(`its head file${head ? ', which is damaged' : ''}, so the number of stored records cannot be verified`)
-  return head
+  replaceHead(headPath(folder), known)
+  return known
 }
 
 /** Returns the total size of a store's files, in bytes. */

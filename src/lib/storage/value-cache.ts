@@ -19,13 +19,13 @@ export class ValueCache {
   #older = new Map<string, CachedValue>()
   #newerBytes = 0
 
-  constructor(private readonly read: (key: string) => CachedValue) {}
+  constructor(private readonly read: (key: string, isForClient: boolean) => CachedValue) {}
 
-  get(key: string): CachedValue {
+  get(key: string, isForClient = false): CachedValue {
     if (this.#newerBytes > BUFFER_SIZES.valueCacheHalf) this.#startHalf(this.#newer)
     const recent = this.#newer.get(key)
     if (recent) return recent
-    const entry = this.#older.get(key) ?? this.read(key)
+    const entry = this.#older.get(key) ?? this.read(key, isForClient)
     this.#newer.set(key, entry)
     this.#newerBytes += OVERHEAD_BYTES + key.length + entry.bytes
     return entry

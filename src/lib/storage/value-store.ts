@@ -39,8 +39,11 @@ export interface ValueStore {
   flush(): Promise<void>
   /** Returns the committed value of a key. Throws `STORE_FAILED`, which is never a receipt. */
   get(key: string): StoredValue
-  /** Like `get`, but includes the pieces of the next batch. */
-  getLatest(key: string): StoredValue
+  /**
+   * Like `get`, but includes the pieces of the next batch. Unless the read is for a client, a busy
+   * store may skip the check that damage has not hidden the value.
+   */
+  getLatest(key: string, isForClient?: boolean): StoredValue
   /**
    * Stores some writes and the next receipts of the next batch ahead of its commit, so that they
    * need not stay in memory. Only `getLatest` and `viewLatest` show them, and a restart undoes them.

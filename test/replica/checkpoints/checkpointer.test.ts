@@ -102,7 +102,7 @@ test('a node that becomes an archive node drops its candidates', async () => {
   assert.equal([life.store.first, life.store.files.candidates], [first, []])
 })
 
-test('a start does not read old summaries; damage in one stops the node, and the next start repairs it', async () => {
+test('a start does not read old summaries; damage in one stops the store, and the next start repairs it', async () => {
   const [long, folder] = [new History(9, false), freshFolder()]
   const first = await long.open(folder)
   await first.take(long.records)

@@ -43,8 +43,9 @@ export class Durability {
     if (early) assert.fail(`${this.name} sent its ${early} in a ${message.type} before that was durable`)
   }
 
-  onEnded({ store, executor }: Replica): void {
-    this.#acknowledged = { records: store.durable, batches: Math.min(this.#standing, executor.executedBatches) }
+  onEnded({ store, executor, awaitsRepair }: Replica): void {
+    const batches = awaitsRepair ? this.#acknowledged.batches : Math.min(this.#standing, executor.executedBatches)
+    this.#acknowledged = { records: store.durable, batches }
     this.#standing = Number.POSITIVE_INFINITY
   }
 
@@ -53,11 +54,11 @@ export class Durability {
     this.#acknowledged = { records: 0, batches: 0 }
   }
 
-  onOpened({ store, journal }: Replica): void {
+  onOpened({ store, journal, awaitsRepair }: Replica): void {
     const { records, batches } = this.#acknowledged
     assert.ok(store.durable >= records, `${this.name} has ${store.durable} of its ${records} durable records`)
     assert.ok(
-      journal.logs.count >= batches,
+      awaitsRepair || journal.logs.count >= batches,
       `${this.name} has ${journal.logs.count} of its ${batches} executed batches`,
     )
   }

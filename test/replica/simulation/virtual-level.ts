@@ -31,6 +31,7 @@ interface Range {
   lt?: Data
   lte?: Data
   limit?: number
+  reverse?: boolean
   snapshot?: { rows: Rows }
 }
 
@@ -87,7 +88,7 @@ export class VirtualLevel {
     const [gt, gte, lt, lte] = [range.gt, range.gte, range.lt, range.lte].map((bound) => bound && encode(bound))
     return [...(range.snapshot?.rows ?? this.rows)]
       .filter(([key]) => (!gt || key > gt) && (!gte || key >= gte) && (!lt || key < lt) && (!lte || key <= lte))
-      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .sort(([a], [b]) => (a < b !== Boolean(range.reverse) ? -1 : 1))
       .slice(0, range.limit)
   }
 

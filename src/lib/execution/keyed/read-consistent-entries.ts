@@ -127,7 +127,7 @@ class Read {
 
   #take(key: string): Outcome {
     try {
-      const value = this.state.get(key)
+      const value = this.state.read(key, true)
       if (value !== undefined) this.limits.hold(key.length + value.length)
       return { value }
     } catch (error) {

@@ -129,9 +129,11 @@ export class UncommittedState {
     return open === this.#oldest
   }
 
-  readonly get = (key: string): StoredValue => {
+  readonly get = (key: string): StoredValue => this.read(key, false)
+
+  read(key: string, isForClient: boolean): StoredValue {
     const writer = this.#only ?? this.#writers.get(key)
-    return writer?.writes.has(key) ? writer.writes.get(key) : this.store.getLatest(key)
+    return writer?.writes.has(key) ? writer.writes.get(key) : this.store.getLatest(key, isForClient)
   }
 
   /** The keys whose values may differ from the latest ones in the store. */

@@ -8,6 +8,7 @@ import { MusigError } from '../../base/errors.js'
 import { plainJson } from '../../base/sanitize-output.js'
 import { type LoadedCrypto, loadCrypto } from '../../crypto/load-crypto.js'
 import { isHanging } from '../../storage/leveldb-record-store.js'
+import { RepairableDamage } from '../../storage/store-errors.js'
 import { delayOptimization } from '../../system/compiler-budget.js'
 import { forceExit } from '../../system/force-exit.js'
 import { packageVersion } from '../../system/package-folder.js'
@@ -83,8 +84,11 @@ export async function runNodes(
     end = resolve
   })
   const onSignal = (signal: NodeJS.Signals) => end(signal)
-  const onBug = (error: unknown) =>
+  const onBug = (error: unknown) => {
+    // The replica has been told of the damage before it was thrown, and restarts.
+    if (error instanceof RepairableDamage) return
     end(new MusigError('INTERNAL', error instanceof Error ? (error.stack ?? error.message) : String(error)))
+  }
   const failed = (error: unknown) => (error instanceof MusigError ? end(error) : onBug(error))
   process.on('SIGTERM', onSignal).on('SIGINT', onSignal).on('uncaughtException', onBug).on('unhandledRejection', onBug)
   try {

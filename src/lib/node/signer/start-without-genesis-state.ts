@@ -18,15 +18,16 @@ import { SignerNetwork } from './signer-network.js'
 /**
  * Starts the state sync. The operator must have accepted the loss of the records, unless the signer
  * has its first store. Throws `NOT_FOUND` if the store has records, which a snapshot must not
- * replace.
+ * replace. Returns undefined if the store has lost the file of its base, which a replica repairs.
  */
-export async function startWithoutGenesisState(options: RunningSignerOptions): Promise<Incarnation> {
+export async function startWithoutGenesisState(options: RunningSignerOptions): Promise<Incarnation | undefined> {
   const { config, log, restart, failed } = options
   const { clusterId } = config.manifest
   const codec = recordCodec(clusterId)
   let acceptsForkRisk = false
   const identity = { clusterId, publicKey: config.key.publicKey }
   const store = await openStore(config.store, identity, { rollbackFile: config.history, onDamage: failed })
+  if (store.files.hasBase) return store.close().then(() => undefined)
   try {
     for (const record of await store.read()) {
       const { type } = decodeRecord(codec, record)

@@ -14,17 +14,17 @@ import {
   type Candidate,
   canSnapshot,
   intactSnapshotOf,
-  POLL_MS,
   type PrunableNode,
   PruningPolicy,
 } from '../../protocols/pruning/pruning-policy.js'
-import type { MachineState } from '../../storage/checkpoint-files.js'
+import { isFileDamage } from '../../storage/base-checkpoint.js'
+import type { MachineState, NewestCheckpoint } from '../../storage/checkpoint-files.js'
 import type { Head } from '../../storage/head-file.js'
 import type { SignerStore } from '../../storage/leveldb-record-store.js'
 import type { StoredRecords } from '../../storage/record-chain.js'
 import { storeError } from '../../storage/store-errors.js'
 import type { SummaryList } from '../../storage/summary-list.js'
-import { type Clock, sleep } from '../../system/clock.js'
+import type { Clock } from '../../system/clock.js'
 import { createSerialQueue } from '../../system/serial-queue.js'
 import { AppliedBatches } from './applied-batches.js'
 import {
@@ -34,23 +34,36 @@ import {
   restoreNewest,
   tryCaptureState,
 } from './checkpoint.js'
+import { extractStatements } from './extract-statements.js'
 import { collectGarbage } from './garbage-collector.js'
 import { estimateHistoryBytes } from './history-size.js'
 import { type PruningBlocker, PruningBlockers } from './pruning-blockers.js'
 import { replayRecords } from './replay.js'
 import { ReplayWork } from './replay-work.js'
 import { restoreProgressLogger } from './restore-progress.js'
-import { captureIndexes } from './saved-indexes.js'
+import { captureIndexes, type IndexCapture } from './saved-indexes.js'
+import { IDLE, type PruningStage, type Stage } from './stages.js'
 import type { StartupState } from './startup.js'
 
 /** How long a new base waits for a checkpoint that does not need the records which it replaces. */
 const CHECKPOINT_WAIT_MS = 10_000
-const RETRY_MS = 20
 
 export interface CheckpointerOptions {
   node: PrunableNode & RestorableNode
   executor: Executor
-  store: Pick<SignerStore, 'files' | 'indexes' | 'values' | 'first' | 'written' | 'durable' | 'pointAt' | 'prune'>
+  store: Pick<
+    SignerStore,
+    | 'files'
+    | 'indexes'
+    | 'values'
+    | 'first'
+    | 'written'
+    | 'durable'
+    | 'whenDurable'
+    | 'pointAt'
+    | 'prune'
+    | 'statements'
+  >
   clock: Clock
   log: Logger
   /** Without retention, the number of executed batches between two prunings; 0 disables them. */
@@ -80,12 +93,11 @@ export class Checkpointer {
   readonly #stopping = new AbortController()
   /** The number of records that the node has produced, including pruned and in-flight ones. */
   #records: number
-  /** The first record that the journal needs, and the same for the stored newest checkpoint. */
+  /** The first record that the journal needs. */
   #firstRecord: number
-  #firstRecordOfNewest: number | undefined
-  #newest: 'idle' | 'in progress' | 'off'
-  #nextPollAt = 0
-  #pruning: Promise<void> | undefined
+  /** The newest checkpoint on the disk. After a failed write, no later one may build on it. */
+  #newest: { firstRecord: number } | 'none' | 'failed'
+  #stage: Stage = IDLE
   /** Without retention, collected outcomes stay readable until the next garbage collection. */
   readonly #oldLists: SummaryList[] = []
 
@@ -98,9 +110,8 @@ export class Checkpointer {
     if (checkpoint && newest) restoreNewest(checkpoint, newest.indexes, options, store.files)
     else if (checkpoint) restoreCheckpoint(checkpoint, { node, executor, restored: restoreProgressLogger(log) })
     this.#records = checkpoint?.records.count ?? 0
-    this.#firstRecordOfNewest = newest?.firstRecord
+    this.#newest = newest ? { firstRecord: newest.firstRecord } : 'none'
     this.#firstRecord = newest?.firstRecord ?? store.first
-    this.#newest = work === Number.POSITIVE_INFINITY ? 'off' : 'idle'
     this.#applied = new AppliedBatches(summaries, node, executor)
     this.#work = new ReplayWork(work)
     this.#work.onCheckpoint(node.journal.logs.unhashed)
@@ -129,6 +140,10 @@ export class Checkpointer {
       this.#work.onBatchApplied(executed.batch)
       this.#applied.add(executed, outcomes)
     })
+  }
+
+  get stage(): Stage['type'] {
+    return this.#stage.type
   }
 
   get followsRetention(): boolean {
@@ -169,25 +184,40 @@ export class Checkpointer {
   onStep(now: number, records: number): void {
     this.#records += records
     this.#blockers.poll(now)
-    const base = this.#pruning ? undefined : this.#policy.poll(now, this.#records)
-    if (base)
-      this.#pruning = this.#promote(base).then(() => {
-        this.#pruning = undefined
-      }, this.#fail)
-    if ((now < this.#nextPollAt && !base) || !this.#canTakeNewest) return
-    this.#nextPollAt = now + POLL_MS
+    const base = this.#pruning?.type === 'idle' ? this.#policy.poll(now, this.#records) : undefined
+    if (base) this.#prune(base)
+    if (!this.#work.mayEstimate(now) && !base) return
+    const pruning = this.#pruning
+    if (pruning?.type === 'awaiting-collection') this.#collect(pruning.base, pruning.horizon)
+    if (!this.#canTakeNewest) return
     const { node, executor } = this.options
     const unfoldedKeys = executor.machine.values?.slicedDigest.unhashed ?? 0
     if (this.#isNewestOutdated || this.#work.isDue(now, node.journal.logs.unhashed, unfoldedKeys)) this.#takeNewest()
   }
 
+  /** The stage of pruning, whether or not a checkpoint is being taken during it. */
+  get #pruning(): PruningStage | undefined {
+    const stage = this.#stage
+    if (stage.type === 'ended') return undefined
+    return 'during' in stage ? stage.during : stage
+  }
+
+  #enter(next: PruningStage): void {
+    if ('during' in this.#stage) this.#stage.during = next
+    else if (this.#stage.type !== 'ended') this.#stage = next
+  }
+
   get #isNewestOutdated(): boolean {
-    return this.#firstRecordOfNewest !== undefined && this.#firstRecordOfNewest < this.#firstRecord
+    return this.#newest === 'failed' || (this.#newest !== 'none' && this.#newest.firstRecord < this.#firstRecord)
+  }
+
+  get #takesCheckpoints(): boolean {
+    return this.#newest !== 'failed' && this.options.work !== Number.POSITIVE_INFINITY
   }
 
   get #canTakeNewest(): boolean {
     const { node } = this.options
-    return this.#newest === 'idle' && !node.journal.closing && canSnapshot(node)
+    return this.#stage === this.#pruning && this.#takesCheckpoints && !node.journal.closing && canSnapshot(node)
   }
 
   get #canCaptureMachine(): boolean {
@@ -201,7 +231,7 @@ export class Checkpointer {
   }
 
   #takeNewest(): void {
-    const { node, executor, store, log } = this.options
+    const { node, executor, store } = this.options
     if (!this.#canCaptureMachine) return
     const { logs, manifest } = node.journal
     const snapshot = intactSnapshotOf(node.journal)
@@ -209,39 +239,48 @@ export class Checkpointer {
     const open = [...new Set([...node.journal.abandonedBatches(), ...snapshot.open])]
     const journal = encodeSnapshot(manifest.clusterId, { ...snapshot, open })
     const capture = captureIndexes(store.indexes, node.journal)
-    const [count, firstRecord, { unhashed }] = [this.#records, this.#firstRecord, logs]
-    this.#newest = 'in progress'
+    const [records, firstRecord, { unhashed }] = [this.#records, this.#firstRecord, logs]
+    const awaiting: Stage = { type: 'awaiting-execution', during: present(this.#pruning, 'the stage of pruning') }
+    this.#stage = awaiting
     this.#applied.whenLevel((isSame) => {
-      if (this.#newest === 'off') return
-      this.#newest = 'idle'
+      if (this.#stage !== awaiting) return
+      this.#stage = awaiting.during
       if (!isSame || node.journal.logs !== logs || executor.runtime.canCapture === false) return
       this.#work.onCheckpoint(unhashed)
       const machine = tryCaptureState(executor)
       if (!machine) return
-      this.#newest = 'in progress'
-      this.#firstRecordOfNewest ??= firstRecord
       const { summaries, count: executed } = this.#applied
       const state = { journal, machine, summaries, summaryCount: summaries.length, executed, firstRecord }
-      const indexes = capture.finish(executor)
-      indexes.catch(() => {})
-      this.#writes(async () => {
-        const [saved, records] = [await indexes, await this.#durablePoint(count)]
-        if (records && firstRecord === this.#firstRecord) {
-          this.#firstRecordOfNewest = firstRecord
-          this.#work.stateBytes = await store.files.writeNewest({ ...state, records, indexes: saved })
-          this.#work.directoryBytes = saved.length
-          capture.commit()
-          // The log of the value store must reach back to every checkpoint that may be restored.
-          if (!store.files.hasBase && !this.#pruning && this.#policy.candidates.length === 0)
-            await store.values.trim(machine)
-        }
-        if (this.#newest !== 'off') this.#newest = 'idle'
-      }).catch((error: unknown) => {
-        // It is unknown what has reached the disk, so no later checkpoint may build on it.
-        this.#newest = 'off'
-        this.#firstRecordOfNewest = -1
+      this.#writeNewest(state, records, capture)
+    })
+  }
+
+  #writeNewest(state: Omit<NewestCheckpoint, 'records' | 'indexes'>, count: number, capture: IndexCapture): void {
+    const { executor, store, log } = this.options
+    const { firstRecord, machine } = state
+    const writing: Stage = { type: 'writing-checkpoint', during: present(this.#pruning, 'the stage of pruning') }
+    this.#stage = writing
+    if (this.#newest === 'none') this.#newest = { firstRecord }
+    const indexes = capture.finish(executor)
+    indexes.catch(() => {})
+    const write = async () => {
+      const [saved, records] = [await indexes, await this.#durablePoint(count)]
+      if (!records || firstRecord !== this.#firstRecord) return
+      this.#newest = { firstRecord }
+      this.#work.stateBytes = await store.files.writeNewest({ ...state, records, indexes: saved })
+      this.#work.directoryBytes = saved.length
+      capture.commit()
+      // The log of the value store must reach back to every checkpoint that may be restored.
+      if (!store.files.hasBase && writing.during.type === 'idle' && this.#policy.candidates.length === 0)
+        await store.values.trim(machine)
+    }
+    void this.#writes(async () => {
+      await write().catch((error: unknown) => {
+        this.#newest = 'failed'
         log.warn({ err: error }, 'cannot write a checkpoint; the next start will take longer')
       })
+      if (this.#stage === writing) this.#stage = writing.during
+      if (!this.#isNewestOutdated || !this.#takesCheckpoints) this.#endWaitForCheckpoint()
     })
   }
 
@@ -267,31 +306,11 @@ export class Checkpointer {
    * Makes a candidate the base. The journal has pruned its batches already. The base is written
    * last, so that a crash at any moment leaves a newest checkpoint that can be used.
    */
-  async #promote(candidate: Candidate): Promise<void> {
-    const { store, clock } = this.options
-    const { records, executed, journal } = candidate
-    const { signal } = this.#stopping
-    const horizon = this.#horizonOf(candidate)
-    // After a stop, a stored candidate is promoted again, so that no collection is skipped.
-    if (horizon && !(await this.#collect(horizon)) && candidate.epochStart) return
-    this.#firstRecord = Math.max(this.#firstRecord, records)
-    const end = clock.now() + CHECKPOINT_WAIT_MS
-    while (this.#isNewestOutdated && this.#newest !== 'off' && clock.now() < end && !signal.aborted)
-      await sleep(clock, RETRY_MS, signal)
-    if (signal.aborted) await this.#takeLast()
-    await this.#writes(async () => {
-      if (this.#isNewestOutdated) {
-        this.#firstRecordOfNewest = undefined
-        await store.files.dropNewest()
-        this.#work.onCheckpointDropped()
-      }
-      const held = present(this.#machines.get(candidate), 'the state of a new base')
-      const machine = typeof held === 'object' ? held : (await store.files.readCandidate(records)).machine
-      const { summaries } = this.#applied
-      await store.prune(records, { journal, machine, summaries, summaryCount: this.#applied.summaryCountAt(executed) })
-      await store.values.trim(machine)
-      store.files.dropCandidate(records)
-    })
+  #prune(base: Candidate): void {
+    const horizon = this.#horizonOf(base)
+    if (!horizon) return this.#awaitCheckpoint(base)
+    this.options.log.info({ batchId: horizon.change }, 'garbage-collecting the history before the renewed epoch')
+    this.#collect(base, horizon)
   }
 
   /** Returns the point up to which the history must be garbage-collected with a new base. */
@@ -302,26 +321,79 @@ export class Checkpointer {
     return horizon && journal.logs.positionOf(horizon.change) !== undefined ? horizon : undefined
   }
 
-  /** Returns false if the node stops first. */
-  async #collect(horizon: GcHorizon): Promise<boolean> {
-    const { executor, clock, log } = this.options
-    const [{ signal }, { summaries }] = [this.#stopping, this.#applied]
-    log.info({ batchId: horizon.change }, 'garbage-collecting the history before the renewed epoch')
-    while (!signal.aborted && !(await collectGarbage(horizon, this.#applied, this.options, signal)))
-      await sleep(clock, POLL_MS, signal)
-    if (summaries === this.#applied.summaries) return false
-    const unused = this.#oldLists.splice(0)
-    if (executor.previousOutcomes) this.#oldLists.push(summaries)
-    else unused.push(summaries)
-    for (const list of unused) this.#writeOrFail(() => list.close())
-    return true
+  #collect(base: Candidate, horizon: GcHorizon): void {
+    const { summaries } = this.#applied
+    const collect = async () => {
+      const isCollected = await collectGarbage(horizon, this.#applied, this.options, this.#stopping.signal)
+      if (!isCollected) return this.#enter({ type: 'awaiting-collection', base, horizon })
+      const unused = this.#oldLists.splice(0)
+      if (this.options.executor.previousOutcomes) this.#oldLists.push(summaries)
+      else unused.push(summaries)
+      for (const list of unused) this.#writeOrFail(() => list.close())
+      this.#awaitCheckpoint(base)
+    }
+    this.#enter({ type: 'collecting', done: collect().catch(this.#fail) })
+  }
+
+  #awaitCheckpoint(base: Candidate): void {
+    this.#firstRecord = Math.max(this.#firstRecord, base.records)
+    if (!this.#isNewestOutdated || !this.#takesCheckpoints) return this.#writeBase(base)
+    const cancelDeadline = this.options.clock.setTimer(CHECKPOINT_WAIT_MS, () => this.#endWaitForCheckpoint())
+    this.#enter({ type: 'awaiting-checkpoint', base, cancelDeadline })
+  }
+
+  #endWaitForCheckpoint(): void {
+    const pruning = this.#pruning
+    if (pruning?.type !== 'awaiting-checkpoint') return
+    pruning.cancelDeadline()
+    this.#writeBase(pruning.base)
+  }
+
+  #writeBase(base: Candidate): void {
+    const { node, store } = this.options
+    const { records, executed, journal } = base
+    this.#enter({ type: 'writing-base' })
+    this.#writeOrFail(async () => {
+      const machine = await this.#machineOf(base)
+      if (machine) {
+        if (this.#isNewestOutdated) await this.#dropNewest()
+        const { summaries } = this.#applied
+        const content = { journal, machine, summaries, summaryCount: this.#applied.summaryCountAt(executed) }
+        const statements = await extractStatements(node.journal.manifest.clusterId, content, store.statements)
+        await store.prune(records, { ...content, statements })
+        await store.values.trim(machine)
+      }
+      store.files.dropCandidate(records)
+      this.#enter(IDLE)
+    })
+  }
+
+  /** Returns undefined if the candidate's file is damaged. */
+  async #machineOf(base: Candidate): Promise<MachineState | undefined> {
+    const { store, log } = this.options
+    const held = present(this.#machines.get(base), 'the state of a new base')
+    try {
+      return held === 'stored' ? (await store.files.readCandidate(base.records)).machine : held
+    } catch (error) {
+      if (!isFileDamage(error)) throw error
+      log.warn(
+        { why: error.message },
+        'a stored epoch start is unusable, so its records are pruned with the next epoch',
+      )
+      return undefined
+    }
+  }
+
+  async #dropNewest(): Promise<void> {
+    if (this.#newest !== 'failed') this.#newest = 'none'
+    await this.options.store.files.dropNewest()
+    this.#work.onCheckpointDropped()
   }
 
   /** Waits until `count` records are durable. Returns undefined if the node stops without them. */
   async #durablePoint(count: number): Promise<Head | undefined> {
-    const { store, clock } = this.options
-    const { signal } = this.#stopping
-    while (store.durable < count && !signal.aborted) await sleep(clock, RETRY_MS, signal)
+    const { store } = this.options
+    await store.whenDurable(count, this.#stopping.signal)
     return store.durable < count ? undefined : store.pointAt(count)
   }
 
@@ -363,24 +435,40 @@ export class Checkpointer {
   }
 
   /** Finishes the pending work. Call this at shutdown, after the node's last event. */
-  async end(): Promise<void> {
-    this.#stopping.abort()
-    await this.#pruning
-    await this.#takeLast()
-    this.#newest = 'off'
+  end(): Promise<void> {
+    return this.#finish(() => {
+      const isDue = this.#isNewestOutdated || this.#work.isDueAtShutdown(this.options.node.journal.logs.unhashed)
+      if (isDue && this.#canTakeNewest) this.#takeNewest()
+    })
   }
 
-  async #takeLast(): Promise<void> {
+  async #finish(takeLast?: () => void): Promise<void> {
+    this.#stopping.abort()
+    const running = this.#pruning
+    if (running?.type === 'collecting') await running.done
+    const left = this.#pruning
+    // A stored candidate is promoted again after the restart, so that no collection is skipped.
+    if (left?.type === 'awaiting-collection' && !left.base.epochStart) this.#awaitCheckpoint(left.base)
+    await this.#drain()
+    takeLast?.()
+    await this.#drain()
+    this.#endWaitForCheckpoint()
+    await this.#drain()
+    takeLast?.()
+    await this.#drain()
+    this.#stage = { type: 'ended' }
+  }
+
+  /** The end of a checkpoint's write may queue that of a base. */
+  async #drain(): Promise<void> {
     await this.#writes(() => {})
-    const isDue = this.#isNewestOutdated || this.#work.isDueAtShutdown(this.options.node.journal.logs.unhashed)
-    if (isDue && this.#canTakeNewest) this.#takeNewest()
     await this.#writes(() => {})
   }
 
   /** Closes the files. Call this only when no more transaction outcomes will be read. */
   async close(): Promise<void> {
-    this.#newest = 'off'
-    await this.end()
+    if (this.#stage.type === 'awaiting-execution') this.#stage = this.#stage.during
+    await this.#finish()
     for (const list of [this.#applied.summaries, ...this.#oldLists]) await list.close()
   }
 }

@@ -3,7 +3,7 @@
  * The unit of work is the replay of one small transaction.
  */
 import type { Batch } from '../../core/model/transaction.js'
-import { IDLE_FRACTION, QUIET_MS } from '../../protocols/pruning/pruning-policy.js'
+import { IDLE_FRACTION, POLL_MS, QUIET_MS } from '../../protocols/pruning/pruning-policy.js'
 
 /** The work that a start may have to do after a crash, and after a clean shutdown. */
 const MAX_WORK = 20_000
@@ -26,6 +26,7 @@ export class ReplayWork {
   #lastPoll = { work: 0, quietFrom: 0 }
   /** The hashes that the key logs of the newest checkpoint lack. */
   #unhashed = 0
+  #nextEstimateAt = 0
 
   constructor(private readonly limit = MAX_WORK) {}
 
@@ -45,6 +46,13 @@ export class ReplayWork {
 
   onCheckpointDropped(): void {
     this.#work = Number.POSITIVE_INFINITY
+  }
+
+  /** Whether it is time to ask `isDue` again, which costs too much for every step. */
+  mayEstimate(now: number): boolean {
+    if (now < this.#nextEstimateAt) return false
+    this.#nextEstimateAt = now + POLL_MS
+    return true
   }
 
   /** `unhashed` counts the hashes that the key logs lack now. */

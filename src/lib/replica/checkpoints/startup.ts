@@ -1,14 +1,17 @@
 /**
  * Selects the state from which a node starts: its newest checkpoint if that is usable, otherwise
- * its base, and otherwise the genesis state.
+ * its base, and otherwise the genesis state. If the base is damaged, it starts without a state.
  */
 import type { Logger } from 'pino'
-import { equalBytes } from '../../base/bytes.js'
-import type { Checkpoint, StoredCandidate } from '../../storage/checkpoint-files.js'
+import { equalBytes, type Id } from '../../base/bytes.js'
+import { decodeSnapshot } from '../../core/journal/snapshot.js'
+import type { Checkpoint, StoredBase, StoredCandidate } from '../../storage/checkpoint-files.js'
 import type { Head } from '../../storage/head-file.js'
 import type { SignerStore } from '../../storage/leveldb-record-store.js'
 import type { StoredRecords } from '../../storage/record-chain.js'
+import { RepairableDamage } from '../../storage/store-errors.js'
 import type { SummaryList } from '../../storage/summary-list.js'
+import { extractStatements, extractStatementsAtEpochStart } from './extract-statements.js'
 import { rollbacksIn } from './replay.js'
 
 export interface StartupState {
@@ -18,6 +21,8 @@ export interface StartupState {
   summaries: SummaryList
   /** Present if `checkpoint` is the newest one, and not the base. */
   newest?: { indexes: SavedIndexes; firstRecord: number; candidates: StoredCandidate[] }
+  /** Present if the node has no state, and can get one only from a snapshot. It names the damage. */
+  damage?: string
 }
 
 type SavedIndexes = NonNullable<ReturnType<SignerStore['indexes']['load']>>
@@ -26,25 +31,61 @@ type SavedIndexes = NonNullable<ReturnType<SignerStore['indexes']['load']>>
  * Reads the state from which a node starts, and moves its value store and its indexes to the same
  * point. Throws `STORE_FAILED` or system errors.
  */
-export async function readStartupState(store: SignerStore, usesNewest: boolean, log: Logger): Promise<StartupState> {
+export async function readStartupState(
+  store: SignerStore,
+  clusterId: Id,
+  usesNewest: boolean,
+  log: Logger,
+): Promise<StartupState> {
   const { files } = store
-  const found = usesNewest ? await readNewest(store, log) : undefined
+  const found = usesNewest ? await readNewest(store, clusterId, log) : undefined
   if (typeof found === 'object') return found
   if (found !== undefined) {
     log.warn({ why: found }, 'the checkpoint is unusable, so all records are replayed')
     await files.quarantine()
   }
   await files.dropNewest()
-  const base = store.takeBase()
   const records = await store.read()
-  await store.restoreValues(base)
+  const base = await restoreBase(store, clusterId).catch((error: unknown) => {
+    if (error instanceof RepairableDamage && store.statements) return error.message
+    throw error
+  })
+  if (typeof base === 'string') {
+    await store.values.setAside()
+    store.releaseBase()
+    return { checkpoint: undefined, records: [], summaries: files.newSummaryList(), damage: base }
+  }
   const summaries = base?.summaries ?? files.newSummaryList()
   files.dropAllExcept(summaries)
   return { checkpoint: base, records, summaries }
 }
 
+async function restoreBase(store: SignerStore, clusterId: Id): Promise<Checkpoint | undefined> {
+  const unkept = baseWithoutStatements(store, clusterId)
+  const early = unkept && extractStatementsAtEpochStart(clusterId, unkept.journal)
+  if (early) await store.keepStatements(early)
+  const base = store.takeBase()
+  if (base && unkept && !early) await store.keepStatements(await extractStatements(clusterId, base))
+  await store.restoreValues(base)
+  return base
+}
+
+/**
+ * Returns the base if its statements are not stored yet. That is the case after state sync, after a
+ * crash during pruning, and in a store of release 0.3.0 or earlier.
+ */
+function baseWithoutStatements({ storedBase, statements }: SignerStore, clusterId: Id): StoredBase | undefined {
+  if (typeof storedBase !== 'object') return undefined
+  try {
+    return statements?.executed === decodeSnapshot(clusterId, storedBase.journal).executed ? undefined : storedBase
+  } catch {
+    // Restoring the base reports that it has another format.
+    return undefined
+  }
+}
+
 /** Returns the start from the newest checkpoint, or why it is unusable, if there is one. */
-async function readNewest(store: SignerStore, log: Logger): Promise<StartupState | string | undefined> {
+async function readNewest(store: SignerStore, clusterId: Id, log: Logger): Promise<StartupState | string | undefined> {
   const checkpoint = await store.files.readNewest().catch((error: Error) => error.message)
   if (typeof checkpoint !== 'object') return checkpoint
   const { summaries, firstRecord } = checkpoint
@@ -55,10 +96,20 @@ async function readNewest(store: SignerStore, log: Logger): Promise<StartupState
     const records = await store.read(checkpoint.records)
     if (rollbacksIn(records).some((stands) => stands < checkpoint.executed))
       return 'some of its batches were later rolled back'
-    if (!(await store.values.restore(checkpoint.machine))) return 'the value store is missing or does not match it'
+    const unkept = baseWithoutStatements(store, clusterId)
+    if (unkept) {
+      const { journal, outlines } = unkept
+      if (outlines.number !== summaries.number) return 'it lacks the summaries of the base'
+      const base = { journal, summaries, summaryCount: outlines.extent.count }
+      await store.keepStatements(await extractStatements(clusterId, base))
+    }
+    if (!(await store.values.restore(checkpoint.machine)))
+      return 'the value store is damaged, missing or does not match it'
     const indexes = store.indexes.load(checkpoint.indexes)
     if (!indexes) return 'the file indexes is missing, damaged or of another format'
     const candidates = await readCandidates(store, checkpoint.records.count, log)
+    if (typeof store.storedBase === 'string')
+      log.warn({ damage: store.storedBase }, 'the base is damaged; the checkpoint replaces it until the next pruning')
     store.releaseBase()
     store.files.dropAllExcept(summaries, candidates)
     start = { checkpoint, records, summaries, newest: { indexes, firstRecord, candidates } }
