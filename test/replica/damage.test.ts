@@ -15,7 +15,7 @@ const RETENTION: Partial<Variation> = { retentionSeconds: 4, checkpointWork: [1]
 const SETTINGS: Record<string, Partial<Variation>> = {
   retention: RETENTION,
   'retention and the guard': { ...RETENTION, deltaMs: 100 },
-  '--snapshot-every': { retentionSeconds: undefined, snapshotEvery: 2, checkpointWork: [1] },
+  '--snapshot-every': { retentionSeconds: 0, snapshotEvery: 2, checkpointWork: [1] },
 }
 
 /** Changes the hash in each row of a database whose key matches. */
@@ -127,7 +127,7 @@ async function damageAfterVote(s: Scenario) {
 }
 
 test('a repair that loses power at any of its steps keeps the vote and the sequence number', () =>
-  scenario({ ...RETENTION, retentionSeconds: undefined, snapshotEvery: 2 }, async (s) => {
+  scenario({ ...RETENTION, retentionSeconds: 0, snapshotEvery: 2 }, async (s) => {
     await pruneAndKill(s)
     const host = s.host(VICTIM)
     let steps = 0

@@ -23,6 +23,8 @@ function copy(original: string): string {
   return folder
 }
 
+const remove = (path: string) => rmSync(path, { recursive: true })
+
 function flip(path: string): void {
   const bytes = readFileSync(path)
   writeFileSync(
@@ -95,9 +97,9 @@ for (const every of [0, 3]) {
     )
     const repaired = new Set<string>()
     for (const name of names)
-      for (const damage of name === 'values' ? [rmSync] : [flip, rmSync]) {
+      for (const damage of name === 'values' ? [remove] : [flip, remove]) {
         const folder = copy(original)
-        damage(join(folder, name), { recursive: true })
+        damage(join(folder, name))
         // The newest checkpoint can stand in for these two.
         if (/^(base|outlines)/.test(name)) rmSync(join(folder, 'checkpoint'))
         const found = await inspect(history, folder)
