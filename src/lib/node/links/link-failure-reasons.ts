@@ -27,6 +27,8 @@ interface Outage {
 }
 
 export class LinkProblems {
+  /** Called with the reason of each failed attempt. */
+  onRecorded: ((reason: string) => void) | undefined
   readonly #outages = new Map<number, Outage>()
 
   constructor(
@@ -51,6 +53,7 @@ export class LinkProblems {
       this.log?.warn(fields, 'no link')
     } else if (reason !== outage.reason) this.log?.debug(fields, 'no link')
     outage.reason = reason
+    this.onRecorded?.(reason)
   }
 
   /** Ends the outage of a signer, because its link is open. */

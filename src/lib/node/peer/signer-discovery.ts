@@ -18,6 +18,7 @@ import { EpochWitnesses } from '../../protocols/following/epoch-confirmation.js'
 import type { Findings } from '../../replica/voting/options.js'
 import { linkUrl } from '../../system/address-validation.js'
 import { PeerTransport } from '../links/connections-from-peer-to-signers.js'
+import { evictionIn } from '../links/connections-from-peers.js'
 import type { AddressBook } from '../process/config-files.js'
 import { claimedLinkKey } from './fetch-node-public-key.js'
 
@@ -46,11 +47,8 @@ export interface SignerDiscoveryOptions {
   restart: () => void
 }
 
-/** An epoch that has begun, and the epoch in which this node was evicted on the way, if it was. */
-interface LaterEpoch {
-  manifest: Manifest
-  evictedIn: number | undefined
-}
+/** An epoch that has begun: its manifest, or only its number if it has evicted this node. */
+type LaterEpoch = { type: 'manifest'; manifest: Manifest } | { type: 'eviction'; epoch: number }
 
 /** The pause before a search, in milliseconds. It doubles after each search without a result. */
 const FIRST_PAUSE_MS = 2_000
@@ -105,15 +103,14 @@ export class SignerDiscovery {
     if (this.#isStopped || !(needsSigners || signer?.mayBeEvicted())) return
     this.#pauseMs = Math.min(2 * this.#pauseMs, LONGEST_PAUSE_MS)
     const found = await this.#findLaterEpoch(book)
-    if (!found || this.#isStopped || found.manifest.epoch <= journal().manifest.epoch) return
-    const { manifest, evictedIn } = found
-    if (evictedIn !== undefined) {
-      discovered.evictedIn = evictedIn
-      log.warn({ epoch: evictedIn }, `evicted in epoch ${evictedIn} while this signer was away; stop it`)
-    } else if (needsSigners) {
-      discovered.laterEpoch = manifest
+    if (!found || this.#isStopped) return
+    if (found.type === 'eviction') {
+      discovered.evictedIn = found.epoch
+      log.warn({ epoch: found.epoch }, `evicted in epoch ${found.epoch} while this signer was away; stop it`)
+    } else if (needsSigners && found.manifest.epoch > journal().manifest.epoch) {
+      discovered.laterEpoch = found.manifest
       log.info(
-        { epoch: journal().manifest.epoch, laterEpoch: manifest.epoch },
+        { epoch: journal().manifest.epoch, laterEpoch: found.manifest.epoch },
         'this node is in an earlier epoch and catches up from the signers of a later one',
       )
     } else return
@@ -137,14 +134,9 @@ export class SignerDiscovery {
       const linkKey = await claimedLinkKey(linkUrl(address), publicKey, linkSecretKey, search.signal)
       if (!linkKey || search.signal.aborted) return
       const own = { manifest, crypto, linkSecretKey, ownerSecretKey }
-      const changes = await requestChanges(own, address, linkKey, search.signal)
-      const later = changes && witnesses.report(linkKey, changes)
-      if (!later) return
-      const evictedIn = signer && witnesses.evictionOf(signer.publicKey, later)
-      // A signer whose admission is not executed yet is not in the manifest either.
-      if (signer && evictedIn === undefined && signerIndexOf(later, signer.publicKey) < 0) return
-      found ??= { manifest: later, evictedIn }
-      search.abort()
+      const response = await requestChanges(own, address, linkKey, search.signal)
+      found ??= response && judge(witnesses, linkKey, response, signer?.publicKey)
+      if (found) search.abort()
     }
     await Promise.all(
       [...book]
@@ -158,6 +150,26 @@ export class SignerDiscovery {
     clearTimeout(timer)
     return found
   }
+}
+
+/** The reconfigurations, or the reason of a signer with a peer list for refusing this node. */
+type Response = MessageOf<'changes'> | { type: 'eviction'; epoch: number }
+
+/** Counts a response, and returns the later epoch once that is proved. Signers have `ownKey`. */
+function judge(
+  witnesses: EpochWitnesses,
+  linkKey: Uint8Array,
+  response: Response,
+  ownKey?: Uint8Array,
+): LaterEpoch | undefined {
+  if (response.type === 'eviction')
+    return ownKey && witnesses.reportEviction(linkKey, response.epoch) ? response : undefined
+  const manifest = witnesses.report(linkKey, response)
+  if (!manifest) return undefined
+  if (!ownKey || signerIndexOf(manifest, ownKey) >= 0) return { type: 'manifest', manifest }
+  // A signer whose admission is not executed yet is not in the manifest either.
+  const epoch = witnesses.evictionOf(ownKey, manifest)
+  return epoch === undefined ? undefined : { type: 'eviction', epoch }
 }
 
 function hasUnknownSigners(book: AddressBook, { epochs }: Journal): boolean {
@@ -178,7 +190,7 @@ async function requestChanges(
   address: string,
   linkKey: Uint8Array,
   signal: AbortSignal,
-): Promise<MessageOf<'changes'> | undefined> {
+): Promise<Response | undefined> {
   const codec = messageCodec(own.manifest.clusterId)
   // The transport takes the key that it expects from a manifest. This one serves no other purpose.
   const signers = own.manifest.signers.slice(0, 1).map((entry) => ({ ...entry, linkKey }))
@@ -187,6 +199,10 @@ async function requestChanges(
   try {
     return await new Promise((resolve, reject) => {
       signal.addEventListener('abort', () => resolve(undefined), { once: true })
+      transport.problems.onRecorded = (reason) => {
+        const epoch = evictionIn(reason)
+        if (epoch !== undefined) resolve({ type: 'eviction', epoch })
+      }
       void transport.start({
         connected: (signer) => transport.send(signer, encodeMessage(codec, { type: 'changes-request' })),
         message: (_, frame) => {

@@ -1,7 +1,7 @@
 /** Creates the servers of a signer process, and its links for each epoch. */
 
 import type { Server } from 'node:http'
-import { toHex } from '../../base/bytes.js'
+import { type Id, toHex } from '../../base/bytes.js'
 import { invariant } from '../../base/errors.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import { signerIndexOf } from '../../core/model/reconfiguration.js'
@@ -27,6 +27,8 @@ export class SignerNetwork implements Network {
   linkServer: LinkServer | undefined
   /** Called when a signer's key turns out to be in two processes. */
   onSecondSession: ((signer: number) => void) | undefined
+  /** Returns the manifests that the signer knows, oldest first. */
+  manifests: () => readonly Manifest[] = () => []
   #transport: LinkTransport | undefined
 
   /** Throws if the certificate for browsers cannot be used. */
@@ -54,7 +56,7 @@ export class SignerNetwork implements Network {
 
   ownLinks(manifest: Manifest, isIdle: boolean): Links {
     const { config, crypto, log, local, makers } = this.options
-    const { publicKey, linkSecretKey } = config.key
+    const [{ publicKey, linkSecretKey }, { peerList }] = [config.key, config]
     this.manifest = manifest
     this.self = signerIndexOf(manifest, publicKey)
     if (config.linkUrl) this.linkServer ??= createLinkServer(this)
@@ -68,9 +70,15 @@ export class SignerNetwork implements Network {
       local: isIdle ? undefined : local,
       server: this.linkServer ?? this.apiServer,
       secondSession: (signer) => this.onSecondSession?.(signer),
-      peerList: config.peerList,
+      peerList: peerList && { has: (key) => peerList.has(key), evictedIn: (key) => this.#evictedIn(key) },
     })
     return this.#transport
+  }
+
+  #evictedIn(linkKey: Id): number | undefined {
+    const manifests = this.manifests()
+    const last = manifests.findLastIndex(({ signers }) => signers.some((signer) => toHex(signer.linkKey) === linkKey))
+    return last < 0 ? undefined : manifests[last + 1]?.epoch
   }
 
   temporaryLinks(manifest: Manifest): PeerTransport {

@@ -9,6 +9,7 @@ import type { Crypto } from '../../bls/backend.js'
 import type { Manifest } from '../../core/model/manifest.js'
 import type { MessageOf } from '../../core/model/message.js'
 import { transactionId } from '../../core/model/transaction.js'
+import { exceedsByzantineBound } from '../../core/model/witnesses.js'
 import { ReconfigurationChain } from './chain-verification.js'
 
 export class EpochWitnesses {
@@ -16,6 +17,8 @@ export class EpochWitnesses {
   readonly #chains = new Map<string, ReconfigurationChain>()
   /** For each manifest id, the link keys of its signers that have reported it. */
   readonly #witnesses = new Map<Id, Uint8Array[]>()
+  /** For each epoch, the link keys of the nodes that report this node's eviction in it. */
+  readonly #evictionWitnesses = new Map<number, Uint8Array[]>()
 
   /** `trusted` is the node's own manifest. `ownLinkKey` is given if the node is a signer. */
   constructor(
@@ -44,6 +47,16 @@ export class EpochWitnesses {
     if (!witnesses.some((key) => equalBytes(key, linkKey))) witnesses.push(linkKey)
     const others = ownLinkKey && isSigner(ownLinkKey) ? manifest.n - 1 : manifest.n
     return verified.includesHonestSigner(witnesses) || witnesses.length >= others ? manifest : undefined
+  }
+
+  /**
+   * Records that the holder of `linkKey` refuses this node because it was evicted in an epoch.
+   * Returns whether enough signers of the node's own manifest have said so.
+   */
+  reportEviction(linkKey: Uint8Array, epoch: number): boolean {
+    const witnesses = getOrAdd(this.#evictionWitnesses, epoch, () => [])
+    witnesses.push(linkKey)
+    return epoch > this.trusted.epoch && exceedsByzantineBound(this.trusted, witnesses)
   }
 
   /** Returns the epoch in which a signer was evicted on the way to a manifest that `report` gave. */
