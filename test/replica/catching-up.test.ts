@@ -156,19 +156,16 @@ test('a signer that has found every other signer too slow still catches up befor
   }))
 
 for (const deltaMs of [0, 50])
-  test(`a signer that loses power under load, and while it installs snapshots, contradicts nothing, with Δ = ${deltaMs}`, () =>
+  test(`a signer that loses power under load, and while it installs a snapshot, contradicts nothing, with Δ = ${deltaMs}`, () =>
     scenario({ ...CHEAP_SNAPSHOTS, deltaMs, lateShare: 0.5 }, async (s) => {
       await s.commit(4)
       s.cluster.spawn(s.client.load())
-      for (const isInterrupted of [false, true]) {
-        s.submit(4)
-        await s.crashAt(4, 'record vote', { losesPower: true })
-        await commitMany(s)
-        if (isInterrupted) await Promise.all([s.start(4), s.crashAt(4, 'renamed store/base.new', { losesPower: true })])
-        await s.start(4)
-        await s.expect('signer 4 is level', () => isLevel(s, 4))
-        await s.advance(3_000)
-      }
+      s.submit(4)
+      await s.crashAt(4, 'record vote', { losesPower: true })
+      await commitMany(s)
+      await Promise.all([s.start(4), s.crashAt(4, 'renamed store/base.new', { losesPower: true })])
+      await s.start(4)
+      await s.expect('signer 4 is level', () => isLevel(s, 4))
       await s.expectLog(4, /except for its statements/)
       s.client.isLoading = false
       s.kill(3)

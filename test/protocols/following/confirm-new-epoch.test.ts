@@ -1,6 +1,7 @@
 /** A node believes in a later epoch only with a valid chain and enough signers of that epoch. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { present } from '../../../src/lib/base/errors.js'
 import { fake } from '../../../src/lib/bls/fake-signatures.js'
 import {
   approve,
@@ -43,6 +44,20 @@ test('a chain without the approval of a quorum is invalid, and an empty chain sh
   const witnesses = new EpochWitnesses(FAKE, manifest)
   assert.throws(() => witnesses.report(linkKey(1), chain), /3 signers approve/)
   for (const index of manifest.signers.keys()) assert.is(witnesses.report(linkKey(index), { changes: [] }), undefined)
+})
+
+test('a signer learns of its eviction from a chain, or from more refusals than can be Byzantine', () => {
+  const { manifest, chain, linkKey } = evictionIn(6)
+  const witnesses = new EpochWitnesses(FAKE, manifest)
+  const later = present([1, 2, 3].map((index) => witnesses.report(linkKey(index), chain)).at(-1), 'the later epoch')
+  assert.equal(
+    manifest.signers.slice(0, 2).map(({ publicKey }) => witnesses.evictionOf(publicKey, later)),
+    [1, undefined],
+  )
+  for (const index of [99, 1, 2, 3, 3]) assert.not.ok(witnesses.reportEviction(linkKey(index), 1))
+  assert.not.ok(witnesses.reportEviction(linkKey(4), 2))
+  assert.ok(witnesses.reportEviction(linkKey(4), 1))
+  assert.not.ok([1, 2, 3, 4, 5].some((index) => witnesses.reportEviction(linkKey(index), 0)))
 })
 
 test.run()
