@@ -174,6 +174,17 @@ for (const deltaMs of [0, 50])
       s.cluster.votes.check()
     }))
 
+test('with the tolerance 1/3, one of four signers returns by a snapshot, and the quorum can rely on it', () =>
+  scenario({ ...CHEAP_SNAPSHOTS, n: 4, tolerance: '1/3' }, async (s) => {
+    await missBatches(s, 3)
+    s.kill(2)
+    await s.start(3)
+    await s.expectLog(3, /except for its statements/)
+    await s.commit(3)
+    await s.expect('signer 3 is level', () => isLevel(s, 3))
+    s.cluster.votes.check()
+  }))
+
 test('a signer that has lost its store takes a snapshot, and still waits for the next epoch', () =>
   scenario(CHEAP_SNAPSHOTS, async (s) => {
     await missBatches(s, 4)
@@ -225,6 +236,18 @@ test('a signer that claims a large lead, or none, changes neither readiness nor 
     await s.start(5)
     forbidLevelBefore(s, 5, s.cluster.history.batches.size)
     await s.expect('signer 5 is level', () => isLevel(s, 5))
+  }))
+
+test('a silent signer that the quorum needs neither keeps a signer from being level nor hides a lead', () =>
+  scenario({}, async (s) => {
+    await s.commit(4)
+    s.kill(4)
+    await commitMany(s, 12)
+    s.kill(3)
+    tamper(s, (from, _, message) => (from === 'signer 1' ? undefined : message))
+    await s.start(4)
+    forbidLevelBefore(s, 4, 12)
+    await s.expect('signer 4 is level', () => isLevel(s, 4))
   }))
 
 test('signers stay level under load and across epochs, and a bare quorum becomes level after a restart', () =>

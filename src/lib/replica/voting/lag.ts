@@ -25,13 +25,19 @@ const BEHIND_MS = 10_000
  * the waiting time, up to the limit.
  */
 const PATIENCE = { share: 0.1, limitMs: 30_000 }
+/** A signer sends SYNC when it connects. One that does not must not keep this signer waiting. */
+const SILENT_MS = 3_000
 const MAX_MARKS = 1024
 
 export class Lag {
-  /** The number of batches that each connected signer has reported last. */
-  readonly #reports = new Map<number, number>()
+  /** The number of batches that each connected signer has reported last, unless it is silent. */
+  readonly #reports = new Map<number, number | undefined>()
+  /** The other connected signers, each with the time from which it counts as silent. */
+  readonly #awaited = new Map<number, number>()
+  #witnessed: number | undefined
   /** The targets that the state machine has not reached, oldest first, and when each was set. */
   #marks: { target: number; at: number }[] = []
+  /** Undefined without a quorum of reports. */
   #target: number | undefined
   /** Whether a quorum has reported since the start, or since the signer was cut off. */
   #isInformed = false
@@ -42,8 +48,8 @@ export class Lag {
   constructor(private readonly options: LagOptions) {}
 
   /** A number of batches that an honest signer has executed. Undefined until enough have reported. */
-  get target(): number | undefined {
-    return this.#target
+  get witnessed(): number | undefined {
+    return this.#witnessed
   }
 
   /** How many batches up to the target the state machine has yet to apply. */
@@ -58,15 +64,19 @@ export class Lag {
 
   /** Call this after every step of the signer. */
   onStep(event: Event): void {
-    if (event.type === 'start') {
-      this.#reports.clear()
-      this.#onReportsChanged()
-    } else if (event.type === 'disconnected') this.#onDisconnected(event.signer)
     // Higher link indexes belong to peers.
-    else if (event.type === 'message' && event.from < this.options.sources().n) {
-      if (event.message.type !== 'sync' && event.message.type !== 'page') return
-      this.#reports.set(event.from, event.message.executed)
+    const { n } = this.options.sources()
+    if (event.type === 'start') {
+      for (const signers of [this.#reports, this.#awaited]) signers.clear()
       this.#onReportsChanged()
+    }
+    if (event.type === 'connected' && event.signer < n) this.#awaited.set(event.signer, event.now + SILENT_MS)
+    if (event.type === 'disconnected') this.#onDisconnected(event.signer)
+    if (event.type === 'message' && event.from < n && (event.message.type === 'sync' || event.message.type === 'page'))
+      this.#onReport(event.from, event.message.executed)
+    for (const [signer, until] of this.#awaited) {
+      if (event.now < until) break
+      this.#onReport(signer, undefined)
     }
   }
 
@@ -74,8 +84,15 @@ export class Lag {
     return this.#reports.size + 1 >= this.options.sources().quorum
   }
 
+  #onReport(signer: number, executed: number | undefined): void {
+    this.#awaited.delete(signer)
+    this.#reports.set(signer, executed)
+    this.#onReportsChanged()
+  }
+
   #onDisconnected(signer: number): void {
     const hadQuorum = this.#hasQuorum
+    this.#awaited.delete(signer)
     if (!this.#reports.delete(signer)) return
     const { fences, closingReconfiguration } = this.options.journal()
     // Every signer closes its links at the end of an epoch.
@@ -89,10 +106,12 @@ export class Lag {
 
   #onReportsChanged(): void {
     const sources = this.options.sources()
-    const witnesses = Math.min(byzantineBoundOf(sources) + 1, sources.quorum - 1)
-    const target = witnesses === 0 ? 0 : [...this.#reports.values()].sort((a, b) => b - a)[witnesses - 1]
-    this.#target = target
-    if (target === undefined || !this.#hasQuorum) return
+    const counts = [...this.#reports.values()].filter((count) => count !== undefined).sort((a, b) => b - a)
+    const witnesses = Math.min(Math.max(1, byzantineBoundOf(sources)) + 1, sources.quorum - 1)
+    this.#witnessed = counts[witnesses - 1]
+    this.#target = this.#hasQuorum ? (this.#witnessed ?? counts.at(-1) ?? 0) : undefined
+    const target = this.#target
+    if (target === undefined) return
     // Nobody tells how long ago the others executed the batches that this signer has missed.
     const at = this.#isInformed ? this.options.now() : Number.NEGATIVE_INFINITY
     const last = this.#marks.at(-1)
@@ -103,7 +122,7 @@ export class Lag {
   }
 
   #update(): void {
-    if (this.#target === undefined || !this.#hasQuorum) return
+    if (this.#target === undefined) return
     const [applied, now] = [this.options.applied(), this.options.now()]
     if (applied >= this.#target) this.#marks.length = 0
     while (this.#marks[0] && this.#marks[0].target <= applied) this.#marks.shift()

@@ -50,7 +50,7 @@ export class SnapshotShortcut {
       return this.#cost.onLevel()
     }
     for (const effect of effects) if (effect.type === 'execute') this.#cost.onReplayed(effect.executed.batch)
-    const missing = (lag.target ?? 0) - signer.journal.logs.count
+    const missing = (lag.witnessed ?? 0) - signer.journal.logs.count
     const waitMs = this.#isAllowed ? this.#cost.snapshotWaitMs(missing, this.replica.options.clock.now()) : undefined
     if (waitMs !== undefined && (signer.hasLostRecords || mayKeepStatements(signer.journal)))
       this.#take(missing, waitMs)
