@@ -4,10 +4,15 @@
  */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
+import { toJson } from '../../src/lib/base/codec.js'
 import { present } from '../../src/lib/base/errors.js'
+import { evidenceCodec } from '../../src/lib/core/model/evidence.js'
 import { describeBatch } from '../../src/lib/diagnostics/batch-description.js'
 import { phaseTimesOf } from '../../src/lib/diagnostics/phase-durations.js'
 import { orderDataOf, treeDataOf } from '../../src/lib/inspect/batch/build-diagram-data.js'
+import { findingsOf } from '../../src/lib/inspect/batch/verdict.js'
+import { FaultCollector } from '../../src/lib/inspect/faults/fault-collector.js'
+import { faultsText } from '../../src/lib/inspect/faults/format-fault-report.js'
 import { drawOrderText } from '../../src/lib/inspect/order/order-text.js'
 import { explainOrderText } from '../../src/lib/inspect/order/tables-text.js'
 import { explainPosition } from '../../src/lib/inspect/report/transaction-explanation.js'
@@ -17,6 +22,9 @@ import { batchSignatures } from '../../src/lib/inspect/verification/verify-batch
 import { boundsOf, countVotes, deriveOrder } from '../../src/lib/library/derive-order-from-votes.js'
 import { participationResponse } from '../../src/lib/node/api/participation-statistics.js'
 import type { NodeState } from '../../src/lib/node/api/response-builders.js'
+import { Session } from '../../src/lib/playground/interactive-session.js'
+import { DEFAULT_PLAY_SCENARIO } from '../../src/lib/playground/shareable-simulation-url.js'
+import { Liars } from '../core/model/evidence-samples.js'
 import { FAKE, SmallCluster } from '../core/small-cluster.js'
 import { simulatedRun } from './simulated.js'
 
@@ -115,6 +123,34 @@ test('the timeline, the critical path and the phases have the lock round before 
     root.moments.map(({ what, atMs, ballot }) => ({ what, at: atMs, ...(ballot === 0 && { ballot }) })),
   )
   assert.ok((times?.phases.lock ?? 0) > 0)
+})
+
+test('two endorsements in one ballot are shown as evidence', async () => {
+  const liars = new Liars(FAKE, cluster)
+  const evidence = liars.doubleEndorsement()
+  const claim = { kind: evidence.type, signers: [1], batchIds: [evidence.batchId], file: 'proof.json', since: '' }
+  const collector = new FaultCollector(
+    FAKE,
+    { manifest: liars.manifest },
+    {
+      reports: async () => [{ name: 'signer 0', status: { suspicion: [] }, conduct: null, proofs: [claim] }],
+      proof: async () => toJson(evidenceCodec(liars.manifest.clusterId), evidence),
+    },
+  )
+  const faults = await collector.collect()
+  assert.match(faultsText(faults, WIDE), /^✗ Signer 1 is provably faulty.*endorsed two different orders for batch/s)
+  const findings = findingsOf(faults, evidence.batchId, [0, 1, 2, 3])
+  const text = drawOrderText({ ...orderDataOf(described, manifest), findings }, WIDE)
+  assert.is(text.match(/^✗ endorsement for \w+ in ballot 2: /gm)?.length, 2)
+})
+
+test('the playground tells why the order is sent, and shows the lock', () => {
+  const session = new Session({ ...DEFAULT_PLAY_SCENARIO, ...THIRD, n: 4, txs: 0 })
+  session.do({ type: 'kill', signer: 3 })
+  session.do({ type: 'submit', signer: 0, keys: ['k'], text: 'x' })
+  for (let steps = 0; session.step(); steps++) assert.ok(steps < 20_000)
+  const log = session.watcher.lines.map(({ text }) => text).join('\n')
+  assert.match(log, /agree, but are too few for the fast path.* to endorse it\.\n.*the lock.*\nA quorum has accepted/s)
 })
 
 test.run()

@@ -14,7 +14,7 @@ export const EVENT_TEXTS = {
   built: (signer: number, name: string, reports: number) =>
     `Signer ${signer} proposes ${name} with ${reports} arrival reports.`,
   votes: (name: string) => `The votes on ${name} travel up its tree.`,
-  ordered(signer: number, name: string, ballot: number, { hasLockRound, lacksVotes }: Partial<SlowPath> = {}) {
+  ordered(signer: number, name: string, ballot: number, { hasLockRound, lacksVotes }: SlowPath) {
     const request = `and asks all signers to ${hasLockRound ? 'endorse' : 'accept'} it.`
     const cause = lacksVotes ? 'agree, but are too few for the fast path' : 'disagree'
     return ballot === 0

@@ -2,6 +2,7 @@
  * Observes a simulated run for the play page. Tracks the messages in flight and the progress of
  * each batch, and writes the event log.
  */
+
 import { setBitsOf } from '../base/bitmap.js'
 import type { Id } from '../base/bytes.js'
 import { ATTACK_DESCRIPTIONS, type AttackName } from '../byzantine/attack-catalog.js'
@@ -9,6 +10,7 @@ import type { Effect } from '../core/events-and-effects.js'
 import type { Evidence, EvidenceKind } from '../core/model/evidence.js'
 import { fairOrderOf, fairThresholdsOf, millisecondsOf, reportsOf } from '../core/model/fair-order.js'
 import { batchIdOf, type Message } from '../core/model/message.js'
+import { scoreOf } from '../core/model/ordering-score.js'
 import { type Batch, transactionId } from '../core/model/transaction.js'
 import type { DurableRecord } from '../core/model/write-ahead-log-records.js'
 import type { Accusation } from '../simulator/history-of-simulated-run.js'
@@ -247,8 +249,9 @@ export class Watcher implements RunObserver {
       case 'vote':
         this.#progressOf(record.batchId).voted.add(host)
         return
-      case 'accept': {
-        const { batchId, ballot } = record.order
+      case 'accept':
+      case 'accept-lock': {
+        const { batchId, ballot } = record.type === 'accept' ? record.order : { ...record, ...record.lock }
         const progress = this.#progressOf(batchId)
         if (ballot > progress.acceptedIn) {
           progress.accepted = new Set()
@@ -290,10 +293,18 @@ export class Watcher implements RunObserver {
         if (progress.phase === '1a') progress.phase = '1b'
         return this.#logOnce(`1b ${batchId}`, atMs, EVENT_TEXTS.votes(name), '1b')
       case 'order': {
-        const { ballot } = message.order
-        if (progress.decided === undefined) progress.phase = '3a'
-        return this.#logOnce(`3a ${batchId} ${ballot}`, atMs, EVENT_TEXTS.ordered(host, name, ballot), '3a')
+        const { ballot, value } = message.order
+        const { hasLockRound = false, fastQuorum = 0 } = this.#run?.manifest ?? {}
+        const tally = value.tallies && { votes: value.tallies.m, base: value.base, inc: value.tallies.inc }
+        const lacksVotes = tally !== null && tally.votes < fastQuorum && scoreOf(tally) === tally.votes
+        const text = EVENT_TEXTS.ordered(host, name, ballot, { hasLockRound, lacksVotes })
+        const phase = hasLockRound ? 'lock' : '3a'
+        if (progress.decided === undefined && !this.#loggedEvents.has(`3a ${batchId} ${ballot}`)) progress.phase = phase
+        return this.#logOnce(`${phase} ${batchId} ${ballot}`, atMs, text, phase)
       }
+      case 'lock':
+        if (progress.decided === undefined) progress.phase = '3a'
+        return this.#logOnce(`3a ${batchId} ${message.lock.ballot}`, atMs, EVENT_TEXTS.locked(host, name), '3a')
       case 'timeout':
         return this.#logOnce(`timeout ${batchId} ${message.ballot}`, atMs, EVENT_TEXTS.timedOut(host, name))
       case 'prepare':
