@@ -594,7 +594,14 @@ test('the quorums are those of the table', () => {
     [7, 6, 1, 2],
     [4, 4, 1, 1],
   ] as const)
-    assert.equal(quorumsOf(n, half), { n, quorum, byzantineCount: liars, inclusion })
+    assert.equal(quorumsOf(n, half), {
+      n,
+      quorum,
+      byzantineCount: liars,
+      inclusion,
+      fastQuorum: quorum,
+      hasLockRound: false,
+    })
 })
 
 test.run()
