@@ -127,7 +127,7 @@ inline signPromise(s, b, ballot) {
   skip
 }
 
-hidden byte mayStillPromise, mayStillAccept;
+hidden byte mayStillPromise, mayStillAccept, mayStillConcede;
 
 /*
  * Clears the counts of batch b that no rule will read again, so that states which differ only in
@@ -137,8 +137,10 @@ inline forgetDeadCounts(b) {
   for (k : 0 .. (WITHOUT -> 0 : ballotsOf(b)) - 1) {
     mayStillPromise = 0;
     mayStillAccept = 0;
+    mayStillConcede = 0;
     for (i : 0 .. HONEST - 1) {
       mayStillPromise = mayStillPromise + (promised(i, b) < k);
+      mayStillConcede = mayStillConcede + (k == 1 && mayConcede(i, b));
       mayStillAccept = mayStillAccept + (promised(i, b) < k || (promised(i, b) == k && !hasAcceptedInBallot(i, b)))
     };
     for (x : 0 .. VALUES - 1) {
@@ -152,7 +154,7 @@ inline forgetDeadCounts(b) {
     :: else
     fi;
     if
-    :: mayStillAccept == 0 -> forced(b, k) = 0; isUnforced(b, k) = false
+    :: mayStillAccept + mayStillConcede == 0 -> forced(b, k) = 0; isUnforced(b, k) = false
     :: else
     fi
   };

@@ -35,6 +35,8 @@ hidden byte oneValuePerBatch, oneClosingCertificate, noBatchIsLost, epochEndsAli
 #define FIELDS 11
 /* EPOCH-42: votes alone never decide a fence. */
 #define mayBeFast(b) ((b) == BATCH || !RULE(EPOCH_42))
+/* Only two-batches.pml models concessions (NACK-5). */
+#define mayConcede(s, b) false
 #include "common.pml"
 #include "ballots.pml"
 

@@ -226,7 +226,10 @@ inline signAccept() {
   skip
 }
 
-/* GUARD-7, ACCEPT-2, GUARD-9, ACCEPT-6. Without GUARD-7, the signer waits only Δ. */
+/*
+ * GUARD-7, ACCEPT-2, GUARD-9, ACCEPT-6. Without GUARD-7, the signer waits only Δ. A concession
+ * (NACK-5) follows the same wait (NACK-6), and stands here as an accept that nobody receives.
+ */
 inline accept(v) {
   d_step {
     ((clock(s, b) == TWO_DELTA && !mustInquire(s)) || clock(s, b) == INQUIRED ||

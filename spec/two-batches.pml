@@ -8,18 +8,20 @@
 /* The rules that -DWITHOUT can remove. */
 mtype = {
   VOTE_2, VALUE_4, VALUE_5, CERT_2, ACCEPT_2_once, ACCEPT_2_promise, ACCEPT_4, ACCEPT_6,
-  PROMISE_5, SELECT_4, SELECT_6
+  PROMISE_5, SELECT_4, SELECT_6, NACK_6
 };
 
 /* The outcomes that show that the model is not vacuous. */
-mtype = { bothFast, bothSlow, cycle, fastThenRecovered, forcedValue, refusal, lastBallot };
+mtype = { bothFast, bothSlow, cycle, fastThenRecovered, forcedValue, refusal, lastBallot, concession };
 
 /* The safety properties. */
 hidden byte oneValuePerBatch, pairIsOrdered, oneExecutionOrder;
 
-#define FIELDS 6
+#define FIELDS 8
 #define GUARDED false
 #define mayBeFast(b) true
+/* NACK-6: whether the signer's last accept is from a lower ballot than an ORDER of ballot 1. */
+#define mayConcede(s, b) field(s, 6 + (b))
 #include "common.pml"
 #include "ballots.pml"
 
@@ -34,7 +36,23 @@ hidden byte oneValuePerBatch, pairIsOrdered, oneExecutionOrder;
 inline accept(ballot, v) {
   d_step {
     mayAccept(s, b, ballot, v) && (!leavesUnordered(s, b, v) || !RULE(ACCEPT_6)) ->
-    signAccept(s, b, ballot, v)
+    signAccept(s, b, ballot, v);
+    mayConcede(s, b) = (ballotsOf(b) == 3 && (ballot == 0 || !RULE(NACK_6)))
+  }
+}
+
+/*
+ * NACK-5, NACK-7: a refused ORDER takes the place of the last accept, without a signature. Unless
+ * the signer has promised a higher ballot, that is an accept which nobody receives, so only ballot
+ * 1 needs a step of its own. The model does not wait for a forced value of the other batch.
+ */
+inline concede(v) {
+  d_step {
+    mayConcede(s, b) && promised(s, b) == 2 && v < valuesOf(b) && isValidOrder(b, 1, v) && !leavesUnordered(s, b, v) ->
+    say("signer %d concedes value %d for batch %d in ballot 1\n", s, v, b);
+    outcome(concession, v != accepted(s, b));
+    accepted(s, b) = v;
+    mayConcede(s, b) = false
   }
 }
 
@@ -77,6 +95,7 @@ end:
       :: acceptAnyValue(1)
       :: promise(2)
       :: acceptAnyValue(2)
+      :: concede(0) :: concede(1) :: concede(2) :: concede(3)
       fi;
       d_step { check(); forgetDeadCounts(b); sortSigners() }
     }

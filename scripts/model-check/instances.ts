@@ -75,7 +75,7 @@ const RESTART_OUTCOMES = `${GUARD_OUTCOMES} finalAfterRestart logVerified wrongL
 const FENCE_OUTCOMES = 'endsWithBatch endsWithoutBatch fenceOmitsExecuted cycle'
 
 export const INSTANCES: readonly Instance[] = [
-  safe(pair(3, 1, [3, 3]), PAIR_OUTCOMES, QUICK),
+  safe(pair(3, 1, [3, 3]), `${PAIR_OUTCOMES} concession`, QUICK),
   safe(pair(3, 1, [3, 3], 2), PAIR_OUTCOMES, LARGE),
   safe(pair(4, 1, [3, 3]), `${RECOVERY_OUTCOMES} bothSlow cycle`, LARGE),
   safe(pair(6, 1, [2, 1]), PAIR_OUTCOMES, LARGE),
@@ -85,6 +85,7 @@ export const INSTANCES: readonly Instance[] = [
   ...without('ACCEPT_6', pair(3, 1, [1, 1]), QUICK),
   ...without('VOTE_2 VALUE_4 VALUE_5 CERT_2 ACCEPT_2_once ACCEPT_2_promise ACCEPT_4', pair(3, 1, [2, 0])),
   ...without('PROMISE_5 SELECT_4 SELECT_6', pair(3, 1, [2, 0])),
+  ...without('NACK_6', pair(3, 1, [3, 1])),
 
   safe(third(4, 1, [2, 1]), THIRD_OUTCOMES, QUICK),
   safe(third(4, 1, [2, 2]), THIRD_OUTCOMES, LARGE),

@@ -35,6 +35,12 @@ function responseWith(justifications: readonly Justification[], n: number): Just
   return ordinary.length > 0 ? ordinary : justificationsWithin(justifications, responseBytes(n)).slice(0, 1)
 }
 
+/** A value that a signer assumes for a batch, with the proof that it can show for it. */
+export interface StandingValue {
+  readonly value: Value
+  readonly justification: Justification
+}
+
 interface PendingRequest {
   readonly ballot: number
   /** The blockers for which the response may still supply a justification. */
@@ -67,7 +73,7 @@ export class Justifications {
    * is the committed value. Otherwise it is the value of the provisional certificate (the lock) or
    * the value that this signer last accepted, whichever comes from the higher ballot.
    */
-  standingValueOf(known: KnownBatch | undefined): { value: Value; justification: Justification } | undefined {
+  standingValueOf(known: KnownBatch | undefined): StandingValue | undefined {
     if (!known) return undefined
     const { accepted } = known
     const binding = this.guard.bindingOf(known)
@@ -80,7 +86,7 @@ export class Justifications {
    * Also returns the earlier values that may have a hidden lock (LOCK-10), or with the guard a
    * hidden certificate that nothing has replaced yet (GUARD-43).
    */
-  standingValuesOf(known: KnownBatch): { value: Value; justification: Justification }[] {
+  standingValuesOf(known: KnownBatch): StandingValue[] {
     const { isGuarded, rules } = this.ctx
     const { committed, lock, superseded = [], endorsed = [] } = known
     const standing = this.standingValueOf(known)

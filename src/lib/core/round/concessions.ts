@@ -1,0 +1,87 @@
+/**
+ * Lets a signer give up accepted values that were never decided, when they keep it from accepting
+ * a forced value (protocol/recovery.md, *Conceding refused values*). Each of them may conflict with
+ * the replacement of another, so the signer replaces them all in one step.
+ */
+import { countSigners } from '../../base/bitmap.js'
+import type { Id } from '../../base/bytes.js'
+import { present } from '../../base/errors.js'
+import type { Certificates } from '../finality/handle-incoming-certificates.js'
+import type { SynchronyGuard } from '../finality/synchrony-guard.js'
+import type { KnownBatch } from '../journal/batch-state.js'
+import { type Order, stripOrder } from '../model/certificate.js'
+import { forcedValue } from '../model/promise-validation.js'
+import type { Value } from '../model/vote-tally.js'
+import type { SignerContext } from '../shared-signer-state.js'
+import type { Justifications, StandingValue } from './justifications.js'
+
+/** Returns the values that count for a conflicting batch in ACCEPT-6. */
+export type StandingValues = (other: KnownBatch) => readonly StandingValue[]
+
+/** Finds the batches that a value would leave unordered against the given batch. */
+type FindUnordered = (known: KnownBatch, value: Value, standingValuesOf: StandingValues) => ReadonlyMap<Id, unknown>
+
+export class Concessions {
+  /** For each undecided batch, the highest ORDER with a forced value that ACCEPT-6 has refused. */
+  readonly #refused = new Map<Id, Order>()
+
+  constructor(
+    private readonly ctx: SignerContext,
+    private readonly certificates: Certificates,
+    private readonly guard: SynchronyGuard,
+    private readonly justifications: Justifications,
+  ) {}
+
+  onRefused(order: Order): void {
+    if (this.#isForced(order) && order.ballot > (this.#refused.get(order.batchId)?.ballot ?? 0))
+      this.#refused.set(order.batchId, stripOrder(order))
+  }
+
+  discard(batchId: Id): void {
+    this.#refused.delete(batchId)
+  }
+
+  /**
+   * Returns the refused ORDER messages that this signer must concede in order to accept a validated
+   * ORDER (NACK-5). Returns undefined if its value is not forced, or some pair would stay unordered.
+   */
+  neededFor(proposed: Order, findUnordered: FindUnordered): Order[] | undefined {
+    if (!this.ctx.rules.refusalsConceded || !this.#isForced(proposed)) return undefined
+    const planned = new Map([[proposed.batchId, proposed]])
+    const standingValuesOf: StandingValues = (other) => {
+      const order = planned.get(other.batch.id)
+      if (order) return [{ value: order.value, justification: { type: 'order', order } }]
+      const isLastForced = other.accepted && this.#isForced(other.accepted)
+      return this.justifications.standingValuesOf(isLastForced ? { ...other, superseded: [] } : other)
+    }
+    // The loop also visits the entries that it adds.
+    for (const { batchId, value } of planned.values()) {
+      const known = present(this.ctx.journal.get(batchId), 'the batch of a validated ORDER')
+      for (const named of findUnordered(known, value, standingValuesOf).keys()) {
+        const replacement = planned.has(named) ? undefined : this.#replacementFor(named)
+        if (!replacement) return undefined
+        planned.set(named, replacement)
+      }
+    }
+    return [...planned.values()].slice(1)
+  }
+
+  #isForced({ proof }: Order): boolean {
+    if (proof.type === 'votes') return false
+    return forcedValue(this.ctx, proof.promises, countSigners(proof.promises.statements)) !== undefined
+  }
+
+  /** Returns the refused ORDER that may take the place of this signer's last accept (NACK-6). */
+  #replacementFor(batchId: Id): Order | undefined {
+    const known = this.ctx.journal.get(batchId)
+    const refused = this.#refused.get(batchId)
+    if (!known?.accepted || !refused || refused.ballot <= known.accepted.ballot) return undefined
+    if (known.committed || known.lock || !this.ctx.maySign(known)) return undefined
+    // With more than f_a Byzantine signers, only the guard shows that the old value is not final.
+    const mayBeFinal =
+      this.ctx.isGuarded &&
+      (!this.guard.hasWaitedAbove(batchId, known.accepted.ballot) ||
+        this.certificates.unevaluatedVotesOf(batchId).length > 0)
+    return mayBeFinal ? undefined : refused
+  }
+}
