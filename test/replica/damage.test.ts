@@ -1,4 +1,5 @@
 // runs in CI
+// time limit: 300 s
 /**
  * Scenarios in which a pruned signer finds its files damaged while another signer is dead, so that
  * nothing is committed without it. `test/storage/damaged-files.test.ts` covers real files.

@@ -1,5 +1,5 @@
 // runs in CI
-/** Each real file of a pruned store is damaged in turn. `test/replica/damage.test.ts` has the repair. */
+/** Each real file of a pruned store is damaged in turn. Scenarios cover the repair. */
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,6 +1,6 @@
 /**
  * Repairs a node whose base, summaries or values are damaged, although its records are intact
- * (protocol/damage.md). Such a node starts without a state, fetches a snapshot, and installs it here.
+ * (protocol/damage.md). Such a node starts without a state, and installs a snapshot here.
  */
 import type { Id } from '../base/bytes.js'
 import { present } from '../base/errors.js'
@@ -50,7 +50,7 @@ export async function repairSigner(node: DamagedNode, publicKey: Uint8Array, con
   options.log.info({ batches: carried.kept.open.length, records: carried.records.length }, REPAIRED)
 }
 
-/** Installs the snapshot, unless it has fewer batches than the peer may have delivered (SNAP-20). */
+/** Installs the snapshot, unless the peer may have delivered more batches (SNAP-20). */
 export async function repairPeer({ store, options }: DamagedNode, confirmed: ConfirmedSnapshot): Promise<void> {
   const undecided = new Set<Id>()
   let { executed } = present(store.statements, 'the statements of the base')

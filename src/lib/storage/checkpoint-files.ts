@@ -80,7 +80,7 @@ export class CheckpointFiles {
   machineBytes: number | undefined
   /** Called if a summary turns out to be damaged. */
   onDamage: (error: MusigError) => void = () => {}
-  /** The journal’s snapshot in the base with which the store was opened, even if that is damaged. */
+  /** The journal’s snapshot in the base that the store had at the start, even a damaged one. */
   journalOfBase: Uint8Array | undefined
   #listOfBase: number | undefined
   #isDamaged = false

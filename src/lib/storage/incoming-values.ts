@@ -19,7 +19,7 @@ export function incomingPath(folder: string): string {
   return join(folder, INCOMING)
 }
 
-/** The same for values that the next start deletes, such as those of a node that awaits a repair. */
+/** The same for values that the next start deletes, such as those used during a repair. */
 export function standInPath(folder: string): string {
   return join(folder, `${INCOMING}-none`)
 }

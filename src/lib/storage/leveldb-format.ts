@@ -77,7 +77,7 @@ export function verifyTable(table: Buffer): void {
     verifiedBlock(read, table.length, new Cursor(handle))
 }
 
-/** Verifies all of a table except its data blocks, and returns their index. Throws `FormatError`. */
+/** Verifies a table except for its data blocks, and returns their index. Throws `FormatError`. */
 export function verifiedIndex(read: ReadBytes, size: number): Buffer {
   const end = read(Math.max(0, size - FOOTER_BYTES), Math.min(size, FOOTER_BYTES))
   const footer = new Cursor(end.subarray(0, -TABLE_MAGIC.length))

@@ -32,7 +32,7 @@ export class ReadVerifier {
   /** When the time for optional verifications was, or will be, used up. */
   #exhaustedAt = Number.NEGATIVE_INFINITY
 
-  /** The database in `folder` must be open, because LevelDB starts a new MANIFEST at each opening. */
+  /** The database in `folder` must be open, because each opening starts a new MANIFEST. */
   constructor(private readonly folder: string) {
     this.#manifestPath = join(folder, manifestNameIn(readFileSync(join(folder, 'CURRENT'))))
   }

@@ -397,7 +397,7 @@ export class SignerStore implements Store, RecordReader {
   }
 
   /**
-   * Replaces a damaged base and all records with a snapshot, which `carried` then follows. One write
+   * Replaces a damaged base and all records with a snapshot, which `carried` follows. One write
    * stores those records and the statements, so a crash before the base is written only repeats the
    * repair. Nothing else may append in the meantime.
    */

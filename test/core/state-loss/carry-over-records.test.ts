@@ -1,4 +1,4 @@
-/** A signer's records are carried over to a snapshot, and compared with a replay of the same records. */
+/** A signer's records are carried over to a snapshot, and compared with their replay. */
 import { test } from 'uvu'
 import * as assert from 'uvu/assert'
 import { finishSteps } from '../../../src/lib/base/interruptible-computation.js'

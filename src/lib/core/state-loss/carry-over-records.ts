@@ -77,7 +77,7 @@ class RecordReader {
   readonly #undecided = new Map<Id, KnownBatch>()
   /** The batches that the snapshot leaves open in its epoch, in arrival order. */
   readonly #open = new Map<Id, KnownBatch>()
-  /** For those without a view so far: the conflicting batches in the snapshot that arrived later. */
+  /** For those without a view: the conflicting batches in the snapshot that arrived later. */
   readonly #overtakenBy = new Map<Id, Set<Id>>()
   /** The epochs of all batches whose records are carried over. */
   readonly #epochOf = new Map<Id, number>()

@@ -1,4 +1,4 @@
-/** Extracts from a base what a signer needs if the base is damaged (protocol/damage.md, DAMAGE-2). */
+/** Extracts what a signer needs if its base is damaged (protocol/damage.md, DAMAGE-2). */
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises'
 import { bytesOfIds, type Id } from '../../base/bytes.js'
 import { decodeSummary } from '../../core/journal/execution-history-entries.js'

@@ -3,7 +3,7 @@ import type { GcHorizon } from '../../core/journal/garbage-collection.js'
 import type { Candidate } from '../../protocols/pruning/pruning-policy.js'
 import type { CancelTimer } from '../../system/clock.js'
 
-/** The stages that make a candidate the base, in order. The journal has pruned its batches before. */
+/** The stages that make a candidate the base, after the journal has pruned its batches. */
 export type PruningStage =
   | { type: 'idle' }
   /** A rollback has interrupted the garbage collection, which a later step starts again. */
@@ -15,7 +15,7 @@ export type PruningStage =
 
 /**
  * A garbage collection can last for hours, so the stages of the newest checkpoint run `during` any
- * stage of pruning. In `awaiting-execution`, the journal is captured and the state machine is behind.
+ * stage of pruning. In `awaiting-execution`, the state machine is behind the captured journal.
  */
 export type Stage =
   | PruningStage

@@ -21,7 +21,7 @@ export interface StartupState {
   summaries: SummaryList
   /** Present if `checkpoint` is the newest one, and not the base. */
   newest?: { indexes: SavedIndexes; firstRecord: number; candidates: StoredCandidate[] }
-  /** Present if the node has no state, and can get one only from a snapshot. It names the damage. */
+  /** Names the damage, if the node has no state and can get one only from a snapshot. */
   damage?: string
 }
 
