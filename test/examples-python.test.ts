@@ -8,7 +8,13 @@ import { bitmapOf } from '../src/lib/base/bitmap.js'
 import { fromHex } from '../src/lib/base/bytes.js'
 import { toJson } from '../src/lib/base/codec.js'
 import { certificateCodec } from '../src/lib/core/model/certificate.js'
-import { manifestToJson, nextEpochManifest, readManifest } from '../src/lib/core/model/manifest.js'
+import {
+  boundsOf,
+  manifestToJson,
+  nextEpochManifest,
+  parseTolerance,
+  readManifest,
+} from '../src/lib/core/model/manifest.js'
 import { acceptDigest, valueDigest } from '../src/lib/core/model/signed-statement-digests.js'
 import { loadCrypto } from '../src/lib/crypto/load-crypto.js'
 import { skipped } from './skip.js'
@@ -61,21 +67,59 @@ for one in ranked['epochs']:
 for one in vectors['ranked']: print(one['name'], musig.order([{**batch, 'id': batch['batchId'], 'keys': ['k']} for batch in one['batches']]) == one['order'])
 `
 
-const python = spawnSync('python3', ['-c', 'import sys; sys.exit(sys.version_info < (3, 9))'])
-if (python.status !== 0) skipped(1, 'there is no python3 (3.9 or later)')
-else
-  test('the Python implementation reproduces the certificates and orders of the vectors', () => {
-    const { stdout, stderr } = spawnSync('python3', ['-B', '-c', PROGRAM], {
-      cwd: folder,
-      encoding: 'utf8',
-      input: JSON.stringify(laterEpoch()),
-    })
-    const lines = stdout.trim().split('\n')
-    assert.ok(lines.length >= 11, stderr)
-    assert.equal(
-      lines.filter((line) => !line.endsWith(' True')),
-      [],
-    )
+/** The thresholds of 1 to 40 signers with several tolerances. */
+function thresholds(): object[] {
+  return ['1/3', '2/6', '1/2', '3/5', '2/3'].flatMap((tolerance) =>
+    Array.from({ length: 40 }, (_, i) => ({ tolerance, ...boundsOf(i + 1, parseTolerance(tolerance)) })),
+  )
+}
+
+/** Also counts the votes of fast certificates with the tolerance 1/3, whatever their signatures. */
+const THRESHOLDS_PROGRAM = `
+import json, musig, sys
+document = json.load(open(${JSON.stringify(vectors)}))['manifest']
+def manifest_of(n, tolerance):
+    signers = [{**document['signers'][0], 'publicKey': f'{i:096x}'} for i in range(n)]
+    return musig.Manifest({**document, 'signers': signers, 'tolerance': tolerance, 'timeBoundMs': 1000})
+for one in json.load(sys.stdin):
+    m = manifest_of(one['n'], one['tolerance'])
+    expected = [one[name] for name in ('quorum', 'fastQuorum', 'inclusion', 'resultThreshold')]
+    print(one['n'], one['tolerance'], [m.quorum, m.fast_quorum, m.inclusion, m.threshold] == expected)
+musig.bls.verify = lambda *_: True
+def verdicts(*groups):
+    entries = [{'signers': signers, 'view': {'heights': {}, 'pending': [], **view}} for signers, view in groups]
+    def verdict(entries):
+        certificate = {'type': 'fast', 'epoch': 0, 'batchId': 'ab' * 32, 'votes': {'entries': entries, 'signature': ''}}
+        return musig.verify(manifest_of(4, '1/3'), certificate)
+    return {verdict(entries), verdict(entries[::-1])} - {'statements out of order'}
+print('four votes', verdicts(('0f', {})) == {None})
+print('three votes', verdicts(('07', {})) == {'3 signatures, 4 are needed'})
+print('another order', verdicts(('07', {}), ('08', {'pending': ['cd' * 32]})) == {'a pair is not decisive'})
+print('another verdict', verdicts(('07', {}), ('08', {'untimely': True})) == {'the verdict on the timestamp is not decisive'})
+`
+
+/** Expects that a program prints at least this many lines, each of which ends in `True`. */
+function expectAllTrue(program: string, input: object, count: number): void {
+  const { stdout, stderr, status } = spawnSync('python3', ['-B', '-c', program], {
+    cwd: folder,
+    encoding: 'utf8',
+    input: JSON.stringify(input),
   })
+  const lines = stdout.trim().split('\n')
+  assert.ok(status === 0 && lines.length >= count, stderr)
+  assert.equal(
+    lines.filter((line) => !line.endsWith(' True')),
+    [],
+  )
+}
+
+const python = spawnSync('python3', ['-c', 'import sys; sys.exit(sys.version_info < (3, 9))'])
+if (python.status !== 0) skipped(2, 'there is no python3 (3.9 or later)')
+else {
+  test('the Python implementation reproduces the certificates and orders of the vectors', () =>
+    expectAllTrue(PROGRAM, laterEpoch(), 11))
+  test('it derives the same thresholds, and a fast certificate needs a fast quorum', () =>
+    expectAllTrue(THRESHOLDS_PROGRAM, thresholds(), 204))
+}
 
 test.run()

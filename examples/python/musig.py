@@ -59,15 +59,16 @@ def verify(manifest, certificate):
         signed, signature = [(message, members(certificate['signers']))], certificate['signature']
     signers = [signer for _, group in signed for signer in group]
     if len(set(signers)) != len(signers) or any(signer >= manifest.n for signer in signers): return 'a signer that is none, or is there twice'
-    if len(signers) < manifest.quorum: return f'{len(signers)} signatures, {manifest.quorum} are needed'
+    needed = manifest.fast_quorum if certificate['type'] == 'fast' else manifest.quorum
+    if len(signers) < needed: return f'{len(signers)} signatures, {needed} are needed'
     if [message for message, _ in signed] != sorted({message for message, _ in signed}): return 'statements out of order'
     if not bls.verify([(message, [manifest.keys[signer] for signer in group]) for message, group in signed], bytes.fromhex(signature)):
         return 'the signature does not hold'
     untimely = sum(len(members(entry['signers'])) for entry in entries if verdict_of(entry['view'])) if certificate['type'] == 'fast' else 0
     if untimely and 'timeBoundMs' not in manifest.document: return 'a verdict on a timestamp that is not checked'
-    if max(untimely, len(signers) - untimely) < manifest.quorum: return 'the verdict on the timestamp is not decisive'
+    if max(untimely, len(signers) - untimely) < needed: return 'the verdict on the timestamp is not decisive'
     votes = counted(entries) if certificate['type'] == 'fast' else None
-    if votes and any(max(inc, votes[0] - inc) < manifest.quorum for inc in votes[1].values()): return 'a pair is not decisive'
+    if votes and any(max(inc, votes[0] - inc) < needed for inc in votes[1].values()): return 'a pair is not decisive'
     return None
 
 

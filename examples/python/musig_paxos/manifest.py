@@ -37,9 +37,14 @@ class Manifest:
         self.n = len(self.keys)
         a, b = map(int, document['tolerance'].split('/'))
         self.quorum = (b + a) * self.n // (2 * b) + 1
-        self.sync_liars = a * self.n // b
-        liars = max(0, -(-(3 * self.quorum - 2 * self.n) // 2) - 1)
-        self.inclusion = self.n - self.quorum + liars
+        if 3 * a == b:  # docs/protocol/one-third.md
+            liars = self.sync_liars = self.n - self.quorum
+            self.fast_quorum = self.n - min(liars, (self.quorum - 1) // 2 - liars)
+        else:
+            self.sync_liars = a * self.n // b
+            liars = max(0, -(-(3 * self.quorum - 2 * self.n) // 2) - 1)
+            self.fast_quorum = self.quorum
+        self.inclusion = self.n - self.fast_quorum + liars
         self._has_proofs = False
 
     @classmethod
@@ -52,8 +57,8 @@ class Manifest:
 
     @property
     def threshold(self) -> int:
-        """The number of signers of which at least one is honest."""
-        return self.sync_liars + 1
+        """The number of signers that certify a result: a majority that includes an honest one."""
+        return max(self.sync_liars, self.n // 2) + 1
 
     @property
     def retention_seconds(self) -> int | None:
